@@ -70,7 +70,7 @@ func (g *gateway) Drain(_ *Write, pool, endpoint string, drained bool) error {
 		return fmt.Errorf("pool %q %w: there is api", pool, ErrNotFound)
 	}
 	if endpoint == "hung:1" {
-		return fmt.Errorf("%w: the disk does not answer", ErrUnavailable)
+		return fmt.Errorf("%w: the disk is not responding", ErrUnavailable)
 	}
 	if endpoint == "stuck:1" {
 		return errors.New("the pool is closing")
@@ -314,7 +314,7 @@ func TestChangesThatFail(t *testing.T) {
 	f("POST /api/v1/pools/apo/endpoints/a:1/drain", "", 404, `pool "apo" not found: there is api`)
 	f("POST /api/v1/pools/apo/endpoints/a:1/ready", "", 404, `there is api`)
 	f("POST /api/v1/pools/api/endpoints/stuck:1/drain", "", 500, "the pool is closing")
-	f("POST /api/v1/pools/api/endpoints/hung:1/drain", "", 503, "temporarily unavailable: the disk does not answer")
+	f("POST /api/v1/pools/api/endpoints/hung:1/drain", "", 503, "temporarily unavailable: the disk is not responding")
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `{"for":"5m"}`, 400, `unknown field "for"`)
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `x`, 400, "takes no body")
 	f("POST /api/v1/config/reload", `{} {}`, 400, "more after")

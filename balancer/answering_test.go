@@ -34,7 +34,7 @@ func TestRequestsOutweighProbes(t *testing.T) {
 			}
 			f(at, Success, OK)
 		}
-		if s := p.Stats(); !strings.Contains(s.Endpoints[0].Reason+s.Endpoints[endpoints-1].Reason, "still gets requests") {
+		if s := p.Stats(); !strings.Contains(s.Endpoints[0].Reason+s.Endpoints[endpoints-1].Reason, "still receives requests") {
 			t.Errorf("%+v", s)
 		}
 		f(20, Unreachable, OK)

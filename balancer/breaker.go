@@ -23,11 +23,11 @@ func (c *BreakerConfig) check() error {
 		return nil
 	}
 	if c.FailureThreshold < 0 || c.FailureThreshold > countMask || c.RecoveryThreshold < 1 || c.HalfOpen < 1 || c.HalfOpen > countMask {
-		return fmt.Errorf("breaker: thresholds %d and %d and half open %d must be at least 1",
+		return fmt.Errorf("breaker: the thresholds (%d and %d) and the half-open limit (%d) must be at least 1",
 			c.FailureThreshold, c.RecoveryThreshold, c.HalfOpen)
 	}
 	if c.Timeout <= 0 || c.MaxTimeout < c.Timeout {
-		return fmt.Errorf("breaker: timeout %v must be positive and not over the max timeout %v", c.Timeout, c.MaxTimeout)
+		return fmt.Errorf("breaker: timeout %v must be positive and no longer than the maximum timeout %v", c.Timeout, c.MaxTimeout)
 	}
 	return nil
 }

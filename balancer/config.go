@@ -41,7 +41,7 @@ func ParseBalance(name string) (Balance, error) {
 			return Balance(i), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown balance %q", name)
+	return 0, fmt.Errorf("unknown load balancing algorithm %q", name)
 }
 
 // Config describes a pool. New and Reconfigure reject invalid values and fill in no defaults.
@@ -109,7 +109,7 @@ func parseSite(c EndpointConfig) (parsedEndpoint, error) {
 	}
 	host, portText, err := net.SplitHostPort(c.Address)
 	if err != nil {
-		return parsedEndpoint{}, fmt.Errorf("endpoint %q: want host:port", c.Address)
+		return parsedEndpoint{}, fmt.Errorf("endpoint %q: expected host:port", c.Address)
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil || port == 0 {

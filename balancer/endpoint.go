@@ -113,7 +113,7 @@ func (e *Endpoint) breakerChanged(to BreakerState, wait time.Duration) {
 	case BreakerStateOpen:
 		detail := "for " + wait.String()
 		if e.breaker.openedEarly() {
-			detail += ", early because a peer's breaker is open"
+			detail += ", opened early because another gateway's breaker is open"
 		}
 		e.pool.tell(BreakerOpened, e.Name(), e.address, detail)
 	case BreakerStateHalfOpen:

@@ -51,7 +51,7 @@ func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 			errs = append(errs, err)
 			continue
 		}
-		bad(seen[ec.Address], "endpoint %q is given twice", ec.Address)
+		bad(seen[ec.Address], "endpoint %q is listed twice", ec.Address)
 		seen[ec.Address] = true
 		names = names || s.host != ""
 		sites = append(sites, s)
@@ -65,10 +65,10 @@ func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 		bad(a.Rise < 1 || a.Fall < 1, "active health: rise %d and fall %d must be at least 1", a.Rise, a.Fall)
 	}
 	p := &c.Passive
-	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: negative counts")
-	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be within 0 to 1", p.ErrorRate, p.MaxEject)
+	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: counts must not be negative")
+	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be between 0 and 1", p.ErrorRate, p.MaxEject)
 	bad(p.enabled() && p.Eject <= 0, "passive health: eject %v must be positive", p.Eject)
-	bad(!share(c.Panic), "panic %v must be between 0 and 1", c.Panic)
+	bad(!share(c.Panic), "panic threshold %v must be between 0 and 1", c.Panic)
 	bad(c.MaxConnections < 0, "max connections %d is negative", c.MaxConnections)
 	bad(!(c.Budget.Ratio >= 0) || !(c.Budget.MinPerSecond >= 0), "retry budget: ratio %v and minimum %v must not be negative", c.Budget.Ratio, c.Budget.MinPerSecond)
 	if err := c.Breaker.check(); err != nil {
@@ -258,7 +258,7 @@ func (p *Pool) Find(address string) (name string, resolved []string, err error) 
 		names[e.name()] = e.name()
 	}
 	if names[address] == "" {
-		err = fmt.Errorf("pool %s has no endpoint %q; it has %s", p.name, address, cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
+		err = fmt.Errorf("pool %s has no endpoint %q; its endpoints are %s", p.name, address, cmp.Or(strings.Join(slices.Sorted(maps.Keys(names)), ", "), "none"))
 	}
 	return names[address], resolved, err
 }

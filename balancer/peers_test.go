@@ -190,7 +190,7 @@ func TestEarlyOpeningIsTold(t *testing.T) {
 	l, _ := p.LeaseWithFallback(0, nil, second(30)) // half open
 	p.Hear(e.address, 1, BreakerStateOpen, second(30))
 	l.Report(Failure, 0, second(30))
-	if want := []string{"for 30s, early because a peer's breaker is open", "for 1m0s"}; !slices.Equal(details, want) {
+	if want := []string{"for 30s, opened early because another gateway's breaker is open", "for 1m0s"}; !slices.Equal(details, want) {
 		t.Errorf("told %q, want %q", details, want)
 	}
 }

@@ -28,19 +28,19 @@ func TestConfigFaultsAreAllTold(t *testing.T) {
 			}
 		}
 	}
-	f(func(c *Config) { c.Endpoints[0].Address = "10.0.0.1" }, "pool api", "want host:port")
+	f(func(c *Config) { c.Endpoints[0].Address = "10.0.0.1" }, "pool api", "expected host:port")
 	f(func(c *Config) { c.Endpoints[0].Address = "10.0.0.1:0" }, "65535")
 	f(func(c *Config) { c.Endpoints[0].Address = ":80" }, "host is missing")
 	f(func(c *Config) { c.Endpoints[0].Weight = 0; c.Panic = 2 }, "weight 0", "panic 2")
-	f(func(c *Config) { c.Endpoints[1] = c.Endpoints[0] }, "given twice")
+	f(func(c *Config) { c.Endpoints[1] = c.Endpoints[0] }, "listed twice")
 	f(func(c *Config) { c.Endpoints[0].Address = "example.com:80" }, "Resolve")
 	f(func(c *Config) { c.Active.Interval = 0 }, "interval")
 	f(func(c *Config) { c.Active.Rise = 0 }, "rise")
 	f(func(c *Config) { c.Passive.Eject = 0 }, "eject")
 	f(func(c *Config) { c.Passive.MaxEject = -1 }, "max eject")
 	f(func(c *Config) { c.Passive.MinRequests = -1 }, "negative")
-	f(func(c *Config) { c.Breaker.HalfOpen = 0 }, "half open")
-	f(func(c *Config) { c.Breaker.MaxTimeout = 1 }, "max timeout")
+	f(func(c *Config) { c.Breaker.HalfOpen = 0 }, "half-open")
+	f(func(c *Config) { c.Breaker.MaxTimeout = 1 }, "maximum timeout")
 	f(func(c *Config) { c.MaxConnections = -1 }, "max connections")
 	f(func(c *Config) { c.SlowStart = -1 }, "slow start")
 	f(func(c *Config) { c.Budget.Ratio = -1 }, "retry budget")

@@ -94,19 +94,19 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 	case e.draining:
 		return "drained by an operator", 0
 	case e.unhealthy && e.pool.view.Load().down && e.answering.trusted(e.pool.hooks.Now()):
-		return "health check failed: " + e.whyUnhealthy + "; it still gets requests, as no endpoint is healthy", 0
+		return "health check failed: " + e.whyUnhealthy + "; it still receives requests because no endpoint is healthy", 0
 	case e.unhealthy:
 		return "health check failed: " + e.whyUnhealthy, 0
 	case e.ejected:
 		return e.whyEjected, max(until, e.ejectEnd)
 	case e.resting:
-		return "it asked for a rest", max(until, e.restEnd)
+		return "the endpoint asked the gateway to back off", max(until, e.restEnd)
 	case breaker == BreakerStateHalfOpen:
-		return "its breaker lets only trial requests pass", 0
+		return "circuit breaker is half-open and allows only trial requests", 0
 	case breaker == BreakerStateOpen && e.breaker.unreachable.Load():
-		return "failed connections opened its breaker", until
+		return "circuit breaker opened after failed connections", until
 	case breaker == BreakerStateOpen:
-		return "failed requests opened its breaker", until
+		return "circuit breaker opened after failed requests", until
 	}
 	return "", 0
 }

@@ -155,7 +155,7 @@ func TestComposeMessages(t *testing.T) {
 		{list("deny", "-"), "there is no file l.txt"},
 		{list("deny", "\n"), "l.txt is empty"},
 		{list("deny", "10.0.0.1\n10.0."), "l.txt:2:1: routes[0].deny: this line is not an address"},
-		{list("allow", "10.1.0.0/1"), "bits beyond its length"},
+		{list("allow", "10.1.0.0/1"), "has host bits set"},
 		{list("allow", "# none"), "l.txt has no address"},
 		{list("deny", "# none"), "warning: main.yaml:4:35: routes[0].deny: the file l.txt has no address"},
 	} {

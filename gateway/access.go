@@ -14,9 +14,9 @@ import (
 // This file refuses requests by allow and deny ranges, and by blocks. A caller learns neither which block it is, nor its note or end.
 
 var (
-	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this listener", Close: true}
-	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "this address may not use this route"}
-	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so only listeners that decide can use it"}
+	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this listener", Close: true}
+	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this route"}
+	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so it is available only on listeners that set decide"}
 	unrouted         = verdict.Verdict{Reason: verdict.NoRoute, Detail: "no route matches this host, path and method"}
 	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
 )

@@ -68,7 +68,7 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 		}
 		if v = other.Auth.ProveAt(r, by); v.Refuses() {
 			if route.Auth != nil {
-				v.Detail += ". The path is a spelling of two routes' paths, so it needs the credentials of both"
+				v.Detail += ". The path can be interpreted as matching two routes, so it requires credentials for both"
 			}
 			return v
 		}
@@ -92,7 +92,7 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 		return v
 	}
 	if r.ContradictsKey() {
-		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the request names another customer than that of its API key"}
+		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the customer in the request does not match the API key's customer"}
 	}
 	if route := a.Route; route != nil {
 		if route.WantsToken {
@@ -163,7 +163,7 @@ func (s *Snapshot) admitCalls(r *request.Request, rules *jsoncall.Rules, a *Admi
 			return v
 		}
 		if inBatch && a.Route != nil && !slices.Equal(a.Route.TargetsFor(call), a.Route.TargetsFor(r)) {
-			return verdict.Bad("the calls of the batch belong to different pools: send them apart")
+			return verdict.Bad("the calls in this batch are routed to different pools: send them separately")
 		}
 	}
 	return verdict.Verdict{}

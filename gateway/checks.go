@@ -124,7 +124,7 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	}
 	needsAddress := func(route *Route) bool { return route != nil && !route.ranges.Admits(r.Client) }
 	if needsAddress(c.Route) || slices.ContainsFunc(c.others(), needsAddress) {
-		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route allows only some addresses, and the check's metadata has no ip"}
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no ip"}
 	}
 	return verdict.Verdict{}
 }
@@ -147,9 +147,9 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 // turnedAway is the refusal of a route that answers with a redirect or an error. As at a listener, it follows the limits.
 func turnedAway(c *config.Route) verdict.Verdict {
 	if c.Redirect != nil {
-		return verdict.Verdict{Reason: verdict.Forbidden, Status: c.Redirect.Status, Detail: "the route only redirects"}
+		return verdict.Verdict{Reason: verdict.Forbidden, Status: c.Redirect.Status, Detail: "the route redirects all requests"}
 	}
-	return verdict.Verdict{Reason: verdict.Forbidden, Status: c.Respond.Status, Detail: "the route only refuses"}
+	return verdict.Verdict{Reason: verdict.Forbidden, Status: c.Respond.Status, Detail: "the route rejects all requests"}
 }
 
 // headersOnlyProve reports whether a check's header fields can be meant for nothing but its credential: every route has auth,

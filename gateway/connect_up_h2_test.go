@@ -160,8 +160,8 @@ func TestConnectUpstream(t *testing.T) {
 	}
 	f("http1", "client", "1000 bye")
 	f("http2", "client", "1000 bye")
-	f("http1", "lifetime", "1001 open for as long as may be")
-	f("http2", "lifetime", "1001 open for as long as may be")
+	f("http1", "lifetime", "1001 maximum lifetime reached")
+	f("http2", "lifetime", "1001 maximum lifetime reached")
 }
 
 // upgradedAs is upgraded for a WebSocket, and looks at what the endpoint of HTTP/2 did not say.

@@ -28,7 +28,7 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	if body := x.Route.body; body != nil && body.Enforced && !x.Preflight {
-		x.relay.Failure = "the route reads the request's body, which forward auth does not send: see ignore_body"
+		x.relay.Failure = "the route reads the request body, which forward auth does not send: see ignore_body"
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
 	if v := x.bill.Charge(x.Route.policies, r, x.client); v.Refuses() {
@@ -126,13 +126,13 @@ type described struct {
 func (x *exchange) rebuildRequest() verdict.Verdict {
 	r, asked := &x.request, x.request.Head
 	if !r.Trusted {
-		return verdict.Verdict{Reason: verdict.Blocked, Detail: "only trusted_proxies may ask this listener", Close: true}
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "only trusted_proxies may call this listener", Close: true}
 	}
 	f := familyOf(x.client.Listener.Decide)
 	if missing := f.missingIn(asked); missing != "" {
-		x.relay.Failure = "the proxy must send one " + missing + " field, as in the recipe for " + x.client.Listener.Decide
+		x.relay.Failure = "the proxy must send exactly one " + missing + " header, as in the example configuration for " + x.client.Listener.Decide
 		if f != ingressFamily && ingressFamily.missingIn(asked) == "" {
-			x.relay.Failure += "; for ingress-nginx, write decide: ingress-nginx"
+			x.relay.Failure += "; for ingress-nginx, set decide: ingress-nginx"
 		}
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
@@ -182,7 +182,7 @@ func (x *exchange) refuseDeception(target string) verdict.Verdict {
 	}
 	for i := range r.Head.Fields {
 		if r.Deceives(i) {
-			return verdict.Bad("a header field that limits go by is repeated, or spelled in another way")
+			return verdict.Bad("a header used for rate limiting is repeated or has an ambiguous spelling")
 		}
 	}
 	for _, name := range x.snapshot.serviceFields {
@@ -196,7 +196,7 @@ func (x *exchange) refuseDeception(target string) verdict.Verdict {
 // refuseDots refuses a target with dot segments, which the asker's endpoint may leave unresolved.
 func refuseDots(r *request.Request, target string) verdict.Verdict {
 	if path, _, _ := strings.Cut(target, "?"); path != r.SentPath {
-		return verdict.Bad("the request target must be a path without . and .. segments")
+		return verdict.Bad("the request target must be a path without . or .. segments")
 	}
 	return verdict.Verdict{}
 }

@@ -154,7 +154,7 @@ func (g *Gateway) TokenStats() (telemetry.TokenStats, bool) {
 func (g *Gateway) Unready() string {
 	switch {
 	case g.Snapshot() == nil:
-		return "no configuration yet"
+		return "no configuration is loaded yet"
 	case g.clients.Draining() || g.clients.Leaving():
 		return "draining"
 	}

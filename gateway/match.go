@@ -60,16 +60,18 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 	switch {
 	case v.Refuses():
 	case slashed && (m.Route == nil || !m.Route.Conf.EncodedSlash):
-		v = verdict.Verdict{Reason: verdict.BadRequest, Detail: "path has an encoded slash (%2F), which only a route with encoded_slash: true allows", Close: true}
+		v = verdict.Verdict{Reason: verdict.BadRequest, Detail: "path contains an encoded slash (%2F), " +
+			"which is allowed only on routes with encoded_slash: true", Close: true}
 	case m.Route == nil:
 		v = unrouted
 	case m.Route.onlyDecides && !by.Decides && !by.Explains:
 		v = notProxied
 	case m.Preflight, m.Route.Targets == nil: // nothing is forwarded, so hops don't matter
 	case m.Route.Transform.Climbs(r.NormalPath):
-		v = verdict.Bad("the route's rewrite would make a .. segment of this path")
+		v = verdict.Bad("the route's rewrite would create a .. segment in this path")
 	case r.Hops == request.MaxHops:
-		v = verdict.Verdict{Reason: verdict.Loop, Detail: "the request has passed weir 9 times: an endpoint of this route leads back to the gateway"}
+		v = verdict.Verdict{Reason: verdict.Loop, Detail: "the request has passed through weir 9 times: " +
+			"one of this route's endpoints points back to the gateway"}
 	default:
 		left, counts := r.MaxForwards()
 		m.LastHop = counts && left == 0

@@ -45,7 +45,7 @@ func (g *Gateway) showUsage(x *exchange) verdict.Verdict {
 		return verdict.Verdict{Reason: verdict.Shed, Status: http.StatusTooManyRequests, Detail: err.Error(), Retry: report.Round}
 	case err != nil: // its text is for operators
 		x.relay.Failure = err.Error()
-		return verdict.Verdict{Reason: verdict.NoStore, Detail: "the books do not answer"}
+		return verdict.Verdict{Reason: verdict.NoStore, Detail: "the usage store is unavailable"}
 	}
 	body, _ := json.Marshal(struct { // strings and numbers always marshal
 		*report.Report

@@ -42,8 +42,8 @@ func TestWhatRoutesGoByIsGuarded(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"there", "value", "regex", "both"} {
-		f("["+name+"]=1", "query parameter "+name+" is spelled so that only some servers read it")
-		want := "query parameter " + name + " comes more than once, with different values"
+		f("["+name+"]=1", "query parameter "+name+" has an ambiguous spelling that only some servers recognize")
+		want := "query parameter " + name + " appears more than once with different values"
 		if name == "there" {
 			want = ""
 		}

@@ -110,9 +110,9 @@ func (x *exchange) title(v verdict.Verdict) string {
 	case v.Reason != verdict.Unauthenticated || x.request.Caller.Proof == request.NotAsked:
 		return v.Reason.Title()
 	case v.Status != 0:
-		return "The caller can't be checked now"
+		return "Authentication unavailable"
 	}
-	return "The caller is not known"
+	return "Authentication required"
 }
 
 // addChallenge adds WWW-Authenticate to a refusal that needs it, unless the route sets its own.

@@ -36,7 +36,7 @@ func TestNoRoomMidwayGoesNowhere(t *testing.T) {
 				t.Fatalf("room for %d, chunked %v: %d came through", room, chunked, n.Load())
 			}
 			nothingHeldBeyond(t, g, recode.MaxDocuments-room)
-			if !strings.Contains(got, "being changed") { // it was changed
+			if !strings.Contains(got, "being processed") { // it was changed
 				break
 			}
 			if refused++; resp.StatusCode != 503 {

@@ -128,7 +128,7 @@ func TestRequestJSONRefused(t *testing.T) {
 	f(sent{body: `{"a":"` + strings.Repeat("x", 2048) + `"}`}, 413, "2048 bytes")
 	f(sent{body: `{"a":"` + strings.Repeat("x", 2030) + `"}`}, 413, "2048 bytes") // once changed
 	g.recoding.Documents.Store(recode.MaxDocuments - 3)
-	if resp, got := p.ask(t, sent{method: "POST", path: "/", body: `{"a":1}`, fields: []string{asJSON}}); resp.StatusCode != 503 || !strings.Contains(got, "being changed") {
+	if resp, got := p.ask(t, sent{method: "POST", path: "/", body: `{"a":1}`, fields: []string{asJSON}}); resp.StatusCode != 503 || !strings.Contains(got, "being processed") {
 		t.Errorf("without memory: %d %s", resp.StatusCode, got)
 	}
 	if g.recoding.Documents.Load() != recode.MaxDocuments-3 {

@@ -111,7 +111,7 @@ func TestNoRoomNothingPasses(t *testing.T) {
 				}
 				break
 			}
-			if refused++; resp.StatusCode != 503 || !strings.Contains(got, "being changed") {
+			if refused++; resp.StatusCode != 503 || !strings.Contains(got, "being processed") {
 				t.Fatalf("%s %s: room for %d: %d %.100s", s.method, s.path, room, resp.StatusCode, got)
 			}
 		}

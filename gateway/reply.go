@@ -317,7 +317,7 @@ func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict 
 func (x *exchange) redirectToHTTPS() verdict.Verdict {
 	r := &x.request
 	if r.Host() == "" {
-		return verdict.Bad("this port redirects to https, and the request has no Host to redirect to")
+		return verdict.Bad("cannot redirect to HTTPS because the request has no Host header")
 	}
 	h := x.begin(http.StatusPermanentRedirect)
 	to := appendAll(h.Open("Location"), "https://", r.Host())

@@ -80,7 +80,7 @@ func (c *rlsCall) reset() {
 func (g *Gateway) serveRLS(x *exchange) verdict.Verdict {
 	r := &x.request
 	if !r.HTTP2 || !r.IsGRPC() || r.Method() != http.MethodPost {
-		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only Envoy's rate limit service, by gRPC"}
+		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only Envoy's rate limit service over gRPC"}
 	}
 	v := g.serveCall(x)
 	failure := cmp.Or(v.Detail, x.relay.Failure)
@@ -124,7 +124,7 @@ func (x *exchange) admitEnvoy() verdict.Verdict {
 	}
 	v := deniedAtListener
 	if !r.Rules.HidesClient {
-		v.Detail = "the address " + r.ClientText() + " may not use this listener"
+		v.Detail = "the address " + r.ClientText() + " is not allowed on this listener"
 	}
 	return v
 }
@@ -214,10 +214,11 @@ func (x *exchange) planHits(domain *rlsDomain) (isBlocked bool, err error) {
 			ask.HasLimit, ask.Limit = true, int64(d.Limit)
 			ask.Policy = x.snapshot.Policies.PolicyForLimit(ask.Policy, d.Window)
 			if ask.Policy == "" {
-				return false, fmt.Errorf("no policy counts a descriptor's limit per %v: add one like rls.1m with that window", d.Window)
+				return false, fmt.Errorf("no policy supports a descriptor limit per %v: add a policy like rls.1m with that window", d.Window)
 			}
 			if ask.PaysAfter && ask.Policy != rule.Policy { // prices and usage.units would miss the cost
-				return false, fmt.Errorf("a descriptor's limit per %v needs that window in the policy %s, whose rule has after_response", d.Window, rule.Policy)
+				return false, fmt.Errorf("a descriptor limit per %v requires the same window in policy %s, "+
+					"because its rule sets after_response", d.Window, rule.Policy)
 			}
 			c.rules[i] = nil // the limit takes the rule's place
 		}

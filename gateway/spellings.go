@@ -126,10 +126,10 @@ func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict 
 		return verdict.Verdict{}
 	}
 	if p.inexact {
-		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route rewrites only paths in its own letter case"}
+		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "the path cannot be rewritten because its letter case differs from the route's path"}
 	}
 	if normal, err := route.Normalize(nil, []byte(p.path)); err != nil || string(normal) != p.path {
-		return verdict.Bad("path has a dot segment with parameters")
+		return verdict.Bad("path contains a dot segment with parameters")
 	}
 	r.NormalPath, r.SentPath = p.path, p.path
 	return verdict.Verdict{}

@@ -125,11 +125,11 @@ func TestTunnelEnds(t *testing.T) {
 		})
 	}
 	f("idle", "idle_timeout: 200ms", "idle for too long", func(*testing.T, *Gateway) {})
-	f("lifetime", "max_lifetime: 300ms", "open for as long as may be", func(*testing.T, *Gateway) {})
-	f("route gone", "", "no longer here", func(t *testing.T, g *Gateway) {
+	f("lifetime", "max_lifetime: 300ms", "maximum lifetime reached", func(*testing.T, *Gateway) {})
+	f("route gone", "", "configuration changed", func(t *testing.T, g *Gateway) {
 		reload(t, g, "routes: [{name: other, match: {path: /*}, respond: {body: x}}]\nshutdown_timeout: 2s\n")
 	})
-	f("listener gone", "", "no longer here", func(t *testing.T, g *Gateway) { g.DrainListener("web") })
+	f("listener gone", "", "configuration changed", func(t *testing.T, g *Gateway) { g.DrainListener("web") })
 }
 
 // TestTunnelEndsUnheard: a client that does not answer a Close is cut, and its endpoint told.
@@ -145,7 +145,7 @@ func TestTunnelEndsUnheard(t *testing.T) {
 	if took := time.Since(begin); took < closeWait || took > closeWait+2*time.Second {
 		t.Errorf("it took %v", took)
 	}
-	if got := <-closed; got != "1001 open for as long as may be" {
+	if got := <-closed; got != "1001 maximum lifetime reached" {
 		t.Errorf("the endpoint: %q", got)
 	}
 	c.Close()

@@ -41,7 +41,7 @@ func algorithmsOf(public any, alg string) ([]string, error) {
 	case err != nil || alg == "":
 		return all, err
 	case !slices.Contains(all, alg):
-		return nil, fmt.Errorf("its alg does not fit the key, which can verify %s", strings.Join(all, ", "))
+		return nil, fmt.Errorf("alg does not match the key, which supports %s", strings.Join(all, ", "))
 	case slices.Contains(ed25519Algorithms, alg):
 		return all, nil
 	}
@@ -52,7 +52,7 @@ func algorithmsOfType(public any) ([]string, error) {
 	switch k := public.(type) {
 	case *rsa.PublicKey:
 		if n := k.N.BitLen(); n < minRSABits || n > maxRSABits {
-			return nil, fmt.Errorf("RSA of %d bits: only %d to %d are accepted", n, minRSABits, maxRSABits)
+			return nil, fmt.Errorf("the RSA key has %d bits: only %d to %d are accepted", n, minRSABits, maxRSABits)
 		}
 		if k.N.Bit(0) == 0 || k.E < 3 || k.E&1 == 0 {
 			return nil, errors.New("not an RSA key: modulus and exponent must be odd")

@@ -29,10 +29,10 @@ func (v *Verifier) discover(ctx context.Context, header http.Header) ([]byte, er
 		Keys   string `json:"jwks_uri"`
 	}
 	if json.Unmarshal(text, &provider) != nil || provider.Keys == "" {
-		return nil, fmt.Errorf("%s is no OpenID configuration with a jwks_uri: check the issuer's URL", shown(from))
+		return nil, fmt.Errorf("%s is not an OpenID configuration with a jwks_uri: check the issuer's URL", shown(from))
 	}
 	if provider.Issuer != v.o.Issuer {
-		return nil, fmt.Errorf("the provider calls itself %.200q, not %q: write the issuer exactly as its tokens have it", provider.Issuer, v.o.Issuer)
+		return nil, fmt.Errorf("the provider's issuer is %.200q, not %q: set issuer exactly as it appears in the tokens", provider.Issuer, v.o.Issuer)
 	}
 	keys, err := url.Parse(provider.Keys)
 	if err != nil {
@@ -41,14 +41,14 @@ func (v *Verifier) discover(ctx context.Context, header http.Header) ([]byte, er
 	// Clear text is no worse than the discovery itself only if that went to the same host in clear text.
 	equallyPlain := keys.Scheme == "http" && from.Scheme == "http" && keys.Hostname() == from.Hostname()
 	if keys.Scheme != "https" && !equallyPlain {
-		return nil, fmt.Errorf("%s has a jwks_uri without https: correct it at the provider, or write jwks_url", shown(from))
+		return nil, fmt.Errorf("%s has a jwks_uri that does not use https: fix it at the provider, or set jwks_url", shown(from))
 	}
 	if keys.Host == from.Host {
 		return v.get(ctx, provider.Keys, header)
 	}
 	text, err = v.get(ctx, provider.Keys, nil) // the fields may hold a credential
 	if err != nil && len(header) > 0 {
-		return nil, fmt.Errorf("%w; headers and token_file are not sent to another host than the issuer's: write jwks_url if it needs them", err)
+		return nil, fmt.Errorf("%w; headers and token_file are sent only to the issuer's host: set jwks_url if another host requires them", err)
 	}
 	return text, err
 }

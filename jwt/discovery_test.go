@@ -32,9 +32,9 @@ func TestDiscover(t *testing.T) {
 		}
 	}
 	f(`{"issuer": "SELF/realm/", "jwks_uri": "SELF/certs"}`, "the keys at /certs")
-	f(`{"issuer": "SELF/realm", "jwks_uri": "SELF/certs"}`, "write the issuer exactly")
-	f(`{"issuer": "SELF/realm/", "jwks_uri": "http://localhost:1/certs"}`, "without https")
-	f(`<html>`, "is no OpenID configuration")
+	f(`{"issuer": "SELF/realm", "jwks_uri": "SELF/certs"}`, "set issuer exactly")
+	f(`{"issuer": "SELF/realm/", "jwks_uri": "http://localhost:1/certs"}`, "does not use https")
+	f(`<html>`, "is not an OpenID configuration")
 }
 
 func TestListClaims(t *testing.T) {

@@ -97,7 +97,7 @@ func (r *keyring) choose(alg string, header map[string]any, tenant string) (any,
 }
 
 // errPrivate is why a private or shared key is skipped, where people should hear of it.
-var errPrivate = errors.New("it is private: whoever could read it can sign tokens; replace it")
+var errPrivate = errors.New("this is a private key, and anyone who has read it can sign tokens: replace it")
 
 // parseSet returns the usable keys of a JWK Set, sorted, and why each other one was left out. A set without usable keys is
 // an error.
@@ -110,7 +110,7 @@ func parseSet(text []byte) (keys []key, skipped []error, err error) {
 		return nil, nil, fmt.Errorf("not a JWK Set: %w", err)
 	}
 	if set.Keys == nil {
-		return nil, nil, errors.New(`not a JWK Set: it has no "keys"`)
+		return nil, nil, errors.New(`not a JWK Set: "keys" is missing`)
 	}
 	for i, raw := range *set.Keys {
 		k, err := parseKey(raw)
@@ -126,7 +126,7 @@ func parseSet(text []byte) (keys []key, skipped []error, err error) {
 		}
 	}
 	if len(keys) == 0 {
-		err := errors.New("the JWK Set has no usable key: it needs a public key of the type RSA (2048 bits or more), P-256, P-384, P-521 or Ed25519")
+		err := errors.New("the JWK Set has no usable key: it needs a public key of type RSA (2048 bits or more), P-256, P-384, P-521 or Ed25519")
 		if len(skipped) > 0 {
 			err = fmt.Errorf("%w; %w", err, skipped[0])
 		}
@@ -146,10 +146,10 @@ func parseKey(raw []byte) (key, error) {
 		return key{}, errPrivate
 	}
 	if m.USE != "" && m.USE != jwkset.UseSig {
-		return key{}, errors.New("its use is not sig")
+		return key{}, errors.New("the key's use parameter is not sig")
 	}
 	if len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) {
-		return key{}, errors.New("its key_ops do not include verify")
+		return key{}, errors.New("the key's key_ops parameter does not include verify")
 	}
 	m.X5U, m.X5C, m.X5T, m.X5TS256 = "", nil, "", ""
 	m.KEYOPS = nil

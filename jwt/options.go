@@ -50,7 +50,7 @@ type Options struct {
 // prepare checks o and fills in what was left out.
 func (o *Options) prepare() error {
 	if o.Secret == "" && o.JWKSFile == "" && o.JWKSURL == "" {
-		return errors.New("no key to check tokens with: give a secret, a JWKS file or a JWKS URL")
+		return errors.New("no key for verifying tokens: set a secret, a JWKS file or a JWKS URL")
 	}
 	if o.Secret != "" {
 		if err := checkSecret(o.Secret); err != nil {
@@ -64,7 +64,7 @@ func (o *Options) prepare() error {
 		o.Refresh = defaultRefresh
 	}
 	if o.Refresh < minRefresh {
-		return fmt.Errorf("refresh every %v: must be %v or more", o.Refresh, minRefresh)
+		return fmt.Errorf("refresh interval %v must be at least %v", o.Refresh, minRefresh)
 	}
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
@@ -96,7 +96,7 @@ func checkSecret(s string) error {
 		return errors.New("the secret is a PEM key or certificate: HS256 needs random bytes; public keys belong in a JWKS file")
 	}
 	if len(s) < minSecret {
-		return fmt.Errorf("the secret is %d bytes long, HS256 needs %d or more: make one with `openssl rand -base64 48`", len(s), minSecret)
+		return fmt.Errorf("the secret is %d bytes long, but HS256 requires at least %d: generate one with `openssl rand -base64 48`", len(s), minSecret)
 	}
 	return nil
 }

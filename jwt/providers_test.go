@@ -138,7 +138,7 @@ func TestTokenFileIsReadForEachFetch(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", content, got, want)
 		}
 	}
-	f("the-first-token", "answered 401")
+	f("the-first-token", "status 401")
 	f("\n", "is empty")
 	f("the-second-token\n", "<nil>")
 }

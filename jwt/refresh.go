@@ -118,11 +118,11 @@ func (v *Verifier) refresh(ctx context.Context, s *source) (ok bool) {
 	case err != nil:
 		v.failures.Add(1)
 		if s.failure.Swap(new(err.Error())) == nil {
-			v.o.Log.Error("cannot refresh token keys, keeping the previous ones", "source", s.name, "error", err)
+			v.o.Log.Error("cannot refresh JWT keys, keeping the previous ones", "source", s.name, "error", err)
 		}
 		return false
 	case s.failure.Swap(nil) != nil:
-		v.o.Log.Info("token keys can be read again", "source", s.name)
+		v.o.Log.Info("JWT keys are available again", "source", s.name)
 	}
 	return true
 }
@@ -164,13 +164,13 @@ func (v *Verifier) install(s *source, keys []key) (changed bool) {
 }
 
 func (v *Verifier) logKeys(source string, keys int, skipped []error) {
-	v.o.Log.Info("token keys loaded", "source", source, "keys", keys)
+	v.o.Log.Info("JWT keys loaded", "source", source, "keys", keys)
 	for _, why := range skipped {
 		level := slog.LevelInfo // sets often hold keys for other ends
 		if errors.Is(why, errPrivate) {
 			level = slog.LevelWarn
 		}
-		v.o.Log.Log(context.Background(), level, "a key is not used for tokens", "source", source, "error", why)
+		v.o.Log.Log(context.Background(), level, "ignoring an unusable JWT key", "source", source, "error", why)
 	}
 }
 
@@ -230,7 +230,7 @@ func (v *Verifier) get(ctx context.Context, address string, header http.Header) 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("fetch %s: answered %d%s", at, resp.StatusCode, reason(resp.Body, header))
+		return nil, fmt.Errorf("fetch %s: status %d%s", at, resp.StatusCode, reason(resp.Body, header))
 	}
 	return readSet(resp.Body, "fetch "+at)
 }
@@ -296,7 +296,7 @@ func checkRedirect(req *http.Request, via []*http.Request) error {
 		return fmt.Errorf("more than %d redirects", maxRedirects)
 	}
 	if req.URL.Scheme != via[0].URL.Scheme {
-		return errors.New("redirect to another scheme refused")
+		return errors.New("refusing a redirect to a different scheme")
 	}
 	return nil
 }

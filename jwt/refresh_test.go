@@ -101,7 +101,7 @@ func expect(t *testing.T, v *Verifier, token string, want fault) {
 	}
 }
 
-const failed, again = "cannot refresh token keys", "can be read again"
+const failed, again = "cannot refresh JWT keys", "are available again"
 
 func TestURL(t *testing.T) {
 	one, two := newEd(), newEd()
@@ -269,8 +269,8 @@ func TestFetch(t *testing.T) {
 		}
 	}
 	f("good", "", good)
-	f("404", "answered 404", http.NotFound)
-	f("204", "answered 204", func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(204) })
+	f("404", "status 404", http.NotFound)
+	f("204", "status 204", func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(204) })
 	sent := make(chan int, 1)
 	f("huge", "more than", endless(sent))
 	if n := <-sent; n >= 32<<20 { // what is on the way counts too
@@ -290,10 +290,10 @@ func TestFetch(t *testing.T) {
 	f("redirects for ever", "more than 3 redirects", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, r.URL.Path+"x", http.StatusFound)
 	})
-	f("redirect to https", "another scheme", func(w http.ResponseWriter, r *http.Request) {
+	f("redirect to https", "a different scheme", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, secure.URL, http.StatusFound)
 	})
-	f("redirect to a file", "another scheme", func(w http.ResponseWriter, r *http.Request) {
+	f("redirect to a file", "a different scheme", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "file:///etc/passwd", http.StatusFound)
 	})
 	f("panics", "EOF", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })

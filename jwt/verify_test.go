@@ -253,7 +253,7 @@ func TestOptions(t *testing.T) {
 		}
 	}
 	f(Options{}, "no key")
-	f(Options{Secret: secret[1:]}, "32 or more")
+	f(Options{Secret: secret[1:]}, "at least 32")
 	f(Options{Secret: "-----BEGIN PUBLIC KEY-----\nMIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8A"}, "PEM")
 	f(Options{JWKSURL: "ftp://issuer/keys"}, "https://")
 	f(Options{JWKSURL: "/keys"}, "https://")

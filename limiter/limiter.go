@@ -70,7 +70,7 @@ func New(name string, s Spec, o Options) (*Limiter, error) {
 		o.MaxBytes = DefaultMaxBytes
 	}
 	if o.MaxBytes < MinMaxBytes {
-		return nil, fmt.Errorf("limiter %s: %d bytes for buckets: at least %d are needed", name, o.MaxBytes, MinMaxBytes)
+		return nil, fmt.Errorf("limiter %s: %d bytes is too little memory for buckets: at least %d are needed", name, o.MaxBytes, MinMaxBytes)
 	}
 	n := shardCount(o.MaxBytes)
 	l := &Limiter{name: name, epoch: o.Epoch, shards: make([]shard, n), waiters: new(waiters)}
@@ -188,7 +188,7 @@ func (l *Limiter) SetSpec(s Spec, now mono.Time) error {
 	defer l.mu.Unlock()
 	old := l.Spec()
 	if s.Algorithm != old.Algorithm {
-		return fmt.Errorf("limiter %s: %v cannot become %v", l.name, old.Algorithm, s.Algorithm)
+		return fmt.Errorf("limiter %s: cannot change the algorithm from %v to %v", l.name, old.Algorithm, s.Algorithm)
 	}
 	if s == old {
 		return nil

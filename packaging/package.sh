@@ -24,7 +24,7 @@ for system in $systems; do
     darwin | freebsd) ;;
     linux) command -v dpkg-deb >/dev/null || fail "the .deb needs dpkg-deb: install dpkg, or set SYSTEMS='darwin windows'" ;;
     windows) command -v zip >/dev/null || fail "the archives for Windows need zip: install it, or set SYSTEMS='linux darwin'" ;;
-    *) fail "SYSTEMS names $system: choose among linux, darwin, windows and freebsd" ;;
+    *) fail "unknown system $system in SYSTEMS: use linux, darwin, windows or freebsd" ;;
   esac
 done
 

@@ -32,7 +32,7 @@ func ValidateDegrade(levels []DegradeLevel) error {
 			errs = append(errs, fmt.Errorf("degrade[%d].at is %v after %v: list the levels in ascending order", i, l.At, levels[i-1].At))
 		}
 		if l.Features == 0 {
-			errs = append(errs, fmt.Errorf("degrade[%d] disables nothing: name a feature to disable", i))
+			errs = append(errs, fmt.Errorf("degrade[%d] disables nothing: specify a feature to disable", i))
 		}
 	}
 	return errors.Join(errs...)

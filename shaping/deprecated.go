@@ -63,11 +63,11 @@ func MultipliersOf(levels []PriorityLevel) (m [Bands]float64, err error) {
 	for _, l := range levels {
 		switch {
 		case l.Level == int(Critical):
-			errs = append(errs, errors.New("level 0 (critical) is never shed: leave it out"))
+			errs = append(errs, errors.New("level 0 (critical) is never shed: remove it"))
 		case l.Level < 0 || l.Level >= Bands:
-			errs = append(errs, fmt.Errorf("level %d: 1 (high), 2 (normal) or 3 (low)", l.Level))
+			errs = append(errs, fmt.Errorf("level %d: must be 1 (high), 2 (normal) or 3 (low)", l.Level))
 		case seen[l.Level]:
-			errs = append(errs, fmt.Errorf("level %d is there twice", l.Level))
+			errs = append(errs, fmt.Errorf("level %d is listed twice", l.Level))
 		default:
 			seen[l.Level] = true
 			m[l.Level] = l.Multiplier

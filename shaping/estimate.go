@@ -66,7 +66,7 @@ func ParseAlgorithm(s string) (Algorithm, error) {
 			return Algorithm(a), nil
 		}
 	}
-	return 0, fmt.Errorf("unknown concurrency algorithm %q: gradient, vegas, aimd or fixed", s)
+	return 0, fmt.Errorf("unknown concurrency algorithm %q: use gradient, vegas, aimd or fixed", s)
 }
 
 // EstimatorConfig configures an Estimator. Zero fields get their defaults.
@@ -111,7 +111,7 @@ func (c EstimatorConfig) Validate() error {
 		return err
 	}
 	if c.Initial < c.Min || c.Initial > c.Max {
-		return fmt.Errorf("initial concurrency limit %d is outside of %d to %d", c.Initial, c.Min, c.Max)
+		return fmt.Errorf("initial concurrency limit %d must be between %d and %d", c.Initial, c.Min, c.Max)
 	}
 	return nil
 }

@@ -57,9 +57,9 @@ func (l *Link) rate(totals map[string]linkBytes, now mono.Time) (float64, error)
 	switch {
 	case !found && l.Interface != "":
 		names := strings.Join(slices.Sorted(maps.Keys(totals)), ", ")
-		return 0, fmt.Errorf("network: there is no interface %q, only %s", l.Interface, names)
+		return 0, fmt.Errorf("network: interface %q not found; available interfaces: %s", l.Interface, names)
 	case !found:
-		return 0, errors.New("network: there is no interface but loopback: name it in network_interface")
+		return 0, errors.New("network: only the loopback interface was found: set network_interface to use it")
 	case !compared || elapsed <= 0:
 		return 0, errFirst
 	}

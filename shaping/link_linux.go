@@ -31,7 +31,7 @@ func parseNetDev(text string) (map[string]linkBytes, error) {
 		name = strings.TrimSpace(name)
 		fields := strings.Fields(numbers)
 		if len(fields) <= perDirection {
-			return nil, fmt.Errorf("/proc/net/dev: the line of %s is too short", name)
+			return nil, fmt.Errorf("/proc/net/dev: the line for %s is too short", name)
 		}
 		received, receivedErr := strconv.ParseUint(fields[0], 10, 64)
 		sent, sentErr := strconv.ParseUint(fields[perDirection], 10, 64)

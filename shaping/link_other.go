@@ -8,5 +8,5 @@ import (
 )
 
 func readInterfaces() (map[string]linkBytes, error) {
-	return nil, errors.New("not known on " + runtime.GOOS)
+	return nil, errors.New("not supported on " + runtime.GOOS)
 }

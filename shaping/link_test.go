@@ -30,7 +30,7 @@ func TestLinkRate(t *testing.T) {
 	f(Link{Loopback: true}, "10000 <nil>")
 	f(Link{Interface: "eth0", Loopback: true}, "1000 <nil>")
 	f(Link{Interface: "eth1"}, errFirst.Error())
-	f(Link{Interface: "eth9"}, `no interface "eth9", only eth0, eth1, lo, new`)
+	f(Link{Interface: "eth9"}, `interface "eth9" not found; available interfaces: eth0, eth1, lo, new`)
 }
 
 func TestNetworkCountsAsLoad(t *testing.T) {

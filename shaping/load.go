@@ -80,7 +80,7 @@ func (c LoadConfig) Validate() error {
 	var errs []error
 	share := func(name string, v float64) {
 		if !(v >= 0 && v <= 1) {
-			errs = append(errs, fmt.Errorf("%s is %v: use a share above 0 %% and up to 100 %%, or off", name, v))
+			errs = append(errs, fmt.Errorf("%s is %v: use a value above 0%% and up to 100%%, or off", name, v))
 		}
 	}
 	share("cpu", c.CPU)
@@ -96,7 +96,7 @@ func (c LoadConfig) Validate() error {
 		errs = append(errs, fmt.Errorf("network is %v: use a positive number of bytes per second, or off", c.Network))
 	}
 	if c == (LoadConfig{Global: c.Global}) {
-		errs = append(errs, errors.New("all signals are off: leave one on, or leave backpressure out"))
+		errs = append(errs, errors.New("all signals are off: enable at least one, or remove the backpressure section"))
 	}
 	return errors.Join(errs...)
 }

@@ -160,7 +160,7 @@ func (m *Machine) quota(dir string) (float64, error) {
 	}
 	period, err := m.number(dir, "cpu.cfs_period_us")
 	if err == nil && period <= 0 {
-		err = inFile(dir, "cpu.cfs_period_us", errors.New("the quota has no period"))
+		err = inFile(dir, "cpu.cfs_period_us", errors.New("the CPU quota has no period"))
 	}
 	if err != nil {
 		return 0, err

@@ -12,7 +12,7 @@ import (
 	"weir/internal/system"
 )
 
-var errNoMemoryLimit = errors.New("memory: not known on " + runtime.GOOS + " without GOMEMLIMIT")
+var errNoMemoryLimit = errors.New("memory: not available on " + runtime.GOOS + " without GOMEMLIMIT")
 
 // Machine reads this process's CPU and memory utilization. Not safe for concurrent use.
 //

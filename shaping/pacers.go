@@ -41,7 +41,7 @@ func (c PacersConfig) Validate() error {
 		return fmt.Errorf("%d tiers: must be between 1 and %d", len(c.Tiers), maxTiers)
 	}
 	if c.Flows < 1 {
-		return fmt.Errorf("room for %d flows: must be at least 1", c.Flows)
+		return fmt.Errorf("capacity of %d flows: must be at least 1", c.Flows)
 	}
 	if c.Total != 0 || c.Burst != 0 {
 		if err := (PacerConfig{c.Total, c.Burst}).Validate(); err != nil {
@@ -61,7 +61,7 @@ func (t Tier) validate(total int64) error {
 	case t.Rate == 0 && total == 0:
 		return errors.New("set a rate or a total")
 	case t.Guarantee < 0 || t.Weight < 0 || t.Weight > 1e6:
-		return fmt.Errorf("guarantee %d, weight %d: neither may be negative, and the weight is at most 1,000,000", t.Guarantee, t.Weight)
+		return fmt.Errorf("guarantee %d, weight %d: neither may be negative, and the weight must be at most 1,000,000", t.Guarantee, t.Weight)
 	case t.Guarantee > 0 && total == 0:
 		return errors.New("a guarantee needs a total")
 	case t.Guarantee > total || t.Rate > 0 && t.Guarantee > t.Rate:

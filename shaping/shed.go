@@ -288,15 +288,15 @@ func (c ShedConfig) Validate() error {
 	sum := 0.0
 	for b, m := range c.Multipliers {
 		if !(m >= 0 && m <= 1) {
-			errs = append(errs, fmt.Errorf("multiplier of level %d is %v: 0 (never shed) to 1", b, m))
+			errs = append(errs, fmt.Errorf("multiplier for level %d is %v: must be between 0 (never shed) and 1", b, m))
 		}
 		sum += m
 	}
 	if c.Multipliers[Critical] != 0 {
-		errs = append(errs, errors.New("level 0 (critical) is never shed: its multiplier is 0"))
+		errs = append(errs, errors.New("level 0 (critical) is never shed: its multiplier must be 0"))
 	}
 	if c.Rate > 0 && sum == 0 {
-		errs = append(errs, errors.New("no priority level may be shed: give one a multiplier above 0, or shedding_rate 0"))
+		errs = append(errs, errors.New("no priority level can be shed: set at least one multiplier above 0, or set shedding_rate to 0"))
 	}
 	return errors.Join(errs...)
 }

@@ -188,7 +188,7 @@ func TestShedFaults(t *testing.T) {
 	f("load_threshold is 1.1", func(c *ShedConfig) { c.Threshold = 1.1 })
 	f("load_threshold is NaN", func(c *ShedConfig) { c.Threshold = math.NaN() })
 	f("shedding_rate is -1", func(c *ShedConfig) { c.Rate = -1 })
-	f("multiplier of level 2 is 1.5", func(c *ShedConfig) { c.Multipliers[Normal] = 1.5 })
+	f("multiplier for level 2 is 1.5", func(c *ShedConfig) { c.Multipliers[Normal] = 1.5 })
 	f("critical", func(c *ShedConfig) { c.Multipliers[Critical] = 0.1 })
 	f("no priority level", func(c *ShedConfig) { c.Multipliers = [Bands]float64{} })
 	g := func(want string, levels ...PriorityLevel) {
@@ -198,9 +198,9 @@ func TestShedFaults(t *testing.T) {
 		}
 	}
 	g("never shed", PriorityLevel{0, 0.5})
-	g("level 4: 1 (high)", PriorityLevel{4, 0.5})
+	g("level 4: must be 1 (high)", PriorityLevel{4, 0.5})
 	g("level -1", PriorityLevel{-1, 0.5})
-	g("level 2 is there twice", PriorityLevel{2, 0.5}, PriorityLevel{2, 0.6})
+	g("level 2 is listed twice", PriorityLevel{2, 0.5}, PriorityLevel{2, 0.6})
 	m, err := MultipliersOf([]PriorityLevel{{3, 1}, {1, 0.1}})
 	if err != nil || m != [Bands]float64{0, 0.1, 0, 1} {
 		t.Errorf("%v, %v", m, err)

@@ -60,7 +60,7 @@ func TestACMEFleetRenewsWhenTheOrderingGatewayIsKilled(t *testing.T) {
 	eventually(t, acmeTimeout, "a gateway is in the middle of a renewal", func() bool {
 		ordering = slices.IndexFunc(gateways, func(w *weir) bool {
 			log := w.log.String()
-			return strings.LastIndex(log, "ordering a certificate") > strings.LastIndex(log, "certificate from the acme authority")
+			return strings.LastIndex(log, "ordering a certificate") > strings.LastIndex(log, "obtained an ACME certificate")
 		})
 		return ordering >= 0
 	})

@@ -90,13 +90,13 @@ routes:
 	seen{t, string(out)}.has("easy to crack", `new passwords for "bob"`).lacks("$apr1$", "cleo")
 
 	htpasswd("-bp", "bob", "plain")
-	w.awaitStatus("is plain text", true)
+	w.awaitStatus("is in plain text", true)
 	get("acme", "second").has("status 200")
 	out, _ = exec.Command(weirBin, "validate", "-c", w.config).CombinedOutput()
-	seen{t, string(out)}.has(`users:2: the password of "bob" is plain text`, "htpasswd -B")
+	seen{t, string(out)}.has(`users:2: the password for "bob" is in plain text`, "htpasswd -B")
 	htpasswd("-bB", "bob", "new")
 	await("bob", "new", "status 200")
-	w.awaitStatus("is plain text", false)
+	w.awaitStatus("is in plain text", false)
 }
 
 // decide is a forward-auth service that goes by the session cookie.
@@ -282,7 +282,7 @@ routes: [{name: api, pool: up, auth: {require: [jwt], scopes: [read]}}]
 `, map[string]string{"up": serve(t, showRequest).addr, "provider": address})
 	get := func(field string) seen { t.Helper(); return w.send(t, "GET", "/", field) }
 	get(old).has("status 503", "Retry-After")
-	w.awaitStatus("its tokens get 503", true)
+	w.awaitStatus("requests with this issuer's tokens get a 503", true)
 	if up := w.metric("weir_auth_source_up", `name="login"`); up != 0 {
 		t.Errorf("weir_auth_source_up is %v", up)
 	}

@@ -56,7 +56,7 @@ routes:
 		get("/placed?a=1&k=" + acmeKey).has("target /placed?a=1\n").lacks(acmeKey)
 		get("/placed", "Cookie: a=1; c="+acmeKey+"; b=2").has("Cookie: a=1; b=2\r\n").lacks(acmeKey)
 		get("/").has("status 401", "Www-Authenticate: Bearer")
-		get("/", "X-Api-Key: wrong").has("status 401", "not known")
+		get("/", "X-Api-Key: wrong").has("status 401", "not recognized")
 		get("/", "X-Api-Key: "+frozenKey).has("status 403", "suspended")
 
 		trailed, err := http.NewRequest("POST", origin, io.MultiReader(strings.NewReader("of unknown length")))

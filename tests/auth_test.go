@@ -150,7 +150,7 @@ routes:
 
 	// Refusals.
 	get("/").has("status 401", "Www-Authenticate: Bearer realm=\"weir\"\r\n", "X-Api-Key")
-	get("/", "X-Api-Key: wrong").has("status 401", `error="invalid_token"`, "not known")
+	get("/", "X-Api-Key: wrong").has("status 401", `error="invalid_token"`, "not recognized")
 	get("/", "X-Api-Key: "+expiredKey).has("status 401", "expired")
 	get("/", "X-Api-Key: "+frozenKey).has("status 403", "Weir-Reason: forbidden", "suspended")
 	get("/scoped", "X-Api-Key: "+acmeKey).has("status 200")
@@ -314,14 +314,14 @@ routes:
 	get("/", legacy, "legacy", "acme").has("Weir-Customer: acme")
 	w.send(t, "GET", "/", "Authorization: Bearer "+acmeKey).has("Weir-Auth: key")
 	get("/", partner, "corp", "acme").has("status 401", "signature")
-	get("/", corp, "nobody", "acme").has("status 401", "another issuer")
+	get("/", corp, "nobody", "acme").has("status 401", "a different issuer")
 	get("/", corp, "corp", "acme", "aud", "another").has("status 401", "audience")
 	get("/", corp, "corp", "acme", "exp", 1).has("status 401", "expired")
 	get("/", corp, "corp", "frozen").has("status 403", "suspended")
 	get("/", corp, "corp", "").has("status 403", "org.id")
 	get("/", corp, "corp", "a\r\nWeir-Plan: gold").has("status 403")
 	get("/", corp, "corp", "anonymous:192.0.2.1").has("status 403")
-	get("/known", corp, "corp", "stranger").has("status 403", "no customer")
+	get("/known", corp, "corp", "stranger").has("status 403", "not a known customer")
 
 	groups := []string{"staff", "admins"}
 	get("/admin", corp, "corp", "acme", "scope", "read write", "groups", groups).has("status 200", "Weir-Scopes: read write")
@@ -349,7 +349,7 @@ routes:
 	}
 	get("/", ca.pair("a", "acme")).has("Weir-Customer: acme", "Weir-Plan: gold", "Weir-Auth: mtls")
 	get("/", ca.pair("f", "frozen")).has("status 403")
-	get("/email", ca.pair("a", "acme")).has("status 403", "lacks the field email")
+	get("/email", ca.pair("a", "acme")).has("status 403", "is missing the field email")
 	get("/").has("status 401", "Www-Authenticate: Certificate", "a client certificate")
 }
 

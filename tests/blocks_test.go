@@ -57,8 +57,8 @@ func TestAddressRanges(t *testing.T) {
 		w.expectGets(want, "/office", client)
 	}
 	w.expectGets("403 blocked", "/", "192.0.2.1")
-	w.ctl(t, "explain GET /office --remote 10.9.0.1", 0, "may not use this route")
-	w.ctl(t, "explain GET / --remote 192.0.2.1", 0, "may not use this listener")
+	w.ctl(t, "explain GET /office --remote 10.9.0.1", 0, "is not allowed on this route")
+	w.ctl(t, "explain GET / --remote 192.0.2.1", 0, "is not allowed on this listener")
 	for range 3 {
 		w.expectGets("200", "/limited", "10.1.2.3")
 	}
@@ -84,7 +84,7 @@ func TestBlocks(t *testing.T) {
 	w.ctl(t, "explain GET / --remote 203.0.113.9", 0, "ip=203.0.113.0/24 until", "scraper", "blocked: 403")
 	w.ctl(t, "check --key x -m ip=203.0.113.9", 1, "ip=203.0.113.0/24 until")
 	w.ctl(t, "unblock ip=203.0.113.9", 1, "part of the blocked range 203.0.113.0/24")
-	w.ctl(t, "block ip=203.0.113.9/2", 1, "bits beyond its length")
+	w.ctl(t, "block ip=203.0.113.9/2", 1, "has host bits set")
 	w.ctl(t, "block usr=eve", 1, "there is no dimension")
 	w.ctl(t, "block user=eve --for -1h", 1, "must expire in the future")
 

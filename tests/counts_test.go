@@ -28,22 +28,22 @@ policies: [{name: file, algorithm: quota, limit: 10, window: %s}]
 		return body
 	}
 	apply("", "limit: 10, window: month")
-	if body := apply("", "limit: 20, window: month"); strings.Contains(body, "anew") {
+	if body := apply("", "limit: 20, window: month"); strings.Contains(body, "counts are reset") {
 		t.Errorf("a higher limit: %s", body)
 	}
 	for _, query := range []string{"?dry_run=true", ""} {
-		if body := apply(query, "limit: 20, window: day"); !strings.Contains(body, "policy stored: counts start anew") {
+		if body := apply(query, "limit: 20, window: day"); !strings.Contains(body, "policy stored: counts are reset") {
 			t.Errorf("another period%s: %s", query, body)
 		}
 	}
 
 	// An editor's save reloads the file before weir reload does, which must still warn.
 	w.writeConfig(fmt.Sprintf(config, "week"))
-	eventually(t, 10*time.Second, "the log warns", func() bool { return strings.Contains(w.log.String(), "policy file: counts start anew") })
-	if _, body := w.admin("POST", "/api/v1/config/reload", ""); !strings.Contains(body, "policy file: counts start anew") {
+	eventually(t, 10*time.Second, "the log warns", func() bool { return strings.Contains(w.log.String(), "policy file: counts are reset") })
+	if _, body := w.admin("POST", "/api/v1/config/reload", ""); !strings.Contains(body, "policy file: counts are reset") {
 		t.Errorf("reload: %s", body)
 	}
-	if _, body := w.admin("POST", "/api/v1/config/reload", ""); strings.Contains(body, "anew") {
+	if _, body := w.admin("POST", "/api/v1/config/reload", ""); strings.Contains(body, "counts are reset") {
 		t.Errorf("a second reload: %s", body)
 	}
 }

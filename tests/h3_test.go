@@ -323,7 +323,7 @@ func TestHTTP3SlowClients(t *testing.T) {
 		t.Fatalf("a silent upload: %v %v", resp, err)
 	}
 	resp.Body.Close()
-	if answer, _ := io.ReadAll(halfHead); !bytes.Contains(answer, []byte("did not arrive in time")) {
+	if answer, _ := io.ReadAll(halfHead); !bytes.Contains(answer, []byte("timed out reading the request headers")) {
 		t.Errorf("half a head: %q", answer)
 	}
 	for what, done := range map[string]<-chan struct{}{"the unread download": ended, "the idle connection": c.Context().Done()} {
@@ -472,7 +472,7 @@ func TestHTTP3ShutdownTimeout(t *testing.T) {
 	if _, err := io.ReadAll(resp.Body); !errors.As(err, new(*http3.Error)) {
 		t.Errorf("the client isn't told that its response was cut: %v", err)
 	}
-	if r.wait(10 * time.Second); !strings.Contains(r.log.String(), "1 connections were cut") {
+	if r.wait(10 * time.Second); !strings.Contains(r.log.String(), "1 connections were closed") {
 		t.Error("the log doesn't count the request")
 	}
 }

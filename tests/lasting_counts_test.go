@@ -115,13 +115,13 @@ func TestRestartAndRenameRefillNothing(t *testing.T) {
 		for i := range len(kinds) * len(scopes) {
 			w.expectLeft(fmt.Sprint(edit[0], i), 8-2*round)
 		}
-		w.warns("anew", false)
+		w.warns("counts are reset", false)
 	}
 	w.stop()
 	w.writeConfig(config("c", "x", "UTC"))
 	noError(t, os.Truncate(filepath.Join(w.dir, "data", "buckets.state"), 10))
 	w = w.again()
-	w.warns("policy c0: counts start anew, because they belong to the name b0", true)
+	w.warns("policy c0: counts are reset, because they are stored under the old name b0", true)
 	w.warns("slow-refilling buckets were reset", true)
 }
 

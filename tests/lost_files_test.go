@@ -97,7 +97,7 @@ func TestReadOnlyControlFile(t *testing.T) {
 	w.answers(200, 429)
 	noError(t, os.WriteFile(w.dir+"/p.yaml", []byte("{name: p, limit: 9}"), 0o600))
 	for _, command := range []string{"policies apply -f p.yaml", "policies delete p", "changes revert 3"} {
-		w.ctl(t, command, 0, "warning:", "a restart loses it", "control.db")
+		w.ctl(t, command, 0, "warning:", "will be lost on restart", "control.db")
 	}
 }
 
@@ -147,7 +147,7 @@ func TestEmptiedQuotaFile(t *testing.T) {
 	w.stop()
 
 	noError(t, os.Truncate(w.dataFile("quota.db"), 0))
-	w.againUnready("stored quotas are not in force", "quota.db has been emptied")
+	w.againUnready("stored quotas are not active", "quota.db has been emptied")
 }
 
 func TestEmptiedQuotaFileInACluster(t *testing.T) {

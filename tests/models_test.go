@@ -186,7 +186,7 @@ func TestModelRecipe(t *testing.T) {
 		return strings.Contains(status, text)
 	}
 	f("/v1/messages", `{"stream":true}`, "cut", 200, 5+4096)
-	eventually(t, 10*time.Second, "the cut stream in the status", func() bool { return says("was cut off") })
+	eventually(t, 10*time.Second, "the cut stream in the status", func() bool { return says("was truncated") })
 	f(chat, `{"stream":true}`, "no usage", 200, 5+4096)
 	if n := w.metric("weir_limiter_settles_total", `policy="tokens"`, `result="estimated"`); n != 2 {
 		t.Errorf("%v requests paid the estimate", n)

@@ -97,7 +97,7 @@ routes:
 		download(false, "/file-left", func(body io.Reader) { body.(io.Closer).Close() })
 		wg.Wait()
 		for _, end := range []string{"up", "file"} {
-			v.logged("/brief/"+end, "gateway: the client was silent for longer than body_timeout")
+			v.logged("/brief/"+end, "gateway: the client sent no data for longer than body_timeout")
 			v.logged("/brisk/"+end, "gateway: the client was slower than body_min_rate")
 		}
 		v.logged("/file-left", `"client: `)

@@ -339,8 +339,8 @@ func TestPermitsSplit(t *testing.T) {
 		r.load(c, 500*time.Millisecond+long)
 		r.expectPeak(db, c, 0, time.Since(c.begin), 2*fewWorkers, "in the split")
 		r.expectServed(c, recovery, long, "0", "1")
-		f.nodes[1].awaitProblem("node-2 ", "it has permits of its own")
-		f.nodes[2].awaitProblem("node-0 ", "it has permits of its own")
+		f.nodes[1].awaitProblem("node-2 ", "its permits are not shared")
+		f.nodes[2].awaitProblem("node-0 ", "its permits are not shared")
 
 		cut(0)
 		f.awaitShared()

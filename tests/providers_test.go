@@ -51,7 +51,7 @@ func TestProviderRecipes(t *testing.T) {
 	f(realm, claims{"aud": "api", "organization": []string{"acme", "globex"}}, "status 403")
 	object := claims{"aud": "api", "organization": claims{"acme": claims{"id": "1"}}}
 	f(realm, object, "status 403")
-	w.send(t, "GET", path, "Authorization: Bearer "+key.token(t, object)).has("a list of one name, not an object")
+	w.send(t, "GET", path, "Authorization: Bearer "+key.token(t, object)).has("a one-item list, not an object")
 	f("shop.eu.auth0.com/", claims{"aud": []string{"https://api.example.com"}, "org_id": "org_9yb"}, "Weir-Customer: org_9yb")
 	f(entra(tenant), claims{"aud": "API_CLIENT_ID", "tid": tenant, "groups": groups}, "Weir-Customer: "+tenant)
 	f(entra(stranger), claims{"aud": "API_CLIENT_ID", "tid": stranger}, "status 401")
@@ -104,7 +104,7 @@ routes:
 	two := []string{"acme", "globex"}
 	f("/direct", "acme", "status 200")
 	f("/direct", []string{"acme"}, "status 429")
-	f("/direct", two, "a limit reads the claim org")
+	f("/direct", two, "a limit uses the claim org")
 	f("/direct", map[string]any{"acme": map[string]any{}}, "status 403")
 	f("/copy", two, "status 403")
 	f("/child", two, "status 403")

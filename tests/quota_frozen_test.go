@@ -112,7 +112,7 @@ func TestQuotaFrozenDisk(t *testing.T) {
 	quota := func(name string, most time.Duration) {
 		t.Helper()
 		status, body := admin("POST", "/api/v1/policies", `{"name":"`+name+`","algorithm":"quota","limit":1,"window":"month","routes":["q"]}`, most)
-		if status < 400 || !strings.Contains(body, "has not answered") {
+		if status < 400 || !strings.Contains(body, "has not responded") {
 			t.Errorf("a new quota: %d %s", status, body)
 		}
 		if _, body := admin("GET", "/api/v1/policies", "", time.Second); strings.Contains(body, name) {
@@ -142,12 +142,12 @@ func TestQuotaFrozenDisk(t *testing.T) {
 	if resp, _ := fetch(t, "GET", w.url("/q"), ""); left(resp, "other") < 0 {
 		t.Error("the policy that was added is not in force")
 	}
-	if !strings.Contains(w.log.String(), "does not answer") {
+	if !strings.Contains(w.log.String(), "is not responding") {
 		t.Error("the log does not say that the disk hangs")
 	}
 	w.signal(syscall.SIGTERM)
 	w.endsWithin(3 * time.Second)
-	if log := w.log.String(); !strings.Contains(log, "is forgotten") {
+	if log := w.log.String(); !strings.Contains(log, "are lost") {
 		t.Error("the log does not say what is forgotten")
 	}
 	d.thaw()

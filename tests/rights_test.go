@@ -89,7 +89,7 @@ func TestRestoreNamesEarlierPlans(t *testing.T) {
 func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, customersConfig+`cluster: {enabled: true, bind: "@gossip"}`, nil)
-	const alone = "warning: the change holds only at g"
+	const alone = "warning: the change applies only to g"
 	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,"+acmeKey+"\nbolt,NULL\n"), 0o600))
 	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 1, new customers: 2", alone)
 	w.keyGets(t, 401, "NULL")
@@ -114,7 +114,7 @@ func TestSuccessOfACommandMeansItsEffect(t *testing.T) {
 	}
 	w.keyGets(t, 200, acmeKey)
 	w.ctl(t, "api-keys revoke "+acmeKey, 0, alone)
-	w.apiShows("POST", "api-keys/"+keyIDOf(acmeKey)+"/revoke", "", 200, "holds only at g")
+	w.apiShows("POST", "api-keys/"+keyIDOf(acmeKey)+"/revoke", "", 200, "applies only to g")
 
 	w.rewrite(t, "{name: free}, ", "")
 	w.ctl(t, "reload", 0, `the plan "free" is not in the configuration file, so requests from 2 customers (acme, bolt)`)

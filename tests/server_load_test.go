@@ -106,7 +106,7 @@ func TestServerLoadSaysWhatIsMissing(t *testing.T) {
 			return strings.Contains(w.reportedLoad().Unreported["model"], want) && strings.Contains(w.log.String(), "pool=model")
 		})
 	}
-	says("/stream", "no ORCA load report")
+	says("/stream", "do not include an ORCA load report")
 	says("/", "only named_metrics.kv_cache_usage_perc, named_metrics.num_requests_waiting")
 }
 

@@ -64,7 +64,7 @@ func TestSpellingsOfAGuardedPath(t *testing.T) {
 	f("/LOGIN/", "", "/LOGIN/")
 	f("/login;1", "", "429")
 
-	w.ctl(t, "explain GET /Admin/users", 0, "may read the path as /admin/users")
+	w.ctl(t, "explain GET /Admin/users", 0, "may interpret the path as /admin/users")
 }
 
 // TestLongSpellingsAtExpress first asks Express which spellings it serves as a guarded path. The gateway must let none of them pass.

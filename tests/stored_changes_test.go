@@ -75,7 +75,7 @@ func TestStoredChangesSurviveRestarts(t *testing.T) {
 	w.apiShows("POST", "config/reload", "", 200)
 	w.apiShows("DELETE", "policies/p", "", 204)
 	w.apiShows("DELETE", "policies/p", "", 409)
-	if w.stop(); strings.Count(w.log.String(), "does not fit") != 1 {
+	if w.stop(); strings.Count(w.log.String(), "a stored change conflicts") != 1 {
 		t.Errorf("the misfit is not logged once:\n%s", w.log.String())
 	}
 }

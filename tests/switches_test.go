@@ -126,11 +126,11 @@ func TestSwitchesCommand(t *testing.T) {
 	for _, step := range []struct{ command, prints, header string }{
 		{"switches set beta --share 10%", "by: is missing", "search"},
 		{"switches set beta --share 99% --by user --off-above 1 --routes all --note trial", "created feature flag", "beta,search"},
-		{"switches list user=1", "on, this user is in the 99% share", "beta,search"},
+		{"switches list user=1", "on, this user is in the 99% rollout", "beta,search"},
 		{"switches list usr=1", "there is no dimension", "beta,search"},
 		{"explain GET / -H X-User:1", "beta: on", "beta,search"},
 		{"switches set beta off", "99%", "search"},
-		{"switches set search false", "its state is off", ""},
+		{"switches set search false", "the flag is turned off", ""},
 		{"switches delete search", "deleted search", "search"},
 		{"switches delete search", "file", "search"},
 		{"switches", "dark", "search"},

@@ -46,7 +46,7 @@ func TestACMEWithPebble(t *testing.T) {
 	}
 	stop := run(t, store)
 	for range 2 {
-		log.wait(t, `msg="certificate from the acme authority"`)
+		log.wait(t, `msg="obtained an ACME certificate"`)
 	}
 	serials := map[string]string{}
 	for _, name := range []string{byTLS, byHTTP} {
@@ -82,8 +82,8 @@ func TestACMEWithPebble(t *testing.T) {
 		}
 		if round == 0 {
 			run(t, second)
-			log.wait(t, "acme certificate is current")
-			log.wait(t, "acme certificate is current")
+			log.wait(t, "ACME certificate is up to date")
+			log.wait(t, "ACME certificate is up to date")
 		}
 	}
 	if n := authority.orders(); n != orders {
@@ -123,8 +123,8 @@ func TestACMEFailureIsLoggedAndRetried(t *testing.T) {
 	store := acmeStore(t, ACMEOptions{Domains: []string{"a.example"}, Directory: fmt.Sprintf("https://127.0.0.1:%d/dir", freePort(t))}, log.logger())
 	store.timing.acmeRetry = time.Millisecond
 	stop := run(t, store)
-	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=")
-	log.wait(t, "no certificate from the acme authority", "domain=a.example", "retry=")
+	log.wait(t, "cannot obtain an ACME certificate", "domain=a.example", "retry=")
+	log.wait(t, "cannot obtain an ACME certificate", "domain=a.example", "retry=")
 	stop()
 }
 

@@ -36,7 +36,7 @@ func (a *acmeClient) accountKey(ctx context.Context, store SharedStore) (crypto.
 	}
 	if parseAccountKey(own) == nil {
 		if err := a.dir.create(accountFile, text); err != nil {
-			a.log.Warn("the acme account key was not saved", "error", err)
+			a.log.Warn("cannot save the ACME account key", "error", err)
 		}
 	}
 	return parseAccountKey(text), nil

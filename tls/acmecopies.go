@@ -49,7 +49,7 @@ func (c *certCopies) adopt(cert *issued) bool {
 // load adopts what another gateway has stored.
 func (c *certCopies) load() {
 	if cert := c.owner.stored(c.names); c.adopt(cert) {
-		c.owner.log.Info("certificate from another gateway", "domain", c.names.String(), "not_after", cert.Leaf.NotAfter)
+		c.owner.log.Info("loaded a certificate from another gateway", "domain", c.names.String(), "not_after", cert.Leaf.NotAfter)
 	}
 }
 
@@ -70,7 +70,7 @@ func (c *certCopies) synchronize(ctx context.Context) bool {
 		warning = c.write(ctx)
 	}
 	if previous, _ := c.warning.Swap(warning).(string); previous == "" && warning != "" && ctx.Err() == nil {
-		c.owner.log.Warn("an acme certificate is served but not stored", "warning", warning)
+		c.owner.log.Warn("an ACME certificate is in use but could not be stored", "warning", warning)
 	}
 	return warning == ""
 }

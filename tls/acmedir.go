@@ -67,7 +67,7 @@ func checkCacheDir(dir string) error {
 	}
 	f, err := os.CreateTemp(dir, ".write-check-*")
 	if err != nil {
-		return fmt.Errorf("acme: cache directory %s cannot be written: %w", dir, err)
+		return fmt.Errorf("acme: cache directory %s is not writable: %w", dir, err)
 	}
 	f.Close()
 	return os.Remove(f.Name())

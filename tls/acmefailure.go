@@ -25,10 +25,10 @@ const (
 	maxRateLimit   = 24 * time.Hour // of a Retry-After that is honoured
 )
 
-const storeAdvice = "the order needs the control store: see `weir control status`"
+const storeAdvice = "ordering a certificate requires the control store: see `weir control status`"
 
 var (
-	errUnusable    = errors.New("the new certificate lacks a name, or is already due for renewal")
+	errUnusable    = errors.New("the new certificate is missing a requested domain, or is already due for renewal")
 	errUndelivered = errors.New("the certificate was requested but not delivered")
 )
 
@@ -63,21 +63,21 @@ func explainOrder(err error) orderFailure {
 	case errors.Is(err, errUnusable):
 		return orderFailure{advice: "check this machine's clock"}
 	case errors.Is(err, errUndelivered): // it may have been issued, so the next order waits as after a refusal
-		return orderFailure{advice: "check the authority's status, and this machine's connection to it"}
+		return orderFailure{advice: "check the CA's status, and this machine's connection to it"}
 	case challenge.kind == challengeDNS:
-		return orderFailure{advice: "check tls.acme.dns, and that the authority can see the zone's TXT records"}
+		return orderFailure{advice: "check tls.acme.dns, and that the CA can see the zone's TXT records"}
 	case refused && isRateLimit(refusal):
 		wait, _ := acme.RateLimit(refusal)
-		return orderFailure{advice: "the authority's rate limit is reached", retryAfter: min(wait, maxRateLimit)}
+		return orderFailure{advice: "the CA's rate limit was reached", retryAfter: min(wait, maxRateLimit)}
 	case refused && refusal.StatusCode >= http.StatusInternalServerError:
-		advice := fmt.Sprintf("the authority is failing with status %d", refusal.StatusCode)
+		advice := fmt.Sprintf("the CA returned status %d", refusal.StatusCode)
 		return orderFailure{advice: advice, outage: true, responded: true}
 	case refused:
-		return orderFailure{advice: "the authority refuses the request: check tls.acme.directory, email and domains"}
+		return orderFailure{advice: "the CA rejected the request: check tls.acme.directory, email and domains"}
 	case unanswered:
 		return orderFailure{advice: explainCall(call), outage: true}
 	case errors.As(err, new(*acme.OrderError)), unproven:
-		return orderFailure{advice: "check that the domain's DNS leads here and ports 80 or 443 are reachable"}
+		return orderFailure{advice: "check that the domain's DNS points to this gateway and that port 80 or 443 is reachable"}
 	}
 	return orderFailure{advice: "the order failed: check that tls.acme.directory is an ACME directory"}
 }
@@ -90,15 +90,15 @@ func isRateLimit(refusal *acme.Error) bool {
 func explainCall(err *url.Error) string {
 	switch {
 	case errors.As(err, new(*net.DNSError)):
-		return "the authority's name cannot be resolved: check tls.acme.directory and this machine's resolver"
+		return "the CA's host name cannot be resolved: check tls.acme.directory and this machine's resolver"
 	case errors.As(err, new(*stdtls.CertificateVerificationError)):
-		return "the authority's certificate is not trusted: check tls.acme.ca and tls.acme.server_name"
+		return "the CA's certificate is not trusted: check tls.acme.ca and tls.acme.server_name"
 	case errors.As(err, new(stdtls.RecordHeaderError)):
-		return "the authority does not speak TLS: check tls.acme.directory"
+		return "the CA does not speak TLS: check tls.acme.directory"
 	case err.Timeout():
-		return "the authority does not respond in time: check that this machine may connect to it"
+		return "the CA did not respond in time: check that this machine can connect to it"
 	}
-	return "the authority cannot be reached: check tls.acme.directory, and that this machine may connect to it"
+	return "the CA cannot be reached: check tls.acme.directory, and that this machine can connect to it"
 }
 
 // orderRetry spaces one domain's attempts. Outages and refusals back off separately, so that an outage in between does

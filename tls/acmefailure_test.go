@@ -29,13 +29,13 @@ func TestOrderFailuresAreExplainedAndSpaced(t *testing.T) {
 		advice      string
 		least, most int // attempts in the first hour
 	}{
-		{call(syscall.ECONNREFUSED), "the authority cannot be reached", 360, 730},
+		{call(syscall.ECONNREFUSED), "the CA cannot be reached", 360, 730},
 		{call(&net.DNSError{}), "name cannot be resolved", 360, 730},
 		{call(&stdtls.CertificateVerificationError{}), "tls.acme.ca", 360, 730},
-		{call(context.DeadlineExceeded), "does not respond in time", 360, 730},
+		{call(context.DeadlineExceeded), "did not respond in time", 360, 730},
 		{&acme.Error{StatusCode: http.StatusBadGateway}, "status 502", 80, 180},
 		{limited, "rate limit", 1, 1},
-		{&acme.Error{StatusCode: http.StatusForbidden}, "refuses the request", 5, 6},
+		{&acme.Error{StatusCode: http.StatusForbidden}, "rejected the request", 5, 6},
 		{challengeError{challengeHTTP, errors.New("404")}, "the domain's DNS", 5, 6},
 		{challengeError{challengeDNS, errors.New("no record")}, "tls.acme.dns", 5, 6},
 		{storeError{call(syscall.ECONNREFUSED)}, "control store", 80, 180},
@@ -78,13 +78,13 @@ func TestFirstCertificateFollowsAnOutageAtOnce(t *testing.T) {
 	serveOn(t, listener, MuxOptions{TLS: store}, describe)
 	run(t, store)
 	for range 2 {
-		log.wait(t, "the authority cannot be reached", "connection refused")
+		log.wait(t, "the CA cannot be reached", "connection refused")
 	}
 	if got := store.ACMEFailure(domain); !strings.Contains(got, "connection refused") {
 		t.Errorf("the failure is %q", got)
 	}
 	back.Store(true)
-	log.wait(t, `msg="certificate from the acme authority"`)
+	log.wait(t, `msg="obtained an ACME certificate"`)
 	if got := visit(t, listener.Addr().String(), &stdtls.Config{RootCAs: authority.roots, ServerName: domain}); got.err != nil {
 		t.Error(got.err)
 	}

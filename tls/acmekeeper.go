@@ -37,7 +37,7 @@ type keeper struct {
 func (k *keeper) run(ctx context.Context, t timing) {
 	k.retry = newOrderRetry(t)
 	if k.untilDue() > 0 {
-		k.log.Debug("acme certificate is current", "domain", k.names.String(), "not_after", k.current.Load().Leaf.NotAfter)
+		k.log.Debug("ACME certificate is up to date", "domain", k.names.String(), "not_after", k.current.Load().Leaf.NotAfter)
 	}
 	for ctx.Err() == nil {
 		changed := k.store.Changed()
@@ -120,7 +120,8 @@ func (k *keeper) acquire(ctx context.Context, seen orderState) *orderLease {
 	if time.Since(k.downSince) < aloneAfter || !k.current.Load().overdue() {
 		return nil
 	}
-	k.log.Warn("ordering without the control store, so only this gateway can answer the challenge", "domain", k.names.String(), "error", err)
+	k.log.Warn("ordering a certificate without the control store, "+
+		"so only this gateway can answer the challenge", "domain", k.names.String(), "error", err)
 	lease, _ = acquireLease(ctx, &k.alone, name, parseOrder(k.alone.Get(name))) // this keeper is the only writer
 	return lease
 }
@@ -137,7 +138,7 @@ func (k *keeper) place(ctx context.Context, o *order) error {
 		return err
 	}
 	k.adopt(cert)
-	k.log.Info("certificate from the acme authority", "domain", k.names.String(), "not_after", cert.Leaf.NotAfter)
+	k.log.Info("obtained an ACME certificate", "domain", k.names.String(), "not_after", cert.Leaf.NotAfter)
 	due := k.untilDue() <= 0
 	k.synchronize(ctx)
 	if due { // without a pause, orders would follow each other up to the authority's rate limit
@@ -159,6 +160,6 @@ func (k *keeper) fail(ctx context.Context, err error) orderState {
 	}
 	text := fmt.Sprintf("%s (%.2000v)", failure.advice, err)
 	k.failure.Store(text)
-	k.log.Error("no certificate from the acme authority: "+failure.advice, "domain", k.names.String(), "error", err, "retry", pause)
+	k.log.Error("cannot obtain an ACME certificate: "+failure.advice, "domain", k.names.String(), "error", err, "retry", pause)
 	return orderState{Failure: text, Refusals: k.retry.refusals, Pause: pause}
 }

@@ -88,7 +88,7 @@ func (o *order) prove(ctx context.Context, placed *acme.Order, kind string) erro
 		}
 		i := slices.IndexFunc(authorization.Challenges, func(c *acme.Challenge) bool { return c.Type == kind && isToken(c.Token) })
 		if i < 0 {
-			return challengeError{kind, errors.New("the authority does not offer this challenge")}
+			return challengeError{kind, errors.New("the CA does not offer this challenge")}
 		}
 		pending[url] = authorization.Challenges[i]
 		if err := o.addProof(ctx, &all, pending[url]); err != nil {

@@ -52,9 +52,9 @@ func TestClientConfigErrors(t *testing.T) {
 		}
 	}
 	f(ClientOptions{CA: "gone.pem"}, "CA file gone.pem does not exist")
-	f(ClientOptions{CA: junk}, "holds no certificate")
+	f(ClientOptions{CA: junk}, "contains no certificate")
 	f(ClientOptions{Cert: a.Cert}, "both the certificate and the key")
 	f(ClientOptions{Key: a.Key}, "both the certificate and the key")
-	f(ClientOptions{Cert: a.Cert, Key: b.Key}, "belong together")
+	f(ClientOptions{Cert: a.Cert, Key: b.Key}, "are not a pair")
 	f(ClientOptions{Cert: a.Cert, Key: "gone.key"}, "key file gone.key does not exist")
 }

@@ -68,8 +68,8 @@ func parsePair(p Pair, certPEM, keyPEM []byte, sum digest) (*pair, error) {
 	}
 	leaf := cert.Leaf
 	if len(leaf.DNSNames) == 0 && len(leaf.IPAddresses) == 0 {
-		return nil, fmt.Errorf("certificate %s has no subject alternative names (clients ignore the common name): "+
-			"issue it again with the host names as DNS names", p.Cert)
+		return nil, fmt.Errorf("certificate %s has no subject alternative names (clients "+
+			"ignore the common name): reissue it with the host names as DNS names", p.Cert)
 	}
 	names := make([]string, 0, len(leaf.DNSNames))
 	for _, n := range leaf.DNSNames {

@@ -144,7 +144,7 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 		c, err := m.ln.Accept()
 		if err == nil {
 			if failures > 0 {
-				m.opts.Load().Log.Info("accepting again", "address", m.ln.Addr(), "failures", failures)
+				m.opts.Load().Log.Info("accepting connections again", "address", m.ln.Addr(), "failures", failures)
 				failures, pause = 0, 0
 			}
 			m.admit(c, handle)
@@ -231,7 +231,7 @@ func (m *Mux) run(c *Conn, handle func(*Conn)) {
 	defer func() {
 		if p := recover(); p != nil {
 			_ = c.Close() // whatever state it is in
-			o.Log.Error("panic in a connection", "panic", p, "stack", string(debug.Stack()))
+			o.Log.Error("panic while serving a connection", "panic", p, "stack", string(debug.Stack()))
 		}
 		if !detached {
 			m.clients.leave(c.client)
@@ -297,7 +297,7 @@ func (m *Mux) refuseHeader(c *Conn, o *MuxOptions) bool {
 	}
 	if opensProxyHeader(first[:n]) {
 		m.proxy.Add(1)
-		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "proxy_protocol", "error", "PROXY header from a peer that is not trusted")
+		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "proxy_protocol", "error", "PROXY header from an untrusted peer")
 		return false
 	}
 	return true

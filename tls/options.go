@@ -94,15 +94,15 @@ func (o Options) normalize() (Options, error) {
 		return o, fmt.Errorf("minimum version %s: use TLS 1.2 or 1.3", stdtls.VersionName(o.MinVersion))
 	}
 	if o.ClientAuth > Require {
-		return o, fmt.Errorf("client authentication mode %d is not known", o.ClientAuth)
+		return o, fmt.Errorf("unknown client authentication mode %d", o.ClientAuth)
 	}
 	if o.ClientAuth != None && o.ClientCA == "" {
-		return o, errors.New("client authentication needs a CA file: name the PEM file of the roots that sign client certificates")
+		return o, errors.New("client authentication needs a CA file: specify a PEM file with the CAs that sign client certificates")
 	}
 	if !o.ACME.Enabled {
 		o.ACME = ACMEOptions{}
 		if len(o.Certificates) == 0 {
-			return o, errors.New("no certificates: name certificate and key files, or enable acme")
+			return o, errors.New("no certificates: specify certificate and key files, or enable acme")
 		}
 		return o, nil
 	}
@@ -125,7 +125,7 @@ func (o ACMEOptions) normalize() (ACMEOptions, error) {
 	for _, d := range o.Domains {
 		host, wildcard := strings.CutPrefix(d, "*.")
 		if wildcard && o.DNS == nil {
-			return o, fmt.Errorf("acme: domain %q: a wildcard needs DNS-01: configure that, or list exact names", d)
+			return o, fmt.Errorf("acme: domain %q: a wildcard requires DNS-01: configure tls.acme.dns, or list exact names", d)
 		}
 		name, err := idna.Lookup.ToASCII(strings.TrimSuffix(host, "."))
 		if err != nil || !strings.Contains(name, ".") {

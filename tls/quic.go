@@ -57,7 +57,7 @@ func (m *Mux) CountFailedHandshake() { m.handshake.Add(1) }
 func (m *Mux) QUICConfig(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
 	store := m.opts.Load().TLS
 	if store == nil {
-		return nil, errors.New("the listener no longer speaks TLS")
+		return nil, errors.New("the listener no longer uses TLS")
 	}
 	v := store.view.Load()
 	if other, err := v.choose(hello); other != nil || err != nil {

@@ -44,10 +44,10 @@ func TestShortCertificatesSurviveAFailedRenewal(t *testing.T) {
 	serveOn(t, tlsListener, MuxOptions{TLS: store}, describe)
 	challenges(t, httpListener, store, new(lockedBuffer))
 	run(t, store)
-	log.wait(t, "no certificate from the acme authority", "outage")
+	log.wait(t, "cannot obtain an ACME certificate", "outage")
 	back.Store(true)
 	for range domains {
-		log.wait(t, `msg="certificate from the acme authority"`)
+		log.wait(t, `msg="obtained an ACME certificate"`)
 	}
 	a := store.view.Load().acme
 	for _, d := range domains {

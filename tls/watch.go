@@ -137,11 +137,11 @@ func (s *Store) refreshPairLocked(p *pair) (*pair, []report) {
 	}
 	if err != nil {
 		s.bad[p.files] = sum
-		return nil, []report{{slog.LevelError, "changed certificate is not used, keeping the previous one",
+		return nil, []report{{slog.LevelError, "changed certificate cannot be used, keeping the previous one",
 			[]any{"error", err, "not_after", p.cert.Leaf.NotAfter}}}
 	}
 	delete(s.bad, p.files)
-	return next, append(warningReports(next.warnings), report{slog.LevelInfo, "certificate picked up",
+	return next, append(warningReports(next.warnings), report{slog.LevelInfo, "certificate reloaded",
 		[]any{"file", p.files.Cert, "names", next.names, "not_after", next.cert.Leaf.NotAfter}})
 }
 
@@ -165,11 +165,11 @@ func (s *Store) refreshClientCALocked(v *view) (changed bool, reports []report) 
 	}
 	if err != nil {
 		s.badClientCA = sum
-		return false, []report{{slog.LevelError, "changed client CA is not used, keeping the previous one", []any{"error", err}}}
+		return false, []report{{slog.LevelError, "changed client CA cannot be used, keeping the previous one", []any{"error", err}}}
 	}
 	v.clientSum = sum
 	v.clientRoots = roots.Pool()
 	s.badClientCA = digest{}
 	return true, append(warningReports(roots.Warnings(time.Now())),
-		report{slog.LevelInfo, "client CA picked up, session tickets dropped", []any{"file", v.o.ClientCA}})
+		report{slog.LevelInfo, "client CA reloaded, session tickets dropped", []any{"file", v.o.ClientCA}})
 }

@@ -27,18 +27,18 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 
 	// Half-written: the former one stays and the log says so.
 	must(t, os.WriteFile(a.Cert, certPEM[:len(certPEM)/2], 0o600))
-	log.wait(t, "changed certificate is not used", a.Cert)
+	log.wait(t, "changed certificate cannot be used", a.Cert)
 	if got := serialOf("a.example"); got != first {
 		t.Errorf("a half-written certificate replaced a good one")
 	}
 	// Whole, but the key is still the former one's.
 	must(t, os.WriteFile(a.Cert, certPEM, 0o600))
-	log.wait(t, "changed certificate is not used", "belong together")
+	log.wait(t, "changed certificate cannot be used", "are not a pair")
 	if got := serialOf("a.example"); got != first {
 		t.Errorf("a certificate without its key replaced a good one")
 	}
 	must(t, os.WriteFile(a.Key, keyPEM, 0o600))
-	log.wait(t, "certificate picked up", a.Cert)
+	log.wait(t, "certificate reloaded", a.Cert)
 	if got := serialOf("a.example"); got == first || got != serialOf("more.example") {
 		t.Errorf("the changed certificate is not in force")
 	}
@@ -47,7 +47,7 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 	}
 	// Gone: stays.
 	must(t, os.Remove(a.Cert))
-	log.wait(t, "changed certificate is not used", "does not exist")
+	log.wait(t, "changed certificate cannot be used", "does not exist")
 	serialOf("a.example")
 	// Replaced by rename, as certbot and editors do.
 	tmp := filepath.Join(c.dir, "tmp")
@@ -55,7 +55,7 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 	must(t, os.WriteFile(a.Key, keyPEM, 0o600))
 	must(t, os.WriteFile(tmp, certPEM, 0o600))
 	must(t, os.Rename(tmp, a.Cert))
-	log.wait(t, "certificate picked up", a.Cert)
+	log.wait(t, "certificate reloaded", a.Cert)
 	stop()
 }
 
@@ -77,7 +77,7 @@ func TestMountedSecretIsPickedUp(t *testing.T) {
 	store := newStore(t, Options{Certificates: []Pair{p}, Log: log.logger()})
 	stop := run(t, store)
 	version("..2")
-	log.wait(t, "certificate picked up")
+	log.wait(t, "certificate reloaded")
 	stop()
 }
 
@@ -137,6 +137,6 @@ func TestReloadMovesTheWatch(t *testing.T) {
 	must(t, store.Reload(o))
 	certPEM, keyPEM := d.pem(ask{names: []string{"b.example"}})
 	writePair(t, b, certPEM, keyPEM)
-	log.wait(t, "certificate picked up", b.Cert)
+	log.wait(t, "certificate reloaded", b.Cert)
 	stop()
 }

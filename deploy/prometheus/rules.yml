@@ -59,62 +59,62 @@ groups:
         expr: (count(up{job="weir"}) or vector(0)) == 0
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "The job weir has no targets."}
+        annotations: {summary: "The weir job has no targets."}
       - alert: WeirServerErrors
         expr: route:weir_http_errors:ratio_rate3m > 0.05
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "Over 5% of the requests on route {{ $labels.route }} end in 5xx."}
+        annotations: {summary: "Over 5% of the requests on route {{ $labels.route }} return a 5xx status."}
       - alert: WeirRouteFailing
         expr: route:weir_http_failures:ratio_rate3m > 0.05
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "Over 5% of the requests or gRPC calls on route {{ $labels.route }} fail."}
+        annotations: {summary: "Over 5% of the requests or gRPC calls on route {{ $labels.route }} are failing."}
       - alert: WeirPoolDown
         expr: max by (pool) (weir_upstream_healthy) == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "Pool {{ $labels.pool }} has no healthy endpoint."}
+        annotations: {summary: "Pool {{ $labels.pool }} has no healthy endpoints."}
       - alert: WeirPoolSlow
         expr: pool:weir_upstream_duration_seconds:p99_3m > 2
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2 s."}
+        annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2 seconds."}
       - alert: WeirBreakerOpen
         expr: max by (pool, endpoint) (weir_breaker_state) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The breaker of {{ $labels.endpoint }} in pool {{ $labels.pool }} does not close."}
+        annotations: {summary: "The circuit breaker for {{ $labels.endpoint }} in pool {{ $labels.pool }} has not closed for 5 minutes."}
       - alert: WeirShedding
         expr: sum by (pool) (rate(weir_shed_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Requests for pool {{ $labels.pool }} are shed because of overload."}
+        annotations: {summary: "Requests for pool {{ $labels.pool }} are being shed because of overload."}
       - alert: WeirQueueRefusing
         expr: sum by (pool) (rate(weir_queue_refused_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Requests get no permit in pool {{ $labels.pool }}."}
+        annotations: {summary: "Pool {{ $labels.pool }} is at its concurrency limit and is rejecting requests."}
       - alert: WeirPermitsUnshared
         expr: max(weir_concurrency_unshared) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Some gateways do not share their permits. See weir status."}
+        annotations: {summary: "Some gateways are not sharing their permits. See weir status."}
       - alert: WeirPolicyRefusingMost
         expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate3m{mode!="shadow"}) > 0.5
         for: 15m
         labels: {severity: warning}
-        annotations: {summary: "Policy {{ $labels.policy }} refuses over half of its requests."}
+        annotations: {summary: "Policy {{ $labels.policy }} is rejecting over half of its requests."}
       - alert: WeirLimiterMemoryFull
         expr: sum by (instance) (rate(weir_limiter_overflow_total[3m])) > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Keys share buckets on {{ $labels.instance }}. Raise node.limiter_memory."}
+        annotations: {summary: "Limiter memory is full on {{ $labels.instance }}, so keys are sharing buckets. Raise node.limiter_memory."}
       - alert: WeirGatewayCutOff
         expr: weir_cluster_share < 1
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "Gateway {{ $labels.instance }} reaches less than half of its cluster."}
+        annotations: {summary: "Gateway {{ $labels.instance }} can reach less than half of its cluster."}
       - alert: WeirRedisDown
         expr: weir_redis_up == 0
         for: 1m
@@ -123,32 +123,32 @@ groups:
       - alert: WeirRedisLostData
         expr: increase(weir_redis_data_losses_total[10m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "Gateway {{ $labels.instance }} found that Redis has lost the counts of strict limits."}
+        annotations: {summary: "Gateway {{ $labels.instance }} found that Redis has lost the counts for strict limits."}
       - alert: WeirTokenKeysStale
         expr: weir_jwt_keys_stale == 1
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Gateway {{ $labels.instance }} cannot load the keys for tokens."}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot load JWT keys."}
       - alert: WeirAuthSourceFailing
         expr: weir_auth_source_up == 0
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "Gateway {{ $labels.instance }} cannot check callers with {{ $labels.name }}."}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot authenticate callers with {{ $labels.name }}."}
       - alert: WeirControlStoreDown
         expr: weir_control_up == 0
         for: 2m
         labels: {severity: critical}
-        annotations: {summary: "Gateway {{ $labels.instance }} cannot make changes. See weir control status."}
+        annotations: {summary: "Gateway {{ $labels.instance }} cannot write to the control store. See weir control status."}
       - alert: WeirControlStoreRewound
         expr: weir_control_rewound == 1
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The control store of {{ $labels.instance }} has lost changes. See weir control status."}
+        annotations: {summary: "The control store used by {{ $labels.instance }} has lost changes. See weir control status."}
       - alert: WeirControlMisfits
         expr: weir_control_misfits > 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Stored changes do not fit the file of {{ $labels.instance }}. See weir control status."}
+        annotations: {summary: "Stored changes conflict with the configuration file on {{ $labels.instance }}. See weir control status."}
       - alert: WeirControlFileFailing
         expr: weir_control_file_ok == 0
         for: 2m
@@ -158,17 +158,17 @@ groups:
         expr: weir_config_reload_success == 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Gateway {{ $labels.instance }} runs an older configuration than its file."}
+        annotations: {summary: "Gateway {{ $labels.instance }} could not reload and is still running its previous configuration."}
       - alert: WeirSinkFailing
         expr: min by (sink) (weir_sink_up) == 0
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Deliveries to {{ $labels.sink }} fail."}
+        annotations: {summary: "Deliveries to {{ $labels.sink }} are failing."}
       - alert: WeirSinkLagging
         expr: max by (sink) (weir_sink_lag_seconds) > 300
         for: 2m
         labels: {severity: warning}
-        annotations: {summary: "Items wait over 5 minutes for {{ $labels.sink }}."}
+        annotations: {summary: "Deliveries to {{ $labels.sink }} are more than 5 minutes behind."}
       - alert: WeirSinkDropping
         expr: sum by (sink) (increase(weir_sink_dropped_total[1h])) > 0
         labels: {severity: warning}
@@ -177,28 +177,28 @@ groups:
         expr: weir_usage_journal_full_ratio > 0.25
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The usage journal of {{ $labels.instance }} is over a quarter full."}
+        annotations: {summary: "The usage journal on {{ $labels.instance }} is over 25% full."}
       - alert: WeirUsageJournalFilling
         expr: weir_usage_journal_full_ratio > 0.8
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The usage journal of {{ $labels.instance }} is over 80% full."}
+        annotations: {summary: "The usage journal on {{ $labels.instance }} is over 80% full."}
       - alert: WeirUsageJournalFailing
         expr: weir_usage_journal_up == 0
         for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The usage journal of {{ $labels.instance }} cannot be written."}
+        annotations: {summary: "The usage journal on {{ $labels.instance }} cannot be written."}
       - alert: WeirUsageGaps
         expr: max(weir_usage_gaps) > 0
         for: 5m
         labels: {severity: critical}
-        annotations: {summary: "The usage of this month or the last is incomplete. See weir usage gaps."}
+        annotations: {summary: "Usage data for this month or last month is incomplete. See weir usage gaps."}
       - alert: WeirUsageOverflow
         expr: increase(weir_usage_overflow_total[1h]) > 0
         labels: {severity: warning}
-        annotations: {summary: "Gateway {{ $labels.instance }} has too many payers to count each. Raise usage.payers."}
+        annotations: {summary: "Gateway {{ $labels.instance }} has too many billing accounts to track individually. Raise usage.payers."}
       - alert: WeirCertificateExpiring
         expr: (min by (certificate) (weir_tls_certificate_expiry_seconds) - time()) / 86400 < 7
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "Certificate {{ $labels.certificate }} has less than a week left."}
+        annotations: {summary: "Certificate {{ $labels.certificate }} expires in less than a week."}

@@ -26,7 +26,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "The job weir has no targets."}
+            exp_annotations: {summary: "The weir job has no targets."}
 
   - interval: 1m
     input_series:
@@ -38,7 +38,7 @@ tests:
         eval_time: 18m
         exp_alerts:
           - exp_labels: {severity: critical, route: r}
-            exp_annotations: {summary: "Over 5% of the requests on route r end in 5xx."}
+            exp_annotations: {summary: "Over 5% of the requests on route r return a 5xx status."}
 
   - interval: 1m
     input_series:
@@ -50,7 +50,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, pool: api}
-            exp_annotations: {summary: "Pool api has no healthy endpoint."}
+            exp_annotations: {summary: "Pool api has no healthy endpoints."}
 
   - interval: 1m
     input_series:
@@ -63,7 +63,7 @@ tests:
         eval_time: 23m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
-            exp_annotations: {summary: "Over 1% of the attempts in pool api take more than 2 s."}
+            exp_annotations: {summary: "Over 1% of the attempts in pool api take more than 2 seconds."}
 
   - interval: 1m
     input_series:
@@ -74,7 +74,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api, endpoint: e}
-            exp_annotations: {summary: "The breaker of e in pool api does not close."}
+            exp_annotations: {summary: "The circuit breaker for e in pool api has not closed for 5 minutes."}
 
   - interval: 1m
     input_series:
@@ -85,7 +85,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
-            exp_annotations: {summary: "Requests for pool api are shed because of overload."}
+            exp_annotations: {summary: "Requests for pool api are being shed because of overload."}
 
   - interval: 1m
     input_series:
@@ -96,7 +96,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
-            exp_annotations: {summary: "Requests get no permit in pool api."}
+            exp_annotations: {summary: "Pool api is at its concurrency limit and is rejecting requests."}
 
   - interval: 1m
     input_series:
@@ -109,7 +109,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Some gateways do not share their permits. See weir status."}
+            exp_annotations: {summary: "Some gateways are not sharing their permits. See weir status."}
 
   - interval: 1m
     input_series:
@@ -122,7 +122,7 @@ tests:
         eval_time: 28m
         exp_alerts:
           - exp_labels: {severity: warning, policy: p}
-            exp_annotations: {summary: "Policy p refuses over half of its requests."}
+            exp_annotations: {summary: "Policy p is rejecting over half of its requests."}
 
   - interval: 1m
     input_series:
@@ -133,7 +133,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Keys share buckets on a. Raise node.limiter_memory."}
+            exp_annotations: {summary: "Limiter memory is full on a, so keys are sharing buckets. Raise node.limiter_memory."}
 
   - interval: 1m
     input_series:
@@ -144,7 +144,7 @@ tests:
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Gateway a reaches less than half of its cluster."}
+            exp_annotations: {summary: "Gateway a can reach less than half of its cluster."}
 
   - interval: 1m
     input_series:
@@ -166,7 +166,7 @@ tests:
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "Gateway a cannot make changes. See weir control status."}
+            exp_annotations: {summary: "Gateway a cannot write to the control store. See weir control status."}
 
   - interval: 1m
     input_series:
@@ -177,7 +177,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Gateway a runs an older configuration than its file."}
+            exp_annotations: {summary: "Gateway a could not reload and is still running its previous configuration."}
 
   - interval: 1m
     input_series:
@@ -188,7 +188,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, sink: s}
-            exp_annotations: {summary: "Deliveries to s fail."}
+            exp_annotations: {summary: "Deliveries to s are failing."}
 
   - interval: 1m
     input_series:
@@ -199,7 +199,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "The usage journal of a is over 80% full."}
+            exp_annotations: {summary: "The usage journal on a is over 80% full."}
 
   - interval: 1m
     input_series:
@@ -210,7 +210,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, certificate: c}
-            exp_annotations: {summary: "Certificate c has less than a week left."}
+            exp_annotations: {summary: "Certificate c expires in less than a week."}
 
   - interval: 1m
     input_series:
@@ -224,7 +224,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: critical, route: r}
-            exp_annotations: {summary: "Over 5% of the requests or gRPC calls on route r fail."}
+            exp_annotations: {summary: "Over 5% of the requests or gRPC calls on route r are failing."}
 
   # Refusals and cache hits don't hide failures.
   - interval: 1m
@@ -267,7 +267,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "Gateway a found that Redis has lost the counts of strict limits."}
+            exp_annotations: {summary: "Gateway a found that Redis has lost the counts for strict limits."}
 
   - interval: 1m
     input_series:
@@ -278,7 +278,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Gateway a cannot load the keys for tokens."}
+            exp_annotations: {summary: "Gateway a cannot load JWT keys."}
 
   - interval: 1m
     input_series:
@@ -290,7 +290,7 @@ tests:
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, kind: issuer, name: login}
-            exp_annotations: {summary: "Gateway a cannot check callers with login."}
+            exp_annotations: {summary: "Gateway a cannot authenticate callers with login."}
 
   - interval: 1m
     input_series:
@@ -301,7 +301,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "The control store of a has lost changes. See weir control status."}
+            exp_annotations: {summary: "The control store used by a has lost changes. See weir control status."}
 
   - interval: 1m
     input_series:
@@ -312,7 +312,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Stored changes do not fit the file of a. See weir control status."}
+            exp_annotations: {summary: "Stored changes conflict with the configuration file on a. See weir control status."}
 
   - interval: 1m
     input_series:
@@ -334,7 +334,7 @@ tests:
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: warning, sink: s}
-            exp_annotations: {summary: "Items wait over 5 minutes for s."}
+            exp_annotations: {summary: "Deliveries to s are more than 5 minutes behind."}
 
   - interval: 1m
     input_series:
@@ -356,7 +356,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "The usage journal of a is over a quarter full."}
+            exp_annotations: {summary: "The usage journal on a is over 25% full."}
 
   - interval: 1m
     input_series:
@@ -367,7 +367,7 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "The usage journal of a cannot be written."}
+            exp_annotations: {summary: "The usage journal on a cannot be written."}
 
   - interval: 1m
     input_series:
@@ -378,7 +378,7 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "The usage of this month or the last is incomplete. See weir usage gaps."}
+            exp_annotations: {summary: "Usage data for this month or last month is incomplete. See weir usage gaps."}
 
   - interval: 1m
     input_series:
@@ -389,7 +389,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
-            exp_annotations: {summary: "Gateway a has too many payers to count each. Raise usage.payers."}
+            exp_annotations: {summary: "Gateway a has too many billing accounts to track individually. Raise usage.payers."}
 
   # The rules for graphs need more frequent scrapes.
   # Rates add up across gateways. A route without errors has the ratio 0, and an idle route has none.

@@ -15,7 +15,7 @@ func parseCondition(path string) ([]jsondoc.Step, error) {
 	}
 	steps, err := jsondoc.ParsePath(path)
 	if slices.ContainsFunc(steps, func(s jsondoc.Step) bool { return s.Element }) {
-		return nil, errors.New("write a path of names, without [] or an index")
+		return nil, errors.New("use a path with only field names, without [] or an index")
 	}
 	return steps, err
 }

@@ -52,7 +52,7 @@ var (
 	ErrInvalid  = jsondoc.ErrInvalid
 	ErrDepth    = jsondoc.ErrDepth
 	ErrTooLarge = errors.New("JSON document is too large")
-	ErrNoRoom   = errors.New("no room to change a JSON document")
+	ErrNoRoom   = errors.New("not enough memory to transform the JSON document")
 )
 
 // Program is a compiled list of operations. It is immutable.
@@ -116,20 +116,20 @@ func (p *Program) compile(op *Op) (operation, error) {
 	case Rename:
 		err = o.compileName(op.Name)
 	default:
-		err = errors.New("no such operation")
+		err = errors.New("unknown operation")
 	}
 	if op.Kind != Set && (op.JSON != "" || op.Text != "") {
-		err = errors.New("a value is for set only")
+		err = errors.New("only set accepts a value")
 	}
 	if op.Kind != Rename && op.Name != "" {
-		err = errors.New("a new name is for rename only")
+		err = errors.New("only rename accepts a new name")
 	}
 	return o, err
 }
 
 func (p *Program) compileValue(op *Op, o *operation) error {
 	if (op.JSON == "") == (op.Text == "") {
-		return errors.New("needs a value: either JSON or a text")
+		return errors.New("a value is required: either JSON or text")
 	}
 	if op.Text != "" {
 		t, err := parseTemplate(op.Text)
@@ -143,9 +143,9 @@ func (p *Program) compileValue(op *Op, o *operation) error {
 	o.edit.value = []byte(strings.TrimSpace(op.JSON))
 	switch end, err := jsondoc.SkipValue(o.edit.value, 0, len(o.path)); {
 	case err == ErrDepth:
-		return fmt.Errorf("path and value nest deeper than %d", MaxDepth)
+		return fmt.Errorf("the path and value are nested more than %d levels deep", MaxDepth)
 	case err != nil || end < len(o.edit.value):
-		return fmt.Errorf("the value %s is not JSON; a string needs its quotes", op.JSON)
+		return fmt.Errorf("the value %s is not valid JSON; strings must be quoted", op.JSON)
 	}
 	return nil
 }
@@ -154,11 +154,11 @@ func (o *operation) compileName(name string) error {
 	last := o.path[len(o.path)-1]
 	switch {
 	case last.Element:
-		return errors.New("an element of an array has no name")
+		return errors.New("an array element cannot be renamed")
 	case name == "":
-		return errors.New("needs a new name")
+		return errors.New("a new name is required")
 	case name == last.Name:
-		return errors.New("this is its name already")
+		return errors.New("the new name is the same as the old name")
 	}
 	if err := jsondoc.CheckName(name); err != nil {
 		return err

@@ -37,7 +37,7 @@ func parseTemplate(s string) (template, error) {
 		}
 		name, rest, ok := strings.Cut(s[i+2:], "}")
 		if !ok || name == "" {
-			return nil, errors.New("the text has a ${ without a name and }; write $${ for ${ itself")
+			return nil, errors.New("${ must be followed by a name and }; use $${ for a literal ${")
 		}
 		text = append(text, s[:i]...)
 		flush()

@@ -56,13 +56,13 @@ type Cache struct {
 // New returns an empty cache.
 func New(o Options) (*Cache, error) {
 	if o.MaxSize < MinSize {
-		return nil, fmt.Errorf("max_size %d is too small for a cache: give it %d or more", o.MaxSize, MinSize)
+		return nil, fmt.Errorf("max_size %d is too small for a cache: use at least %d", o.MaxSize, MinSize)
 	}
 	if o.Name == "" {
 		o.Name = "weir"
 	}
 	if _, ok := lowerToken(o.Name); !ok {
-		return nil, errors.New("the name of a cache must be a token")
+		return nil, errors.New("the cache name must be a valid HTTP token")
 	}
 	c := &Cache{seed: maphash.MakeSeed(), status: []byte("Cache-Status: " + o.Name)}
 	c.tags.keys = make(map[string]map[uint64]struct{})

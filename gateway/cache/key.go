@@ -69,7 +69,7 @@ func (k *Key) Authority() []byte {
 // URL returns the URL, as a view.
 func (k *Key) URL() []byte { return k.b[:k.url] }
 
-var errURL = errors.New("not a URL with scheme http or https, host and path")
+var errURL = errors.New("not an http or https URL with a host and a path")
 
 // setText makes k the key of a URL in one piece. Its path is taken as it is.
 func (k *Key) setText(s string) error {

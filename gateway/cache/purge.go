@@ -42,12 +42,12 @@ func NewPurge(kind PurgeKind, value string) (Purge, error) {
 		p.Value = string(k.URL())
 	case PurgePrefix:
 		if err := k.setText(value); err != nil {
-			return p, fmt.Errorf("purge of prefix %q: %w", value, err)
+			return p, fmt.Errorf("purge prefix %q: %w", value, err)
 		}
 		p.Value = string(k.URL())
 	case PurgeTag:
 		if value == "" || len(value) > maxTagLength || strings.ContainsAny(value, " ,\t") {
-			return p, fmt.Errorf("purge of tag %q: a tag must have 1 to 1024 bytes and no space or comma", value)
+			return p, fmt.Errorf("purge tag %q: a tag must be 1 to 1024 bytes long, with no spaces or commas", value)
 		}
 	case PurgeAll:
 		p.Value = ""
@@ -67,7 +67,7 @@ func (p Purge) Append(b []byte) []byte {
 	return append(b, p.Value...)
 }
 
-var errPurge = errors.New("not a purge")
+var errPurge = errors.New("malformed purge message")
 
 // ParsePurge decodes what Append wrote, validates it like NewPurge, and returns the remaining bytes.
 func ParsePurge(b []byte) (Purge, []byte, error) {

@@ -182,7 +182,7 @@ func (l *Lookup) Find(route *Route, out *transform.Outgoing) (found bool, v verd
 			switch left := due.Sub(mono.Now()); {
 			case left <= 0:
 				waiting, q.Alone = false, true
-				v = verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "another request for the same URL was not answered in time"}
+				v = verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "timed out waiting for another request for the same URL"}
 			case other.Wait(min(left, lookEvery), nil), other.Overtake(mono.Now().Add(-slowClient)):
 				waiting = false
 			case other.Over(): // just now, or with nothing to share

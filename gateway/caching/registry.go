@@ -76,7 +76,8 @@ func (g *Registry) Purge(by, value string) (n int, frame []byte, err error) {
 		return 0, nil, fmt.Errorf("%w: %w", ErrPurge, err)
 	}
 	if len(p.Value) > MaxPurge {
-		return 0, nil, fmt.Errorf("%w: more than %d bytes cannot be told to other gateways: purge by a prefix or a tag", ErrPurge, MaxPurge)
+		return 0, nil, fmt.Errorf("%w: a value longer than %d bytes cannot be sent to other gateways: "+
+			"purge by prefix or tag instead", ErrPurge, MaxPurge)
 	}
 	return g.purge(p), p.Append(nil), nil
 }

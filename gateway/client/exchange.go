@@ -304,7 +304,7 @@ func (x *Exchange) Fault(err error) verdict.Verdict {
 	case err == ErrSilent, err == ErrTooSlow:
 		v.Reason = verdict.RequestTimeout
 	default:
-		v.Reason, v.Detail = verdict.ClientGone, "the client went away"
+		v.Reason, v.Detail = verdict.ClientGone, "the client disconnected"
 	}
 	x.blame = v.Reason
 	return v

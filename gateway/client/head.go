@@ -41,9 +41,9 @@ func (x *Exchange) reject(err error) bool {
 		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestURITooLong
 	case fault.TooLarge():
 		v.Reason, v.Status = verdict.TooLarge, http.StatusRequestHeaderFieldsTooLarge
-		v.Detail += fmt.Sprintf(": the limit is %v and %d fields", x.Listener.Limits.HeaderBytes, x.Listener.Limits.Headers)
+		v.Detail += fmt.Sprintf(": the limit is %v and %d headers", x.Listener.Limits.HeaderBytes, x.Listener.Limits.Headers)
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		v.Reason, v.Detail = verdict.RequestTimeout, "the header did not arrive in time"
+		v.Reason, v.Detail = verdict.RequestTimeout, "timed out reading the request headers"
 	case !malformed:
 		return false
 	}

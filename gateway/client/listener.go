@@ -71,7 +71,7 @@ const (
 
 // Errors of a transfer that the gateway ended because the client was too slow.
 var (
-	ErrSilent  = errors.New("the client was silent for longer than body_timeout")
+	ErrSilent  = errors.New("the client sent no data for longer than body_timeout")
 	ErrTooSlow = errors.New("the client was slower than body_min_rate")
 )
 

@@ -32,7 +32,7 @@ func NewRules(types []string, minimum int64) (*Rules, error) {
 		suffix, wild := strings.CutPrefix(sub, "*")
 		if !ok || !http1.Token(top) || strings.Contains(top, "*") || strings.Contains(suffix, "*") ||
 			!wild && !http1.Token(sub) || wild && suffix != "" && (suffix[0] != '+' || !http1.Token(suffix[1:])) {
-			return nil, fmt.Errorf("%q is no media type; write text/html, text/* or application/*+json", t)
+			return nil, fmt.Errorf("%q is not a valid media type; use a value such as text/html, text/* or application/*+json", t)
 		}
 		m := mediaType{prefix: top + "/", suffix: suffix}
 		if !wild {

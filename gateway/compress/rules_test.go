@@ -55,7 +55,7 @@ func TestSuitable(t *testing.T) {
 
 func TestNewRulesRefuses(t *testing.T) {
 	for _, s := range []string{"", "*", "*/*", "text", "text/", "/html", "text/h*", "text/*json", "text/*+", "text/**", "te xt/html", "text/html; charset=utf-8", "a*/b"} {
-		if _, err := NewRules([]string{"text/html", s}, 0); err == nil || !strings.Contains(err.Error(), "write text/html") {
+		if _, err := NewRules([]string{"text/html", s}, 0); err == nil || !strings.Contains(err.Error(), "such as text/html") {
 			t.Errorf("%q: %v", s, err)
 		}
 	}

@@ -45,56 +45,56 @@ type Question struct {
 
 // Explanation is what would become of a request.
 type Explanation struct {
-	Verdict    string                    `json:"verdict"` // pass, or a token of Weir-Reason
-	Status     int                       `json:"status,omitempty"`
-	Detail     string                    `json:"detail,omitempty"`
-	Method     string                    `json:"method"`
-	Host       string                    `json:"host"`
-	Path       string                    `json:"path"` // normalised
-	Client     string                    `json:"client"`
-	Route      string                    `json:"route,omitempty"`
-	DefinedIn  string                    `json:"defined_in,omitempty"` // the route's file:line, if the configuration has include
-	Uses       []config.SharedUse        `json:"uses,omitempty"`       // the route's shared settings
-	Considered []Rule                    `json:"considered,omitempty"` // routes whose host and path match, in order
-	Caller     *Caller                   `json:"caller,omitempty"`     // on a route with auth
-	Block      *blocklist.View           `json:"block,omitempty"`      // that refuses the request
-	DeniedBy   []string                  `json:"denied_by,omitempty"`  // the listeners whose allow or deny refuse the client
-	Dimensions map[string]string         `json:"dimensions,omitempty"`
-	Priority   string                    `json:"priority,omitempty"`
-	Switches   map[string]switches.State `json:"switches,omitempty"`
-	Policies   []policy.Explained        `json:"policies,omitempty"`
-	Pools      []pool.Explained          `json:"pools,omitempty"`
-	Stream     *Stream                   `json:"stream,omitempty"`       // of a route with pools
-	Cache      string                    `json:"cache,omitempty"`        // of a route with one: hit, stale, miss or pass
-	Refusal    string                    `json:"grpc_refusal,omitempty"` // how a gRPC call is refused, or would be
-	Changes    []string                  `json:"changes,omitempty"`      // of method and bodies, for people
-	Answer     string                    `json:"answer,omitempty"`       // of a route that answers itself
-	Upstream   string                    `json:"upstream,omitempty"`     // request line and host that the endpoint would get
-	HTTP3      []string                  `json:"http3,omitempty"`        // of an https URL: the listeners that also serve it by HTTP/3
+	Verdict    string                    `json:"verdict" doc:"The outcome: pass, or the Weir-Reason value that the request would be rejected with."`
+	Status     int                       `json:"status,omitempty" doc:"The HTTP status of the rejection. Omitted if the request would pass."`
+	Detail     string                    `json:"detail,omitempty" doc:"Why the request would be rejected."`
+	Method     string                    `json:"method" doc:"The request's HTTP method."`
+	Host       string                    `json:"host" doc:"The request's host."`
+	Path       string                    `json:"path" doc:"The request's normalized path."`
+	Client     string                    `json:"client" doc:"The client's IP address."`
+	Route      string                    `json:"route,omitempty" doc:"The name of the matching route, if any."`
+	DefinedIn  string                    `json:"defined_in,omitempty" doc:"The file and line that define the route. Present only if the configuration includes other files."`
+	Uses       []config.SharedUse        `json:"uses,omitempty" doc:"The route_settings entries that the route uses."`
+	Considered []Rule                    `json:"considered,omitempty" doc:"The routes that match the host and path, in the order they were tried."`
+	Caller     *Caller                   `json:"caller,omitempty" doc:"The authentication result. Present only if the route uses authentication."`
+	Block      *blocklist.View           `json:"block,omitempty" doc:"The block that would reject the request, if any."`
+	DeniedBy   []string                  `json:"denied_by,omitempty" doc:"The listeners whose allow or deny lists reject the client."`
+	Dimensions map[string]string         `json:"dimensions,omitempty" doc:"The request's dimension values, with secrets redacted."`
+	Priority   string                    `json:"priority,omitempty" doc:"The request's priority."`
+	Switches   map[string]switches.State `json:"switches,omitempty" doc:"The state of each feature flag for this request."`
+	Policies   []policy.Explained        `json:"policies,omitempty" doc:"The route's policies, and the decision that each would make."`
+	Pools      []pool.Explained          `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
+	Stream     *Stream                   `json:"stream,omitempty" doc:"The limits on streaming responses and tunnels. Present only if the route has a pool."`
+	Cache      string                    `json:"cache,omitempty" doc:"The cache result: hit, stale, miss or pass. Present only if the route has a cache."`
+	Refusal    string                    `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry pushback used to reject the call. Present only for gRPC calls."`
+	Changes    []string                  `json:"changes,omitempty" doc:"Descriptions of how the route would transform the method and the request or response body."`
+	Answer     string                    `json:"answer,omitempty" doc:"A description of the response, if the gateway would respond directly."`
+	Upstream   string                    `json:"upstream,omitempty" doc:"The method, target and host that the endpoint would receive."`
+	HTTP3      []string                  `json:"http3,omitempty" doc:"The listeners that also serve HTTP/3. Present only for https URLs."`
 }
 
 // Caller is who the request has proven to be. The customer and the key's id are also set for a key that is no longer valid.
 type Caller struct {
-	Accepted []string `json:"accepted"`        // the proofs that the route accepts
-	Proof    string   `json:"proof,omitempty"` // one of those, anonymous, or assumed
-	Customer string   `json:"customer,omitempty"`
-	Plan     string   `json:"plan,omitempty"`
-	KeyID    string   `json:"key_id,omitempty"`
-	Note     string   `json:"note,omitempty"`
+	Accepted []string `json:"accepted" doc:"The authentication methods that the route accepts."`
+	Proof    string   `json:"proof,omitempty" doc:"How the request was authenticated: one of the accepted methods, anonymous, or assumed."`
+	Customer string   `json:"customer,omitempty" doc:"The customer's name. Also present if the API key is no longer valid."`
+	Plan     string   `json:"plan,omitempty" doc:"The customer's plan."`
+	KeyID    string   `json:"key_id,omitempty" doc:"The API key's ID. Also present if the key is no longer valid."`
+	Note     string   `json:"note,omitempty" doc:"Additional information about the authentication result."`
 }
 
 // Rule is a route that was considered.
 type Rule struct {
-	Route   string `json:"route"`
-	Matched bool   `json:"matched"`
-	Why     string `json:"why,omitempty"`
+	Route   string `json:"route" doc:"The route's name."`
+	Matched bool   `json:"matched" doc:"Whether the route matched the request."`
+	Why     string `json:"why,omitempty" doc:"Why the route did not match."`
 }
 
 // Stream says how long-lived responses and tunnels are bounded.
 type Stream struct {
-	Seat     string `json:"seat"`         // until when a request has one
-	Idle     string `json:"idle_timeout"` // without a byte
-	Lifetime string `json:"max_lifetime"`
+	Seat     string `json:"seat" doc:"A description of how long the request keeps its permit."`
+	Idle     string `json:"idle_timeout" doc:"A description of how long the stream can be idle before it is closed."`
+	Lifetime string `json:"max_lifetime" doc:"The maximum duration of the stream, or none."`
 }
 
 // Request says what g would do with a request under s, by the same code that serves it. An error means that the question is malformed.
@@ -123,7 +123,7 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 	switch wait, spread, ok := v.RetryWait(); {
 	case !r.IsGRPC():
 	case !v.Refuses():
-		e.Refusal = "grpc-status 8 over a limit, 14 without a seat or an endpoint; with grpc-retry-pushback-ms"
+		e.Refusal = "grpc-status 8 if over a limit, 14 if no permit or endpoint is available; includes grpc-retry-pushback-ms"
 	case !ok:
 		e.Refusal = fmt.Sprintf("grpc-status %d, no pushback", v.GRPCStatus().Number())
 	case wait < 0 || mono.Now().Add(wait) >= pool.ClientDeadline(r):
@@ -142,11 +142,11 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 	case err != nil:
 		return "", nil, err
 	case u.Scheme != "" && u.Scheme != "http" && u.Scheme != "https":
-		return "", nil, fmt.Errorf("scheme %q is neither http nor https", u.Scheme)
+		return "", nil, fmt.Errorf("scheme %q must be http or https", u.Scheme)
 	case u.User != nil:
-		return "", nil, errors.New("a URL with user and password names no request: send an Authorization header")
+		return "", nil, errors.New("the URL must not contain a username or password: use an Authorization header instead")
 	case !ok:
-		return "", nil, fmt.Errorf("remote %q is not an address", q.Remote)
+		return "", nil, fmt.Errorf("remote %q is not a valid IP address", q.Remote)
 	}
 	host := cmp.Or(q.Header.Get("Host"), u.Host)
 	if host == "" && u.Scheme == "" {
@@ -166,9 +166,9 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 		for _, v := range values {
 			switch {
 			case !http1.Token(name):
-				return "", nil, fmt.Errorf("%q is no header name", name)
+				return "", nil, fmt.Errorf("%q is not a valid header name", name)
 			case strings.ContainsFunc(v, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }):
-				return "", nil, fmt.Errorf("header %s has a control character", name)
+				return "", nil, fmt.Errorf("header %s contains a control character", name)
 			case name != "Host":
 				head += name + ": " + v + "\r\n"
 			}
@@ -214,7 +214,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	e.Route = r.Route
 	e.DefinedIn, e.Uses = s.Conf.RouteOrigin(r.Route)
 	if m.Internal != nil {
-		v.Detail = fmt.Sprintf("the path belongs to the route %s, which the listener %s does not serve", m.Internal.Conf.Name, r.Listener)
+		v.Detail = fmt.Sprintf("the path matches route %s, which listener %s does not serve", m.Internal.Conf.Name, r.Listener)
 	}
 	if path, ok := m.Respelled(); ok {
 		e.describeSpelling(s.Rules.Secrets.Hider(&m.Route.Conf.Match)(path))
@@ -238,7 +238,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		return v
 	}
 	if m.Preflight {
-		e.Answer = "204 to a CORS preflight, which counts at no limit"
+		e.Answer = "204 for a CORS preflight, which does not count against any limit"
 		return v
 	}
 	rt, c := m.Route, m.Route.Conf
@@ -249,9 +249,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
 	switch {
 	case m.LastHop:
-		e.Answer = "204, as Max-Forwards is 0"
+		e.Answer = "204, because Max-Forwards is 0"
 	case c.OnlyDecides():
-		e.Answer = "the proxy that asks may send it on"
+		e.Answer = "the calling proxy is allowed to forward the request"
 	case c.Usage:
 		e.Answer = "the caller's usage"
 	case c.Respond != nil:
@@ -303,11 +303,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 
 	// How long the response may go on.
-	e.Stream = &Stream{"until the answer is sent", orNone(targets[0].Pool.Conf.Timeout.Idle) + ", as its pool says", orNone(c.Stream.MaxLifetime)}
+	e.Stream = &Stream{"until the response is sent", orNone(targets[0].Pool.Conf.Timeout.Idle) + ", set by the pool", orNone(c.Stream.MaxLifetime)}
 	if r.Upgrade {
-		e.Stream.Seat, e.Stream.Idle = "until the 101; then one of the pool's tunnels", "as its listener's limits.idle_timeout"
+		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then it counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
 	} else if !rt.HoldsSeat {
-		e.Stream.Seat = "until the answer begins"
+		e.Stream.Seat = "until the response begins"
 	}
 	if d := c.Stream.IdleTimeout; d != nil {
 		e.Stream.Idle = orNone(*d)
@@ -333,7 +333,7 @@ func (e *Explanation) admitAtListeners(s *gateway.Snapshot, r *request.Request) 
 func (e *Explanation) describeSpelling(path string) {
 	if last := len(e.Considered) - 1; last >= 0 && e.Considered[last].Matched {
 		e.Considered[last].Matched = false
-		e.Considered[last].Why = "its endpoint may read the path as " + path + ", which another route guards or limits"
+		e.Considered[last].Why = "the endpoint may interpret the path as " + path + ", which another route protects or limits"
 	}
 	e.Considered = append(e.Considered, Rule{Route: e.Route, Matched: true})
 }
@@ -361,9 +361,9 @@ func (e *Explanation) describeCaller(s *gateway.Snapshot, rt *gateway.Route, c *
 	case c.Proof == request.ByService:
 		e.Caller.Note = "the forward-auth service would decide; it was not called"
 	case c.Proof == request.Preflight:
-		e.Caller.Note = "a CORS preflight needs no proof"
+		e.Caller.Note = "a CORS preflight needs no credentials"
 	case c.Proof > request.Anonymous && c.Customer == nil:
-		e.Caller.Note = "there is no customer of that name"
+		e.Caller.Note = "there is no customer with that name"
 	}
 }
 
@@ -387,16 +387,16 @@ func orNone(d time.Duration) string {
 
 // RouteView is a route as the admin API shows it.
 type RouteView struct {
-	Name     string   `json:"name"`
-	Hosts    []string `json:"hosts,omitempty"`
-	Path     string   `json:"path,omitempty"`
-	Methods  []string `json:"methods,omitempty"`
-	When     string   `json:"when,omitempty"`
-	Pools    []string `json:"pools,omitempty"`
-	Answers  string   `json:"answers,omitempty"` // respond or redirect
-	Policies []string `json:"policies,omitempty"`
-	Timeout  string   `json:"timeout"`
-	Auth     []string `json:"auth,omitempty"` // the proofs that it accepts
+	Name     string   `json:"name" doc:"The route's name."`
+	Hosts    []string `json:"hosts,omitempty" doc:"The hosts that the route matches. Omitted if it matches any host."`
+	Path     string   `json:"path,omitempty" doc:"The path pattern that the route matches."`
+	Methods  []string `json:"methods,omitempty" doc:"The HTTP methods that the route matches. Omitted if it matches any method."`
+	When     string   `json:"when,omitempty" doc:"The CEL condition that a request must meet, if any."`
+	Pools    []string `json:"pools,omitempty" doc:"The pools that the route forwards to."`
+	Answers  string   `json:"answers,omitempty" doc:"How the route responds without a pool: respond STATUS, redirect STATUS, decision or usage."`
+	Policies []string `json:"policies,omitempty" doc:"The policies that apply to the route."`
+	Timeout  string   `json:"timeout" doc:"The route's timeout, as a duration such as 30s. 0s means no timeout."`
+	Auth     []string `json:"auth,omitempty" doc:"The authentication methods that the route accepts."`
 }
 
 // Routes returns the routes of s, in the order in which they are tried.

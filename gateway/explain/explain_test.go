@@ -206,8 +206,8 @@ policies:
 `
 	g := newGateway(t, poolYAML("    timeout: {response_header: 0s}\n", "127.0.0.1:1")+more)
 	get(t, g, "/slow") // spends what it has
-	const passes = "grpc-status 8 over a limit, 14 without a seat or an endpoint; with grpc-retry-pushback-ms"
-	const retries = "connect, grpc-unavailable: 3 attempts in all"
+	const passes = "grpc-status 8 if over a limit, 14 if no permit or endpoint is available; includes grpc-retry-pushback-ms"
+	const retries = "connect, grpc-unavailable: 3 attempts in total"
 	f := func(path, timeout, refusal string, want pool.ExplainedCall) {
 		t.Helper()
 		h := http.Header{"Content-Type": {"application/grpc+proto"}}
@@ -225,14 +225,14 @@ policies:
 			t.Errorf("%s: %+v %+v, want %+v", path, e, e.Pools[0].Call, want)
 		}
 	}
-	f("/calls", "", passes, pool.ExplainedCall{Deadline: "2s, timeout of the route", Retries: retries, Failures: "grpc-status 4, 14"})
-	f("/calls", "250m", passes, pool.ExplainedCall{Deadline: "250ms, grpc-timeout", Retries: retries, Failures: "grpc-status 14; 4 is of the client's own deadline"})
-	f("/calls", "5S", passes, pool.ExplainedCall{Deadline: "2s, timeout of the route", Retries: retries, Failures: "grpc-status 4, 14"})
-	f("/calls", "junk", passes, pool.ExplainedCall{Deadline: "2s, timeout of the route", Retries: retries, Failures: "grpc-status 4, 14"})
-	f("/long", "5S", passes, pool.ExplainedCall{Deadline: "3s, timeout.response_header of the pool", Retries: retries, Failures: "grpc-status 14; 4 is of the client's own deadline"})
-	f("/calls", "0m", "grpc-status 4, no pushback", pool.ExplainedCall{Deadline: "0s, grpc-timeout", Retries: retries, Failures: "grpc-status 14; 4 is of the client's own deadline"})
+	f("/calls", "", passes, pool.ExplainedCall{Deadline: "2s, the route's timeout", Retries: retries, Failures: "grpc-status 4, 14"})
+	f("/calls", "250m", passes, pool.ExplainedCall{Deadline: "250ms, grpc-timeout", Retries: retries, Failures: "grpc-status 14; 4 means that the client's own deadline expired"})
+	f("/calls", "5S", passes, pool.ExplainedCall{Deadline: "2s, the route's timeout", Retries: retries, Failures: "grpc-status 4, 14"})
+	f("/calls", "junk", passes, pool.ExplainedCall{Deadline: "2s, the route's timeout", Retries: retries, Failures: "grpc-status 4, 14"})
+	f("/long", "5S", passes, pool.ExplainedCall{Deadline: "3s, the pool's timeout.response_header", Retries: retries, Failures: "grpc-status 14; 4 means that the client's own deadline expired"})
+	f("/calls", "0m", "grpc-status 4, no pushback", pool.ExplainedCall{Deadline: "0s, grpc-timeout", Retries: retries, Failures: "grpc-status 14; 4 means that the client's own deadline expired"})
 	f("/plain", "", passes, pool.ExplainedCall{Deadline: "none", Retries: "none: gRPC needs protocol h2, h2c or auto", Failures: "none: gRPC needs protocol h2, h2c or auto"})
-	f("/down", "", "grpc-status 14, pushback 1000 to 3000", pool.ExplainedCall{Deadline: "30s, timeout of the route", Retries: "connect, reset: 2 attempts in all", Failures: "grpc-status 4, 14"})
+	f("/down", "", "grpc-status 14, pushback 1000 to 3000", pool.ExplainedCall{Deadline: "30s, the route's timeout", Retries: "connect, reset: 2 attempts in total", Failures: "grpc-status 4, 14"})
 	f("/down", "900m", "grpc-status 14, pushback -1", pool.ExplainedCall{})
 	f("/never", "", "grpc-status 8, pushback -1", pool.ExplainedCall{})
 	f("/none", "", "grpc-status 12, pushback -1", pool.ExplainedCall{})
@@ -275,10 +275,10 @@ func TestExplainStream(t *testing.T) {
 			t.Errorf("%s: %+v, want %+v; %+v", path, e.Stream, want, e.Pools)
 		}
 	}
-	f("/events", "", &Stream{"until the answer begins", "5m0s", "1h0m0s"})
-	f("/events", "websocket", &Stream{"until the 101; then one of the pool's tunnels", "5m0s", "1h0m0s"})
-	f("/x", "", &Stream{"until the answer is sent", "7s, as its pool says", "none"})
-	f("/x", "websocket", &Stream{"until the 101; then one of the pool's tunnels", "as its listener's limits.idle_timeout", "none"})
+	f("/events", "", &Stream{"until the response begins", "5m0s", "1h0m0s"})
+	f("/events", "websocket", &Stream{"until the 101 response; then it counts as one of the pool's tunnels", "5m0s", "1h0m0s"})
+	f("/x", "", &Stream{"until the response is sent", "7s, set by the pool", "none"})
+	f("/x", "websocket", &Stream{"until the 101 response; then it counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout", "none"})
 	f("/fixed", "", nil)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrNoReports is the reading of a pool whose endpoints have not responded lately. That is normal for an idle pool.
-var ErrNoReports = errors.New("no endpoint has reported its load lately")
+var ErrNoReports = errors.New("no endpoint has reported its load recently")
 
 // warnEvery is the least time between two warnings about one pool's reports.
 const warnEvery = time.Minute
@@ -70,8 +70,8 @@ func (p *Pool) readEndpointsLocked(log *slog.Logger, now mono.Time) {
 	p.endpoints.reading.Store(&r)
 	p.gauge.meter.SetEndpoints(r)
 	if p.endpoints.shouldWarn(problemOf(r) != nil, now) {
-		log.Warn("backpressure.signals.endpoints cannot be read for a pool, so it does not count as load",
-			"pool", p.name, "error", r.Err, "advice", "if its servers send no reports, give the pool load_metric: off")
+		log.Warn("cannot read backpressure.signals.endpoints for a pool, ignoring this load signal",
+			"pool", p.name, "error", r.Err, "advice", "if the endpoints do not send load reports, set load_metric: off on the pool")
 	}
 }
 

@@ -29,7 +29,7 @@ func (u *unreadSignals) check(log *slog.Logger, l shaping.Load, now mono.Time) {
 			s.since = now
 		case !s.warned && now.Sub(s.since) > unreadFor:
 			s.warned = true
-			log.Warn("backpressure.signals."+signal.String()+" cannot be read, so it does not count as load", "error", part.Err)
+			log.Warn("backpressure.signals."+signal.String()+" cannot be read, ignoring this load signal", "error", part.Err)
 		}
 	}
 }

@@ -265,8 +265,8 @@ func TestRuleIsEditedAtOneGatewayFirst(t *testing.T) {
 		if got := w.measure(time.Minute)["a"]; got < 0.95*mib || got > 4*mib {
 			w.t.Errorf("the flow got %.0f bytes per second, want between the old and the new rate", got)
 		}
-		w.expectUnshared(0, "the rule has other rates at gw1, gw2: give all gateways the same rule")
-		w.expectUnshared(1, "the rule has other rates at gw0: give all gateways the same rule")
+		w.expectUnshared(0, "the rule has different rates on gw1, gw2: give all gateways the same rule")
+		w.expectUnshared(1, "the rule has different rates on gw0: give all gateways the same rule")
 		w.configure(1, raised)
 		w.configure(2, raised)
 		w.expect(2*time.Second, rates{"a": 4 * mib})
@@ -286,7 +286,7 @@ func TestRunningBodiesFollowTheScope(t *testing.T) {
 		w.configure(0, withTotal)
 		w.configure(1, withTotal)
 		w.expect(2*time.Second, rates{"": 12 * mib})
-		w.expectUnshared(0, "the rule is missing, is local or has another dimension at gw2: give all gateways the same rule")
+		w.expectUnshared(0, "the rule is missing, is local or uses a different dimension on gw2: give all gateways the same rule")
 		w.configure(2, withTotal)
 		w.expect(2*time.Second, rates{"a": 3 * mib, "b": 3 * mib})
 		v := w.view(0)

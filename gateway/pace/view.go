@@ -8,18 +8,18 @@ import (
 
 // View is one direction of a rule, as the admin API shows it. Flows, Waiting and Bytes are those of this gateway.
 type View struct {
-	Rule      string `json:"rule"`
-	Direction string `json:"direction"`
-	Flows     int    `json:"flows"`
-	Waiting   int    `json:"waiting"`
-	Bytes     uint64 `json:"bytes"`
+	Rule      string `json:"rule" doc:"The name of the bandwidth rule."`
+	Direction string `json:"direction" doc:"The direction of the traffic: download or upload."`
+	Flows     int    `json:"flows" doc:"The number of flows on this gateway."`
+	Waiting   int    `json:"waiting" doc:"The number of transfers waiting for bandwidth on this gateway."`
+	Bytes     uint64 `json:"bytes" doc:"The number of bytes transferred under this rule on this gateway."`
 
 	// The other fields are set only for a rule with scope: cluster.
-	Scope     string `json:"scope,omitempty"`
-	FleetRate int64  `json:"fleet_rate,omitempty"` // bytes per second at all gateways together
-	FlowRate  int64  `json:"flow_rate,omitempty"`  // bytes per second that one flow may have now; a total can lower it
-	Gateways  int    `json:"gateways,omitempty"`   // the number of gateways at which bytes flow
-	Unshared  string `json:"unshared,omitempty"`   // why the rates don't hold for the fleet, and what to do
+	Scope     string `json:"scope,omitempty" doc:"Set to cluster if the rule is shared by the fleet. Omitted for local rules."`
+	FleetRate int64  `json:"fleet_rate,omitempty" doc:"The combined rate on all gateways, in bytes per second. Present only for shared rules."`
+	FlowRate  int64  `json:"flow_rate,omitempty" doc:"The current limit per flow, in bytes per second, which the rule's total can lower. Present only for shared rules."`
+	Gateways  int    `json:"gateways,omitempty" doc:"The number of gateways that are transferring data. Present only for shared rules."`
+	Unshared  string `json:"unshared,omitempty" doc:"Why a shared rule is not being enforced across the fleet, and how to fix it."`
 }
 
 // Views is Stats for the admin API. It never returns nil.
@@ -46,7 +46,7 @@ func (s *Set) Views() []View {
 func (v *View) addFleet(shared *bandwidth.Rule) {
 	v.Scope = "cluster"
 	if shared == nil {
-		v.Unshared = "this gateway is not in a cluster: write cluster: {enabled: true}"
+		v.Unshared = "this gateway is not in a cluster: set cluster: {enabled: true}"
 		return
 	}
 	st := shared.Status()
@@ -56,8 +56,8 @@ func (v *View) addFleet(shared *bandwidth.Rule) {
 	const advice = ": give all gateways the same rule"
 	switch {
 	case len(st.Unshared) > 0:
-		v.Unshared = "the rule is missing, is local or has another dimension at " + strings.Join(st.Unshared, ", ") + advice
+		v.Unshared = "the rule is missing, is local or uses a different dimension on " + strings.Join(st.Unshared, ", ") + advice
 	case len(st.Different) > 0:
-		v.Unshared = "the rule has other rates at " + strings.Join(st.Different, ", ") + advice
+		v.Unshared = "the rule has different rates on " + strings.Join(st.Different, ", ") + advice
 	}
 }

@@ -28,7 +28,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 		}
 		if was == nil {
 			if from := old.renamedTo(p, whole); from != "" && p.resumes() {
-				warn("policy %s: it continues its earlier counts, without what was spent under the name %s", p.Name, from)
+				warn("policy %s: its earlier counts are restored, excluding usage under the name %s", p.Name, from)
 			} else if from != "" {
 				warn("%s", quota.RenameWarning(p.Name, from))
 			}
@@ -38,21 +38,21 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			continue
 		}
 		if !slices.ContainsFunc(was.variants, func(from *variant) bool { return p.table[0].keeps(from) }) {
-			what := "counts start anew"
+			what := "counts are reset"
 			if p.resumes() {
-				what = "it continues its earlier counts, without what was spent since"
+				what = "its earlier counts are restored, excluding usage since then"
 			}
-			warn("policy %s: %s, because of the change of %s", p.Name, what, s.changeOf(p, was, old))
+			warn("policy %s: %s, because %s changed", p.Name, what, s.changeOf(p, was, old))
 			continue
 		}
 		for _, v := range p.variants {
 			if !slices.ContainsFunc(was.variants, func(from *variant) bool { return v.keeps(from) }) {
-				warn("policy %s: counts start anew for %s%s", p.Name, s.requestsOf(v), p.howToKeep())
+				warn("policy %s: counts are reset for %s%s", p.Name, s.requestsOf(v), p.howToKeep())
 			}
 		}
 		for _, from := range was.variants {
 			if !slices.ContainsFunc(p.variants, func(v *variant) bool { return v.keeps(from) }) {
-				warn("policy %s: what was spent by %s no longer counts", p.Name, old.requestsOf(from))
+				warn("policy %s: previous usage by %s no longer counts", p.Name, old.requestsOf(from))
 			}
 		}
 	}
@@ -126,9 +126,9 @@ func (s *Set) requestsOf(v *variant) string {
 
 func (p *policy) howToKeep() string {
 	if p.Counts() {
-		return "; shared_count: true gives a key one count in all overrides, and a name keeps an override's own through edits"
+		return "; set shared_count: true to use one count per key across all overrides, or name the override to keep its counts when you edit it"
 	}
-	return "; a name keeps an override's buckets through edits"
+	return "; name the override to keep its buckets when you edit it"
 }
 
 // Outlines describes the active policies that a restart must not refill.

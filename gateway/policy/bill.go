@@ -174,7 +174,7 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 	u := &b.uses[i]
 	if b.strict && b.remote.closed {
-		return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " is decided in a store that does not answer"}
+		return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " depends on a store that is unavailable"}
 	}
 	return verdict.Verdict{Reason: verdict.Limited, Status: u.p.refusalStatus(retry), Limit: &u.v.text, Retry: retry}
 }

@@ -91,7 +91,7 @@ func costsByBody(p *policy, rules *request.Rules) bool {
 	return p.cost != nil && (p.cost.Reads().Body || rules.FromBody(p.cost.Uses()...) != 0)
 }
 
-var errSettledBatch = errors.New("the cost of a call is read from its response here, so send the calls of a batch one by one")
+var errSettledBatch = errors.New("batches are not supported because this route reads each call's cost from its response: send the calls one by one")
 
 // Vet returns why the policies can't charge a call as its body demands, or nil. q is nil unless the call is a check's.
 func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) error {
@@ -125,7 +125,7 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 			continue
 		}
 		if cost, err := p.cost.Int(r); err != nil || cost > maxHitUnits {
-			body.Fail(fmt.Errorf("policy %s finds no cost in it: a number is missing, negative, too large or written as text", p.Name))
+			body.Fail(fmt.Errorf("policy %s cannot compute the cost: a number is missing, negative, too large or sent as a string", p.Name))
 		}
 	}
 	return body.Fault

@@ -202,9 +202,9 @@ func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses [
 		case p == nil:
 			skipped[name] = "there is no such policy"
 		case p.off:
-			skipped[name] = "its mode is off"
+			skipped[name] = "the policy's mode is off"
 		case routed && !p.covers(r.Route):
-			skipped[name] = "the endpoint is on none of its routes"
+			skipped[name] = "the endpoint does not match any of the policy's routes"
 		case !slices.Contains(named.policies, p):
 			named.own.always = append(named.own.always, candidate{item: len(named.policies), when: p.when})
 			named.policies = append(named.policies, p)
@@ -284,7 +284,7 @@ func CheckEndpoint(endpoint string) error {
 		return nil
 	}
 	if endpoint[0] != '/' {
-		return fmt.Errorf("%q does not begin with /: write the path of the request", endpoint)
+		return fmt.Errorf("%q does not begin with /: use the request path", endpoint)
 	}
 	path, _, _ := strings.Cut(endpoint, "?")
 	_, err := route.Normalize(nil, []byte(path))
@@ -297,18 +297,18 @@ const maxCheckHeaders = 100
 // CheckHeaders returns an error unless a request could have the header fields of a check.
 func CheckHeaders(headers map[string]string) error {
 	if len(headers) > maxCheckHeaders {
-		return fmt.Errorf("has %d fields, but at most %d are allowed", len(headers), maxCheckHeaders)
+		return fmt.Errorf("has %d headers, but at most %d are allowed", len(headers), maxCheckHeaders)
 	}
 	seen := map[string]bool{}
 	for name, value := range headers {
 		lower := strings.ToLower(name)
 		switch {
 		case len(name) > 256 || !httpguts.ValidHeaderFieldName(name):
-			return fmt.Errorf("%.130q is no name of a header field", name)
+			return fmt.Errorf("%.130q is not a valid header name", name)
 		case !httpguts.ValidHeaderFieldValue(value):
-			return fmt.Errorf("the value of %s has a control character", name)
+			return fmt.Errorf("the value of %s contains a control character", name)
 		case seen[lower]:
-			return fmt.Errorf("%s is given twice: join its values", lower)
+			return fmt.Errorf("%s appears twice: combine the values", lower)
 		}
 		seen[lower] = true
 	}

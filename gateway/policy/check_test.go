@@ -87,8 +87,8 @@ policies:
 		{"root root", "", "root=9", "map[]"},
 		{"child", "", "root=9 child=4", "map[]"},
 		{"routed", "", "routed=9", "map[]"},
-		{"routed", "/", "", "map[routed:the endpoint is on none of its routes]"},
-		{"posts by-ip idle", "", "", "map[by-ip:the request has no ip idle:its mode is off posts:its condition does not hold]"},
+		{"routed", "/", "", "map[routed:the endpoint does not match any of the policy's routes]"},
+		{"posts by-ip idle", "", "", "map[by-ip:the request has no ip idle:the policy's mode is off posts:the policy's condition is false]"},
 	} {
 		s := newRegistry(t, yaml).current.Load()
 		a := s.Check(CheckQuestion{ByCost: true, Policies: strings.Fields(c.names), Metadata: map[string]string{"endpoint": c.endpoint}}, toAll)

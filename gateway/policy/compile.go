@@ -72,7 +72,8 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		}
 	}
 	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > s.maxFixed() {
-		return nil, fmt.Errorf("%d policies and overrides take %d MiB when empty, more than half of node.limiter_memory: raise it to %d MiB, or use fewer",
+		return nil, fmt.Errorf("%d policies and overrides need at least %d MiB, "+
+			"which is more than half of node.limiter_memory: raise it to %d MiB, or remove some of them",
 			len(s.variants), s.fixed>>20, 2*s.fixed>>20+1)
 	}
 
@@ -321,7 +322,7 @@ func (v *variant) describe() {
 	p, q := v.policy, v.Limit
 	v.text = verdict.Limit{Policy: p.Name, Quoted: strconv.Quote(p.Name), Allows: fmt.Sprintf("%d per %s", q, p.window)}
 	if q == 0 {
-		v.text.Allows = "this caller nothing"
+		v.text.Allows = "no requests from this caller"
 	}
 	if p.seats {
 		if q != 0 {

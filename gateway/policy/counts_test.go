@@ -49,7 +49,7 @@ func TestEdits(t *testing.T) {
 		{name: "out of a list", edits: []string{"limit: 10, " + listed, "limit: 10"}, left: 6},
 		{name: "a longer list", edits: []string{"limit: 10, " + listed, "limit: 10, " + reworded(listed)}, left: 26, buckets: true},
 		{name: "a name, then other words", edits: []string{"limit: 10, " + gold, "limit: 10, " + named, "limit: 10, " + reworded(named)}, left: 22, buckets: true},
-		{name: "other words without a name", edits: []string{"limit: 10, " + gold, "limit: 10, " + reworded(gold)}, left: 30, warning: `anew for requests with plan in ["gold"]`, buckets: true},
+		{name: "other words without a name", edits: []string{"limit: 10, " + gold, "limit: 10, " + reworded(gold)}, left: 30, warning: `reset for requests with plan in ["gold"]`, buckets: true},
 		{name: "into an override that counts apart", edits: []string{"limit: 10", "limit: 10, " + gold}, left: 30, warning: "shared_count"},
 		{name: "out of it", edits: []string{"limit: 10, " + gold, "limit: 10"}, left: 10, warning: "no longer counts", buckets: true},
 		{name: "into it with shared_count", edits: []string{"limit: 10", "limit: 10, shared_count: true, " + gold}, left: 26},
@@ -117,9 +117,9 @@ func TestEditsOfPeriodsAndNames(t *testing.T) {
 	f(12, "", month, month+"\ncluster: {name: other}", month)
 	f(20, "its window", month, "name: p, algorithm: quota, window: week")
 	f(20, "its window", sliding+"1h", sliding+"10s")
-	f(16, "continues its earlier counts", month, "name: q, algorithm: quota, window: month", month)
+	f(16, "its earlier counts are restored", month, "name: q, algorithm: quota, window: month", month)
 	f(20, "its algorithm", month, sliding+"1h")
-	f(20, "belong to the name p", month, "name: q, algorithm: quota, window: month")
+	f(20, "stored under the old name p", month, "name: q, algorithm: quota, window: month")
 }
 
 func TestShareOfParentFollowsTheKey(t *testing.T) {

@@ -40,7 +40,7 @@ func TestUnsettled(t *testing.T) {
 	answer(g, `{"n":1}`).End(0)
 	f(0, "")
 	answer(g, `{"n":"a secret"}`).End(0)
-	f(0, "the expression gave no cost (status 200)")
+	f(0, "the expression did not return a cost (status 200)")
 	answer(g, "", "Content-Encoding: gzip").End(0)
 	f(30*time.Second, "the response is compressed (status 200)")
 	f(5*time.Minute, "")

@@ -17,24 +17,24 @@ type Explanation struct {
 
 // Explained is a policy of the route and what it has left for this request.
 type Explained struct {
-	Policy       string `json:"policy"`
-	Level        int    `json:"level"` // 0: no parent
-	Applies      bool   `json:"applies"`
-	Why          string `json:"why,omitempty"`      // why it does not apply
-	Override     string `json:"override,omitempty"` // the condition of the one that holds
-	Algorithm    string `json:"algorithm"`
-	Mode         string `json:"mode"`
-	Action       string `json:"action"`
-	Limit        int64  `json:"limit"`                // -1: unlimited, as are Burst and Remaining then
-	LimitFrom    string `json:"limit_from,omitempty"` // plan or customer, if the numbers are not the policy's
-	Window       string `json:"window,omitempty"`
-	Burst        int64  `json:"burst"`
-	Cost         int64  `json:"cost"`
-	Allowed      bool   `json:"allowed"`
-	Remaining    int64  `json:"remaining"`
-	WaitMS       int64  `json:"wait_ms,omitempty"`        // how long the request would wait
-	RetryAfterMS int64  `json:"retry_after_ms,omitempty"` // -1: when other requests end; -2: never
-	ResetMS      int64  `json:"reset_after_ms"`           // -1: when other requests end; -2: never
+	Policy       string `json:"policy" doc:"The policy's name."`
+	Level        int    `json:"level" doc:"The policy's depth in its hierarchy. 0 means it has no parent."`
+	Applies      bool   `json:"applies" doc:"Whether the policy applies to the request."`
+	Why          string `json:"why,omitempty" doc:"Why the policy does not apply."`
+	Override     string `json:"override,omitempty" doc:"The condition of the matching override, if any."`
+	Algorithm    string `json:"algorithm" doc:"The policy's algorithm, such as token_bucket or quota."`
+	Mode         string `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Action       string `json:"action" doc:"What the policy does with requests over the limit: reject, queue or tag."`
+	Limit        int64  `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
+	LimitFrom    string `json:"limit_from,omitempty" doc:"Where the limit comes from: plan or customer. Omitted if it comes from the policy."`
+	Window       string `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
+	Burst        int64  `json:"burst" doc:"The burst size, in units. -1 means unlimited."`
+	Cost         int64  `json:"cost" doc:"The units that the request would cost."`
+	Allowed      bool   `json:"allowed" doc:"Whether the request is within the policy's limit."`
+	Remaining    int64  `json:"remaining" doc:"The units remaining. -1 means unlimited."`
+	WaitMS       int64  `json:"wait_ms,omitempty" doc:"How long the request would be queued, in milliseconds."`
+	RetryAfterMS int64  `json:"retry_after_ms,omitempty" doc:"Milliseconds until a retry can succeed. -1 means when other requests finish, and -2 means never."`
+	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
 }
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
@@ -96,5 +96,5 @@ func (p *policy) whyNot(r *request.Request) string {
 			return "the request has no " + r.Rules.Dimensions[d].Name
 		}
 	}
-	return "its condition does not hold"
+	return "the policy's condition is false"
 }

@@ -11,15 +11,15 @@ import (
 )
 
 // ErrStoreDown says that a reset did not reach the store of strict policies.
-var ErrStoreDown = errors.New("the store of strict policies does not answer: its counts were not reset")
+var ErrStoreDown = errors.New("the store for strict policies is unavailable, so their counts were not reset")
 
 // KeyReset is the result of a reset.
 type KeyReset struct {
-	Key         string   `json:"key"`     // for display
-	Buckets     int      `json:"buckets"` // that were cleared; a shared one counts once
-	Done        string   `json:"done"`
-	Unreachable []string `json:"unreachable,omitempty"` // gateways that may still count what the key had spent
-	Warnings    []string `json:"warnings,omitempty"`
+	Key         string   `json:"key" doc:"The key, with secret values hashed."`
+	Buckets     int      `json:"buckets" doc:"The number of buckets that were reset. A shared bucket counts once."`
+	Done        string   `json:"done" doc:"The action that was performed. Always reset."`
+	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and may still count the key's earlier usage."`
+	Warnings    []string `json:"warnings,omitempty" doc:"Warnings about usage that was not reset."`
 }
 
 // Reset is ResetAmong for this gateway alone. It returns the key's display name and how many buckets it cleared.
@@ -92,14 +92,14 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 		default:
 			r.Buckets += cleared
 			if v.counter == nil && len(ref.Values) == 0 && len(replies) > 1 {
-				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s counts per gateway, and the others can't tell the key from this name: "+
-					"it was reset at %s; reset it by its value to reach all", ref.Policy, ref.Node))
+				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s counts per gateway, and only %s could identify "+
+					"and reset the key by this name: specify the key's value to reset it on all gateways", ref.Policy, ref.Node))
 			}
 		}
 	}
 	r.Warnings = slices.Compact(r.Warnings)
 	if len(r.Unreachable) > 0 {
-		r.Warnings = append(r.Warnings, "some gateways did not answer, and may still count what the key had spent: repeat the reset when they are back")
+		r.Warnings = append(r.Warnings, "some gateways did not respond and may still count the key's usage: repeat the reset when they are available")
 	}
 	return r, err
 }

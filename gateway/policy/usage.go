@@ -15,79 +15,79 @@ import (
 )
 
 // ErrUnknown says that a key has no bucket.
-var ErrUnknown = errors.New("unknown key: it has spent nothing, or its buckets have refilled since")
+var ErrUnknown = errors.New("unknown key: it has no usage, or its buckets have already refilled")
 
 // Usage is what a key has spent.
 type Usage struct {
-	Key      string        `json:"key"`
-	Policies []PolicyUsage `json:"policies"`
+	Key      string        `json:"key" doc:"The key, with secret values hashed."`
+	Policies []PolicyUsage `json:"policies" doc:"The key's usage under each policy. The figures cover the whole fleet unless the policy's scope is local."`
 
-	Unreachable []string `json:"unreachable,omitempty"` // gateways whose parts are missing
+	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and are not included in the results."`
 }
 
 // PolicyUsage is what a key has spent of one policy. Allowed and Refused are decisions since the key's bucket was made; rates are
 // null until the key has been watched for a second. Unless the scope is local, all figures are the fleet's.
 type PolicyUsage struct {
-	Policy       string      `json:"policy"`
-	Level        int         `json:"level"`
-	Mode         string      `json:"mode"`
-	Algorithm    string      `json:"algorithm"`
-	Scope        string      `json:"scope"`
-	Limit        int64       `json:"limit"` // -1: unlimited, as are Burst and Remaining then
-	Window       string      `json:"window,omitempty"`
-	Burst        int64       `json:"burst"`
-	Remaining    int64       `json:"remaining"`
-	ResetAfterMS int64       `json:"reset_after_ms"` // -1: when other requests end; -2: never
-	Allowed      uint32      `json:"allowed"`
-	Refused      uint32      `json:"refused"`
-	Rate1s       *Rates      `json:"rate_1s"`
-	Rate1m       *Rates      `json:"rate_1m"`
-	Nodes        []NodeUsage `json:"nodes"`
+	Policy       string      `json:"policy" doc:"The policy's name."`
+	Level        int         `json:"level" doc:"The policy's depth in its hierarchy. 0 means it has no parent."`
+	Mode         string      `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Algorithm    string      `json:"algorithm" doc:"The policy's algorithm, such as token_bucket or quota."`
+	Scope        string      `json:"scope" doc:"The policy's scope: local, cluster or strict."`
+	Limit        int64       `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
+	Window       string      `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
+	Burst        int64       `json:"burst" doc:"The burst size, in units. -1 means unlimited."`
+	Remaining    int64       `json:"remaining" doc:"The units remaining. -1 means unlimited."`
+	ResetAfterMS int64       `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	Allowed      uint32      `json:"allowed" doc:"The number of requests allowed since the key's bucket was created."`
+	Refused      uint32      `json:"refused" doc:"The number of requests over the limit since the key's bucket was created."`
+	Rate1s       *Rates      `json:"rate_1s" doc:"The request rates over the last second. Null until the key has been tracked for a second."`
+	Rate1m       *Rates      `json:"rate_1m" doc:"The request rates over the last minute. Null until the key has been tracked for a second."`
+	Nodes        []NodeUsage `json:"nodes" doc:"The request counts for each gateway."`
 }
 
 // Rates are decisions per second.
 type Rates struct {
-	Allowed float64 `json:"allowed"`
-	Refused float64 `json:"refused"`
+	Allowed float64 `json:"allowed" doc:"The number of allowed requests per second."`
+	Refused float64 `json:"refused" doc:"The number of over-limit requests per second."`
 }
 
 // NodeUsage is one gateway's part.
 type NodeUsage struct {
-	Node    string `json:"node"`
-	Allowed uint32 `json:"allowed"`
-	Refused uint32 `json:"refused"`
+	Node    string `json:"node" doc:"The gateway's name."`
+	Allowed uint32 `json:"allowed" doc:"The number of requests that this gateway allowed."`
+	Refused uint32 `json:"refused" doc:"The number of requests that were over the limit on this gateway."`
 }
 
 // NodeSummary is what policies have decided at this gateway, and who was busiest.
 type NodeSummary struct {
-	Node     string          `json:"node"`
-	Memory   int64           `json:"memory_bytes"`
-	MaxBytes int64           `json:"memory_max_bytes"`
-	Policies []PolicySummary `json:"policies"`
-	Busiest  []BusyKey       `json:"busiest"`
+	Node     string          `json:"node" doc:"The gateway's name."`
+	Memory   int64           `json:"memory_bytes" doc:"The memory used to track keys, in bytes."`
+	MaxBytes int64           `json:"memory_max_bytes" doc:"The maximum memory available to track keys, in bytes."`
+	Policies []PolicySummary `json:"policies" doc:"The totals for each policy."`
+	Busiest  []BusyKey       `json:"busiest" doc:"Up to 20 of the busiest keys on this gateway."`
 
-	Unreachable []string `json:"unreachable,omitempty"` // gateways that the rates lack; set by the caller
+	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and are not included in the rates."` // set by the caller
 }
 
 // PolicySummary is what one policy has decided.
 type PolicySummary struct {
-	Policy   string  `json:"policy"`
-	Mode     string  `json:"mode"`
-	Keys     int64   `json:"keys"` // buckets in memory
-	Allowed  uint64  `json:"allowed"`
-	Refused  uint64  `json:"refused"`
-	Overflow uint64  `json:"overflow"`
-	Factor   float64 `json:"factor,omitempty"`  // multiplies an adaptive limit
-	Rate1m   *Rates  `json:"rate_1m,omitempty"` // set by the caller
+	Policy   string  `json:"policy" doc:"The policy's name."`
+	Mode     string  `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Keys     int64   `json:"keys" doc:"The number of buckets in memory, including idle ones."`
+	Allowed  uint64  `json:"allowed" doc:"The number of requests that this gateway allowed."`
+	Refused  uint64  `json:"refused" doc:"The number of requests that were over the limit on this gateway."`
+	Overflow uint64  `json:"overflow" doc:"The number of requests charged to an overflow bucket because there was no memory for their key."`
+	Factor   float64 `json:"factor,omitempty" doc:"The current multiplier for the limit. Present only for adaptive policies."`
+	Rate1m   *Rates  `json:"rate_1m,omitempty" doc:"The request rates over the last minute."` // set by the caller
 
-	Forecast predict.View `json:"forecast,omitzero"`
+	Forecast predict.View `json:"forecast,omitzero" doc:"The prediction for an adaptive limit. Omitted if prediction is off."`
 }
 
 // BusyKey is a key and roughly how many requests it made. Its Usage has exact figures.
 type BusyKey struct {
-	Key      string  `json:"key"`
-	Requests uint64  `json:"requests_estimated"`
-	Rate     float64 `json:"rate_estimated"` // requests a second, a moving average; keys are ranked by it
+	Key      string  `json:"key" doc:"The key, with secret values hashed."`
+	Requests uint64  `json:"requests_estimated" doc:"The estimated number of requests made with this key."`
+	Rate     float64 `json:"rate_estimated" doc:"The estimated requests per second, as a moving average. Keys are sorted by this rate."`
 }
 
 // KeyPart is what one gateway knows of a bucket.
@@ -142,7 +142,7 @@ func (l *keyLookup) unknown() error {
 	if len(l.unreachable) == 0 {
 		return ErrUnknown
 	}
-	return fmt.Errorf("%w; no answer came from %s", ErrUnknown, strings.Join(l.unreachable, ", "))
+	return fmt.Errorf("%w; no response from %s", ErrUnknown, strings.Join(l.unreachable, ", "))
 }
 
 // read returns this gateway's part of a bucket, and watches it from now on.

@@ -237,7 +237,7 @@ func TestExplain(t *testing.T) {
 	expect(t, "priority", r.Priority, request.High)
 	expect(t, "override", e.Policies[1].Override, "request.method == 'GET'")
 	expect(t, "keyed", e.Policies[2].Why, "the request has no key")
-	expect(t, "posts", e.Policies[3].Why, "its condition does not hold")
+	expect(t, "posts", e.Policies[3].Why, "the policy's condition is false")
 }
 
 // A check that a queueing policy admits ahead of time says how long the caller must wait.

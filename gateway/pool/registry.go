@@ -254,7 +254,7 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 			e.Value.(*endpoint).conns.Close()
 		},
 		Event: func(e balancer.Event) {
-			r.log.Info("endpoint changed", "pool", pool, "event", e.Kind.String(), "endpoint", e.Name, "address", e.Address, "detail", e.Detail)
+			r.log.Info("endpoint state changed", "pool", pool, "event", e.Kind.String(), "endpoint", e.Name, "address", e.Address, "detail", e.Detail)
 			if r.Changed != nil {
 				r.Changed(e)
 			}

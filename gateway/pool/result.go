@@ -51,10 +51,10 @@ var faults = [...]struct {
 }{
 	FaultConnect:   {"connect", balancer.Unreachable, verdict.NoEndpoint, "the gateway could not connect to the endpoint"},
 	FaultHandshake: {"handshake", balancer.Unreachable, verdict.UpstreamError, "the TLS handshake with the endpoint failed"},
-	FaultReset:     {"reset", balancer.Fault, verdict.UpstreamError, "the endpoint closed the connection without an answer"},
-	FaultTimeout:   {"timeout", balancer.Late, verdict.UpstreamTimeout, "the endpoint did not answer in time"},
+	FaultReset:     {"reset", balancer.Fault, verdict.UpstreamError, "the endpoint closed the connection without responding"},
+	FaultTimeout:   {"timeout", balancer.Late, verdict.UpstreamTimeout, "the endpoint did not respond in time"},
 	FaultProtocol:  {"protocol", balancer.Fault, verdict.UpstreamError, "the endpoint's response was malformed"},
-	FaultClient:    {"client", balancer.Ignore, verdict.ClientGone, "the client went away"},
+	FaultClient:    {"client", balancer.Ignore, verdict.ClientGone, "the client disconnected"},
 	FaultAborted:   {"aborted", balancer.Ignore, verdict.UpstreamError, "the gateway aborted the request"},
 	FaultTunnel:    {"tunnel", balancer.Ignore, verdict.UpstreamError, upstream.ErrNoTunnel.Error()},
 }
@@ -73,7 +73,7 @@ func (r *Result) Verdict() verdict.Verdict {
 // queueVerdicts refuse a request that got no seat.
 var queueVerdicts = [shaping.Refusals]verdict.Verdict{
 	shaping.QueueFull:    {Reason: verdict.QueueFull, Detail: "the pool is at capacity and its queue is full"},
-	shaping.Displaced:    {Reason: verdict.QueueFull, Detail: "the pool's queue is full, and a request that ranks higher took this one's place"},
+	shaping.Displaced:    {Reason: verdict.QueueFull, Detail: "the pool's queue is full, and this request was dropped for a higher-ranked one"},
 	shaping.TooLate:      {Reason: verdict.QueueTimeout, Detail: "the pool's queue is too long for the request to be served in time"},
 	shaping.QueueTimeout: {Reason: verdict.QueueTimeout, Detail: "the request timed out in the pool's queue"},
 	shaping.Gone:         verdict.Gone,
@@ -81,9 +81,9 @@ var queueVerdicts = [shaping.Refusals]verdict.Verdict{
 
 // missVerdicts refuse a request that got no lease.
 var missVerdicts = [...]verdict.Verdict{
-	balancer.NoEndpoint:  {Reason: verdict.NoEndpoint, Detail: "no endpoint of the pool is healthy"},
+	balancer.NoEndpoint:  {Reason: verdict.NoEndpoint, Detail: "the pool has no healthy endpoints"},
 	balancer.BreakerOpen: {Reason: verdict.BreakerOpen, Detail: "every endpoint's circuit breaker is open"},
-	balancer.NoRoom:      {Reason: verdict.QueueFull, Detail: "all connections of the pool are in use"},
+	balancer.NoRoom:      {Reason: verdict.QueueFull, Detail: "all of the pool's connections are in use"},
 }
 
 // retryOn is a pool's retry.on: the results that call for another attempt.
@@ -112,7 +112,7 @@ func parseRetryOn(names []string) (on retryOn, err error) {
 		case err == nil && status >= 0 && status < len(on.statuses):
 			on.statuses[status] = true
 		default:
-			return on, fmt.Errorf("retry on %q: want connect, reset, timeout, a status code or a gRPC status", s)
+			return on, fmt.Errorf("retry on %q: expected connect, reset, timeout, a status code or a gRPC status", s)
 		}
 	}
 	return on, nil

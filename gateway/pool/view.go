@@ -22,25 +22,25 @@ import (
 
 // View is a pool as the admin API shows it.
 type View struct {
-	Name       string         `json:"name"`
-	Balance    string         `json:"balance"`
-	Healthy    int            `json:"healthy"`
-	Panic      bool           `json:"panic"`
-	Seats      int            `json:"seats"` // requests that may be in progress at once
-	InUse      int            `json:"seats_in_use"`
-	Waiting    int            `json:"waiting"`
-	Tunnels    int            `json:"tunnels"` // WebSockets and the like
-	MaxTunnels int            `json:"max_tunnels"`
-	Queue      QueueView      `json:"queue"`
-	Endpoints  []EndpointView `json:"endpoints"`
-	Lookups    []LookupView   `json:"lookups,omitempty"` // of its host names, or its discovery
+	Name       string         `json:"name" doc:"The pool's name."`
+	Balance    string         `json:"balance" doc:"The load balancing algorithm."`
+	Healthy    int            `json:"healthy" doc:"The number of healthy endpoints."`
+	Panic      bool           `json:"panic" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
+	Seats      int            `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
+	InUse      int            `json:"seats_in_use" doc:"The number of permits in use."`
+	Waiting    int            `json:"waiting" doc:"The number of queued requests."`
+	Tunnels    int            `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
+	MaxTunnels int            `json:"max_tunnels" doc:"The maximum number of open tunnels."`
+	Queue      QueueView      `json:"queue" doc:"The state of the pool's concurrency limit and queue."`
+	Endpoints  []EndpointView `json:"endpoints" doc:"The pool's endpoints."`
+	Lookups    []LookupView   `json:"lookups,omitempty" doc:"The latest DNS or service discovery lookups."`
 }
 
 // LookupView is the last look-up of a host name or a discovery source, as the admin API shows it.
 type LookupView struct {
-	Source  string `json:"source"`
-	Problem string `json:"problem,omitempty"` // why it has given no endpoints
-	Stale   bool   `json:"stale"`             // it failed, so the pool keeps the endpoints from before
+	Source  string `json:"source" doc:"The host name or discovery source that was looked up."`
+	Problem string `json:"problem,omitempty" doc:"Why the lookup returned no endpoints."`
+	Stale   bool   `json:"stale" doc:"Whether the lookup failed and the pool is still using the previous endpoints."`
 }
 
 // LookupProblem returns the first problem of the pool's look-ups, or "".
@@ -55,53 +55,53 @@ func (v View) LookupProblem() string {
 
 // EndpointView is an endpoint as the admin API shows it.
 type EndpointView struct {
-	Name     string  `json:"name"`
-	Address  string  `json:"address"`
-	Zone     string  `json:"zone,omitempty"`
-	Weight   int     `json:"weight"`
-	State    string  `json:"state"`
-	Since    string  `json:"since"`
-	Breaker  string  `json:"breaker"`
-	Resting  float64 `json:"resting_s,omitempty"` // what is left of the rest it asked for
-	InFlight int64   `json:"in_flight"`           // requests
-	Tunnels  int64   `json:"tunnels"`
-	Idle     int     `json:"idle_connections"`
-	EWMAms   float64 `json:"ewma_ms"`
-	Requests uint64  `json:"requests"`
-	Failures uint64  `json:"failures"`
+	Name     string  `json:"name" doc:"The endpoint's name."`
+	Address  string  `json:"address" doc:"The endpoint's network address."`
+	Zone     string  `json:"zone,omitempty" doc:"The endpoint's zone, if it has one."`
+	Weight   int     `json:"weight" doc:"The endpoint's relative weight for load balancing."`
+	State    string  `json:"state" doc:"The endpoint's state: healthy, unhealthy, ejected, draining or resting."`
+	Since    string  `json:"since" doc:"When the endpoint entered its current state, in RFC 3339 format."`
+	Breaker  string  `json:"breaker" doc:"The state of the circuit breaker: closed, open or half_open."`
+	Resting  float64 `json:"resting_s,omitempty" doc:"Currently never set. Use retry_at to see when a resting endpoint receives requests again."`
+	InFlight int64   `json:"in_flight" doc:"The number of requests in flight, excluding tunnels."`
+	Tunnels  int64   `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
+	Idle     int     `json:"idle_connections" doc:"The number of idle connections to the endpoint."`
+	EWMAms   float64 `json:"ewma_ms" doc:"The moving average of the endpoint's latency, in milliseconds. 0 means unknown."`
+	Requests uint64  `json:"requests" doc:"The number of attempts that this gateway has sent to the endpoint."`
+	Failures uint64  `json:"failures" doc:"The number of attempts that failed."`
 
-	Reason  string    `json:"reason,omitempty"`  // why it is out
-	RetryAt time.Time `json:"retry_at,omitzero"` // when its breaker, ejection or rest lets requests pass again
-	Rate1m  *Rates    `json:"rate_1m,omitempty"` // set by the caller
+	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`
+	RetryAt time.Time `json:"retry_at,omitzero" doc:"When the endpoint can receive requests again after an open breaker, an ejection or a requested pause."`
+	Rate1m  *Rates    `json:"rate_1m,omitempty" doc:"The attempt and failure rates over the last minute."` // set by the caller
 }
 
 // Rates are an endpoint's attempts per second.
 type Rates struct {
-	Requests float64 `json:"requests"`
-	Failures float64 `json:"failures"`
+	Requests float64 `json:"requests" doc:"The number of attempts per second."`
+	Failures float64 `json:"failures" doc:"The number of failed attempts per second."`
 }
 
 // QueueView is a pool's seats and queue as the admin API shows them.
 type QueueView struct {
-	Pool      string                       `json:"pool"`
-	Algorithm string                       `json:"algorithm"`
-	Limit     int                          `json:"limit"` // seats at present
-	HardLimit int                          `json:"hard_limit"`
-	InFlight  int                          `json:"in_flight"`
-	Waiting   int                          `json:"waiting"`
-	Depth     map[string]int               `json:"waiting_by_priority"`
-	MaxLength int                          `json:"max_length"`
-	Flows     int                          `json:"flows"`
-	DelayMS   float64                      `json:"delay_ms"` // the shortest recent wait
-	Waited    uint64                       `json:"waited"`
-	Refused   map[string]map[string]uint64 `json:"refused,omitempty"` // by reason and priority
-	Load      float64                      `json:"load"`
-	Shed      map[string]load.ShedView     `json:"shed,omitempty"` // from flows that exceed their share
-	Forecast  predict.View                 `json:"forecast,omitzero"`
-	Scope     string                       `json:"scope"`             // cluster if the gateways share the permits, otherwise local
-	Share     string                       `json:"share"`             // requests or time
-	Fleet     *FleetView                   `json:"fleet,omitempty"`   // only with scope cluster
-	Tenants   []TenantView                 `json:"tenants,omitempty"` // the heaviest first; counted with scope cluster or share time
+	Pool      string                       `json:"pool" doc:"The pool's name."`
+	Algorithm string                       `json:"algorithm" doc:"The algorithm that adjusts the concurrency limit, or fixed."`
+	Limit     int                          `json:"limit" doc:"The current concurrency limit. 0 means unlimited."`
+	HardLimit int                          `json:"hard_limit" doc:"The configured maximum for the concurrency limit. 0 means unlimited."`
+	InFlight  int                          `json:"in_flight" doc:"The number of permits in use."`
+	Waiting   int                          `json:"waiting" doc:"The number of queued requests."`
+	Depth     map[string]int               `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
+	MaxLength int                          `json:"max_length" doc:"The maximum number of queued requests."`
+	Flows     int                          `json:"flows" doc:"The number of tenants with queued requests, counted once per priority."`
+	DelayMS   float64                      `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
+	Waited    uint64                       `json:"waited" doc:"The total number of requests that got a permit after waiting."`
+	Refused   map[string]map[string]uint64 `json:"refused,omitempty" doc:"The number of requests that the queue has rejected, by reason and then by priority."`
+	Load      float64                      `json:"load" doc:"The pool's load, where 1 means full capacity."`
+	Shed      map[string]load.ShedView     `json:"shed,omitempty" doc:"Load shedding for tenants that exceed their share, by priority."`
+	Forecast  predict.View                 `json:"forecast,omitzero" doc:"The prediction for an adaptive limit. Omitted if prediction is off."`
+	Scope     string                       `json:"scope" doc:"The scope of the concurrency limit: cluster if gateways share permits, otherwise local."`
+	Share     string                       `json:"share" doc:"What the queue divides fairly among tenants: requests or time."`
+	Fleet     *FleetView                   `json:"fleet,omitempty" doc:"The permits and queue shared by the fleet. Present only if the scope is cluster."`
+	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Tracked only if the scope is cluster or the queue shares time."`
 
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 }
@@ -186,7 +186,7 @@ func (s *Set) Endpoint(pool, address string) (name string, resolved []string, er
 	p := s.Get(pool)
 	if p == nil {
 		names := strings.Join(slices.Sorted(maps.Keys(s.byName)), ", ")
-		return "", nil, fmt.Errorf("%w pool %q: there are %s", ErrUnknown, pool, cmp.Or(names, "no pools"))
+		return "", nil, fmt.Errorf("%w pool %q: the configuration has %s", ErrUnknown, pool, cmp.Or(names, "no pools"))
 	}
 	if name, resolved, err = p.balancer.Find(address); err != nil {
 		err = fmt.Errorf("%w: %w", ErrUnknown, err)
@@ -196,47 +196,47 @@ func (s *Set) Endpoint(pool, address string) (name string, resolved []string, er
 
 // Explained is what a pool would do with a request.
 type Explained struct {
-	Pool       string              `json:"pool"`
-	Share      float64             `json:"share"` // of the route's requests; set by the caller
-	Healthy    int                 `json:"healthy"`
-	Panic      bool                `json:"panic,omitempty"`
-	InUse      int                 `json:"seats_in_use"`
-	Seats      int                 `json:"seats"`
-	Waiting    int                 `json:"waiting"`
-	Tunnels    int                 `json:"tunnels"`
-	MaxTunnels int                 `json:"max_tunnels"`
-	Queue      ExplainedQueue      `json:"queue"`
-	Call       *ExplainedCall      `json:"grpc,omitempty"` // only for a gRPC call
-	Endpoints  []ExplainedEndpoint `json:"endpoints"`
+	Pool       string              `json:"pool" doc:"The pool's name."`
+	Share      float64             `json:"share" doc:"The fraction of the route's requests that go to this pool, from 0 to 1."` // set by the caller
+	Healthy    int                 `json:"healthy" doc:"The number of healthy endpoints."`
+	Panic      bool                `json:"panic,omitempty" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
+	InUse      int                 `json:"seats_in_use" doc:"The number of permits in use."`
+	Seats      int                 `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
+	Waiting    int                 `json:"waiting" doc:"The number of queued requests."`
+	Tunnels    int                 `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
+	MaxTunnels int                 `json:"max_tunnels" doc:"The maximum number of open tunnels."`
+	Queue      ExplainedQueue      `json:"queue" doc:"How the pool's queue would handle the request."`
+	Call       *ExplainedCall      `json:"grpc,omitempty" doc:"How the pool would handle the call. Present only for gRPC calls."`
+	Endpoints  []ExplainedEndpoint `json:"endpoints" doc:"The pool's endpoints."`
 }
 
 // ExplainedEndpoint is an endpoint that the request might go to.
 type ExplainedEndpoint struct {
-	Endpoint string `json:"endpoint"`
-	State    string `json:"state"`
-	Breaker  string `json:"breaker"`
-	InFlight int64  `json:"in_flight"`
-	Tunnels  int64  `json:"tunnels"`
+	Endpoint string `json:"endpoint" doc:"The endpoint's name."`
+	State    string `json:"state" doc:"The endpoint's state: healthy, unhealthy, ejected, draining or resting."`
+	Breaker  string `json:"breaker" doc:"The state of the circuit breaker: closed, open or half_open."`
+	InFlight int64  `json:"in_flight" doc:"The number of requests in flight, excluding tunnels."`
+	Tunnels  int64  `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
 }
 
 // ExplainedQueue is how the request would fare in the queue.
 type ExplainedQueue struct {
-	Priority string  `json:"priority"`
-	Shed     float64 `json:"shed_probability,omitempty"`
-	AtOnce   bool    `json:"at_once"`
-	Before   int     `json:"before,omitempty"`           // requests that are served first
-	WaitMS   float64 `json:"expected_wait_ms,omitempty"` // -1: not known
-	Refused  string  `json:"refused,omitempty"`
+	Priority string  `json:"priority" doc:"The request's priority."`
+	Shed     float64 `json:"shed_probability,omitempty" doc:"The probability that the request would be shed, from 0 to 1."`
+	AtOnce   bool    `json:"at_once" doc:"Whether the request would get a permit immediately."`
+	Before   int     `json:"before,omitempty" doc:"The number of queued requests that would be served first."`
+	WaitMS   float64 `json:"expected_wait_ms,omitempty" doc:"The expected time in the queue, in milliseconds. -1 means unknown."`
+	Refused  string  `json:"refused,omitempty" doc:"The reason that the queue would reject the request, if any."`
 
-	Fleet *FleetView     `json:"fleet,omitempty"` // only with scope cluster
-	Work  *ExplainedWork `json:"work,omitempty"`  // only if Tenants are counted
+	Fleet *FleetView     `json:"fleet,omitempty" doc:"The permits and queue shared by the fleet. Present only if the scope is cluster."`
+	Work  *ExplainedWork `json:"work,omitempty" doc:"How tenants share the pool. Present only if the pool tracks tenants."`
 }
 
 // ExplainedCall is how the pool would treat a gRPC call.
 type ExplainedCall struct {
-	Deadline string `json:"deadline"` // for the response head
-	Retries  string `json:"retries"`
-	Failures string `json:"failures"` // what breakers and passive health count
+	Deadline string `json:"deadline" doc:"The timeout for response headers and the setting that it comes from, or none."`
+	Retries  string `json:"retries" doc:"A description of which failures are retried, or none."`
+	Failures string `json:"failures" doc:"A description of the gRPC statuses that circuit breakers and passive health checks count as failures."`
 }
 
 // Explain says what p would do with the request, and what Lease would answer. It takes nothing. SetDeadline comes first.
@@ -266,16 +266,16 @@ func (v *Visit) explainCall(p *config.Pool) *ExplainedCall {
 	c := &ExplainedCall{Deadline: "none", Retries: "none", Failures: "grpc-status 4, 14"}
 	least, by := mono.Never.Sub(0), ""
 	if v.Due != 0 {
-		least, by = v.Due.Sub(v.Request.Start), "timeout of the route"
+		least, by = v.Due.Sub(v.Request.Start), "the route's timeout"
 	}
 	if v.ByClient {
-		by, c.Failures = v.TimeoutName(), "grpc-status 14; 4 is of the client's own deadline"
+		by, c.Failures = v.TimeoutName(), "grpc-status 14; 4 means that the client's own deadline expired"
 	}
 	if d := p.Timeout.ResponseHeader; d > 0 && d < least {
-		least, by = d, "timeout.response_header of the pool"
+		least, by = d, "the pool's timeout.response_header"
 	}
 	if d := p.Timeout.Total; d > 0 && d < least {
-		least, by = d, "timeout.total of the pool"
+		least, by = d, "the pool's timeout.total"
 	}
 	if by != "" {
 		c.Deadline = fmt.Sprintf("%v, %s", least, by)
@@ -285,7 +285,7 @@ func (v *Visit) explainCall(p *config.Pool) *ExplainedCall {
 		const none = "none: gRPC needs protocol h2, h2c or auto"
 		c.Retries, c.Failures = none, none
 	} else if p.Retry.Attempts > 1 && v.Degraded&load.Retries == 0 && len(on) > 0 {
-		c.Retries = fmt.Sprintf("%s: %d attempts in all", strings.Join(on, ", "), p.Retry.Attempts)
+		c.Retries = fmt.Sprintf("%s: %d attempts in total", strings.Join(on, ", "), p.Retry.Attempts)
 	}
 	return c
 }

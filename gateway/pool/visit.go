@@ -69,7 +69,8 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	if sheddable && p.sheds {
 		crowds := func() bool { return p.load.Crowds(p.class(v.Request)) }
 		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
-			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded, and requests of higher priority go first"}
+			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded " +
+				"and is serving higher-priority requests first"}
 		}
 	}
 	v.hash = p.hash(v.Request)
@@ -87,7 +88,7 @@ func (v *Visit) SetDeadline(timeout time.Duration) verdict.Verdict {
 		v.readClient(v.Request)
 	}
 	if v.ByClient && v.Due <= v.Begun {
-		return verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the client's deadline passed before an endpoint was asked"}
+		return verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the client's deadline expired before the request was sent to an endpoint"}
 	}
 	return verdict.Verdict{}
 }
@@ -102,7 +103,7 @@ func (v *Visit) Pace(upload *pace.Body, n int64) verdict.Verdict {
 	for n > 0 {
 		sent := upload.Next(int(n), inTime, func() bool { return !inTime() || v.Client.Gone() })
 		if sent == 0 && !inTime() {
-			return verdict.Verdict{Reason: verdict.QueueTimeout, Detail: "the body cannot be sent in time at the rate that shaping allows"}
+			return verdict.Verdict{Reason: verdict.QueueTimeout, Detail: "the bandwidth limit is too low to send the body in time"}
 		} else if sent == 0 {
 			return verdict.Gone
 		}
@@ -369,7 +370,7 @@ func (v *Visit) CallCut(err error) {
 func (v *Visit) TakeSlot() verdict.Verdict {
 	v.leaveSlot()
 	if !v.takeSlot(&v.Pool.tunnels) {
-		return verdict.Verdict{Reason: verdict.QueueFull, Detail: "the pool has reached its limit of tunnels (connections.tunnels)"}
+		return verdict.Verdict{Reason: verdict.QueueFull, Detail: "the pool has reached its tunnel limit (connections.tunnels)"}
 	}
 	return verdict.Verdict{}
 }

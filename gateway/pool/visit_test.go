@@ -229,13 +229,13 @@ func TestExplain(t *testing.T) {
 	g := newRig(t, poolYAML("    protocol: h2c\n    retry: {attempts: 3, on: [connect, 503, grpc-unavailable]}\n", "127.0.0.1:1"))
 	v, s := g.visit("content-type: application/grpc", "grpc-timeout: 250m"), g.current.Load()
 	v.SetDeadline(time.Second)
-	want := ExplainedCall{"250ms, grpc-timeout", "connect, grpc-unavailable: 3 attempts in all", "grpc-status 14; 4 is of the client's own deadline"}
+	want := ExplainedCall{"250ms, grpc-timeout", "connect, grpc-unavailable: 3 attempts in total", "grpc-status 14; 4 means that the client's own deadline expired"}
 	if e, refusal := v.Explain(g.pool, false); refusal.Refuses() || *e.Call != want || e.Queue != (ExplainedQueue{Priority: "normal", AtOnce: true}) {
 		t.Errorf("%+v, %+v, %+v", e, e.Call, refusal)
 	}
 	holds(t, g.pool, 0, 0, 0)
 	s.Get("api").balancer.SetDrains(map[string]bool{"127.0.0.1:1": true})
-	if _, _, err := new(Set).Endpoint("a", ""); err == nil || err.Error() != `unknown pool "a": there are no pools` {
+	if _, _, err := new(Set).Endpoint("a", ""); err == nil || err.Error() != `unknown pool "a": the configuration has no pools` {
 		t.Errorf("without pools: %v", err)
 	}
 	if _, _, err := s.Endpoint("other", ""); !errors.Is(err, ErrUnknown) {

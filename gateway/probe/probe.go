@@ -114,9 +114,9 @@ func judgeGRPC(resp *http.Response, service string) error {
 	switch c := grpc.ParseCode(fields.Get("Grpc-Status")); c {
 	case grpc.OK:
 	case grpc.Unimplemented:
-		return errors.New("the endpoint has no grpc.health.v1.Health: register one there, or probe by path")
+		return errors.New("the endpoint does not implement grpc.health.v1.Health: register that service, or use a path for the health check")
 	case grpc.NotFound:
-		return fmt.Errorf("the endpoint's health service knows no service %q", service)
+		return fmt.Errorf("the endpoint's health service does not recognize the service %q", service)
 	default:
 		text, err := url.PathUnescape(fields.Get("Grpc-Message"))
 		if err != nil || len(text) > 200 {

@@ -170,7 +170,7 @@ func TestHealthGRPC(t *testing.T) {
 	f("malformed", "the health service's response is malformed", says("ok", "0"))
 	f("well, but failed", `grpc status 13: "not today"`, says("\x00\x00\x00\x00\x02\x08\x01", "13"))
 	f("no status", `grpc status 2: ""`, func(w http.ResponseWriter) { io.WriteString(w, "\x00\x00\x00\x00\x02\x08\x01") }) //nolint:errcheck // the probe tells
-	f("no such method", "the endpoint has no grpc.health.v1.Health: register one there, or probe by path", alone("12"))
-	f("no such service", `the endpoint's health service knows no service "shop.Cart"`, alone("5"))
+	f("no such method", "the endpoint does not implement grpc.health.v1.Health: register that service, or use a path for the health check", alone("12"))
+	f("no such service", `the endpoint's health service does not recognize the service "shop.Cart"`, alone("5"))
 	f("no gRPC", "status 404: not a gRPC response", func(w http.ResponseWriter) { w.WriteHeader(404) })
 }

@@ -128,7 +128,7 @@ func (k *Keeper) Restore(ctx context.Context, formers []Former, memory int64) (u
 	l := &loading{done: make(chan error, 1), read: func() error { return w.restore(formers) }}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("read what was spent: %w", err)
+		return func() {}, fmt.Errorf("read saved counts: %w", err)
 	}
 	return undo, nil
 }
@@ -297,7 +297,7 @@ func (k *Keeper) Trouble(now mono.Time) string {
 	case w == nil || !w.active.Load():
 		return ""
 	case w.busyFor(now) > hungAfter:
-		return "the disk does not answer"
+		return "the disk is not responding"
 	}
 	return w.trouble.Load().(string)
 }

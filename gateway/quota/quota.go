@@ -47,11 +47,11 @@ func (k *Keeper) Open(ctx context.Context, open func() (Store, error)) error {
 	w.saved.Store(int64(mono.Now()))
 	w.busy.Store(int64(mono.Now()))
 	if old := k.writer.Load(); old != nil && !old.ended() || !k.writer.CompareAndSwap(old, w) {
-		return fmt.Errorf("%w: an earlier attempt is still waiting for it", k.writer.Load().hangs())
+		return fmt.Errorf("%w: an earlier attempt is still blocked", k.writer.Load().hangs())
 	}
 	opened := make(chan error, 1)
 	go w.run(open, opened)
-	err := errors.New("the disk does not answer")
+	err := errors.New("the disk is not responding")
 	select {
 	case err = <-opened:
 	case <-ctx.Done():
@@ -79,7 +79,7 @@ func (k *Keeper) Close(ctx context.Context) error {
 	if !w.active.Load() {
 		return nil
 	}
-	return fmt.Errorf("quotas: %w: what was spent since %s is forgotten", w.hangs(), w.savedUntil())
+	return fmt.Errorf("quotas: %w: changes to counts since %s are lost", w.hangs(), w.savedUntil())
 }
 
 // working returns the writer, or nil if there is none, or it has failed or is stopping.
@@ -122,7 +122,7 @@ func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo 
 	}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("read what was spent: %w", err)
+		return func() {}, fmt.Errorf("read saved counts: %w", err)
 	}
 	return undo, nil
 }
@@ -189,9 +189,9 @@ func (k *Keeper) Watch(now mono.Time) {
 	hung := w.busyFor(now) > hungAfter
 	switch {
 	case hung && !k.hung:
-		k.log.Error("cannot save quotas: the disk does not answer; a restart would forget what is spent from now on", "since", w.savedUntil())
+		k.log.Error("cannot save quotas because the disk is not responding; further changes to counts will be lost on restart", "since", w.savedUntil())
 	case !hung && k.hung:
-		k.log.Info("the disk that holds the quotas answers again")
+		k.log.Info("the disk that stores quotas is responding again")
 	}
 	k.hung = hung
 }

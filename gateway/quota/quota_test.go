@@ -198,7 +198,7 @@ func TestHungDisk(t *testing.T) {
 	quick(t, "a request", func() { askTimes(g, 1) })
 	used := g.budget.Used()
 	quick(t, "a new quota", func() {
-		if err := renew(t, g, "q r", 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), "has not answered") {
+		if err := renew(t, g, "q r", 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), "has not responded") {
 			t.Errorf("a new quota: %v", err)
 		}
 	})
@@ -209,7 +209,7 @@ func TestHungDisk(t *testing.T) {
 		mustDo(t, renew(t, g, "", time.Minute))
 	})
 	quick(t, "the end", func() {
-		if err := g.Close(within(t, 50*time.Millisecond)); err == nil || !strings.Contains(err.Error(), "is forgotten") {
+		if err := g.Close(within(t, 50*time.Millisecond)); err == nil || !strings.Contains(err.Error(), "are lost") {
 			t.Errorf("the end: %v", err)
 		}
 	})
@@ -379,7 +379,7 @@ func TestBrokenStore(t *testing.T) {
 		t.Errorf("a new quota: %v", err)
 	}
 	askTimes(g, 1)
-	if err := g.Close(t.Context()); !errors.Is(err, broken) || !strings.Contains(err.Error(), "is forgotten") {
+	if err := g.Close(t.Context()); !errors.Is(err, broken) || !strings.Contains(err.Error(), "are lost") {
 		t.Errorf("the end: %v", err)
 	}
 	g = newGateway(t, "")

@@ -201,7 +201,7 @@ func (w *writer) busyFor(now mono.Time) time.Duration {
 }
 
 func (w *writer) hangs() error {
-	return fmt.Errorf("the disk has not answered for %s", w.busyFor(mono.Now()).Round(time.Millisecond))
+	return fmt.Errorf("the disk has not responded for %s", w.busyFor(mono.Now()).Round(time.Millisecond))
 }
 
 func (w *writer) savedUntil() string { return mono.Time(w.saved.Load()).Wall().Format(time.RFC3339) }
@@ -224,7 +224,7 @@ func (w *writer) renewFile() error {
 	return w.disk(func() error {
 		renewed, err := s.Renew()
 		if renewed {
-			w.log.Warn("quota.db was removed while in use, and has been written again: to reset the quotas, stop the gateway first")
+			w.log.Warn("quota.db was removed while in use, and has been recreated: to reset the quotas, stop the gateway first")
 		}
 		return err
 	})
@@ -242,12 +242,12 @@ func (w *writer) save() error {
 	case err == nil && w.failing:
 		w.log.Info("quotas are being saved again")
 	case err != nil && !w.failing:
-		w.log.Error("cannot save quotas, will retry; a restart would forget what is spent from now on", "error", err)
+		w.log.Error("cannot save quotas, will retry; unsaved changes to counts will be lost on restart", "error", err)
 	}
 	w.failing = err != nil
 	if w.failing {
 		w.trouble.Store(err.Error())
-		return fmt.Errorf("quotas: what was spent since %s is forgotten: %w", w.savedUntil(), err)
+		return fmt.Errorf("quotas: changes to counts since %s are lost: %w", w.savedUntil(), err)
 	}
 	w.trouble.Store("")
 	w.saved.Store(int64(now))
@@ -306,7 +306,8 @@ func (w *writer) expire(now mono.Time, wall time.Time) {
 	own := time.Unix(0, w.epoch+int64(now))
 	if skew := wall.Sub(own); skew.Abs() > maxSkew {
 		if !w.skewed {
-			w.log.Warn("the clock has been set since startup: old quota periods stay on disk until a restart", "by", skew.Round(time.Second).String())
+			w.log.Warn("the system clock was changed after startup: "+
+				"old quota periods stay on disk until a restart", "by", skew.Round(time.Second).String())
 		}
 		w.skewed = true
 		return

@@ -15,19 +15,19 @@ import (
 )
 
 // NoRoom refuses a request for whose JSON there is no memory.
-var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many JSON bodies are being changed or read, and node.json_memory is used up", Close: true}
+var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many JSON bodies are being processed: node.json_memory is exhausted", Close: true}
 
 // TooLarge refuses a request whose JSON has more bytes than bound.
 func TooLarge(bound int64) verdict.Verdict {
-	return verdict.Verdict{Reason: verdict.TooLarge, Detail: "JSON may have " + strconv.FormatInt(bound, 10) + " bytes here, as sent and as it is passed on", Close: true}
+	return verdict.Verdict{Reason: verdict.TooLarge, Detail: "the JSON body must not exceed " + strconv.FormatInt(bound, 10) + " bytes, before or after it is transformed", Close: true}
 }
 
 func unchangeable(why string) verdict.Verdict {
-	return verdict.Verdict{Reason: verdict.UpstreamError, Detail: "the JSON of the response cannot be changed as the route says: " + why}
+	return verdict.Verdict{Reason: verdict.UpstreamError, Detail: "cannot transform the JSON response: " + why}
 }
 
 func (d *Document) tooLong() verdict.Verdict {
-	return unchangeable(fmt.Sprintf("it has more than %d bytes", d.Limit))
+	return unchangeable(fmt.Sprintf("the body exceeds %d bytes", d.Limit))
 }
 
 // encoded reports whether a message has a content coding.
@@ -91,11 +91,11 @@ func (c *Coder) ChangeBody(dst, plain []byte, from *client.Exchange, req *reques
 func (d *Document) Concerns(h *http1.Head, length int64) (bool, verdict.Verdict) {
 	switch {
 	case h.Status == 206:
-		return false, unchangeable("it is a partial response, which was not asked for")
+		return false, unchangeable("the endpoint sent an unexpected partial response")
 	case !isJSON(joined(h, "content-type")):
 		return false, verdict.Verdict{}
 	case encoded(h):
-		return false, unchangeable("it has a Content-Encoding, though identity was asked for")
+		return false, unchangeable("the response has a Content-Encoding, although the gateway requested identity")
 	case length > d.Limit:
 		return false, d.tooLong()
 	}

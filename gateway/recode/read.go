@@ -35,7 +35,7 @@ func (c *Coder) ReadRequest(from *client.Exchange, req *request.Request, limit i
 		if memory.uploads.end(u) {
 			from.ResumeRead()
 			v = from.Fault(client.ErrTooSlow)
-			v.Detail = "the body arrived slowly, and other requests needed its memory"
+			v.Detail = "the body arrived too slowly, and its buffer was needed for other requests"
 		}
 	}()
 	for !from.Done() {
@@ -69,8 +69,8 @@ func unsupported(detail string) verdict.Verdict {
 }
 
 var (
-	compressed = unsupported("JSON is taken without a Content-Encoding here: send it as it is")
-	otherType  = unsupported("the body must be JSON in UTF-8 here: send Content-Type: application/json")
+	compressed = unsupported("this route does not accept JSON with a Content-Encoding: send it uncompressed")
+	otherType  = unsupported("the body must be UTF-8 JSON: send Content-Type: application/json")
 )
 
 // CheckType refuses a request whose head tells a server to read the body as anything but plain JSON in UTF-8.

@@ -119,7 +119,7 @@ func (r *Route) ChangesResponse() bool { return r != nil && r.Response != nil }
 func (r *Route) Describe() (changes []string) {
 	for i, d := range []*Document{r.Request, r.Response} {
 		if d != nil {
-			changes = append(changes, fmt.Sprintf("JSON of the %s: %d changes, up to %d bytes", []string{"request", "response"}[i], d.ops, d.Limit))
+			changes = append(changes, fmt.Sprintf("%s JSON: %d changes, up to %d bytes", []string{"request", "response"}[i], d.ops, d.Limit))
 		}
 	}
 	if r.rules != nil {

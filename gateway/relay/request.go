@@ -234,9 +234,9 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 }
 
 var (
-	errClientLeft = errors.New("the client went away")
+	errClientLeft = errors.New("the client disconnected")
 	errInterims   = errors.New("the endpoint sent too many interim responses")
-	errSwitched   = errors.New("the endpoint switched to a protocol that was not asked for")
+	errSwitched   = errors.New("the endpoint switched to a protocol that was not requested")
 )
 
 // send sends r.head and as much of the body as is at hand. Unless that is all, an upload must go on, beginning with rest.

@@ -209,7 +209,7 @@ func (r *Relay) sendStream() {
 
 // lostPermit is the verdict on a stream that has lost its permit, by the cause.
 var lostPermit = [...]verdict.Verdict{
-	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: "the caller may no longer use this route", Close: true},
+	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: "the caller no longer has access to this route", Close: true},
 	tunnel.Blocked: {Reason: verdict.Blocked, Detail: "the operator has blocked this request", Close: true},
 }
 
@@ -423,7 +423,7 @@ func (r *Relay) cut(err error, byClient bool) {
 	case err == client.ErrSilent, err == client.ErrTooSlow:
 		r.Reason, r.Failure = verdict.RequestTimeout, "gateway: "+err.Error()
 	case byClient && r.Server.Cutting():
-		r.Reason, r.Failure = verdict.ClientGone, "gateway: shutdown_timeout is over"
+		r.Reason, r.Failure = verdict.ClientGone, "gateway: shutdown_timeout expired"
 	case byClient:
 		r.Reason, r.Failure = verdict.ClientGone, "client: "+err.Error()
 	default:

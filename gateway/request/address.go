@@ -41,12 +41,12 @@ func (s *Rules) Canonical(i int, text string) (string, error) {
 		return strings.ToUpper(text), nil
 	case fromPath:
 		if !strings.HasPrefix(text, "/") || strings.Contains(text, "?") || r.SetTarget([]byte(text)) != nil {
-			return "", errors.New("the value is no path: write one such as /v1/export, without a query")
+			return "", errors.New("not a valid path: use one such as /v1/export, without a query string")
 		}
 		return strings.Clone(r.Path()), nil
 	}
 	if d := &s.Dimensions[i]; d.listed != nil && d.orDefault(text) != text {
-		return "", fmt.Errorf("the dimension %s does not list this value, so it can't be told from %q: add it to the dimension's values",
+		return "", fmt.Errorf("dimension %s does not list this value, so it is treated as %q: add it to the dimension's values",
 			d.Name, d.def)
 	}
 	r.Assume(i, text)

@@ -73,10 +73,10 @@ func plainID(s string) bool {
 func (r *Request) ReadTarget() verdict.Verdict {
 	target, method := r.Head.Target(), r.Method()
 	if method == "CONNECT" || method == "TRACE" {
-		return verdict.Verdict{Reason: verdict.BadRequest, Status: 405, Detail: method + " is not served"}
+		return verdict.Verdict{Reason: verdict.BadRequest, Status: 405, Detail: method + " is not supported"}
 	}
 	if miscased(method) {
-		return verdict.Bad("methods are case-sensitive: write them in capitals")
+		return verdict.Bad("methods are case-sensitive: use uppercase")
 	}
 	authority, hasHost := r.Head.Get(http1.Host)
 	if hasHost && !r.SetHost(authority) {
@@ -89,7 +89,7 @@ func (r *Request) ReadTarget() verdict.Verdict {
 	if target[0] != '/' { // absolute form
 		scheme, rest, _ := bytes.Cut(target, []byte("://"))
 		if len(rest) == 0 || !http1.EqualFold(scheme, "http") && !http1.EqualFold(scheme, "https") {
-			return verdict.Bad("the request target is neither a path nor a http URL")
+			return verdict.Bad("the request target must be a path or an HTTP URL")
 		}
 		authority, target = rest, []byte("/")
 		if i := bytes.IndexAny(rest, "/?"); i >= 0 {
@@ -99,7 +99,7 @@ func (r *Request) ReadTarget() verdict.Verdict {
 			return verdict.Bad(http1.BadHost.Error())
 		}
 		if !strings.EqualFold(r.Authority, http1.View(authority)) {
-			return verdict.Bad("the request target names another host than Host")
+			return verdict.Bad("the host in the request target does not match the Host header")
 		}
 	}
 	if err := r.SetTarget(target); err != nil {

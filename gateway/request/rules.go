@@ -122,7 +122,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 	}
 	builtIn := len(s.Dimensions)
 	if builtIn+len(c.Dimensions) > maxDimensions {
-		return nil, fmt.Errorf("dimensions: %d are too many, %d can be defined", len(c.Dimensions), maxDimensions-builtIn)
+		return nil, fmt.Errorf("dimensions: %d are defined, but the maximum is %d", len(c.Dimensions), maxDimensions-builtIn)
 	}
 	for _, d := range c.Dimensions {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: d.Name})

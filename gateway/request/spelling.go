@@ -25,10 +25,10 @@ func ambiguousParam(query string, names []string) (name, why string) {
 }
 
 const (
-	faultTwice     = "comes more than once, with different values"
-	faultBroken    = "is malformed: servers may read different values"
-	faultSemicolon = "stands beside a ; that is not escaped"
-	faultHidden    = "is spelled so that only some servers read it"
+	faultTwice     = "appears more than once with different values"
+	faultBroken    = "is malformed, so servers may interpret it differently"
+	faultSemicolon = "is next to an unescaped semicolon"
+	faultHidden    = "has an ambiguous spelling that only some servers recognize"
 )
 
 // readings are the values that servers may read for one name.

@@ -9,14 +9,14 @@ import (
 // Errors returned by Normalize. All mean 400.
 var (
 	ErrNotAbsolute  = errors.New("path does not begin with a slash")
-	ErrAboveRoot    = errors.New("path climbs above the root")
-	ErrHiddenDots   = errors.New("path has a dot segment beside an encoded slash (%2F)")
-	ErrBackslash    = errors.New(`path has a backslash (\ or %5C)`)
-	ErrNUL          = errors.New("path has a NUL byte")
-	ErrControl      = errors.New("path has a control byte")
-	ErrBadEscape    = errors.New("path has a % that is not followed by two hexadecimal digits")
-	ErrBadByte      = errors.New("path has a byte that must be percent-encoded")
-	ErrDotParameter = errors.New("path has a dot segment with parameters (..;)")
+	ErrAboveRoot    = errors.New("path traverses above the root")
+	ErrHiddenDots   = errors.New("path contains a dot segment next to an encoded slash (%2F)")
+	ErrBackslash    = errors.New("path contains a backslash (\\ or %5C)")
+	ErrNUL          = errors.New("path contains a NUL byte")
+	ErrControl      = errors.New("path contains a control character")
+	ErrBadEscape    = errors.New("path contains a % that is not followed by two hexadecimal digits")
+	ErrBadByte      = errors.New("path contains a byte that must be percent-encoded")
+	ErrDotParameter = errors.New("path contains a dot segment with parameters (..;)")
 )
 
 // EncodedSlash is how a normalised path spells a slash inside a segment.

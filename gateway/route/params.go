@@ -13,7 +13,7 @@ var braced = regexp.MustCompile(`^\{[A-Za-z_][\w-]*\}$`)
 // addBraced adds a segment of the pattern s that has a brace.
 func (p *pattern) addBraced(s, text string) error {
 	if !braced.MatchString(text) {
-		return fmt.Errorf(`path %q: a parameter is a whole segment, such as {id} or :id: for anything else, write "/prefix/*" or a regular expression after "~"`, s)
+		return fmt.Errorf(`path %q: a parameter must be a whole segment, such as {id} or :id; otherwise, use "/prefix/*" or a regular expression after "~"`, s)
 	}
 	return p.addNamed(s, text[1:len(text)-1])
 }

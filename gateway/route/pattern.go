@@ -37,7 +37,7 @@ func parsePath(s string) (pattern, error) {
 	case s[0] == '~':
 		return parseRegex(s[1:])
 	case s[0] != '/':
-		return pattern{}, fmt.Errorf(`path %q begins with neither "/" nor "~": write %q, or "~" before a regular expression`, s, "/"+s)
+		return pattern{}, fmt.Errorf(`path %q must begin with "/" or "~": use %q, or put "~" before a regular expression`, s, "/"+s)
 	}
 	var p pattern
 	rest := s[1:]
@@ -48,7 +48,8 @@ func parsePath(s string) (pattern, error) {
 		case text == "*" && !more:
 			p.below = true
 		case strings.Contains(text, "*"):
-			return pattern{}, fmt.Errorf(`path %q has a "*" that is not its last segment: write "/prefix/*" for everything below /prefix, or a regular expression after "~"`, s)
+			return pattern{}, fmt.Errorf(`path %q has a "*" that is not its last segment: `+
+				`use "/prefix/*" for everything below /prefix, or a regular expression after "~"`, s)
 		case strings.HasPrefix(text, ":"):
 			if err := p.addParam(s, text[1:]); err != nil {
 				return pattern{}, err
@@ -66,7 +67,8 @@ func parsePath(s string) (pattern, error) {
 
 func (p *pattern) addParam(s, name string) error {
 	if !isIdentifier(name) {
-		return fmt.Errorf(`path %q: parameter ":%s" needs a name of letters, digits and _; write "%%3A" for a segment that begins with a colon`, s, name)
+		return fmt.Errorf(`path %q: parameter ":%s" may contain only letters, `+
+			`digits and _; use "%%3A" for a segment that begins with a colon`, s, name)
 	}
 	return p.addNamed(s, name)
 }
@@ -74,7 +76,7 @@ func (p *pattern) addParam(s, name string) error {
 func (p *pattern) addNamed(s, name string) error {
 	for _, seg := range p.segments {
 		if seg.param && seg.text == name {
-			return fmt.Errorf(`path %q has two parameters ":%s": give each its own name`, s, name)
+			return fmt.Errorf(`path %q has two parameters named ":%s": give each a unique name`, s, name)
 		}
 	}
 	p.segments = append(p.segments, segment{name, true})
@@ -88,11 +90,12 @@ func checkNormal(s string) error {
 	case errors.Is(err, ErrBadByte):
 		return fmt.Errorf("path %q can never match: percent-encode characters that a URI cannot contain, as in %q", s, encode(s))
 	case bytes.Contains(norm, []byte(EncodedSlash)):
-		return fmt.Errorf("path %q has an encoded slash: write %q, which matches it on a route with encoded_slash: true", s, DecodeSlashes(string(norm)))
+		return fmt.Errorf("path %q contains an encoded slash: use %q, "+
+			"which matches it on a route with encoded_slash: true", s, DecodeSlashes(string(norm)))
 	case err != nil:
-		return fmt.Errorf("path %q can never match: such a request is refused: %w", s, err)
+		return fmt.Errorf("path %q can never match, because requests for it are rejected: %w", s, err)
 	case !bytes.Equal(norm, []byte(s)):
-		return fmt.Errorf("path %q can never match, as paths are normalised first: write %q", s, norm)
+		return fmt.Errorf("path %q can never match, because paths are normalized first: use %q", s, norm)
 	}
 	return nil
 }
@@ -113,10 +116,10 @@ func encode(s string) string {
 func parseRegex(src string) (pattern, error) {
 	re, err := regexp.Compile(src)
 	if err != nil {
-		return pattern{}, fmt.Errorf("path %q is not a regular expression (RE2): %w", "~"+src, err)
+		return pattern{}, fmt.Errorf("path %q is not a valid regular expression (RE2): %w", "~"+src, err)
 	}
 	if src == "" {
-		return pattern{}, errors.New(`path "~" has no regular expression: write one after the "~", or nothing at all to match every path`)
+		return pattern{}, errors.New(`path "~" has no regular expression: add one after the "~", or omit the path to match every path`)
 	}
 	p := pattern{below: true, re: re}
 	prefix, ok := strings.CutPrefix(literalPrefix(src), "/")
@@ -158,25 +161,25 @@ func parseHost(s string) (host string, wildcard bool, err error) {
 	if inner, ok := strings.CutPrefix(host, "["); ok && !wildcard {
 		addr, err := netip.ParseAddr(strings.TrimSuffix(inner, "]"))
 		if err != nil || !addr.Is6() || addr.Zone() != "" || !strings.HasSuffix(inner, "]") {
-			return "", false, fmt.Errorf("host %q is not an IPv6 address in brackets: write it like [2001:db8::1], without port", s)
+			return "", false, fmt.Errorf("host %q is not an IPv6 address in brackets: use the form [2001:db8::1], without a port", s)
 		}
 		return host, false, nil
 	}
 	switch {
 	case s == "":
-		return "", false, errors.New("host is empty: leave hosts out to match every host")
+		return "", false, errors.New("host is empty: omit hosts to match every host")
 	case s == "*":
-		return "", false, errors.New(`host "*" is not needed: leave hosts out to match every host`)
+		return "", false, errors.New(`host "*" is not needed: omit hosts to match every host`)
 	case strings.Contains(host, "*"):
 		return "", false, fmt.Errorf(`host %q: a "*" can only be the whole first label, as in "*.example.org"`, s)
 	case strings.Contains(host, "://") || strings.Contains(host, "/"):
-		return "", false, fmt.Errorf("host %q is a URL: write the host name alone", s)
+		return "", false, fmt.Errorf("host %q is a URL: use only the host name", s)
 	case strings.Contains(host, ":"):
-		return "", false, fmt.Errorf("host %q: write it without port (an IPv6 address in brackets)", s)
+		return "", false, fmt.Errorf("host %q: remove the port, or put an IPv6 address in brackets", s)
 	case strings.HasSuffix(host, "."):
-		return "", false, fmt.Errorf("host %q: write it without the final dot; requests with and without it match", s)
+		return "", false, fmt.Errorf("host %q: remove the trailing dot; requests match with or without it", s)
 	case len(host) > 253:
-		return "", false, fmt.Errorf("host %q is longer than the 253 bytes of a DNS name", s)
+		return "", false, fmt.Errorf("host %q exceeds the 253-byte limit for DNS names", s)
 	}
 	for label := range strings.SplitSeq(host, ".") {
 		if err := checkLabel(s, label); err != nil {
@@ -188,13 +191,13 @@ func parseHost(s string) (host string, wildcard bool, err error) {
 
 func checkLabel(host, label string) error {
 	if label == "" || len(label) > 63 {
-		return fmt.Errorf("host %q: each label must have 1 to 63 bytes", host)
+		return fmt.Errorf("host %q: each label must be 1 to 63 bytes long", host)
 	}
 	for i := range len(label) {
 		switch c := label[i]; {
 		case c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-' || c == '_':
 		case c >= 0x80:
-			return fmt.Errorf("host %q: write an international name in its ASCII form, xn--…", host)
+			return fmt.Errorf("host %q: use the ASCII (xn--) form of an internationalized name", host)
 		default:
 			return fmt.Errorf("host %q: %q is not allowed in a host name", host, c)
 		}

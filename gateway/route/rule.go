@@ -103,7 +103,7 @@ func compileRule(index int, r Rule) (rule, error) {
 		m.Name = strings.ToLower(m.Name)
 		f, part, err := compileField(m)
 		if err == nil && !isToken(m.Name) {
-			part, err = "name", fmt.Errorf("%q is not a header name: letters, digits and !#$%%&'*+-.^_`|~", m.Name)
+			part, err = "name", fmt.Errorf("%q is not a valid header name: use only letters, digits and !#$%%&'*+-.^_`|~", m.Name)
 		}
 		fault(err, "headers[%d].%s", i, part)
 		c.headers = append(c.headers, f)
@@ -121,14 +121,14 @@ func compileField(m FieldMatch) (f field, part string, err error) {
 	f = field{name: m.Name, value: m.Value, exact: m.Exact}
 	switch {
 	case m.Name == "":
-		return f, "name", errors.New("name is empty: say which field must be there")
+		return f, "name", errors.New("name is empty: specify the header or query parameter to match")
 	case m.Regex != "" && m.Exact:
-		return f, "regex", errors.New("value and regex are both given: leave one out")
+		return f, "regex", errors.New("value and regex cannot both be set: remove one")
 	case m.Value != "" && !m.Exact:
-		return f, "value", errors.New("a value is given but not asked for exactly: set Exact")
+		return f, "value", errors.New("Value is set without Exact: set Exact")
 	case m.Regex != "":
 		if f.re, err = regexp.Compile(m.Regex); err != nil {
-			return f, "regex", fmt.Errorf("%q is not a regular expression (RE2): %w", m.Regex, err)
+			return f, "regex", fmt.Errorf("%q is not a valid regular expression (RE2): %w", m.Regex, err)
 		}
 	}
 	return f, "", nil
@@ -137,9 +137,9 @@ func compileField(m FieldMatch) (f field, part string, err error) {
 func checkMethod(m string) error {
 	switch {
 	case !isToken(m):
-		return fmt.Errorf("%q is not a method: write GET, POST, PUT, …", m)
+		return fmt.Errorf("%q is not a valid method: use one such as GET, POST or PUT", m)
 	case m != strings.ToUpper(m) && slices.Contains(wellKnown, strings.ToUpper(m)):
-		return fmt.Errorf("method %q can never match, as methods are case-sensitive: write %q", m, strings.ToUpper(m))
+		return fmt.Errorf("method %q can never match, because methods are case-sensitive: use %q", m, strings.ToUpper(m))
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func TestMatchTheRest(t *testing.T) {
 	f(Rule{Query: []FieldMatch{{Name: "q", Exact: true, Value: "a b"}}}, x("a b"), "")
 	f(Rule{Query: []FieldMatch{{Name: "Q"}}}, x(""), "query Q is missing")
 	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "X"}, "")
-	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "Y"}, "when does not hold")
+	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "Y"}, "the when condition is false")
 }
 
 func TestFirstMatchWins(t *testing.T) {
@@ -212,7 +212,7 @@ func TestCompileReportsEveryFault(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	var first *RuleError
-	if !errors.As(err, &first) || first.Rule != 0 || first.Field != "hosts[1]" || !strings.Contains(first.Err.Error(), "without port") {
+	if !errors.As(err, &first) || first.Rule != 0 || first.Field != "hosts[1]" || !strings.Contains(first.Err.Error(), "remove the port") {
 		t.Errorf("first is %+v", first)
 	}
 }

@@ -10,36 +10,36 @@ import (
 
 // State says whether a switch is on for one caller. Why is for people, and never holds the caller's value.
 type State struct {
-	On  bool   `json:"on"`
-	Why string `json:"why"`
+	On  bool   `json:"on" doc:"Whether the feature flag is on for this client."`
+	Why string `json:"why" doc:"Why the feature flag is on or off."`
 }
 
 // state explains what Decide does. An empty route stands for any of the switch's routes.
 func (t *toggle) state(route, caller string) State {
 	switch {
 	case t.State != "on":
-		return State{false, "its state is off"}
+		return State{false, "the flag is turned off"}
 	case route != "" && !t.covers(route):
-		return State{false, "not for this route"}
+		return State{false, "not enabled for this route"}
 	case t.load.off.Load():
 		return State{false, fmt.Sprintf("load reached %g", float64(t.OffAbove))}
 	case t.Share == 1:
-		return State{true, "for every caller"}
+		return State{true, "enabled for every caller"}
 	case t.Share == 0:
-		return State{false, "its share is 0%"}
+		return State{false, "the rollout is at 0%"}
 	case caller == "":
-		return State{false, fmt.Sprintf("the %v share needs a value for %s", t.Share, t.By)}
+		return State{false, fmt.Sprintf("the %v rollout needs a value for %s", t.Share, t.By)}
 	case t.includes(caller):
-		return State{true, fmt.Sprintf("this %s is in the %v share", t.By, t.Share)}
+		return State{true, fmt.Sprintf("this %s is in the %v rollout", t.By, t.Share)}
 	}
-	return State{false, fmt.Sprintf("this %s is outside the %v share", t.By, t.Share)}
+	return State{false, fmt.Sprintf("this %s is outside the %v rollout", t.By, t.Share)}
 }
 
 // States evaluates every switch for a caller with those values of dimensions. The error names an unknown dimension.
 func (s *Set) States(values map[string]string) (map[string]State, error) {
 	for name := range values {
 		if _, ok := s.rules.Lookup(name); !ok {
-			return nil, fmt.Errorf("there is no dimension %q: name one from the configuration, or ip, host, path, method or route", name)
+			return nil, fmt.Errorf("there is no dimension %q: use one from the configuration, or ip, host, path, method or route", name)
 		}
 	}
 	states := make(map[string]State, len(s.all))

@@ -90,7 +90,7 @@ func (c *CORS) AddFields(h *http1.Head, r *request.Request) {
 // JudgePreflight refuses a preflight that announces a request which c does not allow.
 func (c *CORS) JudgePreflight(r *request.Request) verdict.Verdict {
 	refuse := func(what, key string) verdict.Verdict {
-		return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusForbidden, Detail: what + " is not among the route's cors." + key}
+		return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusForbidden, Detail: what + " is not allowed by the route's cors." + key}
 	}
 	switch method, _ := r.Header("access-control-request-method"); {
 	case c.allowedOrigin(r) == "":
@@ -98,7 +98,7 @@ func (c *CORS) JudgePreflight(r *request.Request) verdict.Verdict {
 	case c.methods != nil && !slices.Contains(c.methods, method):
 		return refuse("the method", "methods")
 	case c.headers != nil && slices.ContainsFunc(r.AnnouncedFields(), func(name string) bool { return !slices.Contains(c.headers, name) }):
-		return refuse("a header field", "headers")
+		return refuse("a requested header", "headers")
 	}
 	return verdict.Verdict{}
 }

@@ -11,11 +11,11 @@ import (
 // AppendLocation appends where the route redirects r to. It refuses a request that lacks what the URL's host is made of.
 func (t *Route) AppendLocation(dst []byte, r *request.Request) ([]byte, verdict.Verdict) {
 	if t.redirectsByHost && r.Host() == "" {
-		return dst, verdict.Bad("this route redirects, and the request has no Host to redirect to")
+		return dst, verdict.Bad("cannot redirect because the request has no Host header")
 	}
 	with := t.Redirect.appendAs(dst, r, escaped)
 	if lacksHost(http1.View(with[len(dst):])) {
-		return dst, verdict.Bad("this route redirects, and the request lacks the value that names the host to redirect to")
+		return dst, verdict.Bad("cannot redirect because the request is missing the value that determines the target host")
 	}
 	return with, verdict.Verdict{}
 }

@@ -31,10 +31,10 @@ const (
 // endings holds the word for the access log, and the reason in a Close frame.
 var endings = [...]struct{ word, reason string }{
 	Idle:     {"idle", "idle for too long"},
-	Lifetime: {"lifetime", "open for as long as may be"},
+	Lifetime: {"lifetime", "maximum lifetime reached"},
 	Shutdown: {"shutdown", "going away"},
-	Reload:   {"reload", "no longer here"},
-	Revoked:  {"revoked", "the caller may no longer use this route"},
+	Reload:   {"reload", "configuration changed"},
+	Revoked:  {"revoked", "the caller no longer has access to this route"},
 	Blocked:  {"blocked", "blocked by the operator"},
 }
 

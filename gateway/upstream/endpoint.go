@@ -67,9 +67,9 @@ const (
 )
 
 // ErrNoTunnel is wrapped by the errors of GetForTunnel.
-var ErrNoTunnel = errors.New("the endpoint speaks HTTP/2 but does not support WebSockets over it (RFC 8441): its routes need a pool with protocol: http1")
+var ErrNoTunnel = errors.New("the endpoint does not support WebSockets over HTTP/2 (RFC 8441): use a pool with protocol: http1")
 
-var errNoStreams = errors.New("the endpoint allows no streams")
+var errNoStreams = errors.New("the endpoint does not allow any HTTP/2 streams")
 
 // NewEndpoint returns an endpoint without connections.
 func NewEndpoint(o Options) *Endpoint { return &Endpoint{o: o, idle: idleConns{dial: o.Dial}} }

@@ -28,7 +28,7 @@ const (
 )
 
 var (
-	errVersion   = errors.New("bandwidth frame of an unknown version")
+	errVersion   = errors.New("bandwidth frame has an unknown version")
 	errMalformed = errors.New("malformed bandwidth frame")
 )
 

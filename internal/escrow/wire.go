@@ -33,7 +33,7 @@ const (
 	flagUntil
 )
 
-var errMalformed = errors.New("escrow: malformed or of an unknown format")
+var errMalformed = errors.New("escrow: malformed message or unknown format")
 
 // message is a call or a reply.
 type message struct {

@@ -18,7 +18,7 @@ var AlertKinds = []string{
 // CheckAlertKind returns an error unless kind is in AlertKinds.
 func CheckAlertKind(kind string) error {
 	if !slices.Contains(AlertKinds, kind) {
-		return fmt.Errorf("%.60q is not a kind of alert: write one of %s", kind, strings.Join(AlertKinds, ", "))
+		return fmt.Errorf("%.60q is not a valid alert kind: use one of %s", kind, strings.Join(AlertKinds, ", "))
 	}
 	return nil
 }

@@ -47,15 +47,15 @@ var types = []string{
 
 // Event is a CloudEvent 1.0 with the partitioning extension.
 type Event struct {
-	SpecVersion string          `json:"specversion"`
-	ID          string          `json:"id"`
-	Source      string          `json:"source"`
-	Type        string          `json:"type"`
-	Subject     string          `json:"subject,omitempty"`
-	Time        time.Time       `json:"time"`
-	Key         string          `json:"partitionkey"`
-	ContentType string          `json:"datacontenttype"`
-	Data        json.RawMessage `json:"data"`
+	SpecVersion string          `json:"specversion" doc:"The CloudEvents version. Always 1.0."`
+	ID          string          `json:"id" doc:"The event's ID. Use it to detect duplicate deliveries."`
+	Source      string          `json:"source" doc:"The event's origin: a path that ends with the gateway's name, or /weir for fleet-wide events."`
+	Type        string          `json:"type" doc:"The event type, such as weir.limit.reached."`
+	Subject     string          `json:"subject,omitempty" doc:"What the event is about, such as a customer's name."`
+	Time        time.Time       `json:"time" doc:"When the event occurred."`
+	Key         string          `json:"partitionkey" doc:"The key used to partition events, which is also the Kafka record key."`
+	ContentType string          `json:"datacontenttype" doc:"The media type of the payload. Always application/json."`
+	Data        json.RawMessage `json:"data" doc:"The event's payload. See docs/events.md for the fields of each event type."`
 }
 
 // JSON returns the event in the structured format. It copies Data unchecked.
@@ -95,7 +95,7 @@ func (f Filter) Match(eventType string) bool {
 func (f Filter) Check() error {
 	for _, pattern := range f {
 		if !slices.ContainsFunc(types, Filter{pattern}.Match) {
-			return fmt.Errorf("%.50q is not an event type: write %s, or a pattern such as breaker.*", pattern, strings.ReplaceAll(strings.Join(types, ", "), "weir.", ""))
+			return fmt.Errorf("%.50q is not an event type: use %s, or a pattern such as breaker.*", pattern, strings.ReplaceAll(strings.Join(types, ", "), "weir.", ""))
 		}
 	}
 	return nil

@@ -42,10 +42,10 @@ const (
 )
 
 var (
-	errTooManyScans = errors.New("it has too many values for an expression that reads it")
-	errLongString   = errors.New("a string that an expression reads is longer than 256 KiB")
-	errUnfitValue   = errors.New("a member has another type or range than an expression needs")
-	errNotWhole     = errors.New("lists and objects of request.json cannot be joined, converted or compared as a whole")
+	errTooManyScans = errors.New("too many values for an expression to evaluate")
+	errLongString   = errors.New("a string used in an expression is longer than 256 KiB")
+	errUnfitValue   = errors.New("a field used in an expression has the wrong type or is out of range")
+	errNotWhole     = errors.New("lists and objects in request.json cannot be joined, converted or compared as a whole")
 )
 
 // bodyReader reads the body during one evaluation. CEL's meter does not count scans, so it does.

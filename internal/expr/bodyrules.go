@@ -50,7 +50,7 @@ func largest(list, fallback ref.Val) ref.Val {
 		}
 		n, ok := v.(types.Int)
 		if !ok {
-			return types.NewErr("largest() takes whole numbers")
+			return types.NewErr("largest() requires integers")
 		}
 		if n < 1 {
 			n = fallback.(types.Int)
@@ -67,7 +67,7 @@ func refuseNegative(v ref.Val) ref.Val {
 	n, _ := v.(types.Int)
 	f, _ := v.(types.Double)
 	if n < 0 || f < 0 {
-		return types.NewErr("a number of the request is negative")
+		return types.NewErr("a number in the request is negative")
 	}
 	return v
 }

@@ -66,7 +66,7 @@ func (p *Program) ReplaceCompared(dimensions []string, with func(dimension, lite
 		start := len(string(runes[:position]))
 		old := stringLiteral.FindString(source[start:])
 		if old == "" {
-			return "", fmt.Errorf("column %d: no string begins here", position+1)
+			return "", fmt.Errorf("column %d: expected a string", position+1)
 		}
 		source = source[:start] + replacements[position] + source[start+len(old):]
 	}

@@ -40,7 +40,7 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	}
 	reads := readsOf(checked)
 	if estimate.Max > maxStatic && !reads.Body { // the shape of JSON is unknown, so only the meter can tell
-		return nil, fmt.Errorf("column 1: the expression may cost %d units on a long request, more than %d: avoid loops within loops over strings that were split", estimate.Max, maxStatic)
+		return nil, fmt.Errorf("column 1: the expression may cost %d units on a large request, but the limit is %d: avoid nested loops over split strings", estimate.Max, maxStatic)
 	}
 	limited := estimate.Max > maxCost || reads.Body
 	if limited { // what can never cost more needs no meter, which would cost more than most expressions
@@ -61,14 +61,14 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 // catch turns a panic of the library into an error.
 func catch(err *error) {
 	if r := recover(); r != nil {
-		*err = fmt.Errorf("the expression cannot be compiled: %s; write it in a simpler way", oneLine(fmt.Sprint(r)))
+		*err = fmt.Errorf("the expression cannot be compiled: %s; try simplifying it", oneLine(fmt.Sprint(r)))
 	}
 }
 
 // check parses src, finds the types in it, and refuses what does not give a k or means nothing to a request.
 func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 	if strings.TrimSpace(src) == "" {
-		return nil, fmt.Errorf("the expression is empty: write one that gives a %v, such as %s", k, examples[k])
+		return nil, fmt.Errorf("the expression is empty: it must return a %v, such as %s", k, examples[k])
 	}
 	checked, issues := e.cel.Compile(src)
 	if issues.Err() != nil {
@@ -76,7 +76,7 @@ func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 	}
 	ofBody := readsBody(checked)
 	if t := checked.OutputType(); !k.fits(t) && (!ofBody || !t.IsExactType(cel.DynType)) {
-		return nil, fmt.Errorf("column 1: the expression gives a %s, but a %v is needed here: write one such as %s", cel.FormatCELType(t), k, examples[k])
+		return nil, fmt.Errorf("column 1: the expression returns %s but must return %v: for example, %s", cel.FormatCELType(t), k, examples[k])
 	}
 	if f, ok := firstFault(ast.NavigateAST(checked.NativeRep())); ok {
 		return nil, errors.New(position(checked, src, f.id) + f.msg)
@@ -105,7 +105,7 @@ func firstFault(root ast.NavigableExpr) (fault, bool) {
 		switch n.Kind() {
 		case ast.IdentKind:
 			if name := n.AsIdent(); slices.Contains(fieldMaps, name) && !askedByName(n) {
-				return fault{n.ID(), fmt.Sprintf(`%s can only be asked by name: write %s["name"], or "name" in %s`, name, name, name)}, true
+				return fault{n.ID(), fmt.Sprintf(`%s can only be accessed by name: use %s["name"], or "name" in %s`, name, name, name)}, true
 			}
 		case ast.CallKind:
 			if f, ok := callFault(n.AsCall()); ok {
@@ -123,7 +123,7 @@ func callFault(call ast.CallExpr) (fault, bool) {
 	switch name := call.FunctionName(); name {
 	case overloads.Matches:
 		if pattern := args[len(args)-1]; pattern.Kind() != ast.LiteralKind {
-			return fault{pattern.ID(), "a regular expression must be a literal string: write the pattern itself in matches()"}, true
+			return fault{pattern.ID(), "a regular expression must be a literal string: put the pattern directly in matches()"}, true
 		}
 	case "cidr":
 		return cidrFault(args[len(args)-1])
@@ -136,7 +136,7 @@ func callFault(call ast.CallExpr) (fault, bool) {
 		}
 		return fault{with.ID(), fmt.Sprintf("a replacement must be a literal string of at most %d bytes: write it directly in replace()", maxReplacement)}, true
 	case "join", "format":
-		return fault{call.Target().ID(), name + "() is not available, as its result can be very long: put strings together with +"}, true
+		return fault{call.Target().ID(), name + "() is not available because its result can be very long: concatenate strings with + instead"}, true
 	}
 	return fault{}, false
 }
@@ -221,21 +221,21 @@ func (e *Env) advise(msg string) string {
 	if rest, ok := strings.CutPrefix(msg, "undeclared reference to '"); ok {
 		name, _, _ := strings.Cut(rest, "'")
 		if root, _, _ := strings.Cut(name, "."); (root == "response" || name == varMessagesIn) && e.settle != nil {
-			return fmt.Sprintf("%s is only known in settle: this expression runs before there is a response, and sees the request alone", name)
+			return fmt.Sprintf("%s is only available in settle: this expression runs before there is a response", name)
 		}
-		return fmt.Sprintf("nothing is called %q: known are %s, and functions of CEL", name, strings.Join(e.names, ", "))
+		return fmt.Sprintf("unknown name %q: use one of %s, or a CEL function", name, strings.Join(e.names, ", "))
 	}
 	if strings.HasPrefix(msg, "Syntax error: token recognition error at: '=") {
-		return `a single "=" means nothing: write "==" to compare`
+		return `"=" is not an operator: use "==" to compare`
 	}
 	if rest, ok := strings.CutPrefix(msg, "Syntax error: "); ok {
-		return fmt.Sprintf(`syntax error: %s; write CEL such as request.method == "GET" && "x-a" in request.headers`, rest)
+		return fmt.Sprintf(`syntax error: %s; use a CEL expression such as request.method == "GET" && "x-a" in request.headers`, rest)
 	}
 	if strings.HasPrefix(msg, "found no matching overload") {
 		return msg + "; compare and combine values of the same type, and convert with string() or int()"
 	}
 	if strings.HasSuffix(msg, "does not support field selection") {
-		return msg + "; use it as it is, or a function such as startsWith or contains"
+		return msg + "; use the value directly, or call a function such as startsWith or contains"
 	}
 	return msg
 }

@@ -108,7 +108,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 	var errs []error
 	for i, name := range dimensions {
 		if _, twice := e.dims[name]; twice {
-			errs = append(errs, fmt.Errorf("dimension %q is given twice", name))
+			errs = append(errs, fmt.Errorf("dimension %q is defined twice", name))
 			continue
 		}
 		if err := checkName(name); err != nil {
@@ -162,7 +162,7 @@ var reserved = map[string]bool{
 
 func checkName(name string) error {
 	if reserved[name] {
-		return fmt.Errorf("dimension %q cannot be named so: expressions use that word themselves; choose another name", name)
+		return fmt.Errorf("dimension %q uses a name that is reserved in expressions: choose another name", name)
 	}
 	for i := range len(name) {
 		c := name[i]

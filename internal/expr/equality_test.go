@@ -137,7 +137,7 @@ func TestImpliesHolds(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, err := e.Compile(drawCondition(t, rapid.IntRange(0, 3).Draw(t, "depth")), Bool)
 		if err != nil {
-			if !strings.Contains(err.Error(), "units on a long request") {
+			if !strings.Contains(err.Error(), "units on a large request") {
 				t.Fatal(err)
 			}
 			return

@@ -71,7 +71,7 @@ func TestEstimateHolds(t *testing.T) {
 		r.path, r.headers["x-a"], r.query["q"], r.dims = long("path"), long("header"), long("query"), []string{long("tenant"), long("user")}
 		p, err := e.Compile(src, Bool)
 		if err != nil {
-			if !strings.Contains(err.Error(), "units on a long request") {
+			if !strings.Contains(err.Error(), "units on a large request") {
 				t.Fatalf("%s: %v", src, err)
 			}
 			refused++

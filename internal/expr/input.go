@@ -74,7 +74,7 @@ func (in *input) Parent() cel.Activation { return nil }
 // value hands a string that strangers chose to CEL. The bounds on the cost hold for strings of MaxValue at most.
 func value(s string) ref.Val {
 	if len(s) > MaxValue {
-		return types.NewErr("a string of %d bytes is more than the %d an expression may look at", len(s), MaxValue)
+		return types.NewErr("a string of %d bytes exceeds the %d-byte limit for expressions", len(s), MaxValue)
 	}
 	return types.String(s)
 }
@@ -139,7 +139,7 @@ func (f *fields) ConvertToType(ref.Type) ref.Val { return errWhole }
 
 // ConvertToNative implements ref.Val.
 func (f *fields) ConvertToNative(t reflect.Type) (any, error) {
-	return nil, fmt.Errorf("header fields and queries cannot become %v", t)
+	return nil, fmt.Errorf("headers and query parameters cannot be converted to %v", t)
 }
 
 // Iterator implements traits.Iterable.
@@ -150,7 +150,7 @@ func (f *fields) Iterator() traits.Iterator {
 // Size implements traits.Sizer.
 func (f *fields) Size() ref.Val { return types.IntZero }
 
-var errWhole = types.NewErr("header fields and queries can only be asked for by name")
+var errWhole = types.NewErr("headers and query parameters can only be accessed by name")
 
 // A jsonAdapter makes values of CEL of what encoding/json decodes. A number is an int if it is whole and fits, however it
 // is written, and a double otherwise.

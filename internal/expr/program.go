@@ -93,13 +93,13 @@ func (p *Program) Int(r Request) (int64, error) {
 	case !ok:
 		return 0, wrongType(v, Int)
 	case n < 0:
-		return 0, fmt.Errorf("a cost of %d is negative", n)
+		return 0, fmt.Errorf("the cost %d is negative", n)
 	}
 	return int64(n), nil
 }
 
 func wrongType(v ref.Val, want Kind) error {
-	return fmt.Errorf("the expression gave a %s, not a %s", v.Type().TypeName(), want)
+	return fmt.Errorf("the expression returned %s instead of %s", v.Type().TypeName(), want)
 }
 
 // eval runs the program. Whatever panics inside, the request's own methods too, comes out as an error.

@@ -33,7 +33,7 @@ func TestEvaluationErrors(t *testing.T) {
 	f(`request.path.split("/")[9] == ""`, "index out of bounds")
 	f(`1 / size(user_id) == 0`, "division by zero")
 
-	if _, err := compile(t, `size(request.path) - 100`, Int).Int(newRequest()); err == nil || err.Error() != "a cost of -88 is negative" {
+	if _, err := compile(t, `size(request.path) - 100`, Int).Int(newRequest()); err == nil || err.Error() != "the cost -88 is negative" {
 		t.Errorf("negative cost: %v", err)
 	}
 	if s, err := compile(t, `request.headers["x-b"]`, String).String(newRequest()); s != "" || err == nil {
@@ -62,7 +62,7 @@ func TestLongStringsAreRefused(t *testing.T) {
 		`request.method == "a"`, `request.host == "a"`, `request.path == "a"`, `tenant == "a"`, `request.headers.a == "a"`,
 		`request.query["a"] == "a"`, `request.headers[?"a"].orValue("") == "a"`, `"a" in request.query`, `request.headers[string(1) + tenant] == ""`,
 	} {
-		if _, err := compile(t, src, Bool).Bool(r); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes is more than") {
+		if _, err := compile(t, src, Bool).Bool(r); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes exceeds") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}

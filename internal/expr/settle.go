@@ -158,7 +158,7 @@ func (s *Settle) Cost(r Request, resp Response) (int64, error) {
 	case err != nil:
 		return 0, err
 	case n < 0:
-		return 0, fmt.Errorf("a cost of %d is negative", n)
+		return 0, fmt.Errorf("the cost %d is negative", n)
 	}
 	return n, nil
 }
@@ -172,19 +172,19 @@ func amount(v ref.Val) (int64, error) {
 		f := math.Ceil(float64(v))
 		switch {
 		case v < 0: // -0.5 too
-			return 0, fmt.Errorf("a cost of %g is negative", float64(v))
+			return 0, fmt.Errorf("the cost %g is negative", float64(v))
 		case f >= 0 && f < -math.MinInt64:
 			return int64(f), nil
 		}
-		return 0, fmt.Errorf("a cost of %g is not a number, or is too large", float64(v))
+		return 0, fmt.Errorf("the cost %g is not a number, or is too large", float64(v))
 	case types.String:
 		n, err := strconv.ParseInt(strings.Trim(string(v), " \t"), 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("a cost of %.100q is not a whole number, or is too large", string(v))
+			return 0, fmt.Errorf("the cost %.100q is not a whole number, or is too large", string(v))
 		}
 		return n, nil
 	}
-	return 0, fmt.Errorf("the expression gave a %s, not an int, a double, or a string of digits", v.Type().TypeName())
+	return 0, fmt.Errorf("the expression returned %s instead of an int, a double, or a string of digits", v.Type().TypeName())
 }
 
 // An outcome shows a request and its response to CEL.

@@ -144,26 +144,26 @@ func TestCostErrors(t *testing.T) {
 	f(`response.json.nope`, "no such key: nope")
 	f(`response.json.usage.none.deep`, "no such key: deep")
 	f(`response.json.calls[2].n`, "index out of bounds: 2")
-	f(`response.headers["x-bad"]`, `a cost of "1.5" is not a whole number`)
-	f(`response.headers["x-empty"]`, `a cost of "" is not a whole number`)
+	f(`response.headers["x-bad"]`, `the cost "1.5" is not a whole number`)
+	f(`response.headers["x-empty"]`, `the cost "" is not a whole number`)
 	f(`response.headers["x-big"]`, `too large`)
-	f(`response.headers["x-minus"]`, "a cost of -3 is negative")
-	f(`"1\n2"`, `a cost of "1\n2" is not a whole number`)
-	f(`0 - 1`, "a cost of -1 is negative")
-	f(`-0.5`, "a cost of -0.5 is negative")
-	f(`0.0 / 0.0`, "a cost of NaN is not a number")
-	f(`1.0 / 0.0`, "a cost of +Inf is not a number, or is too large")
-	f(`-1.0 / 0.0`, "a cost of -Inf is negative")
+	f(`response.headers["x-minus"]`, "the cost -3 is negative")
+	f(`"1\n2"`, `the cost "1\n2" is not a whole number`)
+	f(`0 - 1`, "the cost -1 is negative")
+	f(`-0.5`, "the cost -0.5 is negative")
+	f(`0.0 / 0.0`, "the cost NaN is not a number")
+	f(`1.0 / 0.0`, "the cost +Inf is not a number, or is too large")
+	f(`-1.0 / 0.0`, "the cost -Inf is negative")
 	f(`9223372036854775808.0`, "too large")
-	f(`response.json.usage.huge`, "a cost of 1e+30 is not a number, or is too large")
+	f(`response.json.usage.huge`, "the cost 1e+30 is not a number, or is too large")
 	f(`response.json.usage.over`, "too large")
-	f(`response.json.usage.below`, "a cost of -4 is negative")
-	f(`response.json.usage.none`, "the expression gave a null_type, not an int, a double, or a string of digits")
-	f(`response.json.usage.yes`, "gave a bool")
-	f(`response.json.usage`, "gave a map")
-	f(`response.json.calls`, "gave a list")
-	f(`response.json.model`, `a cost of "big" is not a whole number`)
-	f(`dyn(5u)`, "gave a uint")
+	f(`response.json.usage.below`, "the cost -4 is negative")
+	f(`response.json.usage.none`, "the expression returned null_type instead of an int, a double, or a string of digits")
+	f(`response.json.usage.yes`, "returned bool")
+	f(`response.json.usage`, "returned map")
+	f(`response.json.calls`, "returned list")
+	f(`response.json.model`, `the cost "big" is not a whole number`)
+	f(`dyn(5u)`, "returned uint")
 	f(`response.json.usage.total_tokens * 2.5`, "no such overload")
 	f(`response.json == response.json ? 1 : 2`, "JSON lists and objects cannot be compared as a whole")
 	f(`[response.json.calls] == dyn([response.json.calls]) ? 1 : 2`, "cannot be compared as a whole")
@@ -202,15 +202,15 @@ func TestCompileSettleErrors(t *testing.T) {
 			t.Errorf("%s:\n got %v\nwant %q in one line", src, err, want)
 		}
 	}
-	f("", `the expression is empty: write one that gives a cost, such as response.headers["x-cost"]`)
-	f(`true`, `column 1: the expression gives a bool, but a cost is needed here: write one such as response.headers["x-cost"]`)
-	f(`[1]`, `gives a list(int)`)
-	f(`5u`, `gives a uint`)
-	f(`null`, `gives a null`)
-	f(`response.size`, `column 9: nothing is called "response.size": known are request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
-	f("1 +\n  foo", `line 2, column 3: nothing is called "foo"`)
-	f(`response.headers.size()`, `response.headers can only be asked by name: write response.headers["name"]`)
-	f(`response.headers == request.headers ? 1 : 2`, `can only be asked by name`)
+	f("", `the expression is empty: it must return a cost, such as response.headers["x-cost"]`)
+	f(`true`, `column 1: the expression returns bool but must return cost: for example, response.headers["x-cost"]`)
+	f(`[1]`, `returns list(int)`)
+	f(`5u`, `returns uint`)
+	f(`null`, `returns null`)
+	f(`response.size`, `column 9: unknown name "response.size": known are request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
+	f("1 +\n  foo", `line 2, column 3: unknown name "foo"`)
+	f(`response.headers.size()`, `response.headers can only be accessed by name: use response.headers["name"]`)
+	f(`response.headers == request.headers ? 1 : 2`, `can only be accessed by name`)
 	f(`response.json.list.join("")`, `join() is not available`)
 	f(`"%s".format([response.json])`, `format() is not available`)
 	f(`response.json.a.matches(response.json.b) ? 1 : 2`, `a regular expression must be a literal`)
@@ -230,7 +230,7 @@ func TestResponseIsOnlyKnownInSettle(t *testing.T) {
 	}
 	for _, src := range []string{`response.status == 200`, `response.json.a.b == 1`, `response.headers["a"] == ""`, `"a" in response.headers`, `has(response.json.a)`, `response == 1`, `request.messages > 1`, `response.messages > 1`} {
 		_, err := e.Compile(src, Bool)
-		if err == nil || !strings.Contains(err.Error(), "is only known in settle: this expression runs before there is a response") || !strings.Contains(err.Error(), "column ") {
+		if err == nil || !strings.Contains(err.Error(), "is only available in settle: this expression runs before there is a response") || !strings.Contains(err.Error(), "column ") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}
@@ -296,7 +296,7 @@ func TestLongStringsOfTheResponseAreRefused(t *testing.T) {
 		`response.headers.a`, `response.json.a`, `size(response.json.a)`, `response.json["a"] == "a" ? 1 : 2`, `response.json.?a.orValue("1")`,
 		`response.json.l.exists(x, x == "a") ? 1 : 2`, `response.json.l[0] == "a" ? 1 : 2`, `response.json.l.map(x, x)[0]`,
 	} {
-		if _, err := compileSettle(t, src).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes is more than") {
+		if _, err := compileSettle(t, src).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes exceeds") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}

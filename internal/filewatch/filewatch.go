@@ -23,7 +23,7 @@ const MaxSize = 64 << 20
 // Read returns a file's content. Errors start with kind, such as "certificate", and say what to do.
 func Read(kind, path string) ([]byte, error) {
 	if path == "" {
-		return nil, fmt.Errorf("%s file is not named", kind)
+		return nil, fmt.Errorf("%s file is not specified", kind)
 	}
 	data, err := readBounded(path)
 	switch {
@@ -45,7 +45,7 @@ func readBounded(path string) ([]byte, error) {
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
 	if err == nil && len(data) > MaxSize {
-		return nil, fmt.Errorf("it is larger than %d MiB", MaxSize>>20)
+		return nil, fmt.Errorf("the file is larger than %d MiB", MaxSize>>20)
 	}
 	return data, err
 }

@@ -92,7 +92,7 @@ func (c *base) mostEncoded() int { return 2*c.most + 16<<10 }
 
 var (
 	errIdle  = errors.New("idle for too long")
-	errLate  = errors.New("a header did not arrive in time")
+	errLate  = errors.New("timed out reading headers")
 	errDone  = errors.New("done")
 	errStall = errors.New("the peer has stopped reading")
 )

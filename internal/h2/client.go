@@ -46,7 +46,7 @@ type Client struct {
 // Reasons why a request was not sent. It can safely be sent elsewhere, whatever its method.
 var (
 	ErrNotActedOn = errors.New("the endpoint did not accept the stream")
-	ErrTooLong    = errors.New("the request header exceeds the endpoint's limit")
+	ErrTooLong    = errors.New("the request headers exceed the endpoint's limit")
 	ErrNoConnect  = errors.New("the endpoint does not support extended CONNECT")
 )
 

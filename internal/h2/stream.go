@@ -55,8 +55,8 @@ type stream struct {
 
 var (
 	errReset    = errors.New("the client reset the stream")
-	errConnOver = errors.New("the connection has ended")
-	errCut      = errors.New("the stream was cut")
+	errConnOver = errors.New("the connection is closed")
+	errCut      = errors.New("the stream was aborted")
 	errEnded    = errors.New("BUG: write after the end of the stream")
 )
 

@@ -21,7 +21,8 @@ func logSmallBuffers(to *slog.Logger, start func()) {
 	log.SetOutput(filter.others)
 	standardLog.Unlock()
 	if filter.detail != "" {
-		to.Warn("HTTP/3 has small UDP buffers, so fast transfers may lose packets. On Linux, set net.core.rmem_max and net.core.wmem_max to 7500000",
+		to.Warn("the UDP buffers for HTTP/3 are small, so fast transfers may lose packets. "+
+			"On Linux, set net.core.rmem_max and net.core.wmem_max to 7500000",
 			"detail", filter.detail)
 	}
 }

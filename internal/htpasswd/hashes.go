@@ -60,17 +60,17 @@ func hashProblem(user, hash string) string {
 	var problem string
 	switch {
 	case rounds > maxRounds:
-		problem = fmt.Sprintf("has %d rounds, and the limit is %d", rounds, maxRounds)
+		problem = fmt.Sprintf("uses %d rounds, but the maximum is %d", rounds, maxRounds)
 	case isBcrypt && cost > maxCost:
-		problem = fmt.Sprintf("has the cost %d, and the limit is %d", cost, maxCost)
+		problem = fmt.Sprintf("uses cost %d, but the maximum is %d", cost, maxCost)
 	case s != nil || isBcrypt:
 		return ""
 	case knownPrefix.MatchString(hash):
-		problem = "is a damaged hash"
+		problem = "has a malformed hash"
 	default:
-		problem = "is plain text, DES or an unknown hash"
+		problem = "is in plain text, or uses DES or an unknown hash"
 	}
-	return fmt.Sprintf("the password of %.64q %s: set it again with htpasswd -B -C 10", user, problem)
+	return fmt.Sprintf("the password for %.64q %s: set it again with htpasswd -B -C 10", user, problem)
 }
 
 // Weakness returns a warning about the users with MD5 or SHA-1 hashes, or "" if there are none. It quotes no hash.

@@ -46,9 +46,9 @@ func Read(path string) (hashes map[string]string, badLines []error, err error) {
 		var problem string
 		switch {
 		case !found || user == "":
-			problem = "the line is not user:hash: write the file with htpasswd -B"
+			problem = "the line is not in user:hash format: create the file with htpasswd -B"
 		case seen[user]:
-			problem = fmt.Sprintf("the user %.64q is there twice: remove one line", user)
+			problem = fmt.Sprintf("the user %.64q is listed twice: remove one line", user)
 		default:
 			problem = hashProblem(user, hash)
 		}

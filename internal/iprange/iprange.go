@@ -18,10 +18,10 @@ func Parse(text string) (netip.Prefix, error) {
 		p = netip.PrefixFrom(a, a.BitLen())
 	}
 	if !p.IsValid() {
-		return p, fmt.Errorf("%.64q is no address or range: write 203.0.113.7, 203.0.113.0/24 or 2001:db8::/32", text)
+		return p, fmt.Errorf("%.64q is not an IP address or CIDR range: use a value such as 203.0.113.7, 203.0.113.0/24 or 2001:db8::/32", text)
 	}
 	if p != p.Masked() {
-		return p, fmt.Errorf("%q has bits beyond its length: write %v for the range, or %v for the one address", text, p.Masked(), p.Addr())
+		return p, fmt.Errorf("%q has host bits set: use %v for the range, or %v for the single address", text, p.Masked(), p.Addr())
 	}
 	if p.Addr().Is4In6() {
 		p = netip.PrefixFrom(p.Addr().Unmap(), p.Bits()-96)

@@ -13,11 +13,11 @@ func TestParse(t *testing.T) {
 		"::ffff:203.0.113.7":     "203.0.113.7/32",
 		"::ffff:203.0.113.0/120": "203.0.113.0/24",
 		"fe80::1%eth0":           "fe80::1/128",
-		"203.0.113.7/2":          "write 192.0.0.0/2 for the range, or 203.0.113.7",
-		"::ffff:0.0.0.0/8":       "bits beyond",
-		"203.0.113.0/33":         "no address or range",
-		"203.0.113.*":            "no address or range",
-		"":                       "no address or range",
+		"203.0.113.7/2":          "use 192.0.0.0/2 for the range, or 203.0.113.7",
+		"::ffff:0.0.0.0/8":       "host bits set",
+		"203.0.113.0/33":         "not an IP address or CIDR range",
+		"203.0.113.*":            "not an IP address or CIDR range",
+		"":                       "not an IP address or CIDR range",
 	} {
 		p, err := Parse(text)
 		if err == nil && p.String() != want || err != nil && !strings.Contains(err.Error(), want) {

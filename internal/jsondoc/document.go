@@ -19,13 +19,13 @@ const MaxDepth = 64
 // Errors of the grammar.
 var (
 	ErrInvalid = errors.New("not a JSON document")
-	ErrDepth   = errors.New("JSON is nested too deep")
+	ErrDepth   = errors.New("JSON is nested too deeply")
 )
 
 var (
-	errOtherContainer = errors.New("it has a list where an object is read, or an object where a list is read")
-	errNoObject       = errors.New("it must be a JSON object, or a list of objects")
-	errByteOrderMark  = errors.New("it begins with a byte order mark")
+	errOtherContainer = errors.New("found a list where an object was expected, or an object where a list was expected")
+	errNoObject       = errors.New("expected a JSON object or a list of objects")
+	errByteOrderMark  = errors.New("the JSON begins with a byte order mark")
 )
 
 // maxNoted is how many members a Document notes. An object with more is scanned for each look-up.
@@ -56,7 +56,7 @@ func SplitBatch(src []byte, limit int) (calls []Value, err error) {
 	}
 	for rest := Value(src[start:end]).Elements(); rest.More(); {
 		if len(calls) == limit {
-			return nil, fmt.Errorf("a batch may have %d calls at most", limit)
+			return nil, fmt.Errorf("a batch can contain at most %d calls", limit)
 		}
 		calls = append(calls, rest.Next())
 	}

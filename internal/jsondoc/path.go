@@ -22,12 +22,12 @@ const All = -1
 // maxIndex keeps indexes within what a document can hold.
 const maxIndex = 1 << 30
 
-var errDots = errors.New("a name is missing at a dot")
+var errDots = errors.New("a field name is missing before or after a dot")
 
 // ParsePath returns the steps of a path, at least one.
 func ParsePath(path string) ([]Step, error) {
 	if path == "" {
-		return nil, errors.New("needs a path")
+		return nil, errors.New("a path is required")
 	}
 	var steps []Step
 	for rest := path; rest != ""; {
@@ -51,7 +51,7 @@ func ParsePath(path string) ([]Step, error) {
 		steps = append(steps, s)
 	}
 	if len(steps) > MaxDepth {
-		return nil, fmt.Errorf("the path has more than %d steps", MaxDepth)
+		return nil, fmt.Errorf("the path has more than %d segments", MaxDepth)
 	}
 	return steps, nil
 }
@@ -77,7 +77,7 @@ func parseBracket(s string) (Step, string, error) {
 	if strings.HasPrefix(s, `["`) {
 		end, err := SkipString([]byte(s), 1)
 		if err != nil || !strings.HasPrefix(s[end:], "]") {
-			return Step{}, "", fmt.Errorf("the name in %s does not end", s)
+			return Step{}, "", fmt.Errorf("the name in %s has no closing quote", s)
 		}
 		var name string
 		if err := json.Unmarshal([]byte(s[1:end]), &name); err != nil {
@@ -87,14 +87,14 @@ func parseBracket(s string) (Step, string, error) {
 	}
 	text, rest, ok := strings.Cut(s[1:], "]")
 	if !ok {
-		return Step{}, "", fmt.Errorf("a bracket is not closed in %q", s)
+		return Step{}, "", fmt.Errorf("missing closing bracket in %q", s)
 	}
 	if text == "" {
 		return Step{Element: true, Index: All}, rest, nil
 	}
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 0 || n > maxIndex || text != strconv.Itoa(n) {
-		return Step{}, "", fmt.Errorf(`[%s] is none of [], [0], ["name"]`, text)
+		return Step{}, "", fmt.Errorf(`[%s] is not valid: use [], [0] or ["name"]`, text)
 	}
 	return Step{Element: true, Index: n}, rest, nil
 }
@@ -102,7 +102,7 @@ func parseBracket(s string) (Step, string, error) {
 // CheckName returns an error unless name can be a member's.
 func CheckName(name string) error {
 	if !utf8.ValidString(name) {
-		return fmt.Errorf("the name %q is not UTF-8", name)
+		return fmt.Errorf("the name %q is not valid UTF-8", name)
 	}
 	return nil
 }

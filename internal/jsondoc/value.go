@@ -117,8 +117,8 @@ const MaxLabel = 1 << 10
 var (
 	errCompound  = errors.New("must be a string, a number or a boolean")
 	errLongLabel = errors.New("is longer than 1024 bytes")
-	errOddLabel  = errors.New("has a control character or an invalid one")
-	errHuge      = errors.New("is too large a number")
+	errOddLabel  = errors.New("contains a control character or an invalid character")
+	errHuge      = errors.New("is a number that is too large")
 )
 
 // Label returns a value as text to count by, or "" for Null. All spellings of a value give the same text.

@@ -31,9 +31,9 @@ const MaxKept = 1 << 20
 // The errors of [Picker.End]. They never quote the body.
 var (
 	ErrInvalid  = errors.New("the response is not valid JSON")
-	ErrCut      = errors.New("the response was cut off")
+	ErrCut      = errors.New("the response was truncated")
 	ErrNoEvents = errors.New("the stream has no JSON event")
-	ErrTooLarge = errors.New("the values that the expression names have more than 1 MiB")
+	ErrTooLarge = errors.New("the values used by the expression exceed 1 MiB")
 )
 
 // Format is how a body frames its documents.

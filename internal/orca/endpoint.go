@@ -73,11 +73,11 @@ type Status struct {
 
 // ErrZeroOrMissing is part of the Problem of a server that may be idle. It has never reported the metric, but its format
 // would leave out a value of 0.
-var ErrZeroOrMissing = errors.New("this format also leaves out a metric that is 0")
+var ErrZeroOrMissing = errors.New("this format omits metrics whose value is 0")
 
 var (
-	errNoReport      = errors.New("its responses carry no ORCA load report (vLLM sends none with a streamed response)")
-	errNeverReported = fmt.Errorf("%w: if the pool's servers never report, set its load_metric to off", errNoReport)
+	errNoReport      = errors.New("responses do not include an ORCA load report (vLLM omits it from streamed responses)")
+	errNeverReported = fmt.Errorf("%w: if the pool's endpoints never report their load, set its load_metric to off", errNoReport)
 )
 
 // Read returns the utilization by that metric. An empty name means application_utilization, or else cpu_utilization.
@@ -129,7 +129,7 @@ func (e *Endpoint) Read(metric string, now mono.Time) Status {
 func (e *Endpoint) utilization(field, text string) (float64, error) {
 	r, err := parse(field, text)
 	if err != nil {
-		return 0, fmt.Errorf("its ORCA load report is malformed: %w", err)
+		return 0, fmt.Errorf("the ORCA load report is malformed: %w", err)
 	}
 	name := e.metric
 	if name == "" {
@@ -144,11 +144,11 @@ func (e *Endpoint) utilization(field, text string) (float64, error) {
 	neverFound := e.valueAt == 0
 	switch {
 	case !found && !mayBeZero:
-		return 0, fmt.Errorf("its ORCA load report has no %s, %s", wanted, r.offer(neverFound))
+		return 0, fmt.Errorf("the ORCA load report has no %s, %s", wanted, r.offer(neverFound))
 	case !found && neverFound:
-		return 0, fmt.Errorf("its ORCA load report has no %s, %s (%w)", wanted, r.offer(neverFound), ErrZeroOrMissing)
+		return 0, fmt.Errorf("the ORCA load report has no %s, %s (%w)", wanted, r.offer(neverFound), ErrZeroOrMissing)
 	case !(value >= 0 && value <= maxUtilization):
-		return 0, fmt.Errorf("it reports %s=%v, which is not a utilization: 1 means full", name, value)
+		return 0, fmt.Errorf("the reported value %s=%v is not a valid utilization (1 means full capacity)", name, value)
 	}
 	return value, nil
 }
@@ -163,11 +163,11 @@ const (
 func (r report) offer(advise bool) string {
 	names := slices.Sorted(maps.Keys(r.metrics))
 	if len(names) == 0 {
-		return "nor any other metric"
+		return "and no other metrics"
 	}
 	advice := ""
 	if advise && slices.ContainsFunc(names, IsUtilization) {
-		advice = ": name a utilization in the pool's load_metric"
+		advice = ": set the pool's load_metric to a utilization metric"
 	}
 	if len(names) > maxNames {
 		names = append(names[:maxNames], "and more")

@@ -96,7 +96,7 @@ func parseText(text string) (report, error) {
 		at := strings.LastIndexAny(entry, "=:")
 		value, err := strconv.ParseFloat(strings.TrimSpace(entry[at+1:]), 64)
 		if at < 0 || err != nil {
-			return report{}, errors.New("its text is not a list of name=number")
+			return report{}, errors.New("expected a list of name=number pairs")
 		}
 		name := strings.TrimSpace(entry[:at])
 		r.metrics[name] += value
@@ -155,7 +155,7 @@ var (
 	mapFields    = map[protowire.Number]string{4: "request_cost", 5: "utilization", 8: "named_metrics"}
 )
 
-var errBinary = errors.New("it is not a protocol buffer in base64")
+var errBinary = errors.New("it is not a base64-encoded protocol buffer")
 
 // parseBinary parses the message in base64, which gRPC sends with or without padding.
 func parseBinary(text string) (report, error) {

@@ -184,7 +184,7 @@ type StatusError struct {
 }
 
 func (e StatusError) Error() string {
-	text := strings.TrimSpace(fmt.Sprintf("the receiver answered %d %s", e.Status, http.StatusText(e.Status)))
+	text := strings.TrimSpace(fmt.Sprintf("the receiver returned %d %s", e.Status, http.StatusText(e.Status)))
 	if e.Reason == "" {
 		return text
 	}

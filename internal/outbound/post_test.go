@@ -45,7 +45,7 @@ func TestRefusalRepeatsNoSecret(t *testing.T) {
 		io.WriteString(w, strings.Repeat("é", 1<<20))
 	})
 	got := p.Refusal(resp).Error()
-	if !strings.HasPrefix(got, "the receiver answered 404 Not Found: Cannot POST [redacted]?") || !strings.HasSuffix(got, "é…") {
+	if !strings.HasPrefix(got, "the receiver returned 404 Not Found: Cannot POST [redacted]?") || !strings.HasSuffix(got, "é…") {
 		t.Error(got)
 	}
 	if strings.Contains(got, "sesame") || strings.Contains(got, "Basic") || len(got) > 500 || len(resp.Body) != maxResponse {

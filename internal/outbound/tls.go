@@ -43,7 +43,7 @@ type TLSOptions struct {
 // it. RootCAs then holds the first roots, and is not used.
 func TLSConfig(o TLSOptions) (*tls.Config, error) {
 	if (o.Cert == "") != (o.Key == "") {
-		return nil, errors.New("client certificate: name both the certificate and the key file, or none")
+		return nil, errors.New("client certificate: set both the certificate and the key file, or neither")
 	}
 	log := cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	sessions := &sessionCache{}

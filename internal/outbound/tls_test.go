@@ -196,7 +196,7 @@ func TestClientCertificateFollowsItsFiles(t *testing.T) {
 		save(t, o.Cert, second.certPEM)
 		expect("first")
 		expect("first")
-		if n := strings.Count(log.String(), "do not belong together"); n != 1 {
+		if n := strings.Count(log.String(), "are not a pair"); n != 1 {
 			t.Errorf("a half-written pair was logged %d times: %s", n, &log)
 		}
 		save(t, o.Key, second.keyPEM)
@@ -208,7 +208,7 @@ func TestTLSConfigErrors(t *testing.T) {
 	junk := save(t, filepath.Join(t.TempDir(), "junk.pem"), "junk")
 	for want, o := range map[string]TLSOptions{
 		"CA file gone.pem does not exist":  {CA: "gone.pem"},
-		"junk.pem holds no certificate":    {CA: junk},
+		"junk.pem contains no certificate": {CA: junk},
 		"both the certificate and the key": {Cert: junk},
 		"key file gone.key does not exist": {Cert: junk, Key: "gone.key"},
 	} {

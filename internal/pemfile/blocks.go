@@ -70,7 +70,7 @@ func (f File) blocks() []block {
 			der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(header.ReplaceAllString(body, "")), ""))
 			switch {
 			case strings.Trim(before[strings.LastIndexByte(before, '\n')+1:], " \t\"'") != "":
-				b.problem = "is commented out, or has other text before BEGIN" // a disabled authority must stay untrusted
+				b.problem = "is commented out, or has extra text before BEGIN" // a disabled authority must stay untrusted
 			case err != nil:
 				b.problem = "is damaged (not valid base64)"
 			default:

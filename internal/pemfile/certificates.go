@@ -29,7 +29,7 @@ var conversions = map[string]string{
 }
 
 func (f File) conversion(b block) string {
-	return fmt.Sprintf("line %d of %s starts %s data, which is not read: convert it with `%s -in %s -out converted.pem`",
+	return fmt.Sprintf("line %d of %s starts a block of %s data, which is not supported: convert it with `%s -in %s -out converted.pem`",
 		b.line, f.Name, b.label, conversions[b.label], f.Name)
 }
 
@@ -53,7 +53,8 @@ func Certificates(f File) (*Bundle, error) {
 			out.unparsed = append(out.unparsed, b.der)
 			b.problem = fmt.Sprintf("is damaged or unsupported (%v)", err)
 		}
-		out.problems = append(out.problems, fmt.Sprintf("the certificate in line %d of %s cannot be used: it %s: replace or remove it", b.line, f.Name, b.problem))
+		out.problems = append(out.problems, fmt.Sprintf("the certificate on line %d of %s "+
+			"cannot be used because it %s: replace or remove it", b.line, f.Name, b.problem))
 	}
 	switch {
 	case len(out.certs) > 0:
@@ -61,9 +62,10 @@ func Certificates(f File) (*Bundle, error) {
 	case len(out.problems) > 0:
 		return nil, errors.New(out.problems[0])
 	case len(blocks) > 0:
-		return nil, fmt.Errorf("the file %s holds no certificate, only a block of type %s: name the file that has -----BEGIN CERTIFICATE-----", f.Name, blocks[0].label)
+		return nil, fmt.Errorf("the file %s contains no certificate, only a block of type %s: "+
+			"use the file that contains -----BEGIN CERTIFICATE-----", f.Name, blocks[0].label)
 	}
-	return nil, fmt.Errorf("the file %s holds no certificate: it must be PEM, -----BEGIN CERTIFICATE-----", f.Name)
+	return nil, fmt.Errorf("the file %s contains no certificate: expected a PEM block that starts with -----BEGIN CERTIFICATE-----", f.Name)
 }
 
 // Pool returns the certificates as trust anchors.
@@ -86,7 +88,7 @@ func (b *Bundle) Warnings(now time.Time) []string {
 		case left < 0:
 			state = "expired on " + c.NotAfter.UTC().Format(layout) + ": replace it"
 		case now.Before(c.NotBefore):
-			state = "is not yet valid, it starts on " + c.NotBefore.UTC().Format(layout) + ": check this machine's clock"
+			state = "is not valid until " + c.NotBefore.UTC().Format(layout) + ": check this machine's clock"
 		case left < min(c.NotAfter.Sub(c.NotBefore)/10, 14*24*time.Hour):
 			state = "expires on " + c.NotAfter.UTC().Format(layout) + ": renew it"
 		default:
@@ -137,7 +139,7 @@ func KeyPair(certFile, keyFile File) (*tls.Certificate, *Bundle, error) {
 		for _, c := range rest {
 			pair.Certificate = append(pair.Certificate, c.Raw)
 			if !c.IsCA || len(c.DNSNames)+len(c.IPAddresses) > 0 {
-				b.problems = append(b.problems, fmt.Sprintf("the certificate %q in %s is not used: a file holds one chain, here that of %q: move it to a file of its own",
+				b.problems = append(b.problems, fmt.Sprintf("the certificate %q in %s is ignored because it is not in the chain for %q: move it to a separate file",
 					subject(c), b.name, subject(pair.Leaf)))
 			}
 		}
@@ -147,27 +149,28 @@ func KeyPair(certFile, keyFile File) (*tls.Certificate, *Bundle, error) {
 	if len(b.problems) > 0 {
 		return nil, nil, fmt.Errorf("no readable certificate matches the key %s: %s", keyFile.Name, b.problems[0])
 	}
-	return nil, nil, fmt.Errorf("%s and %s do not belong together: the private key does not match any certificate in the file", certFile.Name, keyFile.Name)
+	return nil, nil, fmt.Errorf("%s and %s are not a pair: the private key does not match any certificate in the file", certFile.Name, keyFile.Name)
 }
 
 // privateKeys returns the usable keys of a file, or why there is none.
 func privateKeys(f File) (keys []crypto.Signer, err error) {
-	err = fmt.Errorf("the file %s holds no private key: it must be PEM, -----BEGIN PRIVATE KEY-----", f.Name)
+	err = fmt.Errorf("the file %s contains no private key: expected a PEM block that starts with -----BEGIN PRIVATE KEY-----", f.Name)
 	for _, b := range f.blocks() {
 		switch {
 		case b.label == "PKCS12":
 			err = errors.New(f.conversion(b))
 		case !strings.HasSuffix(b.label, "PRIVATE KEY"):
 		case b.encrypted:
-			err = fmt.Errorf("the key %s is encrypted, and weir cannot ask for its password: decrypt it with `openssl pkey -in %[1]s -out plain.key`", f.Name)
+			err = fmt.Errorf("the key %s is encrypted, and weir cannot prompt for its password: "+
+				"decrypt it with `openssl pkey -in %[1]s -out plain.key`", f.Name)
 		case b.label == "OPENSSH PRIVATE KEY":
-			err = fmt.Errorf("the key %s is an OpenSSH key: name the key that the certificate was issued for", f.Name)
+			err = fmt.Errorf("the key %s is an OpenSSH key: use the key that the certificate was issued for", f.Name)
 		case b.problem != "":
-			err = fmt.Errorf("the key in line %d of %s %s", b.line, f.Name, b.problem)
+			err = fmt.Errorf("the key on line %d of %s %s", b.line, f.Name, b.problem)
 		default:
 			key, cause := parseKey(b.der)
 			if cause != nil {
-				err = fmt.Errorf("the key in line %d of %s is %w", b.line, f.Name, cause)
+				err = fmt.Errorf("the key on line %d of %s is %w", b.line, f.Name, cause)
 				continue
 			}
 			keys = append(keys, key)

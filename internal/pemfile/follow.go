@@ -66,13 +66,13 @@ func follow[T any](
 	}
 	report := func(_ *T, err error) {
 		if err != nil {
-			log.Error("changed "+kind+" is not used, keeping the previous one", "error", err)
+			log.Error("changed "+kind+" cannot be used, keeping the previous one", "error", err)
 			return
 		}
 		for _, warning := range latest.Load().Warnings(time.Now()) {
 			log.Warn(ChangedWarning, "warning", warning)
 		}
-		log.Info(kind+" picked up", "file", source.Cert)
+		log.Info(kind+" reloaded", "file", source.Cert)
 	}
 	return filewatch.NewValue(source.Paths(), load, report)
 }

@@ -99,7 +99,7 @@ func TestNoCertificateIsDroppedSilently(t *testing.T) {
 		}
 	}
 	_, b, err := KeyPair(File{"c", []byte(leaf.pem + issue("b.test", middle).pem)}, File{"k", []byte(leaf.keyPEM)})
-	if w := must(b, err).Warnings(now); len(w) != 1 || !strings.Contains(w[0], `"b.test" in c is not used`) {
+	if w := must(b, err).Warnings(now); len(w) != 1 || !strings.Contains(w[0], `"b.test" in c is ignored`) {
 		t.Errorf("two servers in one file: %q", w)
 	}
 }
@@ -114,7 +114,7 @@ func TestKeysAreRefusedWithTheCause(t *testing.T) {
 		encode("EC PRIVATE KEY", nil):                                         "unsupported",
 		leaf.keyPEM[:60]:                                                      "cut off",
 		leaf.pem:                                                              "no private key",
-		root.keyPEM:                                                           "do not belong together",
+		root.keyPEM:                                                           "are not a pair",
 	} {
 		if _, _, err := KeyPair(File{"c", []byte(leaf.pem)}, File{"k", []byte(key)}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
@@ -124,7 +124,7 @@ func TestKeysAreRefusedWithTheCause(t *testing.T) {
 
 func TestValidity(t *testing.T) {
 	b := must(Certificates(File{"c", []byte(leaf.pem)}))
-	for day, want := range map[int]string{-1: "not yet valid", 0: "", 80: "", 82: "expires on 2030-04-01", 91: "expired on 2030-04-01"} {
+	for day, want := range map[int]string{-1: "not valid until", 0: "", 80: "", 82: "expires on 2030-04-01", 91: "expired on 2030-04-01"} {
 		if got := strings.Join(b.Warnings(now.AddDate(0, 0, day)), ""); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("day %d: %q, want %q", day, got, want)
 		}

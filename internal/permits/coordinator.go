@@ -74,7 +74,7 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 	}
 	for i := range in.reports {
 		if err := c.take(s, &in.reports[i], now); err != nil {
-			return fmt.Errorf("permits: read a report of %s: %w", s.name, err)
+			return fmt.Errorf("permits: read a report from %s: %w", s.name, err)
 		}
 	}
 	return nil

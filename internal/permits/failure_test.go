@@ -135,8 +135,8 @@ func TestBothSidesOfASplitServe(t *testing.T) {
 		if s.served(1) < 100 {
 			t.Errorf("the small side serves %.1f %%", s.served(1))
 		}
-		wantProblem(t, w.gateways[1], "g03 has crashed or is cut off")
-		wantProblem(t, w.gateways[4], "g00 has crashed or is cut off")
+		wantProblem(t, w.gateways[1], "g03 has crashed or is unreachable")
+		wantProblem(t, w.gateways[4], "g00 has crashed or is unreachable")
 
 		w.heal()
 		w.run(3 * time.Second)

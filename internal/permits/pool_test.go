@@ -118,17 +118,17 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 			wantProblem(t, w.gateways[1], problem)
 		}
 		configure := func(i int, s Settings) func() { return func() { w.gateways[i].pool.Configure(s, w.now()) } }
-		step("one has a lower limit", 20, "g00 has other limits", configure(0, fixed(5)))
-		step("most have it", 5, "g02 has other limits", configure(1, fixed(5)))
+		step("one has a lower limit", 20, "g00 has different limits", configure(0, fixed(5)))
+		step("most have it", 5, "g02 has different limits", configure(1, fixed(5)))
 		step("all have it", 5, "", configure(2, fixed(5)))
-		step("the middle one has another queue", 5, "g01 has other limits", configure(1, byTime(fixed(5))))
+		step("the middle one has another queue", 5, "g01 has different limits", configure(1, byTime(fixed(5))))
 		step("all share time", 30, "", func() {
 			for i := range 3 {
 				configure(i, byTime(fixed(30)))()
 			}
 		})
 		first := w.gateways[0]
-		step("the coordinator keeps the pool to itself", 60, "g00 has the pool with scope: local", func() {
+		step("the coordinator keeps the pool to itself", 60, "g00 uses scope: local", func() {
 			first.pool.End(w.now())
 			if limit := first.gate.Stats().Limit; limit > 20 {
 				t.Errorf("at the end of sharing, the gate has %d permits", limit)
@@ -173,8 +173,8 @@ func TestRenamedPoolIsReported(t *testing.T) {
 		renaming.pool.End(w.now())
 		renaming.pool = renaming.node.Share("api2", renaming.gate, nil, settings, w.now())
 		w.run(time.Second)
-		wantProblem(t, w.gateways[0], "g02 has the pool's servers under another name")
-		wantProblem(t, renaming, "g01 has the pool's servers under another name")
+		wantProblem(t, w.gateways[0], "g02 uses a different pool name")
+		wantProblem(t, renaming, "g01 uses a different pool name")
 	})
 }
 

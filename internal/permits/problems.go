@@ -25,9 +25,10 @@ func (p *Pool) Problems() (problems []Problem) {
 		switch {
 		case peer.Lost:
 			lost = append(lost, peer.Name)
-			say("%s has crashed or is cut off. If it still serves requests, it has permits of its own: check that it runs and can be reached", peer.Name)
+			say("%s has crashed or is unreachable. If it is still serving requests, "+
+				"its permits are not shared: check that it is running and reachable", peer.Name)
 		case peer.Older:
-			say("%s runs an older version of weir, which has permits of its own: upgrade it", peer.Name)
+			say("%s runs an older version of weir that does not share permits: upgrade it", peer.Name)
 			problems[len(problems)-1].Older = true
 		}
 	}
@@ -37,18 +38,19 @@ func (p *Pool) Problems() (problems []Problem) {
 	}
 	for _, name := range s.Absent {
 		if !slices.Contains(lost, name) {
-			say("%s is not connected to the coordinator %s. If it still serves requests, it has permits of its own: "+
-				"check that it runs, and that the gateways reach each other's cluster.bind by TCP", name, s.Coordinator)
+			say("%s is not connected to the coordinator %s. If it is still serving requests, its permits are not shared: "+
+				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP", name, s.Coordinator)
 		}
 	}
 	for _, name := range s.Local {
-		say("%s has the pool with scope: local, so it has permits of its own: give all gateways the same scope", name)
+		say("%s uses scope: local for this pool, so its permits are not shared: use the same scope on all gateways", name)
 	}
 	for _, name := range s.Renamed {
-		say("%s has the pool's servers under another name, so it has permits of its own: give the pool one name at all gateways", name)
+		say("%s uses a different pool name for the same endpoints, so its permits are not shared: use the same name on all gateways", name)
 	}
 	for _, name := range s.Differing {
-		say("%s has other limits, endpoints or queue settings for the pool, which are not used: give all gateways the same configuration", name)
+		say("%s has different limits, endpoints or queue settings for this pool, "+
+			"and they are ignored: use the same configuration on all gateways", name)
 	}
 	return problems
 }

@@ -35,7 +35,7 @@ type Settings struct {
 
 func (s *Settings) validate() error {
 	if s.Limit < 1 || s.Limit > MaxLimit || s.MaxLength < 0 || s.MaxWait < 0 || s.Aging < 0 {
-		return errors.New("permits: a pool has an impossible size")
+		return errors.New("permits: invalid pool size")
 	}
 	if s.Adaptive {
 		return s.Tuning.Validate()

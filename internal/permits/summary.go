@@ -200,4 +200,4 @@ func (led *ledger) utilization() shaping.Reading {
 	return shaping.Reading{Value: sum / known}
 }
 
-var errNoReports = errors.New("no member knows the load of the endpoints")
+var errNoReports = errors.New("no gateway has load reports from the endpoints")

@@ -43,7 +43,7 @@ func (c Call) Run(ctx context.Context) (stderr string, err error) {
 	case ctx.Err() != nil:
 		err = fmt.Errorf("the command did not finish within %v", c.Timeout)
 	default:
-		err = fmt.Errorf("the command failed: %w; the gateway's log has its output", err)
+		err = fmt.Errorf("the command failed: %w; see the gateway's log for its output", err)
 	}
 	return withoutArguments(string(output), c.Argv[1:]), err
 }

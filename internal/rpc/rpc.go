@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoHandler is the error of a call that the other gateway does not serve, for instance because it is older.
-var ErrNoHandler = errors.New("it is not configured for this")
+var ErrNoHandler = errors.New("the gateway is not configured for this feature")
 
 // Method is a topic with the encodings of its request Q and its response A.
 type Method[Q, A any] struct {

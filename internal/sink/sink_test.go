@@ -112,7 +112,7 @@ func TestStatus(t *testing.T) {
 		if st := s.Stats(0, start); st.Error != "" || st.Lag != 0 || !st.LastSuccess.Equal(time.Now()) {
 			t.Errorf("%+v", st)
 		}
-		if strings.Count(log.String(), "broken") != 1 || strings.Count(log.String(), "works again") != 1 {
+		if strings.Count(log.String(), "broken") != 1 || strings.Count(log.String(), "sink recovered") != 1 {
 			t.Errorf("the log has:\n%s", &log)
 		}
 	})

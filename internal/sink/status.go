@@ -46,7 +46,7 @@ func (s *Status) Clear() {
 	s.errLogged = false
 	s.mu.Unlock()
 	if announce {
-		s.log.Info("a sink works again", "sink", s.name)
+		s.log.Info("sink recovered", "sink", s.name)
 	}
 }
 

@@ -61,7 +61,7 @@ func (e encoding) decode(data []byte) ([]byte, error) {
 			i += e.width
 		}
 		if !utf8.ValidRune(r) {
-			return nil, fmt.Errorf("the text is UTF-%d, but damaged or cut off at byte %d: save it again as UTF-8", 8*e.width, i)
+			return nil, fmt.Errorf("the UTF-%d text is corrupt or truncated at byte %d: save it as UTF-8", 8*e.width, i)
 		}
 		text = utf8.AppendRune(text, r)
 	}

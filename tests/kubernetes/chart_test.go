@@ -170,15 +170,15 @@ func TestChartRefusesFaults(t *testing.T) {
 	for values, want := range map[string]string{
 		"replica: 5":                                         "replica",
 		"raft: {members: 2}":                                 "members",
-		"replicas: null":                                     "only a fleet with PostgreSQL",
+		"replicas: null":                                     "autoscaling needs PostgreSQL",
 		"replicas: 2":                                        "lower raft.members first",
 		"postgres: {url: a, existingSecret: b}":              "not both",
 		"config: {cluster: {bind: ':1'}}":                    "config.cluster.bind: the chart sets this key",
-		"config: {shutdown_timeout: 5m}":                     "use the value shutdown",
-		"config: {listeners: [{name: a, address: ':8080'}]}": "uses the port 8080 itself",
+		"config: {shutdown_timeout: 5m}":                     "use the chart's shutdown values",
+		"config: {listeners: [{name: a, address: ':8080'}]}": "port 8080 is reserved",
 		"config: {listeners: [{name: a, address: '${AT}'}]}": "needs a port",
 
-		"{service: {type: LoadBalancer}, config: {listeners: [{name: a, address: ':1', decide: rls}]}}": "decides for other proxies",
+		"{service: {type: LoadBalancer}, config: {listeners: [{name: a, address: ':1', decide: rls}]}}": "makes decisions for other proxies",
 	} {
 		if _, err := render(t, values); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)

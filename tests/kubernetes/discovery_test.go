@@ -41,7 +41,7 @@ routes:
 	request := func(path string) func() (string, error) { return fetch("http://" + web + path) }
 	metrics := fetch("http://" + admin + "/metrics")
 
-	awaitOutput(t, status, "Pool slices", "answers 403", "grant list and watch on endpointslices")
+	awaitOutput(t, status, "Pool slices", "returned 403", "grant list and watch on endpointslices")
 	for _, path := range []string{"/srv", "/name"} {
 		awaitOutput(t, request(path), "200 OK")
 	}
@@ -61,7 +61,7 @@ routes:
 	awaitOutput(t, status, "All is well")
 
 	kubectl("scale", "deployment/orders", "--replicas=0")
-	awaitOutput(t, status, "none of its pods is ready", "DNS has no such record", "no such host")
+	awaitOutput(t, status, "no pods are ready", "DNS record not found", "no such host")
 	for _, path := range []string{"/slices", "/srv", "/name"} {
 		awaitOutput(t, request(path), "503", "no_endpoint")
 	}

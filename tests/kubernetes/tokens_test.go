@@ -60,12 +60,12 @@ routes: [{name: api, pool: echo, auth: {require: [jwt]}}]
 		}
 	}
 
-	awaitOutput(t, status, "answered 401")
+	awaitOutput(t, status, "status 401")
 	awaitOutput(t, request("api"), "HTTP/1.1 503")
 	renewed := filepath.Join(filepath.Dir(tokenFile), "renewed")
 	must(t, os.WriteFile(renewed, []byte(kubectl("create", "token", "gateway")), 0o600))
 	must(t, os.Rename(renewed, tokenFile))
 	awaitOutput(t, request("api"), "HTTP/1.1 200", namespace)
-	awaitOutput(t, request("another"), "HTTP/1.1 401", "another audience")
+	awaitOutput(t, request("another"), "HTTP/1.1 401", "a different audience")
 	awaitOutput(t, status, "All is well")
 }

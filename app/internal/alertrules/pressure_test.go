@@ -25,10 +25,10 @@ func TestUnsharedBandwidth(t *testing.T) {
 	if got := summaries(&r); len(got) > 0 {
 		t.Errorf("a local rule gives %q", got)
 	}
-	edited := pace.View{Rule: "files", Scope: "cluster", Unshared: "the rule has other rates at b"}
+	edited := pace.View{Rule: "files", Scope: "cluster", Unshared: "the rule has different rates on b"}
 	r.unsharedBandwidth([]pace.View{edited, edited}, peers, time.Minute)
 	got := summaries(&r)
-	for i, want := range []string{"because the rule has other rates at b", "gone has crashed", "old runs an older version"} {
+	for i, want := range []string{"because the rule has different rates on b", "gone has crashed", "old runs an older version"} {
 		if len(got) != 3 || !strings.Contains(got[i], want) {
 			t.Fatalf("got %q, want %q at %d", got, want, i)
 		}

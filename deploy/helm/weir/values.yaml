@@ -1,67 +1,68 @@
-# docs/kubernetes.md explains the chart.
+# See docs/kubernetes.md for a guide to this chart.
 
-# No public image exists. Build one with the Dockerfile, push it, and name it here.
+# There is no public image. Build one with the Dockerfile, push it, and set it here.
 image:
   repository: weir
   tag: "" # default: the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 
-replicas: 3 # with PostgreSQL, null leaves the number to an autoscaler
+replicas: 3 # with PostgreSQL, set to null to use an autoscaler
 
 # weir's configuration (docs/config.md). The chart adds what a fleet needs, and a listener "http" on :8000 unless you list
 # your own. While this is empty, the gateways run a demo: an echo server behind a shared limit of 100 requests a minute.
-# Write backpressure: {concurrency: {scope: cluster}} so that the gateways share each pool's permits and queue.
+# Set backpressure: {concurrency: {scope: cluster}} so that the gateways share each pool's permits and queue.
 config: {}
 
-# true replaces the pods one at a time when config changes, so `helm upgrade --wait` fails on a faulty one.
-# false lets the gateways reload it within about a minute, which keeps their connections.
+# If true, a config change triggers a rolling restart, so `helm upgrade --wait` fails if the config is invalid.
+# If false, the gateways reload the config within about a minute without dropping connections.
 restartOnChange: true
 
-# Without PostgreSQL the fleet is a StatefulSet, and its first pods keep the control store by Raft.
+# Without PostgreSQL the fleet is a StatefulSet, and its first pods replicate the control store with Raft.
 raft:
-  members: 3 # 1, 3, 5 or 7, and no more than replicas. Further pods follow them
-persistence: # a claim for each pod; Kubernetes lets no upgrade change these
+  members: 3 # 1, 3, 5 or 7, and no more than replicas. Additional pods follow the Raft members
+persistence: # one PersistentVolumeClaim per pod; these values cannot be changed in an upgrade
   size: 5Gi
-  storageClass: "" # default: the cluster's
+  storageClass: "" # default: the Kubernetes cluster's default storage class
 
-# With PostgreSQL the fleet is a Deployment, and the database keeps the control store and the usage. Set one of the first two.
+# With PostgreSQL the fleet is a Deployment, and the database is the control store and the usage store.
+# Set either url or existingSecret.
 postgres:
   url: "" # such as postgres://weir:PASSWORD@db/weir
-  existingSecret: "" # a Secret that holds the connection string
-  key: uri # its key in that Secret
+  existingSecret: "" # a Secret that contains the connection string
+  key: uri # the key of the connection string in that Secret
 
-# A Secret with the keys admin-token, cluster-key, seal-key and hash-key, each from `weir keygen`.
-# Default: the chart makes one, and keeps it. `helm template` and Argo CD can't see that one, so they need yours.
+# A Secret with the keys admin-token, cluster-key, seal-key and hash-key, each generated with `weir keygen`.
+# By default, the chart creates and keeps one. `helm template` and Argo CD can't read it, so provide your own with those tools.
 existingSecret: ""
 
-# After scaling a StatefulSet down: a Job for each of these pods runs `weir usage import` on the claim that it has left.
+# After scaling a StatefulSet down, list the removed pods. A Job runs `weir usage import` on each pod's volume.
 importUsage:
-  pods: [] # their numbers, such as [3, 4]
-  flags: [] # more flags, such as --admin and --cacert if config.admin has a certificate
+  pods: [] # pod ordinals, such as [3, 4]
+  flags: [] # extra flags, such as --admin and --cacert if config.admin has a certificate
 
 shutdown:
-  delaySeconds: 10 # a stopping gateway serves this long, until Services and load balancers have dropped it
-  timeoutSeconds: 30 # then requests in flight get this long
+  delaySeconds: 10 # how long a stopping gateway keeps serving, so that Services and load balancers can remove it
+  timeoutSeconds: 30 # how long in-flight requests then have to finish
 
 service:
   type: ClusterIP
   ports: {http: 80} # by listener; default: the listener's own port
   # The default is http or https, grpc for rls, and tcp for PROXY protocol or the type LoadBalancer.
-  # A port gets none if its name tells Istio another protocol, as grpc-api does.
+  # No default is set if the port's name implies a different protocol to Istio, such as grpc-api.
   appProtocols: {} # by listener, such as {http: kubernetes.io/h2c} for gRPC
-  # false gives the UDP ports of HTTP/3 a Service of their own, NAME-quic. Use annotations to give both Services one address.
-  # true puts them into the main Service. Helm 3 can add them there only at installation. Once there, they stay.
+  # If false, the HTTP/3 UDP ports get a separate Service, NAME-quic. Use annotations to give both Services one address.
+  # If true, they are part of the main Service. Helm 3 can add them only at install time, and they stay there afterward.
   single: false
   annotations: {}
-  externalTrafficPolicy: "" # Local keeps the clients' addresses, with the types LoadBalancer and NodePort
+  externalTrafficPolicy: "" # Local preserves client addresses for LoadBalancer and NodePort Services
 
 serviceAccount:
-  name: "" # an existing one; default: the chart makes one
+  name: "" # an existing service account; by default, the chart creates one
   annotations: {}
 
 rbac:
-  create: true # the right to list and watch EndpointSlices, in the namespaces that config.pools discover
+  create: true # grants list and watch on EndpointSlices in the namespaces that config.pools use for discovery
 
 disruptionBudget:
   enabled: true
@@ -76,7 +77,7 @@ resources:
   requests: {cpu: 100m, memory: 256Mi}
   limits: {memory: 1Gi}
 
-openShift: false # true leaves runAsUser, runAsGroup and fsGroup out, so that OpenShift assigns them
+openShift: false # true omits runAsUser, runAsGroup and fsGroup, so that OpenShift assigns them
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 65532
@@ -89,7 +90,7 @@ securityContext:
   allowPrivilegeEscalation: false
   capabilities: {drop: [ALL]}
 
-# For the variables and files that config names, as in a pod's spec.
+# Environment variables and files that config refers to, in the same format as in a pod spec.
 env: []
 volumes: []
 volumeMounts: []

@@ -28,7 +28,7 @@ func (a *attempt) proveCertificate(c *x509.Certificate) verdict.Verdict {
 		}
 	}
 	if len(names) == 0 || names[0] == "" {
-		return forbidden("the certificate lacks the field " + field + ", which names the customer")
+		return forbidden("the certificate is missing the field " + field + ", which identifies the customer")
 	}
 	return a.admitNamed(request.ByCertificate, names[0])
 }

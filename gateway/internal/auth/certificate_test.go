@@ -32,8 +32,8 @@ func TestCertificates(t *testing.T) {
 		f.route = route
 		for certificate, want := range map[*x509.Certificate]string{
 			full:                  want,
-			new(x509.Certificate): "403 the certificate lacks the field " + field,
-			nil:                   "401 the request needs a client certificate",
+			new(x509.Certificate): "403 the certificate is missing the field " + field,
+			nil:                   "401 the request requires a client certificate",
 		} {
 			r := f.get()
 			r.Conn.ClientCert = certificate

@@ -112,7 +112,7 @@ func (a *attempt) askService() verdict.Verdict {
 	case err != nil && a.conf.Forward.OnOutage == "open":
 		return a.admitAnonymous()
 	case err != nil:
-		return unavailable("the authentication service does not answer")
+		return unavailable("the authentication service is unavailable")
 	case !response.Refuses():
 		if guessable {
 			guard.remember(credentials)
@@ -131,13 +131,13 @@ func (a *attempt) askService() verdict.Verdict {
 	}
 	a.req.Credentials.Service = response
 	if !asksToLogIn {
-		return forbidden("the authentication service refuses the request")
+		return forbidden("the authentication service denied the request")
 	}
 	challenges := slices.ContainsFunc(response.Client, func(f request.Field) bool { return f.Name == "Www-Authenticate" })
 	if response.Status == http.StatusUnauthorized && !challenges {
 		a.req.Credentials.Challenge = a.challenges.missing
 	}
-	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the authentication service does not know the caller"}
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the authentication service did not recognize the caller"}
 }
 
 // admitGranted admits a request that the service has let pass.
@@ -147,7 +147,7 @@ func (a *attempt) admitGranted(grant *request.ServiceResponse) verdict.Verdict {
 	case grant.Customer != "":
 		return a.admitNamed(request.ByService, grant.Customer)
 	case a.conf.UnknownCustomer == "deny":
-		return forbidden("the authentication service has named no customer")
+		return forbidden("the authentication service did not identify a customer")
 	}
 	a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
 	return verdict.Verdict{}
@@ -202,7 +202,7 @@ func (s *service) call(call []request.Field, sum digest) (*request.ServiceRespon
 	}
 	got, err := s.poster.Call(context.Background(), http.MethodGet, s.conf.URL, header, nil)
 	if err == nil && (got.Status < http.StatusOK || got.Status >= http.StatusInternalServerError) {
-		err = fmt.Errorf("it answered %d", got.Status) // its body may quote the client's credential
+		err = fmt.Errorf("the service returned status %d", got.Status) // its body may quote the client's credential
 	}
 	if err != nil {
 		s.health.failed(s.poster.Excerpt(err.Error()), mono.Now())

@@ -53,7 +53,7 @@ func TestServiceDecides(t *testing.T) {
 	for _, c := range []struct{ name, route, service, path, field, want string }{
 		{"a customer", "", "", "/200/acme", token, "pass acme/pro"},
 		{"no name", ", default_plan: free", "", "/204", token, "pass /free"},
-		{"no name, denied", ", unknown_customer: deny", "", "/200", token, "403 the authentication service has named no customer"},
+		{"no name, denied", ", unknown_customer: deny", "", "/200", token, "403 the authentication service did not identify a customer"},
 		{"unknown", "", "", "/401/acme", token, "401"},
 		{"forbidden", "", "", "/403/acme", token, "403"},
 		{"a redirect", "", "", "/302", "", "401"},
@@ -112,7 +112,7 @@ func TestWhatIsCached(t *testing.T) {
 func TestOutageIsReportedUntilTheServiceAnswers(t *testing.T) {
 	f, _ := withService(t, "", "", nil)
 	f.expect(f.getPath("/503"), "503")
-	if s := f.set.Sources()[0]; s.Error != "it answered 503" || !s.Refuses || s.Failures != 1 {
+	if s := f.set.Sources()[0]; s.Error != "the service returned status 503" || !s.Refuses || s.Failures != 1 {
 		t.Errorf("during the outage: %+v", s)
 	}
 	f.expect(f.getPath("/403"), "403")

@@ -77,7 +77,7 @@ func newFailureLimit(c config.Auth) failureLimit {
 	n := int64(c.Failures)
 	return failureLimit{
 		rate: limiter.Rate{N: n, Per: c.FailureWindow, Burst: n},
-		text: limitText(FailureLimit, fmt.Sprintf("%d wrong keys, tokens or passwords per %v", n, c.FailureWindow)),
+		text: limitText(FailureLimit, fmt.Sprintf("%d invalid keys, tokens or passwords per %v", n, c.FailureWindow)),
 	}
 }
 

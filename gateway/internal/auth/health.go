@@ -30,14 +30,14 @@ type outage struct {
 func (h *health) failed(cause string, now mono.Time) {
 	h.failures.Add(1)
 	if h.outage.Swap(&outage{cause: cause, at: now}) == nil {
-		h.log.Error("the forward-auth service fails", "url", h.name, "error", cause)
+		h.log.Error("the forward-auth service is failing", "url", h.name, "error", cause)
 	}
 }
 
 // answered notes a call with a decision, and logs the end of an outage.
 func (h *health) answered() {
 	if h.outage.Load() != nil && h.outage.Swap(nil) != nil {
-		h.log.Info("the forward-auth service answers again", "url", h.name)
+		h.log.Info("the forward-auth service has recovered", "url", h.name)
 	}
 }
 
@@ -48,9 +48,9 @@ func (h *health) stats(refuses bool, now mono.Time) telemetry.AuthSourceStats {
 	if o == nil || now.Sub(o.at) >= outageShownFor {
 		return stats
 	}
-	stats.Error, stats.Outcome = o.cause, "its requests pass as anonymous"
+	stats.Error, stats.Outcome = o.cause, "requests that depend on it are allowed as anonymous"
 	if refuses {
-		stats.Outcome, stats.Refuses = "its requests get 503", true
+		stats.Outcome, stats.Refuses = "requests that depend on it get a 503", true
 	}
 	return stats
 }

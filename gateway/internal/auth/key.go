@@ -15,7 +15,7 @@ import (
 const strongKey = 20
 
 const (
-	unknownKey = "the API key is not known"
+	unknownKey = "the API key is not recognized"
 	notLoaded  = "the gateway has not loaded its customers yet"
 )
 
@@ -89,7 +89,7 @@ func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Ver
 	case customer.Expired:
 		return a.invalid("the API key has expired")
 	default:
-		return a.invalid("the API key is revoked")
+		return a.invalid("the API key has been revoked")
 	}
 	a.caller.Proof = request.ByKey
 	a.caller.Customer, a.caller.Plan = key.Customer, cmp.Or(key.Customer.Plan, a.conf.DefaultPlan)

@@ -31,23 +31,23 @@ func TestKeys(t *testing.T) {
 	for _, c := range []struct{ name, settings, field, want string }{
 		{"valid", "", "X-Api-Key: used", "pass acme/pro"},
 		{"as a bearer value", "", "Authorization: bearer used", "pass acme/pro"},
-		{"missing", "", "", "401 the request needs an API key (the header X-Api-Key, or a bearer value)"},
-		{"empty", "", "X-Api-Key: ", "401 the request needs"},
-		{"wrong", "", "X-Api-Key: Used", "401 the API key is not known"},
-		{"wrong bearer value", "", "Authorization: Bearer other", "401 the API key is not known"},
+		{"missing", "", "", "401 the request requires an API key (the header X-Api-Key, or Authorization: Bearer)"},
+		{"empty", "", "X-Api-Key: ", "401 the request requires"},
+		{"wrong", "", "X-Api-Key: Used", "401 the API key is not recognized"},
+		{"wrong bearer value", "", "Authorization: Bearer other", "401 the API key is not recognized"},
 		{"not yet expired", "", "X-Api-Key: expiring", "pass acme/pro"},
 		{"expired", "", "X-Api-Key: expired", "401 the API key has expired"},
-		{"revoked", "", "X-Api-Key: revoked", "401 the API key is revoked"},
+		{"revoked", "", "X-Api-Key: revoked", "401 the API key has been revoked"},
 		{"suspended", "", "X-Api-Key: suspended", "403 the customer is suspended"},
 		{"default plan", ", default_plan: free", "X-Api-Key: planless", "pass planless/free"},
 		{"own plan before the default", ", default_plan: free", "X-Api-Key: used", "pass acme/pro"},
 		{"all scopes", ", scopes: [read, write]", "X-Api-Key: writer", "pass acme/pro"},
-		{"one scope of two", ", scopes: [read, write]", "X-Api-Key: reader", "403 the route needs the scope write"},
+		{"one scope of two", ", scopes: [read, write]", "X-Api-Key: reader", "403 the route requires the scope write"},
 		{"optional and missing", optional, "", "pass /free"},
 		{"optional and wrong", optional, "Authorization: Bearer other", "401"},
 		{"optional and revoked", optional, "X-Api-Key: revoked", "401"},
 		{"own header", ", key: {header: X-Token}", "X-Token: used", "pass acme/pro"},
-		{"own header replaces the default", ", key: {header: X-Token}", "X-Api-Key: used", "401 the request needs"},
+		{"own header replaces the default", ", key: {header: X-Token}", "X-Api-Key: used", "401 the request requires"},
 		{"cookie", ", key: {cookie: k}", "Cookie: a=b; k=used", "pass acme/pro"},
 		{"any scheme", ", key: {header: Authorization}", "Authorization: Token used", "pass acme/pro"},
 		{"no scheme", ", key: {header: Authorization}", "Authorization: used", "pass acme/pro"},
@@ -102,7 +102,7 @@ func TestFailureLimit(t *testing.T) {
 		f.expect(f.get("X-Api-Key: other"), want)
 	}
 	f.expect(f.get("X-Api-Key: used"), "pass acme/pro")
-	f.expect(f.get("X-Api-Key: revoked"), "401 the API key is revoked")
+	f.expect(f.get("X-Api-Key: revoked"), "401 the API key has been revoked")
 	f.expect(f.request("192.0.2.2", "GET /", "X-Api-Key: other"), "401")
 }
 
@@ -125,9 +125,9 @@ func TestAssume(t *testing.T) {
 		{"paused", "", "403 the customer is suspended"},
 		{"nobody", "", "403 there is no such customer"},
 		{"", "reader", "pass acme/pro"},
-		{"", "used", "403 the route needs the scope read"},
-		{"", "revoked", "401 the API key is revoked"},
-		{"acme", "other", "401 the API key is not known"},
+		{"", "used", "403 the route requires the scope read"},
+		{"", "revoked", "401 the API key has been revoked"},
+		{"acme", "other", "401 the API key is not recognized"},
 	} {
 		r := f.get()
 		if got := outcome(r, f.set.Assume(r, c.name, c.key, false)); got != c.want {

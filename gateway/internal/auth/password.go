@@ -23,7 +23,7 @@ const maxLogin = 1024
 // shownBadLines is how many bad lines of a file are described.
 const shownBadLines = 3
 
-const wrongPassword = "the user or the password is wrong"
+const wrongPassword = "incorrect username or password"
 
 // passwordFile is an htpasswd file that is followed. It is safe for concurrent use.
 type passwordFile struct {
@@ -85,7 +85,7 @@ func (s *Set) passwordFile(path string, previous *Set) (f *passwordFile, err err
 	report := func(loaded *users, err error) {
 		if err != nil {
 			f.failures.Add(1)
-			f.problem.Store(&fileProblem{cause: err.Error(), outcome: "the previous users stay"})
+			f.problem.Store(&fileProblem{cause: err.Error(), outcome: "the previously loaded users remain active"})
 			log.Error("cannot use the changed password file, keeping the previous users", "error", err)
 			return
 		}
@@ -93,7 +93,7 @@ func (s *Set) passwordFile(path string, previous *Set) (f *passwordFile, err err
 		log.Info("password file loaded", "file", path, "users", len(loaded.byName))
 		if loaded.badLines != "" {
 			f.failures.Add(1)
-			log.Error("the password file has bad lines, and their users are refused", "error", loaded.badLines)
+			log.Error("the password file has invalid lines; the users on those lines are rejected", "error", loaded.badLines)
 		}
 	}
 	if f.users, err = filewatch.NewValue([]string{path}, load, report); err != nil {
@@ -128,7 +128,7 @@ func describeBadLines(all []error) string {
 		shown = append(shown, err.Error())
 	}
 	if len(all) > shownBadLines {
-		shown = append(shown, fmt.Sprintf("%d lines are bad in all", len(all)))
+		shown = append(shown, fmt.Sprintf("%d invalid lines in total", len(all)))
 	}
 	return strings.Join(shown, "; ")
 }
@@ -137,9 +137,9 @@ func describeBadLines(all []error) string {
 func (u *users) problem() *fileProblem {
 	switch {
 	case u.badLines != "":
-		return &fileProblem{cause: u.badLines, outcome: "the users of its bad lines get 401, and the gateway cannot reload or start"}
+		return &fileProblem{cause: u.badLines, outcome: "users on the invalid lines get a 401, and the gateway cannot reload or start"}
 	case len(u.byName) == 0:
-		return &fileProblem{cause: "it has no users", outcome: "every password gets 401"}
+		return &fileProblem{cause: "the file contains no users", outcome: "all passwords are rejected with a 401"}
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (a *attempt) provePassword(encoded string) verdict.Verdict {
 	login, err := base64.StdEncoding.DecodeString(encoded)
 	name, password, found := strings.Cut(string(login), ":")
 	if err != nil || !found || len(encoded) > maxLogin {
-		return a.guessedWrong("the credential is not user:password in base64, or is too long")
+		return a.guessedWrong("the credential is not a base64-encoded user:password, or is too long")
 	}
 	all := a.passwords.users.Get()
 	u, hash := all.byName[name], all.decoy
@@ -205,7 +205,7 @@ func (a *attempt) checkPassword(hash, password string, userExists bool) (matches
 		return false, refusal
 	}
 	if !guard.beginBcrypt() {
-		return false, unavailable("too many passwords are being checked")
+		return false, unavailable("too many password checks are in progress")
 	}
 	defer guard.endBcrypt()
 	if matches = htpasswd.Matches(hash, password) && userExists; matches {

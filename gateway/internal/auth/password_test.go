@@ -9,7 +9,7 @@ import (
 )
 
 func TestPasswords(t *testing.T) {
-	const wrong, malformed = "401 " + wrongPassword, "401 the credential is not user:password"
+	const wrong, malformed = "401 " + wrongPassword, "401 the credential is not a base64-encoded user:password"
 	f := fixtureWith(t, "require: [basic]")
 	for _, c := range []struct{ field, want string }{
 		{login("ann", "right"), "pass ann/"},
@@ -19,7 +19,7 @@ func TestPasswords(t *testing.T) {
 		{login("ann", strings.Repeat("a", maxLogin)), malformed},
 		{"Authorization: Basic !", malformed},
 		{"Authorization: Basic YW5u", malformed},
-		{"X-Api-Key: used", "401 the request needs a user and password"},
+		{"X-Api-Key: used", "401 the request requires a username and password"},
 	} {
 		f.expect(f.get(c.field), c.want)
 	}
@@ -61,11 +61,11 @@ func TestPasswordFileIsFollowed(t *testing.T) {
 // TestBadLineKeepsNobodyIn removes bob from a file that gets bad lines.
 func TestBadLineKeepsNobodyIn(t *testing.T) {
 	for _, c := range []struct{ lines, ann, problem string }{
-		{"cleo:$apr1$salt$hash", "pass ann/", `users:2: the password of "cleo" is a damaged hash`},
-		{"<<<<<<< HEAD", "pass ann/", "users:2: the line is not user:hash"},
+		{"cleo:$apr1$salt$hash", "pass ann/", `users:2: the password for "cleo" has a malformed hash`},
+		{"<<<<<<< HEAD", "pass ann/", "users:2: the line is not in user:hash"},
 		{"j\xf6rg:\x00", "pass ann/", "users:2: "},
-		{"ann:$apr1$salt$hash", "401", `users:2: the user "ann" is there twice`},
-		{"a\nb\nc\nd\ne", "pass ann/", "users:4: the line is not user:hash: write the file with htpasswd -B; 5 lines are bad in all"},
+		{"ann:$apr1$salt$hash", "401", `users:2: the user "ann" is listed twice`},
+		{"a\nb\nc\nd\ne", "pass ann/", "users:4: the line is not in user:hash format: create the file with htpasswd -B; 5 invalid lines in total"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := fixtureWith(t, "require: [basic]")

@@ -142,7 +142,7 @@ func (a *attempt) admitAnonymous() verdict.Verdict {
 func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
 	plain := len(name) <= maxName && printable.Text(name) == name && strings.TrimSpace(name) == name
 	if !plain || strings.HasPrefix(name, request.AnonymousPrefix) {
-		return forbidden("the caller's name can't be a customer's: it is too long, reserved, or has hidden characters")
+		return forbidden("the caller's name is not a valid customer name: it is too long, is reserved, or contains invisible characters")
 	}
 	a.caller.Proof, a.caller.Name = proof, name
 	customers := a.set.registry.customers
@@ -154,7 +154,7 @@ func (a *attempt) admitNamed(proof request.Proof, name string) verdict.Verdict {
 	case customers.Incomplete() && (a.set.hasPlans || a.conf.UnknownCustomer == "deny"):
 		return unavailable(notLoaded)
 	case a.conf.UnknownCustomer == "deny":
-		return forbidden("the caller is no customer")
+		return forbidden("the caller is not a known customer")
 	default:
 		a.caller.Plan = a.conf.DefaultPlan
 	}
@@ -173,7 +173,7 @@ func (a *attempt) checkScopes() verdict.Verdict {
 	for _, scope := range a.conf.Scopes {
 		if !slices.Contains(a.req.Credentials.Scopes, scope) {
 			a.req.Credentials.Challenge = a.challenges.scope
-			return forbidden("the route needs the scope " + scope)
+			return forbidden("the route requires the scope " + scope)
 		}
 	}
 	return verdict.Verdict{}

@@ -79,7 +79,7 @@ func (a *attempt) reprove() verdict.Verdict {
 	case (proof == request.Anonymous || proof == request.NotAsked) && a.conf.Optional:
 		return a.admitAnonymous()
 	}
-	return a.invalid("the proof is no longer valid")
+	return a.invalid("the credential is no longer valid")
 }
 
 // reproveToken verifies the signature again only if the issuer's keys or settings have changed.
@@ -93,7 +93,7 @@ func (a *attempt) reproveToken(token *jwt.Token) verdict.Verdict {
 		}
 	}
 	iss, _ := token.Claim("iss")
-	v := a.invalid("no issuer of the route accepts the token")
+	v := a.invalid("the token is not valid for any of the route's issuers")
 	for _, from := range a.issuers {
 		if !from.verifier.AcceptsIssuer(iss) {
 			continue

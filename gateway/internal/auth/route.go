@@ -141,7 +141,7 @@ func poolsOf(r *config.Route) []string {
 func (r *Route) describeProofs() {
 	var wanted, schemes []string
 	if r.passwords != nil { // first, as some clients read only one challenge
-		wanted = append(wanted, "a user and password")
+		wanted = append(wanted, "a username and password")
 		schemes = append(schemes, `Basic realm="`+r.conf.Basic.Realm+`", charset="UTF-8"`)
 	}
 	if r.conf.Accepts("key") {
@@ -153,7 +153,7 @@ func (r *Route) describeProofs() {
 	if r.certificate {
 		wanted = append(wanted, "a client certificate")
 	}
-	r.missing = "the request needs " + strings.Join(wanted, ", or ")
+	r.missing = "the request requires " + strings.Join(wanted, ", or ")
 
 	const realm = ` realm="weir"`
 	takesBearer := r.keyAsBearer || r.issuers != nil
@@ -176,7 +176,7 @@ func (r *Route) keyPlaces() (places []string) {
 		places = append(places, "the header "+cmp.Or(k.Header, "X-Api-Key"))
 	}
 	if r.keyAsBearer {
-		places = append(places, "a bearer value")
+		places = append(places, "Authorization: Bearer")
 	}
 	if r.keyParams != nil {
 		places = append(places, "the parameter "+r.keyParams[0])

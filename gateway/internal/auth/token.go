@@ -138,10 +138,10 @@ func (i *issuer) stats() telemetry.AuthSourceStats {
 		Name:     i.name,
 		Failures: s.RefreshFailures,
 		Error:    cmp.Or(s.URLError, s.FileError),
-		Outcome:  "the previous keys stay, and tokens signed with a new one are refused",
+		Outcome:  "the previous keys remain active, and tokens signed with a new key are rejected",
 	}
 	if stats.Error != "" && s.Keys == 0 {
-		stats.Outcome, stats.Refuses = "its tokens get 503", true
+		stats.Outcome, stats.Refuses = "requests with this issuer's tokens get a 503", true
 	}
 	return stats
 }
@@ -168,8 +168,8 @@ func (a *attempt) proveToken(text string) (v verdict.Verdict, known bool) {
 }
 
 var (
-	errNoToken     = errors.New("the bearer value is no signed JWT")
-	errOtherIssuer = errors.New("the token is from another issuer")
+	errNoToken     = errors.New("the bearer token is not a signed JWT")
+	errOtherIssuer = errors.New("the token is from a different issuer")
 )
 
 // verify returns a valid token of one of the route's issuers.
@@ -265,11 +265,11 @@ func (a *attempt) admitToken(token *jwt.Token, from *issuer) verdict.Verdict {
 	claim := cmp.Or(a.conf.JWT.Customer, from.claim)
 	name, ok := token.Claim(claim)
 	if !ok && token.IsCompound(claim) {
-		return forbidden("the claim " + claim + " names the customer, so it must have one value: " +
-			"get a token for one customer, and have the provider send a name or a list of one name, not an object")
+		return forbidden("the claim " + claim + " identifies the customer, so it must have one value: " +
+			"request a token for a single customer, and configure the provider to send a string or a one-item list, not an object")
 	}
 	if !ok {
-		return forbidden("the token lacks the claim " + claim + ", which names the customer")
+		return forbidden("the token is missing the claim " + claim + ", which identifies the customer")
 	}
 	if v := a.admitNamed(request.ByToken, from.customerName(token, claim, name)); v.Refuses() {
 		return v
@@ -284,7 +284,7 @@ func (a *attempt) checkClaims(token *jwt.Token) verdict.Verdict {
 	for _, want := range a.conf.JWT.Claims {
 		has := func(value string) bool { return token.Has(want.Name, value) }
 		if len(want.Values) == 0 && !has("") || len(want.Values) > 0 && !slices.ContainsFunc(want.Values, has) {
-			return forbidden("the token lacks a value of the claim " + want.Name + " that the route accepts")
+			return forbidden("the token's claim " + want.Name + " has no value that this route accepts")
 		}
 	}
 	return verdict.Verdict{}

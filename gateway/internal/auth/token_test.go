@@ -44,36 +44,36 @@ func TestTokens(t *testing.T) {
 	partner := bearer(partnerSecret, claims{"iss": "partner", "org": "acme"})
 	const (
 		needsRole = ", jwt: {claims: [{name: role, values: [a, b]}]}"
-		badName   = "403 the caller's name can't be a customer's"
+		badName   = "403 the caller's name is not a valid customer name"
 	)
 	for _, c := range []struct{ name, settings, field, want string }{
 		{"valid", "", own(nil), "pass acme/pro"},
-		{"missing", "", "", "401 the request needs a bearer token"},
-		{"not a token", "", "Authorization: Bearer used", "401 the bearer value is no signed JWT"},
+		{"missing", "", "", "401 the request requires a bearer token"},
+		{"not a token", "", "Authorization: Bearer used", "401 the bearer token is not a signed JWT"},
 		{"signed by the other issuer", "", bearer(partnerSecret, nil), "401"},
 		{"expired", "", own(claims{"exp": time.Now().Add(-time.Hour).Unix()}), "401"},
 		{"another audience", "", own(claims{"aud": "shop"}), "401"},
-		{"an unknown issuer", "", own(claims{"iss": "other"}), "401 the token is from another issuer"},
+		{"an unknown issuer", "", own(claims{"iss": "other"}), "401 the token is from a different issuer"},
 		{"the issuer's claim and prefix", "", partner, "pass partner-acme/"},
-		{"an issuer of other routes", ", jwt: {issuers: [own]}", partner, "401 the token is from another issuer"},
-		{"no subject", "", own(claims{"sub": nil}), "403 the token lacks the claim sub"},
+		{"an issuer of other routes", ", jwt: {issuers: [own]}", partner, "401 the token is from a different issuer"},
+		{"no subject", "", own(claims{"sub": nil}), "403 the token is missing the claim sub"},
 		{"the route's claim", ", jwt: {customer: org}", own(claims{"sub": "x", "org": "acme"}), "pass acme/pro"},
 		{"a list of one", "", own(claims{"sub": []string{"acme"}}), "pass acme/pro"},
-		{"a list of two", "", own(claims{"sub": []string{"acme", "b"}}), "403 the claim sub names the customer, so it must have one"},
+		{"a list of two", "", own(claims{"sub": []string{"acme", "b"}}), "403 the claim sub identifies the customer, so it must have one"},
 		{"suspended", "", own(claims{"sub": "paused"}), "403 the customer is suspended"},
 		{"deleted", "", own(claims{"sub": "gone"}), "403 the customer was deleted"},
 		{"no customer", ", default_plan: free", own(claims{"sub": "new"}), "pass new/free"},
-		{"no customer, denied", ", unknown_customer: deny", own(claims{"sub": "new"}), "403 the caller is no customer"},
+		{"no customer, denied", ", unknown_customer: deny", own(claims{"sub": "new"}), "403 the caller is not a known customer"},
 		{"a long name", "", own(claims{"sub": strings.Repeat("a", maxName+1)}), badName},
 		{"a name with a space at its end", "", own(claims{"sub": "acme "}), badName},
 		{"a name with a line break", "", own(claims{"sub": "ac\nme"}), badName},
 		{"the scope", ", scopes: [write]", own(claims{"scope": "read write"}), "pass acme/pro"},
-		{"another scope", ", scopes: [write]", own(claims{"scope": "read"}), "403 the route needs the scope write"},
+		{"another scope", ", scopes: [write]", own(claims{"scope": "read"}), "403 the route requires the scope write"},
 		{"an accepted value", needsRole, own(claims{"role": []string{"b", "c"}}), "pass acme/pro"},
-		{"another value", needsRole, own(claims{"role": "c"}), "403 the token lacks a value of the claim role"},
+		{"another value", needsRole, own(claims{"role": "c"}), "403 the token's claim role"},
 		{"a required expiry", ", jwt: {claims: [{name: exp}]}", own(nil), "pass acme/pro"},
-		{"no expiry where it is required", ", jwt: {claims: [{name: exp}]}", own(claims{"exp": nil}), "403 the token lacks a value of the claim exp"},
-		{"an absent claim", ", jwt: {claims: [{name: role}]}", own(nil), "403 the token lacks a value of the claim role"},
+		{"no expiry where it is required", ", jwt: {claims: [{name: exp}]}", own(claims{"exp": nil}), "403 the token's claim exp"},
+		{"an absent claim", ", jwt: {claims: [{name: role}]}", own(nil), "403 the token's claim role"},
 		{"optional and wrong", ", optional: true", bearer(partnerSecret, nil), "401"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -123,10 +123,10 @@ func TestNoUnverifiedTokenPassesBesideAnotherProof(t *testing.T) {
 	for _, c := range []struct{ name, auth, key, token, want string }{
 		{"a valid token", "[key, jwt]", key, good, "pass acme/pro"},
 		{"a deleted customer's", "[key, jwt]", key, bearer(ownSecret, claims{"sub": "gone"}), "403"},
-		{"one without the route's claim", "[key, jwt], jwt: {claims: [{name: role}]}", key, good, "403 the token lacks a value of the claim role"},
+		{"one without the route's claim", "[key, jwt], jwt: {claims: [{name: role}]}", key, good, "403 the token's claim role"},
 		{"a forged one", "[key, jwt]", key, forged, "401"},
 		{"an expired one", "[key, jwt]", key, bearer(ownSecret, claims{"exp": 1}), "401"},
-		{"one of an unknown issuer", "[key, jwt]", key, bearer("another", claims{"iss": "nobody"}), "401 the token is from another issuer"},
+		{"one of an unknown issuer", "[key, jwt]", key, bearer("another", claims{"iss": "nobody"}), "401 the token is from a different issuer"},
 		{"one without a signature", "[key, jwt]", key, forged[:strings.LastIndex(forged, ".")+1], "401"},
 		{"after another scheme", "[key, jwt]", key, strings.Replace(forged, "Bearer", "Token", 1), "401"},
 		{"after a tab", "[key, jwt]", key, strings.Replace(forged, "Bearer ", "Bearer\t", 1), "401"},

@@ -7,7 +7,7 @@ func TestWithoutScopes(t *testing.T) {
 	for settings, want := range map[string]string{
 		"scopes: [write]":                        "pass ann/",
 		"scopes: [write], without_scopes: allow": "pass ann/",
-		"scopes: [write], without_scopes: deny":  "403 the route needs the scope write",
+		"scopes: [write], without_scopes: deny":  "403 the route requires the scope write",
 		"without_scopes: deny":                   "pass ann/",
 	} {
 		f := fixtureWith(t, "require: [key, basic], optional: true, "+settings)

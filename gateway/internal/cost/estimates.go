@@ -96,7 +96,7 @@ func (f *failures) over(p Policy, now mono.Time) bool {
 
 // cause words the error. CEL's errors may quote a request or a response, so only a name that the expression spells is repeated.
 func (f *failures) cause() string {
-	why := "the expression gave no cost"
+	why := "the expression did not return a cost"
 	if _, ok := errors.AsType[bodyError](f.err); ok {
 		why = f.err.Error()
 	} else if name, ok := strings.CutPrefix(f.err.Error(), "no such key: "); ok && strings.Contains(f.expression, name) {

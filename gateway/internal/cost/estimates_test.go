@@ -41,9 +41,9 @@ func TestFailuresEnd(t *testing.T) {
 func TestCauseQuotesOnlyTheExpression(t *testing.T) {
 	p := Policy{Name: "p", Expression: "response.json.usage"}
 	for want, err := range map[string]error{
-		"the response is compressed":  bodyError{errCompressed},
-		"usage is missing":            errors.New("no such key: usage"),
-		"the expression gave no cost": errors.New("no such key: s3cret"),
+		"the response is compressed":           bodyError{errCompressed},
+		"usage is missing":                     errors.New("no such key: usage"),
+		"the expression did not return a cost": errors.New("no such key: s3cret"),
 	} {
 		var e Estimates
 		e.Note(p, 201, err, 0)

@@ -46,8 +46,8 @@ type bodyError struct{ error }
 var (
 	errNotJSON    = errors.New("the response's Content-Type is neither JSON nor an event stream")
 	errCompressed = errors.New("the response is compressed")
-	errNoMemory   = errors.New("the values kept of all responses have more than 64 MiB")
-	errOwnReply   = errors.New("the endpoint failed, and the gateway's own response has no JSON")
+	errNoMemory   = errors.New("the values buffered from all responses exceed 64 MiB")
+	errOwnReply   = errors.New("the endpoint failed, so there is no JSON response to read")
 )
 
 var _ expr.Trailers = (*Response)(nil)

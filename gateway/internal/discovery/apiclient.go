@@ -64,7 +64,7 @@ func readLine(path string) (string, error) {
 // get returns a response with status 200, or an error. It reads the token each time, because Kubernetes rotates it.
 func (c *apiClient) get(ctx context.Context, path string) (*http.Response, error) {
 	if c.server == "" {
-		return nil, errors.New("this gateway does not run in a pod: write api_server, with ca and token_file")
+		return nil, errors.New("this gateway is not running in a pod: set api_server, ca and token_file")
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.server+path, nil)
 	if err != nil {
@@ -86,7 +86,7 @@ func (c *apiClient) get(ctx context.Context, path string) (*http.Response, error
 	}
 	response, err := c.transport.RoundTrip(request) // follows no redirect, so the token goes nowhere else
 	if err != nil {
-		return nil, fmt.Errorf("reach the API server %s: %w", c.server, err)
+		return nil, fmt.Errorf("connect to the API server %s: %w", c.server, err)
 	}
 	if response.StatusCode != http.StatusOK {
 		defer response.Body.Close()
@@ -127,7 +127,7 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string {
-	return fmt.Sprintf("the API server answers %d (%s)", r.status, r.message)
+	return fmt.Sprintf("the API server returned %d (%s)", r.status, r.message)
 }
 
 func readRefusal(response *http.Response) error {

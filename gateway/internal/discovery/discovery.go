@@ -68,7 +68,7 @@ type Watcher struct {
 func NewWatcher(source Source, log *slog.Logger, changed func()) *Watcher {
 	w := &Watcher{source: source, log: log.With("source", source.String()), changed: changed, answered: make(chan struct{})}
 	w.life, w.end = context.WithCancel(context.Background())
-	w.state = State{Problem: "the first look-up has not ended", Stale: true}
+	w.state = State{Problem: "the first lookup has not finished", Stale: true}
 	return w
 }
 
@@ -127,7 +127,7 @@ func (w *Watcher) found(a answer) {
 	list = slices.CompactFunc(list, func(x, y Endpoint) bool { return x.Address == y.Address })
 	switch {
 	case len(list) > maxEndpoints:
-		w.failed(fmt.Errorf("it has %d endpoints, and a pool takes at most %d: split the service", len(list), maxEndpoints))
+		w.failed(fmt.Errorf("found %d endpoints, but a pool can have at most %d: split the service", len(list), maxEndpoints))
 	case a.doubt != nil:
 		w.publish(State{Endpoints: list, Problem: a.doubt.Error(), Stale: true})
 	case len(list) == 0:
@@ -162,10 +162,10 @@ func (w *Watcher) publish(next State) {
 	differs := !slices.Equal(previous.Endpoints, next.Endpoints)
 	switch {
 	case next.Stale && (first || !previous.Stale):
-		w.log.Warn("discovery fails, keeping the last endpoints", "endpoints", len(next.Endpoints), "error", next.Problem)
+		w.log.Warn("discovery failed, keeping the last known endpoints", "endpoints", len(next.Endpoints), "error", next.Problem)
 	case next.Stale:
 	case next.Problem != "" && next.Problem != previous.Problem:
-		w.log.Warn("discovery finds no endpoint", "why", next.Problem)
+		w.log.Warn("discovery found no endpoints", "why", next.Problem)
 	case differs || previous.Stale:
 		w.log.Info("endpoints discovered", "endpoints", len(next.Endpoints))
 	}

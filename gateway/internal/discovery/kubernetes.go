@@ -139,7 +139,7 @@ func (f *follower) list(ctx context.Context) error {
 		Items    []endpointSlice
 	}
 	if err := json.Unmarshal(body, &list); err != nil || list.Kind != "EndpointSliceList" {
-		return fmt.Errorf("%s sends no list of EndpointSlices: check that it is a Kubernetes API server", f.api.server)
+		return fmt.Errorf("%s did not return a list of EndpointSlices: check that it is a Kubernetes API server", f.api.server)
 	}
 	f.version = list.Metadata.ResourceVersion
 	f.slices = map[string]endpointSlice{}

@@ -138,7 +138,7 @@ func TestWatchAppliesChanges(t *testing.T) {
 	s.send("DELETED", sliceJSON("a", "5", "10.0.0.1"))
 	becomes(t, w, "10.0.0.3:80", false, "")
 	s.send("MODIFIED", sliceJSON("b", "6"))
-	becomes(t, w, "", false, "none of its pods is ready")
+	becomes(t, w, "", false, "no pods are ready")
 	s.change(func() {
 		if s.lists != 1 {
 			t.Errorf("%d lists, want 1", s.lists)
@@ -174,7 +174,7 @@ func TestOutageKeepsTheList(t *testing.T) {
 
 	successor := NewWatcher(Kubernetes(s.outside()), slog.New(slog.DiscardHandler), func() {})
 	successor.Inherit(w)
-	becomes(t, successor, "10.0.0.1:80", true, "has not ended")
+	becomes(t, successor, "10.0.0.1:80", true, "has not finished")
 
 	s.change(func() {
 		s.refusals = nil
@@ -197,7 +197,7 @@ func TestRightToListAlone(t *testing.T) {
 func TestServiceAccount(t *testing.T) {
 	s := newAPIServer(t)
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
-	becomes(t, start(t, newService(KubernetesOptions{Service: "api"}, s.account)), "", true, "does not run in a pod")
+	becomes(t, start(t, newService(KubernetesOptions{Service: "api"}, s.account)), "", true, "is not running in a pod")
 
 	host, port, _ := net.SplitHostPort(s.Listener.Addr().String())
 	t.Setenv("KUBERNETES_SERVICE_HOST", host)
@@ -217,5 +217,5 @@ func TestServerThatIsNoAPIServer(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") }))
 	t.Cleanup(server.Close)
-	becomes(t, start(t, Kubernetes(KubernetesOptions{Service: "api", APIServer: server.URL})), "", true, "sends no list of EndpointSlices")
+	becomes(t, start(t, Kubernetes(KubernetesOptions{Service: "api", APIServer: server.URL})), "", true, "did not return a list of EndpointSlices")
 }

@@ -44,10 +44,10 @@ type selection struct {
 // endpoints returns the ready pods. If none is ready, it returns those that are terminating and still serve, as kube-proxy does.
 func (s selection) endpoints(all map[string]endpointSlice) answer {
 	if len(all) == 0 {
-		return answer{whyEmpty: "it has no EndpointSlice: check the Service's name and namespace"}
+		return answer{whyEmpty: "no EndpointSlice found: check the Service's name and namespace"}
 	}
 	var ready, terminating []Endpoint
-	whyEmpty := "none of its pods is ready"
+	whyEmpty := "no pods are ready"
 	addressType := s.addressType(all)
 	hasFamily := false
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -81,7 +81,7 @@ func (s selection) endpoints(all map[string]endpointSlice) answer {
 		}
 	}
 	if !hasFamily {
-		whyEmpty = "it has no " + addressType + " addresses"
+		whyEmpty = "the Service has no " + addressType + " addresses"
 	}
 	if len(ready) == 0 {
 		return answer{endpoints: terminating, whyEmpty: whyEmpty}
@@ -124,11 +124,11 @@ func (s selection) portIn(slice endpointSlice) (uint16, error) {
 	case len(offered) == 0 && err == nil: // a headless Service need not list its ports
 		return uint16(number), nil
 	case len(offered) == 0:
-		return 0, errors.New("it has no TCP port: write port: with the number that its pods listen on")
+		return 0, errors.New("the Service has no TCP port: set port to the number that its pods listen on")
 	case s.port == "" && len(offered) == 1:
 		return only, nil
 	case s.port == "":
-		return 0, fmt.Errorf("it has several ports: write port: with one of %s", strings.Join(offered, ", "))
+		return 0, fmt.Errorf("the Service has several ports: set port to one of %s", strings.Join(offered, ", "))
 	}
-	return 0, fmt.Errorf("its pods have no port %s: write port: with one of %s", s.port, strings.Join(offered, ", "))
+	return 0, fmt.Errorf("the pods have no port %s: set port to one of %s", s.port, strings.Join(offered, ", "))
 }

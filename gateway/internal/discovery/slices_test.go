@@ -46,19 +46,19 @@ func TestSelection(t *testing.T) {
 	var auto selection
 	f(auto, "10.0.0.1:8080 10.0.0.2:8080", slice("IPv4", http, ready, unknown, starting, leaving, left, published))
 	f(auto, "10.0.0.4:8080", slice("IPv4", http, starting, leaving, left))
-	f(auto, "none of its pods is ready", slice("IPv4", http, starting, left, `{"addresses": []}`, `{"addresses": ["x"]}`))
-	f(auto, "none of its pods is ready", slice("IPv4", `"ports": null`))
-	f(auto, "it has no EndpointSlice: check the Service's name and namespace")
+	f(auto, "no pods are ready", slice("IPv4", http, starting, left, `{"addresses": []}`, `{"addresses": ["x"]}`))
+	f(auto, "no pods are ready", slice("IPv4", `"ports": null`))
+	f(auto, "no EndpointSlice found: check the Service's name and namespace")
 
 	f(selection{port: "admin"}, "10.0.0.1:9090", slice("IPv4", twoPorts, ready))
 	f(selection{port: "8080"}, "10.0.0.1:8080", slice("IPv4", twoPorts, ready))
 	f(selection{port: "7000"}, "10.0.0.1:7000", slice("IPv4", `"ports": []`, ready))
 	f(selection{port: "http"}, "10.0.0.1:8080 10.0.0.2:81", slice("IPv4", http, ready), slice("IPv4", `"ports": [{"name": "http", "port": 81}]`, unknown))
-	f(auto, "it has several ports: write port: with one of http, admin", slice("IPv4", twoPorts, ready))
-	f(selection{port: "dns"}, "its pods have no port dns: write port: with one of http, admin", slice("IPv4", twoPorts, ready))
+	f(auto, "the Service has several ports: set port to one of http, admin", slice("IPv4", twoPorts, ready))
+	f(selection{port: "dns"}, "the pods have no port dns: set port to one of http, admin", slice("IPv4", twoPorts, ready))
 
 	f(auto, "[fd00::1]:8080", v6)
 	f(selection{family: "ipv4"}, "10.0.0.1:8080", v6, slice("IPv4", http, ready))
 	f(selection{family: "ipv6"}, "[fd00::1]:8080", v6, slice("IPv4", http, ready))
-	f(selection{family: "ipv4"}, "it has no IPv4 addresses", v6, slice("FQDN", http, `{"addresses": ["example.com"]}`))
+	f(selection{family: "ipv4"}, "the Service has no IPv4 addresses", v6, slice("FQDN", http, `{"addresses": ["example.com"]}`))
 }

@@ -75,7 +75,7 @@ func (s *srv) poll(ctx context.Context, w *Watcher) {
 	records, err := s.records(ctx)
 	switch {
 	case isNotFound(err):
-		w.found(answer{whyEmpty: "DNS has no such record"})
+		w.found(answer{whyEmpty: "DNS record not found"})
 	case err != nil && len(records) == 0: // with records, the error is about others that are malformed
 		w.failed(s.explain(err))
 	default:
@@ -118,7 +118,7 @@ func (s *srv) resolveTargets(ctx context.Context, records []*net.SRV, previous [
 	}
 	lookups.Wait()
 
-	a := answer{whyEmpty: "its records name no target that has an address"}
+	a := answer{whyEmpty: "none of the SRV targets resolves to an address"}
 	weights := scaleWeights(records)
 	for i, record := range records {
 		host := strings.TrimSuffix(record.Target, ".")

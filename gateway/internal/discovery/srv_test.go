@@ -145,12 +145,12 @@ func TestSRVOutageAndRemoval(t *testing.T) {
 	s.fail("h2.test.", dnsmessage.RCodeNameError)
 	becomes(t, w, "10.0.0.1:80", false, "")
 	s.fail("api.test.", dnsmessage.RCodeNameError)
-	becomes(t, w, "", false, "no such record")
+	becomes(t, w, "", false, "record not found")
 }
 
 func TestSRVServiceIsNotOffered(t *testing.T) {
 	t.Parallel()
-	becomes(t, start(t, newNameserver(t, net.SRV{Target: ".", Port: 80}).source()), "", false, "no target")
+	becomes(t, start(t, newNameserver(t, net.SRV{Target: ".", Port: 80}).source()), "", false, "none of the SRV targets")
 }
 
 func TestNotFoundIsConfirmed(t *testing.T) {

@@ -51,7 +51,7 @@ func (e edit) check(call *jsondoc.Document) error {
 	v, err := call.Member(e.names[0].Name)
 	for i := 1; v != nil && i < len(e.names); i++ {
 		if e.creates && v.Kind() != jsondoc.Object {
-			return fmt.Errorf("the member %q must be an object", e.names[i-1].Name)
+			return fmt.Errorf("the field %q must be an object", e.names[i-1].Name)
 		}
 		v, err = v.Member(e.names[i].Name)
 	}

@@ -22,9 +22,9 @@ const (
 )
 
 var (
-	noUpgrade   = verdict.Bad("the route's limits read each request's body, so it allows no upgrade")
+	noUpgrade   = verdict.Bad("protocol upgrades are not allowed on this route, because its limits read the request body")
 	emptyBatch  = verdict.Bad("the batch is empty: send at least one call")
-	editedBatch = verdict.Bad("the route changes the JSON of single calls, so send the calls of a batch one by one")
+	editedBatch = verdict.Bad("batches are not supported because this route transforms each call's JSON: send the calls one by one")
 )
 
 // Rules says how a route reads bodies. Unless they are Enforced, a body that can't be read passes as an empty one.

@@ -26,7 +26,7 @@ func TestOnlyNeededBodiesAreRead(t *testing.T) {
 		t.Error("a body is read that nothing needs")
 	}
 	parse(t, NewRules(policy.BodyNeeds{Any: true}, 0, nil), "text", "")
-	parse(t, NewRules(policy.BodyNeeds{}, 1, nil), "text", "must be a JSON object")
+	parse(t, NewRules(policy.BodyNeeds{}, 1, nil), "text", "expected a JSON object")
 }
 
 func TestCheckHead(t *testing.T) {
@@ -51,7 +51,7 @@ func TestBatches(t *testing.T) {
 		t.Error("a single call is a batch")
 	}
 	parse(t, rules, ` [ ] `, "the batch is empty")
-	parse(t, rules, `[{},1]`, "must be a JSON object")
+	parse(t, rules, `[{},1]`, "expected a JSON object")
 	parse(t, rules, "["+strings.Repeat("{},", maxPerBatch-1)+"{}]", "")
 	parse(t, rules, "["+strings.Repeat("{},", maxPerBatch)+"{}]", "1000 calls at most")
 }
@@ -73,9 +73,9 @@ func TestCallsCannotEvadeEdits(t *testing.T) {
 	parse(t, rules, `{"stream":true,"options":null}`, "")
 	parse(t, rules, `{"stream":true,"options":{"usage":[]}}`, "")
 	parse(t, rules, `{"meta":1,"user":1,"items":[1],"options":1}`, "")
-	parse(t, rules, `{"stream":true,"options":{},"Options":null}`, "spelled in another way")
-	parse(t, rules, `{"stream":true,"options":{"usage":true,"Usage":false}}`, "spelled in another way")
-	parse(t, rules, `{"user":{"Role":"admin"}}`, "spelled in another way")
+	parse(t, rules, `{"stream":true,"options":{},"Options":null}`, "ambiguous spelling")
+	parse(t, rules, `{"stream":true,"options":{"usage":true,"Usage":false}}`, "ambiguous spelling")
+	parse(t, rules, `{"user":{"Role":"admin"}}`, "ambiguous spelling")
 	parse(t, rules, `[{}]`, "one by one")
 
 	rules.edits = compileEdits([]body.Op{{Kind: body.Set, Path: "[].params.id"}})

@@ -18,7 +18,7 @@ type Guard struct {
 
 var guardedElsewhere = verdict.Verdict{
 	Reason: verdict.Forbidden,
-	Detail: "this path is rewritten to one that another route guards or limits",
+	Detail: "this path is rewritten to one that another route protects or limits",
 }
 
 // Compile returns the guard of a rewrite. The neighbors have indexes of routes and of rules.
@@ -53,7 +53,7 @@ func Compile(rewrite *config.Rewrite, neighbors []config.Neighbor, routes []conf
 func (g *Guard) Judge(r *request.Request, rewritten []byte) (*[2]string, verdict.Verdict) {
 	normalized, err := route.Normalize(nil, rewritten)
 	if err != nil {
-		return nil, verdict.Bad("the route's rewrite turns this path into an invalid one")
+		return nil, verdict.Bad("the route's rewrite produces an invalid path for this request")
 	}
 	normal, path := r.NormalPath, r.Path()
 	r.NormalPath = string(normalized)

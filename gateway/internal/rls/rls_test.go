@@ -65,8 +65,8 @@ func TestDecodeFaults(t *testing.T) {
 		{framed(domain, one[:len(one)-1]), "not valid protobuf"},
 		{framed(one), "no domain"},
 		{framed(domain), "no descriptor"},
-		{framed(domain, nested(2, nested(2))), "no valid unit"},
-		{framed(domain, nested(2, longLimit)), "no valid unit"},
+		{framed(domain, nested(2, nested(2))), "invalid unit"},
+		{framed(domain, nested(2, longLimit)), "invalid unit"},
 		{framed(domain, slices.Repeat(one, MaxDescriptors+1)), "more than 256 descriptors"},
 		{framed(domain, nested(2, slices.Repeat(entry("k", "v"), MaxEntries+1))), "more than 4096 entries"},
 	} {

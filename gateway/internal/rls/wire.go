@@ -193,7 +193,7 @@ func (r *Request) decodeDescriptor(b []byte) error {
 		length := d.unit.Length()
 		times := int64(max(uint32(d.multiplier), 1))
 		if length == 0 || times > math.MaxInt64/int64(length) {
-			return fmt.Errorf("the limit of descriptor %d has no valid unit", len(r.Descriptors))
+			return fmt.Errorf("the limit in descriptor %d has an invalid unit", len(r.Descriptors))
 		}
 		d.Window = time.Duration(times) * length
 	}

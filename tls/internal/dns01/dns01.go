@@ -63,7 +63,8 @@ func (p *Publisher) Publish(ctx context.Context, records []Record) error {
 		}
 	}
 	if err := p.await(ctx, records); err != nil && ctx.Err() == nil {
-		p.log.Warn("the TXT record is not visible from here, so its validation may fail: check tls.acme.dns.check_servers and timeout", "error", err)
+		p.log.Warn("the TXT record is not visible from this gateway, so validation may fail: "+
+			"check tls.acme.dns.check_servers and timeout", "error", err)
 	}
 	return ctx.Err()
 }
@@ -72,7 +73,7 @@ func (p *Publisher) Publish(ctx context.Context, records []Record) error {
 func (p *Publisher) Remove(ctx context.Context, records []Record) {
 	for _, r := range records {
 		if err := p.change(ctx, cleanup, r); err != nil {
-			p.log.Warn("the TXT record of an acme challenge was not removed", "name", r.Name, "error", err)
+			p.log.Warn("cannot remove the TXT record for an ACME challenge", "name", r.Name, "error", err)
 		}
 	}
 }
@@ -90,7 +91,7 @@ func (p *Publisher) change(ctx context.Context, action string, r Record) error {
 	argv := slices.Concat(p.o.Command, []string{action, r.Name, r.Value})
 	stderr, err := program.Call{Argv: argv, Timeout: p.o.Timeout}.Run(ctx)
 	if err != nil {
-		p.log.Warn("the acme DNS command failed", "program", argv[0], "stderr", stderr)
+		p.log.Warn("the ACME DNS command failed", "program", argv[0], "stderr", stderr)
 	}
 	return err
 }

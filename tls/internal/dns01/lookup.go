@@ -21,7 +21,7 @@ const (
 	maxAliases   = 8
 )
 
-var errDeclined = errors.New("the server declined the query")
+var errDeclined = errors.New("the server rejected the query")
 
 // RecordName returns the name at which the authority looks for a domain's proof. It follows CNAME records, which delegate
 // the challenge to another zone.
@@ -103,7 +103,7 @@ func (p *Publisher) check(ctx context.Context, r Record) error {
 	for _, server := range servers {
 		records, err := query(ctx, "udp", server, r.Name, dns.TypeTXT)
 		if err != nil {
-			return fmt.Errorf("ask %s for %s: %w", server, r.Name, err)
+			return fmt.Errorf("query %s for %s: %w", server, r.Name, err)
 		}
 		if !slices.ContainsFunc(records, hasValue) {
 			return fmt.Errorf("%s does not have the new value of %s", server, r.Name)

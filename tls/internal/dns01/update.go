@@ -43,9 +43,9 @@ func (p *Publisher) update(ctx context.Context, action string, r Record) error {
 	}
 	advice := "check key_name, key_secret and key_algorithm, and that the key may update TXT records"
 	if code == dns.RcodeBadTime {
-		advice = "check the clocks of both machines"
+		advice = "check the clocks on both machines"
 	}
-	return fmt.Errorf("%s refused the update of the zone %s with %s: %s", p.o.Nameserver, zone, dns.RcodeToString[code], advice)
+	return fmt.Errorf("%s refused to update zone %s with %s: %s", p.o.Nameserver, zone, dns.RcodeToString[code], advice)
 }
 
 // zoneOf asks the primary server for the closest zone that contains name.

@@ -55,7 +55,7 @@ func (c *Certificates) Start(context.Context) error {
 // It never waits for an order, because a load balancer sends the authority's challenge only to a ready gateway.
 func (c *Certificates) Unready() string {
 	if !c.wasReady.Load() && c.awaitsStore() {
-		return "the fleet's certificates have not arrived from the control store yet"
+		return "the fleet's certificates have not been loaded from the control store yet"
 	}
 	c.wasReady.Store(true)
 	return ""

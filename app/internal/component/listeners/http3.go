@@ -89,7 +89,7 @@ func (ls *Listeners) serveHTTP3(ln *h3.Listener) {
 		return // the drain closes the socket
 	}
 	if err := ln.Serve(ls.process.Log); err != nil {
-		ls.process.Log.Error("HTTP/3 listener ended", "address", ln.Addr().String(), "error", err)
+		ls.process.Log.Error("HTTP/3 listener stopped", "address", ln.Addr().String(), "error", err)
 	}
 }
 

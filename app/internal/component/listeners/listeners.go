@@ -142,14 +142,14 @@ func (ls *Listeners) serve(s *socket, inherited bool) {
 	}
 	err := s.mux.Serve(func(c *tls.Conn) { ls.gateway.ServeConn(c, *s.name.Load()) })
 	if err != nil && !errors.Is(err, net.ErrClosed) {
-		ls.process.Log.Error("listener ended", "address", s.ln.Addr().String(), "error", err)
+		ls.process.Log.Error("listener stopped", "address", s.ln.Addr().String(), "error", err)
 	}
 }
 
 func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew bool) tls.MuxOptions {
 	connections := min(l.Limits.Connections, descriptorRoom()/len(conf.Listeners))
 	if connections < l.Limits.Connections && isNew {
-		ls.process.Log.Info("fewer connections than configured: the limit of open files is too low (ulimit -n)",
+		ls.process.Log.Info("accepting fewer connections than configured because the open file limit is too low: raise it with ulimit -n",
 			"listener", l.Name, "configured", l.Limits.Connections, "connections", connections)
 	}
 	o := tls.MuxOptions{
@@ -218,7 +218,7 @@ func (ls *Listeners) Shutdown() []component.Step {
 		ctx, cancel := context.WithDeadline(context.Background(), d.Time)
 		defer cancel()
 		if cut := ls.drain(ctx); cut > 0 {
-			return fmt.Errorf("%d connections were cut after shutdown_timeout", cut)
+			return fmt.Errorf("%d connections were closed when shutdown_timeout expired", cut)
 		}
 		return nil
 	}

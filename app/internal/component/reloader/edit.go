@@ -124,7 +124,7 @@ func (r *Reloader) warnUnlessDurable(w *api.Write) {
 	}
 	if err := r.options.Store.Status().FileErr; err != nil {
 		cause := strings.Join(strings.Fields(err.Error()), " ")
-		w.Warn("the change is in force but not durable, so a restart loses it: control.db is not written: " + cause)
+		w.Warn("the change is active but will be lost on restart, because control.db cannot be written: " + cause)
 	}
 }
 
@@ -166,9 +166,9 @@ func (r *Reloader) KeepSecret() error {
 	}
 	switch kept, err := store.Secret(dir, r.options.Secret); {
 	case err == nil && kept != r.options.Secret:
-		return fmt.Errorf("%w: another process has written the secret in %s: restart this gateway, or set control.seal_keys", api.ErrUnavailable, dir)
+		return fmt.Errorf("%w: another process wrote a different secret to %s: restart this gateway, or set control.seal_keys", api.ErrUnavailable, dir)
 	case err != nil && (exists("secret") || exists("control.db")): // otherwise the directory takes no files, and the change stays in memory
-		return fmt.Errorf("%w: the change may hold a secret and cannot be encrypted: %w", api.ErrUnavailable, err)
+		return fmt.Errorf("%w: the change may contain a secret and cannot be encrypted: %w", api.ErrUnavailable, err)
 	}
 	return nil
 }

@@ -102,7 +102,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	r.logEach(anew)
 	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, !asked)...)
 	if source.Text != nil {
-		message := "the configuration came from " + source.Name + " and is unchanged: restart the gateway to use another"
+		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})
 	}
 	return done, nil
@@ -170,6 +170,6 @@ func (r *Reloader) logWarnings(conf *config.Config) config.Faults {
 
 func (r *Reloader) logEach(warnings config.Faults) {
 	for _, w := range warnings {
-		r.process.Log.Warn("check the configuration", "warning", w.Error())
+		r.process.Log.Warn("configuration warning", "warning", w.Error())
 	}
 }

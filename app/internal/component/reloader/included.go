@@ -10,7 +10,7 @@ import (
 	"weir/internal/filewatch"
 )
 
-const restoreAdvice = "restore the file, or run weir reload if that is meant"
+const restoreAdvice = "restore the file, or run weir reload if this is intended"
 
 // included follows the included files and address lists. Reloader.loading guards all fields but opened.
 type included struct {
@@ -60,7 +60,7 @@ func (in *included) remember(opened config.Faults, previous *config.Config, aske
 	if in.confirmed == nil {
 		in.confirmed = previous
 	}
-	in.opened.Store(new(withAdvice(opened, "if that is meant, run weir reload to clear this warning")))
+	in.opened.Store(new(withAdvice(opened, "if this is intended, run weir reload to clear this warning")))
 }
 
 // withOpened returns a function that adds the lost guards to warnings.

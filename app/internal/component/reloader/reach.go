@@ -14,20 +14,20 @@ import (
 // warnOfReach tells the author of a change of customers, keys or blocks that other gateways of the cluster don't get it.
 // commit is nil for a dry run, and for a change that this gateway had already.
 func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *control.Commit) {
-	const advice = "repeat it at each of them, and give all gateways the same control: section"
+	const advice = "repeat the change on each gateway, and give all gateways the same control section"
 	conf := r.Conf()
 	switch {
 	case !conf.Cluster.Enabled || !concernsCallers(values):
 	case conf.Control.Backend() == "file":
-		w.Warn(fmt.Sprintf("the change holds only at %s, because it shares no control store with the cluster's other gateways: %s",
+		w.Warn(fmt.Sprintf("the change applies only to %s, which does not share a control store with the other gateways in the cluster: %s",
 			conf.Node.Name, advice))
 	case commit != nil && (r.ShutOut(commit) != "" || olderShortfall(commit) != ""): // a plain sign-up does not wait for the other gateways
 		names, older := r.options.Separate(w.Context)
 		if shortfall := olderShortfall(commit); len(older) > 0 && shortfall != "" {
-			w.Warn(fmt.Sprintf("gateways of an older version (%s) %s", strings.Join(older, ", "), shortfall))
+			w.Warn(fmt.Sprintf("gateways running an older version (%s) %s", strings.Join(older, ", "), shortfall))
 		}
 		if len(names) > 0 {
-			w.Warn(fmt.Sprintf("the change does not reach the gateways that use another control store (%s): %s",
+			w.Warn(fmt.Sprintf("the change does not apply to gateways that use a different control store (%s): %s",
 				strings.Join(names, ", "), advice))
 		}
 	}
@@ -37,13 +37,14 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 func olderShortfall(commit *control.Commit) string {
 	for _, ch := range commit.Changes {
 		if blocklist.Holds(ch.Key) && blocksByPattern(ch.New) {
-			return "match a blocked path or host only as it is written, without wildcards: upgrade them"
+			return "do not support wildcards in a blocked path or host: upgrade them"
 		}
 		switch c, _ := stored.DecodeCustomer(ch.New); { // other entries give the zero customer
 		case c.Deleted:
-			return "still admit a deleted customer's JWT, password or certificate: upgrade them, or block the customer with weir block"
+			return "still accept a deleted customer's JWT, password or certificate: upgrade them, or block the customer with weir block"
 		case c.Next != nil || len(c.Details) > 0:
-			return "drop a customer's details and scheduled plan when they change it: make no changes there until they are upgraded"
+			return "drop a customer's details and scheduled plan when they update the customer: " +
+				"do not make changes through them until they are upgraded"
 		}
 	}
 	return ""

@@ -18,11 +18,11 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 	)
 	for _, c := range []struct{ file, query, key, value, want string }{
 		{"", "", "customer/acme", suspended, ""},
-		{cluster, "", "customer/acme", suspended, "holds only at here"},
-		{cluster, "dry_run=true", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "holds only at here"},
+		{cluster, "", "customer/acme", suspended, "applies only to here"},
+		{cluster, "dry_run=true", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "applies only to here"},
 		{cluster, "", "silence/1", "{}", ""},
-		{shared, "", "customer/acme", suspended, "another control store (there)"},
-		{shared, "", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "another control store (there)"},
+		{shared, "", "customer/acme", suspended, "a different control store (there)"},
+		{shared, "", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "a different control store (there)"},
 		{shared, "", "customer/acme", active, ""},
 	} {
 		f := start(t, openStore(t, nil), t.TempDir(), routes("a")+c.file)
@@ -44,7 +44,7 @@ func TestDeletionNamesOlderGateways(t *testing.T) {
 		got := write("", func(w *api.Write) error {
 			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return values, nil })
 		}).Header().Get(api.WarningHeader)
-		if strings.Contains(got, "older version (old) still admit") != want {
+		if strings.Contains(got, "older version (old) still accept") != want {
 			t.Errorf("%s: the warning is %q", state, got)
 		}
 	}

@@ -202,7 +202,7 @@ func (r *Reloader) Shutdown() []component.Step {
 			<-r.committing
 			return nil
 		case <-time.After(max(time.Until(d.Time), commitGrace)):
-			return fmt.Errorf("a reload was under way and %w", component.ErrStuck)
+			return fmt.Errorf("a reload was in progress and %w", component.ErrStuck)
 		}
 	}}}
 }

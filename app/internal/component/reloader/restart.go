@@ -30,7 +30,7 @@ func (r *Reloader) saveIncludedLocked() {
 	if data == nil {
 		_ = os.Remove(path) // Most gateways never had one.
 	} else if err := statefile.Replace(path, data); err != nil {
-		r.process.Log.Warn("the included files are not saved, so a restart won't notice a missing one", "error", err)
+		r.process.Log.Warn("cannot save the list of included files, so a missing file won't be detected after a restart", "error", err)
 	}
 }
 
@@ -44,9 +44,9 @@ func (r *Reloader) beforeDamage(file *config.Config) (before *config.Config) {
 		return err
 	})
 	if err != nil {
-		const problem = "the included files can't be compared with those of the last run"
+		const problem = "cannot compare the included files with those from the previous run"
 		r.process.Log.Warn(problem, "copy", r.copyPath(), "error", err)
-		r.included.opened.Store(&config.Faults{{Message: problem + ": check that none is missing, and run weir reload to clear this warning"}})
+		r.included.opened.Store(&config.Faults{{Message: problem + ": check that no file is missing, and run weir reload to clear this warning"}})
 	}
 	return before
 }
@@ -57,7 +57,7 @@ func (r *Reloader) activateLocked(file *config.Config) error {
 		opened, suspect := file.OpenedSince(before)
 		if len(suspect) > 0 {
 			if _, err := r.applyLocked(before); err != nil {
-				return errors.Join(err, withAdvice(suspect, "restore the file, or remove "+r.copyPath()+" if that is meant"))
+				return errors.Join(err, withAdvice(suspect, "restore the file, or remove "+r.copyPath()+" if this is intended"))
 			}
 			r.reloadFailed(&api.Write{From: byWatcher}, withAdvice(suspect, restoreAdvice))
 			return nil

@@ -165,7 +165,7 @@ func (r *Reloader) logNews(knownWarnings config.Faults, knownMisfits []overlay.M
 	}
 	for _, m := range l.Misfits() {
 		if !known[version(m)] {
-			r.process.Log.Warn("a stored change does not fit this gateway",
+			r.process.Log.Warn("a stored change conflicts with this gateway's configuration",
 				"key", m.Key, "revision", m.Revision, "reason", m.Reason, "earlier_version_in_force", m.InForce)
 		}
 	}

@@ -46,7 +46,7 @@ func (r *Reloader) advance(step func(*overlay.Layer, overlay.Trial) *overlay.Lay
 		err = r.installLocked(step(was, r.trialLocked(err)))
 	}
 	if err != nil && !r.stopping() {
-		r.process.Log.Error("stored changes are not in force yet", "error", err)
+		r.process.Log.Error("stored changes are not active yet", "error", err)
 	}
 }
 

@@ -21,12 +21,12 @@ func (r *Reloader) Unready() string {
 		return "the stored limits are being activated"
 	}
 	if err := r.options.Quotas.Failure(); err != nil && active.HasMisfits() {
-		return "stored quotas are not in force: " + err.Error()
+		return "stored quotas are not active: " + err.Error()
 	}
 	if first := r.undecrypted.Load(); first != nil {
 		if i := slices.IndexFunc(*first, active.StillUndecrypted); i >= 0 {
-			return fmt.Sprintf("%s is not in force, because the key that encrypted it is lost: put %s back and restart the gateway, "+
-				"add the key to control.seal_keys, or write or delete the entry", (*first)[i].Key, filepath.Join(active.Base.Node.DataDir, "secret"))
+			return fmt.Sprintf("%s is not active because its encryption key is missing: restore %s and restart the gateway, "+
+				"add the key to control.seal_keys, or overwrite or delete the entry", (*first)[i].Key, filepath.Join(active.Base.Node.DataDir, "secret"))
 		}
 	}
 	return r.options.Quotas.Unready()

@@ -11,7 +11,7 @@
 {{- end -}}
 {{- end -}}
 {{- else if hasKey $config $section -}}
-{{- fail (printf "config.%s: the pods' grace period depends on it: remove it, and use the value shutdown" $section) -}}
+{{- fail (printf "config.%s: the pods' grace period depends on this setting: remove it, and use the chart's shutdown values instead" $section) -}}
 {{- end -}}
 {{- end -}}
 {{- $config = mergeOverwrite (include "weir.defaultConfig" . | fromYaml) $config $fixed -}}

@@ -52,13 +52,13 @@ valueFrom:
 {{- range (include "weir.config" . | fromYaml).listeners }}
 {{- $port := .address | toString | splitList ":" | last }}
 {{- if not (regexMatch "^[1-9][0-9]*$" $port) }}
-{{- fail (printf "config.listeners: the address of %v needs a port that the chart can read, such as \":8000\"" .name) }}
+{{- fail (printf "config.listeners: the address of %v needs a port that the chart can parse, such as \":8000\"" .name) }}
 {{- end }}
 {{- if has $port (list "7946" "8080" "8081") }}
-{{- fail (printf "config.listeners: the chart uses the port %s itself: give %v another, such as \":8000\"" $port .name) }}
+{{- fail (printf "config.listeners: port %s is reserved by the chart: give %v a different address, such as \":8000\"" $port .name) }}
 {{- end }}
 {{- if and .decide (ne $.Values.service.type "ClusterIP") }}
-{{- fail (printf "config.listeners: %v decides for other proxies, and a Service of type %s would let anybody spend limits there: set service.type to ClusterIP" .name $.Values.service.type) }}
+{{- fail (printf "config.listeners: %v makes decisions for other proxies, and a Service of type %s would let anyone use up limits through it: set service.type to ClusterIP" .name $.Values.service.type) }}
 {{- end }}
 {{- $name := regexReplaceAll "[^a-z0-9]+" (toString .name | lower) "-" | trimAll "-" }}
 {{- $servicePort := get $.Values.service.ports (toString .name) | default $port }}
@@ -109,7 +109,7 @@ So UDP ports get a Service of their own, and one that is in the main Service sta
 {{- $udp := dict "name" (printf "%s-quic" .name) "port" .port "servicePort" .servicePort "protocol" "UDP" -}}
 {{- $old := get $liveUDP (toString .servicePort) | default dict -}}
 {{- if and $old .http3 $patched (ne (toString $old.targetPort) (toString .port)) -}}
-{{- fail (printf "config.listeners: Helm can't change where the UDP port %v of the Service %s leads: keep the port %v for %s, or delete that Service and upgrade again, which changes its address" .servicePort $name $old.targetPort .name) -}}
+{{- fail (printf "config.listeners: Helm can't change the target of UDP port %v in the Service %s: keep port %v for %s, or delete that Service and upgrade again, which changes its address" .servicePort $name $old.targetPort .name) -}}
 {{- else if and $old (or .http3 $patched) -}}
 {{- $main = append $main (set $udp "name" $old.name) -}}
 {{- else if and .http3 (not $.Values.service.single) -}}

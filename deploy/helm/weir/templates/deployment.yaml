@@ -1,6 +1,6 @@
 {{- if include "weir.postgresSecret" . }}
 {{- if lookup "apps/v1" "StatefulSet" .Release.Namespace (include "weir.name" .) }}
-{{- fail "postgres: this fleet keeps its stored changes and usage on its claims: install another release with PostgreSQL, and move them with weir control backup, weir control restore and weir usage import" }}
+{{- fail "postgres: this fleet keeps its stored changes and usage on persistent volumes: install a new release with PostgreSQL, and migrate the data with weir control backup, weir control restore and weir usage import" }}
 {{- end }}
 apiVersion: apps/v1
 kind: Deployment

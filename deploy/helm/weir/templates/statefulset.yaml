@@ -2,9 +2,9 @@
 {{- if lookup "apps/v1" "Deployment" .Release.Namespace (include "weir.name" .) }}
 {{- fail "postgres: this fleet keeps its stored changes and usage in PostgreSQL: set postgres.url or postgres.existingSecret again" }}
 {{- end }}
-{{- $replicas := required "replicas: only a fleet with PostgreSQL can leave it to an autoscaler" .Values.replicas | int }}
+{{- $replicas := required "replicas: a value is required, because autoscaling needs PostgreSQL" .Values.replicas | int }}
 {{- if and (gt $replicas 0) (lt $replicas (int .Values.raft.members)) }}
-{{- fail (printf "replicas: %d pods can't hold %v Raft members: lower raft.members first, in an upgrade of its own" $replicas .Values.raft.members) }}
+{{- fail (printf "replicas: %d pods are too few for %v Raft members: lower raft.members first, in a separate upgrade" $replicas .Values.raft.members) }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet

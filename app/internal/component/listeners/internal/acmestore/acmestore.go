@@ -25,7 +25,8 @@ const (
 	resealRetry  = 2 * time.Second
 )
 
-var errOtherKey = errors.New("another gateway encrypts with a key that this one lacks: give all gateways the same control.seal_keys, or the same cluster keys")
+var errOtherKey = errors.New("another gateway encrypts with a key that this gateway does not have: " +
+	"give all gateways the same control.seal_keys, or the same cluster keys")
 
 // Store implements tls.SharedStore. It is safe for concurrent use.
 type Store struct {

@@ -300,7 +300,7 @@ func TestChangesAreLogged(t *testing.T) {
 	f("POST /api/v1/config/reload", adminToken, nil, "level=INFO", "who=ops", "action=reload", "result=done")
 	f("POST /api/v1/config/reload", adminToken, func(g *gateway) {
 		g.reloadErr = config.Faults{{File: "f", Line: 1, Col: 2, Message: "a"}, {File: "f", Line: 3, Col: 4, Message: "b"}}
-	}, "level=WARN", `result="f:1:2: a (first of 2 faults)"`)
+	}, "level=WARN", `result="f:1:2: a (first of 2 errors)"`)
 	f("POST /api/v1/config/reload", viewerToken, nil,
 		`level=WARN msg="admin change refused" who=eve from=192.0.2.9:4711 method=POST path=/api/v1/config/reload`)
 	f("DELETE /api/v1/policies/plan", adminToken, nil, `level=INFO msg="admin change" who=ops from=192.0.2.9:4711 action="delete policy" policy=plan result=done`)

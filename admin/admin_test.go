@@ -279,7 +279,7 @@ func TestUnknownPathsAndMethods(t *testing.T) {
 			t.Errorf("%s: Allow is %q, want %q", line, got, allow)
 		}
 	}
-	f("GET /api/v1/nothing", 404, `There is no "/api/v1/nothing"`, "")
+	f("GET /api/v1/nothing", 404, `Unknown path "/api/v1/nothing"`, "")
 	f("GET /api/v1/policies/", 404, "/api/v1/policies/", "")
 	f("GET /api/v1/policies/a/b", 404, "", "")
 	f("DELETE /api/v1/keys/", 404, "", "")
@@ -316,16 +316,16 @@ func TestChangesThatFail(t *testing.T) {
 	f("POST /api/v1/pools/api/endpoints/stuck:1/drain", "", 500, "the pool is closing")
 	f("POST /api/v1/pools/api/endpoints/hung:1/drain", "", 503, "temporarily unavailable: the disk is not responding")
 	f("POST /api/v1/pools/api/endpoints/a:1/drain", `{"for":"5m"}`, 400, `unknown field "for"`)
-	f("POST /api/v1/pools/api/endpoints/a:1/drain", `x`, 400, "takes no body")
-	f("POST /api/v1/config/reload", `{} {}`, 400, "more after")
+	f("POST /api/v1/pools/api/endpoints/a:1/drain", `x`, 400, "does not accept a request body")
+	f("POST /api/v1/config/reload", `{} {}`, 400, "unexpected data after")
 	f("POST /api/v1/config/reload", strings.Repeat(" ", api.MaxJSON+1), 413, "")
 	f("POST /api/v1/config/reload", "", 422, "[7:2 : unknown key]")
 }
 
 func TestAPanicCostsOneRequest(t *testing.T) {
 	g := open()
-	refused(t, "panic", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/panic"}`, asJSON), 500, "log has the details")
-	refused(t, "odd", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/odd"}`, asJSON), 500, "log has the details")
+	refused(t, "panic", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/panic"}`, asJSON), 500, "log for details")
+	refused(t, "odd", ask(g.Handler(), "POST /api/v1/explain", `{"url":"/odd"}`, asJSON), 500, "log for details")
 	for _, want := range []string{"explain fell over", "admin_test.go", "from=127.0.0.1:50000", "BUG: answer: json: unsupported type"} {
 		if !strings.Contains(g.log.String(), want) {
 			t.Errorf("no %q in %s", want, &g.log)
@@ -355,12 +355,12 @@ func TestAPanicAfterTheAnswerBeganCutsTheConnection(t *testing.T) {
 func TestReconfigure(t *testing.T) {
 	g := open()
 	g.Reconfigure(Options{Tokens: []config.Token{{Name: "new", Token: "new-token-0123456789", Role: "admin"}}, Version: "2"})
-	refused(t, "no token", ask(g.Handler(), "GET /", ""), 401, "needs a token")
+	refused(t, "no token", ask(g.Handler(), "GET /", ""), 401, "Authentication is required")
 	w := ask(g.Handler(), "GET /", "", bearerOf("new-token-0123456789"))
 	if w.Code != 200 || !strings.HasPrefix(w.Body.String(), "weir 2\n") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
-	refused(t, "metrics", ask(g.Handler(), "GET /metrics", "", bearerOf("new-token-0123456789")), 404, "no metrics")
+	refused(t, "metrics", ask(g.Handler(), "GET /metrics", "", bearerOf("new-token-0123456789")), 404, "Metrics are not enabled")
 	g.Reconfigure(Options{})
 	if w := ask(g.Handler(), "GET /", ""); w.Code != 200 {
 		t.Errorf("tokens gone: %d", w.Code)

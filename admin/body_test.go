@@ -34,12 +34,12 @@ func TestExplainRefuses(t *testing.T) {
 	f(`{"url":"/x","remote":"localhost"}`, 400, "remote: must be an IP address")
 	f(`{"url":"/refuse"}`, 400, "no such listener")
 	f(`{"url":"/x","uri":"/y"}`, 400, `unknown field "uri"`)
-	f(`{"url":"/x"} {"url":"/y"}`, 400, "1:14 : there is more")
-	f("{\"url\":\"/x\"}\n\n]", 400, "more after")
+	f(`{"url":"/x"} {"url":"/y"}`, 400, "1:14 : unexpected data")
+	f("{\"url\":\"/x\"}\n\n]", 400, "unexpected data after")
 	f(`{"url":5}`, 400, "1:8 url: must be string, not number")
 	f("{\n  \"url\": \"/x\",\n  oops}", 400, "3:3 : invalid character 'o'")
-	f(`{"url":"/x"`, 400, "not complete")
-	f(``, 400, "not complete")
+	f(`{"url":"/x"`, 400, "is incomplete")
+	f(``, 400, "is incomplete")
 	f(`[]`, 400, "must be")
 	f(`null`, 400, "url: must be")
 	f(`{"url":"/x","headers":{"a":5}}`, 400, "must be a string or a list of strings")
@@ -76,7 +76,7 @@ func TestMediaTypes(t *testing.T) {
 
 func TestValidateReportsEveryFault(t *testing.T) {
 	w := ask(open().Handler(), "POST /api/v1/config/validate?name=prod.yaml", "bad", asYAML)
-	p := refused(t, "bad", w, 422, "first of 2 faults")
+	p := refused(t, "bad", w, 422, "first of 2 errors")
 	want := []config.Fault{{File: "prod.yaml", Line: 1, Col: 3, Path: "routes[0]", Message: "routes[0]: first"}, {File: "prod.yaml", Line: 2, Col: 1, Message: "second"}}
 	if fmt.Sprint(p.Faults) != fmt.Sprint(want) {
 		t.Errorf("%+v", p.Faults)
@@ -94,7 +94,7 @@ func TestOnlyTwoFilesAreValidatedAtOnce(t *testing.T) {
 		<-g.gateway.entered
 	}
 	w := ask(g.Handler(), "POST /api/v1/config/validate", "x", asYAML)
-	refused(t, "third", w, 503, "already")
+	refused(t, "third", w, 503, "in progress")
 	if w.Header().Get("Retry-After") != "1" {
 		t.Error("no Retry-After")
 	}

@@ -54,12 +54,12 @@ func TestChangesCalls(t *testing.T) {
 		{"POST /api/v1/changes", `{"prune":true}`, "", 400, "to keep"},
 		{"POST /api/v1/changes", `{"prune":true,"policies":null}`, "", 400, "to keep"},
 		{"POST /api/v1/changes", ` {"prune":true,"policies":[]}`, "", 200, "dry=false"},
-		{"POST /api/v1/changes?dry-run=true", "{}", "", 400, "takes dry_run"},
+		{"POST /api/v1/changes?dry-run=true", "{}", "", 400, "Supported parameters: dry_run"},
 		{"POST /api/v1/changes?dry_run=yes", "{}", "", 400, "true or false"},
 		{"POST /api/v1/changes?note=%1b", "{}", "", 400, "control characters"},
 		{"POST /api/v1/changes/0/restore?note=why", "", "", 200, "[restore 0] note=why if= dry=false"},
 		{"POST /api/v1/changes/2/revert", "", "Weir-Note: oops", 200, "[revert 2] note=oops"},
-		{"DELETE /api/v1/policies/plan?dry_run=true", "", "", 400, "no dry run"},
+		{"DELETE /api/v1/policies/plan?dry_run=true", "", "", 400, "does not support dry_run"},
 	} {
 		if w := ask(open().Handler(), c.line, c.body, asJSON, c.field); w.Code != c.status || !strings.Contains(w.Body.String(), c.want) {
 			t.Errorf("%s: %d %s", c.line, w.Code, w.Body)

@@ -131,10 +131,10 @@ func TestChecksThatAreRefused(t *testing.T) {
 			t.Errorf("%.100s: %d checks were done", body, len(g.gateway.checks))
 		}
 	}
-	f(``, 400, "not complete")
-	f(`{`, 400, "not complete")
+	f(``, 400, "is incomplete")
+	f(`{`, 400, "is incomplete")
 	f(`[]`, 400, "must be")
-	f(`{"key":"a"} {"key":"b"}`, 400, "there is more")
+	f(`{"key":"a"} {"key":"b"}`, 400, "unexpected data")
 	f(`{"key":5}`, 400, "key: must be string, not number")
 	f(`{"key":"a","tokens":"1"}`, 400, "tokens: must be int64, not string")
 	f(`{"key":"a","tokens":1.5}`, 400, "tokens: must be int64, not number 1.5")
@@ -144,30 +144,30 @@ func TestChecksThatAreRefused(t *testing.T) {
 	f(`{"key":"a","policies":[]}`, 422, "policies: has 0 names")
 	f(`{"key":"a","policies":[`+strings.Repeat(`"p",`, 64)+`"p"]}`, 422, "policies: has 65 names")
 	f(`{"checks":[],"policies":["p"]}`, 400, "not both")
-	f(`{"key":"a","metadata":{"x":{}}}`, 400, "must be a string, a number or a bool")
-	f(`{"key":"a","metadata":{"x":["y"]}}`, 400, "must be a string, a number or a bool")
-	f(`{}`, 422, "Nothing was spent: key: is missing")
+	f(`{"key":"a","metadata":{"x":{}}}`, 400, "must be strings, numbers or booleans")
+	f(`{"key":"a","metadata":{"x":["y"]}}`, 400, "must be strings, numbers or booleans")
+	f(`{}`, 422, "Nothing was charged: key: is missing")
 	f(`null`, 422, "key: is missing")
 	f(`{"key":""}`, 422, "key: is missing")
-	f(`{"key":"`+strings.Repeat("k", 1025)+`"}`, 422, "has 1025 bytes")
-	f(`{"key":"a","tokens":-1}`, 422, "[0:0 tokens: must be 0 to 1000000000, not -1]")
+	f(`{"key":"`+strings.Repeat("k", 1025)+`"}`, 422, "is 1025 bytes long")
+	f(`{"key":"a","tokens":-1}`, 422, "[0:0 tokens: must be between 0 and 1000000000, not -1]")
 	f(`{"key":"a","tokens":1000000001}`, 422, "not 1000000001")
-	f(`{"tokens":-1}`, 422, "[0:0 key: is missing: name the client, for example \"user:12345\"] [0:0 tokens: must be")
+	f(`{"tokens":-1}`, 422, "[0:0 key: is missing: specify a client identifier, such as \"user:12345\"] [0:0 tokens: must be")
 
 	f(`{"key":"a","checks":[]}`, 400, "not both")
 	f(`{"tokens":1,"checks":[]}`, 400, "not both")
 	f(`{"metadata":{},"checks":[{"key":"a"}]}`, 400, "not both")
 	f(`{"checks":null}`, 422, "key: is missing")
 	f(`{"checks":{"key":"a"}}`, 400, "checks: must be a list")
-	f(`{"checks":[{"key":"a"},5]}`, 400, "[0:0 checks[1]: must be a check, not number]")
+	f(`{"checks":[{"key":"a"},5]}`, 400, "[0:0 checks[1]: must be a check object, not number]")
 	f(`{"checks":[{"key":"a"},{"key":"b","tokens":"x"}]}`, 400, "[0:0 checks[1].tokens: must be int64, not string]")
 	f(`{"checks":[{"key":"a"},{"key":"b","wait":1}]}`, 400, `[0:0 checks[1]: unknown field "wait"]`)
 	f(`{"checks":[{"key":"a"},{"checks":[]}]}`, 400, `unknown field "checks"`)
-	f(`{"checks":[{"key":"a"},{"key":"b","metadata":{"x":[]}}]}`, 400, "checks[1]: a value of metadata")
-	f(`{"checks":[{"key":"a"},{"tokens":1},{"key":"b","tokens":-1}]}`, 422, "Nothing was spent: checks[1].key: is missing")
+	f(`{"checks":[{"key":"a"},{"key":"b","metadata":{"x":[]}}]}`, 400, "checks[1]: metadata values")
+	f(`{"checks":[{"key":"a"},{"tokens":1},{"key":"b","tokens":-1}]}`, 422, "Nothing was charged: checks[1].key: is missing")
 	f(`{"checks":[{"key":"a"},{"tokens":1},{"key":"b","tokens":-1}]}`, 422, "[0:0 checks[2].tokens: must be")
-	f(manyChecks(1001), 422, "up to 1000 checks")
-	f(`{"checks":[`+strings.Repeat(`{},`, 300_000)+`{}]}`, 422, "up to 1000 checks")
+	f(manyChecks(1001), 422, "at most 1000 checks")
+	f(`{"checks":[`+strings.Repeat(`{},`, 300_000)+`{}]}`, 422, "at most 1000 checks")
 	f(`{"key":"a","metadata":{"x":"`+strings.Repeat("x", 1<<20)+`"}}`, 413, "1048576 bytes")
 	f(`{"checks":[{"key":"a"},{"key":"b","metadata":{"endpoint":"bad"}}]}`, 422, "checks[1].metadata: endpoint: no path")
 	for _, media := range []string{"", "Content-Type: text/plain", asYAML} {
@@ -178,7 +178,7 @@ func TestChecksThatAreRefused(t *testing.T) {
 func TestAViewerMayOnlyPeek(t *testing.T) {
 	g := closed()
 	w := ask(g.Handler(), "POST /api/v1/check", `{"checks":[{"key":"a","tokens":0},{"key":"b"}]}`, asJSON, bearerOf(viewerToken))
-	refused(t, "viewer", w, 403, `The token "eve" may only look, with "tokens": 0; to spend needs role: checker or admin.`)
+	refused(t, "viewer", w, 403, `The token "eve" can only run checks with "tokens": 0. Charging units requires the checker or admin role.`)
 	if !strings.Contains(g.log.String(), `msg="admin change refused" who=eve`) {
 		t.Errorf("log: %s", &g.log)
 	}
@@ -200,7 +200,7 @@ func TestACheckerMaySpendAndNoMore(t *testing.T) {
 		t.Errorf("reading: %d", w.Code)
 	}
 	for _, call := range []string{"POST /api/v1/config/reload", "DELETE /api/v1/policies/p", "DELETE /api/v1/keys/k", "POST /api/v1/policies"} {
-		refused(t, call, ask(g.Handler(), call, "", bearerOf(token)), 403, `The token "svc" may only read; this needs role: admin.`)
+		refused(t, call, ask(g.Handler(), call, "", bearerOf(token)), 403, `The token "svc" cannot perform admin operations. This request requires the admin role.`)
 	}
 }
 
@@ -220,11 +220,11 @@ func TestUsage(t *testing.T) {
 	f("?key=user%3A1", 200, `{ "key": "user:1" }`)
 	f("?key=user:1/a+b", 200, `{ "key": "user:1/a b" }`)
 	f("?key=nobody", 404, `key "nobody": not found`)
-	f("?key=", 400, "Name one key")
-	f("?key=a&key=b", 400, "Name one key")
-	f("?Key=user:1", 400, `not "Key"`)
-	f("?key=user:1&window=1m", 400, `not "window"`)
-	f("?key=%zz", 400, "can't be read")
+	f("?key=", 400, "Specify one non-empty key")
+	f("?key=a&key=b", 400, "Specify one non-empty key")
+	f("?Key=user:1", 400, `parameter "Key"`)
+	f("?key=user:1&window=1m", 400, `parameter "window"`)
+	f("?key=%zz", 400, "query string is malformed")
 }
 
 func TestResetKey(t *testing.T) {
@@ -243,5 +243,5 @@ func TestResetKey(t *testing.T) {
 	f("a%20b%3Fc", "a b?c", 200)
 	f("%C3%A9%25", "é%", 200)
 	f("xx", "xx", 404)
-	refused(t, "body", ask(open().Handler(), "DELETE /api/v1/keys/a", "x"), 400, "takes no body")
+	refused(t, "body", ask(open().Handler(), "DELETE /api/v1/keys/a", "x"), 400, "does not accept a request body")
 }

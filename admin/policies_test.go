@@ -144,7 +144,7 @@ func TestCreatePolicy(t *testing.T) {
 	f("name: a/b?c ", asYAML, 201, "a/b", "/api/v1/policies/a%2Fb%3Fc")
 	f(`{"x":1}`, "Content-Type: text/html", 415, "Content-Type must be application/json", "")
 	f("name: plan ", asYAML, 409, `the name "plan" is taken`, "/api/v1/policies/plan")
-	f("bad", asYAML, 422, "first of 2 faults", "")
+	f("bad", asYAML, 422, "first of 2 errors", "")
 	f("bad", asJSON, 422, "[2:3 limit: limit: must be more] [3:1 : unknown key]", "")
 	f(strings.Repeat("x", api.MaxJSON+1), asYAML, 413, "65536 bytes", "")
 	g := open()
@@ -208,7 +208,7 @@ func TestPolicyByName(t *testing.T) {
 	f(del, "", 204, "")
 	f("DELETE /api/v1/policies/none", "", 404, "not found")
 	f("DELETE /api/v1/policies/fixed", "", 409, "from the file")
-	f(del, "x", 400, "takes no body")
+	f(del, "x", 400, "does not accept a request body")
 
 	for _, c := range []struct{ line, body string }{{put, "v2"}, {del, ""}} {
 		done := map[string]int{put: 200, del: 204}[c.line]
@@ -225,7 +225,7 @@ func TestPolicyByName(t *testing.T) {
 		f(c.line, c.body, 400, "double quotes", `If-Match: `+v1)
 		f(c.line, c.body, 400, "double quotes", `If-Match: `)
 		f(c.line, c.body, 400, "double quotes", `If-Match: *, "x"`)
-		f(c.line, c.body, 400, "never replaces", `If-None-Match: *`)
+		f(c.line, c.body, 400, "without replacing", `If-None-Match: *`)
 	}
 	f("PUT /api/v1/policies/none", "v2", 412, "", "If-Match: *")
 	f("PUT /api/v1/policies/none", "v2", 412, "", `If-Match: "a", "b"`)

@@ -32,10 +32,10 @@ type Labels = map[string]string
 
 // Condition is trouble that a gateway sees now. Kind and Labels identify it across the fleet.
 type Condition struct {
-	Kind     string `json:"kind"`
-	Labels   Labels `json:"labels"`
-	Severity string `json:"severity"`
-	Summary  string `json:"summary"`
+	Kind     string `json:"kind" doc:"The kind of alert, such as pool_down."`
+	Labels   Labels `json:"labels" doc:"Labels that identify what the alert is about, such as a pool or policy."`
+	Severity string `json:"severity" doc:"The alert's severity: warning or critical."`
+	Summary  string `json:"summary" doc:"A one-line description of the problem."`
 
 	After time.Duration `json:"-"` // how long it must hold before an alert begins
 	Faint bool          `json:"-"` // it keeps an alert firing, but begins none
@@ -74,11 +74,11 @@ func (c Condition) AllLabels() Labels {
 
 // Alert is one episode of a condition. Its labels and severity never change.
 type Alert struct {
-	ID    string `json:"id"`
-	State string `json:"state"`
+	ID    string `json:"id" doc:"The alert's ID."`
+	State string `json:"state" doc:"The alert's state: firing or resolved."`
 	Condition
-	Gateways   []string  `json:"gateways"` // that saw the condition last
-	Began      time.Time `json:"began"`
-	Ended      time.Time `json:"ended,omitzero"`
-	SilencedBy string    `json:"silenced_by,omitempty"`
+	Gateways   []string  `json:"gateways" doc:"The gateways that most recently reported the condition."`
+	Began      time.Time `json:"began" doc:"When the alert began."`
+	Ended      time.Time `json:"ended,omitzero" doc:"When the alert was resolved. Omitted while it is firing."`
+	SilencedBy string    `json:"silenced_by,omitempty" doc:"The ID of the silence that matches this alert, if any."`
 }

@@ -35,12 +35,12 @@ type Receiver struct {
 
 // Delivery is the state of a receiver.
 type Delivery struct {
-	Name        string    `json:"name"`
-	Pending     int       `json:"pending"`
-	Oldest      time.Time `json:"oldest,omitzero"` // of the pending messages
-	Dropped     uint64    `json:"dropped"`
-	LastSuccess time.Time `json:"last_success,omitzero"`
-	Error       string    `json:"error,omitempty"`
+	Name        string    `json:"name" doc:"The receiver's name."`
+	Pending     int       `json:"pending" doc:"The number of notifications waiting to be sent."`
+	Oldest      time.Time `json:"oldest,omitzero" doc:"When the oldest pending notification became due. Omitted if none are pending."`
+	Dropped     uint64    `json:"dropped" doc:"The number of notifications that were dropped without being delivered."`
+	LastSuccess time.Time `json:"last_success,omitzero" doc:"When the last successful delivery happened. Omitted if there hasn't been one."`
+	Error       string    `json:"error,omitempty" doc:"The current delivery error, if any."`
 }
 
 // worker sends one receiver's messages. It outlives a reload. The notifier's mutex guards it.
@@ -196,8 +196,8 @@ func (n *Notifier) deliveriesLocked() []Delivery {
 
 // TestResult is the outcome of a test message.
 type TestResult struct {
-	Receiver string `json:"receiver"`
-	Error    string `json:"error,omitempty"`
+	Receiver string `json:"receiver" doc:"The receiver's name."`
+	Error    string `json:"error,omitempty" doc:"Why the test notification failed. Omitted on success."`
 }
 
 // TestKind is the kind of a test message.

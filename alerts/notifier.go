@@ -146,11 +146,11 @@ func (n *Notifier) Close(grace time.Duration) {
 
 // View is the response to GET /api/v1/alerts.
 type View struct {
-	Alerts    []Alert    `json:"alerts"`   // firing, oldest first
-	Resolved  []Alert    `json:"resolved"` // likewise
-	Silences  []Silence  `json:"silences"`
-	Sender    string     `json:"sender"`    // empty until the fleet has one
-	Receivers []Delivery `json:"receivers"` // as the sender sees them
+	Alerts    []Alert    `json:"alerts" doc:"The alerts that are firing, oldest first."`
+	Resolved  []Alert    `json:"resolved" doc:"Recently resolved alerts, oldest first."`
+	Silences  []Silence  `json:"silences" doc:"The active silences."`
+	Sender    string     `json:"sender" doc:"The gateway that sends notifications for the fleet. Empty until one is chosen."`
+	Receivers []Delivery `json:"receivers" doc:"The delivery status of each receiver, as reported by the sending gateway."`
 }
 
 // View returns the fleet's alerts, without using the network.

@@ -25,19 +25,19 @@ var labelNames = []string{
 
 // Silence holds back the first message of the alerts that have all its labels.
 type Silence struct {
-	ID    string    `json:"id"`
-	Match Labels    `json:"match"` // a value that ends in * is a prefix
-	Until time.Time `json:"until"`
-	Who   string    `json:"who"`
-	Note  string    `json:"note,omitempty"`
+	ID    string    `json:"id" doc:"The silence's ID."`
+	Match Labels    `json:"match" doc:"The labels that an alert must have to be silenced. A value ending in * matches by prefix."`
+	Until time.Time `json:"until" doc:"When the silence expires."`
+	Who   string    `json:"who" doc:"The name of the admin token that created the silence."`
+	Note  string    `json:"note,omitempty" doc:"The reason for the silence."`
 }
 
 // SilenceRequest asks for a silence. It has either For or Until.
 type SilenceRequest struct {
-	Match Labels    `json:"match"`
-	For   string    `json:"for,omitempty"`
-	Until time.Time `json:"until,omitzero"`
-	Note  string    `json:"note,omitempty"`
+	Match Labels    `json:"match" doc:"The labels that an alert must have to be silenced. A value ending in * matches by prefix."`
+	For   string    `json:"for,omitempty" doc:"How long the silence lasts, such as 30m, 2h or 7d, up to one year. Required unless until is set."`
+	Until time.Time `json:"until,omitzero" doc:"When the silence expires, at most one year from now. Can't be combined with a duration."`
+	Note  string    `json:"note,omitempty" doc:"The reason for the silence."`
 }
 
 // Silence validates r and returns a silence with a new ID.

@@ -15,22 +15,22 @@ const (
 // Chart is an anomaly with the series of its findings.
 type Chart struct {
 	Anomaly
-	Interval int       `json:"interval_seconds"` // that each value counts
-	Series   [][]Point `json:"series"`           // one for each finding, oldest hour first
+	Interval int       `json:"interval_seconds" doc:"The length of each measurement interval, in seconds."`
+	Series   [][]Point `json:"series" doc:"One hourly series per finding, oldest hour first. Hours without data or older than three weeks are omitted."`
 }
 
 // Point is an hour of a series. An hour that is unknown, or older than three weeks, has none.
 type Point struct {
-	Hour  time.Time `json:"hour"`
-	Value float64   `json:"value"`           // of the hour's highest interval; for a drop, of its lowest
-	Usual *Usual    `json:"usual,omitempty"` // absent until the series has a past
+	Hour  time.Time `json:"hour" doc:"The start of the hour."`
+	Value float64   `json:"value" doc:"The highest value of any interval in the hour, or the lowest if the anomaly is a drop."`
+	Usual *Usual    `json:"usual,omitempty" doc:"The baseline for this hour. Omitted until the series has enough history."`
 }
 
 // Usual is the usual value of an interval, and its usual range.
 type Usual struct {
-	Value float64 `json:"value"`
-	Low   float64 `json:"low"`
-	High  float64 `json:"high"`
+	Value float64 `json:"value" doc:"The typical value for one interval: milliseconds for latency, otherwise a count."`
+	Low   float64 `json:"low" doc:"The lower bound of the normal range."`
+	High  float64 `json:"high" doc:"The upper bound of the normal range."`
 }
 
 // Chart returns an anomaly with the hours around it.

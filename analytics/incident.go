@@ -22,18 +22,18 @@ const (
 
 // Anomaly is one incident, with all the series that showed it.
 type Anomaly struct {
-	ID       string    `json:"id"`
-	Status   string    `json:"status"` // open, ended, planned or wrong
-	Summary  string    `json:"summary"`
-	Began    time.Time `json:"began"`
-	Ended    time.Time `json:"ended,omitzero"`
-	Metric   string    `json:"metric"`
-	Tenant   string    `json:"tenant,omitempty"`
-	Route    string    `json:"route,omitempty"`
-	Policy   string    `json:"policy,omitempty"`
-	Pool     string    `json:"pool,omitempty"`
-	Event    string    `json:"event,omitempty"` // the planned one that explains it
-	Findings []Finding `json:"findings"`        // the first is the one in the summary
+	ID       string    `json:"id" doc:"The anomaly's ID."`
+	Status   string    `json:"status" doc:"The anomaly's status: open, ended, planned, or wrong (marked as a false alarm)."`
+	Summary  string    `json:"summary" doc:"A one-line description of the anomaly."`
+	Began    time.Time `json:"began" doc:"When the anomaly began."`
+	Ended    time.Time `json:"ended,omitzero" doc:"When the anomaly ended. Omitted while it is ongoing."`
+	Metric   string    `json:"metric" doc:"The affected metric: errors, latency, refusals or requests."`
+	Tenant   string    `json:"tenant,omitempty" doc:"The affected tenant, if any."`
+	Route    string    `json:"route,omitempty" doc:"The affected route, if any."`
+	Policy   string    `json:"policy,omitempty" doc:"The affected policy, if any."`
+	Pool     string    `json:"pool,omitempty" doc:"The affected pool, if any."`
+	Event    string    `json:"event,omitempty" doc:"The name of the planned event that explains the anomaly, if any."`
+	Findings []Finding `json:"findings" doc:"The series that showed unusual values. The summary describes the first one."`
 }
 
 type incident struct {

@@ -33,12 +33,12 @@ var eventName = regexp.MustCompile(`^[\pL\pN][\pL\pN_.-]{0,63}$`)
 
 // Event is a planned event. The anomalies that it explains raise no alarm. Empty fields match everything.
 type Event struct {
-	Name    string    `json:"name"`
-	From    time.Time `json:"from,omitzero"`
-	Until   time.Time `json:"until"`
-	Tenant  string    `json:"tenant,omitempty"`
-	Route   string    `json:"route,omitempty"`
-	Metrics []string  `json:"metrics,omitempty"`
+	Name    string    `json:"name" doc:"The event's name. In a request it is optional, and must match the name in the path."`
+	From    time.Time `json:"from,omitzero" doc:"When the event starts. Defaults to now."`
+	Until   time.Time `json:"until" doc:"When the event ends."`
+	Tenant  string    `json:"tenant,omitempty" doc:"The tenant that the event affects. If omitted, it affects all tenants."`
+	Route   string    `json:"route,omitempty" doc:"The route that the event affects. If omitted, it affects all routes."`
+	Metrics []string  `json:"metrics,omitempty" doc:"The metrics that the event affects: errors, latency, refusals or requests. Defaults to all."`
 }
 
 // explains is false for an incident that outlasts the event.

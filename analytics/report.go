@@ -17,15 +17,15 @@ const (
 
 // Report is the body of GET /api/v1/anomalies.
 type Report struct {
-	Enabled   bool      `json:"enabled"`
-	Replay    bool      `json:"replay_clock,omitempty"`
-	AsOf      time.Time `json:"as_of,omitzero"` // the end of the last interval
-	Interval  int       `json:"interval_seconds"`
-	Series    int       `json:"series"`
-	Learning  int       `json:"series_learning"` // in their first two days
-	Missing   int64     `json:"incomplete_intervals"`
-	Anomalies []Anomaly `json:"anomalies"` // newest first
-	Events    []Event   `json:"planned_events"`
+	Enabled   bool      `json:"enabled" doc:"Whether anomaly detection is enabled."`
+	Replay    bool      `json:"replay_clock,omitempty" doc:"Whether the gateway is using the replay clock, which is only for tests."`
+	AsOf      time.Time `json:"as_of,omitzero" doc:"The end of the most recently analyzed interval."`
+	Interval  int       `json:"interval_seconds" doc:"The length of each measurement interval, in seconds."`
+	Series    int       `json:"series" doc:"The number of series being monitored."`
+	Learning  int       `json:"series_learning" doc:"The number of series that are still in their two-day learning period."`
+	Missing   int64     `json:"incomplete_intervals" doc:"The number of intervals with incomplete data."`
+	Anomalies []Anomaly `json:"anomalies" doc:"The matching anomalies, newest first."`
+	Events    []Event   `json:"planned_events" doc:"The planned events, which suppress alerts for expected anomalies."`
 }
 
 // Report returns all anomalies that are remembered.

@@ -99,13 +99,13 @@ func (s *series) begins(f *Finding, learn bool, set *Settings) bool {
 // Finding is a series that was unusual, with the numbers of its most unusual interval.
 type Finding struct {
 	Subject
-	Metric   string    `json:"metric"`
-	At       time.Time `json:"at"`
-	Value    float64   `json:"value"`
-	Usual    float64   `json:"usual"`
-	Low      float64   `json:"low"` // of the usual range
-	High     float64   `json:"high"`
-	Surprise float64   `json:"surprise"` // in bits, when the finding began
+	Metric   string    `json:"metric" doc:"The affected metric: errors, latency, refusals or requests."`
+	At       time.Time `json:"at" doc:"The time of the most unusual interval."`
+	Value    float64   `json:"value" doc:"The value in the most unusual interval: milliseconds for latency, otherwise a count."`
+	Usual    float64   `json:"usual" doc:"The typical value for that interval, in the same unit as the measured value."`
+	Low      float64   `json:"low" doc:"The lower bound of the normal range."`
+	High     float64   `json:"high" doc:"The upper bound of the normal range."`
+	Surprise float64   `json:"surprise" doc:"How improbable the value was when it was first detected, in bits. Higher is more unusual."`
 }
 
 func (f *Finding) drop() bool { return f.Value < f.Usual }

@@ -27,8 +27,8 @@ const (
 
 // Subject is a tenant, route, policy or pool.
 type Subject struct {
-	Kind string `json:"kind"`
-	Name string `json:"name"`
+	Kind string `json:"kind" doc:"What the series measures: tenant, route, policy or pool."`
+	Name string `json:"name" doc:"The name of the tenant, route, policy or pool."`
 }
 
 func (s Subject) compare(o Subject) int {

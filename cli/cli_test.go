@@ -102,14 +102,14 @@ func TestCommandsThatFail(t *testing.T) {
 	f(true, "pass --key", "check")
 	f(true, "unknown flag: --keys", "check", "--keys", "k")
 	f(true, "use name=value", "check", "--key", "k", "-m", "x")
-	f(false, "no gateway answers at http://127.0.0.1:1", "check", "--key", "k", "--admin", "127.0.0.1:1")
+	f(false, "cannot reach a gateway at http://127.0.0.1:1", "check", "--key", "k", "--admin", "127.0.0.1:1")
 	f(false, "no such file or directory", "policies", "apply", "-f", "/nonexistent.yaml")
-	f(false, "there is no file", "validate", "-c", "/nonexistent.yaml")
-	f(false, "there is no file", "run", "-c", "/nonexistent.yaml")
+	f(false, "does not exist", "validate", "-c", "/nonexistent.yaml")
+	f(false, "does not exist", "run", "-c", "/nonexistent.yaml")
 	f(false, "nobody", "explain", "-c", path, "--remote", "nobody", "GET", "/")
 	f(false, ":3:1: ", "validate", "-c", write(t, "listeners: [{name: web, address: ':0'}]\nroutes: [{name: r, respond: {}}]\nbogus: 1\n"))
-	f(false, "no gateway answers at http://127.0.0.1:1", "status", "--admin", "http://127.0.0.1:1")
-	f(false, "no gateway answers at", "reload", "--admin", "http://127.0.0.1:1/")
+	f(false, "cannot reach a gateway at http://127.0.0.1:1", "status", "--admin", "http://127.0.0.1:1")
+	f(false, "cannot reach a gateway at", "reload", "--admin", "http://127.0.0.1:1/")
 }
 
 func TestExitCodes(t *testing.T) {

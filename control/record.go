@@ -16,16 +16,16 @@ import (
 
 // Commit is one or more changes that took effect together.
 type Commit struct {
-	ID       string    `json:"id"`       // random; set by the Store
-	Revision uint64    `json:"revision"` // from 1; set by the Store
-	Time     time.Time `json:"time"`     // set by the Store
-	Author   string    `json:"author"`
-	From     string    `json:"from,omitempty"` // the author's address
-	Node     string    `json:"node,omitempty"` // the gateway that wrote it
-	Action   string    `json:"action"`
-	Detail   string    `json:"detail,omitempty"`
-	Note     string    `json:"note,omitempty"`
-	Changes  []Change  `json:"changes,omitempty"` // by key; set by the Store
+	ID       string    `json:"id" doc:"The commit's random ID, assigned by the control store."`
+	Revision uint64    `json:"revision" doc:"The commit's revision, starting at 1, assigned by the control store."`
+	Time     time.Time `json:"time" doc:"When the control store made the commit."`
+	Author   string    `json:"author" doc:"Who made the change, usually the name of an admin token."`
+	From     string    `json:"from,omitempty" doc:"The network address that the change came from."`
+	Node     string    `json:"node,omitempty" doc:"The gateway that made the change."`
+	Action   string    `json:"action" doc:"The type of change, such as apply."`
+	Detail   string    `json:"detail,omitempty" doc:"A short description of what changed."`
+	Note     string    `json:"note,omitempty" doc:"The reason given for the change."`
+	Changes  []Change  `json:"changes,omitempty" doc:"The entries that changed, sorted by key."`
 
 	record   uint64
 	archived bool // see archivePrefix
@@ -33,27 +33,27 @@ type Commit struct {
 
 // Change is a key's value before and after a commit. An empty value means that the key is absent.
 type Change struct {
-	Key     string `json:"key"`
-	Old     string `json:"old,omitempty"`
-	New     string `json:"new,omitempty"`
-	Created uint64 `json:"created,omitempty"` // see Entry
+	Key     string `json:"key" doc:"The entry's key in the control store."`
+	Old     string `json:"old,omitempty" doc:"The value before the commit. Omitted if the entry did not exist."`
+	New     string `json:"new,omitempty" doc:"The value after the commit. Omitted if the entry was deleted."`
+	Created uint64 `json:"created,omitempty" doc:"The revision that created the entry."`
 }
 
 // Entry is a key's current value.
 type Entry struct {
-	Key      string `json:"key"`
-	Value    string `json:"value"`
-	Revision uint64 `json:"revision"` // that wrote the value
-	Created  uint64 `json:"created"`  // the revision that added the key
+	Key      string `json:"key" doc:"The entry's key in the control store."`
+	Value    string `json:"value" doc:"The entry's stored value."`
+	Revision uint64 `json:"revision" doc:"The revision that wrote the current value."`
+	Created  uint64 `json:"created" doc:"The revision that created the entry."`
 
 	record uint64 // the last one that holds the value
 }
 
 // Position says how far a gateway has read, and in which log.
 type Position struct {
-	Log      string `json:"log"`   // random; new with the first record and with each epoch
-	Epoch    int64  `json:"epoch"` // raised by each Restore and Accept
-	Revision uint64 `json:"revision"`
+	Log      string `json:"log" doc:"The random ID of the control store's log. It changes with each epoch."`
+	Epoch    int64  `json:"epoch" doc:"A number that increases each time the control store is restored or a rewound store is accepted."`
+	Revision uint64 `json:"revision" doc:"The latest revision read from the control store."`
 }
 
 // ahead reports whether a gateway at p knows changes that one at q lacks.

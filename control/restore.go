@@ -14,10 +14,10 @@ import (
 
 // Backup is a state and its history, in a form that every backend can restore. It is stored as JSON.
 type Backup struct {
-	Format int `json:"weir_control_backup"`
+	Format int `json:"weir_control_backup" doc:"The version of the backup format."`
 	Position
-	Entries []Entry   `json:"entries"`
-	History []*Commit `json:"history"`
+	Entries []Entry   `json:"entries" doc:"All current entries in the control store."`
+	History []*Commit `json:"history" doc:"The commits in the change history."`
 }
 
 // Backup returns all of s.

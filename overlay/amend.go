@@ -11,15 +11,15 @@ import (
 
 // PolicyChange sets some keys of a stored policy. Those that it leaves out stay as they were written.
 type PolicyChange struct {
-	Limit  *int64 `json:"limit,omitempty"`
-	Burst  *int64 `json:"burst,omitempty"`
-	Exempt string `json:"exempt,omitempty"` // a condition; it becomes the first override, with limit: unlimited
+	Limit  *int64 `json:"limit,omitempty" doc:"The new limit, in units. Omit it to keep the current limit."`
+	Burst  *int64 `json:"burst,omitempty" doc:"The new burst size, in units. Omit it to keep the current size."`
+	Exempt string `json:"exempt,omitempty" doc:"A CEL condition for requests to exempt. It is added as the policy's first override, with no limit."`
 }
 
 // SwitchChange sets some keys of a switch. Those that it leaves out stay as they are.
 type SwitchChange struct {
-	State string `json:"state,omitempty"` // on or off
-	Share string `json:"share,omitempty"` // such as 25%
+	State string `json:"state,omitempty" doc:"The new state: on or off. Omit it to keep the current state."`
+	Share string `json:"share,omitempty" doc:"The percentage of clients to enable the flag for, such as 25%. Omit it to keep the current percentage."`
 }
 
 // AmendPolicy drafts a change of a stored policy.

@@ -9,19 +9,19 @@ import (
 
 // Batch is several changes that take effect together.
 type Batch struct {
-	Note           string                     `json:"note,omitempty"`
-	Policies       []File                     `json:"policies,omitzero"`
-	Prune          bool                       `json:"prune,omitempty"` // deletes all other stored policies
-	DeletePolicies []string                   `json:"delete_policies,omitempty"`
-	Switches       map[string]json.RawMessage `json:"switches,omitempty"` // null deletes
-	Backpressure   json.RawMessage            `json:"backpressure,omitempty"`
-	Drains         []Draining                 `json:"drains,omitempty"`
+	Note           string                     `json:"note,omitempty" doc:"The reason for the change."`
+	Policies       []File                     `json:"policies,omitzero" doc:"The policies to create or replace."`
+	Prune          bool                       `json:"prune,omitempty" doc:"Whether to delete all stored policies that are not in this request. Requires the policies field."`
+	DeletePolicies []string                   `json:"delete_policies,omitempty" doc:"The names of the stored policies to delete."`
+	Switches       map[string]json.RawMessage `json:"switches,omitempty" doc:"The feature flags to create or replace, by name. A null value deletes the stored flag."`
+	Backpressure   json.RawMessage            `json:"backpressure,omitempty" doc:"The backpressure settings to override, with the same keys as in the configuration file."`
+	Drains         []Draining                 `json:"drains,omitempty" doc:"The endpoints to drain or return to service."`
 }
 
 // File is a policy's text, and what messages call it.
 type File struct {
-	File string `json:"file"`
-	Text string `json:"text"`
+	File string `json:"file" doc:"The file name to use in error messages."`
+	Text string `json:"text" doc:"The policy definition, in YAML or JSON."`
 }
 
 // Apply drafts all of a batch.

@@ -15,9 +15,9 @@ import (
 
 // Difference is one changed value, without secrets. Nil means absent.
 type Difference struct {
-	Path string `json:"path"`
-	Old  any    `json:"old"`
-	New  any    `json:"new"`
+	Path string `json:"path" doc:"The path of the value that changed."`
+	Old  any    `json:"old" doc:"The previous value, with secrets redacted. Null if the value was added."`
+	New  any    `json:"new" doc:"The new value, with secrets redacted. Null if the value was removed."`
 }
 
 // pathOf returns the path of an entry, such as policies.login.

@@ -43,21 +43,21 @@ type Plan struct {
 
 // Result is the API's answer to a commit of several changes.
 type Result struct {
-	ID      uint64       `json:"id"` // 0: nothing was committed
-	Durable bool         `json:"durable"`
-	Log     string       `json:"log"`
-	Store   string       `json:"store"`
-	Items   []Item       `json:"items"`
-	Diff    []Difference `json:"diff"`
+	ID      uint64       `json:"id" doc:"The change's revision. 0 means that nothing was committed."`
+	Durable bool         `json:"durable" doc:"Whether stored changes survive a restart."`
+	Log     string       `json:"log" doc:"The random ID of the control store's log. It changes with each epoch."`
+	Store   string       `json:"store" doc:"The control store's backend: file, raft, etcd or postgres."`
+	Items   []Item       `json:"items" doc:"The result for each affected entry."`
+	Diff    []Difference `json:"diff" doc:"The values that changed, with secrets redacted."`
 
-	Warnings config.Faults `json:"warnings,omitempty"` // about the items
+	Warnings config.Faults `json:"warnings,omitempty" doc:"Validation warnings for the affected entries."`
 }
 
 // Item says what a commit does to one entry.
 type Item struct {
-	Kind   Kind   `json:"kind"`
-	Name   string `json:"name"`
-	Result string `json:"result"` // created, changed, unchanged or deleted
+	Kind   Kind   `json:"kind" doc:"The kind of entry, such as policy or customer."`
+	Name   string `json:"name" doc:"The entry's name."`
+	Result string `json:"result" doc:"The effect on the entry: created, changed, unchanged or deleted."`
 }
 
 // Plan validates what edit drafts against l. It changes nothing.

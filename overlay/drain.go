@@ -51,9 +51,9 @@ func drainSettings(l *Layer) (all []config.Setting) {
 
 // Draining drains an endpoint, or ends its drain.
 type Draining struct {
-	Pool    string `json:"pool"`
-	Address string `json:"address"`
-	Drained *bool  `json:"drained"` // nil means true
+	Pool    string `json:"pool" doc:"The pool's name."`
+	Address string `json:"address" doc:"The endpoint's address."`
+	Drained *bool  `json:"drained" doc:"Whether to drain the endpoint. Defaults to true. Set it to false to return the endpoint to service."`
 }
 
 // Endpoints returns the configured name of an endpoint of a running pool and, if address is that name, its resolved addresses.

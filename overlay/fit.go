@@ -16,10 +16,10 @@ import (
 
 // Misfit is a stored value that this gateway cannot use.
 type Misfit struct {
-	Key      string `json:"key"`
-	Revision uint64 `json:"revision"` // that wrote the value; 0 for a deletion
-	Reason   string `json:"reason"`
-	InForce  bool   `json:"in_force"` // whether an earlier version applies instead
+	Key      string `json:"key" doc:"The rejected entry's key in the control store."`
+	Revision uint64 `json:"revision" doc:"The revision that wrote the rejected value. 0 means that a deletion was rejected."`
+	Reason   string `json:"reason" doc:"Why the gateway rejected the entry."`
+	InForce  bool   `json:"in_force" doc:"Whether an earlier version of the entry is still active."`
 }
 
 type misfit struct {

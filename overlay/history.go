@@ -14,17 +14,17 @@ import (
 
 // Change is a commit, or an event at this gateway, as the API shows it.
 type Change struct {
-	ID     uint64       `json:"id,omitempty"` // the revision; events have none
-	Time   time.Time    `json:"time"`
-	Who    string       `json:"who"`
-	From   string       `json:"from"`
-	Node   string       `json:"node"`
-	Action string       `json:"action"`
-	Result string       `json:"result"` // done or failed
-	Detail string       `json:"detail,omitempty"`
-	Note   string       `json:"note,omitempty"`
-	Config string       `json:"config,omitempty"` // the hash after a reload
-	Diff   []Difference `json:"diff,omitempty"`
+	ID     uint64       `json:"id,omitempty" doc:"The change's revision. Omitted for local events, such as reloads."`
+	Time   time.Time    `json:"time" doc:"When the change was made."`
+	Who    string       `json:"who" doc:"Who made the change, usually the name of an admin token."`
+	From   string       `json:"from" doc:"The network address that the change came from."`
+	Node   string       `json:"node" doc:"The gateway that made the change."`
+	Action string       `json:"action" doc:"The type of change, such as apply."`
+	Result string       `json:"result" doc:"The outcome: done or failed."`
+	Detail string       `json:"detail,omitempty" doc:"A short description of what changed or why it failed."`
+	Note   string       `json:"note,omitempty" doc:"The reason given for the change."`
+	Config string       `json:"config,omitempty" doc:"The hash of the configuration after a reload."`
+	Diff   []Difference `json:"diff,omitempty" doc:"The values that changed, with secrets redacted."`
 
 	after uint64 // the revision that an event followed
 }

@@ -85,16 +85,16 @@ func adoptSteps(old, next *traffic) {
 
 // History is the response to GET /api/v1/history. Its lists are the oldest step first, in requests a second.
 type History struct {
-	StepSeconds float64    `json:"step_s"`
-	Until       time.Time  `json:"until"` // the end of the last step
-	Nodes       []string   `json:"nodes"`
-	Unreachable []string   `json:"unreachable"`
-	Served      []float64  `json:"served"`
-	Limited     []float64  `json:"limited"`
-	NoRoom      []float64  `json:"no_room"`
-	Failed      []float64  `json:"failed"`
-	P50         []*float64 `json:"p50_ms"` // nil in a step without requests
-	P99         []*float64 `json:"p99_ms"`
+	StepSeconds float64    `json:"step_s" doc:"The length of each time step, in seconds."`
+	Until       time.Time  `json:"until" doc:"The end of the last time step."`
+	Nodes       []string   `json:"nodes" doc:"The gateways that are currently reporting traffic."`
+	Unreachable []string   `json:"unreachable" doc:"The gateways that did not respond and are not included in the results."`
+	Served      []float64  `json:"served" doc:"Served requests per second for each time step, oldest first."`
+	Limited     []float64  `json:"limited" doc:"Requests per second rejected by a policy, for each time step, oldest first."`
+	NoRoom      []float64  `json:"no_room" doc:"Requests per second rejected because of overload, for each time step, oldest first."`
+	Failed      []float64  `json:"failed" doc:"Failed requests per second for each time step, oldest first."`
+	P50         []*float64 `json:"p50_ms" doc:"The median latency for each time step, in milliseconds. Null for steps without requests."`
+	P99         []*float64 `json:"p99_ms" doc:"The 99th percentile latency for each time step, in milliseconds. Null for steps without requests."`
 }
 
 // History returns the fleet's last 15 minutes.

@@ -17,11 +17,11 @@ import (
 // Key is an item of GET /api/v1/keys.
 type Key struct {
 	policy.Activity
-	Used     float64    `json:"used"` // as a share of the limit
-	Severity int        `json:"severity"`
-	Advice   string     `json:"advice"`
-	RunsOut  *time.Time `json:"runs_out,omitempty"`
-	Gateways int        `json:"gateways,omitempty"` // from KeysOfFleet: how many count it separately, if others do
+	Used     float64    `json:"used" doc:"The fraction of the limit that is used, where 1 is the full limit."`
+	Severity int        `json:"severity" doc:"The severity of the key's state: 0 (healthy), 1 (needs attention) or 2 (serious)."`
+	Advice   string     `json:"advice" doc:"An explanation of the key's state. Empty if there is nothing to report."`
+	RunsOut  *time.Time `json:"runs_out,omitempty" doc:"When the quota is expected to run out, if that is within the forecast period."`
+	Gateways int        `json:"gateways,omitempty" doc:"The number of gateways that limit this key separately. Present only with fleet=true, if other gateways track the key."`
 
 	forecast *outlook.Followed
 }

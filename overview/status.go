@@ -33,28 +33,28 @@ const (
 
 // Status is the response to GET /api/v1/status.
 type Status struct {
-	Node        string    `json:"node"`
-	Level       int       `json:"level"`
-	Headline    string    `json:"headline"`
-	Problems    []Problem `json:"problems"` // the worst first
-	Unreachable []string  `json:"unreachable"`
+	Node        string    `json:"node" doc:"The gateway that served the request."`
+	Level       int       `json:"level" doc:"The overall severity: 0 (healthy), 1 (needs attention) or 2 (serious)."`
+	Headline    string    `json:"headline" doc:"A one-line summary of the fleet's health."`
+	Problems    []Problem `json:"problems" doc:"The current problems, most severe first."`
+	Unreachable []string  `json:"unreachable" doc:"The gateways that did not respond and are not included in the results."`
 
 	// Tenants are the fleet's heaviest values of queue.by, by pool. Gateways that are too old to report them are left out.
-	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"`
+	Tenants map[string][]pool.TenantView `json:"tenants,omitempty" doc:"The fleet's busiest tenants, by pool. Excludes gateways whose version does not report tenants."`
 }
 
 // Problem is one thing that is wrong.
 type Problem struct {
-	Level int       `json:"level"`
-	Area  string    `json:"area"`  // pools, limits or fleet
-	Href  string    `json:"href"`  // in the console
-	Title [3]string `json:"title"` // the parts of Text: a name, what follows it, and what precedes it
-	Text  string    `json:"text"`
-	Why   string    `json:"why"`
-	Since time.Time `json:"since,omitzero"`
+	Level int       `json:"level" doc:"The problem's severity: 1 (needs attention) or 2 (serious)."`
+	Area  string    `json:"area" doc:"The affected area: pools, limits or fleet."`
+	Href  string    `json:"href" doc:"The URL fragment of the console page that shows the problem."`
+	Title [3]string `json:"title" doc:"The summary in three parts: the subject's name, the text after the name, and the text before it."`
+	Text  string    `json:"text" doc:"A one-line summary of the problem."`
+	Why   string    `json:"why" doc:"Details about the problem's cause or impact."`
+	Since time.Time `json:"since,omitzero" doc:"When the problem began, if known."`
 
-	Routine bool   `json:"routine,omitempty"` // it needs no operator, and sets neither the headline nor the level
-	Warning string `json:"warning,omitempty"` // the gateway's warning that it repeats
+	Routine bool   `json:"routine,omitempty" doc:"Whether the problem needs no action. Routine problems don't affect the overall severity."`
+	Warning string `json:"warning,omitempty" doc:"The gateway warning that this problem is based on, if any."`
 }
 
 // Status says what is wrong.

@@ -154,10 +154,10 @@ func (m *Memory) UnmarshalBinary(data []byte) error {
 
 // View is a forecast as the admin API shows it. It is zero if prediction is off.
 type View struct {
-	State  string  `json:"state"`           // learning, active or suspended
-	Basis  string  `json:"basis,omitempty"` // hour_of_week or hour_of_day
-	Factor float64 `json:"factor,omitempty"`
-	Seats  int     `json:"seats,omitempty"`
+	State  string  `json:"state" doc:"The prediction's state: learning, active or suspended."`
+	Basis  string  `json:"basis,omitempty" doc:"The history that the prediction is based on: hour_of_week or hour_of_day."`
+	Factor float64 `json:"factor,omitempty" doc:"The predicted multiplier for an adaptive policy's limit."`
+	Seats  int     `json:"seats,omitempty" doc:"The predicted number of permits that a pool needs."`
 }
 
 // The states of a View.

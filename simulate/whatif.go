@@ -24,38 +24,38 @@ var ErrNoTraffic = errors.New("no requests were recorded for this policy in that
 
 // WhatIf compares a policy's limit with another on recorded traffic. docs/simulate.md describes the fields.
 type WhatIf struct {
-	Policy   string      `json:"policy"`
-	Requests int64       `json:"requests"`
-	Observed Refusals    `json:"observed"`
-	Now      Refusals    `json:"now"`
-	Then     Refusals    `json:"then"`
-	MorePerS float64     `json:"more_per_s"`
-	Pool     *PoolEffect `json:"pool,omitempty"`
-	Covered  Coverage    `json:"covered"`
-	StepS    int64       `json:"step_s"`
-	Keys     []KeyEffect `json:"keys"`
+	Policy   string      `json:"policy" doc:"The policy's name."`
+	Requests int64       `json:"requests" doc:"The number of requests that the result covers."`
+	Observed Refusals    `json:"observed" doc:"The requests that actually exceeded the limit."`
+	Now      Refusals    `json:"now" doc:"The result of the replay with the current settings."`
+	Then     Refusals    `json:"then" doc:"The result of the replay with the proposed settings."`
+	MorePerS float64     `json:"more_per_s" doc:"The largest change in allowed requests per second. A negative value means fewer requests."`
+	Pool     *PoolEffect `json:"pool,omitempty" doc:"The effect on the pool. Present only if the policy is enforced, its routes use one pool, and all keys were recorded."`
+	Covered  Coverage    `json:"covered" doc:"The traffic that the replay covers."`
+	StepS    int64       `json:"step_s" doc:"The length of each time step, in seconds."`
+	Keys     []KeyEffect `json:"keys" doc:"Up to 20 keys with the most rejections."`
 }
 
 // Refusals counts requests over a limit.
 type Refusals struct {
-	Refused int64 `json:"refused"`
+	Refused int64 `json:"refused" doc:"The number of requests over the limit."`
 }
 
 // PoolEffect is what another limit does to the pool behind it.
 type PoolEffect struct {
-	Name     string  `json:"name"`
-	MorePerS float64 `json:"more_per_s"`
-	Full     bool    `json:"full"`
+	Name     string  `json:"name" doc:"The pool's name."`
+	MorePerS float64 `json:"more_per_s" doc:"The largest change in allowed requests per second. A negative value means fewer requests."`
+	Full     bool    `json:"full" doc:"Whether the pool currently has queued requests."`
 }
 
 // Coverage says which traffic a WhatIf is about.
 type Coverage struct {
-	Seconds  int64    `json:"seconds"`
-	Gateways int      `json:"gateways"`
-	Keys     int      `json:"keys"`
-	KeyShare float64  `json:"key_share"`
-	Exact    bool     `json:"exact"`
-	Notes    []string `json:"notes"`
+	Seconds  int64    `json:"seconds" doc:"The length of the replayed period, in seconds."`
+	Gateways int      `json:"gateways" doc:"The number of gateways whose traffic was replayed."`
+	Keys     int      `json:"keys" doc:"The number of keys that were replayed."`
+	KeyShare float64  `json:"key_share" doc:"The fraction of all keys that the traffic recording covers, from 0 to 1."`
+	Exact    bool     `json:"exact" doc:"Whether the replay is exact rather than an estimate."`
+	Notes    []string `json:"notes" doc:"The reasons why the replay is not exact."`
 }
 
 // Lacks notes why the replay is not exact.
@@ -67,13 +67,13 @@ func (c *Coverage) Lacks(format string, args ...any) {
 
 // KeyEffect is what another limit does to one key.
 type KeyEffect struct {
-	Key         string    `json:"key"`
-	Limit       float64   `json:"limit"` // units a second; 0 for quotas and concurrency
-	Requests    int64     `json:"requests"`
-	RefusedNow  int64     `json:"refused_now"`
-	RefusedThen int64     `json:"refused_then"`
-	Asked       []float64 `json:"asked"` // units in each step
-	Passed      []float64 `json:"passed"`
+	Key         string    `json:"key" doc:"The key, with secret values hashed."`
+	Limit       float64   `json:"limit" doc:"The proposed limit, in units per second. 0 for quotas and concurrency limits."`
+	Requests    int64     `json:"requests" doc:"The number of requests made with this key."`
+	RefusedNow  int64     `json:"refused_now" doc:"The number of requests that the replay rejects with the current settings."`
+	RefusedThen int64     `json:"refused_then" doc:"The number of requests that the replay rejects with the proposed settings."`
+	Asked       []float64 `json:"asked" doc:"The units requested in each time step."`
+	Passed      []float64 `json:"passed" doc:"The units allowed in each time step with the proposed settings."`
 }
 
 // Try replays the excerpts of all gateways under p's numbers, and under limit and burst; 0 leaves a number out.

@@ -100,7 +100,7 @@ func TestFirstRun(t *testing.T) {
 		t.Skip("this machine has /etc/weir/config.yaml")
 	}
 	term := isolatedTerminal(t)
-	term.run("weir run -c config.yaml", 1, "there is no file")
+	term.run("weir run -c config.yaml", 1, "does not exist")
 	term.run("weir run -c ''", 1, "empty")
 	term.run("weir run -c - </dev/null", 1, "empty")
 	term.run("weir run --local-admin :8090", 2, "loopback")
@@ -169,7 +169,7 @@ func TestStatusCommand(t *testing.T) {
 	status := "weir status --admin " + w.addr("admin")
 	term.run(status, 0, "ready", "WEIR_TOKEN")
 	term.run(status+" --json", 0, `"ready": true`)
-	term.run(status+" --token wrong", 1, "not one of")
+	term.run(status+" --token wrong", 1, "does not match any entry")
 	term.run("weir reload --admin "+w.addr("admin"), 1, "--token")
 	term.run("weir status --json --admin "+freeAddr(t), 1, `"ready": false`)
 	for _, mark := range []string{`\xef\xbb\xbf`, `\xff\xfe`} {

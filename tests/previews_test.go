@@ -85,7 +85,7 @@ func TestPreviewThenChangeThenUndo(t *testing.T) {
 	}
 	w.expectCall(200, "GET silences", "", "[]")
 	w.expectCall(400, "PATCH customers/acme?unchanged_since=soon", "{}", "whole number")
-	w.expectCall(400, "DELETE customers/acme?dry_run=true", "", "no dry run")
+	w.expectCall(400, "DELETE customers/acme?dry_run=true", "", "does not support dry_run")
 }
 
 func TestAChangeSinceThePreviewIsKept(t *testing.T) {

@@ -33,10 +33,10 @@ type Query struct {
 
 // Report is the answer to a Query.
 type Report struct {
-	Quotas    []Quota  `json:"quotas"`  // the fullest first
-	Omitted   int      `json:"omitted"` // by Query.Limit
-	Routes    []Route  `json:"routes"`
-	Unreached []string `json:"unreached,omitempty"` // gateways whose last known counts stand in
+	Quotas    []Quota  `json:"quotas" doc:"The quota forecasts, starting with the quota that is closest to its limit."`
+	Omitted   int      `json:"omitted" doc:"The number of quota forecasts left out because of the limit parameter."`
+	Routes    []Route  `json:"routes" doc:"The demand forecast for each route."`
+	Unreached []string `json:"unreached,omitempty" doc:"The gateways that did not respond. Their last known counts are used instead."`
 }
 
 // history is what a gateway has learned about quotas. It is safe for concurrent use.

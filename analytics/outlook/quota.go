@@ -21,26 +21,26 @@ const (
 
 // Quota is the forecast for one key of one quota. Its times are in the quota's zone.
 type Quota struct {
-	Policy    string    `json:"policy"`
-	Key       string    `json:"key"`
-	Override  string    `json:"override,omitempty"`
-	Node      string    `json:"node,omitempty"` // only with scope: local
-	Summary   string    `json:"summary"`
-	Limit     int64     `json:"limit"`
-	Used      int64     `json:"used"`
-	AsOf      time.Time `json:"as_of"`
-	Resets    time.Time `json:"resets,omitzero"` // zero if the quota never renews; the forecast then covers 30 days
-	Exhausted bool      `json:"exhausted"`
-	Chance    float64   `json:"chance"` // of running out before Resets
+	Policy    string    `json:"policy" doc:"The policy's name."`
+	Key       string    `json:"key" doc:"The key that the forecast is for."`
+	Override  string    `json:"override,omitempty" doc:"The policy override that applies to the key, if any."`
+	Node      string    `json:"node,omitempty" doc:"The gateway that tracks this quota. Present only if the policy's scope is local."`
+	Summary   string    `json:"summary" doc:"The forecast as a sentence."`
+	Limit     int64     `json:"limit" doc:"The quota's limit, in units."`
+	Used      int64     `json:"used" doc:"The units used so far in the current period."`
+	AsOf      time.Time `json:"as_of" doc:"When usage was last read."`
+	Resets    time.Time `json:"resets,omitzero" doc:"When the quota resets. Omitted if it never renews, in which case the forecast covers 30 days."`
+	Exhausted bool      `json:"exhausted" doc:"Whether the quota is already used up."`
+	Chance    float64   `json:"chance" doc:"The probability that the quota runs out within the forecast period, from 0 to 1."`
 
 	// When it has run out with a chance of 50, 10 and 90 %; nil if that is not before Resets.
-	RunsOut *time.Time `json:"runs_out"`
-	Early   *time.Time `json:"runs_out_early"`
-	Late    *time.Time `json:"runs_out_late"`
+	RunsOut *time.Time `json:"runs_out" doc:"When the chance of running out reaches 50%. Null if that is beyond the forecast period or the quota is used up."`
+	Early   *time.Time `json:"runs_out_early" doc:"When the chance of running out reaches 10%. Null if that is beyond the forecast period or the quota is used up."`
+	Late    *time.Time `json:"runs_out_late" doc:"When the chance of running out reaches 90%. Null if that is beyond the forecast period or the quota is used up."`
 
-	Demand  Range   `json:"demand"` // of the whole period
-	Basis   string  `json:"basis"`  // pace or pattern
-	Watched float64 `json:"hours_watched"`
+	Demand  Range   `json:"demand" doc:"The expected demand for the whole period, including units already used."`
+	Basis   string  `json:"basis" doc:"The forecast method: pace (the recent rate) or pattern (the learned traffic pattern)."`
+	Watched float64 `json:"hours_watched" doc:"How long the key has been tracked, in hours."`
 }
 
 // Current reports whether the forecast's period is still running.
@@ -48,9 +48,9 @@ func (q Quota) Current(now time.Time) bool { return q.Resets.IsZero() || now.Bef
 
 // Range is an expected amount, and bounds that hold the real one 9 times in 10.
 type Range struct {
-	Expected float64 `json:"expected"`
-	Low      float64 `json:"low"`
-	High     float64 `json:"high"`
+	Expected float64 `json:"expected" doc:"The expected demand, in units for a quota or requests for a route."`
+	Low      float64 `json:"low" doc:"The lower bound of the 90% prediction interval."`
+	High     float64 `json:"high" doc:"The upper bound of the 90% prediction interval."`
 }
 
 func newRange(mid, low, high float64) Range {

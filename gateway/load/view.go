@@ -10,30 +10,30 @@ import (
 
 // View is the load and its consequences as the admin API shows them.
 type View struct {
-	Known    bool                  `json:"known"` // some signal is read; false if nothing depends on load
-	Level    float64               `json:"level"` // the worst of all; 1 is full
-	Worst    string                `json:"worst,omitempty"`
-	Pool     string                `json:"worst_pool,omitempty"` // where Worst was measured; empty for the gateway itself
-	Signals  map[string]SignalView `json:"signals,omitempty"`    // for pool signals, the worst pool's
-	Peers    int                   `json:"peers_heard"`
-	Shed     map[string]ShedView   `json:"shed,omitempty"` // for the gateway's load; each queue shows its own
-	Degraded []string              `json:"degraded"`
+	Known    bool                  `json:"known" doc:"Whether any load signal is being measured. False if no feature depends on load."`
+	Level    float64               `json:"level" doc:"The highest load of any signal, where 1 means full capacity."`
+	Worst    string                `json:"worst,omitempty" doc:"The name of the signal with the highest load."`
+	Pool     string                `json:"worst_pool,omitempty" doc:"The pool with the highest load. Omitted if the highest load is on the gateway itself."`
+	Signals  map[string]SignalView `json:"signals,omitempty" doc:"The load signals, by name. Pool signals show the pool with the highest load."`
+	Peers    int                   `json:"peers_heard" doc:"The number of other gateways that recently reported their load."`
+	Shed     map[string]ShedView   `json:"shed,omitempty" doc:"Load shedding by priority. Probabilities reflect only the gateway's load, while counts cover all pools."`
+	Degraded []string              `json:"degraded" doc:"The features that are currently turned off because of load, such as mirror or retries."`
 
-	Unreported map[string]string `json:"unreported,omitempty"` // by pool: why its responses give no value for the endpoints signal
+	Unreported map[string]string `json:"unreported,omitempty" doc:"Why endpoints are not reporting their load, by pool."`
 }
 
 // SignalView is one load signal.
 type SignalView struct {
-	Value float64 `json:"value"` // share, seconds of queue_delay, requests of inflight, or bytes per second of network
-	Load  float64 `json:"load"`  // Value as a share of its limit
-	Known bool    `json:"known"`
-	Error string  `json:"error,omitempty"`
+	Value float64 `json:"value" doc:"The measured value: seconds for queue_delay, requests for inflight, bytes per second for network, otherwise a fraction."`
+	Load  float64 `json:"load" doc:"The measured value as a fraction of its limit, where 1 means full capacity."`
+	Known bool    `json:"known" doc:"Whether the signal has a current measurement."`
+	Error string  `json:"error,omitempty" doc:"Why the signal could not be measured."`
 }
 
 // ShedView is how much of one priority is shed.
 type ShedView struct {
-	Probability float64 `json:"probability"`
-	Requests    uint64  `json:"requests"`
+	Probability float64 `json:"probability" doc:"The probability that a request with this priority is shed, from 0 to 1."`
+	Requests    uint64  `json:"requests" doc:"The number of requests with this priority that have been shed."`
 }
 
 // View returns the load at the last tick.

@@ -22,26 +22,26 @@ const (
 
 // Activity is the recent traffic of one key at one policy.
 type Activity struct {
-	Key          string    `json:"key"` // with secrets hashed
-	Policy       string    `json:"policy"`
-	Level        int       `json:"level"`
-	Mode         string    `json:"mode"`
-	Action       string    `json:"action"`
-	Algorithm    string    `json:"algorithm"`
-	Scope        string    `json:"scope"`
-	Limit        int64     `json:"limit"`
-	Window       string    `json:"window,omitempty"`
-	Burst        int64     `json:"burst"`
-	Remaining    Remainder `json:"remaining"`
-	ResetAfterMS int64     `json:"reset_after_ms"`
-	Allowed      uint64    `json:"allowed"`
-	Refused      uint64    `json:"refused"`
-	Rate1m       Rates     `json:"rate_1m"`
-	Rate1h       Rates     `json:"rate_1h"`  // a moving average
-	Spent1m      float64   `json:"spent_1m"` // units a second
-	LimitedSince time.Time `json:"limited_since,omitzero"`
+	Key          string    `json:"key" doc:"The key, with secret values hashed."`
+	Policy       string    `json:"policy" doc:"The policy's name."`
+	Level        int       `json:"level" doc:"The policy's depth in its hierarchy. 0 means it has no parent."`
+	Mode         string    `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Action       string    `json:"action" doc:"What the policy does with requests over the limit: reject, queue or tag."`
+	Algorithm    string    `json:"algorithm" doc:"The policy's algorithm, such as token_bucket or quota."`
+	Scope        string    `json:"scope" doc:"The policy's scope: local, cluster or strict."`
+	Limit        int64     `json:"limit" doc:"The limit that applies to the key, in units."`
+	Window       string    `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
+	Burst        int64     `json:"burst" doc:"The burst size, in units."`
+	Remaining    Remainder `json:"remaining" doc:"The units remaining, or null if unknown."`
+	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	Allowed      uint64    `json:"allowed" doc:"The number of requests allowed since the key's bucket was created."`
+	Refused      uint64    `json:"refused" doc:"The number of requests over the limit since the key's bucket was created."`
+	Rate1m       Rates     `json:"rate_1m" doc:"The request rates over the last minute."`
+	Rate1h       Rates     `json:"rate_1h" doc:"The request rates over the last hour, as a moving average."`
+	Spent1m      float64   `json:"spent_1m" doc:"The units used per second over the last minute."`
+	LimitedSince time.Time `json:"limited_since,omitzero" doc:"When the key started being limited. Omitted if it is not being limited."`
 
-	WrongCredentials bool `json:"wrong_credentials,omitempty"` // the key is an address, and the policy is auth.failures or auth.guesses
+	WrongCredentials bool `json:"wrong_credentials,omitempty" doc:"Whether the key is a client address that auth.failures or auth.guesses tracks for failed authentication."`
 
 	Bucket    quota.Bucket `json:"-"`
 	Cost      float64      `json:"-"` // of a request, on average

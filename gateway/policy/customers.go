@@ -12,18 +12,18 @@ import (
 
 // CustomerLimit is what one policy allows a customer.
 type CustomerLimit struct {
-	Policy       string    `json:"policy"`
-	Limit        int64     `json:"limit"` // -1: unlimited
-	Burst        int64     `json:"burst"`
-	Window       string    `json:"window,omitempty"`
-	From         string    `json:"from"`           // policy, plan, customer or override
-	Until        time.Time `json:"until,omitzero"` // when the customer's own limit ends
-	Scope        string    `json:"scope"`          // with local, Remaining is this gateway's
-	Per          []string  `json:"per,omitempty"`  // the dimensions, if the policy has no single count for the customer
-	Remaining    Remainder `json:"remaining"`      // null if unlimited, with Per, or while Redis does not answer
-	ResetAfterMS int64     `json:"reset_after_ms"` // -1: when other requests end; -2: never
+	Policy       string    `json:"policy" doc:"The policy's name."`
+	Limit        int64     `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
+	Burst        int64     `json:"burst" doc:"The burst size, in units. -1 means unlimited."`
+	Window       string    `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
+	From         string    `json:"from" doc:"Where the limit comes from: policy, plan, customer or override."`
+	Until        time.Time `json:"until,omitzero" doc:"When the custom limit expires, if it has an expiry."`
+	Scope        string    `json:"scope" doc:"The policy's scope: local, cluster or strict. If it is local, the remaining units are for this gateway only."`
+	Per          []string  `json:"per,omitempty" doc:"The policy's dimensions. Present only if the policy does not keep a single count per customer."`
+	Remaining    Remainder `json:"remaining" doc:"The units remaining. Null if there is no limit, there is no single count per customer, or Redis is unavailable."`
+	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
 
-	ToppedUp int64 `json:"topped_up,omitempty"` // This part of Limit comes from top-ups.
+	ToppedUp int64 `json:"topped_up,omitempty" doc:"The number of units in the limit that come from top-ups."`
 }
 
 // CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and

@@ -14,29 +14,29 @@ const shownTenants = 8
 
 // FleetView is the permits and the queue that the gateways of a cluster share for one pool.
 type FleetView struct {
-	Coordinator string         `json:"coordinator"` // the gateway that hands out the permits
-	Gateways    int            `json:"gateways"`    // that share them
-	Limit       int            `json:"limit"`
-	InFlight    int            `json:"in_flight"`
-	Waiting     int            `json:"waiting"`
-	Depth       map[string]int `json:"waiting_by_priority"`
-	DelayMS     float64        `json:"delay_ms"`           // the shortest recent wait
-	Problems    []string       `json:"problems,omitempty"` // why some gateways don't share the permits, and what to do
-	Upgrading   []string       `json:"-"`                  // those of Problems that are about an older version
+	Coordinator string         `json:"coordinator" doc:"The gateway that distributes the permits."`
+	Gateways    int            `json:"gateways" doc:"The number of gateways that share the permits."`
+	Limit       int            `json:"limit" doc:"The concurrency limit for the whole fleet."`
+	InFlight    int            `json:"in_flight" doc:"The number of permits in use across the fleet."`
+	Waiting     int            `json:"waiting" doc:"The number of queued requests across the fleet."`
+	Depth       map[string]int `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
+	DelayMS     float64        `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
+	Problems    []string       `json:"problems,omitempty" doc:"Why some gateways are not sharing permits, and how to fix it."`
+	Upgrading   []string       `json:"-"` // those of Problems that are about an older version
 }
 
 // TenantView is the recent work of one value of queue.by.
 type TenantView struct {
-	Name    string  `json:"name"`    // a secret value is shown as its hash; empty for requests without a value
-	Share   float64 `json:"share"`   // of the time for which the pool's permits were held, from 0 to 1
-	Permits float64 `json:"permits"` // held on average
-	Flow    uint64  `json:"-"`       // the same at all gateways, which the hash of a secret value may not be
+	Name    string  `json:"name" doc:"The tenant's value for queue.by, hashed if it is secret. Empty for requests without a value."`
+	Share   float64 `json:"share" doc:"The tenant's fraction of the pool's recent permit usage, from 0 to 1."`
+	Permits float64 `json:"permits" doc:"The average number of permits that the tenant recently used."`
+	Flow    uint64  `json:"-"` // the same at all gateways, which the hash of a secret value may not be
 }
 
 // ExplainedWork is how the pool's work is divided, and where the request's tenant stands.
 type ExplainedWork struct {
-	Tenant  string       `json:"tenant"`            // the request's value of queue.by, as Tenants shows it
-	Tenants []TenantView `json:"tenants,omitempty"` // as in QueueView
+	Tenant  string       `json:"tenant" doc:"The request's value for queue.by, as it appears in the list of tenants."`
+	Tenants []TenantView `json:"tenants,omitempty" doc:"Up to 8 of the pool's tenants, busiest first."`
 }
 
 // addSharing adds to v who shares the pool: the tenants, and the other gateways.

@@ -19,7 +19,7 @@ var (
 	TestAlert = endpoint[ReceiverQuery, []alerts.TestResult](Spec{
 		Pattern: "POST /api/v1/alerts/test",
 		Role:    Admin,
-		Summary: "Send a test message",
+		Summary: "Send a test notification to alert receivers",
 	})
 
 	ListSilences = endpoint[None, []alerts.Silence](Spec{
@@ -31,7 +31,7 @@ var (
 	CreateSilence = endpoint[NewSilence, alerts.Silence](Spec{
 		Pattern:  "POST /api/v1/silences",
 		Role:     Admin,
-		Summary:  "Silence matching alerts for a while",
+		Summary:  "Temporarily silence matching alerts",
 		Audit:    "silence",
 		Statuses: []int{http.StatusCreated},
 	})
@@ -39,14 +39,14 @@ var (
 	DeleteSilence = endpoint[IDPath, Deleted](Spec{
 		Pattern: "DELETE /api/v1/silences/{id}",
 		Role:    Admin,
-		Summary: "End a silence",
+		Summary: "Delete a silence",
 		Audit:   "unsilence",
 	})
 )
 
 // ReceiverQuery names an alert receiver.
 type ReceiverQuery struct {
-	Receiver string `query:"receiver" doc:"Default: all receivers."`
+	Receiver string `query:"receiver" doc:"The name of the receiver to test. Defaults to all receivers."`
 }
 
 // NewSilence asks for a silence.
@@ -70,7 +70,7 @@ func (n *NewSilence) validate(c *Call) (err error) {
 
 // IDPath names a silence or an anomaly.
 type IDPath struct {
-	ID string `path:"id"`
+	ID string `path:"id" doc:"The resource's ID, as returned by the corresponding list operation."`
 }
 
 func (p *IDPath) validate(c *Call) error {
@@ -80,5 +80,5 @@ func (p *IDPath) validate(c *Call) error {
 
 // Deleted is the response to the end of a silence.
 type Deleted struct {
-	Deleted string `json:"deleted"`
+	Deleted string `json:"deleted" doc:"The ID of the deleted silence."`
 }

@@ -15,7 +15,7 @@ var (
 	AmendSwitch = endpoint[SwitchAmendment, *overlay.Result](Spec{
 		Pattern: "PATCH /api/v1/switches/{name}",
 		Role:    Admin,
-		Summary: "Change a switch's state or share",
+		Summary: "Change a feature flag's state or rollout percentage",
 		Audit:   "change switch",
 		Headers: revisionHeaders,
 	})

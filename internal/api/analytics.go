@@ -17,13 +17,13 @@ var (
 	ListAnomalies = endpoint[AnomaliesQuery, analytics.Report](Spec{
 		Pattern: "GET /api/v1/anomalies",
 		Role:    Viewer,
-		Summary: "List what is unusual in the fleet",
+		Summary: "List traffic anomalies in the fleet",
 	})
 
 	GetAnomaly = endpoint[IDPath, analytics.Chart](Spec{
 		Pattern: "GET /api/v1/anomalies/{id}",
 		Role:    Viewer,
-		Summary: "Show an anomaly with its series by the hour, beside what is usual",
+		Summary: "Show an anomaly with its hourly values and baseline",
 	})
 
 	MarkAnomaly = endpoint[IDPath, None](Spec{
@@ -36,7 +36,7 @@ var (
 	UnmarkAnomaly = endpoint[IDPath, None](Spec{
 		Pattern: "DELETE /api/v1/anomalies/{id}/wrong",
 		Role:    Admin,
-		Summary: "Remove an anomaly's mark as a false alarm",
+		Summary: "Unmark an anomaly as a false alarm",
 		Audit:   "unmark anomaly",
 	})
 
@@ -49,7 +49,7 @@ var (
 	AnnounceEvent = endpoint[PlannedEvent, None](Spec{
 		Pattern: "PUT /api/v1/planned-events/{name}",
 		Role:    Admin,
-		Summary: "Announce an event that explains anomalies",
+		Summary: "Create or replace a planned event to suppress expected anomalies",
 		Audit:   "announce event",
 		MaxBody: maxNote,
 	})
@@ -64,27 +64,27 @@ var (
 	StepReplay = endpoint[None, None](Spec{
 		Pattern: "POST /api/v1/analytics/step",
 		Role:    Admin,
-		Summary: "Advance the replay clock, which only tests use",
+		Summary: "Advance the replay clock (for tests only)",
 		Lenient: true,
 	})
 
 	GetForecast = endpoint[ForecastQuery, outlook.Report](Spec{
 		Pattern: "GET /api/v1/forecast",
 		Role:    Viewer,
-		Summary: "Forecast quotas and routes",
+		Summary: "Forecast quota usage and route traffic",
 	})
 
 	Simulate = endpoint[Simulation, *simulate.WhatIf](Spec{
 		Pattern: "POST /api/v1/policies/{name}/simulate",
 		Role:    Viewer,
-		Summary: "Try another limit on a policy's recent traffic",
+		Summary: "Simulate a different limit on a policy's recent traffic",
 	})
 )
 
 // AnomaliesQuery selects anomalies.
 type AnomaliesQuery struct {
-	Status []string `query:"status" doc:"open, ended, planned, wrong or all; several with commas. Default: open and ended."`
-	Limit  Limit    `query:"limit" default:"1000"`
+	Status []string `query:"status" doc:"A comma-separated list of statuses to return: open, ended, planned, wrong or all. Defaults to open and ended."`
+	Limit  Limit    `query:"limit" default:"1000" doc:"The maximum number of anomalies to return."`
 }
 
 func (q *AnomaliesQuery) validate(*Call) error {
@@ -110,7 +110,7 @@ func (q AnomaliesQuery) Select(report analytics.Report) analytics.Report {
 
 // EventPath names a planned event.
 type EventPath struct {
-	Name string `path:"name"`
+	Name string `path:"name" doc:"The planned event's name: 1 to 64 letters, digits, dots, dashes or underscores."`
 }
 
 func (p *EventPath) validate(c *Call) error {
@@ -127,25 +127,25 @@ type PlannedEvent struct {
 func (p *PlannedEvent) parseBody(body []byte) error {
 	p.Body.Name = p.Name
 	if err := decodeJSON(body, &p.Body); err != nil {
-		return BadRequest(malformed+" Times are written like 2026-12-24T00:00:00Z.", place(body, err))
+		return BadRequest(malformed+" Timestamps must be in RFC 3339 format, such as 2026-12-24T00:00:00Z.", place(body, err))
 	}
 	if p.Body.Name != p.Name {
-		return BadRequest("The name in the body differs from the one in the path; leave it out.")
+		return BadRequest("The name in the body does not match the name in the path. Remove it from the body.")
 	}
 	return nil
 }
 
 // ForecastQuery selects forecasts. Empty names match everything.
 type ForecastQuery struct {
-	Policy string `query:"policy"`
-	Key    string `query:"key"`
-	Route  string `query:"route"`
-	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"Of quotas."`
+	Policy string `query:"policy" doc:"Return only the quota forecasts for this policy."`
+	Key    string `query:"key" doc:"Return only the quota forecasts for this key."`
+	Route  string `query:"route" doc:"Return only the demand forecast for this route."`
+	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of quota forecasts to return."`
 }
 
 // Simulation asks what another limit would have done.
 type Simulation struct {
-	Policy string    `path:"name"`
+	Policy string    `path:"name" doc:"The policy's name."`
 	Body   NewLimits `body:"json"`
 
 	// The server fills these in. A limit or burst of 0 was not given.
@@ -155,9 +155,9 @@ type Simulation struct {
 
 // NewLimits are the values to try. Minutes is how much traffic to replay, by default 60.
 type NewLimits struct {
-	Limit   *int64 `json:"limit,omitempty"`
-	Burst   *int64 `json:"burst,omitempty"`
-	Minutes *int64 `json:"minutes,omitempty"`
+	Limit   *int64 `json:"limit,omitempty" doc:"The limit to simulate, from 1 to 10^15 units. Defaults to the current limit."`
+	Burst   *int64 `json:"burst,omitempty" doc:"The burst size to simulate, from 1 to 10^15 units. Defaults to the current burst, or to the new limit if the current burst equals the current limit."`
+	Minutes *int64 `json:"minutes,omitempty" doc:"The number of minutes of recent traffic to replay, from 1 to 60. Defaults to 60."`
 }
 
 func (s *Simulation) validate(*Call) (err error) {

@@ -14,21 +14,21 @@ var (
 		Pattern:      "GET /api/v1/api-keys",
 		Role:         Viewer,
 		ForRegistrar: true,
-		Summary:      "List API keys, by id",
+		Summary:      "List API keys, sorted by ID",
 	})
 
 	GetAPIKey = endpoint[APIKeyPath, APIKey](Spec{
 		Pattern:      "GET /api/v1/api-keys/{key}",
 		Role:         Viewer,
 		ForRegistrar: true,
-		Summary:      "Show the API key with that id",
+		Summary:      "Show an API key",
 	})
 
 	CreateAPIKey = endpoint[APIKeyCreation, IssuedKey](Spec{
 		Pattern:      "POST /api/v1/api-keys",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Create an API key, and show it once",
+		Summary:      "Create an API key; the secret is returned only once",
 		Audit:        "create api-key",
 		Statuses:     []int{http.StatusCreated},
 		Headers:      revisionHeaders,
@@ -38,7 +38,7 @@ var (
 		Pattern:      "POST /api/v1/api-keys/{key}/revoke",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Revoke the API key with that id",
+		Summary:      "Revoke an API key",
 		Audit:        "revoke api-key",
 		Headers:      revisionHeaders,
 	})
@@ -47,7 +47,7 @@ var (
 		Pattern:      "POST /api/v1/api-keys/{key}/rotate",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Replace the API key with that id; it works on for an overlap",
+		Summary:      "Rotate an API key; the old key stays valid during an overlap period",
 		Audit:        "rotate api-key",
 		Statuses:     []int{http.StatusCreated},
 		Headers:      revisionHeaders,
@@ -57,7 +57,7 @@ var (
 		Pattern:      "POST /api/v1/api-keys/import",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Import keys or their SHA-256 hashes from CSV, and create their customers",
+		Summary:      "Import API keys or their SHA-256 hashes from CSV, and create their customers",
 		Audit:        "import api-keys",
 		Headers:      revisionHeaders,
 		MaxBody:      MaxKeyTable,
@@ -76,15 +76,15 @@ const (
 
 // APIKeysQuery selects keys.
 type APIKeysQuery struct {
-	Customer string `query:"customer" doc:"Only the keys of this customer."`
-	Search   string `query:"search" doc:"A part of the key's id, its name or its customer's, in any letter case."`
-	State    string `query:"state" default:"all" enum:"all,active,expired,revoked"`
+	Customer string `query:"customer" doc:"Return only this customer's API keys."`
+	Search   string `query:"search" doc:"Return only API keys whose ID, name or customer name contains this text, ignoring case."`
+	State    string `query:"state" default:"all" enum:"all,active,expired,revoked" doc:"Return only API keys in this state."`
 	Paging
 }
 
 // APIKeyPath names a key by its id. Logs leave out a parameter called key, because a caller may send the key itself by mistake.
 type APIKeyPath struct {
-	ID string `path:"key"`
+	ID string `path:"key" doc:"The API key's ID, not the secret key itself."`
 }
 
 // APIKeyCreation asks for a key.
@@ -94,10 +94,10 @@ type APIKeyCreation struct {
 
 // NewAPIKey describes a key to create.
 type NewAPIKey struct {
-	Customer string   `json:"customer"`
-	Name     string   `json:"name,omitempty"`
-	Scopes   []string `json:"scopes,omitempty"`
-	Expires  string   `json:"expires,omitempty"` // a date or time in usage.timezone, or a duration such as 90d
+	Customer string   `json:"customer" doc:"The customer that owns the API key."`
+	Name     string   `json:"name,omitempty" doc:"A descriptive name for the API key."`
+	Scopes   []string `json:"scopes,omitempty" doc:"The scopes granted to the API key."`
+	Expires  string   `json:"expires,omitempty" doc:"When the API key expires: a date or time in usage.timezone, or a duration such as 90d. Defaults to no expiry."`
 }
 
 // APIKeyRevocation asks to revoke a key.
@@ -108,13 +108,13 @@ type APIKeyRevocation struct {
 
 // Revocation restricts a revocation.
 type Revocation struct {
-	Customer NonEmpty `json:"customer,omitempty"` // Another customer's key gets 404.
+	Customer NonEmpty `json:"customer,omitempty" doc:"The expected owner of the API key. If the key belongs to another customer, the request fails with 404."`
 }
 
 // validate refuses an owner in the query, where it would protect nothing.
 func (*APIKeyPath) validate(c *Call) error {
 	if c.Write != nil && c.r.URL.Query().Has("customer") {
-		return BadRequest(`Name the key's owner in the body: {"customer": "NAME"}.`)
+		return BadRequest(`Specify the API key's owner in the request body instead of the query string: {"customer": "NAME"}.`)
 	}
 	return nil
 }
@@ -127,76 +127,76 @@ type APIKeyRotation struct {
 
 // Rotation says how long two keys work. Each is a date or time in usage.timezone, or a duration.
 type Rotation struct {
-	Overlap string `json:"overlap,omitempty"` // of the old key; default: 24h; 0 revokes it
-	Expires string `json:"expires,omitempty"` // of the new key, or never; default: when the old one would have ended
+	Overlap string `json:"overlap,omitempty" doc:"How long the old key stays valid: a duration, or a date or time in usage.timezone. Defaults to 24h. 0 revokes it immediately."`
+	Expires string `json:"expires,omitempty" doc:"When the new key expires: a date or time in usage.timezone, a duration, or never. Defaults to the old key's original expiry."`
 
-	Customer NonEmpty `json:"customer,omitempty"` // Another customer's key gets 404.
+	Customer NonEmpty `json:"customer,omitempty" doc:"The expected owner of the API key. If the key belongs to another customer, the request fails with 404."`
 }
 
 // APIKeyImport is a table of keys.
 type APIKeyImport struct {
-	Plan   string `query:"plan" doc:"The plan of new customers whose rows name none."`
-	DryRun bool   `query:"dry_run" doc:"Checks the table, and imports nothing."`
-	Body   []byte `body:"text" doc:"CSV with the columns customer, key or sha256, and optionally plan, name, scopes, expires and disabled."`
+	Plan   string `query:"plan" doc:"The plan for new customers whose rows don't specify one."`
+	DryRun bool   `query:"dry_run" doc:"Validate the CSV file without importing it."`
+	Body   []byte `body:"text" doc:"A CSV file with a customer column and a key or sha256 column. Optional columns are plan, name, scopes, expires and disabled."`
 
-	Columns       []string `query:"column" doc:"HEADING=ROLE or NUMBER=ROLE says what a column means, such as owner=customer or state=ignore; repeat it for more."`
-	Update        bool     `query:"update" doc:"Applies the table's plans, scopes, names and earlier expiries, and revokes the keys that it disables."`
-	Extend        bool     `query:"extend" doc:"Applies the table's later expiries, also to expired keys. Revoked and rotated keys stay as they are."`
-	RevokeMissing bool     `query:"revoke_missing" doc:"Revokes the keys of all earlier imports that the table lacks."`
+	Columns       []string `query:"column" doc:"A column mapping in the form HEADING=ROLE or NUMBER=ROLE, such as owner=customer or state=ignore. Can be repeated."`
+	Update        bool     `query:"update" doc:"Apply the plans, scopes, names and earlier expiry dates in the CSV file, and revoke keys that it marks as disabled."`
+	Extend        bool     `query:"extend" doc:"Apply later expiry dates from the CSV file, even to expired keys. Revoked and rotated keys are not changed."`
+	RevokeMissing bool     `query:"revoke_missing" doc:"Revoke all previously imported keys that are not in the CSV file."`
 }
 
 // APIKey describes a key.
 type APIKey struct {
-	ID         string    `json:"id"`
-	Customer   string    `json:"customer"`
-	Name       string    `json:"name,omitempty"`
-	Scopes     []string  `json:"scopes,omitempty"`
-	State      string    `json:"state"` // active, expired or revoked
-	Created    time.Time `json:"created,omitzero"`
-	Expires    time.Time `json:"expires,omitzero"`
-	Revoked    time.Time `json:"revoked,omitzero"`
-	LastUsed   time.Time `json:"last_used,omitzero"` // at any gateway
-	ReplacedBy string    `json:"replaced_by,omitempty"`
-	Source     string    `json:"source"` // api, import or file
-	Warnings   []string  `json:"warnings,omitempty"`
+	ID         string    `json:"id" doc:"The API key's ID, which is not secret."`
+	Customer   string    `json:"customer" doc:"The customer that owns the API key."`
+	Name       string    `json:"name,omitempty" doc:"A descriptive name for the API key."`
+	Scopes     []string  `json:"scopes,omitempty" doc:"The scopes granted to the API key."`
+	State      string    `json:"state" doc:"The API key's state: active, expired or revoked."`
+	Created    time.Time `json:"created,omitzero" doc:"When the API key was created, if known."`
+	Expires    time.Time `json:"expires,omitzero" doc:"When the API key expires. Omitted if it never expires."`
+	Revoked    time.Time `json:"revoked,omitzero" doc:"When the API key was revoked, if it has been."`
+	LastUsed   time.Time `json:"last_used,omitzero" doc:"When the API key was last used on any gateway. Omitted if no use has been recorded."`
+	ReplacedBy string    `json:"replaced_by,omitempty" doc:"The ID of the replacement key, if this key was rotated."`
+	Source     string    `json:"source" doc:"Where the API key comes from: api, import or file."`
+	Warnings   []string  `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
 
 // APIKeyPage is a part of the list of keys.
 type APIKeyPage struct {
-	Keys     []APIKey `json:"keys"`
-	Next     string   `json:"next,omitempty"` // absent on the last page
-	Warnings []string `json:"warnings,omitempty"`
+	Keys     []APIKey `json:"keys" doc:"The API keys on this page, sorted by ID."`
+	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Pass it in the after parameter. Omitted on the last page."`
+	Warnings []string `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
 
 // IssuedKey is a key that was just made.
 type IssuedKey struct {
-	Key string `json:"key"` // the secret, which no gateway keeps
+	Key string `json:"key" doc:"The secret API key. It is returned only once and can't be retrieved later."`
 	APIKey
-	Replaces *APIKey `json:"replaces,omitempty"`
+	Replaces *APIKey `json:"replaces,omitempty" doc:"The API key that this key replaces. Present only after a rotation."`
 }
 
 // ImportedKeys says what an import did, or would do.
 type ImportedKeys struct {
-	Keys      int      `json:"keys"`      // added
-	Customers int      `json:"customers"` // created
-	Known     int      `json:"known"`     // keys that were there already
-	Warnings  []string `json:"warnings,omitempty"`
+	Keys      int      `json:"keys" doc:"The number of API keys added."`
+	Customers int      `json:"customers" doc:"The number of customers created."`
+	Known     int      `json:"known" doc:"The number of API keys that already existed."`
+	Warnings  []string `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 
-	Differing   int                  `json:"differing,omitempty"`   // differences between the table and what was stored
-	Applied     int                  `json:"applied,omitempty"`     // those of them that the import applies
-	Differences []KeyTableDifference `json:"differences,omitempty"` // the first 1,000
+	Differing   int                  `json:"differing,omitempty" doc:"The number of differences between the CSV file and the stored data."`
+	Applied     int                  `json:"applied,omitempty" doc:"The number of differences that the import applies."`
+	Differences []KeyTableDifference `json:"differences,omitempty" doc:"The first 1,000 differences between the CSV file and the stored data."`
 }
 
 // KeyTableDifference is a value of a stored key or customer that an imported table contradicts.
 type KeyTableDifference struct {
-	Line     int    `json:"line,omitempty"`
-	KeyID    string `json:"key_id,omitempty"`
-	Customer string `json:"customer"`
-	Field    string `json:"field"` // state, expires, scopes, name or plan
-	Stored   string `json:"stored"`
-	Table    string `json:"table"`
-	Needs    string `json:"needs,omitempty"` // update, extend or revoke_missing; absent if no import applies it
-	Applied  bool   `json:"applied"`
+	Line     int    `json:"line,omitempty" doc:"The line number in the CSV file, if the difference has one."`
+	KeyID    string `json:"key_id,omitempty" doc:"The ID of the affected API key, if any."`
+	Customer string `json:"customer" doc:"The customer's name."`
+	Field    string `json:"field" doc:"The field that differs: state, expires, scopes, name or plan."`
+	Stored   string `json:"stored" doc:"The value that was stored before the import."`
+	Table    string `json:"table" doc:"The value in the CSV file."`
+	Needs    string `json:"needs,omitempty" doc:"The parameter that applies this difference: update, extend or revoke_missing. Omitted if an import can't apply it."`
+	Applied  bool   `json:"applied" doc:"Whether the import applies this difference."`
 }
 
 func (k *APIKey) warnings() *[]string { return &k.Warnings }

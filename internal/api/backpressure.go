@@ -12,7 +12,7 @@ var (
 	SetBackpressure = endpoint[BackpressureKeys, Backpressure](Spec{
 		Pattern: "POST /api/v1/backpressure",
 		Role:    Admin,
-		Summary: "Set backpressure keys over those of the file",
+		Summary: "Override the backpressure settings in the configuration file",
 		Audit:   "set backpressure",
 		Headers: etagHeaders,
 	})
@@ -20,7 +20,7 @@ var (
 	DropBackpressure = endpoint[Condition, Backpressure](Spec{
 		Pattern: "DELETE /api/v1/backpressure",
 		Role:    Admin,
-		Summary: "Return to the backpressure settings of the file",
+		Summary: "Revert to the backpressure settings in the configuration file",
 		Audit:   "drop backpressure",
 		Headers: etagHeaders,
 		Lenient: true,
@@ -30,7 +30,7 @@ var (
 // BackpressureKeys are keys of the backpressure section.
 type BackpressureKeys struct {
 	Condition
-	Body []byte `body:"text" doc:"Keys of the section, as in the configuration file."`
+	Body []byte `body:"text" doc:"The backpressure settings to override, with the same keys as in the configuration file."`
 }
 
 // BackpressureSettings serves the backpressure section. View is Backpressure, except for a caller's admin.Controller.

@@ -16,13 +16,13 @@ var (
 	ListBlocks = endpoint[None, []blocklist.View](Spec{
 		Pattern: "GET /api/v1/blocks",
 		Role:    Viewer,
-		Summary: "List the blocks that have not ended, the newest first",
+		Summary: "List active blocks, newest first",
 	})
 
 	CreateBlock = endpoint[NewBlock, blocklist.View](Spec{
 		Pattern:  "POST /api/v1/blocks",
 		Role:     Admin,
-		Summary:  "Block an address range or a dimension's value at all gateways, or replace its block",
+		Summary:  "Block an address range or dimension value on all gateways, replacing any existing block for it",
 		Audit:    "block",
 		Statuses: []int{http.StatusCreated},
 	})
@@ -30,25 +30,25 @@ var (
 	DeleteBlock = endpoint[IDPath, blocklist.View](Spec{
 		Pattern: "DELETE /api/v1/blocks/{id}",
 		Role:    Admin,
-		Summary: "End a block",
+		Summary: "Remove a block by ID",
 		Audit:   "unblock",
 	})
 
 	Unblock = endpoint[UnblockCall, blocklist.View](Spec{
 		Pattern: "POST /api/v1/unblock",
 		Role:    Admin,
-		Summary: "End the block of an address range or a dimension's value",
+		Summary: "Unblock an address range or dimension value",
 		Audit:   "unblock",
 	})
 )
 
 // BlockRequest says what to block, and for how long. Without For and Until, the block lasts until it is removed.
 type BlockRequest struct {
-	Dimension string    `json:"dimension"`
-	Value     string    `json:"value"`         // for an address dimension also a range; for a secret one also the hash that outputs show
-	For       string    `json:"for,omitempty"` // such as 30m, 2h or 7d
-	Until     time.Time `json:"until,omitzero"`
-	Note      string    `json:"note,omitempty"`
+	Dimension string    `json:"dimension" doc:"The dimension that the block matches, such as ip."`
+	Value     string    `json:"value" doc:"The value to block. Address dimensions also accept a CIDR range, and secret dimensions accept the hash that weir displays."`
+	For       string    `json:"for,omitempty" doc:"How long the block lasts, such as 30m, 2h or 7d, up to ten years. A block without an expiry lasts until it is removed."`
+	Until     time.Time `json:"until,omitzero" doc:"When the block expires, at most ten years from now. Can't be combined with a duration."`
+	Note      string    `json:"note,omitempty" doc:"The reason for the block."`
 }
 
 // NewBlock asks for a block.
@@ -64,7 +64,7 @@ func (n *NewBlock) validate(c *Call) error {
 	b, now := &n.Body, time.Now()
 	if b.For != "" {
 		if !b.Until.IsZero() {
-			return BadRequest(`a block has one end: give either "for" or "until"`)
+			return BadRequest(`specify either "for" or "until", not both`)
 		}
 		length, err := time.ParseDuration(b.For)
 		if digits, ok := strings.CutSuffix(b.For, "d"); ok {
@@ -73,20 +73,20 @@ func (n *NewBlock) validate(c *Call) error {
 			length = time.Duration(days) * 24 * time.Hour
 		}
 		if err != nil {
-			return BadRequest(fmt.Sprintf("for: %.60q is not a duration: write one such as 30m, 2h or 7d", b.For))
+			return BadRequest(fmt.Sprintf("for: %.60q is not a duration: use a value such as 30m, 2h or 7d", b.For))
 		}
 		b.Until = now.Add(length)
 	}
 	if left := b.Until.Sub(now); !b.Until.IsZero() && (left <= 0 || left > longestBlock) {
-		return BadRequest("a block must end in the future, and within ten years; without an end, it lasts until it is removed")
+		return BadRequest("a block must expire in the future, at most ten years from now; omit the expiry to block indefinitely")
 	}
 	return c.Write.setNote(cmp.Or(b.Note, c.Write.Note))
 }
 
 // UnblockRequest names what was blocked.
 type UnblockRequest struct {
-	Dimension string `json:"dimension"`
-	Value     string `json:"value"`
+	Dimension string `json:"dimension" doc:"The dimension that the block matches, such as ip."`
+	Value     string `json:"value" doc:"The value or address range to unblock."`
 }
 
 // UnblockCall asks to end a block.

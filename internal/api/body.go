@@ -86,7 +86,7 @@ func readNothing(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if err := decodeJSON(body, &struct{}{}); err != nil {
-		return BadRequest("This call takes no body.", place(body, err))
+		return BadRequest("This operation does not accept a request body.", place(body, err))
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func readNothing(w http.ResponseWriter, r *http.Request) error {
 // trailingError says where a second value begins.
 type trailingError struct{ offset int64 }
 
-func (trailingError) Error() string { return "there is more after the JSON value" }
+func (trailingError) Error() string { return "unexpected data after the JSON value" }
 
 func decodeJSON(body []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -129,7 +129,7 @@ func place(body []byte, err error) config.Fault {
 		offset = trailing.offset
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		offset = int64(len(body))
-		f.Message = "the JSON value is not complete"
+		f.Message = "the JSON value is incomplete"
 	}
 	if offset >= 0 && offset <= int64(len(body)) {
 		before := body[:offset]

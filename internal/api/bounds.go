@@ -22,7 +22,7 @@ func tooLarge(format string, args ...any) *Problem {
 }
 
 func bodyTooLarge(limit int64) *Problem {
-	return tooLarge("The body is larger than %d bytes: the limit of this call is %s.", limit, textfile.FormatSize(limit))
+	return tooLarge("The request body is larger than %d bytes. The limit for this operation is %s.", limit, textfile.FormatSize(limit))
 }
 
 // checkValues refuses JSON with too many values, without decoding it. Syntax errors are left to the decoder.
@@ -53,11 +53,11 @@ func checkValues(body []byte) error {
 		}
 		switch {
 		case items > limit:
-			return tooLarge("The body has more than %d list items, which is the limit.", limit)
+			return tooLarge("The request body exceeds the limit of %d list items.", limit)
 		case len(open) > maxNesting:
-			return BadRequest(fmt.Sprintf("The body is nested more than %d deep, which is the limit.", maxNesting))
+			return BadRequest(fmt.Sprintf("The request body exceeds the limit of %d nesting levels.", maxNesting))
 		case len(open) > 0 && open[len(open)-1] > maxMembers:
-			return tooLarge("An object in the body has more than %d keys, which is the limit.", maxMembers)
+			return tooLarge("An object in the request body exceeds the limit of %d keys.", maxMembers)
 		}
 	}
 	return nil

@@ -14,7 +14,7 @@ func TestCheckValues(t *testing.T) {
 		"commas in strings": {`["\"` + strings.Repeat(",", maxItems) + `"]`, ""},
 		"after a backslash": {`["\\",` + list(maxItems) + "]", "1000000 list items"},
 		"keys":              {"{" + strings.Repeat(`"a":1,`, maxMembers) + `"a":1}`, "100000 keys"},
-		"depth":             {strings.Repeat(`{"a":`, maxNesting+1), "10000 deep"},
+		"depth":             {strings.Repeat(`{"a":`, maxNesting+1), "10000 nesting levels"},
 		"no JSON":           {`]},"`, ""},
 	} {
 		err := checkValues([]byte(c.body))

@@ -93,7 +93,7 @@ func (c *Call) forbid(why, roles string) *Problem {
 		path = c.spec.Path()
 	}
 	c.log.Warn("admin change refused", "who", c.who.Name, "from", c.r.RemoteAddr, "method", c.r.Method, "path", path)
-	detail := fmt.Sprintf("The token %s %s needs role: %s.", Quote(c.who.Name), why, roles)
+	detail := fmt.Sprintf("The token %s %s requires the %s role.", Quote(c.who.Name), why, roles)
 	return &Problem{Status: http.StatusForbidden, Detail: detail}
 }
 
@@ -178,7 +178,7 @@ func setRevision(h http.Header, n uint64) { h.Set(revisionHeader, strconv.Format
 func (x *Write) setNote(note string) error {
 	x.Note = strings.Join(strings.Fields(note), " ")
 	if len(x.Note) > maxNote || !utf8.ValidString(x.Note) || strings.ContainsFunc(x.Note, unicode.IsControl) {
-		return BadRequest(fmt.Sprintf("A note is UTF-8 text of at most %d bytes, without control characters.", maxNote))
+		return BadRequest(fmt.Sprintf("The note must be UTF-8 text of at most %d bytes, without control characters.", maxNote))
 	}
 	return nil
 }

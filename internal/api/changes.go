@@ -26,7 +26,7 @@ var (
 	ApplyChanges = endpoint[Changes, *overlay.Result](Spec{
 		Pattern: "POST /api/v1/changes",
 		Role:    Admin,
-		Summary: "Make several changes, all or none",
+		Summary: "Apply several changes atomically",
 		Audit:   "apply",
 		Headers: revisionHeaders,
 		MaxBody: MaxConfig,
@@ -35,7 +35,7 @@ var (
 	RestoreChange = endpoint[Undo, *overlay.Result](Spec{
 		Pattern: "POST /api/v1/changes/{id}/restore",
 		Role:    Admin,
-		Summary: "Return to the state right after a change",
+		Summary: "Restore the state as it was immediately after a change",
 		Audit:   "restore",
 		Headers: revisionHeaders,
 	})
@@ -51,14 +51,14 @@ var (
 	DrainEndpoint = endpoint[PoolEndpoint, Drained](Spec{
 		Pattern: "POST /api/v1/pools/{pool}/endpoints/{address}/drain",
 		Role:    Admin,
-		Summary: "Stop new requests to an endpoint",
+		Summary: "Drain an endpoint so that it receives no new requests",
 		Audit:   "drain",
 	})
 
 	ResumeEndpoint = endpoint[PoolEndpoint, Drained](Spec{
 		Pattern: "POST /api/v1/pools/{pool}/endpoints/{address}/ready",
 		Role:    Admin,
-		Summary: "End an endpoint's drain",
+		Summary: "Return a drained endpoint to service",
 		Audit:   "ready",
 	})
 )
@@ -69,20 +69,20 @@ const maxChanges = 100_000
 
 // ChangesQuery selects changes.
 type ChangesQuery struct {
-	Limit  Limit  `query:"limit" default:"100" doc:"At most 100000."`
-	Before uint64 `query:"before" default:"0" doc:"Only changes before this revision; 0 means all."`
-	Only   string `query:"only" default:"all" enum:"all,customers,config" doc:"customers: only changes of customers and their keys. config: all others."`
+	Limit  Limit  `query:"limit" default:"100" doc:"The maximum number of changes to return, up to 100,000."`
+	Before uint64 `query:"before" default:"0" doc:"Return only changes before this revision. Use 0 to start with the newest change."`
+	Only   string `query:"only" default:"all" enum:"all,customers,config" doc:"Which changes to return: customers for changes to customers and API keys, config for all other changes, or all."`
 }
 
 // ChangePath names a change by its revision.
 type ChangePath struct {
-	ID uint64 `path:"id"`
+	ID uint64 `path:"id" doc:"The change's revision."`
 }
 
 // Commit is what the writes of several entries have in common.
 type Commit struct {
 	Condition
-	DryRun bool `query:"dry_run" doc:"Shows what would change, and commits nothing."`
+	DryRun bool `query:"dry_run" doc:"Preview the change without applying it."`
 }
 
 // Changes is a batch of changes.
@@ -103,7 +103,7 @@ func (x *Changes) parseBody(body []byte) error {
 
 func (x *Changes) validate(c *Call) error {
 	if x.Body.Prune && x.Body.Policies == nil {
-		return BadRequest(`"prune" needs the "policies" to keep. To delete all stored policies, send "policies": [].`)
+		return BadRequest(`"prune" requires a "policies" list with the policies to keep. To delete all stored policies, send "policies": [].`)
 	}
 	return c.Write.setNote(cmp.Or(x.Body.Note, c.Write.Note))
 }
@@ -112,10 +112,10 @@ func (x *Changes) validate(c *Call) error {
 type Undo struct {
 	Commit
 	ChangePath
-	Customers       bool `query:"customers" doc:"A restore that undoes configuration undoes the changes of customers and keys too."`
-	ReviveKeys      bool `query:"revive_keys" doc:"API keys that were revoked, rotated out or removed work again."`
-	ReviveCustomers bool `query:"revive_customers" doc:"A restore also ends suspensions, and brings deleted customers back."`
-	Annotations     bool `query:"annotations" doc:"A revert also undoes a silence, a planned event or the mark of a false alarm."`
+	Customers       bool `query:"customers" doc:"When a restore undoes configuration changes, also undo changes to customers and API keys."`
+	ReviveKeys      bool `query:"revive_keys" doc:"Reactivate API keys that were revoked, rotated or removed."`
+	ReviveCustomers bool `query:"revive_customers" doc:"When restoring, also lift suspensions and recreate deleted customers."`
+	Annotations     bool `query:"annotations" doc:"When reverting, also undo silences, planned events and false alarm marks."`
 }
 
 func (x *Undo) validate(c *Call) error {
@@ -181,15 +181,15 @@ func HistoryRoutes(h History) []Route {
 
 // PoolEndpoint names an endpoint of a pool.
 type PoolEndpoint struct {
-	Pool    string `path:"pool"`
-	Address string `path:"address"`
+	Pool    string `path:"pool" doc:"The pool's name."`
+	Address string `path:"address" doc:"The endpoint's address, such as 10.0.0.1:8080."`
 }
 
 // Drained is the response to the start or the end of a drain.
 type Drained struct {
-	Done     string `json:"done"` // drain or ready
-	Endpoint string `json:"endpoint"`
-	Pool     string `json:"pool"`
+	Done     string `json:"done" doc:"The action that was performed: drain or ready."`
+	Endpoint string `json:"endpoint" doc:"The endpoint's address."`
+	Pool     string `json:"pool" doc:"The pool's name."`
 }
 
 // DrainRoutes returns the routes that begin and end a drain.

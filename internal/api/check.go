@@ -16,7 +16,7 @@ import (
 var Check = endpoint[Checks, CheckResponse](Spec{
 	Pattern:  "POST /api/v1/check",
 	Role:     Viewer,
-	Summary:  "Charge a key against the limits; spending needs the role checker",
+	Summary:  "Check a key against its limits; charging units requires the checker role",
 	Statuses: []int{http.StatusOK, http.StatusTooManyRequests},
 	MaxBody:  maxBatch,
 })
@@ -29,27 +29,27 @@ type Checks struct {
 // CheckBody has either one check or a batch. A batch is charged in order, and is always answered with 200.
 type CheckBody struct {
 	*CheckRequest
-	Checks []CheckRequest `json:"checks,omitzero"`
+	Checks []CheckRequest `json:"checks,omitzero" doc:"A batch of up to 1,000 checks, charged in order. Can't be combined with other fields. A valid batch always returns 200."`
 }
 
 // CheckResponse has either one result or a batch of them.
 type CheckResponse struct {
 	*CheckResult
-	Results []CheckResult `json:"results,omitzero"`
+	Results []CheckResult `json:"results,omitzero" doc:"The result of each check, in request order. Present only for a batch."`
 }
 
 // CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
-	Key      string            `json:"key,omitempty"`    // who: 1 to 1,024 bytes; not needed with Customer, APIKey or Headers
-	Tokens   *int64            `json:"tokens,omitempty"` // 0 to 1,000,000,000; nil: each policy's cost; 0 spends nothing and tells what is left
-	Metadata map[string]string `json:"metadata,omitempty"`
-	Headers  map[string]string `json:"headers,omitempty"`  // up to 100 header fields of the request, read as at a listener
-	Body     string            `json:"body,omitempty"`     // the request's JSON, as text
-	Policies []string          `json:"policies,omitempty"` // up to 64; only these and their ancestors are charged
+	Key      string            `json:"key,omitempty" doc:"The client's identifier, from 1 to 1,024 bytes. Optional if customer, api_key or headers is set."`
+	Tokens   *int64            `json:"tokens,omitempty" doc:"The units to charge, from 0 to 1,000,000,000. Defaults to each policy's cost. Use 0 to read the remaining units."`
+	Metadata map[string]string `json:"metadata,omitempty" doc:"Dimension values, by name. Use the name endpoint for the request's path."`
+	Headers  map[string]string `json:"headers,omitempty" doc:"Up to 100 request headers, which are interpreted as they would be for a proxied request."`
+	Body     string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
+	Policies []string          `json:"policies,omitempty" doc:"The names of up to 64 policies to charge, along with their ancestors. Defaults to all policies that apply."`
 
 	// One of these names a customer, whose plan then applies.
-	Customer string `json:"customer,omitempty"`
-	APIKey   string `json:"api_key,omitempty"`
+	Customer string `json:"customer,omitempty" doc:"The customer whose plan applies. Can't be combined with api_key."`
+	APIKey   string `json:"api_key,omitempty" doc:"An API key that identifies the customer whose plan applies. Can't be combined with customer."`
 
 	Listener        string `json:"-"` // from the header Weir-Listener
 	EmptyCredential bool   `json:"-"` // one of them was sent, but empty or null
@@ -61,38 +61,38 @@ func (c CheckRequest) spends() bool { return c.Tokens == nil || *c.Tokens > 0 }
 // CheckResult is the overall decision and each policy's. Limit, Remaining and ResetAfterMS come from the tightest policy. The server
 // fills in Key.
 type CheckResult struct {
-	Allowed      bool            `json:"allowed"`
-	Key          string          `json:"key"`
-	Limit        int64           `json:"limit"`
-	Remaining    int64           `json:"remaining"`
-	ResetAfterMS int64           `json:"reset_after_ms"`
-	RetryAfterMS int64           `json:"retry_after_ms"`    // 0: allowed; -1: when others are done; -2: it never will be
-	WaitMS       int64           `json:"wait_ms,omitempty"` // allowed, after this long: a policy with action: queue
-	Reason       string          `json:"reason"`
-	Decisions    []CheckDecision `json:"decisions"`
-	Unknown      []string        `json:"unknown,omitempty"` // names in the metadata that no dimension has, which mean nothing
+	Allowed      bool            `json:"allowed" doc:"Whether the request is allowed."`
+	Key          string          `json:"key" doc:"The key that was sent in the check."`
+	Limit        int64           `json:"limit" doc:"The limit of the most restrictive policy, in units. -1 means unlimited."`
+	Remaining    int64           `json:"remaining" doc:"The units remaining under the most restrictive policy. -1 means unlimited."`
+	ResetAfterMS int64           `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	RetryAfterMS int64           `json:"retry_after_ms" doc:"Milliseconds until a retry can succeed. 0 means allowed, -1 means when other requests finish, and -2 means never."`
+	WaitMS       int64           `json:"wait_ms,omitempty" doc:"How long to wait before proceeding, in milliseconds. Set by policies whose action is queue."`
+	Reason       string          `json:"reason" doc:"Why the request was rejected. For an allowed request, it is empty unless no policy applies."`
+	Decisions    []CheckDecision `json:"decisions" doc:"The decision of each policy that applies."`
+	Unknown      []string        `json:"unknown,omitempty" doc:"The metadata names that were ignored because they don't match a dimension."`
 
-	Skipped map[string]string `json:"skipped,omitempty"` // why a named policy does not apply, by its name
-	Headers map[string]string `json:"headers,omitempty"` // the RateLimit fields that a request would get
+	Skipped map[string]string `json:"skipped,omitempty" doc:"Why each skipped policy does not apply, by policy name. Covers only policies named in the request."`
+	Headers map[string]string `json:"headers,omitempty" doc:"The rate limit headers that the response to a proxied request would have."`
 
-	Customer string `json:"customer,omitempty"`
-	Plan     string `json:"plan,omitempty"`
-	KeyID    string `json:"key_id,omitempty"`
-	Status   int    `json:"status,omitempty"` // what a request would get, if it is refused with another status than 429
+	Customer string `json:"customer,omitempty" doc:"The name of the customer, if one was identified."`
+	Plan     string `json:"plan,omitempty" doc:"The customer's plan."`
+	KeyID    string `json:"key_id,omitempty" doc:"The ID of the API key that was used."`
+	Status   int    `json:"status,omitempty" doc:"The HTTP status that a proxied request would be rejected with. If omitted, a rejection uses 429."`
 
-	Block *blocklist.View `json:"block,omitempty"` // that refuses; its note is not for the caller
+	Block *blocklist.View `json:"block,omitempty" doc:"The block that rejected the request, if any. Don't show its note to the client."`
 }
 
 // CheckDecision is one policy's decision. Level is 0 for a policy without a parent.
 type CheckDecision struct {
-	Policy    string `json:"policy"`
-	Level     int    `json:"level"`
-	Allowed   bool   `json:"allowed"`
-	Limit     int64  `json:"limit"`
-	Remaining int64  `json:"remaining"`
-	Mode      string `json:"mode"`
-	Action    string `json:"action,omitempty"` // if another than reject
-	Cost      int64  `json:"cost,omitempty"`   // the units that the policy refused
+	Policy    string `json:"policy" doc:"The policy's name."`
+	Level     int    `json:"level" doc:"The policy's depth in its hierarchy. 0 means it has no parent."`
+	Allowed   bool   `json:"allowed" doc:"Whether the request is within the policy's limit."`
+	Limit     int64  `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
+	Remaining int64  `json:"remaining" doc:"The units remaining. -1 means unlimited."`
+	Mode      string `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
+	Action    string `json:"action,omitempty" doc:"What the policy does with requests over the limit: queue or tag. Omitted if it rejects them."`
+	Cost      int64  `json:"cost,omitempty" doc:"The units that were requested. Present only if they exceeded the limit."`
 }
 
 // Limits decides checks.
@@ -115,7 +115,7 @@ func CheckRoute(limits Limits) Route {
 			return CheckResponse{}, err
 		}
 		if c.who.Role < Checker && slices.ContainsFunc(checks, CheckRequest.spends) {
-			return CheckResponse{}, c.forbid(`may only look, with "tokens": 0; to spend`, "checker or admin")
+			return CheckResponse{}, c.forbid(`can only run checks with "tokens": 0. Charging units`, "checker or admin")
 		}
 		results := make([]CheckResult, len(checks))
 		for i, check := range checks {
@@ -147,7 +147,7 @@ func validateChecks(limits Limits, checks []CheckRequest, batch bool) error {
 		if batch {
 			fault.Path = fmt.Sprintf("checks[%d].%s", i, fault.Path)
 		}
-		return &Problem{Status: http.StatusUnprocessableEntity, Detail: "Nothing was spent.", Faults: []config.Fault{fault}}
+		return &Problem{Status: http.StatusUnprocessableEntity, Detail: "A check is invalid. Nothing was charged.", Faults: []config.Fault{fault}}
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 	many = form.Checks != nil
 	if many {
 		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Headers != nil || form.Policies != nil || form.Customer.value+form.APIKey.value+form.Body != "" {
-			return nil, true, BadRequest("Send one check, with key, or a list of them in checks, not both.")
+			return nil, true, BadRequest("Send either a single check or a list in the checks field, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
 			return nil, true, err
@@ -96,7 +96,7 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 		faults = append(faults, wrong...)
 	}
 	if len(faults) > 0 {
-		detail := fmt.Sprintf("Nothing was spent: %s: %s.", faults[0].Path, faults[0].Message)
+		detail := fmt.Sprintf("Nothing was charged: %s: %s.", faults[0].Path, faults[0].Message)
 		return nil, many, &Problem{Status: http.StatusUnprocessableEntity, Detail: detail, Faults: faults}
 	}
 	return checks, many, nil
@@ -112,7 +112,7 @@ func listOf(list []byte) ([]sentCheck, error) {
 	var all []sentCheck
 	for d.More() {
 		if len(all) == maxChecks {
-			detail := fmt.Sprintf("Nothing was spent: one call takes up to %d checks. Send several.", maxChecks)
+			detail := fmt.Sprintf("Nothing was charged: a batch can contain at most %d checks. Split it into several requests.", maxChecks)
 			return nil, &Problem{Status: http.StatusUnprocessableEntity, Detail: detail}
 		}
 		var c sentCheck
@@ -120,7 +120,7 @@ func listOf(list []byte) ([]sentCheck, error) {
 			f := config.Fault{Path: fmt.Sprintf("checks[%d]", len(all)), Message: place(list, err).Message}
 			kind, wrongType := errors.AsType[*json.UnmarshalTypeError](err)
 			if wrongType && kind.Field == "" {
-				f.Message = "must be a check, not " + kind.Value
+				f.Message = "must be a check object, not " + kind.Value
 			} else if wrongType {
 				f.Path += "." + kind.Field
 			}
@@ -136,24 +136,24 @@ func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault)
 	c.Customer, c.APIKey = b.Customer.value, b.APIKey.value
 	c.EmptyCredential = c.Customer+c.APIKey == "" && (b.Customer.present || b.APIKey.present)
 	if c.Customer != "" && c.APIKey != "" {
-		faults = append(faults, config.Fault{Path: path + "customer", Message: "api_key names the customer already: send one of them"})
+		faults = append(faults, config.Fault{Path: path + "customer", Message: "cannot be combined with api_key, which already identifies the customer"})
 	}
 	switch {
 	case (b.Key == nil || *b.Key == "") && (c.Customer+c.APIKey != "" || len(b.Headers) > 0):
 	case (b.Key == nil || *b.Key == "") && (c.EmptyCredential || b.Headers != nil) && b.Metadata["endpoint"] != nil: // its route decides
 		c.EmptyCredential = true
 	case b.Key == nil || *b.Key == "":
-		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: name the client, for example "user:12345"`})
+		faults = append(faults, config.Fault{Path: path + "key", Message: `is missing: specify a client identifier, such as "user:12345"`})
 	case len(*b.Key) > maxKey:
-		faults = append(faults, config.Fault{Path: path + "key", Message: fmt.Sprintf("has %d bytes, but at most %d are allowed", len(*b.Key), maxKey)})
+		faults = append(faults, config.Fault{Path: path + "key", Message: fmt.Sprintf("is %d bytes long, but the maximum is %d", len(*b.Key), maxKey)})
 	default:
 		c.Key = *b.Key
 	}
 	if b.Tokens != nil && (*b.Tokens < 0 || *b.Tokens > maxTokens) {
-		faults = append(faults, config.Fault{Path: path + "tokens", Message: fmt.Sprintf("must be 0 to %d, not %d", maxTokens, *b.Tokens)})
+		faults = append(faults, config.Fault{Path: path + "tokens", Message: fmt.Sprintf("must be between 0 and %d, not %d", maxTokens, *b.Tokens)})
 	}
 	if n := len(b.Policies); b.Policies != nil && (n == 0 || n > maxNamed) {
-		message := fmt.Sprintf("has %d names: write 1 to %d, or leave it out for all policies that apply", n, maxNamed)
+		message := fmt.Sprintf("has %d names: specify 1 to %d, or omit it to use all policies that apply", n, maxNamed)
 		faults = append(faults, config.Fault{Path: path + "policies", Message: message})
 	}
 	c.Tokens = b.Tokens
@@ -178,7 +178,7 @@ func (v *scalar) UnmarshalJSON(b []byte) error {
 	case '"':
 		return json.Unmarshal(b, (*string)(v))
 	case '{', '[':
-		return errors.New("a value of metadata must be a string, a number or a bool")
+		return errors.New("metadata values must be strings, numbers or booleans")
 	}
 	*v = scalar(b)
 	return nil

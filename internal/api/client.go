@@ -88,7 +88,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	reply.Header = response.Header
 	reply.Body, err = textfile.ReadAll(response.Body, limit)
 	if err != nil {
-		return reply, fmt.Errorf("read the answer of %s: %w", c.URL(), err)
+		return reply, fmt.Errorf("read the response from %s: %w", c.URL(), err)
 	}
 	if err := c.checkOrigin(ctx, response, reply.Body); err != nil {
 		return Reply[Response]{Status: reply.Status}, err
@@ -105,7 +105,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 
 // Foreign returns the *StatusError for a response to path that no gateway sends.
 func (c *Client) Foreign(status int, path string) error {
-	err := fmt.Errorf("%s is not the admin address of a weir gateway: it answers %s with something else (status %d)",
+	err := fmt.Errorf("%s is not the admin address of a weir gateway: it returned an unexpected response for %s (status %d)",
 		c.URL(), path, status)
 	return &StatusError{Status: status, Foreign: true, error: err}
 }
@@ -195,7 +195,7 @@ type UnreachableError struct {
 }
 
 func (e *UnreachableError) Error() string {
-	return fmt.Sprintf("no gateway answers at %s: %v", e.Address, e.Err)
+	return fmt.Sprintf("cannot reach a gateway at %s: %v", e.Address, e.Err)
 }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
@@ -225,7 +225,7 @@ func (c *Client) statusError(status int, body []byte) *StatusError {
 		e.error = errors.New("this gateway needs a token: pass one of its admin.tokens with --token, or set WEIR_TOKEN")
 	case wantsTLS(status, body):
 		e.WantsTLS = true
-		e.error = fmt.Errorf("this gateway speaks TLS: use --admin %s", strings.Replace(c.URL(), "http://", "https://", 1))
+		e.error = fmt.Errorf("this gateway requires TLS: use --admin %s", strings.Replace(c.URL(), "http://", "https://", 1))
 	case isProblem && len(p.Faults) > 0:
 		e.error = config.Faults(p.Faults)
 	case isProblem && p.Detail != "":

@@ -79,7 +79,7 @@ func TestClientErrors(t *testing.T) {
 		{failing(fmt.Errorf("%w: no such thing", ErrNotFound)), 404, "no such thing"},
 		{failing(config.Faults{{Message: "first"}, {Message: "second"}}), 422, "second"},
 		{failing(errors.New("odd")), 500, "odd"},
-		{serving(Viewer, nil), 403, "needs role: admin"},
+		{serving(Viewer, nil), 403, "requires the admin role"},
 		{saying(401, ""), 401, "needs a token"},
 		{saying(400, "Client sent an HTTP request to an HTTPS server.\n"), 400, "use --admin https://"},
 		{saying(502, "<html>"), 502, "status 502 Bad Gateway"},

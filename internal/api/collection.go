@@ -8,15 +8,18 @@ import (
 
 // The collections of stored items.
 var (
-	Policies = collection[Policy](itemKind{noun: "policy", plural: "policies", configType: "Policy"})
-	Switches = collection[Switch](itemKind{noun: "switch", plural: "switches", configType: "Switch", perCaller: true})
+	Policies = collection[Policy](itemKind{noun: "policy", plural: "policies", label: "policy", labels: "policies", configType: "Policy"})
+	Switches = collection[Switch](itemKind{
+		noun: "switch", plural: "switches", label: "feature flag", labels: "feature flags", configType: "Switch", perCaller: true,
+	})
 )
 
 // itemKind describes a kind of stored item.
 type itemKind struct {
-	noun, plural string
-	configType   string // the type of package config that has its keys
-	perCaller    bool   // a read evaluates it for a caller's dimension values
+	noun, plural  string // in the audit log and in paths
+	label, labels string // in summaries
+	configType    string // the type of package config that has its keys
+	perCaller     bool   // a read evaluates it for a caller's dimension values
 }
 
 // Collection is the endpoints of one kind of stored item. List is the type of a list of Item.
@@ -32,24 +35,24 @@ type Collection[List, Item any] struct {
 
 // ItemsQuery reads a collection.
 type ItemsQuery struct {
-	Dimensions url.Values `query:"*" doc:"The dimension values of the caller to evaluate it for."`
+	Dimensions url.Values `query:"*" doc:"The dimension values of the client to evaluate feature flags for, each sent as NAME=VALUE."`
 }
 
 // ItemQuery reads an item.
 type ItemQuery struct {
 	ItemsQuery
-	Name string `path:"name"`
+	Name string `path:"name" doc:"The name of the policy or feature flag."`
 }
 
 // ItemText is an item's text. It goes unchanged to the configuration decoder, so that errors have lines and columns.
 type ItemText struct {
-	Body []byte `body:"text" doc:"The item's keys as in the configuration file, in JSON or YAML."`
+	Body []byte `body:"text" doc:"The definition in JSON or YAML, with the same keys as in the configuration file."`
 }
 
 // ItemPath names the item that a write is about.
 type ItemPath struct {
 	Condition
-	Name string `path:"name"`
+	Name string `path:"name" doc:"The name of the policy or feature flag."`
 }
 
 // ItemUpdate creates or replaces an item. The text may omit the name.
@@ -59,7 +62,7 @@ type ItemUpdate struct {
 }
 
 var etagHeaders = map[string]string{
-	"ETag":         "The version, for If-Match.",
+	"ETag":         "The resource's version, for use in If-Match.",
 	revisionHeader: revisionHeaders[revisionHeader],
 }
 
@@ -73,7 +76,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 		List: endpoint[ItemsQuery, []Item](Spec{
 			Pattern:      "GET" + all,
 			Role:         Viewer,
-			Summary:      "List the " + kind.plural,
+			Summary:      "List the " + kind.labels,
 			Headers:      revisionHeaders,
 			Lenient:      true,
 			noDimensions: !kind.perCaller,
@@ -81,7 +84,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 		Create: endpoint[ItemText, Item](Spec{
 			Pattern:    "POST" + all,
 			Role:       Admin,
-			Summary:    "Create a " + noun,
+			Summary:    "Create a " + kind.label,
 			Audit:      "create " + noun,
 			Statuses:   []int{http.StatusCreated},
 			Headers:    etagHeaders,
@@ -91,7 +94,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 		Get: endpoint[ItemQuery, Item](Spec{
 			Pattern:      "GET" + one,
 			Role:         Viewer,
-			Summary:      "Show a " + noun,
+			Summary:      "Show a " + kind.label,
 			Statuses:     []int{http.StatusOK, http.StatusNotModified},
 			Headers:      etagHeaders,
 			Lenient:      true,
@@ -100,7 +103,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 		Put: endpoint[ItemUpdate, Item](Spec{
 			Pattern:    "PUT" + one,
 			Role:       Admin,
-			Summary:    "Create or replace a " + noun,
+			Summary:    "Create or replace a " + kind.label,
 			Audit:      "put " + noun,
 			Statuses:   []int{http.StatusOK, http.StatusCreated},
 			Headers:    etagHeaders,
@@ -110,7 +113,7 @@ func collection[Item any](kind itemKind) Collection[[]Item, Item] {
 		Delete: endpoint[ItemPath, None](Spec{
 			Pattern: "DELETE" + one,
 			Role:    Admin,
-			Summary: "Delete a " + noun,
+			Summary: "Delete a " + kind.label,
 			Audit:   "delete " + noun,
 		}),
 	}

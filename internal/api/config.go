@@ -20,7 +20,7 @@ var (
 	Validate = endpoint[ConfigFile, Validated](Spec{
 		Pattern: "POST /api/v1/config/validate",
 		Role:    Admin,
-		Summary: "Check a configuration file; a 422 lists its errors",
+		Summary: "Validate a configuration file; a 422 response lists any errors",
 		MaxBody: MaxConfig,
 		Media:   yamlMedia,
 		AtOnce:  2, // each may take 16 MiB, and what that decodes to
@@ -30,7 +30,7 @@ var (
 	Reload = endpoint[None, *Reloaded](Spec{
 		Pattern:   "POST /api/v1/config/reload",
 		Role:      Admin,
-		Summary:   "Read the configuration file again; after an error the old one stays active",
+		Summary:   "Reload the configuration file; on error, the previous configuration stays active",
 		Audit:     "reload",
 		LogFaults: true,
 	})
@@ -48,21 +48,21 @@ func (c Config) MarshalJSON() ([]byte, error) { return joinJSON(c, struct{}{}) }
 
 // ConfigFile is a configuration to validate.
 type ConfigFile struct {
-	Name string `query:"name" default:"config.yaml" doc:"What messages call the file."`
-	Body []byte `body:"text" doc:"The file."`
+	Name string `query:"name" default:"config.yaml" doc:"The file name to use in error messages."`
+	Body []byte `body:"text" doc:"The contents of the configuration file."`
 }
 
 // Validated is the response for a valid configuration.
 type Validated struct {
-	Valid    bool          `json:"valid"`
-	Warnings config.Faults `json:"warnings,omitempty"`
+	Valid    bool          `json:"valid" doc:"Whether the configuration is valid. Always true, because an invalid configuration returns 422."`
+	Warnings config.Faults `json:"warnings,omitempty" doc:"Validation warnings for the configuration."`
 }
 
 // Reloaded is the response to a reload.
 type Reloaded struct {
-	Hash     string        `json:"hash"`
-	Routes   int           `json:"routes"`
-	Pools    int           `json:"pools"`
-	Policies int           `json:"policies"`
-	Warnings config.Faults `json:"warnings,omitempty"`
+	Hash     string        `json:"hash" doc:"The hash of the active configuration."`
+	Routes   int           `json:"routes" doc:"The number of routes in the active configuration."`
+	Pools    int           `json:"pools" doc:"The number of pools in the active configuration."`
+	Policies int           `json:"policies" doc:"The number of policies in the active configuration."`
+	Warnings config.Faults `json:"warnings,omitempty" doc:"Validation warnings for the configuration."`
 }

@@ -2,12 +2,37 @@ package api
 
 import (
 	"encoding/json"
+	"reflect"
 	"regexp"
 	"slices"
 	"sync"
 
 	"weir/config"
 )
+
+// configDocs describes the response fields from package config that are not configuration keys, and so have no doc tag.
+var configDocs = map[reflect.Type]map[string]string{
+	reflect.TypeFor[config.Fault](): {
+		"file":    "The file, flag or environment variable that the value came from.",
+		"line":    "The line number, starting at 1. Omitted if the value is not in a file.",
+		"col":     "The column number in characters, starting at 1.",
+		"path":    "The path of the value, such as routes[2].match.path. Omitted if the message is about the whole file.",
+		"message": "What is wrong and how to fix it.",
+	},
+	reflect.TypeFor[config.Setting](): {
+		"key":    "The path of the setting, such as routes[2].match.path.",
+		"value":  "The setting's effective value, with secrets redacted.",
+		"source": "Where the value comes from: a flag, an environment variable, a file and line, or default.",
+	},
+	reflect.TypeFor[config.SharedUse](): {
+		"name": "The name of the route_settings entry.",
+		"keys": "The route keys that the entry sets.",
+	},
+	reflect.TypeFor[config.Price](): {
+		"plan":            "The plan that the price belongs to, if any.",
+		"whole_allowance": "Whether customers who join mid-month get the full included allowance.",
+	},
+}
 
 // definition matches a reference within the configuration's JSON Schema.
 var definition = regexp.MustCompile(`#/\$defs/(\w+)`)

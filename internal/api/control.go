@@ -14,24 +14,24 @@ var (
 	GetControl = endpoint[ControlQuery, ControlView](Spec{
 		Pattern: "GET /api/v1/control",
 		Role:    Viewer,
-		Summary: "Show the control store, and where each gateway stands",
+		Summary: "Show the control store's status on each gateway",
 	})
 
 	BackupStore = endpoint[None, *control.Backup](Spec{
 		Pattern: "GET /api/v1/control/backup",
 		Role:    Admin,
-		Summary: "Return the control store's content",
+		Summary: "Download a backup of the control store",
 		Slow:    true,
 		Headers: map[string]string{
 			revisionHeader: revisionHeaders[revisionHeader],
-			WarningHeader:  "Set if the store could not confirm the backup.",
+			WarningHeader:  "Present if the backup could not be verified against the control store.",
 		},
 	})
 
 	RestoreStore = endpoint[StoreRestore, StoreReplaced](Spec{
 		Pattern: "POST /api/v1/control/restore",
 		Role:    Admin,
-		Summary: "Replace the control store's content with a backup, or with this gateway's copy",
+		Summary: "Restore the control store from a backup or from this gateway's copy",
 		Audit:   "restore the control store",
 		Slow:    true,
 		MaxBody: MaxBackup,
@@ -42,7 +42,7 @@ var (
 	AcceptStore = endpoint[None, StoreReplaced](Spec{
 		Pattern: "POST /api/v1/control/accept",
 		Role:    Admin,
-		Summary: "Make all gateways follow a rewound control store",
+		Summary: "Accept a rewound control store on all gateways",
 		Audit:   "accept the control store",
 	})
 )
@@ -59,7 +59,7 @@ func BackupRoute(backup func(context.Context) (b *control.Backup, confirmed bool
 		}
 		c.SetRevision(b.Revision)
 		if !confirmed {
-			c.Header().Set(WarningHeader, "the control store is away or rewound: this is the gateway's copy, which may lack the latest changes")
+			c.Header().Set(WarningHeader, "the control store is unavailable or was rewound, so this backup is the gateway's copy and may be missing recent changes")
 		}
 		return b, nil
 	})
@@ -67,13 +67,13 @@ func BackupRoute(backup func(context.Context) (b *control.Backup, confirmed bool
 
 // ControlQuery says whom to ask about the store.
 type ControlQuery struct {
-	Local bool `query:"local" doc:"Answers without asking the store or the other gateways."`
+	Local bool `query:"local" doc:"Return this gateway's view without contacting the control store or other gateways."`
 }
 
 // StoreRestore asks to replace the store's content.
 type StoreRestore struct {
-	Force bool            `query:"force" doc:"Restores this gateway's copy even if another gateway knows more."`
-	Body  *control.Backup `body:"json" doc:"A backup. Without one, the gateway's copy is restored."`
+	Force bool            `query:"force" doc:"Restore this gateway's copy even if another gateway has a newer one."`
+	Body  *control.Backup `body:"json" doc:"The backup to restore. If omitted, this gateway's copy is restored."`
 
 	File []byte // a client may send a backup's text in place of Body, so that the gateway judges it unchanged
 }
@@ -83,7 +83,7 @@ func (x StoreRestore) encodedBody() []byte { return x.File }
 func (x *StoreRestore) parseBody(body []byte) error {
 	x.Body = new(control.Backup)
 	if err := cmp.Or(decodeJSON(body, x.Body), x.Body.Check()); err != nil {
-		return BadRequest("The backup is unusable: " + place(body, err).Message + ".")
+		return BadRequest("The backup is invalid: " + place(body, err).Message + ".")
 	}
 	return nil
 }
@@ -95,10 +95,10 @@ func (x *StoreRestore) validate(c *Call) error {
 
 // StoreReplaced is the response to a restore or an accept.
 type StoreReplaced struct {
-	Revision uint64   `json:"revision"`
-	Entries  int      `json:"entries"`
-	Durable  bool     `json:"durable"`
-	Warnings []string `json:"warnings,omitempty"`
+	Revision uint64   `json:"revision" doc:"The control store's new revision."`
+	Entries  int      `json:"entries" doc:"The number of entries in the control store."`
+	Durable  bool     `json:"durable" doc:"Whether stored changes survive a restart."`
+	Warnings []string `json:"warnings,omitempty" doc:"Warnings about the control store."`
 }
 
 // The health of a gateway's connection to the control store.
@@ -112,33 +112,33 @@ const (
 
 // ControlView is the response to GET /api/v1/control.
 type ControlView struct {
-	Backend string    `json:"backend"`
-	Health  string    `json:"health"`
-	Since   time.Time `json:"since"`
-	Durable bool      `json:"durable"`
-	Members []string  `json:"members,omitempty"`
-	Leader  string    `json:"leader,omitempty"`
+	Backend string    `json:"backend" doc:"The control store's backend: file, raft, etcd or postgres."`
+	Health  string    `json:"health" doc:"The control store's state: ok, away (unavailable), refusing (read-only) or rewound."`
+	Since   time.Time `json:"since" doc:"When the control store entered its current state."`
+	Durable bool      `json:"durable" doc:"Whether stored changes survive a restart."`
+	Members []string  `json:"members,omitempty" doc:"The Raft members. Present only for the raft backend."`
+	Leader  string    `json:"leader,omitempty" doc:"The current Raft leader, if any."`
 	control.Position
-	Entries  int              `json:"entries"`
-	Records  int              `json:"records"`
-	Bytes    int              `json:"bytes"`
-	Trimmed  time.Time        `json:"trimmed,omitzero"`
-	Gateways []ControlGateway `json:"gateways"`
-	Warnings []string         `json:"warnings"`
+	Entries  int              `json:"entries" doc:"The number of entries in the control store."`
+	Records  int              `json:"records" doc:"The number of records in the control store's log."`
+	Bytes    int              `json:"bytes" doc:"The size of the control store's log, in bytes."`
+	Trimmed  time.Time        `json:"trimmed,omitzero" doc:"When the log was last trimmed. Omitted if it has never been trimmed."`
+	Gateways []ControlGateway `json:"gateways" doc:"The control store status reported by each gateway."`
+	Warnings []string         `json:"warnings" doc:"Warnings about the control store."`
 }
 
 // ControlGateway is what one gateway reports about itself, to the API and to its peers.
 type ControlGateway struct {
-	Name     string `json:"name"`
-	Self     bool   `json:"self,omitempty"`
-	Store    string `json:"store,omitempty"`
-	Separate bool   `json:"separate,omitempty"` // it does not share the asked gateway's store
-	Health   string `json:"health"`
-	Error    string `json:"error,omitempty"`
-	Rules    int    `json:"rules,omitempty"` // It rises when a release gives stored entries a stricter meaning.
+	Name     string `json:"name" doc:"The gateway's name."`
+	Self     bool   `json:"self,omitempty" doc:"Whether this is the gateway that served the request."`
+	Store    string `json:"store,omitempty" doc:"An identifier that is the same on gateways that share a control store."`
+	Separate bool   `json:"separate,omitempty" doc:"Whether the gateway uses a different control store than the gateway that served the request."`
+	Health   string `json:"health" doc:"The state of the gateway's control store: ok, away (unavailable), refusing (read-only), rewound, or unreachable if the gateway did not respond."`
+	Error    string `json:"error,omitempty" doc:"The gateway's current control store error, if any."`
+	Rules    int    `json:"rules,omitempty" doc:"The version of the rules for stored entries. It increases when a release interprets entries more strictly."`
 	control.Position
-	Applied     uint64           `json:"applied"`
-	FileError   string           `json:"file_error,omitempty"`
-	MisfitCount int              `json:"misfit_count"`
-	Misfits     []overlay.Misfit `json:"misfits,omitempty"` // at most 100
+	Applied     uint64           `json:"applied" doc:"The latest revision that the gateway has applied."`
+	FileError   string           `json:"file_error,omitempty" doc:"Why the gateway can't write control.db."`
+	MisfitCount int              `json:"misfit_count" doc:"The number of stored entries that the gateway rejected."`
+	Misfits     []overlay.Misfit `json:"misfits,omitempty" doc:"Up to 100 of the stored entries that the gateway rejected."`
 }

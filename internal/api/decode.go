@@ -69,7 +69,7 @@ func (c *Call) query(fields []field) (url.Values, error) {
 	case known == nil || c.spec.Lenient:
 		return query, nil
 	case err != nil:
-		return nil, BadRequest("The query can't be read: " + err.Error() + ".")
+		return nil, BadRequest("The query string is malformed: " + err.Error() + ".")
 	case slices.Contains(known, allParameters):
 		return query, nil
 	}
@@ -78,7 +78,7 @@ func (c *Call) query(fields []field) (url.Values, error) {
 	}
 	for name := range query {
 		if name != "note" && !slices.Contains(known, name) {
-			return nil, BadRequest(fmt.Sprintf("This call takes %s, not %s.", strings.Join(known, " and "), Quote(name)))
+			return nil, BadRequest(fmt.Sprintf("Unknown query parameter %s. Supported parameters: %s.", Quote(name), strings.Join(known, ", ")))
 		}
 	}
 	return query, nil
@@ -99,7 +99,7 @@ func (c *Call) beginWrite(fields []field, query url.Values) error {
 			return err
 		}
 	} else if query.Has("dry_run") && !takesDryRun {
-		return BadRequest("This call has no dry run; POST /api/v1/changes has.")
+		return BadRequest("This operation does not support dry_run. To preview configuration changes, use POST /api/v1/changes.")
 	}
 	return c.Write.setNote(cmp.Or(c.r.Header.Get("Weir-Note"), query.Get("note")))
 }

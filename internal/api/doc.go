@@ -17,5 +17,7 @@
 // An endpoint with query fields refuses unknown parameters, so that a misspelled dry_run commits nothing. Every endpoint
 // takes note. A request without a body field accepts only an empty body or {}.
 //
+// Every parameter, and every JSON field of a request or response, needs a doc tag. A test in package app checks this.
+//
 // Responses are JSON, and errors are application/problem+json (RFC 9457). [ProblemOf] maps an error to its status.
 package api

@@ -59,8 +59,9 @@ type Spec struct {
 	previews          bool // see Route.WithPreview
 
 	// For the OpenAPI document.
-	configType   string // a text body has the keys of this type of package config
-	noDimensions bool   // the parameters of an ItemsQuery have no effect
+	configType   string       // a text body has the keys of this type of package config
+	noDimensions bool         // the parameters of an ItemsQuery have no effect
+	parameters   reflect.Type // a struct that describes the fixed names within a query:"*" field
 }
 
 // Method returns the HTTP method.
@@ -116,16 +117,16 @@ type Route struct {
 func (route Route) Serve(w http.ResponseWriter, r *http.Request, who Caller, log *slog.Logger) {
 	c := &Call{spec: route.Spec, w: w, r: r, who: who, log: log, status: route.Statuses[0], action: route.Audit}
 	if who.Role == Scraper && route.Role > Scraper {
-		SendProblem(w, c.forbid("may only read /metrics; this", route.Role.String()))
+		SendProblem(w, c.forbid("can only read /metrics. This request", route.Role.String()))
 		return
 	}
 	isRegistrars := who.Role == Registrar && (route.ForRegistrar || route.Role == Public)
 	if who.Role == Registrar && !isRegistrars {
-		SendProblem(w, c.forbid("may only manage customers and their keys; this", route.Role.String()))
+		SendProblem(w, c.forbid("can only manage customers and their API keys. This request", route.Role.String()))
 		return
 	}
 	if who.Role < route.Role && !isRegistrars {
-		SendProblem(w, c.forbid("may only read; this", "admin"))
+		SendProblem(w, c.forbid("cannot perform admin operations. This request", "admin"))
 		return
 	}
 	if err := route.serve(c); err != nil {

@@ -8,13 +8,13 @@ import (
 
 // Condition is the part of a request that makes a write conditional.
 type Condition struct {
-	IfMatch string `header:"If-Match" doc:"The quoted ETag or revision that the change is based on, or *. Without it the last write wins."`
+	IfMatch string `header:"If-Match" doc:"The quoted ETag or revision that the change is based on, or *. A mismatch returns 412. If omitted, the last write wins."`
 }
 
 // Require copies the request's If-Match to c.Write. Of several entity tags it picks the current one. The commit compares again.
 func (c *Call) Require(current func() string) error {
 	if c.r.Header.Get("If-None-Match") != "" {
-		return BadRequest("If-None-Match is for GET; POST /api/v1/policies creates and never replaces.")
+		return BadRequest("If-None-Match is only supported for GET. To create a policy without replacing one, use POST /api/v1/policies.")
 	}
 	values := c.r.Header.Values("If-Match")
 	if len(values) == 0 {

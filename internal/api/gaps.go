@@ -15,20 +15,20 @@ var (
 	ListGaps = endpoint[GapsQuery, GapList](Spec{
 		Pattern: "GET /api/v1/usage/gaps",
 		Role:    Viewer,
-		Summary: "List the gaps in the fleet's usage, each with what to do",
+		Summary: "List the gaps in the fleet's usage and how to fix them",
 	})
 
 	AcceptGaps = endpoint[GapChoice, GapList](Spec{
 		Pattern: "POST /api/v1/usage/gaps/accept",
 		Role:    Admin,
-		Summary: "Close gaps for the fleet, so that invoices are complete without their usage. It needs a note",
+		Summary: "Accept gaps so that invoices count as complete without the missing usage; requires a note",
 		Audit:   "accept usage gaps",
 	})
 
 	ImportUsage = endpoint[UsageArchive, ImportedUsage](Spec{
 		Pattern: "POST /api/v1/usage/import",
 		Role:    Admin,
-		Summary: "Take in the usage of a data directory that no gateway runs on. No record counts twice",
+		Summary: "Import usage from a data directory that is no longer in use, skipping duplicate records",
 		Audit:   "import usage",
 		MaxBody: MaxUsageArchive,
 		Media:   []string{"application/x-tar"},
@@ -39,13 +39,13 @@ var (
 
 // GapsQuery selects gaps.
 type GapsQuery struct {
-	Month string `query:"month" doc:"Such as 2026-12, or last. Default: all months."`
-	All   bool   `query:"all" doc:"Also the gaps that are accepted."`
+	Month string `query:"month" doc:"The month to list gaps for, such as 2026-12, or last for the previous month. Defaults to all months."`
+	All   bool   `query:"all" doc:"Include gaps that have been accepted."`
 }
 
 // GapList is gaps, sorted by gateway and time.
 type GapList struct {
-	Gaps []report.Gap `json:"gaps"`
+	Gaps []report.Gap `json:"gaps" doc:"The gaps, sorted by gateway and time."`
 }
 
 // maxGapIDs is how many ids fit the server's limit on a request's head.
@@ -53,15 +53,15 @@ const maxGapIDs = 400
 
 // GapChoice names gaps.
 type GapChoice struct {
-	IDs []string `query:"id" doc:"A gap's id; repeat it for up to 400."`
+	IDs []string `query:"id" doc:"The ID of a gap to accept. Required, and can be repeated up to 400 times."`
 }
 
 func (q *GapChoice) validate(c *Call) error {
 	if len(q.IDs) == 0 || len(q.IDs) > maxGapIDs {
-		return BadRequest(fmt.Sprintf("Name 1 to %d gaps by id.", maxGapIDs))
+		return BadRequest(fmt.Sprintf("Specify 1 to %d gaps with the id parameter.", maxGapIDs))
 	}
 	if c.Write.Note == "" {
-		return BadRequest("Say in a note why the usage is given up.")
+		return BadRequest("A note is required. Explain why you are accepting the missing usage.")
 	}
 	c.Audit("ids", q.IDs, "note", c.Write.Note)
 	return nil
@@ -69,13 +69,13 @@ func (q *GapChoice) validate(c *Call) error {
 
 // UsageArchive is the files usage* and invoices of a data directory.
 type UsageArchive struct {
-	Tar io.Reader `body:"stream" doc:"A tar archive of the files and folders usage* and invoices of a data directory."`
+	Tar io.Reader `body:"stream" doc:"A tar archive of the usage* and invoices files and directories from a data directory."`
 }
 
 // ImportedUsage is the outcome of an import.
 type ImportedUsage struct {
-	Gateway string       `json:"gateway"`          // that last ran on the directory; empty if it doesn't say
-	Records uint64       `json:"records"`          // that the fleet did not have
-	Closed  []string     `json:"closed,omitempty"` // months whose invoices the fleet did not have
-	Gaps    []report.Gap `json:"gaps"`             // that are still open
+	Gateway string       `json:"gateway" doc:"The gateway that last used the data directory. Empty if unknown."`
+	Records uint64       `json:"records" doc:"The number of usage records that were new to the fleet."`
+	Closed  []string     `json:"closed,omitempty" doc:"The closed months whose invoices were new to the fleet."`
+	Gaps    []report.Gap `json:"gaps" doc:"The gaps that are still open after the import."`
 }

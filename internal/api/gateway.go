@@ -31,19 +31,19 @@ var (
 	GetCluster = endpoint[None, fleet.View](Spec{
 		Pattern: "GET /api/v1/cluster",
 		Role:    Viewer,
-		Summary: "Show the gateways of the cluster",
+		Summary: "Show the gateways in the cluster",
 	})
 
 	GetRedis = endpoint[None, RedisView](Spec{
 		Pattern: "GET /api/v1/redis",
 		Role:    Viewer,
-		Summary: "Show the Redis servers of strict limits",
+		Summary: "Show the Redis servers used for strict limits",
 	})
 
 	Explain = endpoint[ExplainCall, *explain.Explanation](Spec{
 		Pattern: "POST /api/v1/explain",
 		Role:    Viewer,
-		Summary: "Say what would happen to a request, without side effects",
+		Summary: "Explain how a request would be handled, without side effects",
 	})
 
 	PurgeCache = endpoint[Purge, Purged](Spec{
@@ -56,11 +56,11 @@ var (
 
 // RedisView is the response to GET /api/v1/redis.
 type RedisView struct {
-	Enabled bool              `json:"enabled"`
-	Up      bool              `json:"up"`
-	Mode    string            `json:"mode,omitempty"`
-	Error   string            `json:"error,omitempty"`
-	Servers []RedisServerView `json:"servers"`
+	Enabled bool              `json:"enabled" doc:"Whether Redis is configured."`
+	Up      bool              `json:"up" doc:"Whether Redis is available."`
+	Mode    string            `json:"mode,omitempty" doc:"The type of Redis deployment: standalone, sentinel or cluster. Omitted until it is known."`
+	Error   string            `json:"error,omitempty" doc:"The current Redis error, if any."`
+	Servers []RedisServerView `json:"servers" doc:"The status of each Redis server."`
 }
 
 // EvictionWarnings names the servers that may evict keys.
@@ -79,9 +79,9 @@ func (v RedisView) EvictionWarnings() (all []string) {
 
 // RedisServerView is one server in a RedisView.
 type RedisServerView struct {
-	Address  string `json:"address"`
-	Up       bool   `json:"up"`
-	Eviction string `json:"maxmemory_policy,omitempty"`
+	Address  string `json:"address" doc:"The Redis server's address."`
+	Up       bool   `json:"up" doc:"Whether the Redis server is available."`
+	Eviction string `json:"maxmemory_policy,omitempty" doc:"The server's eviction policy, which should be noeviction. Omitted if unknown."`
 }
 
 // ExplainCall asks what would happen to a request.
@@ -92,17 +92,17 @@ type ExplainCall struct {
 // ExplainRequest describes a request to explain. Method defaults to GET. URL is absolute or a path. Remote is the client's
 // address and defaults to the caller's.
 type ExplainRequest struct {
-	Method  string            `json:"method"`
-	URL     string            `json:"url"`
-	Headers map[string]Values `json:"headers"`
-	Remote  string            `json:"remote"`
-	Body    string            `json:"body,omitempty"` // the request's JSON, as text
+	Method  string            `json:"method" doc:"The HTTP method. Defaults to GET."`
+	URL     string            `json:"url" doc:"An absolute URL, or a path that starts with a slash."`
+	Headers map[string]Values `json:"headers" doc:"The request headers. Each value is a string or a list of strings."`
+	Remote  string            `json:"remote" doc:"The client's IP address, with an optional port. Defaults to your own address."`
+	Body    string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
 
-	Listener string `json:"listener,omitempty"` // default: the one with the URL's port, or else the first
+	Listener string `json:"listener,omitempty" doc:"The listener that receives the request. Defaults to the listener on the URL's port, or else the first listener."`
 
 	// One of these, if set, stands in for the request's proof.
-	Customer string `json:"customer,omitempty"`
-	APIKey   string `json:"api_key,omitempty"`
+	Customer string `json:"customer,omitempty" doc:"The customer to treat the request as coming from, in place of a credential."`
+	APIKey   string `json:"api_key,omitempty" doc:"An API key to use as the request's credential."`
 }
 
 func (e *ExplainCall) validate(c *Call) error {
@@ -115,7 +115,7 @@ func (e *ExplainCall) validate(c *Call) error {
 		faults = append(faults, config.Fault{Path: "url", Message: message})
 	}
 	if !isAddress(x.Remote) {
-		message := "must be an IP address, with a port or without, not " + Quote(x.Remote)
+		message := "must be an IP address with an optional port, not " + Quote(x.Remote)
 		faults = append(faults, config.Fault{Path: "remote", Message: message})
 	}
 	if len(faults) > 0 {
@@ -144,7 +144,7 @@ func (v *Values) UnmarshalJSON(b []byte) error {
 	}
 	var many []string
 	if err := json.Unmarshal(b, &many); err != nil {
-		return errors.New("the value of a header must be a string or a list of strings")
+		return errors.New("a header value must be a string or a list of strings")
 	}
 	*v = many
 	return nil
@@ -152,10 +152,10 @@ func (v *Values) UnmarshalJSON(b []byte) error {
 
 // Purge names what to remove from the cache. Exactly one parameter is set.
 type Purge struct {
-	URL    string `query:"url" doc:"One URL, such as http://host/path."`
-	Prefix string `query:"prefix" doc:"Every URL that begins with it."`
-	Tag    string `query:"tag" doc:"Every response with this tag."`
-	All    string `query:"all" doc:"true removes everything."`
+	URL    string `query:"url" doc:"Purge this URL, such as http://host/path. Specify exactly one of url, prefix, tag and all."`
+	Prefix string `query:"prefix" doc:"Purge all URLs that start with this prefix."`
+	Tag    string `query:"tag" doc:"Purge all responses that have this tag."`
+	All    string `query:"all" doc:"Set to true to purge the entire cache."`
 
 	By, Value string // the parameter that is set; the server fills them in
 }
@@ -168,15 +168,15 @@ func (p *Purge) validate(c *Call) error {
 		p.Value = values[0]
 		switch {
 		case len(query) > 1 || len(values) > 1:
-			return BadRequest("Name one thing: url, prefix, tag or all.")
+			return BadRequest("Specify only one of url, prefix, tag or all.")
 		case name == "all" && p.Value != "true":
-			return BadRequest("Write all=true to purge everything.")
+			return BadRequest("Use all=true to purge everything.")
 		case p.Value == "":
 			return BadRequest(Quote(name) + " is empty.")
 		}
 	}
 	if p.By == "" {
-		return BadRequest("Name what to purge: url=http://host/path, prefix=http://host/pa, tag=name, or all=true.")
+		return BadRequest("Specify what to purge: url=http://host/path, prefix=http://host/pa, tag=name, or all=true.")
 	}
 	c.Audit("by", p.By, "value", p.Value)
 	return nil
@@ -184,5 +184,5 @@ func (p *Purge) validate(c *Call) error {
 
 // Purged is the response to a purge.
 type Purged struct {
-	Purged int `json:"purged"` // responses that this gateway removed
+	Purged int `json:"purged" doc:"The number of cached responses removed from this gateway."`
 }

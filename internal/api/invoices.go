@@ -13,18 +13,18 @@ import (
 var CloseMonth = endpoint[CloseRequest, *invoice.Statement](Spec{
 	Pattern: "POST /api/v1/invoice/close",
 	Role:    Admin,
-	Summary: "Number and store a month's invoices for good; for a closed month, return them",
+	Summary: "Close a month and finalize its invoices, or return them if it is already closed",
 	Audit:   "close month",
 	Slow:    true,
 })
 
 // CloseRequest names the month to close.
 type CloseRequest struct {
-	Month           string `query:"month" doc:"Such as 2026-12, or last. Required."`
-	Early           bool   `query:"early" doc:"Close a month that is not over. The rest of its usage goes to the next invoice."`
+	Month           string `query:"month" doc:"The month to close, such as 2026-12, or last for the previous month. Required."`
+	Early           bool   `query:"early" doc:"Close the month before it is over. The rest of its usage goes on the next invoice."`
 	AllowIncomplete bool   `query:"allow_incomplete" doc:"Close the month even if usage may be missing."`
-	CurrentPrices   bool   `query:"current_prices" doc:"Use today's prices instead of those that the month had when it ended."`
-	ResendEvents    bool   `query:"resend_events" doc:"If the month is closed already, send its invoices' events again, under the same IDs."`
+	CurrentPrices   bool   `query:"current_prices" doc:"Use the current prices instead of the prices that applied when the month ended."`
+	ResendEvents    bool   `query:"resend_events" doc:"If the month is already closed, resend its invoice events with the same IDs."`
 }
 
 // paged is a report that can be shown as a page.

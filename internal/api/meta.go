@@ -6,18 +6,18 @@ import "net/http"
 var (
 	Index = endpoint[None, Text](Spec{Pattern: "GET /", Role: Viewer, Summary: "List all paths"})
 
-	Live = endpoint[None, Text](Spec{Pattern: "GET /livez", Role: Public, Summary: "Liveness probe"})
+	Live = endpoint[None, Text](Spec{Pattern: "GET /livez", Role: Public, Summary: "Check liveness"})
 
-	Ready = endpoint[None, Text](Spec{Pattern: "GET /readyz", Role: Public, Summary: "Readiness probe; a 503 says why not"})
+	Ready = endpoint[None, Text](Spec{Pattern: "GET /readyz", Role: Public, Summary: "Check readiness; a 503 response gives the reason"})
 
-	Metrics = endpoint[None, Text](Spec{Pattern: "GET /metrics", Role: Scraper, Summary: "Metrics for Prometheus"})
+	Metrics = endpoint[None, Text](Spec{Pattern: "GET /metrics", Role: Scraper, Summary: "Get Prometheus metrics"})
 
 	GetVersion = endpoint[None, Version](Spec{Pattern: "GET /api/v1/version", Role: Viewer, Summary: "Show the version"})
 
 	GetOpenAPI = endpoint[None, Document](Spec{
 		Pattern: "GET /api/v1/openapi.json",
 		Role:    Viewer,
-		Summary: "Describe this API in OpenAPI 3.1",
+		Summary: "Get the OpenAPI 3.1 document for this API",
 	})
 
 	WhoAmI = endpoint[None, Identity](Spec{Pattern: "GET /api/v1/whoami", Role: Scraper, ForRegistrar: true, Summary: "Show the caller's role"})
@@ -28,15 +28,15 @@ var (
 
 // Version describes the running program.
 type Version struct {
-	Go       string `json:"go"`
-	Platform string `json:"platform"`
-	Version  string `json:"version"`
+	Go       string `json:"go" doc:"The Go version that weir was built with."`
+	Platform string `json:"platform" doc:"The operating system and architecture, such as linux/amd64."`
+	Version  string `json:"version" doc:"The version of weir."`
 }
 
 // Identity is the name and the role of the caller's token.
 type Identity struct {
-	Name string `json:"name"`
-	Role string `json:"role"`
+	Name string `json:"name" doc:"The name of the admin token, or local if the gateway has no tokens."`
+	Role string `json:"role" doc:"The token's role: metrics, customers, viewer, checker or admin."`
 }
 
 // Readiness returns the route of Ready. unready says why the gateway takes no requests, or returns "".

@@ -11,11 +11,11 @@ import (
 
 // Document is an OpenAPI 3.1 document.
 type Document struct {
-	OpenAPI    string                    `json:"openapi"`
-	Info       map[string]string         `json:"info"`
-	Servers    []map[string]string       `json:"servers"`
-	Paths      map[string]map[string]any `json:"paths"`
-	Components map[string]any            `json:"components"`
+	OpenAPI    string                    `json:"openapi" doc:"The version of the OpenAPI specification."`
+	Info       map[string]string         `json:"info" doc:"The API's title and the version of weir."`
+	Servers    []map[string]string       `json:"servers" doc:"The API's base URLs."`
+	Paths      map[string]map[string]any `json:"paths" doc:"The operations, by path and then by method."`
+	Components map[string]any            `json:"components" doc:"The schemas and security schemes that the operations refer to."`
 }
 
 // OpenAPI describes routes.
@@ -31,7 +31,7 @@ func OpenAPI(routes []Route, version string) Document {
 			"securitySchemes": object{"token": object{
 				"type":        "http",
 				"scheme":      "bearer",
-				"description": "One of admin.tokens. A gateway without tokens takes calls from its own machine only.",
+				"description": "A token from admin.tokens. A gateway without tokens accepts requests only from the local machine.",
 			}},
 		},
 	}
@@ -52,14 +52,18 @@ func operation(s *Spec, types schemas) object {
 		"security":    []object{},
 	}
 	if s.Role > Public {
-		op["description"] = "Needs the role " + s.Role.String() + "."
+		op["description"] = "Requires the " + s.Role.String() + " role."
 		if s.ForRegistrar {
-			op["description"] = "Needs the role " + s.Role.String() + ", or " + Registrar.String() + "."
+			op["description"] = "Requires the " + s.Role.String() + " or " + Registrar.String() + " role."
 		}
 		op["security"] = []object{{"token": []string{}}}
 	}
 	parameters := []object{}
-	for _, f := range append(fieldsOf(s.request), s.previewFields()...) {
+	fields := append(fieldsOf(s.request), s.previewFields()...)
+	if s.parameters != nil {
+		fields = append(fieldsOf(s.parameters), fields...)
+	}
+	for _, f := range fields {
 		if f.in == inBody {
 			op["requestBody"] = requestBody(s, f, types)
 		} else if f.name != allParameters || !s.noDimensions {
@@ -70,7 +74,7 @@ func operation(s *Spec, types schemas) object {
 		parameters = append(parameters, object{
 			"name":        "note",
 			"in":          inQuery,
-			"description": "The reason for the change. The header Weir-Note may carry it instead.",
+			"description": "The reason for the change. You can also send it in the Weir-Note header.",
 			"schema":      object{"type": "string"},
 		})
 	}
@@ -146,7 +150,7 @@ func requestBody(s *Spec, f field, types schemas) object {
 			}
 		}
 	}
-	limit := "At most " + strconv.FormatInt(s.MaxBody, 10) + " bytes."
+	limit := "The maximum size is " + strconv.FormatInt(s.MaxBody, 10) + " bytes."
 	return object{"required": !optional, "description": strings.TrimSpace(f.Tag.Get("doc") + " " + limit), "content": content}
 }
 
@@ -172,7 +176,7 @@ func responses(s *Spec, types schemas) object {
 		headers[name] = object{"description": doc, "schema": object{"type": "string"}}
 	}
 	all := object{"default": object{
-		"description": "A problem (RFC 9457).",
+		"description": "An error, in the RFC 9457 problem details format.",
 		"content":     object{mediaProblem: object{"schema": types.of(reflect.TypeFor[Problem]())}},
 	}}
 	for _, status := range s.Statuses {
@@ -187,7 +191,7 @@ func responses(s *Spec, types schemas) object {
 		if slices.Contains(s.Statuses, http.StatusOK) {
 			schema = object{"anyOf": []any{content[mediaJSON].(object)["schema"], schema}}
 		}
-		all["200"] = object{"description": "OK; after dry_run, a preview.", "headers": headers, "content": object{mediaJSON: object{"schema": schema}}}
+		all["200"] = object{"description": "OK. With dry_run, the response is a preview.", "headers": headers, "content": object{mediaJSON: object{"schema": schema}}}
 	}
 	return all
 }

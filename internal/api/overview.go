@@ -14,40 +14,40 @@ var (
 	GetStatus = endpoint[None, overview.Status](Spec{
 		Pattern: "GET /api/v1/status",
 		Role:    Viewer,
-		Summary: "Say what is wrong in the fleet",
+		Summary: "Show the fleet's health and current problems",
 	})
 
 	GetHistory = endpoint[None, overview.History](Spec{
 		Pattern: "GET /api/v1/history",
 		Role:    Viewer,
-		Summary: "Show the traffic of the last 15 minutes",
+		Summary: "Show traffic for the last 15 minutes",
 	})
 
 	ListKeys = endpoint[KeysQuery, []*overview.Key](Spec{
 		Pattern: "GET /api/v1/keys",
 		Role:    Viewer,
-		Summary: "List the most refused keys, or the fullest",
-		Headers: map[string]string{unreachableHeader: "The gateways that are left out."},
+		Summary: "List the keys with the most rejections or the highest usage",
+		Headers: map[string]string{unreachableHeader: "The gateways that did not respond and are not included."},
 	})
 
 	GetSpending = endpoint[SpendingQuery, Spending](Spec{
 		Pattern: "GET /api/v1/metrics",
 		Role:    Viewer,
-		Summary: "Show what a key has spent or, without a key, the gateway's totals",
+		Summary: "Show a key's usage, or the gateway's totals if no key is given",
 	})
 
 	ResetKey = endpoint[ResetRequest, policy.KeyReset](Spec{
 		Pattern: "DELETE /api/v1/keys/{key}",
 		Role:    Admin,
-		Summary: "Refund what a key has spent",
+		Summary: "Reset a key's limit counters",
 		Audit:   "reset key",
 	})
 )
 
 // ResetRequest selects what ResetKey clears.
 type ResetRequest struct {
-	Key    string `path:"key"`
-	Policy string `query:"policy" doc:"Only this policy. Default: all, except for quotas that never renew."`
+	Key    string `path:"key" doc:"The key to reset, such as acme:12345."`
+	Policy string `query:"policy" doc:"Reset the key only for this policy. Defaults to all policies except quotas that never renew."`
 }
 
 const unreachableHeader = "Weir-Unreachable"
@@ -67,10 +67,10 @@ func (n Limit) Int() int { return int(min(n, math.MaxInt32)) }
 
 // KeysQuery selects keys.
 type KeysQuery struct {
-	Policy string `query:"policy" doc:"Only the keys of this policy."`
-	Sort   string `query:"sort" default:"refused" enum:"refused,used"`
-	Limit  Limit  `query:"limit" default:"100" min:"1"`
-	Fleet  bool   `query:"fleet" doc:"Policies with scope: local also have the other gateways' keys, in one item for each key."`
+	Policy string `query:"policy" doc:"Return only the keys for this policy."`
+	Sort   string `query:"sort" default:"refused" enum:"refused,used" doc:"The sort order, highest first: refused sorts by rejection rate, and used sorts by the fraction of the limit used."`
+	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of keys to return."`
+	Fleet  bool   `query:"fleet" doc:"For policies with local scope, include keys from other gateways, combined into one item per key."`
 }
 
 // Fullest reports whether the keys are sorted by how much they have used.
@@ -78,12 +78,12 @@ func (q KeysQuery) Fullest() bool { return q.Sort == "used" }
 
 // SpendingQuery names a key, or none.
 type SpendingQuery struct {
-	Key string `query:"key" doc:"Without it, the response is a summary."`
+	Key string `query:"key" doc:"The key to return usage for. If omitted, the response is a summary for the gateway."`
 }
 
 func (q *SpendingQuery) validate(c *Call) error {
 	if keys := c.r.URL.Query()["key"]; len(keys) > 1 || len(keys) == 1 && q.Key == "" {
-		return BadRequest("Name one key, or leave key out for a summary.")
+		return BadRequest("Specify one non-empty key, or omit the key parameter to get a summary.")
 	}
 	return nil
 }

@@ -9,15 +9,15 @@ import (
 
 // Preview is the response to a dry run of a route that has [Route.WithPreview].
 type Preview struct {
-	Revision uint64               `json:"revision"` // that the diff is based on, for unchanged_since
-	Diff     []overlay.Difference `json:"diff"`     // empty if the call would change nothing
-	Warnings []string             `json:"warnings,omitempty"`
+	Revision uint64               `json:"revision" doc:"The revision that the preview is based on. Pass it as unchanged_since when you make the change."`
+	Diff     []overlay.Difference `json:"diff" doc:"The values that would change. Empty if the request would have no effect."`
+	Warnings []string             `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
 
 // previewQuery is the parameters that [Route.WithPreview] adds.
 type previewQuery struct {
-	DryRun bool   `query:"dry_run" doc:"Answers with the diff, and changes nothing."`
-	Since  uint64 `query:"unchanged_since" default:"0" doc:"The revision of a dry run. The answer is 412 if what the call changes has been changed since."`
+	DryRun bool   `query:"dry_run" doc:"Preview the change without applying it."`
+	Since  uint64 `query:"unchanged_since" default:"0" doc:"The revision returned by a dry run. The request fails with 412 if an affected entry has changed since then."`
 }
 
 // WithPreview lets a write take dry_run and unchanged_since. Its handler must make its one commit through the reloader, which

@@ -24,16 +24,16 @@ var (
 
 // Problem is an error as clients see it (RFC 9457).
 type Problem struct {
-	Type   string         `json:"type"`
-	Title  string         `json:"title"`
-	Status int            `json:"status"`
-	Detail string         `json:"detail,omitempty"`
-	Faults []config.Fault `json:"faults,omitempty"` // every validation error of a body, with its place
+	Type   string         `json:"type" doc:"The RFC 9457 problem type. Always about:blank."`
+	Title  string         `json:"title" doc:"The HTTP status text, such as Not Found."`
+	Status int            `json:"status" doc:"The HTTP status code."`
+	Detail string         `json:"detail,omitempty" doc:"A description of what went wrong."`
+	Faults []config.Fault `json:"faults,omitempty" doc:"The validation errors, each with its location."`
 
 	// A 412 shows what the other writer did.
-	ETag    string          `json:"etag,omitempty"`
-	Current any             `json:"current,omitempty"`
-	Change  *overlay.Change `json:"change,omitempty"`
+	ETag    string          `json:"etag,omitempty" doc:"The resource's current ETag. Present only in a 412 response."`
+	Current any             `json:"current,omitempty" doc:"The resource's current value. Present only in a 412 response."`
+	Change  *overlay.Change `json:"change,omitempty" doc:"The change that caused the conflict. Present only in a 412 response."`
 
 	retry bool
 }
@@ -55,7 +55,7 @@ func Unprocessable(err error) error {
 }
 
 func busy(atOnce int) error {
-	detail := fmt.Sprintf("%d such calls are in progress already; try again.", atOnce)
+	detail := fmt.Sprintf("Too many requests for this operation are in progress (the limit is %d). Try again shortly.", atOnce)
 	return &Problem{Status: http.StatusServiceUnavailable, Detail: detail, retry: true}
 }
 
@@ -91,7 +91,7 @@ func ProblemOf(err error) *Problem {
 		p.showOtherWriter(err)
 	case errors.Is(err, control.ErrUncertain):
 		p.Status = http.StatusGatewayTimeout
-		p.Detail += "; GET /api/v1/changes shows the outcome once the store is back"
+		p.Detail += "; check GET /api/v1/changes for the outcome once the control store is available"
 	case errors.Is(err, control.ErrAway), errors.Is(err, control.ErrRewound):
 		p.Status = http.StatusServiceUnavailable
 		p.Detail += "; nothing was changed"
@@ -124,7 +124,7 @@ func (p *Problem) showOtherWriter(err error) {
 func brief(err error) string {
 	var faults config.Faults
 	if errors.As(err, &faults) && len(faults) > 1 {
-		return fmt.Sprintf("%v (first of %d faults)", faults[0], len(faults))
+		return fmt.Sprintf("%v (first of %d errors)", faults[0], len(faults))
 	}
 	return err.Error()
 }
@@ -137,7 +137,7 @@ func placesOnly(err error) error {
 	}
 	places := slices.Clone(faults)
 	for i, f := range places {
-		places[i].Message = cmp.Or(f.Path, "the text") + " was refused"
+		places[i].Message = cmp.Or(f.Path, "the request body") + " was refused"
 	}
 	return places
 }

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"cmp"
 	"encoding"
 	"encoding/json"
+	"maps"
 	"path"
 	"reflect"
 	"slices"
@@ -110,7 +112,7 @@ func (s schemas) ofStruct(t reflect.Type) object {
 	}
 	if t.Implements(reflect.TypeFor[hasConfigKeys]()) {
 		schema["additionalProperties"] = true
-		schema["description"] = "Further keys are those of the configuration file, which `weir schema` describes."
+		schema["description"] = "This object also contains keys from the configuration file. Run `weir schema` for their descriptions."
 	}
 	return schema
 }
@@ -136,7 +138,11 @@ func (s schemas) addFields(properties object, t reflect.Type) (required []string
 		if optional && f.Type.Kind() == reflect.Pointer {
 			f.Type = f.Type.Elem()
 		}
-		properties[name] = s.of(f.Type)
+		property := maps.Clone(s.of(f.Type)) // the schemas in ownEncodings are shared
+		if doc := cmp.Or(f.Tag.Get("doc"), configDocs[t][name]); doc != "" {
+			property["description"] = doc
+		}
+		properties[name] = property
 		if !optional {
 			required = append(required, name)
 		}

@@ -15,10 +15,10 @@ import (
 
 // Origin says where a policy or a switch comes from.
 type Origin struct {
-	Source   string          `json:"source"` // file or api
-	Durable  bool            `json:"durable"`
-	Misfit   *overlay.Misfit `json:"misfit,omitempty"`
-	Warnings config.Faults   `json:"warnings,omitempty"`
+	Source   string          `json:"source" doc:"Where the definition comes from: file or api."`
+	Durable  bool            `json:"durable" doc:"Whether the definition survives a restart."`
+	Misfit   *overlay.Misfit `json:"misfit,omitempty" doc:"Details of the stored entry, if this gateway rejected it."`
+	Warnings config.Faults   `json:"warnings,omitempty" doc:"Validation warnings for the definition."`
 }
 
 // Policy is a policy's effective keys, with its origin and its state. The server sends Keys, and a client gets the common
@@ -27,26 +27,26 @@ type Policy struct {
 	Keys any `json:"-"`
 	PolicyKeys
 	Origin
-	Excess *Excess `json:"excess,omitempty"` // only for a shared policy
+	Excess *Excess `json:"excess,omitempty" doc:"How far the fleet can exceed the limit. Present only for shared policies."`
 }
 
 // PolicyKeys are the common keys of a policy. A rejected entry has the keys that were stored, which may be few.
 type PolicyKeys struct {
-	Name       string   `json:"name,omitempty"`
-	Algorithm  string   `json:"algorithm,omitempty"`
-	Limit      any      `json:"limit,omitempty"`
-	Burst      any      `json:"burst,omitempty"`
-	Window     string   `json:"window,omitempty"`
-	Scope      string   `json:"scope,omitempty"`
-	Mode       string   `json:"mode,omitempty"`
-	Settle     string   `json:"settle,omitempty"`
-	Dimensions []string `json:"dimensions,omitempty"`
+	Name       string   `json:"name,omitempty" doc:"The policy's name."`
+	Algorithm  string   `json:"algorithm,omitempty" doc:"The policy's algorithm, such as token_bucket or quota."`
+	Limit      any      `json:"limit,omitempty" doc:"The limit, in units or as a percentage of the parent's limit."`
+	Burst      any      `json:"burst,omitempty" doc:"The burst size, in units or as a percentage of the parent's burst size."`
+	Window     string   `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
+	Scope      string   `json:"scope,omitempty" doc:"The policy's scope: local, cluster or strict."`
+	Mode       string   `json:"mode,omitempty" doc:"The policy's mode: enforce, shadow or off."`
+	Settle     string   `json:"settle,omitempty" doc:"The CEL expression that calculates a request's actual cost from its response."`
+	Dimensions []string `json:"dimensions,omitempty" doc:"The dimensions whose values make up the policy's keys."`
 }
 
 // Excess is how far a shared policy admits more than its limit, in units.
 type Excess struct {
-	Bound float64 `json:"bound"` // the worst case while all gateways are connected
-	Seen  float64 `json:"seen"`  // the highest that this gateway knows of
+	Bound float64 `json:"bound" doc:"The most that the fleet can exceed the limit by while all gateways are connected, in units."`
+	Seen  float64 `json:"seen" doc:"The largest excess that this gateway has observed, in units."`
 }
 
 func (p Policy) configKeys() any { return p.Keys }
@@ -78,12 +78,12 @@ type Switch struct {
 
 // SwitchKeys are the keys of a feature flag.
 type SwitchKeys struct {
-	Name     string   `json:"name,omitempty"`
-	Setting  string   `json:"state,omitempty"` // on or off
-	Share    any      `json:"share,omitempty"`
-	By       string   `json:"by,omitempty"`
-	Routes   []string `json:"routes,omitempty"`
-	OffAbove any      `json:"off_above,omitempty"`
+	Name     string   `json:"name,omitempty" doc:"The feature flag's name."`
+	Setting  string   `json:"state,omitempty" doc:"The configured state: on or off."`
+	Share    any      `json:"share,omitempty" doc:"The share of clients that the flag is enabled for."`
+	By       string   `json:"by,omitempty" doc:"The dimension that identifies a client for a partial rollout."`
+	Routes   []string `json:"routes,omitempty" doc:"The routes that the flag applies to. If empty, it applies to all routes."`
+	OffAbove any      `json:"off_above,omitempty" doc:"The load at which the flag turns off automatically, from 0.01 to 1, or never."`
 }
 
 func (s Switch) configKeys() any { return s.Keys }
@@ -97,13 +97,13 @@ func (s Switch) MarshalJSON() ([]byte, error) {
 // Backpressure is the effective backpressure section, with the current load.
 type Backpressure struct {
 	Keys    any              `json:"-"`
-	Enabled bool             `json:"enabled"`
-	ByAPI   []string         `json:"by_api"` // the keys that the API has set
-	Durable bool             `json:"durable"`
-	Misfit  *overlay.Misfit  `json:"misfit,omitempty"`
-	Load    load.View        `json:"load"`
-	Queues  []pool.QueueView `json:"queues"`
-	Shaping []pace.View      `json:"shaping,omitempty"`
+	Enabled bool             `json:"enabled" doc:"Whether backpressure is enabled."`
+	ByAPI   []string         `json:"by_api" doc:"The configuration keys that were set through the API."`
+	Durable bool             `json:"durable" doc:"Whether these settings survive a restart."`
+	Misfit  *overlay.Misfit  `json:"misfit,omitempty" doc:"Details of the stored entry, if this gateway rejected it."`
+	Load    load.View        `json:"load" doc:"The gateway's current load."`
+	Queues  []pool.QueueView `json:"queues" doc:"The concurrency limit and queue of each pool."`
+	Shaping []pace.View      `json:"shaping,omitempty" doc:"The state of each bandwidth rule, with one item per direction."`
 }
 
 func (b Backpressure) configKeys() any { return b.Keys }

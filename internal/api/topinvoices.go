@@ -9,27 +9,27 @@ import (
 var GetTopInvoices = endpoint[TopInvoicesQuery, TopInvoices](Spec{
 	Pattern: "GET /api/v1/invoice/top",
 	Role:    Viewer,
-	Summary: "Show a month's totals, and only its largest invoices",
+	Summary: "Show a month's totals and largest invoices",
 	Slow:    true,
 })
 
 // TopInvoicesQuery chooses the month and the invoices to list.
 type TopInvoicesQuery struct {
-	Month  string `query:"month" doc:"Such as 2026-12, or last. The default is this month."`
-	Search string `query:"search" doc:"A part of the customer's name or the invoice's number, in any letter case."`
-	Limit  Limit  `query:"limit" default:"100" min:"1"`
+	Month  string `query:"month" doc:"The billing month, such as 2026-12, or last for the previous month. Defaults to the current month."`
+	Search string `query:"search" doc:"Return only invoices whose customer name or invoice number contains this text, ignoring case."`
+	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of invoices to return."`
 }
 
 // TopInvoices sums up a month. Only Invoices and Matches depend on the search.
 type TopInvoices struct {
-	Month    string            `json:"month"`
-	Ended    bool              `json:"ended"`
-	Closing  *invoice.Closing  `json:"closing,omitempty"` // without its prices
-	Totals   map[string]string `json:"totals"`            // by currency
-	Count    int               `json:"count"`
-	Matches  int               `json:"matches"`
-	Invoices []invoice.Invoice `json:"invoices"`
-	Unpriced int64             `json:"unpriced_requests"`
-	Notices  []invoice.Notice  `json:"notices,omitempty"`
+	Month    string            `json:"month" doc:"The billing month, such as 2026-12."`
+	Ended    bool              `json:"ended" doc:"Whether the month is over."`
+	Closing  *invoice.Closing  `json:"closing,omitempty" doc:"Details of how the month was closed, without the prices. Omitted while the invoices are drafts."`
+	Totals   map[string]string `json:"totals" doc:"The sum of all invoices in each currency, as decimal strings."`
+	Count    int               `json:"count" doc:"The total number of invoices for the month."`
+	Matches  int               `json:"matches" doc:"The number of invoices that match the search."`
+	Invoices []invoice.Invoice `json:"invoices" doc:"The largest invoices that match the search."`
+	Unpriced int64             `json:"unpriced_requests" doc:"The number of requests that are not on any invoice."`
+	Notices  []invoice.Notice  `json:"notices,omitempty" doc:"Notices to review before you send the invoices. Unlike gaps, they don't mean that usage is missing."`
 	report.Coverage
 }

@@ -8,7 +8,7 @@ var (
 		Pattern:      "POST /api/v1/customers/{name}/top-ups",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Add units to a customer's quota, once for each id",
+		Summary:      "Add units to a customer's quota; requests with the same ID are applied only once",
 		Audit:        "top up",
 		Headers:      revisionHeaders,
 	})
@@ -17,7 +17,7 @@ var (
 		Pattern:      "POST /api/v1/customers/{name}/top-ups/{id}/cancel",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Take back a top-up, as after a refund; its id stays taken",
+		Summary:      "Cancel a top-up, for example after a refund; its ID can't be reused",
 		Audit:        "cancel top-up",
 		Headers:      revisionHeaders,
 	})
@@ -31,27 +31,27 @@ type TopUpCreation struct {
 
 // NewTopUp describes a top-up to make.
 type NewTopUp struct {
-	Policy string   `json:"policy"`
-	Units  int64    `json:"units"`
-	ID     NonEmpty `json:"id,omitempty"` // It makes the call safe to repeat. Without it, each call adds.
+	Policy string   `json:"policy" doc:"The quota policy that the top-up applies to."`
+	Units  int64    `json:"units" doc:"The number of units that the top-up adds."`
+	ID     NonEmpty `json:"id,omitempty" doc:"An idempotency key that makes the request safe to retry. Without it, every request adds units."`
 }
 
 // TopUpPath names a top-up.
 type TopUpPath struct {
 	CustomerPath
-	ID string `path:"id"`
+	ID string `path:"id" doc:"The top-up's ID."`
 }
 
 // TopUp is a top-up as the API shows it.
 type TopUp struct {
-	ID       string    `json:"id"`
-	Policy   string    `json:"policy"`
-	Units    int64     `json:"units"`
-	State    string    `json:"state"` // active, ended or canceled
-	Created  time.Time `json:"created"`
-	Until    time.Time `json:"until,omitzero"`     // It is absent if the quota never renews.
-	Repeated bool      `json:"repeated,omitempty"` // The id was known, so this call added nothing.
-	Warnings []string  `json:"warnings,omitempty"`
+	ID       string    `json:"id" doc:"The top-up's ID."`
+	Policy   string    `json:"policy" doc:"The quota policy that the top-up applies to."`
+	Units    int64     `json:"units" doc:"The number of units that the top-up adds."`
+	State    string    `json:"state" doc:"The top-up's state: active, ended (expired) or canceled."`
+	Created  time.Time `json:"created" doc:"When the top-up was created."`
+	Until    time.Time `json:"until,omitzero" doc:"When the top-up expires. Omitted if the quota never renews."`
+	Repeated bool      `json:"repeated,omitempty" doc:"Whether a top-up with this ID already existed, in which case no units were added."`
+	Warnings []string  `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
 
 func (t *TopUp) warnings() *[]string { return &t.Warnings }

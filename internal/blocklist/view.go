@@ -8,15 +8,15 @@ import (
 
 // View is a block as operators see it.
 type View struct {
-	ID        string    `json:"id"`
-	Dimension string    `json:"dimension"`
-	Value     string    `json:"value"` // a hash if the dimension is secret
-	Since     time.Time `json:"since"`
-	Until     time.Time `json:"until,omitzero"` // absent: until it is removed
-	Who       string    `json:"who"`
-	Note      string    `json:"note,omitempty"`
-	Problem   string    `json:"problem,omitempty"`  // why it has no effect at this gateway
-	Warnings  *[]string `json:"warnings,omitempty"` // only in the response to a change
+	ID        string    `json:"id" doc:"The block's ID."`
+	Dimension string    `json:"dimension" doc:"The dimension that the block matches, such as ip."`
+	Value     string    `json:"value" doc:"The blocked value or address range, hashed if the dimension is secret."`
+	Since     time.Time `json:"since" doc:"When the block was created."`
+	Until     time.Time `json:"until,omitzero" doc:"When the block expires. Omitted if it lasts until it is removed."`
+	Who       string    `json:"who" doc:"The name of the admin token that created the block."`
+	Note      string    `json:"note,omitempty" doc:"The reason for the block."`
+	Problem   string    `json:"problem,omitempty" doc:"Why the block has no effect on this gateway."`
+	Warnings  *[]string `json:"warnings,omitempty" doc:"Warnings about the change. Present only in the response to a change."`
 }
 
 // View returns what may be shown of b, or nil if b is nil.

@@ -12,76 +12,76 @@ import (
 
 // Statement is a month's invoices, and the body of GET /api/v1/invoice. Amounts are decimal text.
 type Statement struct {
-	Month    string            `json:"month,omitempty"`
-	From     time.Time         `json:"from"`
-	To       time.Time         `json:"to"`
-	Closed   bool              `json:"closed"` // the month is over
-	Invoices []Invoice         `json:"invoices"`
-	Totals   map[string]string `json:"totals"` // by currency
-	Unpriced []Unpriced        `json:"unpriced"`
+	Month    string            `json:"month,omitempty" doc:"The billing month, such as 2026-12."`
+	From     time.Time         `json:"from" doc:"The start of the period (inclusive)."`
+	To       time.Time         `json:"to" doc:"The end of the period (exclusive)."`
+	Closed   bool              `json:"closed" doc:"Whether the month is over. The invoices are final only if the closing field is present."`
+	Invoices []Invoice         `json:"invoices" doc:"One invoice for each billing account and currency."`
+	Totals   map[string]string `json:"totals" doc:"The sum of all invoices in each currency, as decimal strings."`
+	Unpriced []Unpriced        `json:"unpriced" doc:"The usage that is not on any invoice."`
 	report.Coverage
-	Notices []Notice `json:"notices,omitempty"`
-	Closing *Closing `json:"closing,omitempty"` // nil: the invoices are drafts
-	Seller  string   `json:"seller,omitempty"`
-	Footer  string   `json:"footer,omitempty"`
+	Notices []Notice `json:"notices,omitempty" doc:"Notices to review before you send the invoices. Unlike gaps, they don't mean that usage is missing."`
+	Closing *Closing `json:"closing,omitempty" doc:"Details of how the month was closed. Omitted while the invoices are drafts."`
+	Seller  string   `json:"seller,omitempty" doc:"The seller's details, as printed on each invoice."`
+	Footer  string   `json:"footer,omitempty" doc:"The text printed at the bottom of each invoice."`
 }
 
 // Notice is something that the sender of the invoices should know. Unlike a gap, it leaves the statement complete.
 type Notice struct {
-	Kind   string `json:"kind"` // repriced, renamed, units, plan, late, short or closing
-	Detail string `json:"detail"`
+	Kind   string `json:"kind" doc:"The kind of notice: repriced, renamed, units, plan, late, short or closing."`
+	Detail string `json:"detail" doc:"The text of the notice."`
 }
 
 // Closing says when a month's invoices became final, and which prices made them.
 type Closing struct {
-	At     time.Time      `json:"at"`
-	By     string         `json:"by,omitempty"` // the name of the admin token
-	Note   string         `json:"note,omitempty"`
-	Prices []config.Price `json:"prices"`
+	At     time.Time      `json:"at" doc:"When the month was closed."`
+	By     string         `json:"by,omitempty" doc:"The name of the admin token that closed the month."`
+	Note   string         `json:"note,omitempty" doc:"The note given when the month was closed."`
+	Prices []config.Price `json:"prices" doc:"The prices used to calculate the invoices."`
 }
 
 // Invoice is what one payer owes in one currency.
 type Invoice struct {
-	Number   string            `json:"number,omitempty"` // once the month is closed
-	Payer    map[string]string `json:"payer"`
-	Currency string            `json:"currency"`
-	Lines    []*Line           `json:"lines"`
-	Total    string            `json:"total"`
-	Details  map[string]string `json:"details,omitempty"` // the customer's, such as its address
-	Due      string            `json:"due,omitempty"`     // a date, once the month is closed
+	Number   string            `json:"number,omitempty" doc:"The invoice number. Omitted until the month is closed."`
+	Payer    map[string]string `json:"payer" doc:"The dimension values that identify the billing account."`
+	Currency string            `json:"currency" doc:"The ISO 4217 currency code, such as EUR."`
+	Lines    []*Line           `json:"lines" doc:"The invoice's line items."`
+	Total    string            `json:"total" doc:"The sum of the line items, as a decimal string."`
+	Details  map[string]string `json:"details,omitempty" doc:"The customer's billing details, such as an address."`
+	Due      string            `json:"due,omitempty" doc:"The payment due date. Omitted until the month is closed."`
 }
 
 // Line is the quantity that fell into one tier while its price stayed the same.
 type Line struct {
-	Name     string    `json:"name"`
-	Plan     string    `json:"plan,omitempty"` // whose fee or price it is
-	Measure  string    `json:"measure"`        // days: a fee, where Per is the days of the month
-	Policy   string    `json:"policy,omitempty"`
-	Routes   []string  `json:"routes"` // those that the price counted in the month
-	Tier     int       `json:"tier"`   // 0: included
-	From     time.Time `json:"from"`
-	To       time.Time `json:"to"`
-	Quantity int64     `json:"quantity"`
-	Price    string    `json:"price"`
-	Per      int64     `json:"per"`
-	Amount   string    `json:"amount"`
-	Late     string    `json:"late,omitempty"` // the closed month that the usage belongs to
-	Trace    []Part    `json:"trace,omitempty"`
+	Name     string    `json:"name" doc:"The name of the price or fee."`
+	Plan     string    `json:"plan,omitempty" doc:"The plan that the price or fee belongs to, if any."`
+	Measure  string    `json:"measure" doc:"What is billed: units, requests, successes, bytes_in, bytes_out, or days for a monthly fee."`
+	Policy   string    `json:"policy,omitempty" doc:"The policy whose usage is billed, if the price specifies one."`
+	Routes   []string  `json:"routes" doc:"The routes whose usage was billed at this price during the month."`
+	Tier     int       `json:"tier" doc:"The price tier, starting at 1. Tier 0 is the included allowance."`
+	From     time.Time `json:"from" doc:"The start of the period (inclusive)."`
+	To       time.Time `json:"to" doc:"The end of the period (exclusive)."`
+	Quantity int64     `json:"quantity" doc:"The quantity billed, in the line item's measure."`
+	Price    string    `json:"price" doc:"The price for the quantity given in the per field, as a decimal string."`
+	Per      int64     `json:"per" doc:"The quantity that the price is quoted for. For a fee, this is the number of days in the month."`
+	Amount   string    `json:"amount" doc:"The amount charged, as a decimal string rounded to the currency's minor unit."`
+	Late     string    `json:"late,omitempty" doc:"The closed month that the usage belongs to. Present only for usage that is billed late."`
+	Trace    []Part    `json:"trace,omitempty" doc:"The quantity broken down by hour or day. Present only with by=hour or by=day."`
 }
 
 // Part is what an hour or a day adds to a line.
 type Part struct {
-	Start    time.Time `json:"start"`
-	Quantity int64     `json:"quantity"`
+	Start    time.Time `json:"start" doc:"The start of the hour or day."`
+	Quantity int64     `json:"quantity" doc:"The quantity used in the hour or day, in the line item's measure."`
 }
 
 // Unpriced is usage that is on no invoice.
 type Unpriced struct {
-	Payer    map[string]string `json:"payer"`
-	Route    string            `json:"route"`
-	Requests int64             `json:"requests"`
-	Units    int64             `json:"units"`
-	Reason   string            `json:"reason"`
+	Payer    map[string]string `json:"payer" doc:"The dimension values that identify the billing account."`
+	Route    string            `json:"route" doc:"The route's name."`
+	Requests int64             `json:"requests" doc:"The number of requests that were not billed."`
+	Units    int64             `json:"units" doc:"The number of units that were not billed."`
+	Reason   string            `json:"reason" doc:"Why the usage was not billed."`
 }
 
 // Table returns the lines, each followed by its trace. Only lines have an amount, so that column adds up.

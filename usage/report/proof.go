@@ -37,9 +37,9 @@ type Findings struct {
 
 // Acceptance records that an operator has given up the usage of a gap.
 type Acceptance struct {
-	By   string    `json:"by"`
-	At   time.Time `json:"at"`
-	Note string    `json:"note"`
+	By   string    `json:"by" doc:"Who accepted the gap."`
+	At   time.Time `json:"at" doc:"When the gap was accepted."`
+	Note string    `json:"note" doc:"The reason for accepting the gap."`
 }
 
 // Gaps returns all gaps of the view, including accepted ones.

@@ -16,19 +16,19 @@ import (
 
 // Report is the body of GET /api/v1/usage.
 type Report struct {
-	From time.Time `json:"from"`
-	To   time.Time `json:"to"`
-	By   []string  `json:"by"`
-	Rows []Row     `json:"rows"`
+	From time.Time `json:"from" doc:"The start of the period (inclusive)."`
+	To   time.Time `json:"to" doc:"The end of the period (exclusive)."`
+	By   []string  `json:"by" doc:"The columns that the report is grouped by."`
+	Rows []Row     `json:"rows" doc:"One row per group, with the grouping columns and these totals: requests (admitted), refused (rejected by the gateway), units, errors (admitted but failed), bytes_in, bytes_out and duration_ms."`
 	Coverage
 }
 
 // Coverage says whether an answer has all usage of its period.
 type Coverage struct {
-	Complete  bool     `json:"complete"`
-	Unreached []string `json:"unreached,omitzero"` // gateways; Gaps has the reasons
-	Gaps      []Gap    `json:"gaps,omitzero"`
-	Accepted  []Gap    `json:"accepted,omitempty"` // gaps that an operator has closed
+	Complete  bool     `json:"complete" doc:"Whether the response includes all usage for the period, apart from accepted gaps."`
+	Unreached []string `json:"unreached,omitzero" doc:"The gateways whose usage could not be read. The gaps field explains why."`
+	Gaps      []Gap    `json:"gaps,omitzero" doc:"The open gaps in the period."`
+	Accepted  []Gap    `json:"accepted,omitempty" doc:"The gaps in the period that have been accepted."`
 }
 
 // Covered returns the coverage of the answer that embeds c.
@@ -36,16 +36,16 @@ func (c Coverage) Covered() Coverage { return c }
 
 // Gap says why some of a gateway's usage may be missing. docs/usage-gaps.md lists the kinds.
 type Gap struct {
-	Gateway string    `json:"gateway"`
-	Kind    string    `json:"kind"`
-	Detail  string    `json:"detail"`
-	From    time.Time `json:"from,omitzero"` // zero: unbounded
-	To      time.Time `json:"to,omitzero"`
+	Gateway string    `json:"gateway" doc:"The gateway whose usage may be missing."`
+	Kind    string    `json:"kind" doc:"The kind of gap, such as unreached or killed. See docs/usage-gaps.md for the full list."`
+	Detail  string    `json:"detail" doc:"A description of the gap's cause."`
+	From    time.Time `json:"from,omitzero" doc:"When the gap starts. Omitted if it has no known start."`
+	To      time.Time `json:"to,omitzero" doc:"When the gap ends. Omitted if it has no known end."`
 
-	ID       string      `json:"id,omitempty"`       // empty if the gap can't be accepted, because it ends with its cause
-	Requests int64       `json:"requests,omitempty"` // known to be missing
-	Fix      string      `json:"fix,omitempty"`      // what to do
-	Accepted *Acceptance `json:"accepted,omitempty"`
+	ID       string      `json:"id,omitempty" doc:"The gap's ID. Omitted if the gap can't be accepted, because it closes once its cause is fixed."`
+	Requests int64       `json:"requests,omitempty" doc:"The number of requests that are known to be missing."`
+	Fix      string      `json:"fix,omitempty" doc:"How to close the gap."`
+	Accepted *Acceptance `json:"accepted,omitempty" doc:"Who accepted the gap, when and why. Omitted while the gap is open."`
 }
 
 // measures are the columns that follow those of Report.By.

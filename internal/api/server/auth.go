@@ -73,10 +73,10 @@ func bearer(r *http.Request) string {
 // challenge answers 401.
 func challenge(w http.ResponseWriter, r *http.Request) {
 	scheme := `Bearer realm="weir admin"`
-	detail := "This address needs a token: Authorization: Bearer TOKEN, with one of admin.tokens."
+	detail := "Authentication is required. Send a token from admin.tokens in the header Authorization: Bearer TOKEN."
 	if r.Header.Get("Authorization") != "" {
 		scheme += `, error="invalid_token"`
-		detail = "The token is not one of admin.tokens."
+		detail = "The token does not match any entry in admin.tokens."
 	}
 	w.Header().Set("WWW-Authenticate", scheme)
 	refuse(w, http.StatusUnauthorized, detail)

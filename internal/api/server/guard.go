@@ -58,10 +58,10 @@ func setCommonHeaders(h http.Header) {
 func (n *settings) foreign(r *http.Request) string {
 	if len(n.tokens) == 0 {
 		if !fromLoopback(r) {
-			return "Without admin.tokens only requests from this machine are accepted."
+			return "Because admin.tokens is not set, only requests from this machine are accepted."
 		}
 		if !addressed(r.Host) {
-			return "Without admin.tokens the Host must be an IP address or localhost, not " + api.Quote(r.Host) + "."
+			return "Because admin.tokens is not set, the Host header must be an IP address or localhost, not " + api.Quote(r.Host) + "."
 		}
 	}
 	if followsLink(r) && console.Handler(r) != nil {
@@ -70,12 +70,12 @@ func (n *settings) foreign(r *http.Request) string {
 	switch site := r.Header.Get("Sec-Fetch-Site"); site {
 	case "", "same-origin", "none":
 	default:
-		return "A browser sent this on behalf of another site (Sec-Fetch-Site: " + api.Quote(site) + ")."
+		return "Browser requests from another site are not allowed (Sec-Fetch-Site: " + api.Quote(site) + ")."
 	}
 	for _, origin := range r.Header.Values("Origin") {
 		u, err := url.Parse(origin)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || !strings.EqualFold(u.Host, r.Host) {
-			return "A browser sent this on behalf of another site (Origin: " + api.Quote(origin) + ")."
+			return "Browser requests from another site are not allowed (Origin: " + api.Quote(origin) + ")."
 		}
 	}
 	return ""
@@ -138,5 +138,5 @@ func (a *trackedWriter) recoverPanic(n *settings, r *http.Request) {
 	if a.begun {
 		panic(http.ErrAbortHandler)
 	}
-	refuse(a, http.StatusInternalServerError, "Internal error; the gateway's log has the details.")
+	refuse(a, http.StatusInternalServerError, "Internal error. See the gateway's log for details.")
 }

@@ -38,7 +38,7 @@ func (s *Server) index() api.Text {
 func (s *Server) metrics(c *api.Call, _ api.None) (api.Text, error) {
 	h := s.settings.Load().metrics
 	if h == nil {
-		return "", &api.Problem{Status: http.StatusNotFound, Detail: "This gateway shows no metrics."}
+		return "", &api.Problem{Status: http.StatusNotFound, Detail: "Metrics are not enabled on this gateway."}
 	}
 	c.Delegate(h)
 	return "", nil

@@ -105,7 +105,7 @@ func (s *Server) mux() http.Handler {
 		mux.Handle(path, s.byMethod(methods))
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, "There is no "+api.Quote(r.URL.Path)+"; GET / lists all paths.")
+		refuse(w, http.StatusNotFound, "Unknown path "+api.Quote(r.URL.Path)+"; GET / lists all paths.")
 	})
 	return mux
 }

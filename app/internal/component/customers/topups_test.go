@@ -159,7 +159,7 @@ func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {
 		f.refuses(line, `{"customer":"listed"}`, 404, "has no API key")
 		f.refuses(line, `{"customer":""}`, 400, "malformed")
 		f.refuses(line, `{"customer":null}`, 400, "malformed")
-		f.refuses(line+"?customer=listed", "", 400, "in the body")
+		f.refuses(line+"?customer=listed", "", 400, "in the request body")
 		f.send(line, `{"customer":"acme"}`, status)
 	}
 }

@@ -48,7 +48,7 @@ func TestSettingSources(t *testing.T) {
 	f(node, "WEIR_NODE=1 WEIR_LISTENERS=x WEIR_CLUSTER_JOIN=x WEIR_NODE_NAME= WEIR_NODE_ZONE=z", `node.name: "file"`, "cluster.join: []", `node.zone: "z"`)
 	f("node: {name: 'gw-${WEIR_NODE_NAME}'}", "WEIR_NODE_NAME=1", `"gw-1" # config.yaml:2 ${WEIR_NODE_NAME}`)
 	f("admin: {tokens: [{name: ops, token: '${WEIR_ADMIN_KEY}'}]}", "WEIR_ADMIN_KEY="+key, `admin.key: "" # default`)
-	f("cluster: {keys: ["+key+"]}", "WEIR_CLUSTER_KEY=hunter2", `cluster.key: "" # default`, "the file has cluster.keys")
+	f("cluster: {keys: ["+key+"]}", "WEIR_CLUSTER_KEY=hunter2", `cluster.key: "" # default`, "the configuration file sets cluster.keys")
 	f("cluster: {keys: []} # ${WEIR_CLUSTER_KEY}", "WEIR_CLUSTER_KEY="+key, `cluster.key: "[redacted]" # WEIR_CLUSTER_KEY`)
 
 	// Faults name their source.
@@ -58,7 +58,7 @@ func TestSettingSources(t *testing.T) {
 	f("", "WEIR_ADMIN_ADDRESS=127.0.0.1:8000", "listeners[0].address: ", "(admin.address is set by WEIR_ADMIN_ADDRESS)")
 	f("cluster: {keys: ["+key+"]}", "--cluster.key="+key, "(cluster.key is set by --cluster.key)")
 	f("node: 5", "WEIR_NODE_NAME=a", "config.yaml:2:7: node: ")
-	f("node: {name: a, name: b}", "WEIR_NODE_NAME=a", "given twice")
+	f("node: {name: a, name: b}", "WEIR_NODE_NAME=a", "appears twice")
 
 	// Inherited values, and secrets outside the keys that are meant for them.
 	f("pools: [{name: p, demo: {}}]", "WEIR_BACKPRESSURE_CIRCUIT_BREAKER_HALF_OPEN=7", "pools[0].breaker.half_open: 7 # WEIR_BACKPRESSURE")
@@ -69,7 +69,7 @@ func TestSettingSources(t *testing.T) {
 	const weights = "dimensions: [{name: k, from: 'header:k', secret: true}]\nbackpressure: {queue: {weights: [{value: %s, weight: 2}]}}"
 	f(fmt.Sprintf(weights, "hunter2"), "--backpressure.queue.by=k", `weights[0].value: "[redacted]"`)
 	f(fmt.Sprintf(weights, "shop"), "--backpressure.queue.by=host", `weights[0].value: "shop"`)
-	f("admin: {cert: config.yaml}", "WEIR_ADMIN_KEY=-----BEGIN\nhunter2", "WEIR_ADMIN_KEY: admin.key: this is PEM text")
+	f("admin: {cert: config.yaml}", "WEIR_ADMIN_KEY=-----BEGIN\nhunter2", "WEIR_ADMIN_KEY: admin.key: expected a file path, but found PEM data")
 }
 
 func TestDefaultFiles(t *testing.T) {

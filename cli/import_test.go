@@ -41,7 +41,7 @@ func TestImportRatelimitReadsAllFilesBelowADirectory(t *testing.T) {
 	}
 	for _, want := range []string{
 		"domain: shop", "domain: cards", "domain: search", "domain: mounted",
-		"shop.yaml.bak: warning", ".git: warning", "README.md: warning", "empty.yaml: warning", `"Kustomization" is left out`,
+		"shop.yaml.bak: warning", ".git: warning", "README.md: warning", "empty.yaml: warning", `"Kustomization" was skipped`,
 	} {
 		if strings.Count(out, want) != 1 {
 			t.Errorf("want %q once in\n%s", want, out)

@@ -23,32 +23,32 @@ func parseAddress(text string, needHost bool) (address, string) {
 	if scheme, _, ok := strings.Cut(text, "://"); ok {
 		advice := pastable(meantAddress(text, needHost))
 		if scheme == "https" && needHost {
-			advice += ", and tls: {enabled: true} in the pool"
+			advice += ", and set tls: {enabled: true} in the pool"
 		}
 		if u, err := url.Parse(text); err == nil && u.User != nil {
 			text = u.Redacted()
 		}
-		return address{}, fmt.Sprintf("%s is a URL: write host:port, for example %s", quote(text), advice)
+		return address{}, fmt.Sprintf("%s is a URL: use host:port, for example %s", quote(text), advice)
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {
 		switch {
 		case strings.Count(text, ":") > 1 && !strings.Contains(text, "["):
-			return address{}, fmt.Sprintf(`%s is not an address: write IPv6 in brackets: "[::1]:8000"`, quote(text))
+			return address{}, fmt.Sprintf(`%s is not a valid address: put IPv6 addresses in brackets, as in "[::1]:8000"`, quote(text))
 		case isHost(strings.Trim(text, "[]")):
-			return address{}, fmt.Sprintf("%s has no port: write %q", quote(text), meantAddress(text, needHost))
+			return address{}, fmt.Sprintf("%s has no port: use %q", quote(text), meantAddress(text, needHost))
 		}
-		return address{}, fmt.Sprintf("%s is not an address: write %q", quote(text), meantAddress(text, needHost))
+		return address{}, fmt.Sprintf("%s is not a valid address: use %q", quote(text), meantAddress(text, needHost))
 	}
 	n, err := strconv.Atoi(port)
 	if err != nil || n < 0 || n > 65535 || !isDigits(port) || (needHost && n == 0) {
-		return address{}, fmt.Sprintf("%s has no valid port: write a number from 1 to 65535", quote(text))
+		return address{}, fmt.Sprintf("%s has an invalid port: use a number from 1 to 65535", quote(text))
 	}
 	if host == "" && needHost {
-		return address{}, fmt.Sprintf("%s has no host: write for example 127.0.0.1:%d", quote(text), n)
+		return address{}, fmt.Sprintf("%s has no host: use a value such as 127.0.0.1:%d", quote(text), n)
 	}
 	if host != "" && !isHost(host) {
-		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: write for example %q", quote(host), meantAddress(text, needHost))
+		return address{}, fmt.Sprintf("%s is neither an IP address nor a host name: use a value such as %q", quote(host), meantAddress(text, needHost))
 	}
 	return address{host, n}, ""
 }

@@ -31,10 +31,10 @@ func TestAdvisedValuesAreAccepted(t *testing.T) {
 			continue
 		}
 		for _, slip := range slips {
-			_, advice, _ := strings.Cut(f.set(reflect.New(typ).Elem(), slip), ": write ")
+			_, advice, _ := strings.Cut(f.set(reflect.New(typ).Elem(), slip), ": use ")
 			for _, m := range values.FindAllStringSubmatch(advice, -1) {
 				if problem := f.set(reflect.New(typ).Elem(), m[2]); problem != "" && m[1] == "" {
-					t.Errorf("%s: %s: write %s, but %s", f.key, slip, advice, problem)
+					t.Errorf("%s: %s: use %s, but %s", f.key, slip, advice, problem)
 				}
 			}
 		}
@@ -43,7 +43,7 @@ func TestAdvisedValuesAreAccepted(t *testing.T) {
 
 // What a message proposes for a value can be pasted in its place, and the file is then fine.
 func TestAdviceCanBePasted(t *testing.T) {
-	proposal := regexp.MustCompile(`(?:write (?:host:port, |the range |IPv6 in brackets: )?(?:for example )?(?:limit: )?|did you mean )(\[.*\]|\{.*\}|\S+ and window: \w+|\S+?)(?:[,?]? |\??$)`)
+	proposal := regexp.MustCompile(`(?:(?:\buse|in brackets, as in) (?:host:port, for example |the range )?(?:a value such as )?(?:limit: )?|did you mean )(\[.*\]|\{.*\}|\S+ and window: \w+|\S+?)(?:[,?]? |\??$)`)
 	f := func(template string, slips ...string) {
 		t.Helper()
 		if !strings.HasPrefix(template, "listeners") {
@@ -125,20 +125,21 @@ func TestAdvisedKeysAreAccepted(t *testing.T) {
 	f(policy+"granularity: 5, @}]", "algorithm: sliding_window")
 	f(policy+"max_wait: 1s, @}]", "action: queue")
 	f(policy+"action: queue, @}]", "max_wait: 500ms")
+	f(policy+"dimensions: [customer]}]\nroutes: [{name: a, respond: {}, @}]", "auth: {require: [key]}")
 	f("shaping: [{name: a, @}]", "download: 10MiB")
 	f("backpressure: {concurrency: {min: 5, @}}", "algorithm: gradient")
 	c := mustParse(t, "")
-	if _, err := c.With(bodies(strings.TrimPrefix(policyBody.example, "write for example "))); err != nil {
+	if _, err := c.With(bodies(strings.TrimPrefix(policyBody.example, "use a value such as "))); err != nil {
 		t.Error(err)
 	}
-	if _, err := ParseBackpressure([]byte(strings.TrimPrefix(pressureBody.example, "write for example "))); err != nil {
+	if _, err := ParseBackpressure([]byte(strings.TrimPrefix(pressureBody.example, "use a value such as "))); err != nil {
 		t.Error(err)
 	}
 }
 
 // Every correction in the corpus of faults, put where the wrong word stands, removes the fault.
 func TestCorrectionsOfTheCorpus(t *testing.T) {
-	correction := regexp.MustCompile(`"([^"]+)".*(?:did you mean (\S+)\?|: write "?([^" ]+)"?)$`)
+	correction := regexp.MustCompile(`"([^"]+)".*(?:did you mean (\S+)\?|: use "?([^" ]+)"?)$`)
 	files, _ := filepath.Glob("testdata/faults/*.yaml")
 	// Once the spelling of these is right, a second fault of the file shows.
 	twoFaults := []string{"admin.address", "routes[2].fallback.pool", "backpressure.degrade[1].serve_stale"}

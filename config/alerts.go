@@ -9,28 +9,28 @@ import (
 
 // Alerts says when alerts begin and end, and where their messages go.
 type Alerts struct {
-	Receivers    []Receiver `yaml:"receivers" doc:"each gets one message when an alert begins and one when it ends"`
-	After        Duration   `yaml:"after" default:"30s" max:"24h" doc:"how long trouble with a pool, a store or a sink must last before it is an alert"`
-	ResolveAfter Duration   `yaml:"resolve_after" default:"1m" min:"1s" max:"24h" doc:"how long the trouble must be gone before its alert ends"`
-	Certificate  Duration   `yaml:"certificate" default:"336h" doc:"how long before a certificate expires its alert begins"`
-	FailedShare  Percent    `yaml:"failed_share" default:"5%" sparse:"hash" doc:"a route is failing if more than this share of its requests fail; 100% turns that off"`
+	Receivers    []Receiver `yaml:"receivers" doc:"where to send alerts. Each receiver is notified once when an alert fires and once when it resolves"`
+	After        Duration   `yaml:"after" default:"30s" max:"24h" doc:"how long a problem with a pool, store or sink must last before an alert fires"`
+	ResolveAfter Duration   `yaml:"resolve_after" default:"1m" min:"1s" max:"24h" doc:"how long a problem must stay clear before its alert resolves"`
+	Certificate  Duration   `yaml:"certificate" default:"336h" doc:"how long before a certificate expires to fire an alert"`
+	FailedShare  Percent    `yaml:"failed_share" default:"5%" sparse:"hash" doc:"a route counts as failing if more than this percentage of its requests fail; 100% disables the alert"`
 }
 
 // Receiver is a destination of alerts.
 type Receiver struct {
 	Name           string           `yaml:"name" required:"true" doc:"identifies the receiver across reloads and gateways"`
-	Type           string           `yaml:"type" default:"webhook" enum:"webhook,alertmanager,slack,command" doc:"the form of the messages"`
-	URL            Secret           `yaml:"url" doc:"http:// or https://, with user:password@ if needed; never shown"`
-	Secret         Secret           `yaml:"secret" doc:"signs requests as Standard Webhooks does: a key from weir keygen; default: no signature"`
-	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"adds a second signature, while the receiver changes from this key to secret"`
-	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"sent with every request; at most 32"`
-	Command        []string         `yaml:"command" doc:"for type command: a program and its arguments, run without a shell"`
+	Type           string           `yaml:"type" default:"webhook" enum:"webhook,alertmanager,slack,command" doc:"receiver type, which determines the message format"`
+	URL            Secret           `yaml:"url" doc:"http:// or https:// URL, optionally with user:password@; always redacted"`
+	Secret         Secret           `yaml:"secret" doc:"key for signing requests in the Standard Webhooks format. Use a key from weir keygen; default: no signature"`
+	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate secret"`
+	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
+	Command        []string         `yaml:"command" doc:"program and arguments to run (without a shell) for type: command"`
 	Kinds          []string         `yaml:"kinds" doc:"kinds of alerts to send, such as [breaker_open, pool_down]; default: all"`
-	CA             string           `yaml:"ca" doc:"PEM file to verify the receiver with; default: the system's roots"`
-	Cert           string           `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate"`
-	Key            string           `yaml:"key" sparse:"hash" doc:"PEM file"`
-	ServerName     string           `yaml:"server_name" sparse:"hash" doc:"the name to send and to verify in the receiver's certificate; default: the host that is dialed"`
-	Timeout        Duration         `yaml:"timeout" default:"15s" min:"100ms" max:"45s" doc:"for one attempt"`
+	CA             string           `yaml:"ca" doc:"CA certificates (PEM file) used to verify the receiver; default: the system roots"`
+	Cert           string           `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file); requires key"`
+	Key            string           `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	ServerName     string           `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the receiver's certificate; default: the host being dialed"`
+	Timeout        Duration         `yaml:"timeout" default:"15s" min:"100ms" max:"45s" doc:"timeout for each attempt"`
 }
 
 // Hook returns the receiver's HTTP settings.
@@ -56,15 +56,15 @@ func (k *checker) checkAlerts() {
 		path := fmt.Sprintf("alerts.receivers[%d].", i)
 		switch {
 		case r.Type != "command" && len(r.Command) > 0:
-			k.fault(path+"command", "a receiver of type %s runs no command: write type: command", r.Type)
+			k.fault(path+"command", "a receiver of type %s cannot run a command: set type: command", r.Type)
 		case r.Type != "command":
 			k.checkWebhook(path, r.Hook())
 		case r.URL != "" || r.Secret != "" || r.CA != "":
-			k.fault(path+"type", "a command uses no url, secret or ca: remove them")
+			k.fault(path+"type", "url, secret and ca do not apply to a command receiver: remove them")
 		case r.Cert+r.Key+r.ServerName != "" || r.PreviousSecret != "" || len(r.Headers) > 0:
-			k.fault(path+"type", "a command uses no headers, previous_secret, cert, key or server_name: remove them")
+			k.fault(path+"type", "headers, previous_secret, cert, key and server_name do not apply to a command receiver: remove them")
 		case len(r.Command) == 0:
-			k.fault(path+"command", "is missing: write a list such as [/usr/local/bin/page, --team, ops]")
+			k.fault(path+"command", "is missing: use a list such as [/usr/local/bin/page, --team, ops]")
 		default:
 			k.checkProgram(path+"command", r.Command[0])
 		}
@@ -79,6 +79,6 @@ func (k *checker) checkAlerts() {
 // checkProgram checks the first item of a command.
 func (k *checker) checkProgram(path, program string) {
 	if _, err := exec.LookPath(program); err != nil {
-		k.fault(path, "%s is not an executable file: write the program's path, then each argument as an item of its own", quote(program))
+		k.fault(path, "%s is not an executable file: list the program's path first, then each argument as a separate item", quote(program))
 	}
 }

@@ -22,8 +22,8 @@ func TestAuthWarnings(t *testing.T) {
 	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api]}]", "")
 	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]\ndimensions: [{name: customer, from: host}]", "")
 	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
-	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "answers only 401")
-	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "write audience")
+	f("  - {name: mine, usage: true}\nusage: {by: [customer]}", "always returns 401")
+	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "set audience")
 
 	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
 	f(bySubject, "routes without auth that requires jwt (api)")
@@ -36,7 +36,7 @@ dimensions: [{name: subject, from: "jwt:sub"}]
 
 func TestRoutesCannotMatchOnClaimsOfIssuers(t *testing.T) {
 	text := keyRoute + "  - {name: admin, match: {when: 'subject == \"root\"'}, pool: api, auth: {require: [jwt]}}\n" + issuerAndSubject
-	if _, err := Parse("x", []byte(text), noEnv); err == nil || !strings.Contains(err.Error(), "subject is known only after the route is chosen") {
+	if _, err := Parse("x", []byte(text), noEnv); err == nil || !strings.Contains(err.Error(), "subject is not available until the route is matched") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -48,7 +48,7 @@ func TestCallerDimensionsCountTowardsTheLimit(t *testing.T) {
 	}
 	mustParse(t, text)
 	_, err := Parse("x", []byte(text+"  - {name: last, from: host}\n"), noEnv)
-	if err == nil || !strings.Contains(err.Error(), "more than 55 dimensions are not possible beside customer, plan, key_id") {
+	if err == nil || !strings.Contains(err.Error(), "at most 55 dimensions are allowed in addition to customer, plan, key_id") {
 		t.Errorf("got %v", err)
 	}
 }

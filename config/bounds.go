@@ -33,11 +33,11 @@ func maxItems(key string, item reflect.Type) int {
 // checkLength refuses a text with too many lines or values, before a parser allocates their nodes.
 func checkLength(data []byte, faults *faultList) (ok bool) {
 	if bytes.Count(data, []byte("\n")) > maxLines {
-		faults.add(start, "", "the text has more than %d lines, which is the limit", maxLines)
+		faults.add(start, "", "the input exceeds the limit of %d lines", maxLines)
 		return false
 	}
 	if at := findValue(data, maxValues+1); at >= 0 {
-		faults.add(placeAt(data, at), "", "the text has more than %d keys and list items, which is the limit", maxValues)
+		faults.add(placeAt(data, at), "", "the input exceeds the limit of %d keys and list items", maxValues)
 		return false
 	}
 	return true
@@ -117,8 +117,8 @@ func (x *expansion) measure(n *yaml.Node) (total extent, ok bool) {
 		}
 	}
 	if n.Kind == yaml.MappingNode && total.keys > maxKeysTogether {
-		x.faults.add(placeOf(n), "", "more than %d keys stand together here, with those that << merges, which is the limit: "+
-			"merge each anchor once", maxKeysTogether)
+		x.faults.add(placeOf(n), "", "this mapping exceeds the limit of %d keys, including keys merged with <<: merge "+
+			"each anchor only once", maxKeysTogether)
 		return total, false
 	}
 	if n.Anchor != "" {
@@ -133,11 +133,11 @@ func (x *expansion) measureAlias(n *yaml.Node) (e extent, ok bool) {
 	x.aliased.bytes += e.bytes
 	switch {
 	case !complete:
-		x.faults.add(placeOf(n), "", "the alias *%s stands inside its own anchor: write out what it stands for", n.Value)
+		x.faults.add(placeOf(n), "", "the alias *%s is used inside its own anchor: replace it with a value", n.Value)
 	case x.aliased.values > maxAliased:
-		x.faults.add(placeOf(n), "", "the aliases of this file stand for more than %d values, which is the limit: use fewer", maxAliased)
+		x.faults.add(placeOf(n), "", "the aliases in this file expand beyond the limit of %d values: use fewer aliases", maxAliased)
 	case x.aliased.bytes > maxAliasedBytes:
-		x.faults.add(placeOf(n), "", "the aliases of this file stand for more than %v, which is the limit: use fewer", Size(maxAliasedBytes))
+		x.faults.add(placeOf(n), "", "the aliases in this file expand beyond the limit of %v: use fewer aliases", Size(maxAliasedBytes))
 	default:
 		return e, true
 	}

@@ -31,21 +31,21 @@ func TestTextsBeyondALimit(t *testing.T) {
 		return web + "policies:\n- name: p\n  limit: 1\n  overrides:\n" + strings.Repeat("  - {when: 'true', limit: 2}\n", n)
 	}
 	for name, c := range map[string]struct{ text, want string }{
-		"nested merges":   {nested("{<<: [%s]}"), "more than 1000 keys"},
-		"nested lists":    {nested("[%s]"), "more than 1000000 values"},
-		"empty merges":    {strings.Replace(nested("{<<: [%s]}"), "{name: a, limit: 1}", "{}", 1), "more than 1000 keys"},
-		"aliases as keys": {nested("{? [%s]: 1}"), "more than 1000000 values"},
+		"nested merges":   {nested("{<<: [%s]}"), "the limit of 1000 keys"},
+		"nested lists":    {nested("[%s]"), "the limit of 1000000 values"},
+		"empty merges":    {strings.Replace(nested("{<<: [%s]}"), "{name: a, limit: 1}", "{}", 1), "the limit of 1000 keys"},
+		"aliases as keys": {nested("{? [%s]: 1}"), "the limit of 1000000 values"},
 		"a cycle":         {"policies: [&a {<<: [*a, *a, *a]}]", "inside its own anchor"},
-		"a long alias":    {"a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 300) + "]", "more than 256MiB"},
-		"many keys":       {numbered(1001, "k@: 1\n"), "more than 1000 keys"},
-		"a flow list":     {"a: [" + strings.Repeat("1,", maxValues) + "]", "more than 1000000 keys and list items"},
-		"a block list":    {strings.Repeat("-\n", maxValues+1), "more than 1000000 keys and list items"},
-		"JSON":            {"[" + strings.Repeat(`{"a":1},`, maxValues/2) + "1]", "more than 1000000 keys and list items"},
-		"blank lines":     {strings.Repeat("\n", maxLines+1), "more than 2000000 lines"},
-		"brackets":        {strings.Repeat("[", 10_001), "more than 10000 deep"},
-		"routes":          {web + "routes: [" + strings.Repeat("1,", maxSections+1) + "]", "100001 items, and the limit is 100000"},
-		"listeners":       {"listeners: [" + strings.Repeat("1,", maxPeers+1) + "]", "10001 items, and the limit is 10000"},
-		"overrides":       {overrides(4097), "has 4097 overrides, and the limit is 4095"},
+		"a long alias":    {"a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 300) + "]", "the limit of 256MiB"},
+		"many keys":       {numbered(1001, "k@: 1\n"), "the limit of 1000 keys"},
+		"a flow list":     {"a: [" + strings.Repeat("1,", maxValues) + "]", "the limit of 1000000 keys and list items"},
+		"a block list":    {strings.Repeat("-\n", maxValues+1), "the limit of 1000000 keys and list items"},
+		"JSON":            {"[" + strings.Repeat(`{"a":1},`, maxValues/2) + "1]", "the limit of 1000000 keys and list items"},
+		"blank lines":     {strings.Repeat("\n", maxLines+1), "the limit of 2000000 lines"},
+		"brackets":        {strings.Repeat("[", 10_001), "nesting limit of 10000"},
+		"routes":          {web + "routes: [" + strings.Repeat("1,", maxSections+1) + "]", "100001 items, but the limit is 100000"},
+		"listeners":       {"listeners: [" + strings.Repeat("1,", maxPeers+1) + "]", "10001 items, but the limit is 10000"},
+		"overrides":       {overrides(4097), "has 4097 overrides, but the limit is 4095"},
 	} {
 		if _, err := Parse("f", []byte(c.text), os.LookupEnv); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %.200v, want %q", name, err, c.want)

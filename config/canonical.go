@@ -26,7 +26,7 @@ func Canonical(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	if out.Len() > maxExtra {
-		return nil, fmt.Errorf("the text has %d bytes as JSON, and at most %v are stored: shorten it", out.Len(), Size(maxExtra))
+		return nil, fmt.Errorf("the input is %d bytes as JSON, but at most %v can be stored: shorten it", out.Len(), Size(maxExtra))
 	}
 	return bytes.TrimSpace(out.Bytes()), nil
 }

@@ -74,10 +74,10 @@ func (k *checker) checkNames(list string, n int, name func(int) string) {
 			continue // recorded as missing
 		}
 		if !nameForm.MatchString(s) {
-			k.fault(path, "%s is no name: write up to 128 letters, digits, _ . -", quote(s))
+			k.fault(path, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(s))
 		}
 		if j, twice := first[s]; twice {
-			k.fault(path, "the name %s is taken: %s[%d] has it in line %s: choose another", quote(s), list, j, k.line(fmt.Sprintf("%s[%d].name", list, j)))
+			k.fault(path, "the name %s is already used by %s[%d] on line %s: choose another name", quote(s), list, j, k.line(fmt.Sprintf("%s[%d].name", list, j)))
 			continue
 		}
 		first[s] = i
@@ -159,7 +159,7 @@ func (k *checker) findFiles() {
 func (k *checker) checkText(path, text string) {
 	for i := range len(text) {
 		if c := text[i]; (c < ' ' && c != '\t') || c == 0x7f {
-			k.fault(path, "%s has the control character 0x%02x: a header field is one line of plain text", quote(text), c)
+			k.fault(path, "%s contains the control character 0x%02x: a header value must be a single line of plain text", quote(text), c)
 			return
 		}
 	}
@@ -171,12 +171,12 @@ var isToken = httpguts.ValidHeaderFieldName
 // checkURLPath checks a path that goes into a request line.
 func (k *checker) checkURLPath(path, text string) {
 	if text[0] != '/' {
-		k.fault(path, "%s is not a path: write %s", quote(text), quote("/"+text))
+		k.fault(path, "%s is not a valid path: use %s", quote(text), quote("/"+text))
 		return
 	}
 	for i := range len(text) {
 		if text[i] <= ' ' || text[i] >= 0x7f || text[i] == '#' {
-			k.fault(path, "%s has a character that no path may hold: percent-encode it, as in %%20", quote(text))
+			k.fault(path, "%s contains a character that is not allowed in a path: percent-encode it, as in %%20", quote(text))
 			return
 		}
 	}

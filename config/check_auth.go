@@ -45,12 +45,12 @@ func (k *checker) checkAuth() {
 	for i := range k.c.Routes {
 		r, path := &k.c.Routes[i], fmt.Sprintf("routes[%d].", i)
 		if name := k.c.firstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
-			k.fault(path+"match.when", "%s is known only after the route is chosen and its auth has run: list the route in a plan's routes, or use the condition in a policy", name)
+			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated: list the route in a plan's routes, or move the condition to a policy", name)
 		}
 		if r.Auth != nil {
 			k.checkRouteAuth(r.Auth, path+"auth.")
 		} else if r.Cache.Shared {
-			k.fault(path+"cache.shared", "the route has no auth, so all its callers share responses already: remove it")
+			k.fault(path+"cache.shared", "the route has no auth, so all clients already share cached responses: remove this key")
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (c *Config) firstRead(source string, kind expr.Kind, dimensions []string) s
 
 func (k *checker) checkIssuer(s *Issuer, path string) {
 	if n := len(s.Secret); n > 0 && n < minSecret {
-		k.fault(path+"secret", "the secret has %d characters: at least %d are needed, for example from openssl rand -hex 32", n, minSecret)
+		k.fault(path+"secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, minSecret)
 	}
 	if s.JWKSFile != "" && !k.c.source.renewal {
 		k.report(path+"jwks_file", keySetProblem(s.JWKSFile))
@@ -109,15 +109,15 @@ func (k *checker) checkIssuer(s *Issuer, path string) {
 	} else if s.Discovers() && s.Issuer != "" && !k.faultyBelow(path) {
 		fetched = s.Issuer
 		if keyURLProblem(fetched) != "" || strings.ContainsAny(fetched, "?#") {
-			k.fault(path+"issuer", "OpenID discovery needs an https URL without user or query, or http on 127.0.0.1: "+
-				"write one such as https://login.example.com, or add jwks_url, jwks_file or secret")
+			k.fault(path+"issuer", "OpenID discovery requires an https URL (or http on 127.0.0.1) with no username or "+
+				"query: use one such as https://login.example.com, or add jwks_url, jwks_file or secret")
 		}
 	}
 	if !strings.HasPrefix(strings.ToLower(fetched), "https://") && cmp.Or(s.CA, s.Cert, s.Key, s.ServerName) != "" {
-		k.fault(path+"issuer", "ca, cert, key and server_name apply only to keys from an https:// URL: write one, or remove them")
+		k.fault(path+"issuer", "ca, cert, key and server_name apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
 	}
 	if s.Customer == "" {
-		k.fault(path+"customer", "is empty: write the claim that names the customer, such as sub")
+		k.fault(path+"customer", "is empty: specify the claim that identifies the customer, such as sub")
 	}
 	k.checkTenants(s, path)
 	k.checkTokenFile(path, s.TokenFile, s.JWKSURL != "" || s.Discovers(), s.Headers)
@@ -128,12 +128,12 @@ func (k *checker) checkIssuer(s *Issuer, path string) {
 
 func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 	if len(a.Require) == 0 && !k.faultyBelow(path) {
-		k.fault(path+"require", "is empty: write some of %s", strings.Join(proofs, ", "))
+		k.fault(path+"require", "is empty: use one or more of %s", strings.Join(proofs, ", "))
 	}
 	for i, proof := range a.Require {
 		if !slices.Contains(proofs, proof) {
-			advice := cmp.Or(didYouMean(proof, proofs), ": write one of "+strings.Join(proofs, ", "))
-			k.fault(fmt.Sprintf("%srequire[%d]", path, i), "%s is no kind of proof%s", quote(proof), advice)
+			advice := cmp.Or(didYouMean(proof, proofs), ": use one of "+strings.Join(proofs, ", "))
+			k.fault(fmt.Sprintf("%srequire[%d]", path, i), "%s is not a valid authentication method%s", quote(proof), advice)
 		}
 	}
 	configured := map[string]bool{
@@ -145,23 +145,23 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 	}
 	for _, proof := range proofs {
 		if configured[proof] && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
-			k.fault(path+proof, "require does not list %s, so this has no effect: add it there, or remove this", proof)
+			k.fault(path+proof, "this section has no effect because require does not list %s: add it to require, or remove the section", proof)
 		}
 	}
 	k.checkScopes(a, path)
 	k.checkAuthPlans(a, path)
 	k.checkFieldName(path+"key.header", a.Key.Header)
 	if a.Key.Cookie != "" && !isToken(a.Key.Cookie) {
-		k.fault(path+"key.cookie", "%s is no name of a cookie: write letters, digits, _ and -", quote(a.Key.Cookie))
+		k.fault(path+"key.cookie", "%s is not a valid cookie name: use letters, digits, _ and -", quote(a.Key.Cookie))
 	}
 	if strings.EqualFold(a.Key.Header, "cookie") {
-		k.fault(path+"key.header", "a request may have many cookies: write cookie: NAME")
+		k.fault(path+"key.header", "the Cookie header can contain several cookies: select one with cookie: NAME")
 	}
 	if a.Accepts("jwt") {
 		k.checkTokenAuth(&a.JWT, path)
 	}
 	if a.Accepts("mtls") && k.c.TLS.ClientAuth.Mode == "none" {
-		k.fault(path+"require", "no client ever shows a certificate: write tls: {client_auth: {mode: request, ca: …}} too")
+		k.fault(path+"require", "client certificates are not enabled: add tls: {client_auth: {mode: request, ca: …}}")
 	}
 	if a.Accepts("basic") {
 		k.checkBasicAuth(a.Basic, path+"basic")
@@ -174,11 +174,11 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 func (k *checker) checkScopes(a *RouteAuth, path string) {
 	for i, scope := range a.Scopes {
 		if scope == "" || strings.ContainsFunc(scope, func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\\' }) {
-			k.fault(fmt.Sprintf("%sscopes[%d]", path, i), "%s is no scope: write one for each item, in ASCII without blanks or quotes", quote(scope))
+			k.fault(fmt.Sprintf("%sscopes[%d]", path, i), "%s is not a valid scope: list one scope per item, in ASCII without spaces or quotes", quote(scope))
 		}
 	}
 	if len(a.Scopes) > 0 && !a.Accepts("key") && !a.Accepts("jwt") && !k.faultyBelow(path+"require") {
-		k.fault(path+"scopes", "only keys and tokens have scopes: add key or jwt to require, or remove this")
+		k.fault(path+"scopes", "only API keys and JWTs have scopes: add key or jwt to require, or remove scopes")
 	}
 }
 
@@ -187,7 +187,7 @@ func (k *checker) checkAuthPlans(a *RouteAuth, path string) {
 	if a.AnonymousPlan != "" {
 		k.checkReference(path+"anonymous_plan", "plan", a.AnonymousPlan, &plans)
 		if !a.admitsAnonymous() {
-			k.fault(path+"anonymous_plan", "the route has no anonymous callers: write optional: true too, or remove this")
+			k.fault(path+"anonymous_plan", "the route does not allow anonymous clients: add optional: true, or remove anonymous_plan")
 		}
 	}
 	if a.DefaultPlan != "" {
@@ -200,21 +200,21 @@ func (k *checker) checkFieldName(path, name string) {
 	switch lower := strings.ToLower(name); {
 	case name == "":
 	case !isToken(name):
-		k.fault(path, "%s is no name of a header field: write letters, digits and -", quote(name))
+		k.fault(path, "%s is not a valid header name: use letters, digits and -", quote(name))
 	case lower == "host" || slices.Contains(wireHeaders, lower):
-		k.fault(path, "%s describes the message or its connection: name another field", quote(name))
+		k.fault(path, "%s is reserved for message framing or connection handling: use another header", quote(name))
 	}
 }
 
 func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 	issuers := namesOf(k.c.tokenIssuers(), func(s *Issuer) string { return s.Name })
 	if len(issuers.list) == 0 && !k.faultyBelow("jwt") && !k.faultyBelow("auth") {
-		k.fault(path+"require", "nothing says whose tokens to accept: write auth: {issuers: [{name: …, issuer: https://…}]} at the top level")
+		k.fault(path+"require", "no JWT issuer is configured: add auth: {issuers: [{name: …, issuer: https://…}]} at the top level")
 		return
 	}
 	for i, claim := range t.Claims {
 		if slices.Contains(claim.Values, "") {
-			k.fault(fmt.Sprintf("%sjwt.claims[%d].values", path, i), "has an empty value, which no claim has: remove it")
+			k.fault(fmt.Sprintf("%sjwt.claims[%d].values", path, i), "contains an empty value, which never matches a claim: remove it")
 		}
 	}
 	for i, name := range t.Issuers {
@@ -224,11 +224,11 @@ func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 
 func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 	if b == nil {
-		k.fault(path, "is missing: write basic: {file: …}, with a file from htpasswd -B")
+		k.fault(path, "is missing: set basic: {file: …}, with a file from htpasswd -B")
 		return
 	}
 	if strings.ContainsFunc(b.Realm, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
-		k.fault(path+".realm", "%s can't be sent to clients: write ASCII without quotes or backslashes", quote(b.Realm))
+		k.fault(path+".realm", "%s can't be sent to clients: use ASCII without quotes or backslashes", quote(b.Realm))
 	}
 	if b.File == "" || k.c.source.renewal || k.faultyBelow(path+".file") {
 		return
@@ -244,16 +244,16 @@ func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 
 func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 	if f == nil {
-		k.fault(path, "is missing: write forward: {url: …}")
+		k.fault(path, "is missing: set forward: {url: …}")
 		return
 	}
 	path += "."
 	switch u, err := url.Parse(f.URL); {
 	case f.URL == "": // recorded as missing
 	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
-		k.fault(path+"url", "is no URL: write one such as http://auth.internal:4180/verify")
+		k.fault(path+"url", "is not a valid URL: use one such as http://auth.internal:4180/verify")
 	case u.User != nil:
-		k.fault(path+"url", "has a user or password, which is shown where secrets are not: send them in headers")
+		k.fault(path+"url", "the URL contains a username or password, which would not be redacted: send credentials in headers")
 	case u.Scheme == "http":
 		k.report(path+"url", plainURLProblem(f.CA, f.Cert, f.ServerName))
 	}
@@ -264,9 +264,9 @@ func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 		at := fmt.Sprintf("%sresponse_headers[%d]", path, i)
 		k.checkFieldName(at, name)
 		if lower := strings.ToLower(name); strings.HasPrefix(lower, "weir-") {
-			k.fault(at, "weir sets %s itself: to name the customer, write customer: FIELD", name)
+			k.fault(at, "weir sets %s itself: to identify the customer, set customer: HEADER", name)
 		} else if lower == "set-cookie" {
-			k.fault(at, "Set-Cookie always goes to the client: remove it here")
+			k.fault(at, "Set-Cookie is always forwarded to the client: remove it from this list")
 		}
 	}
 	k.checkFieldName(path+"customer", f.Customer)

@@ -20,11 +20,11 @@ func (k *checker) checkJSONPath(path, text string) {
 	steps, err := jsondoc.ParsePath(text)
 	switch {
 	case err != nil:
-		k.fault(path, "%s is not a valid path: %v: write for example json:params.name", quote(text), err)
+		k.fault(path, "%s is not a valid path: %v: use a value such as json:params.name", quote(text), err)
 	case steps[0].Element:
-		k.fault(path, "each call of a batch is read by itself: begin the path with a name, such as json:method")
+		k.fault(path, "each call in a batch is read separately: start the path with a name, such as json:method")
 	case slices.ContainsFunc(steps, func(s jsondoc.Step) bool { return s.Index == jsondoc.All }):
-		k.fault(path, "a dimension has one value, and [] selects many: write an index such as [0]")
+		k.fault(path, "[] selects multiple values, but a dimension can have only one: use an index such as [0]")
 	}
 }
 
@@ -35,18 +35,18 @@ func (k *checker) checkValues(path string, d *Dimension) {
 	}
 	k.checkValueList(path, *d.Values)
 	if d.Default == "" {
-		k.fault(path, "requests with any other value would skip the dimension's limits: write default: other too")
+		k.fault(path, "requests with any other value would bypass the dimension's limits: add default: other")
 	}
 }
 
 func (k *checker) checkValueList(path string, values []string) {
 	if len(values) == 0 || len(values) > maxListedValues {
-		k.fault(path, "has %d values: write 1 to %d, or leave it out", len(values), maxListedValues)
+		k.fault(path, "has %d values: list 1 to %d, or remove the key", len(values), maxListedValues)
 	}
 	seen := map[string]bool{"": true}
 	for i, value := range values {
 		if seen[value] {
-			k.fault(fmt.Sprintf("%s[%d]", path, i), "%s is empty or given twice: remove it", quote(value))
+			k.fault(fmt.Sprintf("%s[%d]", path, i), "%s is empty or a duplicate: remove it", quote(value))
 		}
 		seen[value] = true
 	}
@@ -97,7 +97,7 @@ func (k *checker) checkBodyUse() {
 	for i := range k.c.Routes {
 		r := &k.c.Routes[i]
 		if body.inExpression(r.Match.When, expr.Bool) {
-			k.fault(fmt.Sprintf("routes[%d].match.when", i), "the body is read only after the route is chosen: use pool_by, or the condition in a policy")
+			k.fault(fmt.Sprintf("routes[%d].match.when", i), "the body is not read until the route is matched: use pool_by, or move the condition to a policy")
 		}
 		if r.IgnoreBody && (body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)) {
 			k.fault(fmt.Sprintf("routes[%d].ignore_body", i), "the route's pool or priority comes from the body: remove ignore_body")
@@ -127,12 +127,12 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 		}
 		switch {
 		case r.IgnoreBody && named[r.Name]:
-			warn(path+".ignore_body", "a policy of this route reads the body, and will find it empty: remove ignore_body")
+			warn(path+".ignore_body", "a policy on this route reads the body and will see it as empty: remove ignore_body")
 		case r.IgnoreBody || !reads:
 		case r.OnlyDecides() && c.hasForwardAuth():
-			warn(path, "the route's limits or usage read the body, which forward auth does not send, so those requests get 500: write ignore_body: true, or proxy the route")
+			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500: set ignore_body: true, or proxy the route")
 		case len(r.Request.JSON.Rename) > 0:
-			warn(path+".request.json.rename", "limits read the body as the client sent it: make sure that they read a renamed member under both names")
+			warn(path+".request.json.rename", "limits read the body before fields are renamed: make sure they check both the old and the new name")
 		}
 	}
 }
@@ -145,17 +145,17 @@ func (c *Config) warnOfJSONLimit(r *Route, path string, warn warnFunc) {
 		return
 	}
 	if copies*limit > c.Node.JSONMemory {
-		warn(path, "a body of %v may not fit into node.json_memory: raise that to %v", limit, copies*limit)
+		warn(path, "a %v body may not fit in node.json_memory: increase node.json_memory to %v", limit, copies*limit)
 	}
 	if r.Body != nil {
 		if *r.Body != 0 && *r.Body < limit {
-			warn(path, "the route's body limit of %v refuses such a request first: write body: %v", *r.Body, limit)
+			warn(path, "the route's body limit of %v is lower and applies first: set body: %v", *r.Body, limit)
 		}
 		return
 	}
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; l.Decide == "" && l.Limits.Body != 0 && l.Limits.Body < limit {
-			warn(path, "the listener %s refuses a body over %v first: write body: %v in the route", l.Name, l.Limits.Body, limit)
+			warn(path, "the listener %s rejects bodies over %v before this limit applies: set body: %v on the route", l.Name, l.Limits.Body, limit)
 			return
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func (k *checker) checkCluster() {
 	c := &k.c.Cluster
 	if len(c.Name) == 0 || len(c.Name) > 64 || !nameForm.MatchString(c.Name) {
-		k.fault("cluster.name", "%s is no name: write up to 64 letters, digits, _ . -", quote(c.Name))
+		k.fault("cluster.name", "%s is not a valid name: use up to 64 letters, digits, underscores, dots or hyphens", quote(c.Name))
 	}
 	bind, err := netip.ParseAddrPort(strings.Replace(c.Bind, "localhost:", "127.0.0.1:", 1))
 	if strings.HasPrefix(c.Bind, ":") {
@@ -18,24 +18,24 @@ func (k *checker) checkCluster() {
 	}
 	switch {
 	case err != nil:
-		k.fault("cluster.bind", "%s is no IP:port: write for example 10.0.0.5:7946", quote(c.Bind))
+		k.fault("cluster.bind", "%s is not a valid IP:port: use a value such as 10.0.0.5:7946", quote(c.Bind))
 	case c.Enabled && !bind.Addr().IsLoopback() && c.Key == "" && len(c.Keys) == 0:
-		k.fault("cluster.key", "%s can be reached from other machines, and whoever reaches it could join: write key: \"${WEIR_CLUSTER_KEY}\" with the output of weir keygen", c.Bind)
+		k.fault("cluster.key", "%s is reachable from other machines, so anyone could join the cluster: generate a key with weir keygen and set key: \"${WEIR_CLUSTER_KEY}\"", c.Bind)
 	}
 	if c.Advertise != "" {
 		if _, err := netip.ParseAddrPort(c.Advertise); err != nil {
 			if _, err := netip.ParseAddr(c.Advertise); err != nil {
-				k.fault("cluster.advertise", "%s is no IP address, with or without :port, that the other gateways reach this one at", quote(c.Advertise))
+				k.fault("cluster.advertise", "%s is not a valid advertise address: use an IP address or IP:port that other gateways can reach", quote(c.Advertise))
 			}
 		}
 	}
 	for i, seed := range c.Join {
 		if seed == "" || strings.ContainsAny(seed, " /") {
-			k.fault(fmt.Sprintf("cluster.join[%d]", i), "%s is no host:port", quote(seed))
+			k.fault(fmt.Sprintf("cluster.join[%d]", i), "%s is not a valid host:port", quote(seed))
 		}
 	}
 	if c.Key != "" && len(c.Keys) > 0 {
-		k.fault("cluster.keys", "key and keys are both given: write one of them")
+		k.fault("cluster.keys", "key and keys are both set: remove one")
 	}
 	if c.Key != "" {
 		k.checkClusterKey("cluster.key", c.Key)
@@ -47,7 +47,7 @@ func (k *checker) checkCluster() {
 	for i, a := range r.Addresses {
 		if _, problem := parseAddress(a, true); problem != "" {
 			if isHost(a) && !strings.Contains(a, ":") {
-				problem = fmt.Sprintf("%s has no port: write %q", quote(a), a+":6379")
+				problem = fmt.Sprintf("%s has no port: use %q", quote(a), a+":6379")
 			}
 			k.fault(fmt.Sprintf("redis.addresses[%d]", i), "%s", problem)
 		}
@@ -60,12 +60,12 @@ func (k *checker) checkCluster() {
 		}
 	}
 	if !r.TLS && (r.Cert != "" || r.Key != "" || r.ServerName != "") {
-		k.fault("redis.tls", "cert, key and server_name apply only to TLS: write tls: true")
+		k.fault("redis.tls", "cert, key and server_name apply only to TLS: set tls: true")
 	}
 	k.checkPair("redis.cert", r.Cert, "redis.key", r.Key)
 	k.checkServerName("redis.server_name", r.ServerName)
 	if strings.ContainsFunc(r.Prefix, func(c rune) bool { return c <= ' ' || c == 0x7f || c == '{' || c == '}' }) || len(r.Prefix) > 64 {
-		k.fault("redis.prefix", "%s is no prefix: up to 64 characters, no spaces, control characters or braces", quote(r.Prefix))
+		k.fault("redis.prefix", "%s is not a valid prefix: use up to 64 characters, with no spaces, control characters or braces", quote(r.Prefix))
 	}
 	k.known.clustered, k.known.stored = c.Enabled, len(r.Addresses) > 0
 }
@@ -73,7 +73,7 @@ func (k *checker) checkCluster() {
 func (k *checker) checkClusterKey(path string, key Secret) {
 	b, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(key)))
 	if err != nil || len(b) != 16 && len(b) != 24 && len(b) != 32 {
-		k.fault(path, "the key is not base64 of 16, 24 or 32 bytes: make one with weir keygen")
+		k.fault(path, "the key must be 16, 24 or 32 bytes, encoded in base64: generate one with weir keygen")
 	}
 }
 

@@ -20,15 +20,15 @@ func (k *checker) checkSentMethod(path, method string) {
 	switch up := strings.ToUpper(method); {
 	case method == "":
 	case !isToken(method):
-		k.fault(path, "%s is not a method: write for example POST", quote(method))
+		k.fault(path, "%s is not a valid method: use a value such as POST", quote(method))
 	case meant == "CONNECT" || meant == "TRACE":
-		k.fault(path, "%s is not served: write for example POST", meant)
+		k.fault(path, "%s is not supported: use a value such as POST", meant)
 	case meant == "HEAD":
-		k.fault(path, "an answer to HEAD has no body, and clients that asked otherwise wait for one: write for example GET")
+		k.fault(path, "HEAD responses have no body, so clients that sent another method would hang: use a value such as GET")
 	case method != up && slices.Contains(methods, up):
-		k.fault(path, "%s is not a method: they are told apart by case: write %s", quote(method), up)
+		k.fault(path, "%s is not a valid method: methods are case-sensitive, so use %s", quote(method), up)
 	case !slices.Contains(methods, method) && nearest(method, methods) != "":
-		k.fault(path, "%s is not a method%s", quote(method), didYouMean(method, methods))
+		k.fault(path, "%s is not a valid method%s", quote(method), didYouMean(method, methods))
 	}
 }
 
@@ -41,7 +41,7 @@ func (k *checker) checkQueryRewrite(q *QueryRewrite, path string) {
 	}
 	for i, name := range q.Remove {
 		if name == "" {
-			k.fault(fmt.Sprintf("%s.remove[%d]", path, i), "is empty: write the name of a parameter")
+			k.fault(fmt.Sprintf("%s.remove[%d]", path, i), "is empty: specify a parameter name")
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 		at := path + side.key
 		k.checkJSONTransform(side.t, at)
 		if !side.t.Empty() && (r.Respond != nil || r.Redirect != nil || r.Usage) {
-			k.fault(at, "the route answers itself, so that there is no body to change: leave json out")
+			k.fault(at, "the route responds directly, so there is no proxied body to transform: remove json")
 		}
 	}
 	if r.Response.JSON.Empty() {
@@ -67,7 +67,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 	}{{"set", r.Request.Set}, {"add", r.Request.Add}} {
 		for i, h := range list.values {
 			if low := strings.ToLower(h.Name); low == "accept-encoding" || low == "range" || low == "if-range" {
-				k.fault(fmt.Sprintf("%s.request.%s[%d].name", path, list.key, i), "response.json needs whole answers without a coding, and asks for them: leave %s out", h.Name)
+				k.fault(fmt.Sprintf("%s.request.%s[%d].name", path, list.key, i), "response.json needs complete, uncompressed responses, so weir controls this header: remove %s", h.Name)
 			}
 		}
 	}
@@ -87,16 +87,16 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 		switch {
 		case v.Path == "": // recorded as missing
 		case v.Value == "" && v.JSON == "":
-			k.fault(at, "there is no value: write value: TEXT, or json: '1' (and json: '\"\"' for an empty text)")
+			k.fault(at, "the value is missing: set value: TEXT or json: '1' (use json: '\"\"' for an empty string)")
 		case v.Value != "" && v.JSON != "":
-			k.fault(at+".json", "value and json are both given: remove one")
+			k.fault(at+".json", "value and json are both set: remove one")
 		default:
 			k.checkTemplate(at+".value", v.Value)
 			k.checkJSONOp(at, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON, If: v.If})
 		}
 	}
 	if n := len(t.Ops()); n > jsonbody.MaxOps {
-		k.fault(path, "%d changes are too many: at most %d are allowed", n, jsonbody.MaxOps)
+		k.fault(path, "there are %d changes, but the limit is %d", n, jsonbody.MaxOps)
 	}
 }
 
@@ -126,16 +126,16 @@ func (t *JSONTransform) Ops() []jsonbody.Op {
 
 // checkCoding checks that a route does not say itself how bodies are encoded that the gateway encodes, or changes as they are.
 func (k *checker) checkCoding(r *Route, path string) {
-	why := "the route compresses answers"
+	why := "the route compresses responses"
 	if !r.Compress.Enabled {
-		why = "the route changes the JSON of answers"
+		why = "the route transforms JSON responses"
 	}
 	if !r.Compress.Enabled && r.Response.JSON.Empty() {
 		return
 	}
 	fault := func(at, name string) {
 		if strings.EqualFold(name, "content-encoding") {
-			k.fault(at, "%s, so that Content-Encoding is the gateway's own: remove it here", why)
+			k.fault(at, "%s, so the gateway manages Content-Encoding: remove this header", why)
 		}
 	}
 	for i, h := range r.Response.Set {
@@ -157,9 +157,9 @@ func (k *checker) checkCompress(r *Route, path string) {
 		coding, ok := compress.ParseCoding(name)
 		switch {
 		case !ok || coding == compress.Identity || coding.String() != name:
-			k.fault(at, "%s is no algorithm%s", quote(name), cmp.Or(didYouMean(name, compressAlgorithms), ": write one of "+strings.Join(compressAlgorithms, ", ")))
+			k.fault(at, "%s is not a valid algorithm%s", quote(name), cmp.Or(didYouMean(name, compressAlgorithms), ": use one of "+strings.Join(compressAlgorithms, ", ")))
 		case slices.Index(c.Algorithms, name) < i:
-			k.fault(at, "the algorithm %s is given twice: remove one", name)
+			k.fault(at, "the algorithm %s appears twice: remove one", name)
 		}
 	}
 	for i, t := range c.Types {
@@ -171,13 +171,13 @@ func (k *checker) checkCompress(r *Route, path string) {
 		return
 	}
 	if r.Respond != nil || r.Redirect != nil || r.Usage {
-		k.fault(path+".enabled", "the route answers itself, and such answers are not compressed: leave compress out")
+		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove compress")
 	}
 	if len(c.Algorithms) == 0 {
-		k.fault(path+".algorithms", "is empty, so that nothing is compressed: write some of %s, or enabled: false", strings.Join(compressAlgorithms, ", "))
+		k.fault(path+".algorithms", "is empty, so nothing is compressed: use one or more of %s, or enabled: false", strings.Join(compressAlgorithms, ", "))
 	}
 	if len(c.Types) == 0 {
-		k.fault(path+".types", "is empty, so that nothing is compressed: leave it out for those that are usual, or write enabled: false")
+		k.fault(path+".types", "is empty, so nothing is compressed: remove the key to use the default types, or set enabled: false")
 	}
 }
 
@@ -192,29 +192,29 @@ func (k *checker) checkCache(r *Route, path string) {
 		at := fmt.Sprintf("%s.key[%d]", path, i)
 		k.checkReference(at, "dimension", name, &k.known.dimensions)
 		if slices.Index(c.Key, name) < i {
-			k.fault(at, "the dimension %s is given twice: remove one", quote(name))
+			k.fault(at, "the dimension %s appears twice: remove one", quote(name))
 		}
 	}
 	if kind, name, _ := strings.Cut(c.Tags, ":"); c.Tags != "" && (kind != "header" || !isToken(name)) {
-		k.fault(path+".tags", "%s is no response field: write for example header:surrogate-key", quote(c.Tags))
+		k.fault(path+".tags", "%s does not specify a response header: use a value such as header:surrogate-key", quote(c.Tags))
 	}
 	if most := k.c.Cache.longest(); c.MaxObject > most && k.given(path+".max_object") && !k.faultyBelow("cache.") {
-		k.fault(path+".max_object", "%v finds no room: cache.max_size, %v, has room for bodies of %v: write as much or less, or a larger cache.max_size", c.MaxObject, k.c.Cache.MaxSize, most)
+		k.fault(path+".max_object", "%v is too large, because a cache.max_size of %v fits bodies up to %v: lower max_object, or increase cache.max_size", c.MaxObject, k.c.Cache.MaxSize, most)
 	}
 	if c.Heuristic > 0 && c.TTL > 0 {
-		k.fault(path+".heuristic", "ttl says how long such answers are fresh, so heuristic is of no meaning: leave one of them out")
+		k.fault(path+".heuristic", "heuristic has no effect when ttl is set: remove one of them")
 	}
 	if !c.Enabled {
 		return
 	}
 	if r.Respond != nil || r.Redirect != nil || r.Usage {
-		k.fault(path+".enabled", "the route answers itself, which needs no cache: leave cache out")
+		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache: remove cache")
 	}
 	if m := r.Rewrite.Method; m != "" && m != "GET" {
-		k.fault(path+".enabled", "the upstream gets %s from this route, and only answers to GET are kept: leave cache out, or rewrite.method", m)
+		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove cache or rewrite.method", m)
 	}
 	if m := r.Match.Methods; len(m) > 0 && !slices.Contains(m, "GET") && !slices.Contains(m, "HEAD") {
-		k.fault(path+".enabled", "the route takes no GET, and nothing else is kept: leave cache out, or add GET to match.methods")
+		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached: remove cache, or add GET to match.methods")
 	}
 }
 

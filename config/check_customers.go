@@ -35,7 +35,7 @@ func (k *checker) checkCustomers() {
 		if err := customer.CheckName(c.Name); err != nil {
 			k.fault(path+".name", "%v", err)
 		} else if other, twice := first[c.Name]; twice {
-			k.fault(path+".name", "the name %s is taken: %s has it in line %s: choose another", quote(c.Name), other, k.line(other+".name"))
+			k.fault(path+".name", "the name %s is already used by %s on line %s: choose another name", quote(c.Name), other, k.line(other+".name"))
 		} else {
 			first[c.Name] = path
 		}
@@ -70,7 +70,7 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 		}
 		t := k.time(fromPath, from)
 		if !t.IsZero() && !t.After(previous) {
-			k.fault(fromPath, "%s is not after the start of the plan before: list former_plans oldest first, and all before since", quote(from))
+			k.fault(fromPath, "%s is not after the start of the previous plan: list former_plans oldest first, with all dates earlier than since", quote(from))
 		}
 		previous = t
 	}
@@ -80,7 +80,7 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 	}
 	period(path+".plan", c.Plan, path+".since", c.Since)
 	if len(c.FormerPlans) > 0 && c.Since == "" {
-		k.fault(path+".former_plans", "the last of these plans has no end: write since: with the day on which the customer changed")
+		k.fault(path+".former_plans", "the last former plan has no end date: set since to the date the customer changed plans")
 	}
 }
 
@@ -90,7 +90,7 @@ func (k *customerChecker) checkLimits(c *Customer, path string) {
 		k.time(at+".until", c.Limits[policy].Until)
 		neverRenews := func(p Policy) bool { return p.Name == policy && !p.Window.Renews() }
 		if c.Limits[policy].Until != "" && slices.ContainsFunc(k.c.Policies, neverRenews) {
-			k.fault(at+".until", "%s never renews, so units spent under a temporary limit would count against later top-ups: leave out until", policy)
+			k.fault(at+".until", "%s never renews, so units spent under a temporary limit would count against later top-ups: remove until", policy)
 		}
 		k.checkReference(at, "policy", policy, &k.policies)
 	}
@@ -107,11 +107,11 @@ func (k *customerChecker) checkKey(key *CustomerKey, path string) {
 	case err != nil:
 		k.fault(path+".sha256", "%v", err)
 	case hash == customer.HashOf(""):
-		k.fault(path+".sha256", "this is the hash of an empty text: hash the key again")
+		k.fault(path+".sha256", "this is the hash of an empty string: hash the key again")
 	case hash.IsPlaceholder():
 		k.fault(path+".sha256", "this is the hash of a placeholder such as NULL or ****, which anybody can guess: hash the real key")
 	case twice:
-		k.fault(path+".sha256", "the key %s is listed twice: %s has it in line %s", hash.ID(), other, k.line(other+".sha256"))
+		k.fault(path+".sha256", "the API key %s is listed twice: it also appears in %s on line %s", hash.ID(), other, k.line(other+".sha256"))
 	default:
 		k.keys[hash.ID()] = path
 	}
@@ -125,8 +125,8 @@ func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
 			continue
 		}
 		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
-			warn(fmt.Sprintf("customers[%d].since", i), "since lies ahead and the file names no earlier plan, so this plan applies "+
-				"at once, without its fee: list the customer's current plan under former_plans")
+			warn(fmt.Sprintf("customers[%d].since", i), "since is in the future and no earlier plan is listed, so this "+
+				"plan applies immediately, without its fee: list the customer's current plan under former_plans")
 		}
 	}
 }

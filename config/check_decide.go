@@ -23,21 +23,21 @@ func (k *checker) checkDecide(l *Listener, path string) {
 		return
 	}
 	if l.RedirectHTTPS {
-		k.fault(path+".redirect_https", "a listener that decides gets no client's requests: remove redirect_https")
+		k.fault(path+".redirect_https", "a listener with decide does not serve clients directly: remove redirect_https")
 	}
 	addr, _ := parseAddress(l.Address, false)
 	remoteCheck := l.Decide == DecideCheck && !addr.isLoopback()
 	switch {
 	case l.ForwardAuth() && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"]:
-		k.fault(path+".decide", "only a trusted proxy may ask: write trusted_proxies: [the CIDR of %s] too", l.Decide)
+		k.fault(path+".decide", "only trusted proxies can call this listener: add trusted_proxies: [the CIDR of %s]", l.Decide)
 	case l.Decide == DecideRLS && !l.HTTP2:
-		k.fault(path+".http2", "Envoy calls by gRPC, which needs HTTP/2: remove http2")
+		k.fault(path+".http2", "Envoy uses gRPC, which requires HTTP/2: remove http2")
 	case l.Decide == DecideRLS && len(k.c.RLS) == 0 && !k.faults.paths["rls"]:
-		k.fault(path+".decide", "there are no rules, so nothing would be limited: write rls: [{domain: …, rules: […]}] too")
+		k.fault(path+".decide", "there are no rules, so nothing would be limited: add rls: [{domain: …, rules: […]}]")
 	case remoteCheck && len(k.c.Admin.Tokens) == 0:
-		k.fault(path+".decide", "%s can be reached from other machines: write admin: {tokens: [{name: …, token: …, role: checker}]} too, or an address on 127.0.0.1", l.Address)
+		k.fault(path+".decide", "%s is reachable from other machines: add admin: {tokens: [{name: …, token: …, role: checker}]}, or listen on 127.0.0.1", l.Address)
 	case remoteCheck && !l.TLS && !k.c.Admin.Insecure:
-		k.fault(path+".tls", "admin tokens would cross the network to %s in clear text: write tls: true, or admin: {insecure: true}", l.Address)
+		k.fault(path+".tls", "admin tokens would cross the network to %s in plaintext: set tls: true, or admin: {insecure: true}", l.Address)
 	}
 }
 
@@ -50,7 +50,7 @@ func (k *checker) implyDescriptor() {
 		k.known.descriptor = true
 	case len(c.RLS) == 0:
 	case i >= 0:
-		k.fault(fmt.Sprintf("dimensions[%d].name", i), "rls needs the name descriptor: choose another")
+		k.fault(fmt.Sprintf("dimensions[%d].name", i), "the name descriptor is reserved for rls: choose another name")
 	default:
 		c.Dimensions = append(c.Dimensions, Dimension{Name: DescriptorDimension, From: DescriptorDimension})
 		k.known.descriptor = true
@@ -68,7 +68,7 @@ func (k *checker) checkRLS() {
 	for i := range k.c.RLS {
 		d, path := &k.c.RLS[i], fmt.Sprintf("rls[%d]", i)
 		if first, twice := domains[d.Domain]; twice && d.Domain != "" {
-			k.fault(path+".domain", "rls[%d] has the domain %s too: join their rules", first, quote(d.Domain))
+			k.fault(path+".domain", "rls[%d] already defines the domain %s: merge their rules", first, quote(d.Domain))
 		}
 		domains[d.Domain] = i
 		k.checkText(path+".domain", d.Domain)
@@ -104,25 +104,25 @@ func matchText(entries []RLSEntry) string {
 
 func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 	if k.given(path+".match") && (len(r.Match) == 0 || len(r.Match) > maxEntries) {
-		k.fault(path+".match", "has %d entries: write 1 to %d, such as [user]", len(r.Match), maxEntries)
+		k.fault(path+".match", "has %d entries: use 1 to %d, such as [user]", len(r.Match), maxEntries)
 	}
 	for i, e := range r.Match {
 		if e.Key == "" {
-			k.fault(fmt.Sprintf("%s.match[%d]", path, i), "is empty: write the entry's key")
+			k.fault(fmt.Sprintf("%s.match[%d]", path, i), "is empty: specify the entry's key")
 		}
 	}
 	if r.Unlimited && r.Policy != "" {
-		k.fault(path+".unlimited", "a rule has policy or unlimited, not both: remove one")
+		k.fault(path+".unlimited", "a rule can have policy or unlimited, but not both: remove one")
 	}
 	if r.AfterResponse && r.Policy == "" {
-		k.fault(path+".after_response", "a cost needs a policy that counts it: write policy")
+		k.fault(path+".after_response", "after_response requires a policy to charge the cost to: set policy")
 	}
 	for i, name := range r.Replaces {
 		at := fmt.Sprintf("%s.replaces[%d]", path, i)
 		if name == r.Name {
-			k.fault(at, "a rule can't replace itself: name another")
+			k.fault(at, "a rule can't replace itself: specify another rule")
 		} else if !ruleNames.has(name) {
-			k.fault(at, "no rule of this domain has the name %s: write name: %s in the rule that is replaced", quote(name), pastable(name))
+			k.fault(at, "no rule in this domain is named %s: set name: %s on the rule you want to replace", quote(name), pastable(name))
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 // checkRulePolicy checks that the descriptors of a rule have all that its policy counts by.
 func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
 	if withoutDimensions := (bodyUse{c: k.c}); withoutDimensions.inPolicy(p) {
-		k.fault(path, "the policy %s reads request.json, and Envoy sends no body: use a dimension that the descriptor has", p.Name)
+		k.fault(path, "the policy %s reads request.json, but Envoy does not send the body: use a dimension from the descriptor", p.Name)
 	}
 	for _, name := range p.Dimensions {
 		isEntry := slices.ContainsFunc(r.Match, func(e RLSEntry) bool { return RLSDimension(e.Key) == name })
@@ -138,7 +138,7 @@ func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
 			return d.Name == name && (d.Default != "" || strings.HasPrefix(d.From, "expr:") || strings.HasPrefix(d.From, "client_ip"))
 		})
 		if !isEntry && !isDerived && name != DescriptorDimension && name != "plan" {
-			k.fault(path, "the policy %s counts by %s, which is no key in match, so it would never apply: give it dimensions: [descriptor]", p.Name, name)
+			k.fault(path, "the policy %s counts by %s, which is not a key in match, so it would never apply: give it dimensions: [descriptor]", p.Name, name)
 		}
 	}
 }

@@ -27,10 +27,10 @@ func (k *checker) checkAdmin() {
 		k.fault("admin.address", "%s", problem)
 	} else if !addr.isLoopback() {
 		if len(a.Tokens) == 0 {
-			k.fault("admin.address", "%s can be reached from other machines: write tokens: [{name: …, token: …, role: admin}] too, or an address on 127.0.0.1", a.Address)
+			k.fault("admin.address", "%s is reachable from other machines: add tokens: [{name: …, token: …, role: admin}], or listen on 127.0.0.1", a.Address)
 		}
 		if a.Cert == "" && !a.Insecure {
-			k.fault("admin.insecure", "tokens would cross the network to %s in clear text: write cert and key too, or insecure: true", a.Address)
+			k.fault("admin.insecure", "tokens would cross the network to %s in plaintext: add cert and key, or set insecure: true", a.Address)
 		}
 	}
 	k.checkPair("admin.cert", a.Cert, "admin.key", a.Key)
@@ -38,11 +38,11 @@ func (k *checker) checkAdmin() {
 	for i, t := range a.Tokens {
 		path := fmt.Sprintf("admin.tokens[%d].token", i)
 		if t.Token != "" && len(t.Token) < minToken {
-			k.fault(path, "the token has %d characters: at least %d are needed, for example from openssl rand -hex 16", len(t.Token), minToken)
+			k.fault(path, "the token has %d characters, but needs at least %d: generate one with openssl rand -hex 16", len(t.Token), minToken)
 		}
 		for j := range i {
 			if t.Token != "" && t.Token == a.Tokens[j].Token {
-				k.fault(path, "the token is the same as that of admin.tokens[%d]: everyone needs their own", j)
+				k.fault(path, "the token is the same as admin.tokens[%d]: each token must be unique", j)
 			}
 		}
 	}
@@ -51,7 +51,7 @@ func (k *checker) checkAdmin() {
 func (k *checker) checkListeners() {
 	c := k.c
 	if len(c.Listeners) == 0 {
-		k.fault("listeners", "there is no listener, so no request can come: write listeners: [{name: web, address: \":8000\"}]")
+		k.fault("listeners", "at least one listener is required: add listeners: [{name: web, address: \":8000\"}]")
 	}
 	k.checkNames("listeners", len(c.Listeners), func(i int) string { return c.Listeners[i].Name })
 	type taken struct {
@@ -69,7 +69,7 @@ func (k *checker) checkListeners() {
 			return false
 		}
 		if i := slices.IndexFunc(all, func(t taken) bool { return addr.collides(t.addr) }); i >= 0 {
-			k.fault(path, "%s is taken by %s in line %s: choose another port", quote(text), all[i].owner, k.line(all[i].path))
+			k.fault(path, "%s is already used by %s on line %s: choose another port", quote(text), all[i].owner, k.line(all[i].path))
 		}
 		all = append(all, taken{addr, owner, path})
 		return true
@@ -95,17 +95,17 @@ func (k *checker) checkListeners() {
 
 func (k *checker) checkListener(l *Listener, path string) {
 	if l.TLS && len(k.c.TLS.Certificates) == 0 && !k.c.TLS.ACME.Enabled {
-		k.fault(path+".tls", "there is no certificate to show: write tls: {certificates: [{cert: …, key: …}]} or tls: {acme: {enabled: true, domains: […]}} at the top level too")
+		k.fault(path+".tls", "no certificate is configured: add tls: {certificates: [{cert: …, key: …}]} or tls: {acme: {enabled: true, domains: […]}} at the top level")
 	}
 	if l.HTTP3 && !l.TLS {
-		k.fault(path+".http3", "HTTP/3 is always encrypted: write tls: true on this listener too")
+		k.fault(path+".http3", "HTTP/3 requires TLS: set tls: true on this listener")
 	}
 	if l.TLS && l.RedirectHTTPS {
-		k.fault(path+".redirect_https", "this listener speaks TLS already and would redirect for ever: write redirect_https: true on the one without tls")
+		k.fault(path+".redirect_https", "this listener already uses TLS, so it would redirect in a loop: move redirect_https: true to a listener without TLS")
 	}
 	k.checkRanges(path, l.Allow, l.Deny)
 	if l.ProxyProtocol && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
-		k.fault(path+".proxy_protocol", "nobody is trusted to send it: write trusted_proxies: [the load balancer's CIDR] too")
+		k.fault(path+".proxy_protocol", "the PROXY protocol requires a trusted proxy: add trusted_proxies: [the load balancer's CIDR]")
 	}
 }
 
@@ -113,14 +113,14 @@ func (k *checker) checkCIDR(path, text string) {
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
 		if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {
-			k.fault(path, "%s is an address: write the range %s", quote(text), pastable(netip.PrefixFrom(ip, ip.BitLen()).String()))
+			k.fault(path, "%s is a single address: use the range %s", quote(text), pastable(netip.PrefixFrom(ip, ip.BitLen()).String()))
 			return
 		}
-		k.fault(path, "%s is not a range of addresses: write for example 10.0.0.0/8 or 2001:db8::/32", quote(text))
+		k.fault(path, "%s is not a valid CIDR range: use a value such as 10.0.0.0/8 or 2001:db8::/32", quote(text))
 		return
 	}
 	if prefix.Masked() != prefix {
-		k.fault(path, "%s has bits set after the prefix: write %s, or %s for the one address", quote(text),
+		k.fault(path, "%s has host bits set: use %s, or %s for a single address", quote(text),
 			pastable(prefix.Masked().String()), pastable(netip.PrefixFrom(prefix.Addr(), prefix.Addr().BitLen()).String()))
 	}
 }
@@ -138,14 +138,14 @@ func (k *checker) checkTLS() {
 	k.checkACME()
 	k.checkRoots("tls.client_auth.ca", t.ClientAuth.CA)
 	if t.ClientAuth.Mode != "none" && t.ClientAuth.CA == "" {
-		k.fault("tls.client_auth.ca", "is missing: mode: %s needs the PEM file of roots that sign client certificates", t.ClientAuth.Mode)
+		k.fault("tls.client_auth.ca", "is missing: mode: %s requires a PEM file with the CAs that sign client certificates", t.ClientAuth.Mode)
 	}
 }
 
 // checkServerName checks the name that a client verifies in a server's certificate.
 func (k *checker) checkServerName(path, name string) {
 	if name != "" && !isHost(name) {
-		k.fault(path, "%s is not a host name", quote(name))
+		k.fault(path, "%s is not a valid host name", quote(name))
 	}
 }
 
@@ -161,10 +161,10 @@ func (j *JWT) hasKeys() bool { return j.Secret != "" || j.JWKSFile != "" || j.JW
 func (k *checker) checkJWT() {
 	j := &k.c.JWT
 	if !isToken(j.Header) {
-		k.fault("jwt.header", "%s is no name of a header field: letters, digits and !#$%%&'*+-.^_`|~", quote(j.Header))
+		k.fault("jwt.header", "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(j.Header))
 	}
 	if n := len(j.Secret); n > 0 && n < minSecret {
-		k.fault("jwt.secret", "the secret has %d characters: at least %d are needed, for example from openssl rand -hex 32", n, minSecret)
+		k.fault("jwt.secret", "the secret has %d characters, but needs at least %d: generate one with openssl rand -hex 32", n, minSecret)
 	}
 	if j.JWKSFile != "" && !k.c.source.renewal {
 		k.report("jwt.jwks_file", keySetProblem(j.JWKSFile))
@@ -174,7 +174,7 @@ func (k *checker) checkJWT() {
 	}
 	secure := strings.HasPrefix(strings.ToLower(j.JWKSURL), "https://")
 	if !secure && cmp.Or(j.CA, j.Cert, j.Key, j.ServerName) != "" {
-		k.fault("jwt.jwks_url", "ca, cert, key and server_name apply only to an https:// URL: write one, or remove them")
+		k.fault("jwt.jwks_url", "ca, cert, key and server_name apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
 	}
 	var headers []OutboundHeader
 	if j.Headers != nil {
@@ -183,7 +183,7 @@ func (k *checker) checkJWT() {
 	k.checkTokenFile("jwt.", j.TokenFile, j.JWKSURL != "", headers)
 	if len(headers) > 0 {
 		if j.JWKSURL == "" {
-			k.fault("jwt.headers", "are sent only to jwks_url: write one, or remove them")
+			k.fault("jwt.headers", "these headers are sent only to jwks_url: set jwks_url, or remove them")
 		}
 		k.checkOutboundHeaders("jwt.", headers, false)
 	}
@@ -207,21 +207,21 @@ func keySetProblem(path string) string {
 	}
 	var set struct{ Keys []json.RawMessage }
 	if err := json.Unmarshal(data, &set); err != nil || len(set.Keys) == 0 {
-		return fmt.Sprintf("the file %s holds no keys: it must be a JSON Web Key Set, {\"keys\": […]}", path)
+		return fmt.Sprintf("the file %s contains no keys: it must be a JSON Web Key Set, {\"keys\": […]}", path)
 	}
 	return ""
 }
 
 func keyURLProblem(text string) string {
-	const example = "write for example https://login.example.com/.well-known/jwks.json"
+	const example = "use a value such as https://login.example.com/.well-known/jwks.json"
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Hostname() == "" || (u.Scheme != "https" && u.Scheme != "http"):
-		return fmt.Sprintf("%s is no URL: %s", quote(text), example)
+		return fmt.Sprintf("%s is not a valid URL: %s", quote(text), example)
 	case u.User != nil:
-		return "the URL has a user or password in it, which is shown where secrets are not: give the keys a URL without"
+		return "the URL contains a username or password, which would not be redacted: use a URL without credentials"
 	case u.Scheme == "http" && !(address{host: u.Hostname()}).isLoopback():
-		return fmt.Sprintf("%s is in clear text, so others could put their keys in: write https, or an address on 127.0.0.1", quote(text))
+		return fmt.Sprintf("%s is not encrypted, so an attacker could substitute other keys: use https, or an address on 127.0.0.1", quote(text))
 	}
 	return ""
 }

@@ -46,20 +46,20 @@ func (k *checker) checkDimensions() {
 			own++
 		}
 		if most := maxDimensions - len(ofCaller); own == most+1 && d.Name != keyDimension && len(ofCaller) > 0 {
-			k.fault(path, "more than %d dimensions are not possible beside %s, which come with auth, plans and customers: "+
-				"remove those that no policy, pool, template or expression names", most, strings.Join(ofCaller, ", "))
+			k.fault(path, "at most %d dimensions are allowed in addition to %s, which come with auth, plans and "+
+				"customers: remove unused dimensions", most, strings.Join(ofCaller, ", "))
 		} else if own == most+1 && d.Name != keyDimension {
-			k.fault(path, "more than %d dimensions are not possible: remove those that no policy, pool, template or expression names", maxDimensions)
+			k.fault(path, "at most %d dimensions are allowed: remove unused dimensions", maxDimensions)
 		}
 		k.checkDimensionName(path+".name", d.Name, first, i)
 		k.checkFrom(path+".from", d)
 		k.checkText(path+".default", d.Default)
 		k.checkValues(path+".values", d)
 		if d.Public && (d.Secret || slices.Contains(k.c.Usage.Hash, d.Name)) {
-			k.fault(path+".public", "the dimension is also secret, or in usage.hash: remove one of the two")
+			k.fault(path+".public", "a public dimension cannot also be secret or listed in usage.hash: remove one of the settings")
 		}
 		if d.Trusted && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
-			k.fault(path+".trusted", "no proxy is trusted to set it: write trusted_proxies: [the CIDR of your proxy] too")
+			k.fault(path+".trusted", "no trusted proxies are configured: add trusted_proxies: [the CIDR of your proxy]")
 		}
 		if _, twice := first[d.Name]; !twice && dimensionForm.MatchString(d.Name) {
 			if !k.known.dimensions.has(d.Name) {
@@ -96,15 +96,15 @@ func (k *checker) checkDimensionName(path, name string, first map[string]int, in
 	case slices.Contains(BuiltinDimensions, name) && name != keyDimension:
 		k.fault(path, "the dimension %s is built in: use it without defining it, or choose another name", quote(name))
 	case slices.Contains(templateNames, name):
-		k.fault(path, "the name %s is taken: ${%s} in templates is the request's own: choose another", quote(name), name)
+		k.fault(path, "the name %s is reserved for the template variable ${%s}: choose another name", quote(name), name)
 	case twice:
-		k.fault(path, "the name %s is taken: dimensions[%d] has it in line %s: choose another", quote(name), j, k.line(fmt.Sprintf("dimensions[%d].name", j)))
+		k.fault(path, "the name %s is already used by dimensions[%d] on line %s: choose another name", quote(name), j, k.line(fmt.Sprintf("dimensions[%d].name", j)))
 	case !dimensionForm.MatchString(name):
-		advice := "write up to 64 small letters, digits and _, not a digit first"
+		advice := "use up to 64 lowercase letters, digits and underscores, and don't start with a digit"
 		if low := strings.ReplaceAll(strings.ToLower(name), "-", "_"); dimensionForm.MatchString(low) {
-			advice = "small letters, digits and _ only: write " + low
+			advice = "only lowercase letters, digits and underscores are allowed: use " + low
 		}
-		k.fault(path, "%s is no name for a dimension: %s", quote(name), advice)
+		k.fault(path, "%s is not a valid dimension name: %s", quote(name), advice)
 	default:
 		if _, err := expr.NewEnv([]string{name}); err != nil {
 			k.fault(path, "%v", err)
@@ -131,12 +131,12 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 	switch {
 	case hasArg && kind == "client_ip":
 		if _, _, ok := ClientIPPrefix(arg); !ok {
-			k.fault(path, "%s is no source of a dimension: write \"client_ip:24,56\", how many bits of an IPv4 (0 to 32) and IPv6 address (0 to 128) count as one client", quote(d.From))
+			k.fault(path, "%s is not a valid dimension source: use \"client_ip:24,56\", where the numbers are the prefix lengths for IPv4 (0 to 32) and IPv6 (0 to 128)", quote(d.From))
 		}
 	case hasArg && slices.Contains(sourcesAlone, kind):
-		k.fault(path, "%s takes no name: write %s", kind, kind)
+		k.fault(path, "%s does not accept a name: use %s", kind, kind)
 	case !slices.Contains(sourcesOf, kind):
-		advice := ": write " + fromForms
+		advice := ": use " + fromForms
 		if meant := nearest(kind, append(sourcesAlone, sourcesOf...)); meant != "" {
 			switch {
 			case meant == "cert":
@@ -146,24 +146,24 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 			}
 			advice = fmt.Sprintf(": did you mean %s?", pastable(meant))
 		}
-		k.fault(path, "%s is no source of a dimension%s", quote(d.From), advice)
+		k.fault(path, "%s is not a valid dimension source%s", quote(d.From), advice)
 	case kind == "cert" && arg != "cn":
-		k.fault(path, "%s is no source: of a certificate there is cert:cn", quote(d.From))
+		k.fault(path, "%s is not a valid dimension source: the only certificate source is cert:cn", quote(d.From))
 	case kind == "cert" && k.c.TLS.ClientAuth.Mode == "none":
-		k.fault(path, "no client ever shows a certificate: write tls: {client_auth: {mode: request, ca: …}} too")
+		k.fault(path, "client certificates are not enabled: add tls: {client_auth: {mode: request, ca: …}}")
 	case kind == "json":
 		k.checkJSONPath(path, arg)
 	case kind == "expr":
 		e := expressions{env: newEnv(k.known.dimensions.list)}
 		k.report(path, e.compile(arg, expr.String))
 	case arg == "" && kind == "jwt":
-		k.fault(path, "%s needs a claim: write for example jwt:sub", quote(d.From))
+		k.fault(path, "%s needs a claim: use a value such as jwt:sub", quote(d.From))
 	case arg == "":
-		k.fault(path, "%s needs a name: write %s:NAME", quote(d.From), kind)
+		k.fault(path, "%s needs a name: use %s:NAME", quote(d.From), kind)
 	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
-		k.fault(path, "nothing says whom to believe: write jwt: {jwks_url: …}, jwks_file or secret at the top level too")
+		k.fault(path, "no JWT verification keys are configured: add jwt: {jwks_url: …} at the top level, or set jwt.jwks_file or jwt.secret")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):
-		k.fault(path, "%s is no name of a %s: letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)
+		k.fault(path, "%s is not a valid %s name: use letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)
 	}
 }
 
@@ -181,7 +181,7 @@ func (k *checker) checkTemplate(path, text string) {
 		}
 		name, after, closed := strings.Cut(rest, "}")
 		if !closed {
-			k.fault(path, "%s has no closing }: write ${dimension}, or $${ for the text itself", quote(text[i:]))
+			k.fault(path, "%s has no closing }: use ${dimension}, or $${ to escape it", quote(text[i:]))
 			return
 		}
 		if param, ok := strings.CutPrefix(name, "path."); ok {
@@ -189,11 +189,11 @@ func (k *checker) checkTemplate(path, text string) {
 				k.fault(path, "the route's path has no parameter %s: add a segment {%s} to match.path", quote(param), param)
 			}
 		} else if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
-			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it under dimensions:, or write $${ for the text itself")
+			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it under dimensions:, or use $${ to escape it")
 			if route.Param(k.routePath, name) != nil {
-				advice = ": write ${path." + name + "} for the path parameter"
+				advice = ": use ${path." + name + "} for the path parameter"
 			}
-			k.fault(path, "${%s} is no dimension%s", name, advice)
+			k.fault(path, "${%s} is not a known dimension%s", name, advice)
 			return
 		}
 		text = after

@@ -11,7 +11,7 @@ func (b *policySet) checkFormerNames() {
 	for i := range b.policies {
 		p := &b.policies[i]
 		if len(p.FormerNames) > maxFormerNames {
-			b.fault(i, "former_names", "the policy has %d former names, and the limit is %d: remove the oldest", len(p.FormerNames), maxFormerNames)
+			b.fault(i, "former_names", "the policy has %d former names, but the limit is %d: remove the oldest", len(p.FormerNames), maxFormerNames)
 			continue
 		}
 		for j, name := range p.FormerNames {
@@ -23,7 +23,7 @@ func (b *policySet) checkFormerNames() {
 				b.fault(other, "name", "%s is a former name of the policy %s: choose another name", quote(name), p.Name)
 			case i < b.first: // checked already
 			case !nameForm.MatchString(name):
-				b.fault(i, key, "%s is not a valid name: write up to 128 letters, digits, _ . -", quote(name))
+				b.fault(i, key, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(name))
 			case name == p.Name:
 				b.fault(i, key, "%s is the policy's current name: remove it here", quote(name))
 			case active:

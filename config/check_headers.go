@@ -17,7 +17,7 @@ func (k *checker) checkTransform(t *Transform, path string) {
 	for i, name := range t.Remove {
 		at := fmt.Sprintf("%s.remove[%d]", path, i)
 		if name == "" {
-			k.fault(at, "is empty: write a header name")
+			k.fault(at, "is empty: use a header name")
 		}
 		k.checkHeaderName(at, name, "")
 	}
@@ -37,14 +37,14 @@ func (k *checker) checkHeaderName(path, name, value string) {
 	switch low := strings.ToLower(name); {
 	case name == "": // recorded as missing
 	case !isToken(name):
-		k.fault(path, "%s is no name of a header field: letters, digits and !#$%%&'*+-.^_`|~", quote(name))
+		k.fault(path, "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(name))
 	case low == "host":
 		if value == "" {
 			value = "api.internal"
 		}
-		k.fault(path, "Host is not a field to change: write rewrite: {host: %s}", pastable(value))
+		k.fault(path, "the Host header cannot be changed here: use rewrite: {host: %s}", pastable(value))
 	case slices.Contains(wireHeaders, low):
-		k.fault(path, "%s is the gateway's own, as it frames the message or speaks of one connection: remove it here", quote(name))
+		k.fault(path, "%s is a framing or hop-by-hop header that the gateway manages: remove it", quote(name))
 	}
 }
 
@@ -54,31 +54,31 @@ func (k *checker) checkCORS(r *Route, path string) {
 		return
 	}
 	if len(c.Origins) == 0 && !k.faultyBelow(path) {
-		k.fault(path+".origins", `is empty: write for example [https://app.example.com], or ["*"] for every origin`)
+		k.fault(path+".origins", `is empty: use a value such as [https://app.example.com], or ["*"] for every origin`)
 	}
 	for i, origin := range c.Origins {
 		at := fmt.Sprintf("%s.origins[%d]", path, i)
 		if origin == "*" || origin == "null" {
 			if c.Credentials {
-				k.fault(at, "%s with credentials would let every site act as your users: name the origins, or remove credentials", quote(origin))
+				k.fault(at, "%s with credentials would let every site act as your users: list the origins, or remove credentials", quote(origin))
 			}
 			continue
 		}
 		u, err := url.Parse(origin)
 		if err != nil || u.Scheme == "" || u.Hostname() == "" ||
 			strings.ContainsFunc(strings.TrimPrefix(u.Host, "*."), func(c rune) bool { return c == '*' || c > '~' }) {
-			k.fault(at, "%s is not an origin: write scheme and host in ASCII, for example https://app.example.com or https://*.example.com", quote(origin))
+			k.fault(at, "%s is not a valid origin: use scheme and host in ASCII, for example https://app.example.com or https://*.example.com", quote(origin))
 			continue
 		}
 		usualPort := map[string]string{"http": ":80", "https": ":443"}[u.Scheme]
 		if sent := u.Scheme + "://" + strings.TrimSuffix(u.Host, usualPort); !strings.EqualFold(sent, origin) {
-			k.fault(at, "browsers send an origin without path and default port: write %s", sent)
+			k.fault(at, "browsers send the origin without a path or default port: use %s", sent)
 		}
 	}
 	for key, names := range map[string][]string{"methods": c.Methods, "headers": c.Headers, "expose_headers": c.ExposeHeaders} {
 		for i, name := range names {
 			if !isToken(name) {
-				k.fault(fmt.Sprintf("%s.%s[%d]", path, key, i), "%s is not a name: write one for each item of the list", quote(name))
+				k.fault(fmt.Sprintf("%s.%s[%d]", path, key, i), "%s is not a valid name: list one name per item", quote(name))
 			}
 		}
 	}
@@ -93,7 +93,7 @@ func (k *checker) checkCORS(r *Route, path string) {
 	}
 	for _, h := range own {
 		if name := strings.ToLower(h.Name); name == "access-control-allow-origin" || name == "access-control-allow-credentials" {
-			k.fault(path, "the route also sets %s, and browsers refuse a response that has it twice: remove that field", h.Name)
+			k.fault(path, "the route also sets %s, and browsers refuse a response that has it twice: remove that header", h.Name)
 		}
 	}
 }

@@ -19,18 +19,18 @@ func (k *checker) checkInflux() {
 	}
 	switch {
 	case c.Token != "" && c.Username != "":
-		k.fault(at+"token", "a server takes a token or a username: remove one")
+		k.fault(at+"token", "token and username are both set: remove one")
 	case c.Password != "" && c.Username == "":
-		k.fault(at+"username", "is missing: a password needs its user")
+		k.fault(at+"username", "is missing: a password requires a username")
 	case !httpguts.ValidHeaderFieldValue(string(c.Token)):
-		k.fault(at+"token", "has a control character: write the token on one line")
+		k.fault(at+"token", "contains a control character: put the token on one line")
 	}
 	k.checkOutboundHeaders(at, c.Headers, c.Token != "" || c.Username != "")
 	k.checkClientTLS(at, c.CA, c.Cert, c.Key, c.ServerName)
 	for key, patterns := range map[string][]string{"metrics": c.Metrics, "exclude": c.Exclude} {
 		for i, pattern := range patterns {
 			if !metricPattern.MatchString(pattern) {
-				k.fault(fmt.Sprintf("%s%s[%d]", at, key, i), "%s matches no metric: write a name from /metrics, or a pattern such as weir_http_*", quote(pattern))
+				k.fault(fmt.Sprintf("%s%s[%d]", at, key, i), "%s matches no metric: use a name from /metrics, or a pattern such as weir_http_*", quote(pattern))
 			}
 		}
 	}
@@ -47,9 +47,9 @@ func (k *checker) checkInflux() {
 func influxURLProblem(c *Influx) string {
 	switch u, err := url.Parse(c.URL); {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Path) < 2:
-		return "is not a write URL: write http://HOST:8086/write?db=NAME, or http://HOST:8086/api/v2/write?org=ORG&bucket=NAME for InfluxDB 2"
+		return "is not a write URL: use http://HOST:8086/write?db=NAME, or http://HOST:8086/api/v2/write?org=ORG&bucket=NAME for InfluxDB 2"
 	case u.User != nil, u.Query().Has("p"):
-		return "the URL holds credentials: move them to username and password, or to token"
+		return "the URL contains credentials: move them to username and password, or to token"
 	case u.Query().Has("precision") && !strings.HasPrefix(u.Query().Get("precision"), "n"):
 		return "weir writes timestamps in nanoseconds: remove precision from the URL"
 	case u.Scheme == "http":

@@ -18,14 +18,14 @@ func (k *checker) checkTenants(s *Issuer, path string) {
 	case k.faultyBelow(path + "tenants"):
 		return
 	case isMultiTenant && len(s.Tenants) == 0:
-		k.fault(path+"issuer", "has %s, but no tenant is listed, so no token is valid: write tenants: [ID, …]", tenantPlaceholder)
+		k.fault(path+"issuer", "contains %s, but no tenants are listed, so every token would be rejected: set tenants: [ID, …]", tenantPlaceholder)
 	case !isMultiTenant && len(s.Tenants) > 0:
-		k.fault(path+"tenants", "the issuer has no %s: write one such as \"https://login.microsoftonline.com/%[1]s/v2.0\", or remove tenants",
+		k.fault(path+"tenants", "the issuer does not contain %s: use a URL such as \"https://login.microsoftonline.com/%[1]s/v2.0\", or remove tenants",
 			tenantPlaceholder)
 	}
 	for i, tenant := range s.Tenants {
 		if !tenantID.MatchString(tenant) {
-			k.fault(fmt.Sprintf("%stenants[%d]", path, i), "%s is not a tenant ID: write the GUID that its tokens have in tid", quote(tenant))
+			k.fault(fmt.Sprintf("%stenants[%d]", path, i), "%s is not a valid tenant ID: use the GUID from the tid claim", quote(tenant))
 		}
 	}
 }
@@ -35,9 +35,9 @@ func (k *checker) checkTokenFile(path, file string, fetches bool, headers []Outb
 	switch {
 	case file == "":
 	case !fetches:
-		k.fault(path+"token_file", "is sent only to a URL of keys: write jwks_url, or remove it")
+		k.fault(path+"token_file", "applies only when keys are fetched from a URL: set jwks_url, or remove token_file")
 	case HTTPHeader(headers).Get("Authorization") != "":
-		k.fault(path+"token_file", "headers has Authorization too: remove one of them")
+		k.fault(path+"token_file", "token_file conflicts with the Authorization entry in headers: remove one of them")
 	case !k.c.source.renewal:
 		_, problem := readBounded(file, maxPEM)
 		k.report(path+"token_file", problem)

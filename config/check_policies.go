@@ -54,20 +54,20 @@ func (b *policySet) checkName(i int) {
 		return // recorded as missing
 	}
 	if !nameForm.MatchString(name) {
-		b.fault(i, "name", "%s is no name: write up to 128 letters, digits, _ . -", quote(name))
+		b.fault(i, "name", "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(name))
 	}
 	j := b.index[name]
 	if j == i {
 		return
 	}
-	where := "a policy of the file has it"
+	where := "a policy in the configuration file"
 	if b.policies[j].api {
-		where = "another policy of the API has it"
+		where = "another policy created through the API"
 	} else if t := b.text(j); t != nil {
 		n, _ := locate(t.node, "name")
-		where = fmt.Sprintf("%s has it in line %s", cmp.Or(t.path, "another policy"), t.faults.line(placeOf(n).line))
+		where = fmt.Sprintf("%s on line %s", cmp.Or(t.path, "another policy"), t.faults.line(placeOf(n).line))
 	}
-	b.fault(i, "name", "the name %s is taken: %s: choose another", quote(name), where)
+	b.fault(i, "name", "the name %s is already used by %s: choose another name", quote(name), where)
 }
 
 // checkOverrideNames checks the names that a policy's overrides have.
@@ -79,10 +79,10 @@ func (b *policySet) checkOverrideNames(i int) {
 		}
 		key := fmt.Sprintf("overrides[%d].name", j)
 		if !nameForm.MatchString(o.Name) {
-			b.fault(i, key, "%s is no name: write up to 128 letters, digits, _ . -", quote(o.Name))
+			b.fault(i, key, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(o.Name))
 		}
 		if other, taken := first[o.Name]; taken {
-			b.fault(i, key, "the name %s is taken: overrides[%d] has it: choose another", quote(o.Name), other)
+			b.fault(i, key, "the name %s is already used by overrides[%d]: choose another name", quote(o.Name), other)
 		} else {
 			first[o.Name] = j
 		}
@@ -104,7 +104,7 @@ func (b *policySet) checkNamed(i int, what string, names []string, known *nameSe
 			b.fault(i, key, "%s", b.hints.undefined(what, name, known.list))
 		}
 		if seen[name] {
-			b.fault(i, key, "the %s %s is given twice: remove one", what, quote(name))
+			b.fault(i, key, "the %s %s appears twice: remove one", what, quote(name))
 		}
 		seen[name] = true
 	}
@@ -131,7 +131,7 @@ func (b *policySet) checkExpressions(i int) {
 		if n, err := strconv.ParseInt(p.Cost, 10, 64); err != nil {
 			compile("cost", p.Cost, expr.Int)
 		} else if n < 0 || n > maxUnits {
-			b.fault(i, "cost", "%s is out of range: write 0 to %d, or CEL giving that", quote(p.Cost), maxUnits)
+			b.fault(i, "cost", "%s is out of range: use 0 to %d, or a CEL expression that returns a value in that range", quote(p.Cost), maxUnits)
 		}
 	}
 	if p.Settle != "" && t.has("settle") {
@@ -143,14 +143,14 @@ func (b *policySet) checkExpressions(i int) {
 func (b *policySet) checkAlgorithm(i int) {
 	p, t, usual := &b.policies[i], b.text(i), policyDefaults()
 	if p.Algorithm == "quota" && p.Window.Calendar == "" {
-		b.fault(i, "window", "a quota is per hour, day, week, month or year, not per %v: write window: month, window: never, or algorithm: fixed_window", p.Window)
+		b.fault(i, "window", "a quota's window must be hour, day, week, month or year, not %v: set window: month, window: never, or algorithm: fixed_window", p.Window)
 	} else if p.Algorithm != "quota" && !p.Window.Renews() {
-		b.fault(i, "window", "only a quota can have window: never: write algorithm: quota")
+		b.fault(i, "window", "only a quota can have window: never: set algorithm: quota")
 	} else if p.Algorithm != "quota" && p.Window.Calendar != "" {
-		b.fault(i, "window", "only a quota is per %v: write algorithm: quota, or a duration such as window: 24h", p.Window)
+		b.fault(i, "window", "only a quota can have window: %v: set algorithm: quota, or use a duration such as window: 24h", p.Window)
 	}
 	if !p.bursts() {
-		const problem = "%s has no burst, only token_bucket, leaky_bucket and adaptive have one: leave burst out"
+		const problem = "%s does not support burst (only token_bucket, leaky_bucket and adaptive do): remove burst"
 		if p.Burst != (Amount{}) {
 			b.fault(i, "burst", problem, p.Algorithm)
 		}
@@ -161,38 +161,38 @@ func (b *policySet) checkAlgorithm(i int) {
 		}
 	}
 	if p.Algorithm != "sliding_window" && p.Granularity != usual.Granularity {
-		b.fault(i, "granularity", "%s has no sub-windows: leave granularity out, or write algorithm: sliding_window", p.Algorithm)
+		b.fault(i, "granularity", "%s has no sub-windows: remove granularity, or set algorithm: sliding_window", p.Algorithm)
 	}
 	if p.Algorithm != "quota" && p.Timezone != usual.Timezone {
-		b.fault(i, "timezone", "%s does not follow a calendar: leave timezone out, or write algorithm: quota, window: day", p.Algorithm)
+		b.fault(i, "timezone", "%s does not follow a calendar: remove timezone, or set algorithm: quota, window: day", p.Algorithm)
 	}
 	if p.Algorithm != "quota" && p.Status != usual.Status {
-		b.fault(i, "status", "only a quota can answer %d: leave status out, or write algorithm: quota", p.Status)
+		b.fault(i, "status", "only a quota can respond with %d: remove status, or set algorithm: quota", p.Status)
 	}
 	if t.has("timezone") {
 		if _, err := time.LoadLocation(p.Timezone); err != nil || p.Timezone == "" {
-			b.fault(i, "timezone", "%s is no time zone: write UTC or a name of the IANA database such as Europe/Berlin", quote(p.Timezone))
+			b.fault(i, "timezone", "%s is not a valid time zone: use UTC or an IANA name such as Europe/Berlin", quote(p.Timezone))
 		} else if p.Timezone == "Local" {
-			b.fault(i, "timezone", "Local is another on each machine: write a name such as Europe/Berlin")
+			b.fault(i, "timezone", "the Local time zone can differ between machines: use a name such as Europe/Berlin")
 		}
 	}
 	if p.Action != "queue" && p.MaxWait > 0 {
-		b.fault(i, "max_wait", "nothing waits with action: %s: leave max_wait out, or write action: queue", p.Action)
+		b.fault(i, "max_wait", "requests are not queued with action: %s: remove max_wait, or set action: queue", p.Action)
 	} else if p.Action == "queue" && p.MaxWait == 0 {
-		b.fault(i, "max_wait", "is missing: action: queue needs the longest wait, for example max_wait: 500ms")
+		b.fault(i, "max_wait", "is missing: action: queue requires a maximum wait, for example max_wait: 500ms")
 	}
 	if p.OnLostGateway != usual.OnLostGateway && !p.Counts() {
-		b.fault(i, "on_lost_gateway", "%s per %v is a rate, which never waits for a gateway: leave on_lost_gateway out", p.Algorithm, p.Window)
+		b.fault(i, "on_lost_gateway", "%s per %v is a rate, which never waits for a gateway: remove on_lost_gateway", p.Algorithm, p.Window)
 	}
 	if p.SharedCount && !p.Counts() {
-		b.fault(i, "shared_count", "%s per %v is a rate, which has no count to share: leave shared_count out, "+
-			"or use quota, concurrency, or a fixed or sliding window of 1m or more", p.Algorithm, p.Window)
+		b.fault(i, "shared_count", "%s per %v is a rate, which has no count to share: remove shared_count, or use "+
+			"quota, concurrency, or a fixed or sliding window of 1m or more", p.Algorithm, p.Window)
 	}
 	if p.Algorithm == "concurrency" && p.Settle != "" {
-		b.fault(i, "settle", "concurrency gives everything back when the request is done, so there is nothing to settle: leave settle out")
+		b.fault(i, "settle", "a concurrency policy releases its permits when the request finishes, so there is nothing to settle: remove settle")
 	}
 	if per := p.Window.Every; p.Algorithm == "sliding_window" && per > 0 && per/time.Duration(p.Granularity) < minPart {
-		b.fault(i, "granularity", "%d sub-windows of %v would be shorter than %v each: write granularity: %d or less, or a longer window",
+		b.fault(i, "granularity", "%d sub-windows of %v would be shorter than %v each: set granularity: %d or less, or a longer window",
 			p.Granularity, p.Window, minPart, per/minPart)
 	}
 }
@@ -205,7 +205,7 @@ func (b *policySet) checkShares(i int) {
 	}
 	check := func(key string, a Amount) {
 		if a.Share > 0 {
-			b.fault(i, key, "%v of what? Write parent: too, the policy that it is a share of, or a number of units", a)
+			b.fault(i, key, "%v is a percentage, but the policy has no parent: set parent, or use a number of units", a)
 		}
 	}
 	check("limit", p.Limit)
@@ -225,12 +225,12 @@ func (b *policySet) checkShares(i int) {
 func (b *policySet) checkNumbers(i int) {
 	p := &b.policies[i]
 	if len(p.Overrides) >= maxVariants {
-		b.fault(i, "overrides", "the policy has %d overrides, and the limit is %d, which make %d limits with its own: "+
-			"let one condition name several values, or split the policy", len(p.Overrides), maxVariants-1, maxVariants)
+		b.fault(i, "overrides", "the policy has %d overrides, but the limit is %d (%d limits including the policy's "+
+			"own): combine conditions, or split the policy", len(p.Overrides), maxVariants-1, maxVariants)
 		return
 	}
 	if n := b.variants(i); n > maxVariants {
-		b.fault(i, "overrides", "with the overrides of its ancestors these make %d limits, at most %d can be: write fewer, or numbers of units instead of shares", n, maxVariants)
+		b.fault(i, "overrides", "these overrides combine with those of parent policies into %d limits, but the maximum is %d: use fewer overrides, or absolute numbers instead of percentages", n, maxVariants)
 		return
 	}
 	for o := -1; o < len(p.Overrides); o++ {
@@ -239,11 +239,11 @@ func (b *policySet) checkNumbers(i int) {
 			at = fmt.Sprintf("overrides[%d].", o)
 		}
 		if limit, burst := p.amounts(o); limit.Units < 0 && burst != limit {
-			b.fault(i, at+"burst", "a limit of %v has no burst: leave burst out", limit)
+			b.fault(i, at+"burst", "a limit of %v cannot have a burst: remove burst", limit)
 		}
 		for _, n := range b.numbersBy(i, o) {
 			if p.Algorithm == "sliding_window" && n.Limit > maxSliding {
-				b.fault(i, at+"limit", "a limit of %d is more than the %d that a sliding window counts to: write less, or another algorithm", n.Limit, maxSliding)
+				b.fault(i, at+"limit", "a limit of %d exceeds the sliding window maximum of %d: lower it, or use another algorithm", n.Limit, maxSliding)
 			}
 			if !p.bursts() || p.Window.Every == 0 || n.Limit <= 0 { // a missing limit is already recorded
 				continue
@@ -255,7 +255,7 @@ func (b *policySet) checkNumbers(i int) {
 				err = r.Validate()
 			}
 			if err != nil {
-				b.fault(i, at+"burst", "%v: write a smaller burst", err)
+				b.fault(i, at+"burst", "%v: use a smaller burst", err)
 				break
 			}
 		}
@@ -312,19 +312,19 @@ func (b *policySet) numbersBy(i, override int) []Numbers {
 func (b *policySet) checkScope(i int) {
 	p, t := &b.policies[i], b.text(i)
 	if p.Scope != "strict" && t.has("on_outage") && p.OnOutage != "cluster" {
-		b.fault(i, "on_outage", "on_outage says what scope: strict does without its store, and the scope is %s", p.Scope)
+		b.fault(i, "on_outage", "on_outage applies only to scope: strict, but the scope is %s", p.Scope)
 	}
 	switch {
 	case p.Mode == "off":
 	case p.Scope == "cluster" && !b.known.clustered:
-		p.warning = "there is no cluster, so this gateway counts alone: write cluster: {enabled: true} to share the limit"
+		p.warning = "clustering is not enabled, so the limit applies to this gateway only: set cluster: {enabled: true} to share the limit"
 	case p.Scope == "local" && p.Algorithm == "quota" && b.known.clustered && !t.has("scope"):
-		p.warning = "each gateway of the cluster grants the whole quota: write scope: cluster for one count, or scope: local if that is meant"
+		p.warning = "each gateway in the cluster grants the full quota: set scope: cluster to share it, or scope: local if that is intended"
 	case p.Scope == "strict" && !b.known.stored:
-		b.fault(i, "scope", "scope: strict needs a store: write redis: {addresses: [\"127.0.0.1:6379\"]}")
+		b.fault(i, "scope", "scope: strict requires Redis: set redis: {addresses: [\"127.0.0.1:6379\"]}")
 	}
 	if p.Scope == "cluster" && p.Limit.Units > maxShared {
-		b.fault(i, "limit", "%d is too much for scope: cluster, which counts to %d", p.Limit.Units, int64(maxShared))
+		b.fault(i, "limit", "%d is too large for scope: cluster, where the maximum is %d", p.Limit.Units, int64(maxShared))
 	}
 }
 
@@ -356,7 +356,7 @@ func (a *unconditional) add(b *policySet, i int, besides *unconditional) {
 // checkAlways checks that no request is charged for too many policies that have no condition. How many of those with one hold
 // at once cannot be told. The fault is of the policy that is one too many, which is none of those before first.
 func (b *policySet) checkAlways() {
-	const advice = "with their ancestors: give some of them fewer routes: or a when:, or turn some off"
+	const advice = "including parent policies: restrict some with routes or when, or turn some off"
 	var everywhere unconditional
 	for i := range b.policies {
 		p := &b.policies[i]
@@ -364,7 +364,7 @@ func (b *policySet) checkAlways() {
 			continue
 		}
 		if everywhere.add(b, i, nil); len(everywhere.all) > maxAlways {
-			b.fault(i, "", "more than %d policies without a when: could apply to one request, %s", maxAlways, advice)
+			b.fault(i, "", "more than %d unconditional policies could apply to one request, %s", maxAlways, advice)
 			return
 		}
 	}
@@ -389,7 +389,7 @@ func (b *policySet) checkAlways() {
 				if r := slices.Index(b.policies[last].Routes, name); r >= 0 {
 					key = fmt.Sprintf("routes[%d]", r)
 				}
-				b.fault(last, key, "more than %d policies without a when: could apply to the route %s, %s", maxAlways, quote(name), advice)
+				b.fault(last, key, "more than %d unconditional policies could apply to the route %s, %s", maxAlways, quote(name), advice)
 			}
 		}
 	}

@@ -15,13 +15,13 @@ func (k *checker) checkPool(p *Pool, path string) {
 	k.checkLoadMetric(p.LoadMetric, path+".load_metric")
 	switch {
 	case p.Demo != nil && len(p.Endpoints) > 0:
-		k.fault(path+".demo", "a pool has demo or endpoints, not both: remove one")
+		k.fault(path+".demo", "a pool can have demo or endpoints, but not both: remove one")
 	case p.Discovery != nil && (p.Demo != nil || len(p.Endpoints) > 0):
-		k.fault(path+".discovery", "a pool has only one of discovery, endpoints and demo: remove the others")
+		k.fault(path+".discovery", "a pool can have only one of discovery, endpoints and demo: remove the others")
 	case p.Discovery != nil:
 		k.checkDiscovery(p.Discovery, path+".discovery")
 	case p.Demo == nil && len(p.Endpoints) == 0:
-		k.fault(path+".endpoints", "the pool has nobody to ask: write endpoints: [{address: \"127.0.0.1:9001\"}], or demo: {} for the built-in echo")
+		k.fault(path+".endpoints", "the pool has no endpoints: add endpoints: [{address: \"127.0.0.1:9001\"}], or demo: {} for the built-in echo server")
 	}
 	if p.Demo != nil {
 		k.checkRespond(p.Demo, path+".demo")
@@ -38,7 +38,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 			continue
 		}
 		if j, twice := first[name]; twice {
-			k.fault(at, "%s is given twice, first in line %s: remove one, or give one a weight", quote(e.Address), k.line(fmt.Sprintf("%s.endpoints[%d].address", path, j)))
+			k.fault(at, "%s appears twice, first on line %s: remove one, or give one a weight", quote(e.Address), k.line(fmt.Sprintf("%s.endpoints[%d].address", path, j)))
 			continue
 		}
 		first[name] = i
@@ -52,21 +52,21 @@ func (k *checker) checkPool(p *Pool, path string) {
 	k.checkPoolTLS(&p.TLS, path+".tls")
 	switch {
 	case p.Protocol == "h2" && !p.TLS.Enabled:
-		k.fault(path+".protocol", "h2 is HTTP/2 over TLS: write tls: {enabled: true} too, or protocol: h2c for HTTP/2 in clear text")
+		k.fault(path+".protocol", "h2 is HTTP/2 over TLS: add tls: {enabled: true}, or protocol: h2c for HTTP/2 in plaintext")
 	case p.Protocol == "h2c" && p.TLS.Enabled:
-		k.fault(path+".protocol", "h2c is HTTP/2 in clear text: write protocol: h2 for HTTP/2 over TLS, or tls: {enabled: false}")
+		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext: set protocol: h2 for HTTP/2 over TLS, or tls: {enabled: false}")
 	}
 	k.checkHealth(&p.Health.Active, p.Protocol, path+".health.active")
 	if problem := p.Breaker.problem(); problem != "" && p.own&breakerTimes != 0 { // else it is that of backpressure
 		k.fault(path+".breaker.max_timeout", "%s", problem)
 	}
 	if k.c.poolNeverAges(p) && !k.faults.paths["backpressure.queue.aging"] {
-		k.fault(path+".connections.queue_timeout", "%s is not more than backpressure.queue.aging, %s, so that nobody here waits long enough: write more, or there less, or leave aging out for a quarter of the wait",
+		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase it, lower aging, or remove aging to use the default",
 			formatDuration(*p.Connections.QueueTimeout), formatDuration(k.c.Aging(p)))
 	}
 	k.checkRetryOn(p.Retry.On, path+".retry.on")
 	if at := path + ".connections.idle"; p.Connections.Idle > p.Connections.Max && k.given(at) {
-		k.fault(at, "%d is more than max, %d: no more than max are ever open", p.Connections.Idle, p.Connections.Max)
+		k.fault(at, "%d is greater than max (%d): lower idle, or increase max", p.Connections.Idle, p.Connections.Max)
 	}
 }
 
@@ -74,7 +74,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 func canonicalEndpoint(text string) (name, problem string) {
 	if file, ok := socket.UnixPath(text); ok {
 		if len(file) > socket.MaxUnixPath {
-			return "", fmt.Sprintf("the socket's path has %d bytes: use one of at most %d", len(file), socket.MaxUnixPath)
+			return "", fmt.Sprintf("the socket path is %d bytes long, but the limit is %d: use a shorter path", len(file), socket.MaxUnixPath)
 		}
 		return filepath.Clean(file), ""
 	}
@@ -83,7 +83,7 @@ func canonicalEndpoint(text string) (name, problem string) {
 	case problem == "":
 		return addr.ip() + ":" + strconv.Itoa(addr.port), ""
 	case strings.HasPrefix(text, "unix:"), strings.HasPrefix(text, "/"), strings.HasSuffix(text, ".sock"):
-		return "", quote(text) + " is not an address: write \"unix:/run/app.sock\" for a Unix socket, with its absolute path"
+		return "", quote(text) + " is not a valid address: use \"unix:/run/app.sock\" for a Unix socket, with its absolute path"
 	}
 	return "", problem
 }
@@ -94,7 +94,7 @@ func (k *checker) checkPoolTLS(t *PoolTLS, path string) {
 	k.checkServerName(path+".server_name", t.ServerName)
 	unused := t.CA != "" || t.ServerName != "" || t.InsecureSkipVerify || t.Cert != "" || t.Key != ""
 	if unused && !t.Enabled && !k.given(path+".enabled") {
-		k.fault(path+".enabled", "requests would go out in clear text: write enabled: true (or enabled: false, to keep the settings unused)")
+		k.fault(path+".enabled", "requests would be sent in plaintext: set enabled: true, or enabled: false to keep these settings without using them")
 	}
 }
 
@@ -102,11 +102,11 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 	switch {
 	case a.GRPC == nil:
 	case a.Path != "":
-		k.fault(path+".grpc", "an endpoint is probed by path or by grpc, not both: remove one")
+		k.fault(path+".grpc", "a health check can use path or grpc, but not both: remove one")
 	case k.given(path + ".expect"):
-		k.fault(path+".expect", "is about the status codes of a path, but the probe is gRPC's, whose good answer is SERVING: remove it")
+		k.fault(path+".expect", "does not apply to gRPC health checks, which always expect SERVING: remove it")
 	case protocol != "h2" && protocol != "h2c":
-		k.fault(path+".grpc", "gRPC needs HTTP/2, but the pool's protocol is %s: write protocol: h2c for HTTP/2 in clear text, or h2 with tls: {enabled: true}", protocol)
+		k.fault(path+".grpc", "gRPC needs HTTP/2, but the pool's protocol is %s: set protocol: h2c for HTTP/2 in plaintext, or h2 with tls: {enabled: true}", protocol)
 	}
 	if a.Path != "" {
 		k.checkURLPath(path+".path", a.Path)
@@ -120,28 +120,28 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 // checkProbeFields checks the Host and the header fields of probes.
 func (k *checker) checkProbeFields(a *ActiveHealth, path string) {
 	if a.Path == "" && a.GRPC == nil && (a.Host != "" || len(a.Headers) > 0) && !k.given(path+".path") {
-		k.fault(path+".path", "is missing, so no probes are sent: write for example path: /healthz")
+		k.fault(path+".path", "is missing, so no probes are sent: set a path such as /healthz")
 	}
 	if a.Host != "" {
 		_, withPort := parseAddress(a.Host, true)
 		_, without := parseAddress(a.Host+":80", true)
 		if withPort != "" && without != "" {
-			k.fault(path+".host", "%s is not a host: write for example api.internal or api.internal:8080", quote(a.Host))
+			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080", quote(a.Host))
 		}
 	}
 	for i, h := range a.Headers {
 		at := fmt.Sprintf("%s.headers[%d]", path, i)
 		switch name := strings.ToLower(h.Name); {
 		case name == "host" || name == ":authority":
-			k.fault(at+".name", "the Host of probes has its own key: remove this field and write host: %s beside headers", quote(h.Value))
+			k.fault(at+".name", "the Host header cannot be set here: remove it, and set host: %s on the health check", quote(h.Value))
 		case name == "content-type" && a.GRPC != nil:
-			k.fault(at+".name", "a gRPC probe is always application/grpc: remove this field")
+			k.fault(at+".name", "a gRPC probe always uses application/grpc: remove this header")
 		default:
 			k.checkHeaderName(at+".name", h.Name, "")
 		}
 		k.checkText(at+".value", h.Value)
 		if strings.Contains(strings.ReplaceAll(h.Value, "$${", ""), "${") {
-			k.fault(at+".value", "a probe has no request to take dimensions from: write ${NAME} in capitals for an environment variable, or $${ for the text itself")
+			k.fault(at+".value", "dimensions are not available in health checks: use an uppercase ${NAME} for an environment variable, or $${ to escape it")
 		}
 	}
 }
@@ -160,10 +160,10 @@ func ParseStatuses(text string) ([]StatusRange, error) {
 		a, okA := parseStatus(from)
 		b, okB := parseStatus(to)
 		if !okA || !okB {
-			return nil, fmt.Errorf("%s is no list of status codes: write for example 200, 200-399 or 200,204", quote(text))
+			return nil, fmt.Errorf("%s is not a valid list of status codes: use a value such as 200, 200-399 or 200,204", quote(text))
 		}
 		if a > b {
-			return nil, fmt.Errorf("%s runs backwards: write %d-%d", quote(strings.TrimSpace(part)), b, a)
+			return nil, fmt.Errorf("the range %s is reversed: use %d-%d", quote(strings.TrimSpace(part)), b, a)
 		}
 		ranges = append(ranges, StatusRange{a, b})
 	}
@@ -181,10 +181,10 @@ func (k *checker) checkRetryOn(on []string, path string) {
 	for i, cause := range on {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		if code, ok := parseStatus(cause); ok && code < 400 {
-			k.fault(at, "%d is no failure: write a status code from 400 to 599", code)
+			k.fault(at, "%d is not an error status: use a status code from 400 to 599", code)
 		} else if !ok && !slices.Contains(retryCauses, cause) {
-			advice := cmp.Or(didYouMean(cause, retryCauses), ": write connect, reset, timeout, a status code such as 503, or grpc-unavailable")
-			k.fault(at, "%s is no cause for a retry%s", quote(cause), advice)
+			advice := cmp.Or(didYouMean(cause, retryCauses), ": use connect, reset, timeout, a status code such as 503, or grpc-unavailable")
+			k.fault(at, "%s is not a valid retry condition%s", quote(cause), advice)
 		}
 	}
 }

@@ -66,16 +66,16 @@ func (k *checker) checkSignals(b *Backpressure, path string) {
 	s := &b.Signals
 	sheds := b.LoadShedding != nil && b.LoadShedding.SheddingRate > 0
 	if s.NetworkInterface != "" && s.Network == 0 && !k.faultyBelow(under(path, "signals")) {
-		k.fault(under(path, "signals.network_interface"), "nothing is measured without a capacity: write network: 119MiB for a link of 1 Gbit/s")
+		k.fault(under(path, "signals.network_interface"), "has no effect without a link capacity: set network: 119MiB for a 1 Gbit/s link")
 	}
 	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0 || s.Endpoints != 0
 	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
 		return
 	}
-	const alone = "every signal is off, so load is always 0 and it never begins: give signals too, with one of them on"
+	const alone = "every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals"
 	switch {
 	case k.gives("signals"):
-		k.fault(under(path, "signals"), "every signal is off, so load is always 0 and load_shedding and degrade never begin: leave one of them on")
+		k.fault(under(path, "signals"), "every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal")
 	case sheds && k.gives("load_shedding"):
 		k.fault(under(path, "load_shedding"), alone)
 	default:
@@ -88,13 +88,13 @@ func (k *checker) checkLevels(s *LoadShedding, path string) {
 		s.PriorityLevels = slices.Clone(usualLevels)
 		return
 	}
-	const levels = "write 1 (high), 2 (normal) or 3 (low)"
+	const levels = "use 1 (high), 2 (normal) or 3 (low)"
 	first, most := map[int]int{}, Ratio(0)
 	for i, l := range s.PriorityLevels {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		most = max(most, l.Multiplier)
 		if !k.given(at + ".multiplier") {
-			k.fault(at+".multiplier", "is missing: write multiplier: 0 (never shed) to 1 (first)")
+			k.fault(at+".multiplier", "is missing: use a value from 0 (never shed) to 1 (shed first)")
 		}
 		j, twice := first[l.Level]
 		switch level := at + ".level"; {
@@ -102,17 +102,17 @@ func (k *checker) checkLevels(s *LoadShedding, path string) {
 			k.fault(level, "is missing: %s", levels)
 		case k.faults.paths[level]:
 		case l.Level == 0:
-			k.fault(level, "0 is critical, which is never shed: %s, or leave the level out", levels)
+			k.fault(level, "0 is critical, which is never shed: %s, or remove the level", levels)
 		case l.Level < 0 || l.Level > 3:
-			k.fault(level, "%d is no priority level: %s", l.Level, levels)
+			k.fault(level, "%d is not a valid priority level: %s", l.Level, levels)
 		case twice:
-			k.fault(level, "level %d is given twice, first in line %s: remove one", l.Level, k.line(fmt.Sprintf("%s[%d].level", path, j)))
+			k.fault(level, "level %d appears twice, first on line %s: remove one", l.Level, k.line(fmt.Sprintf("%s[%d].level", path, j)))
 		default:
 			first[l.Level] = i
 		}
 	}
 	if most == 0 && s.SheddingRate > 0 && !k.faultyBelow(path) {
-		k.fault(path, "every multiplier is 0, so nothing is ever shed: write one above 0, or shedding_rate: 0")
+		k.fault(path, "every multiplier is 0, so nothing is ever shed: raise one above 0, or set shedding_rate: 0")
 	}
 }
 
@@ -124,18 +124,18 @@ func (k *checker) checkConcurrency(c *Concurrency, path string) {
 			is, usual int
 		}{{"min", c.Min, usual.Min}, {"max", c.Max, usual.Max}, {"initial", c.Initial, usual.Initial}} {
 			if f.is != f.usual {
-				k.fault(under(path, f.key), "with algorithm: fixed a pool has connections.max requests in progress for each endpoint: write algorithm: gradient, vegas or aimd too, or leave %s out", f.key)
+				k.fault(under(path, f.key), "algorithm: fixed always allows connections.max requests per endpoint: set algorithm: gradient, vegas or aimd, or remove %s", f.key)
 			}
 		}
 		return
 	}
 	switch {
 	case c.Min > c.Max && k.given(path+".max"):
-		k.fault(path+".max", "%d is less than min, %d: write as much or more, or a lower min", c.Max, c.Min)
+		k.fault(path+".max", "%d is less than min (%d): increase max, or lower min", c.Max, c.Min)
 	case c.Min > c.Max:
-		k.fault(path+".min", "%d is more than max, %d: write as much or less, or a higher max", c.Min, c.Max)
+		k.fault(path+".min", "%d is greater than max (%d): lower min, or increase max", c.Min, c.Max)
 	case c.Initial != 0 && (c.Initial < c.Min || c.Initial > c.Max):
-		k.fault(path+".initial", "%d is out of range: write min to max, which are %d to %d", c.Initial, c.Min, c.Max)
+		k.fault(path+".initial", "%d is out of range: use a value between min and max (%d to %d)", c.Initial, c.Min, c.Max)
 	}
 }
 
@@ -143,10 +143,10 @@ func (k *checker) checkQueue(q *Queue, path string) {
 	if q.By != "" && k.known != nil {
 		k.checkReference(path+".by", "dimension", q.By, &k.known.dimensions)
 	} else if q.By == "" && len(q.Weights) > 0 {
-		k.fault(path+".by", "is missing: weights are of the values of a dimension: write for example by: tenant")
+		k.fault(path+".by", "is missing: weights require a dimension, for example by: tenant")
 	}
 	if at := path + ".aging"; q.Aging != nil && neverAges(*q.Aging, q.MaxWait) && !k.faults.paths[path+".max_wait"] {
-		k.fault(at, "%s is not less than max_wait, %s, so that nobody waits long enough: %s", formatDuration(*q.Aging), formatDuration(q.MaxWait), agingAdvice)
+		k.fault(at, "%s must be shorter than max_wait (%s), or aging never takes effect: %s", formatDuration(*q.Aging), formatDuration(q.MaxWait), agingAdvice)
 	}
 	if len(q.Weights) > maxQueueWeights {
 		k.fault(path+".weights", "there are %d weights, but at most %d are allowed: omit those that equal default_weight", len(q.Weights), maxQueueWeights)
@@ -158,14 +158,14 @@ func (k *checker) checkQueue(q *Queue, path string) {
 			continue // recorded as missing
 		}
 		if j, twice := first[w.Value]; twice {
-			k.fault(fmt.Sprintf("%s.weights[%d].value", path, i), "the value %s is given twice, first in line %s: remove one", quote(w.Value), k.line(fmt.Sprintf("%s.weights[%d].value", path, j)))
+			k.fault(fmt.Sprintf("%s.weights[%d].value", path, i), "the value %s appears twice, first on line %s: remove one", quote(w.Value), k.line(fmt.Sprintf("%s.weights[%d].value", path, j)))
 			continue
 		}
 		first[w.Value] = i
 	}
 }
 
-const agingAdvice = "write less, 0s for never, or leave aging out for a quarter of the wait"
+const agingAdvice = "lower it, use 0s to disable it, or remove it to use the default"
 
 // neverAges says whether nobody who waits that long at most lives to age, though somebody waits and is to age.
 func neverAges(aging, wait time.Duration) bool { return aging > 0 && wait > 0 && aging >= wait }
@@ -184,32 +184,32 @@ var degradable = []string{"mirror", "access_log", "retries", "ratelimit_headers"
 
 func (k *checker) checkDegrade(levels []DegradeLevel, path string) {
 	if len(levels) > maxDegrade {
-		k.fault(path, "there are %d levels, at most %d can be: write fewer", len(levels), maxDegrade)
+		k.fault(path, "there are %d levels, but the limit is %d: remove some", len(levels), maxDegrade)
 		return
 	}
 	last, off := -1, map[string]int{}
 	for i, l := range levels {
 		at := fmt.Sprintf("%s[%d]", path, i)
 		if l.At != 0 && last >= 0 && l.At <= levels[last].At {
-			k.fault(at+".at", "%v is not more than that of the level before, %v: write the levels from the lowest load to the highest", float64(l.At), float64(levels[last].At))
+			k.fault(at+".at", "%v must be higher than the previous level (%v): order the levels from lowest to highest load", float64(l.At), float64(levels[last].At))
 		} else if l.At != 0 {
 			last = i
 		}
 		if l.ServeStale && !k.caches() {
-			k.fault(at+".serve_stale", "no route keeps answers, so there is nothing stale to serve: give a route cache: {enabled: true}, or leave serve_stale out")
+			k.fault(at+".serve_stale", "no route caches responses, so there is nothing stale to serve: give a route cache: {enabled: true}, or remove serve_stale")
 		}
 		if len(l.Disable) == 0 && !l.ServeStale && !k.faultyBelow(at+".disable") && !k.faultyBelow(at+".serve_stale") {
-			k.fault(at+".disable", "is missing, so the level does nothing: write one or more of %s, or serve_stale: true", strings.Join(degradable, ", "))
+			k.fault(at+".disable", "is missing, so the level does nothing: use one or more of %s, or serve_stale: true", strings.Join(degradable, ", "))
 		}
 		for j, what := range l.Disable {
 			key := fmt.Sprintf("%s.disable[%d]", at, j)
 			before, twice := off[what]
 			switch {
 			case !slices.Contains(degradable, what):
-				advice := cmp.Or(didYouMean(what, degradable), ": write one of "+strings.Join(degradable, ", "))
-				k.fault(key, "%s is nothing that can be disabled%s", quote(what), advice)
+				advice := cmp.Or(didYouMean(what, degradable), ": use one of "+strings.Join(degradable, ", "))
+				k.fault(key, "%s is not a feature that can be disabled%s", quote(what), advice)
 			case twice:
-				k.fault(key, "%s is disabled already by %s[%d]: remove one", what, path, before)
+				k.fault(key, "%s is already disabled by %s[%d]: remove one", what, path, before)
 			default:
 				off[what] = i
 			}
@@ -222,7 +222,7 @@ func (b *Breaker) problem() string {
 	if b.MaxTimeout >= b.Timeout {
 		return ""
 	}
-	return fmt.Sprintf("%s is less than timeout, %s: write as much or more", formatDuration(b.MaxTimeout), formatDuration(b.Timeout))
+	return fmt.Sprintf("%s is less than timeout (%s): increase max_timeout, or lower timeout", formatDuration(b.MaxTimeout), formatDuration(b.Timeout))
 }
 
 var breakerLayout = layoutOf(reflect.TypeFor[Breaker]())
@@ -295,7 +295,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 			if i < everywhere {
 				at, other = everywhere, i
 			}
-			k.fault(fmt.Sprintf("shaping[%d].routes", at), "the rule and that of line %s hold for the same routes, as one of them has no routes: and so holds for every route: give both routes that the other does not have",
+			k.fault(fmt.Sprintf("shaping[%d].routes", at), "this rule overlaps the rule on line %s, because a rule without routes applies to every route: list different routes in each",
 				k.line(fmt.Sprintf("shaping[%d]", other)))
 		}
 		for j, name := range rules[i].Routes {
@@ -303,9 +303,9 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 			k.checkReference(at, "route", name, &k.known.routes)
 			switch other, taken := holder[name]; {
 			case taken && other == i:
-				k.fault(at, "the route %s is given twice: remove one", quote(name))
+				k.fault(at, "the route %s appears twice: remove one", quote(name))
 			case taken:
-				k.fault(at, "the route %s is in the rule %s already, and a route has one rule: remove it from one of them", quote(name), quote(rules[other].Name))
+				k.fault(at, "the route %s is already in the rule %s, and can be in only one rule: remove it from one of them", quote(name), quote(rules[other].Name))
 			default:
 				holder[name] = i
 			}
@@ -316,7 +316,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 // checkRates checks what a rule says of each direction.
 func (k *checker) checkRates(s *Shaping, path string) {
 	if s.Download == 0 && s.Upload == 0 && !k.faults.paths[path+".download"] && !k.faults.paths[path+".upload"] {
-		k.fault(path, "the rule slows nothing down: write download: or upload:, in bytes per second, for example download: 10MiB")
+		k.fault(path, "the rule has no bandwidth limit: set download or upload in bytes per second, for example download: 10MiB")
 	}
 	totals := 0
 	for _, way := range []struct {
@@ -325,7 +325,7 @@ func (k *checker) checkRates(s *Shaping, path string) {
 	}{{"download", s.Download, s.TotalDownload}, {"upload", s.Upload, s.TotalUpload}} {
 		rate, total := path+"."+way.key, path+".total_"+way.key
 		if way.rate > 0 && way.rate < minShape {
-			k.fault(rate, "%v bytes per second is too little: write %v or more, or 0 for no limit", way.rate, minShape)
+			k.fault(rate, "%v bytes per second is too low: use %v or more, or 0 for no limit", way.rate, minShape)
 		}
 		if k.faults.paths[total] {
 			totals++
@@ -337,16 +337,16 @@ func (k *checker) checkRates(s *Shaping, path string) {
 		switch {
 		case k.faults.paths[rate]:
 		case way.rate == 0:
-			k.fault(total, "is of all flows together, and nothing says what one may have: write %s: too, as much as the total if one may have all", way.key)
+			k.fault(total, "a total also requires a per-flow rate: set %s, which can be as high as the total", way.key)
 		case way.total < way.rate:
-			k.fault(total, "%v is less than %s, %v, which one flow may have: write as much or more, or a lower %s", way.total, way.key, way.rate, way.key)
+			k.fault(total, "%v is less than the per-flow %s rate (%v): increase the total, or lower %s", way.total, way.key, way.rate, way.key)
 		case s.Guarantee > way.rate:
-			k.fault(path+".guarantee", "%v is more than %s, %v, which no flow exceeds: write as much or less", s.Guarantee, way.key, way.rate)
+			k.fault(path+".guarantee", "%v is greater than the per-flow %s rate (%v): lower the guarantee", s.Guarantee, way.key, way.rate)
 		}
 	}
 	k.checkBurst(s, path)
 	if s.Guarantee > 0 && totals == 0 {
-		k.fault(path+".guarantee", "without a total nothing is shared, and every flow has its rate: write total_download: or total_upload: too, or leave guarantee out")
+		k.fault(path+".guarantee", "a guarantee has no effect without a total: set total_download or total_upload, or remove guarantee")
 	}
 }
 
@@ -361,5 +361,5 @@ func (k *checker) checkBurst(s *Shaping, path string) {
 		return
 	}
 	least = (least + 1<<10 - 1) >> 10 << 10 // whole KiB
-	k.fault(path+".burst", "%v is less than goes in 10 ms at %s, %v, so that flows would be much slower: write %v or more, or leave burst out", *s.Burst, key, rate, least)
+	k.fault(path+".burst", "%v is less than 10 ms of traffic at the %s rate (%v), so flows would run well below that rate: use %v or more, or remove burst", *s.Burst, key, rate, least)
 }

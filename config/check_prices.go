@@ -20,7 +20,7 @@ const maxInvoiceText = 4 << 10
 func (k *checker) checkBilling() {
 	for i := range k.c.Routes {
 		if k.c.Routes[i].Usage && (!k.c.Usage.Enabled || len(k.c.Usage.By) == 0) {
-			k.fault(fmt.Sprintf("routes[%d].usage", i), "the route needs books that tell callers apart: enable usage, and name a dimension in usage.by")
+			k.fault(fmt.Sprintf("routes[%d].usage", i), "the route requires usage to be recorded per client: enable usage, and add a dimension to usage.by")
 		}
 	}
 	k.checkPrices("prices", k.c.Prices)
@@ -43,7 +43,7 @@ func (k *checker) checkPrices(list string, prices []Price) {
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
-			k.fault(path, "has no amount: write price: 0.002, or tiers")
+			k.fault(path, "has no amount: set price: 0.002, or tiers")
 		}
 		k.checkCurrency(path+".currency", p.Currency)
 		k.checkPricedNames(path, &p)
@@ -68,13 +68,13 @@ func (k *checker) checkPrices(list string, prices []Price) {
 
 func (k *checker) checkCurrency(path, code string) {
 	if !currencyForm.MatchString(code) {
-		k.fault(path, "%s is not a currency code: write three capital letters, such as EUR", quote(code))
+		k.fault(path, "%s is not a valid currency code: use three capital letters, such as EUR", quote(code))
 	}
 }
 
 func (k *checker) checkAmount(path, text string) {
 	if text != "" && !decimalForm.MatchString(text) {
-		k.fault(path, "%s is not a price: write a plain decimal such as 0.002, with at most 18 digits on each side", quote(text))
+		k.fault(path, "%s is not a valid price: use a plain decimal such as 0.002, with at most 18 digits on each side of the point", quote(text))
 	}
 }
 
@@ -109,9 +109,9 @@ func (k *checker) checkPricedNames(path string, p *Price) {
 		path := fmt.Sprintf("%s.former_policies[%d]", path, j)
 		switch {
 		case !nameForm.MatchString(name):
-			k.fault(path, "%s is no name: write up to 128 letters, digits, _ . -", quote(name))
+			k.fault(path, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(name))
 		case name == p.Policy || slices.Contains(p.FormerPolicies[:j], name):
-			k.fault(path, "the policy %s is given twice: remove one", quote(name))
+			k.fault(path, "the policy %s appears twice: remove one", quote(name))
 		}
 	}
 }
@@ -128,21 +128,21 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 		return
 	}
 	if p.ReadsRequest() {
-		k.fault(path, "the books don't keep requests: use the dimensions of usage.by")
+		k.fault(path, "the usage store does not record individual requests: use the dimensions in usage.by")
 	}
 	for _, i := range p.Uses() {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
-			k.fault(path, "the condition chooses payers: list routes under the price's routes")
+			k.fault(path, "this condition selects billing accounts, not routes: list routes under the price's routes")
 		case k.c.BillsPlans() && items == nil && name != customerDimension && k.c.bodyUse().inDimensions(name):
-			k.fault(path, "an override is for a whole customer, so it can't use %s: write a price of its own with this condition", name)
+			k.fault(path, "an override applies to all of a customer's usage, so it can't use %s: add a separate price with this condition", name)
 		case k.c.BillsPlans() && name != customerDimension && !slices.Contains(items, name):
-			k.fault(path, "with plans, invoices are by customer, so a condition can't use %s: put the price under a plan", name)
+			k.fault(path, "with plans, invoices are issued per customer, so a condition can't use %s: put the price under a plan", name)
 		case !slices.Contains(k.c.Usage.By, name):
-			k.fault(path, "the books don't keep %s: add it to usage.by", name)
+			k.fault(path, "usage is not recorded by %s: add it to usage.by", name)
 		case slices.Contains(k.c.HashedPayers(), name):
 			if _, only := p.Compared(name); !only {
-				k.fault(path, "the books keep only a hash of %s: compare it with whole values, by ==, != or in", name)
+				k.fault(path, "the usage store keeps only a hash of %s: compare it with complete values using ==, != or in", name)
 			}
 		}
 	}
@@ -151,7 +151,7 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 func (k *checker) checkTiers(path, price string, tiers []Tier) {
 	k.checkAmount(path+".price", price)
 	if price != "" && len(tiers) > 0 {
-		k.fault(path+".tiers", "price and tiers exclude each other: keep one")
+		k.fault(path+".tiers", "price and tiers are mutually exclusive: remove one")
 	}
 	var below int64
 	for i, t := range tiers {
@@ -160,7 +160,7 @@ func (k *checker) checkTiers(path, price string, tiers []Tier) {
 		if last := i == len(tiers)-1; last && t.UpTo != 0 {
 			k.fault(path+".up_to", "usage beyond the last tier would have no price: remove up_to, or add a tier without it")
 		} else if !last && t.UpTo <= below {
-			k.fault(path+".up_to", "tiers must rise: write more than %d", below)
+			k.fault(path+".up_to", "tiers must be in ascending order: use more than %d", below)
 		}
 		below = t.UpTo
 	}
@@ -181,9 +181,9 @@ func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 		case k.faultyBelow(path):
 			continue
 		case o.Included == nil && !priced(o):
-			k.fault(path, "changes nothing: write included, price or tiers")
+			k.fault(path, "the override has no effect: set included, price or tiers")
 		case o.Until != "" && !until[i].After(from[i]):
-			k.fault(path+".until", "the override ends before it begins: write a time after %s", o.From)
+			k.fault(path+".until", "the override ends before it begins: use a time after %s", o.From)
 		}
 		for _, j := range earlier {
 			above := overrides[j]
@@ -201,7 +201,7 @@ func (k *checker) checkHour(path, text string) time.Time {
 	if err != nil && text != "" {
 		k.fault(path, "%v", err)
 	} else if t.Minute()+t.Second()+t.Nanosecond() != 0 {
-		k.fault(path, "the books keep whole hours of usage.timezone: write %s", t.Format("2006-01-02T15:00"))
+		k.fault(path, "usage is recorded by the hour in usage.timezone: use %s", t.Format("2006-01-02T15:00"))
 	}
 	return t
 }

@@ -27,7 +27,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 	if m := &r.Mirror; m.Pool != "" {
 		k.checkReference(path+".mirror.pool", "pool", m.Pool, &k.pools)
 	} else if m.Percent > 0 {
-		k.fault(path+".mirror.pool", "is missing: write the pool that gets the copies")
+		k.fault(path+".mirror.pool", "is missing: specify the pool that receives the mirrored requests")
 	}
 	k.checkFallback(r, path+".fallback")
 	k.checkCache(r, path+".cache")
@@ -51,11 +51,11 @@ func (k *checker) checkTarget(r *Route, path string) {
 	switch len(ways) {
 	case 0:
 		if !k.c.hasForwardAuth() && !k.c.decides(DecideCheck) {
-			k.fault(path, "the route goes nowhere: write one of pool, split, respond and redirect")
+			k.fault(path, "the route has no destination: set pool, split, respond or redirect")
 		}
 	case 1:
 	default:
-		k.fault(path+"."+ways[1], "a route goes one way, and this one has %s: keep one", strings.Join(ways, " and "))
+		k.fault(path+"."+ways[1], "a route can have only one destination, but this one has %s: keep one", strings.Join(ways, " and "))
 	}
 	if r.Pool != "" {
 		k.checkReference(path+".pool", "pool", r.Pool, &k.pools)
@@ -83,12 +83,12 @@ func (k *checker) checkSplit(split []Split, path string) {
 		}
 		k.checkReference(at, "pool", s.Pool, &k.pools)
 		if j, twice := first[s.Pool]; twice {
-			k.fault(at, "the pool %s is in this split twice, first in line %s: add the weights up", quote(s.Pool), k.line(fmt.Sprintf("%s[%d].pool", path, j)))
+			k.fault(at, "the pool %s is in this split twice, first on line %s: merge the entries and add their weights", quote(s.Pool), k.line(fmt.Sprintf("%s[%d].pool", path, j)))
 		}
 		first[s.Pool] = i
 	}
 	if sum == 0 && !k.faultyBelow(path) {
-		k.fault(path, "the weights add up to 0, so no pool is ever asked: write for example [{pool: a, weight: 95}, {pool: b, weight: 5}]")
+		k.fault(path, "the weights add up to 0, so no pool receives requests: use a value such as [{pool: a, weight: 95}, {pool: b, weight: 5}]")
 	}
 }
 
@@ -96,7 +96,7 @@ func (k *checker) checkRedirect(to, path string) {
 	k.checkTemplate(path, to)
 	k.checkText(path, to)
 	if !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") && !strings.HasPrefix(to, "${") {
-		k.fault(path, "%s is neither a URL nor a path: write for example \"https://${host}${uri}\" or /new", quote(to))
+		k.fault(path, "%s is neither a URL nor a path: use a value such as \"https://${host}${uri}\" or /new", quote(to))
 	}
 }
 
@@ -106,14 +106,14 @@ const maxRespond = 1 << 20
 // checkRespond checks a fixed answer, and reads its file into Body.
 func (k *checker) checkRespond(r *Respond, path string) {
 	if r.Body != "" && r.File != "" {
-		k.fault(path+".file", "an answer has body or file, not both: remove one")
+		k.fault(path+".file", "a response can have body or file, but not both: remove one")
 	} else if r.File != "" {
 		body, problem := k.c.source.responseBody(r.File)
 		k.report(path+".file", problem)
 		r.Body = body
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
-		k.fault(path+".status", "an answer with status %d has no body: remove the body, or write status: 200", r.Status)
+		k.fault(path+".status", "a response with status %d cannot have a body: remove the body, or set status: 200", r.Status)
 	}
 	for i := range r.Headers {
 		h, at := &r.Headers[i], fmt.Sprintf("%s.headers[%d]", path, i)
@@ -121,7 +121,7 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		k.checkText(at+".value", h.Value)
 		plain, _ := expand(strings.ReplaceAll(h.Value, "$${", ""), func(string) (string, bool) { return "", true }, "text")
 		if strings.Contains(plain, "${") {
-			k.fault(at+".value", "%s: templates work in a route's response: {set: …}, not in a fixed answer; write $${ for the text itself", quote(h.Value))
+			k.fault(at+".value", "%s: templates are not supported in a fixed response: use the route's response: {set: …}, or $${ to escape it", quote(h.Value))
 		}
 		h.Value = strings.ReplaceAll(h.Value, "$${", "${")
 	}
@@ -140,11 +140,11 @@ func (k *checker) checkMatch(m *Match, path string) {
 		at := fmt.Sprintf("%s.methods[%d]", path, i)
 		switch up := strings.ToUpper(method); {
 		case !isToken(method):
-			k.fault(at, "%s is not a method: write for example GET or POST", quote(method))
+			k.fault(at, "%s is not a valid method: use a value such as GET or POST", quote(method))
 		case method != up && slices.Contains(methods, up):
-			k.fault(at, "%s is not a method: they are told apart by case: write %s", quote(method), up)
+			k.fault(at, "%s is not a valid method: methods are case-sensitive, so use %s", quote(method), up)
 		case !slices.Contains(methods, method) && nearest(method, methods) != "":
-			k.fault(at, "%s is not a method%s", quote(method), didYouMean(method, methods))
+			k.fault(at, "%s is not a valid method%s", quote(method), didYouMean(method, methods))
 		}
 	}
 	for i := range m.Headers {
@@ -158,10 +158,10 @@ func (k *checker) checkMatch(m *Match, path string) {
 
 func (k *checker) checkFieldMatch(m *FieldMatch, path string, header bool) {
 	if header && m.Name != "" && !isToken(m.Name) {
-		k.fault(path+".name", "%s is no name of a header field: letters, digits and !#$%%&'*+-.^_`|~", quote(m.Name))
+		k.fault(path+".name", "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(m.Name))
 	}
 	if m.Value != "" && m.Regex != "" {
-		k.fault(path+".regex", "value and regex are both given: remove one")
+		k.fault(path+".regex", "value and regex are both set: remove one")
 	}
 	k.checkRegex(path+".regex", m.Regex)
 }
@@ -169,7 +169,7 @@ func (k *checker) checkFieldMatch(m *FieldMatch, path string, header bool) {
 func (k *checker) checkRegex(path, text string) *regexp.Regexp {
 	re, err := regexp.Compile(text)
 	if err != nil {
-		k.fault(path, "%s is no regular expression (RE2): %s", quote(text), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
+		k.fault(path, "%s is not a valid regular expression (RE2): %s", quote(text), strings.TrimPrefix(err.Error(), "error parsing regexp: "))
 		return nil
 	}
 	return re
@@ -185,7 +185,7 @@ func (k *checker) checkRewrite(w *Rewrite, path string) {
 		k.checkURLPath(path+".prefix", w.Prefix)
 	}
 	if w.To != "" && w.Regex == "" {
-		k.fault(path+".regex", "is missing: to replaces what regex finds")
+		k.fault(path+".regex", "is missing: rewrite.to requires a regex to match")
 	}
 	if re := k.checkRegex(path+".regex", w.Regex); re != nil && w.Regex != "" {
 		k.checkGroups(path+".to", w.To, re)
@@ -199,7 +199,7 @@ func (k *checker) checkRewrite(w *Rewrite, path string) {
 			hasPort, host, port = problem != "", "localhost", "x"
 		}
 		if !isHost(host) || (hasPort && (!isDigits(port) || len(port) > 5)) {
-			k.fault(path+".host", "%s is not a host: write for example api.internal or api.internal:8080", quote(w.Host))
+			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080", quote(w.Host))
 		}
 	}
 }
@@ -217,9 +217,9 @@ func (k *checker) checkGroups(path, to string, re *regexp.Regexp) {
 			if n <= re.NumSubexp() {
 				continue
 			}
-			k.fault(path, "$%s is no group of the regex, which has %d: write $1 to the last of them, or ${1} before a letter", name, re.NumSubexp())
+			k.fault(path, "$%s is not a capture group in the regex, which has %d: use an existing group, and write it as ${1} if a letter follows", name, re.NumSubexp())
 		} else if !slices.Contains(re.SubexpNames(), name) {
-			k.fault(path, "%s is no group of the regex: name it (?P<%s>…), or write ${1} before a letter", m[0], name)
+			k.fault(path, "%s is not a capture group in the regex: define it with (?P<%s>…), or use ${1} if a letter follows the group number", m[0], name)
 		}
 	}
 }
@@ -233,15 +233,15 @@ func (k *checker) checkPriority(p *Priority, path string) {
 	switch {
 	case p.From == "": // the route's own
 	case slices.Contains(priorities, p.From):
-		k.fault(path, "%s is a priority itself: write priority: %s", p.From, p.From)
+		k.fault(path, "%s is a priority, not a source: set priority: %s", p.From, p.From)
 	case slices.Contains(sourcesOf, kind):
 		k.checkFrom(path, &Dimension{From: p.From})
 	default:
-		advice := "write header:NAME, cookie:NAME, query:NAME, json:PATH, jwt:CLAIM, cert:cn or expr: CEL"
+		advice := "use header:NAME, cookie:NAME, query:NAME, json:PATH, jwt:CLAIM, cert:cn or expr: CEL"
 		if meant := nearest(kind, sourcesOf); meant != "" && !slices.Contains(sourcesAlone, kind) {
 			advice = fmt.Sprintf("did you mean %s?", strings.Replace(p.From, kind, meant, 1))
 		}
-		k.fault(path, "%s gives no priority: %s", quote(p.From), advice)
+		k.fault(path, "%s is not a valid priority source: %s", quote(p.From), advice)
 	}
 }
 
@@ -252,17 +252,17 @@ func (k *checker) checkFallback(r *Route, path string) {
 	for i, on := range f.On {
 		at := fmt.Sprintf("%s.on[%d]", path, i)
 		if !slices.Contains(fallbackReasons, on) {
-			advice := cmp.Or(didYouMean(on, fallbackReasons), ": write one of "+strings.Join(fallbackReasons, ", "))
-			k.fault(at, "%s is no reason for a fallback%s", quote(on), advice)
+			advice := cmp.Or(didYouMean(on, fallbackReasons), ": use one of "+strings.Join(fallbackReasons, ", "))
+			k.fault(at, "%s is not a valid fallback condition%s", quote(on), advice)
 		}
 	}
 	switch has := f.Respond != nil || f.Pool != ""; {
 	case len(f.On) > 0 && !has:
-		k.fault(path, "there is nothing to fall back on: write respond or pool")
+		k.fault(path, "the fallback has no destination: set respond or pool")
 	case len(f.On) == 0 && has:
-		k.fault(path+".on", "is missing, so the fallback never happens: write for example on: [%s]", strings.Join(fallbackReasons[:3], ", "))
+		k.fault(path+".on", "is missing, so the fallback is never used: add conditions such as on: [%s]", strings.Join(fallbackReasons[:3], ", "))
 	case f.Respond != nil && f.Pool != "":
-		k.fault(path+".pool", "a fallback has respond or pool, not both: remove one")
+		k.fault(path+".pool", "a fallback can have respond or pool, but not both: remove one")
 	}
 	if f.Respond != nil {
 		k.checkRespond(f.Respond, path+".respond")
@@ -270,7 +270,7 @@ func (k *checker) checkFallback(r *Route, path string) {
 	if f.Pool != "" {
 		k.checkReference(path+".pool", "pool", f.Pool, &k.pools)
 		if f.Pool == r.Pool {
-			k.fault(path+".pool", "the route's own pool is no fallback for itself: name another")
+			k.fault(path+".pool", "the fallback pool is the same as the route's pool: use a different pool")
 		}
 	}
 }

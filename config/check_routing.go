@@ -19,7 +19,7 @@ func (k *checker) checkRouteListeners(names []string, path string) {
 		known := namesOf(k.c.Listeners, func(l *Listener) string { return l.Name })
 		k.checkReference(at, "listener", name, &known)
 		if slices.ContainsFunc(k.c.Listeners, func(l Listener) bool { return l.Name == name && l.Decide == DecideRLS }) {
-			k.fault(at, "the listener %s serves Envoy's calls, which have no route: name another listener", name)
+			k.fault(at, "the listener %s serves Envoy rate limit calls, which do not use routes: use another listener", name)
 		}
 	}
 }
@@ -30,7 +30,7 @@ func (k *checker) checkSticky(r *Route, path string) {
 	}
 	k.checkReference(path, "dimension", r.Sticky, &k.known.dimensions)
 	if len(r.Split) == 0 {
-		k.fault(path, "the route has no split: to keep a client at one endpoint, write hash_on in the pool")
+		k.fault(path, "sticky requires split: to pin a client to one endpoint, set hash_on in the pool")
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
 		k.fault(path, "the route has no auth, so its requests have no %s: add auth", r.Sticky)
@@ -40,14 +40,14 @@ func (k *checker) checkSticky(r *Route, path string) {
 func (k *checker) checkPrefixSettings(r *Route, path string) {
 	w := &r.Rewrite
 	if w.ForwardPrefix && w.StripPrefix == "" {
-		k.fault(path+".forward_prefix", "the route strips no prefix: add strip_prefix")
+		k.fault(path+".forward_prefix", "the route does not strip a prefix: add strip_prefix")
 	}
 	isPrefix := func(h HeaderValue) bool { return strings.EqualFold(h.Name, "x-forwarded-prefix") }
 	if w.ForwardPrefix && slices.ContainsFunc(slices.Concat(r.Request.Set, r.Request.Add), isPrefix) {
 		k.fault(path+".forward_prefix", "the route also sets X-Forwarded-Prefix under request: remove one")
 	}
 	if w.FixLocation && w.Regex != "" {
-		k.fault(path+".fix_location", "a regular expression cannot be undone: use strip_prefix and prefix")
+		k.fault(path+".fix_location", "a regex rewrite cannot be reversed: use strip_prefix and prefix")
 	}
 }
 
@@ -73,7 +73,7 @@ func (c *Config) warnOfMissingWeights(warn warnFunc) {
 			}
 			path := fmt.Sprintf("routes[%d].split[%d]", i, j)
 			if n, given := c.source.locate(path + ".weight"); !given || isNull(n) {
-				warn(path, "the pool %s has no weight, so it gets no requests: give it one, or write weight: 0 if that is meant", part.Pool)
+				warn(path, "the pool %s has no weight, so it gets no requests: give it one, or set weight: 0 if that is intended", part.Pool)
 			}
 		}
 	}
@@ -101,7 +101,7 @@ func (c *Config) warnOfLiteralParameters(warn warnFunc) {
 		check("rewrite.strip_prefix", r.Rewrite.StripPrefix, false, useGroups)
 		check("rewrite.to", r.Rewrite.To, false, useGroups)
 		if r.Redirect != nil {
-			check("redirect.to", r.Redirect.To, true, "write ${path.NAME}")
+			check("redirect.to", r.Redirect.To, true, "use ${path.NAME}")
 		}
 		if r.Respond != nil {
 			check("respond.body", r.Respond.Body, false, "put it in a header under response")
@@ -132,8 +132,8 @@ func (c *Config) warnOfPublishedPools(warn warnFunc) {
 		}
 		publishes := func(j int) bool { return intersect(servers[i], servers[j]) && !c.Routes[j].keepsListenersOf(r) }
 		if j := slices.IndexFunc(open, publishes); j >= 0 {
-			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s at other listeners too: "+
-				"give %[1]s a narrower path, or auth", c.Routes[open[j]].Name, r.Name)
+			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s on other "+
+				"listeners too: give %[1]s a narrower path, or auth", c.Routes[open[j]].Name, r.Name)
 		}
 	}
 }

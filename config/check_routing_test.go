@@ -13,14 +13,14 @@ func TestRoutingMistakes(t *testing.T) {
 		"match: {listeners: [nowhere]}":            "nowhere",
 		"match: {path: '/{id}.json'}":              "whole segment",
 		"match: {path: '/{id}/:id'}":               "two parameters",
-		"sticky: ip":                               "no split",
-		"rewrite: {forward_prefix: true}":          "strips no prefix",
-		"rewrite: {fix_location: true, regex: a}":  "cannot be undone",
+		"sticky: ip":                               "requires split",
+		"rewrite: {forward_prefix: true}":          "does not strip a prefix",
+		"rewrite: {fix_location: true, regex: a}":  "cannot be reversed",
 		"refusals: [{body: sorry}]":                "401 or 403",
 		"refusals: [{status: 401}, {status: 401}]": "already has",
 
 		"request: {set: [{name: a, value: '${path.id}'}]}":                   "no parameter",
-		"match: {path: '/:id'}, request: {set: [{name: a, value: '${id}'}]}": "write ${path.id}",
+		"match: {path: '/:id'}, request: {set: [{name: a, value: '${id}'}]}": "use ${path.id}",
 	} {
 		faults := faultsIn(oneListener + "pools: [{name: p, demo: {}}]\nroutes: [{name: r, pool: p, " + keys + "}]")
 		if faults == nil || !strings.Contains(faults.Error(), want) {
@@ -39,7 +39,7 @@ routes:
 	for route, want := range map[string]string{
 		"{name: b, match: {path: /ops/b, listeners: [inner]}, respond: {}}":        "no request reaches the route b",
 		"{name: b, match: {path: /ops/b}, respond: {}}":                            "",
-		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "at other listeners too",
+		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "on other listeners too",
 	} {
 		c, err := Parse("test.yaml", []byte(head+route), func(string) (string, bool) { return "", false })
 		if err != nil {

@@ -108,7 +108,7 @@ func (c *composer) open(file string, n *yaml.Node, path string) (text []byte, of
 	}
 	offset = c.addSpan(file, f.text)
 	if c.bytes > maxFile || len(c.spans) > maxInputs+1 {
-		c.fault(n, path, "with %s, the configuration has more than %d files or %v, which is the limit", file, maxInputs, Size(maxFile))
+		c.fault(n, path, "with %s, the configuration exceeds the limit of %d files or %v", file, maxInputs, Size(maxFile))
 		return nil, 0, false
 	}
 	return f.text, offset, true
@@ -132,8 +132,8 @@ func (c *composer) admit(added, n *yaml.Node, path string) bool {
 	}
 	c.values += weigh(added)
 	if c.values > maxComposed {
-		c.fault(n, path, "included files, shared settings and address lists add more than %d keys and values, which is the limit: "+
-			"each use counts, so put a long address list on the listener", maxComposed)
+		c.fault(n, path, "included files, shared settings and address lists exceed the limit of %d keys and values: "+
+			"each use counts separately, so move long address lists to the listener", maxComposed)
 	}
 	return c.values <= maxComposed
 }
@@ -153,12 +153,12 @@ func (c *composer) text(n *yaml.Node, path string) (text string, ok bool) {
 	text, problem := (&decoder{env: c.env}).resolve(n.Value, false, &field{})
 	switch empty := emptyVariable(n.Value, c.env); {
 	case n.Kind != yaml.ScalarNode:
-		problem = describe(n) + " where a single value is wanted"
+		problem = describe(n) + " is not allowed here: use a single value"
 	case problem != "":
 	case empty != "":
 		problem = "the variable " + empty + " is empty: give it a value"
 	case text == "" || isNull(n):
-		problem = "is empty: write a value, or remove it if that is meant"
+		problem = "is empty: set a value, or remove it if that is intended"
 	}
 	if problem != "" {
 		c.fault(n, path, "%s", problem)
@@ -175,7 +175,7 @@ func (c *composer) oneOrMore(n *yaml.Node, path string) (items []*yaml.Node) {
 		return []*yaml.Node{n}
 	}
 	if len(n.Content) == 0 {
-		c.fault(n, path, "is empty: write a value, or remove it if that is meant")
+		c.fault(n, path, "is empty: set a value, or remove it if that is intended")
 	}
 	for _, item := range n.Content {
 		items = append(items, follow(item))
@@ -192,7 +192,7 @@ func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
 		case isMerge(key):
 			merged = append(merged, mergeSources(m.Content[i+1])...)
 		case first[key.Value] != nil:
-			c.fault(key, path, "the key %s is given twice, first in line %s: remove one", quote(key.Value), c.faults.line(first[key.Value].Line))
+			c.fault(key, path, "the key %s appears twice, first on line %s: remove one", quote(key.Value), c.faults.line(first[key.Value].Line))
 		default:
 			first[key.Value] = key
 			keys = append(keys, key)
@@ -200,12 +200,12 @@ func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
 	}
 	for _, from := range merged {
 		if follow(from).Kind != yaml.MappingNode {
-			c.fault(from, path, "<< wants an alias of keys: write <<: *name")
+			c.fault(from, path, "<< requires an alias of a mapping: use <<: *name")
 			continue
 		}
 		for _, key := range c.keysOf(follow(from), path) {
 			if valueAt(m, key.Value) == nil {
-				c.fault(from, path, "merge keys are nested more than %d deep, which is the limit", maxMerge)
+				c.fault(from, path, "merge keys exceed the nesting limit of %d", maxMerge)
 			} else if first[key.Value] == nil {
 				first[key.Value] = key
 				keys = append(keys, key)

@@ -13,7 +13,7 @@ import (
 // includedSections are the lists that an included file may add to.
 var includedSections = []string{"routes", "pools", "policies", "plans", "customers"}
 
-var includedBody = &body{"part of the configuration", "write routes: [] if this file is meant to add nothing"}
+var includedBody = &body{"part of the configuration", "set routes: [] if this file is intentionally empty"}
 
 // includeFiles appends the lists of the included files to those of root.
 func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
@@ -63,7 +63,7 @@ func (c *composer) noteOtherExtensions(included map[string]bool) {
 		}
 		for _, file := range c.inputs.search(strings.TrimSuffix(pattern, extension) + other[extension]).Files {
 			if !included[filepath.Clean(file)] {
-				c.emptyFiles[includeKey] = file + " is not included, because the pattern asks for " + extension + ": rename it"
+				c.emptyFiles[includeKey] = file + " is not included, because the pattern matches only " + extension + ": rename it"
 			}
 		}
 	}
@@ -98,7 +98,7 @@ func (c *composer) readIncluded(file string, pattern *yaml.Node, path string) *y
 	}
 	shiftLines(part, offset)
 	if part.Kind != yaml.MappingNode {
-		c.fault(part, "", "an included file must start with a key: write one of %s", strings.Join(includedSections, ", "))
+		c.fault(part, "", "an included file must start with a key: use one of %s", strings.Join(includedSections, ", "))
 		return nil
 	}
 	return part
@@ -125,9 +125,9 @@ func (c *composer) collectSections(part *yaml.Node, added map[string][]*yaml.Nod
 			c.fault(key, "", "an included file cannot have the key %s, only %s%s",
 				quote(key.Value), strings.Join(includedSections, ", "), didYouMean(key.Value, includedSections))
 		case isNull(list):
-			c.fault(key, key.Value, "is empty, so the file may be incomplete: write %s: [] if that is meant", key.Value)
+			c.fault(key, key.Value, "is empty, so the file may be incomplete: use %s: [] if that is intended", key.Value)
 		case list.Kind != yaml.SequenceNode:
-			c.fault(list, key.Value, "%s where a list is wanted: write a list whose items start with -", describe(list))
+			c.fault(list, key.Value, "expected a list, but found %s: use a list whose items start with -", describe(list))
 		default:
 			added[key.Value] = append(added[key.Value], list.Content...)
 		}

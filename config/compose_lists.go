@@ -60,9 +60,9 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 		case len(addresses.Content) > 0:
 			items = append(items, addresses.Content...)
 		case !denies:
-			r.fault(n, path, "the file %s has no address: add one, or remove the file from the list", file)
+			r.fault(n, path, "the file %s contains no addresses: add one, or remove the file from the list", file)
 		default:
-			r.emptyFiles[path] = "the file " + file + " has no address, so it denies nobody: check that it is complete"
+			r.emptyFiles[path] = "the file " + file + " contains no addresses, so no client is denied: check that the file is complete"
 		}
 	}
 	return withContent(list, items)
@@ -82,7 +82,7 @@ func (r listReader) parse(file string, n *yaml.Node, path string) *yaml.Node {
 		return nil
 	}
 	if strings.TrimSpace(string(text)) == "" {
-		r.fault(n, path, "the file %s is empty: write one address or range on each line", file)
+		r.fault(n, path, "the file %s is empty: list one address or range per line", file)
 		return nil
 	}
 	list := &yaml.Node{Kind: yaml.SequenceNode}
@@ -95,7 +95,7 @@ func (r listReader) parse(file string, n *yaml.Node, path string) *yaml.Node {
 			continue
 		}
 		if prefix, err := iprange.Parse(address.Value); !prefix.IsValid() {
-			r.fault(address, path, "this line is not an address or range: write one such as 203.0.113.7 or 2001:db8::/32")
+			r.fault(address, path, "this line is not a valid address or range: use one such as 203.0.113.7 or 2001:db8::/32")
 		} else if err != nil {
 			r.fault(address, path, "%v", err)
 		}

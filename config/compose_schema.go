@@ -10,13 +10,13 @@ func addComposingKeys(root, defs schema) {
 	route := defs["Route"].(schema)["properties"].(schema)
 	shared := maps.Clone(route)
 	delete(shared, "name")
-	route[useKey] = names("entries of route_settings that apply to this route")
+	route[useKey] = names("names of the route_settings entries that apply to this route")
 
 	top := root["properties"].(schema)
 	top[includeKey] = names("files that add routes, pools, policies, plans and customers, such as teams/*.yaml")
 	top[settingsKey] = schema{
 		"type":                 []string{"object", "null"},
-		"description":          "named settings that routes share through use",
+		"description":          "named groups of settings that routes can apply with the use key",
 		"additionalProperties": schema{"type": "object", "properties": shared, "additionalProperties": false, "minProperties": 1},
 	}
 	root["patternProperties"] = schema{"^" + freePrefix: schema{}}

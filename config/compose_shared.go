@@ -65,7 +65,7 @@ func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
 			case !exists:
 				c.fault(n, path, "%s", suggest.undefined("route_setting", name, names))
 			case slices.ContainsFunc(c.shared[i], func(u SharedUse) bool { return u.Name == name }):
-				c.fault(n, path, "%s is given twice: remove one", quote(name))
+				c.fault(n, path, "%s appears twice: remove one", quote(name))
 			case c.admit(s.node, n, path):
 				shared = m.merge(shared, s.node, "")
 				c.shared[i] = append(c.shared[i], s.SharedUse)
@@ -82,7 +82,7 @@ func (c *composer) readSettings(section *yaml.Node) map[string]sharedSettings {
 		return nil
 	}
 	if section.Kind != yaml.MappingNode {
-		c.fault(section, settingsKey, "%s where keys are wanted: write %s: {name: {auth: …}}", describe(section), settingsKey)
+		c.fault(section, settingsKey, "expected a mapping, but found %s: use %s: {name: {auth: …}}", describe(section), settingsKey)
 		return nil
 	}
 	defined := map[string]sharedSettings{}
@@ -90,13 +90,13 @@ func (c *composer) readSettings(section *yaml.Node) map[string]sharedSettings {
 		s := sharedSettings{SharedUse: SharedUse{Name: name.Value}, node: valueAt(section, name.Value)}
 		path := under(settingsKey, s.Name)
 		if !nameForm.MatchString(s.Name) {
-			c.fault(name, settingsKey, "%s is no name: write up to 128 letters, digits, _ . -", quote(s.Name))
+			c.fault(name, settingsKey, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(s.Name))
 		}
 		if s.node.Kind == yaml.MappingNode {
 			s.Keys = c.checkSharedKeys(s.node, path)
 		}
 		if len(s.Keys) == 0 {
-			c.fault(name, path, "has no settings, so it would guard nothing: write keys of a route, such as auth or cors")
+			c.fault(name, path, "has no settings, so it would not protect any route: add route keys such as auth or cors")
 		}
 		defined[s.Name] = s
 	}
@@ -110,11 +110,11 @@ func (c *composer) checkSharedKeys(entry *yaml.Node, path string) (keys []string
 		keys = append(keys, key.Value)
 		switch value := valueAt(entry, key.Value); {
 		case key.Value == "name" || key.Value == useKey:
-			c.fault(key, path, "%s cannot be shared: write it in the route", key.Value)
+			c.fault(key, path, "%s cannot be shared: set it on the route", key.Value)
 		case l.byKey[key.Value] == nil:
-			c.fault(key, path, "a route has no key %s%s", quote(key.Value), didYouMean(key.Value, l.keys))
+			c.fault(key, path, "unknown route key %s%s", quote(key.Value), didYouMean(key.Value, l.keys))
 		case isNull(value) || value.Kind != yaml.ScalarNode && len(value.Content) == 0:
-			c.fault(key, under(path, key.Value), "is empty: write a value, or remove the key if that is meant")
+			c.fault(key, under(path, key.Value), "is empty: set a value, or remove the key if that is intended")
 		}
 	}
 	return keys
@@ -136,7 +136,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 	case later == nil:
 		return earlier
 	case isNull(later):
-		m.fault(later, under(m.path, key), "is empty, which would drop the shared value in line %s: write a value, or remove the key",
+		m.fault(later, under(m.path, key), "is empty, which would drop the shared value on line %s: set a value, or remove the key",
 			m.faults.line(earlier.Line))
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
 		for _, k := range m.keysOf(earlier, m.path) {
@@ -146,8 +146,8 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		return joinLists(earlier, later, key)
 	case !m.overrides && !sameValue(earlier, later):
 		if _, settled := locate(m.route, key); !settled {
-			m.fault(m.use, under(m.path, useKey), "the shared settings give %s two values, in line %s and in line %s: "+
-				"remove one, or set it in the route", key, m.faults.line(earlier.Line), m.faults.line(later.Line))
+			m.fault(m.use, under(m.path, useKey), "the shared settings have conflicting values for %s, on line %s and "+
+				"on line %s: remove one, or set it in the route", key, m.faults.line(earlier.Line), m.faults.line(later.Line))
 		}
 	}
 	return later

@@ -17,21 +17,21 @@ func rlsRules(rules string) string { return "rls: [{domain: d, rules: [" + rules
 
 func TestDecidingFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		`listeners: [{name: l, address: ":1", decide: caddy}]`:                                  "only a trusted proxy may ask",
+		`listeners: [{name: l, address: ":1", decide: caddy}]`:                                  "only trusted proxies can call",
 		`listeners: [{name: l, address: ":1", decide: check}]`:                                  "role: checker",
 		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "there are no rules",
-		"listeners: [{name: l, address: \":1\"}]\nroutes: [{name: r}]":                          "the route goes nowhere",
-		rlsListener + rlsRules("{match: [a], policy: q}") + onePolicy:                           `there is no policy "q"`,
+		"listeners: [{name: l, address: \":1\"}]\nroutes: [{name: r}]":                          "the route has no destination",
+		rlsListener + rlsRules("{match: [a], policy: q}") + onePolicy:                           `unknown policy "q"`,
 		rlsListener + rlsRules("{match: [a]}, {match: [{key: a}]}"):                             "matches the same entries",
-		rlsListener + rlsRules("{match: [a], after_response: true}"):                            "a cost needs a policy",
+		rlsListener + rlsRules("{match: [a], after_response: true}"):                            "after_response requires a policy",
 		rlsListener + rlsRules("{match: []}"):                                                   "match",
-		rlsListener + rlsRules("{match: [a], replaces: [b]}"):                                   "no rule of this domain has the name",
+		rlsListener + rlsRules("{match: [a], replaces: [b]}"):                                   "no rule in this domain is named",
 		rlsListener + rlsRules("{match: [a], policy: p, unlimited: true}") + onePolicy:          "not both",
-		rlsListener + rlsRules("{match: [a]}") + "dimensions: [{name: descriptor, from: host}]": "rls needs the name",
+		rlsListener + rlsRules("{match: [a]}") + "dimensions: [{name: descriptor, from: host}]": "reserved for rls",
 
 		rlsListener + rlsRules("{match: [a], policy: p}") + "policies: [{name: p, dimensions: [ip], limit: 1}]": "would never apply",
 		"listeners: [{name: l, address: \":1\", decide: check}]\n" +
-			"admin: {tokens: [{name: a, token: abcdefghijklmnopqrst, role: checker}]}": "in clear text",
+			"admin: {tokens: [{name: a, token: abcdefghijklmnopqrst, role: checker}]}": "in plaintext",
 	} {
 		if _, err := Parse("f", []byte(text), noEnv); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %q", text, err, want)
@@ -51,20 +51,20 @@ prices: [{name: tokens, currency: EUR, price: 1}]
 		rule + onePolicy: "",
 		`listeners: [{name: l, address: "127.0.0.1:1", decide: check}]`: "",
 
-		route + "policies: [{name: p, algorithm: concurrency, limit: 1}]":          "holds no seat",
-		route + "policies: [{name: p, limit: 1, settle: response.bytes}]":          "charges only its cost",
-		route + "prices: [{name: b, measure: bytes_out, currency: EUR, price: 1}]": "counts 0 bytes",
+		route + "policies: [{name: p, algorithm: concurrency, limit: 1}]":          "cannot limit its concurrency",
+		route + "policies: [{name: p, limit: 1, settle: response.bytes}]":          "charges only the initial cost",
+		route + "prices: [{name: b, measure: bytes_out, currency: EUR, price: 1}]": "records 0 bytes",
 		nginxListener + "routes: [{name: r, timeout: 1s, rewrite: {prefix: /a}}]":  "can't apply timeout, rewrite",
-		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]":      "never wait",
-		rlsListener + rlsRules("{match: [a]}") + onePolicy:                         "limits nothing",
+		rule + "policies: [{name: p, limit: 1, action: queue, max_wait: 1s}]":      "cannot be queued",
+		rlsListener + rlsRules("{match: [a]}") + onePolicy:                         "has no effect",
 		strings.Replace(rule, "127.0.0.1", "", 1) + onePolicy:                      "any client that can connect",
 
-		nginxListener + `routes: [{name: r, auth: {require: [key]}, cors: {origins: ["https://a.test"]}}]`: "sends preflights",
+		nginxListener + `routes: [{name: r, auth: {require: [key]}, cors: {origins: ["https://a.test"]}}]`: "forwards CORS preflights",
 
 		rlsListener + rlsRules("{match: [a], policy: p, overdraw: true}") + onePolicy +
 			"\nprices: [{name: calls, currency: EUR, price: 1}]": "is not billed",
 
-		tokens:                       "write usage.units: p",
+		tokens:                       "set usage.units: p",
 		tokens + "usage: {units: p}": "",
 
 		strings.Replace(nginxListener, "decide:", "refuse_preflights: true, decide:", 1) +
@@ -141,7 +141,7 @@ descriptors:
   - {key: a, detailed_metric: true}
   - {key: b, quota_mode: true, metadata: {x: [1]}, rate_limit: {unit: week, requests_per_unit: 1, replaces: [{name: gone}]}}
 `)
-	for _, want := range []string{"f:3:5: descriptors[0]: metrics by value", "quota_mode is imported as", "metadata is left out", `replaces "gone"`} {
+	for _, want := range []string{"f:3:5: descriptors[0]: per-value metrics", "quota_mode is imported as", "metadata was skipped", `replaces "gone"`} {
 		if !strings.Contains(notes.Error(), want) {
 			t.Errorf("no %q in\n%v", want, notes)
 		}
@@ -150,13 +150,13 @@ descriptors:
 
 func TestImportRatelimitFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"descriptors: []":                    "is missing: write domain",
-		"- a":                                "no file of ratelimit",
-		"apiVersion: v1\nkind: ConfigMap":    "of a ConfigMap",
+		"descriptors: []":                    "is missing: set domain",
+		"- a":                                "not a ratelimit configuration",
+		"apiVersion: v1\nkind: ConfigMap":    "or ConfigMap entry",
 		"domain: d\ndescriptors: [{kye: a}]": "f:2:16",
 
 		"domain: d\ndescriptors: [{key: a}, {key: a}]":                "twice",
-		"domain: d\ndescriptors: [{key: a, rate_limit: {unit: eon}}]": `"eon" is no unit`,
+		"domain: d\ndescriptors: [{key: a, rate_limit: {unit: eon}}]": `"eon" is not a valid unit`,
 	} {
 		if _, _, err := ImportRatelimit([]Source{{Name: "f", Text: []byte(text)}}, "local"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v, want %q", text, err, want)

@@ -37,7 +37,7 @@ func (d *decoder) fault(n *yaml.Node, format string, args ...any) {
 func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
 	n = follow(n)
 	if n.Style&yaml.TaggedStyle != 0 {
-		d.fault(n, "the tag %s is not used here: remove it", n.Tag)
+		d.fault(n, "the YAML tag %s is not supported: remove it", n.Tag)
 		return
 	}
 	if isNull(n) {
@@ -77,7 +77,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		if strings.HasSuffix(d.where(), "]") { // an item of a list has no key of its own
 			example = strings.TrimPrefix(example, f.key+": ")
 		}
-		d.fault(n, "%s where keys are wanted: write %s", describe(n), example)
+		d.fault(n, "expected a mapping, but found %s: use %s", describe(n), example)
 		return
 	}
 	given := make(map[string]bool, len(n.Content)/2)
@@ -90,9 +90,9 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		d.path = append(d.path, f.key)
 		if value := v.Field(f.index); value.IsZero() && !d.faults.paths[d.where()] {
 			if given[f.key] {
-				d.fault(lookup(n, f.key, 0), "is empty: write %s: … (%s)", f.key, f.doc)
+				d.fault(lookup(n, f.key, 0), "is empty: set %s: … (%s)", f.key, f.doc)
 			} else {
-				d.fault(n, "is missing: write %s: … (%s)", f.key, f.doc)
+				d.fault(n, "is missing: set %s: … (%s)", f.key, f.doc)
 			}
 		}
 		d.path = d.path[:len(d.path)-1]
@@ -116,14 +116,14 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := follow(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
-			d.fault(n.Content[i], "a key is a plain word: write key: value")
+			d.fault(n.Content[i], "a key must be a plain string: set key: value")
 			continue
 		}
 		if isMerge(key) {
 			continue
 		}
 		if first, twice := lines[key.Value]; twice {
-			d.fault(key, "the key %s is given twice, first in line %s: remove one", quote(key.Value), d.faults.line(first))
+			d.fault(key, "the key %s appears twice, first on line %s: remove one", quote(key.Value), d.faults.line(first))
 			continue
 		}
 		lines[key.Value] = key.Line
@@ -154,11 +154,11 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 		for _, from := range mergeSources(n.Content[i+1]) {
 			m := follow(from)
 			if m == nil || m.Kind != yaml.MappingNode {
-				d.fault(n.Content[i+1], "<< wants an alias of keys: write <<: *name")
+				d.fault(n.Content[i+1], "<< requires an alias of a mapping: use <<: *name")
 				continue
 			}
 			if depth >= maxMerge {
-				d.fault(n.Content[i+1], "merge keys are nested more than %d deep, which is the limit", maxMerge)
+				d.fault(n.Content[i+1], "merge keys exceed the nesting limit of %d", maxMerge)
 				return
 			}
 			d.pairs(m, v, l, given, depth+1)
@@ -169,7 +169,7 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 // unknownKey records a key that the schema does not have. The key that was meant counts as given.
 func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
 	meant := nearest(key.Value, slices.Concat(l.keys, composingKeys[l.defaults.Type()]))
-	known := "the keys here are " + strings.Join(l.keys, ", ")
+	known := "valid keys are " + strings.Join(l.keys, ", ")
 	if meant != "" {
 		known = "did you mean " + meant + "?"
 		given[meant] = true
@@ -209,11 +209,11 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 		if f.typ.Elem().Kind() == reflect.Struct {
 			example = "a list whose items start with -"
 		}
-		d.fault(n, "%s where a list is wanted: write %s", describe(n), example)
+		d.fault(n, "expected a list, but found %s: use %s", describe(n), example)
 		return
 	}
 	if limit := maxItems(f.key, v.Type().Elem()); len(n.Content) > limit {
-		d.fault(n, "the list has %d items, and the limit is %d", len(n.Content), limit)
+		d.fault(n, "the list has %d items, but the limit is %d", len(n.Content), limit)
 		return
 	}
 	items := reflect.MakeSlice(v.Type(), 0, min(len(n.Content), 64)) // grown as items turn out to be good
@@ -228,7 +228,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 			at.Set(layoutOf(at.Type()).defaults)
 		}
 		if target := follow(item); target != nil && isNull(target) {
-			d.fault(item, "the item is empty: write a value after the -, or remove it")
+			d.fault(item, "the item is empty: add a value after the -, or remove it")
 		} else {
 			element := *f
 			element.typ, element.enum, element.min, element.max = at.Type(), nil, "", ""
@@ -242,7 +242,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 // scalar decodes a single value, expanding variables and reading secrets from files.
 func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.ScalarNode {
-		d.fault(n, "%s where a single value is wanted: write %s: value", describe(n), f.key)
+		d.fault(n, "expected a single value, but found %s: use %s: value", describe(n), f.key)
 		return
 	}
 	text, problem := n.Value, ""
@@ -304,7 +304,7 @@ const maxSecret = 64 << 10
 func (d *decoder) secret(text string, f *field) (value, problem string) {
 	saved, problem := expand(text, d.env, "")
 	if problem != "" {
-		problem, _, _ = strings.Cut(problem, ", or write ${") // a default is no advice for a secret
+		problem, _, _ = strings.Cut(problem, ", or use ${") // a default is no advice for a secret
 		return "", problem
 	}
 	value, _ = expand(text, func(name string) (string, bool) {
@@ -369,7 +369,7 @@ func expand(text string, env func(string) (string, bool), template string) (stri
 				value, set = def, true
 			}
 			if !set {
-				return "", fmt.Sprintf("the environment variable %s is not set: set it, or write ${%s:-default}", name, name)
+				return "", fmt.Sprintf("the environment variable %s is not set: set it, or use ${%s:-default}", name, name)
 			}
 			out.WriteString(value)
 			text = rest
@@ -377,7 +377,7 @@ func expand(text string, env func(string) (string, bool), template string) (stri
 			out.WriteString("${")
 			text = text[i+2:]
 		case !closed:
-			return "", fmt.Sprintf("%s has no closing }: write ${NAME}, or $${ for the text itself", quote(text[i:]))
+			return "", fmt.Sprintf("%s has no closing }: use ${NAME}, or $${ to escape it", quote(text[i:]))
 		default:
 			return "", badEnvName(body, name)
 		}
@@ -386,10 +386,10 @@ func expand(text string, env func(string) (string, bool), template string) (stri
 
 func badEnvName(body, name string) string {
 	if up := strings.ToUpper(name); isEnvName(up) {
-		return fmt.Sprintf("${%s} is no environment variable: their names are capital letters, digits and _: write ${%s}, or $${%s} for the text itself",
+		return fmt.Sprintf("${%s} is not a valid environment variable (names use uppercase letters, digits and _): use ${%s}, or $${%s} to escape it",
 			body, strings.Replace(body, name, up, 1), body)
 	}
-	return fmt.Sprintf("${%s} is no environment variable: write ${NAME} or ${NAME:-default}, or $${%s} for the text itself", body, body)
+	return fmt.Sprintf("${%s} is not a valid environment variable: use ${NAME} or ${NAME:-default}, or $${%s} to escape it", body, body)
 }
 
 var isEnvName = regexp.MustCompile(`^[A-Z_][A-Z0-9_]*$`).MatchString

@@ -9,7 +9,7 @@ import (
 // named decodes a mapping whose keys are names that the user chose, into a map of structs or strings.
 func (d *decoder) named(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "%s where keys are wanted: write %s: {name: %s}", describe(n), f.key, exampleValue(v))
+		d.fault(n, "expected a mapping, but found %s: use %s: {name: %s}", describe(n), f.key, exampleValue(v))
 		return
 	}
 	v.Set(reflect.MakeMap(v.Type()))
@@ -32,13 +32,13 @@ func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
 		key, value := follow(n.Content[i]), n.Content[i+1]
 		switch {
 		case key == nil || key.Kind != yaml.ScalarNode:
-			d.fault(n.Content[i], "a key is a plain word: write key: value")
+			d.fault(n.Content[i], "a key must be a plain string: set key: value")
 		case isMerge(key):
 			merged = append(merged, mergeSources(value)...)
 		case !nameForm.MatchString(key.Value):
-			d.fault(key, "%s is no name: write up to 128 letters, digits, _ . -", quote(key.Value))
+			d.fault(key, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(key.Value))
 		case lines[key.Value] > 0:
-			d.fault(key, "the key %s is given twice, first in line %s: remove one", quote(key.Value), d.faults.line(lines[key.Value]))
+			d.fault(key, "the key %s appears twice, first on line %s: remove one", quote(key.Value), d.faults.line(lines[key.Value]))
 		default:
 			lines[key.Value] = placeOf(key).line
 			d.namedValue(key.Value, value, v)
@@ -47,9 +47,9 @@ func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
 	for _, from := range merged {
 		switch m := follow(from); {
 		case m == nil || m.Kind != yaml.MappingNode:
-			d.fault(from, "<< wants an alias of keys: write <<: *name")
+			d.fault(from, "<< requires an alias of a mapping: use <<: *name")
 		case depth >= maxMerge:
-			d.fault(from, "merge keys are nested more than %d deep, which is the limit", maxMerge)
+			d.fault(from, "merge keys exceed the nesting limit of %d", maxMerge)
 		default:
 			d.namedPairs(m, v, depth+1)
 		}
@@ -66,7 +66,7 @@ func (d *decoder) namedValue(name string, n *yaml.Node, m reflect.Value) {
 	setDefault(item, &field{typ: item.Type()})
 	d.path = append(d.path, name)
 	if isNull(follow(n)) {
-		d.fault(n, "is empty: write %s: %s, or remove it", name, exampleValue(m))
+		d.fault(n, "is empty: set %s: %s, or remove it", name, exampleValue(m))
 	} else {
 		d.value(n, item, &field{key: name, typ: item.Type()})
 	}

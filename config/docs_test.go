@@ -92,13 +92,13 @@ func reference() string {
 	var b strings.Builder
 	b.WriteString(`# Configuration reference
 
-Every key of the file, made from the types that read it. ` + "`config.example.yaml`" + ` shows the same in its place, and runs;
-` + "`weir schema`" + ` prints it as a JSON Schema for editors; ` + "`weir validate -c FILE`" + ` reports every mistake with line and column.
+This page lists every configuration key. ` + "`config.example.yaml`" + ` shows them in a working configuration.
+` + "`weir schema`" + ` prints a JSON Schema for editors, and ` + "`weir validate -c FILE`" + ` reports every error with its line and column.
 
-Durations are written ` + "`250ms`, `5s`, `1m`, `24h`" + `; sizes ` + "`512`, `16KiB`, `10MiB`" + `; shares ` + "`20%`" + `; a number from 0 to 1 ` + "`0.8`" + ` or ` + "`80%`" + `. ` + "`${NAME}`" + ` and
-` + "`${NAME:-default}`" + ` are environment variables if the name is in capital letters; ` + "`$${`" + ` is a plain ` + "`${`" + `. Secrets may be
-` + "`file:/path`" + `. An input file is looked for in the working directory, then beside the configuration ([files.md](files.md)). A key marked *later* is known and refused, unless it holds its
-default. Flags and variables override single values ([files.md](files.md#where-settings-come-from)).
+Write durations as ` + "`250ms`, `5s`, `1m`, `24h`" + `; sizes as ` + "`512`, `16KiB`, `10MiB`" + `; percentages as ` + "`20%`" + `; and numbers from 0 to 1 as ` + "`0.8`" + ` or ` + "`80%`" + `. ` + "`${NAME}`" + ` and
+` + "`${NAME:-default}`" + ` are environment variables if the name is uppercase; ` + "`$${`" + ` is a literal ` + "`${`" + `. Secrets may be
+` + "`file:/path`" + `. weir looks for input files in the working directory, then next to the configuration file ([files.md](files.md)). A key marked *later* is reserved, and accepts only its
+default. Flags and environment variables override individual values ([files.md](files.md#where-settings-come-from)).
 
 ` + "`include`, `route_settings`, a route's `use` and `x-` keys" + ` are described in [several files and shared settings](include.md).
 `)

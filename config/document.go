@@ -99,7 +99,7 @@ func (s *document) findFile(path string) (found, problem string) {
 
 func (s *document) searchFile(path string) (found, problem string) {
 	if strings.Contains(path, "-----BEGIN") { // it may be a private key, so no message may quote it
-		return path, "this is PEM text: save it in a file and give the file's path"
+		return path, "expected a file path, but found PEM data: save it to a file and use that path"
 	}
 	if path == "" || filepath.IsAbs(path) || s.dir == "" {
 		return path, ""
@@ -114,7 +114,7 @@ func (s *document) searchFile(path string) (found, problem string) {
 		return beside, ""
 	}
 	if os.IsNotExist(err) {
-		return path, fmt.Sprintf("there is no file %s in the working directory or in %s", path, s.dir)
+		return path, fmt.Sprintf("the file %s was not found in the working directory or in %s", path, s.dir)
 	}
 	return path, ""
 }
@@ -147,7 +147,7 @@ func readBounded(path string, limit int64) ([]byte, string) {
 		return nil, fileProblem(path, err)
 	}
 	if info.IsDir() {
-		return nil, fmt.Sprintf("%s is a directory: write the path of a file", path)
+		return nil, fmt.Sprintf("%s is a directory: use the path of a file", path)
 	}
 	if !info.Mode().IsRegular() {
 		return nil, fmt.Sprintf("%s is not a regular file", path)
@@ -165,9 +165,9 @@ func readBounded(path string, limit int64) ([]byte, string) {
 func fileProblem(path string, err error) string {
 	switch {
 	case os.IsNotExist(err):
-		return fmt.Sprintf("there is no file %s", path)
+		return fmt.Sprintf("the file %s does not exist", path)
 	case os.IsPermission(err):
-		return fmt.Sprintf("the file %s may not be read by this user: check its owner and mode", path)
+		return fmt.Sprintf("the file %s is not readable by this user: check its owner and permissions", path)
 	}
 	return fmt.Sprintf("the file %s cannot be read: %v", path, err)
 }

@@ -83,7 +83,7 @@ func TestWarningsOfReach(t *testing.T) {
 		routeA + "plans: [{name: free}]":              "such as keyed in teams/a.yaml",
 		routeA + "plans: [{name: free, routes: [a]}]": "",
 		"plans: [{name: free}]":                       "",
-		staff + shop:                                  "for the hosts of the route shop too",
+		staff + shop:                                  "for the hosts of the route shop, which",
 		staff + published + shop:                      "",
 	} {
 		t.Chdir(t.TempDir())

@@ -12,7 +12,7 @@ import (
 // maxExtra bounds a text that comes by the API.
 const maxExtra = 64 << 10
 
-var policyBody = &body{"policy", `write for example {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`}
+var policyBody = &body{"policy", `use a value such as {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`}
 
 // Extra is a policy created through the API.
 type Extra struct {
@@ -93,7 +93,7 @@ func decodeExtra(x *Extra) (Policy, policyText) {
 // readExtra returns the keys of a text, or nil with the reason recorded.
 func readExtra(text []byte, faults *faultList) *yaml.Node {
 	if len(text) > maxExtra {
-		faults.add(start, "", "the text has %d bytes: a %s has at most %v", len(text), faults.body.one, Size(maxExtra))
+		faults.add(start, "", "the input is %d bytes, but a %s can be at most %v", len(text), faults.body.one, Size(maxExtra))
 		return nil
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
@@ -105,11 +105,11 @@ func readExtra(text []byte, faults *faultList) *yaml.Node {
 		return nil
 	}
 	if root.Kind != yaml.MappingNode {
-		faults.add(placeOf(root), "", "%s where the keys of a %s are wanted: %s", describe(root), faults.body.one, faults.body.example)
+		faults.add(placeOf(root), "", "found %s instead of a %s object: %s", describe(root), faults.body.one, faults.body.example)
 		return nil
 	}
 	if alias := firstAlias(root); alias != nil {
-		faults.add(placeOf(alias), "", "the alias *%s: aliases are not taken here, write out what it stands for", alias.Value)
+		faults.add(placeOf(alias), "", "the alias *%s is not supported here: replace it with its value", alias.Value)
 		return nil
 	}
 	return root
@@ -128,7 +128,7 @@ func firstAlias(n *yaml.Node) *yaml.Node {
 	return nil
 }
 
-var pressureBody = &body{"backpressure section", `write for example {"load_threshold": 0.8, "load_shedding": {"shedding_rate": 0.1}}`}
+var pressureBody = &body{"backpressure section", `use a value such as {"load_threshold": 0.8, "load_shedding": {"shedding_rate": 0.1}}`}
 
 // ParseBackpressure checks a backpressure section on its own; [Config.WithBackpressure] also checks it against dimensions and pools. The
 // error is [Faults], whose File is "body".
@@ -211,10 +211,10 @@ func (k *checker) fitPools() {
 	for i := range k.c.Pools {
 		p := &k.c.Pools[i]
 		if k.c.poolNeverAges(p) {
-			k.fault("queue.aging", "%s is not less than the queue_timeout of the pool %s, %s, so that nobody waits long enough: %s", formatDuration(k.c.Aging(p)), quote(p.Name), formatDuration(*p.Connections.QueueTimeout), agingAdvice)
+			k.fault("queue.aging", "%s must be shorter than the queue_timeout of the pool %s (%s), or aging never takes effect: %s", formatDuration(k.c.Aging(p)), quote(p.Name), formatDuration(*p.Connections.QueueTimeout), agingAdvice)
 		}
 		if problem := p.Breaker.problem(); problem != "" {
-			k.fault("circuit_breaker", "%s", fmt.Sprintf("with it and what the pool %s gives itself, its breaker.max_timeout, %s", quote(p.Name), problem))
+			k.fault("circuit_breaker", "%s", fmt.Sprintf("conflicts with the breaker settings of the pool %s, where breaker.max_timeout %s", quote(p.Name), problem))
 		}
 	}
 }

@@ -102,39 +102,39 @@ func TestWithFaults(t *testing.T) {
 			t.Errorf("%q: got\n%s\nwant\n%s", texts, got, want)
 		}
 	}
-	const write = `write for example {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`
-	f("body:1:1: the text is empty: "+write, "")
-	f("body:1:1: the text is empty: "+write, " \n\t")
-	f("body:1:1: the text is empty: "+write, "# nothing")
-	f("body:1:1: the text is empty: "+write, "null")
-	f("body:1:1: a list where the keys of a policy are wanted: "+write, "[]")
-	f(`body:1:1: the value "5" where the keys of a policy are wanted: `+write, "5")
-	f("body:1:1: the text has 65537 bytes: a policy has at most 64KiB", "#"+strings.Repeat(" ", 64<<10))
-	f("body:1:22: the alias *a: aliases are not taken here, write out what it stands for", "{name: &a x, parent: *a}")
-	f("body:3:1: a second document starts here: one text holds one policy: remove the line ---", "name: a\nlimit: 5\n---\nname: b\n")
-	f("body:1:1: name: is missing: write name: … (unique; letters, digits, _ . -)\n"+
-		"body:1:1: limit: is missing: write limit: … (units per window, or a share such as 5% of the parent's; with a parent the default is 100%)", "{}")
-	f(`body:1:2: unknown key "nmae": did you mean name?`+"\n"+`body:2:11: limit: "ten" is not a whole number: write digits only, or a share such as 5%`+"\n"+
-		`body:3:17: dimensions[0]: there is no dimension "user": there are ip, host, path, method, route, key, user_id, api_key`,
+	const write = `use a value such as {"name": "per-client", "dimensions": ["ip"], "limit": 1000, "window": "1m"}`
+	f("body:1:1: the input is empty: "+write, "")
+	f("body:1:1: the input is empty: "+write, " \n\t")
+	f("body:1:1: the input is empty: "+write, "# nothing")
+	f("body:1:1: the input is empty: "+write, "null")
+	f("body:1:1: found a list instead of a policy object: "+write, "[]")
+	f(`body:1:1: found the value "5" instead of a policy object: `+write, "5")
+	f("body:1:1: the input is 65537 bytes, but a policy can be at most 64KiB", "#"+strings.Repeat(" ", 64<<10))
+	f("body:1:22: the alias *a is not supported here: replace it with its value", "{name: &a x, parent: *a}")
+	f("body:3:1: a second document starts here, but the input can contain only one policy: remove the --- line", "name: a\nlimit: 5\n---\nname: b\n")
+	f("body:1:1: name: is missing: set name: … (unique name; may contain letters, digits, underscores, dots and hyphens)\n"+
+		"body:1:1: limit: is missing: set limit: … (units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if parent is set)", "{}")
+	f(`body:1:2: unknown key "nmae": did you mean name?`+"\n"+`body:2:11: limit: "ten" is not a whole number: use digits only, or a percentage such as 5%`+"\n"+
+		`body:3:17: dimensions[0]: unknown dimension "user": use one of ip, host, path, method, route, key, user_id, api_key`,
 		"{\"nmae\": \"a\",\n \"limit\": \"ten\",\n \"dimensions\": [\"user\"]}")
-	f(`body:1:10: name: the name "root" is taken: a policy of the file has it: choose another`+"\n"+
-		`body:1:10: name: the name "x" is taken: another policy of the API has it: choose another`,
+	f(`body:1:10: name: the name "root" is already used by a policy in the configuration file: choose another name`+"\n"+
+		`body:1:10: name: the name "x" is already used by another policy created through the API: choose another name`,
 		`{"name": "root", "limit": 1}`, `{"name": "x", "limit": 1}`, `{"name": "x", "limit": 1}`)
-	f(`body:1:22: parent: there is no policy "rooot": did you mean root?`, `{name: "x", parent:  "rooot"}`)
-	f("body:1:20: parent: the parents go round in a circle, x → y → x: leave one of them out", `{name: x, parent:  y}`, `{name: y, parent: x}`)
-	f("body:1:13: window: a quota is per hour, day, week, month or year, not per 1s: write window: month, window: never, or algorithm: fixed_window",
+	f(`body:1:22: parent: unknown policy "rooot": did you mean root?`, `{name: "x", parent:  "rooot"}`)
+	f("body:1:20: parent: the parent policies form a cycle (x → y → x): remove parent from one of them", `{name: x, parent:  y}`, `{name: y, parent: x}`)
+	f("body:1:13: window: a quota's window must be hour, day, week, month or year, not 1s: set window: month, window: never, or algorithm: fixed_window",
 		`            {name: x, algorithm: quota, limit: 1}`)
-	f(`body:1:19: limit: 5% of what? Write parent: too, the policy that it is a share of, or a number of units`, `{name: x, limit:  5%}`)
-	f(`body:1:28: scope: scope: strict needs a store: write redis: {addresses: ["127.0.0.1:6379"]}`, `{name: x, limit: 1, scope: strict}`)
+	f(`body:1:19: limit: 5% is a percentage, but the policy has no parent: set parent, or use a number of units`, `{name: x, limit:  5%}`)
+	f(`body:1:28: scope: scope: strict requires Redis: set redis: {addresses: ["127.0.0.1:6379"]}`, `{name: x, limit: 1, scope: strict}`)
 }
 
 // TestWithNamesWhoseTextIsWrong: an extra that has a name is told by it.
 func TestWithNamesWhoseTextIsWrong(t *testing.T) {
 	c := mustParse(t, withBase)
 	_, err := c.With([]Extra{{Name: "gone", Text: []byte("{")}, {Name: "below", Text: []byte("{name: below, parent: gone}")}, {Name: "old", Text: []byte("name: old\nlimit: x")}, {Name: "fine", Text: []byte("name: fine\nlimit: 1")}, {Text: []byte("name: 1 2\nlimit: 1")}})
-	want := "policy gone:1:1: the text is not YAML: a value is missing here, or a { or [ before it is not closed\n" +
-		`policy old:2:8: limit: "x" is not a whole number: write digits only, or a share such as 5%` + "\n" +
-		`body:1:7: name: "1 2" is no name: write up to 128 letters, digits, _ . -`
+	want := "policy gone:1:1: invalid YAML: a value is missing here, or a { or [ before it is not closed\n" +
+		`policy old:2:8: limit: "x" is not a whole number: use digits only, or a percentage such as 5%` + "\n" +
+		`body:1:7: name: "1 2" is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens`
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v", err)
 	}
@@ -159,7 +159,7 @@ func TestWithBlamesTheLast(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", texts, got, want)
 		}
 	}
-	const anywhere = `body:1:1: more than 32 policies without a when: could apply to the route "a"`
+	const anywhere = `body:1:1: more than 32 unconditional policies could apply to the route "a"`
 	f("", `{name: x, limit: 1}`, `{name: y, limit: 1}`)
 	f(anywhere, `{name: x, limit: 1}`, `{name: y, limit: 1}`, `{name: z, limit: 1}`)
 	f("", `{name: x, limit: 1}`, `{name: y, limit: 1}`, `{name: z, limit: 1, when: "true"}`)

@@ -85,17 +85,17 @@ func (l *faultList) line(inTree int) string {
 // empty says what to do about a text with nothing in it.
 func (l *faultList) empty() string {
 	if l.body != nil {
-		return "the text is empty: " + l.body.example
+		return "the input is empty: " + l.body.example
 	}
-	return "the file is empty: write listeners: [{name: web, address: \":8000\"}], or start from config.example.yaml"
+	return "the file is empty: add listeners: [{name: web, address: \":8000\"}], or start from config.example.yaml"
 }
 
 // one says what one text holds.
 func (l *faultList) one() string {
 	if l.body != nil {
-		return "text holds one " + l.body.one
+		return "input can contain only one " + l.body.one
 	}
-	return "file holds one configuration"
+	return "file can contain only one configuration"
 }
 
 // full says whether no more faults are recorded.

@@ -165,8 +165,8 @@ func (f *field) set(v reflect.Value, text string) string {
 		return ""
 	}
 	problem := setScalar(v, text)
-	if i := strings.LastIndex(problem, ": write "); i >= 0 {
-		problem = problem[:i] + ": write " + f.fitAdvice(v.Type(), problem[i+len(": write "):])
+	if i := strings.LastIndex(problem, ": use "); i >= 0 {
+		problem = problem[:i] + ": use " + f.fitAdvice(v.Type(), problem[i+len(": use "):])
 	}
 	if problem == "" {
 		problem = f.check(v, text)
@@ -214,7 +214,7 @@ func (f *field) check(v reflect.Value, text string) string {
 		v = v.Field(0)
 	}
 	if (f.min != "" && less(v, f.limit(f.min))) || (f.max != "" && less(f.limit(f.max), v)) {
-		return quote(text) + " is out of range: write " + f.bounds()
+		return quote(text) + " is out of range: use " + f.bounds()
 	}
 	return ""
 }
@@ -262,7 +262,7 @@ func (f *field) fitAdvice(t reflect.Type, advice string) string {
 	case len(valid) == len(proposed):
 		return advice
 	case len(valid) > 0 && !strings.Contains(advice, " to "):
-		return "for example " + strings.Join(valid, " or ")
+		return "a value such as " + strings.Join(valid, " or ")
 	case f.enum != nil:
 		return "one of " + strings.Join(f.enum, ", ")
 	case t == percentType:

@@ -48,7 +48,7 @@ func TestConfigurationInEveryEncoding(t *testing.T) {
 			}
 		}
 	}
-	if _, err := Parse("gw", []byte("{\n\t\"a\": \"b\"\n\t\"c\": 1}"), noEnv); !strings.HasPrefix(fmt.Sprint(err), "gw:3:2: the text is not JSON") {
+	if _, err := Parse("gw", []byte("{\n\t\"a\": \"b\"\n\t\"c\": 1}"), noEnv); !strings.HasPrefix(fmt.Sprint(err), "gw:3:2: invalid JSON") {
 		t.Errorf("a missing comma: %v", err)
 	}
 }
@@ -134,17 +134,17 @@ func TestFilesBesideTheConfiguration(t *testing.T) {
 		t.Error("the working directory does not come first")
 	}
 	_, err := Parse(path, []byte(oneListener+"jwt: {jwks_file: gone}"), noEnv)
-	if !strings.Contains(fmt.Sprint(err), "no file gone in the working directory or in "+filepath.Dir(path)) {
+	if !strings.Contains(fmt.Sprint(err), "file gone was not found in the working directory or in "+filepath.Dir(path)) {
 		t.Errorf("a missing file: %v", err)
 	}
 }
 
 func TestPastedTextIsRefusedWithTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"```yaml\n" + oneListener + "```\n":  "gw:1:1: a Markdown fence",
-		"node:\n  name:\u00a0a\n  zone: b\n": "gw:2:8: a no-break space",
-		"// exported\n{\"node\":{}}":         "gw:1:1: a // comment",
-		"{\n  // mine\n  \"node\": {}}":      "gw:2:3: a // comment",
+		"```yaml\n" + oneListener + "```\n":  "gw:1:1: found a Markdown fence",
+		"node:\n  name:\u00a0a\n  zone: b\n": "gw:2:8: found a no-break space",
+		"// exported\n{\"node\":{}}":         "gw:1:1: // comments",
+		"{\n  // mine\n  \"node\": {}}":      "gw:2:3: // comments",
 	} {
 		if got := faultsIn(text).Error(); !strings.HasPrefix(got, want) {
 			t.Errorf("%q: %s", text, got)

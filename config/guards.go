@@ -30,10 +30,10 @@ type emptyGuard struct {
 
 func (g emptyGuard) message() string {
 	if g.variable != "" {
-		return fmt.Sprintf("the variable %[1]s is empty, so the route may match other requests than it should: "+
-			"give %[1]s a value, or write ${%[1]s:-} if that is meant", g.variable)
+		return fmt.Sprintf("the variable %[1]s is empty, so the route may match the wrong requests: give %[1]s a "+
+			"value, or use ${%[1]s:-} if that is intended", g.variable)
 	}
-	return "is empty, so " + g.opens + ": write a value, or remove the key if that is meant"
+	return "is empty, so " + g.opens + ": set a value, or remove the key if that is intended"
 }
 
 // checkGuards refuses the empty guards, or notes them for [Config.Warnings].

@@ -154,10 +154,10 @@ func (b *policySet) breakCycle(cycle []int) {
 		way = append(append(way[:5:5], "…"), way[len(way)-4:]...)
 	}
 	if len(cycle) == 1 {
-		b.fault(cycle[0], "parent", "the policy is its own parent: name another, or leave parent out")
+		b.fault(cycle[0], "parent", "the policy is its own parent: choose another policy, or remove parent")
 		return
 	}
-	b.fault(cycle[at], "parent", "the parents go round in a circle, %s: leave one of them out", strings.Join(way, " → "))
+	b.fault(cycle[at], "parent", "the parent policies form a cycle (%s): remove parent from one of them", strings.Join(way, " → "))
 }
 
 // take gives policy i what it takes from its parent, which has taken already, and drops what its algorithm and action do
@@ -227,6 +227,6 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 	}
 	if p.Depth = parent.Depth + 1; p.Depth > maxDepth {
 		t.broken = true
-		b.fault(i, "parent", "the policy has %d ancestors, at most %d can be: name one further up", p.Depth, maxDepth)
+		b.fault(i, "parent", "the policy has %d ancestors, but the limit is %d: choose a parent higher in the hierarchy", p.Depth, maxDepth)
 	}
 }

@@ -77,6 +77,6 @@ func addJSONSyntax(data []byte, faults *faultList) bool {
 		return false
 	}
 	at := placeAt(data, max(int(syntax.Offset)-1, 0))
-	faults.add(at, "", "the text is not JSON: %s", strings.Replace(syntax.Error(), "unexpected end of JSON input", "a {, [ or quote is not closed", 1))
+	faults.add(at, "", "invalid JSON: %s", strings.Replace(syntax.Error(), "unexpected end of JSON input", "a {, [ or quote is not closed", 1))
 	return true
 }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"weir/internal/expr"
@@ -51,6 +52,10 @@ type hints struct{ compared int }
 
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
 func (h *hints) undefined(what, name string, known []string) string {
+	if what == "dimension" && slices.Contains(callerDimensions, name) {
+		return fmt.Sprintf("the dimension %s comes from authentication, but no route has auth: "+
+			"add auth: {require: [key]} to a route, or define the dimension in the dimensions section", quote(name))
+	}
 	var advice string
 	if h.compared < maxCompared {
 		h.compared += len(known)
@@ -60,13 +65,13 @@ func (h *hints) undefined(what, name string, known []string) string {
 	switch {
 	case advice != "":
 	case len(known) == 0:
-		advice = fmt.Sprintf(": define it under %s:", list)
+		advice = fmt.Sprintf(": define it in the %s section", list)
 	case len(known) <= 8:
-		advice = ": there are " + strings.Join(known, ", ")
+		advice = ": use one of " + strings.Join(known, ", ")
 	default:
-		advice = fmt.Sprintf(": define it under %s:, or name one that is there", list)
+		advice = fmt.Sprintf(": define it in the %s section, or use an existing one", list)
 	}
-	return fmt.Sprintf("there is no %s %s%s", what, quote(name), advice)
+	return fmt.Sprintf("unknown %s %s%s", what, quote(name), advice)
 }
 
 // expressions compiles CEL against the dimensions of a file.

@@ -42,19 +42,19 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		}
 		nodes, rest := splitLimits(root, faults)
 		if rest != nil && len(k.root.Content) > 0 {
-			faults.add(start, "", "%s has dimensions or routes too: keep them in one file", k.faults.file)
+			faults.add(start, "", "%s also defines dimensions or routes: keep them in one file", k.faults.file)
 		} else if rest != nil {
 			k.root, k.faults = rest, faults
 			decode(rest, &c, faults)
 		}
 		if len(policies)+len(nodes) > maxSections {
-			faults.add(start, "", "there are %d policies, and the limit is %d", len(policies)+len(nodes), maxSections)
+			faults.add(start, "", "there are %d policies, but the limit is %d", len(policies)+len(nodes), maxSections)
 			return nil, faults.err()
 		}
 		for _, n := range nodes {
 			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name, spans: faults.spans}}
 			if t.node.Kind != yaml.MappingNode {
-				faults.add(placeOf(n), "", "%s where the keys of a policy are wanted: %s", describe(t.node), policyBody.example)
+				faults.add(placeOf(n), "", "expected a policy object, but found %s: %s", describe(t.node), policyBody.example)
 				continue
 			}
 			if len(nodes) == 1 {
@@ -137,7 +137,7 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	if list, given := locate(root, "policies"); given && list.Kind == yaml.SequenceNode {
 		policies = list.Content
 	} else if given && !isNull(list) {
-		faults.add(placeOf(list), "policies", "%s where a list is wanted: begin each policy with a dash", describe(list))
+		faults.add(placeOf(list), "policies", "expected a list, but found %s: begin each policy with a dash", describe(list))
 	}
 	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies", "plans"); len(rest.Content) == 0 {
 		return policies, nil

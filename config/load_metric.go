@@ -31,6 +31,6 @@ func (c *Config) AsksForLoad(r *Route) bool {
 
 func (k *checker) checkLoadMetric(metric, path string) {
 	if metric != "" && metric != noLoadMetric && !orca.IsUtilization(metric) {
-		k.fault(path, "%q is not an ORCA utilization: use application_utilization, cpu_utilization, mem_utilization, utilization.NAME, named_metrics.NAME or off. vLLM reports named_metrics.kv_cache_usage_perc", metric)
+		k.fault(path, "%q is not an ORCA utilization metric: use application_utilization, cpu_utilization, mem_utilization, utilization.NAME, named_metrics.NAME or off. vLLM reports named_metrics.kv_cache_usage_perc", metric)
 	}
 }

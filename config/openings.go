@@ -31,7 +31,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 
 const (
 	fileGone = "is no longer included"
-	fileCut  = "is cut short"
+	fileCut  = "is truncated"
 )
 
 // damageSince returns fileGone or fileCut for the files that they apply to.
@@ -120,9 +120,9 @@ func lostGuard(was, now *Route, isCut bool) string {
 	case was.Deny != nil && now.Deny == nil:
 		return "its deny list"
 	case isCut && !now.hasGuardsOf(was):
-		return "a part of its guards"
+		return "some of its access controls"
 	case isCut && !reflect.DeepEqual(was.Match, now.Match):
-		return "a part of its match"
+		return "some of its match conditions"
 	}
 	return ""
 }
@@ -163,9 +163,9 @@ func (o *openings) findFallThroughs(gone []int) {
 			isClosed := next.onlyRefuses() || !was.onlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
 			reaches := decides || was.onlyRefuses() && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {
-				how := "without its guards"
+				how := "without the original access controls"
 				if !was.isGuarded() {
-					how = "at listeners that did not serve them"
+					how = "on listeners that did not serve them before"
 				}
 				o.addRoute(i, "requests for the removed route %s can pass through the route %s %s", was.Name, next.Name, how)
 				break

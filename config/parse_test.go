@@ -120,7 +120,7 @@ func TestValues(t *testing.T) {
 
 func TestLoadOfAMissingFile(t *testing.T) {
 	_, err := Load("testdata/none.yaml", noEnv)
-	if err == nil || err.Error() != "testdata/none.yaml:1:1: there is no file testdata/none.yaml" {
+	if err == nil || err.Error() != "testdata/none.yaml:1:1: the file testdata/none.yaml does not exist" {
 		t.Errorf("got %v", err)
 	}
 }
@@ -152,7 +152,7 @@ func TestAliasFlood(t *testing.T) {
 	items := strings.TrimSuffix(strings.Repeat("connect,", 2000), ",")
 	pools := strings.Repeat("  - {<<: *p}\n", 2000)
 	c, err := Parse("x", []byte("pools:\n  - &p {name: a, demo: {}, retry: {on: ["+items+"]}}\n"+pools), noEnv)
-	if err == nil || !strings.Contains(err.Error(), "stand for more than 1000000 values") {
+	if err == nil || !strings.Contains(err.Error(), "expand beyond the limit of 1000000 values") {
 		t.Errorf("got %v, %.200v", c, err)
 	}
 }
@@ -167,7 +167,7 @@ func TestFaultsAreBounded(t *testing.T) {
 
 func TestFileIsBounded(t *testing.T) {
 	_, err := Parse("x", bytes.Repeat([]byte("#"), maxFile+1), noEnv)
-	if err == nil || !strings.Contains(err.Error(), "at most 64MiB") {
+	if err == nil || !strings.Contains(err.Error(), "the limit is 64MiB") {
 		t.Errorf("got %v", err)
 	}
 }

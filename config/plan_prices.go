@@ -66,7 +66,7 @@ func (k *checker) defaultPayer() {
 // checkPlanPrices checks the fees and prices of the plans.
 func (k *checker) checkPlanPrices() {
 	if k.c.BillsPlans() && !slices.Contains(k.c.Usage.By, customerDimension) {
-		k.fault("usage.by", "plans with a fee or prices bill customers: add customer, or remove usage.by")
+		k.fault("usage.by", "plans with a fee or prices are billed per customer: add customer to usage.by, or remove usage.by")
 	}
 	for i := range k.c.Plans {
 		plan, path := &k.c.Plans[i], fmt.Sprintf("plans[%d]", i)
@@ -82,7 +82,7 @@ func (k *checker) checkPlanPrices() {
 			}
 			if p.Currency != currency {
 				k.fault(fmt.Sprintf("%s.prices[%d].currency", path, j),
-					"the plan is in %s, and an invoice has one currency: write %s", currency, currency)
+					"the plan is priced in %s, and an invoice can have only one currency: use %s", currency, currency)
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (k *checker) checkFee(path string, plan *Plan) {
 func (k *checker) checkDay(path, text string) {
 	t := k.checkHour(path, text)
 	if !t.IsZero() && t.Add(-1).Day() == t.Day() {
-		k.fault(path, "a fee counts whole days of usage.timezone: write %s", t.Format("2006-01-02"))
+		k.fault(path, "fees are charged by the day in usage.timezone: use %s", t.Format("2006-01-02"))
 	}
 }
 
@@ -120,7 +120,7 @@ func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)
 		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, customerDimension)
 		if monthly && !p.api && p.Timezone != c.Usage.Timezone {
 			warn(fmt.Sprintf("policies[%d].timezone", i),
-				"the quota's months are in %s, and those of invoices in %s: write timezone: %[2]s", p.Timezone, c.Usage.Timezone)
+				"the quota uses the time zone %s, but invoices use %s: set timezone: %[2]s", p.Timezone, c.Usage.Timezone)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (c *Config) warnOfUnbilledFees(warn func(path, format string, args ...any))
 	for i := range c.Routes {
 		if a := c.Routes[i].Auth; a != nil && hasFee(a.DefaultPlan) {
 			warn(fmt.Sprintf("routes[%d].auth.default_plan", i),
-				"only customers that have the plan %s themselves pay its fee: create them, or choose a plan without one", a.DefaultPlan)
+				"the fee is charged only to customers explicitly assigned the plan %s: create those customers, or choose a plan without a fee", a.DefaultPlan)
 		}
 	}
 }

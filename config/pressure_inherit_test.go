@@ -52,11 +52,11 @@ func TestWithBackpressureAcrossKeys(t *testing.T) {
 		}
 	}
 	const off = "signals: {cpu: off, memory: off, queue_delay: off, inflight: off}"
-	const never = "every signal is off, so load is always 0 and load_shedding and degrade never begin: leave one of them on"
+	const never = "every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal"
 	f("{load_shedding: {}}", "{"+off+"}", "body:1:11: signals: "+never)
 	f("{degrade: [{at: 0.5, disable: [mirror]}]}", "{global: true, "+off+"}", "body:1:25: signals: "+never)
-	f("{"+off+"}", "{load_shedding: {}}", "body:1:17: load_shedding: every signal is off, so load is always 0 and it never begins: give signals too, with one of them on")
-	f("{"+off+"}", "{degrade: [{at: 0.5, disable: [mirror]}]}", "body:1:11: degrade: every signal is off, so load is always 0 and it never begins: give signals too, with one of them on")
+	f("{"+off+"}", "{load_shedding: {}}", "body:1:17: load_shedding: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals")
+	f("{"+off+"}", "{degrade: [{at: 0.5, disable: [mirror]}]}", "body:1:11: degrade: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals")
 	f("{"+off+"}", "{load_shedding: {}, signals: {}}", "")
 	f("{"+off+"}", "{load_shedding: {shedding_rate: 0}}", "")
 	f("{"+off+"}", "{load_threshold: 0.5}", "")
@@ -64,9 +64,9 @@ func TestWithBackpressureAcrossKeys(t *testing.T) {
 	f("{}", "{"+off+"}", "")
 	f("{load_shedding: {shedding_rate: 0, priority_levels: [{level: 1, multiplier: 0}]}}", "{load_threshold: 0.5}", "")
 	f("{}", "{load_shedding: {priority_levels: [{level: 1, multiplier: 0}]}}",
-		"body:1:35: load_shedding.priority_levels: every multiplier is 0, so nothing is ever shed: write one above 0, or shedding_rate: 0")
+		"body:1:35: load_shedding.priority_levels: every multiplier is 0, so nothing is ever shed: raise one above 0, or set shedding_rate: 0")
 	f("{}", "{queue: {aging: 100ms}}",
-		`body:1:17: queue.aging: 100ms is not less than the queue_timeout of the pool "a", 100ms, so that nobody waits long enough: write less, 0s for never, or leave aging out for a quarter of the wait`)
+		`body:1:17: queue.aging: 100ms must be shorter than the queue_timeout of the pool "a" (100ms), or aging never takes effect: lower it, use 0s to disable it, or remove it to use the default`)
 	f("{}", "{queue: {max_wait: 2s, aging: 99ms}}", "")
 	f("{queue: {aging: 99ms}}", "{queue: {max_wait: 50ms}}", "")
 }

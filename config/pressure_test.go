@@ -164,23 +164,23 @@ func TestWithBackpressureFaults(t *testing.T) {
 			t.Errorf("%q: got\n%s\nwant\n%s", text, got, want)
 		}
 	}
-	const write = `write for example {"load_threshold": 0.8, "load_shedding": {"shedding_rate": 0.1}}`
-	f("body:1:1: the text is empty: "+write, "")
-	f("body:1:1: the text is empty: "+write, "null")
-	f("body:1:1: a list where the keys of a backpressure section are wanted: "+write, "[]")
-	f("body:1:1: the text has 65537 bytes: a backpressure section has at most 64KiB", "#"+strings.Repeat(" ", 64<<10))
-	f("body:2:1: a second document starts here: one text holds one backpressure section: remove the line ---", "global: true\n---\nglobal: true\n")
-	f("body:1:25: the alias *a: aliases are not taken here, write out what it stands for", "{queue: &a {}, signals: *a}")
+	const write = `use a value such as {"load_threshold": 0.8, "load_shedding": {"shedding_rate": 0.1}}`
+	f("body:1:1: the input is empty: "+write, "")
+	f("body:1:1: the input is empty: "+write, "null")
+	f("body:1:1: found a list instead of a backpressure section object: "+write, "[]")
+	f("body:1:1: the input is 65537 bytes, but a backpressure section can be at most 64KiB", "#"+strings.Repeat(" ", 64<<10))
+	f("body:2:1: a second document starts here, but the input can contain only one backpressure section: remove the --- line", "global: true\n---\nglobal: true\n")
+	f("body:1:25: the alias *a is not supported here: replace it with its value", "{queue: &a {}, signals: *a}")
 	f(`body:1:2: unknown key "load_treshold": did you mean load_threshold?`+"\n"+
-		`body:2:18: queue.by: there is no dimension "tenat": did you mean tenant?`+"\n"+
-		`body:3:54: load_shedding.priority_levels[0].level: 0 is critical, which is never shed: write 1 (high), 2 (normal) or 3 (low), or leave the level out`,
+		`body:2:18: queue.by: unknown dimension "tenat": did you mean tenant?`+"\n"+
+		`body:3:54: load_shedding.priority_levels[0].level: 0 is critical, which is never shed: use 1 (high), 2 (normal) or 3 (low), or remove the level`,
 		"{\"load_treshold\": 0.5,\n \"queue\": {\"by\": \"tenat\"},\n\"load_shedding\": {\"priority_levels\": [{   \"level\":   0, \"multiplier\": 1}]}}")
-	f(`body:1:46: signals.cpu: "${CPU}" is not a percentage: write for example 20%, or off`, `{"signals": {"memory": "off",         "cpu": "${CPU}"}}`)
+	f(`body:1:46: signals.cpu: "${CPU}" is not a valid percentage: use a value such as 20%, or off`, `{"signals": {"memory": "off",         "cpu": "${CPU}"}}`)
 	f(`body:1:34: concurrency: unknown key "min_": did you mean min?`, "{concurrency: {algorithm: vegas, min_: 1}}")
-	f(`body:1:19: circuit_breaker.max_timeout: 5m is less than timeout, 10m: write as much or more`, `{circuit_breaker: {timeout: 10m}}`)
-	f(`body:1:19: circuit_breaker: with it and what the pool "b" gives itself, its breaker.max_timeout, 30s is less than timeout, 1m: write as much or more`,
+	f(`body:1:19: circuit_breaker.max_timeout: 5m is less than timeout (10m): increase max_timeout, or lower timeout`, `{circuit_breaker: {timeout: 10m}}`)
+	f(`body:1:19: circuit_breaker: conflicts with the breaker settings of the pool "b", where breaker.max_timeout 30s is less than timeout (1m): increase max_timeout, or lower timeout`,
 		`{circuit_breaker: {timeout: 1s, max_timeout: 30s}}`)
-	f("body:1:11: signals: every signal is off, so load is always 0 and load_shedding and degrade never begin: leave one of them on",
+	f("body:1:11: signals: every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal",
 		`{signals: {cpu: off, memory: off, queue_delay: off, inflight: off}, load_shedding: {}}`)
 }
 

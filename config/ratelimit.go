@@ -16,7 +16,7 @@ import (
 // This file translates the configuration files of envoyproxy/ratelimit.
 
 type ratelimitFile struct {
-	Domain      string                `yaml:"domain" required:"true" doc:"as in Envoy's rate limit filter"`
+	Domain      string                `yaml:"domain" required:"true" doc:"the domain configured in Envoy's rate limit filter"`
 	Descriptors []ratelimitDescriptor `yaml:"descriptors"`
 }
 
@@ -61,7 +61,7 @@ func ImportRatelimit(files []Source, scope string) (text []byte, notes Faults, e
 	}
 	faults, notes := found.faults, found.notes
 	if len(files) > 0 && len(found.documents) == 0 && len(faults) == 0 {
-		message := "there is no file of ratelimit here, which has domain and descriptors, also not in the data of a ConfigMap"
+		message := "no ratelimit configuration found: expected a file or ConfigMap entry with domain and descriptors"
 		return nil, nil, append(notes, Fault{File: files[0].Name, Message: message})
 	}
 	for _, doc := range found.documents {
@@ -109,7 +109,7 @@ func (im *importer) add(list *faultList, path, format string, args ...any) {
 func (im *importer) readDocument(root *yaml.Node) {
 	im.root = root
 	if root.Kind != yaml.MappingNode || lookup(root, "domain", 0) == nil && lookup(root, "descriptors", 0) == nil {
-		im.faults.add(placeOf(root), "", "this is no file of ratelimit, which has domain and descriptors%s", otherKind(root))
+		im.faults.add(placeOf(root), "", "not a ratelimit configuration file (expected domain and descriptors)%s", otherKind(root))
 		return
 	}
 	im.dropMetadata(im.root, "")
@@ -140,7 +140,7 @@ func (im *importer) dropMetadata(n *yaml.Node, path string) {
 		at := under(path, fmt.Sprintf("descriptors[%d]", i))
 		for j := 0; j+1 < len(d.Content); j += 2 {
 			if d.Content[j].Value == "metadata" {
-				im.notes.add(placeOf(d.Content[j]), at+".metadata", "metadata is left out: weir returns no dynamic metadata")
+				im.notes.add(placeOf(d.Content[j]), at+".metadata", "metadata was skipped: weir does not return dynamic metadata")
 				d.Content = slices.Delete(d.Content, j, j+2)
 				break
 			}
@@ -160,7 +160,7 @@ func (im *importer) readDescriptors(domain *importedDomain, list []ratelimitDesc
 		}
 		domain.matches.add(matchText(rule.Match))
 		if d.DetailedMetric || d.ValueToMetric {
-			im.add(im.notes, at, "metrics by value are left out: weir has metrics by policy, and lists the busiest keys in its console")
+			im.add(im.notes, at, "per-value metrics were skipped: weir reports metrics per policy, and lists the busiest keys in the console")
 		}
 		if d.RateLimit != nil {
 			im.readLimit(domain.Domain, d, &rule, at)
@@ -184,7 +184,7 @@ func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRu
 	}
 	seconds := unitSeconds[strings.ToLower(l.Unit)] * l.UnitMultiplier
 	if seconds == 0 {
-		im.add(im.faults, path+".rate_limit.unit", "%s is no unit: write second, minute, hour, day, week, month or year", quote(l.Unit))
+		im.add(im.faults, path+".rate_limit.unit", "%s is not a valid unit: use second, minute, hour, day, week, month or year", quote(l.Unit))
 		return
 	}
 	rule.Policy, rule.Overdraw = im.policyName(domain, rule.Match), true
@@ -197,7 +197,7 @@ func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRu
 		line += ", mode: shadow"
 	}
 	if d.QuotaMode {
-		im.add(im.notes, path+".quota_mode", "quota_mode is imported as mode: shadow, so the policy %s counts and never refuses", rule.Policy)
+		im.add(im.notes, path+".quota_mode", "quota_mode is imported as mode: shadow, so the policy %s counts requests but never rejects them", rule.Policy)
 	}
 	im.policies = append(im.policies, line)
 }
@@ -247,7 +247,7 @@ func (d *importedDomain) dropUnknownReplaces() (notes Faults) {
 	for i := range d.Rules {
 		d.Rules[i].Replaces = slices.DeleteFunc(d.Rules[i].Replaces, func(name string) bool {
 			if !names.has(name) {
-				message := fmt.Sprintf("replaces %s is left out: no limit has that name", quote(name))
+				message := fmt.Sprintf("replaces %s was skipped: no limit has that name", quote(name))
 				notes = append(notes, Fault{File: "domain " + quote(d.Domain), Message: message})
 			}
 			return !names.has(name)
@@ -258,7 +258,7 @@ func (d *importedDomain) dropUnknownReplaces() (notes Faults) {
 
 func (im *importer) write() []byte {
 	b := []byte("listeners:\n")
-	b = append(b, "  - {name: rls, address: \"127.0.0.1:8081\", decide: rls}  # for other machines, write :8081 and allow: [their CIDR]\n"...)
+	b = append(b, "  - {name: rls, address: \"127.0.0.1:8081\", decide: rls}  # for other machines, use :8081 and allow: [their CIDR]\n"...)
 	switch im.scope {
 	case "cluster":
 		b = append(b, "cluster: {enabled: true}  # several gateways need bind, join and key to share the counts\n"...)
@@ -267,7 +267,7 @@ func (im *importer) write() []byte {
 	}
 	b = append(b, "telemetry: {access_log: {sample: 0%}}  # only refusals are logged\nrls:\n"...)
 	for _, d := range im.domains {
-		b = fmt.Appendf(b, "  - domain: %s\n    headers: false  # true has Envoy add RateLimit and Retry-After\n    rules:\n", scalarText(d.Domain))
+		b = fmt.Appendf(b, "  - domain: %s\n    headers: false  # true makes Envoy add RateLimit and Retry-After\n    rules:\n", scalarText(d.Domain))
 		for i := range d.Rules {
 			b = fmt.Appendf(b, "      - {%s}\n", ruleText(&d.Rules[i]))
 		}

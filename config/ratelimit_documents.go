@@ -35,7 +35,7 @@ func (found *ratelimitDocuments) addFile(f Source) {
 	roots, faults := readDocuments(f.Name, f.Text)
 	found.faults = append(found.faults, faults...)
 	if len(roots) == 0 && len(faults) == 0 {
-		found.notes = append(found.notes, Fault{File: f.Name, Message: "the file is left out: it is empty"})
+		found.notes = append(found.notes, Fault{File: f.Name, Message: "the file was skipped: it is empty"})
 	}
 	found.addStream(f.Name, roots)
 }
@@ -47,7 +47,7 @@ func (found *ratelimitDocuments) addStream(file string, roots []*yaml.Node) {
 			continue
 		}
 		if i > 0 {
-			found.note(file, root, "this document is imported too, although ratelimit reads only the first one of a file")
+			found.note(file, root, "this document is imported too, although ratelimit reads only the first document in a file")
 		}
 		found.documents = append(found.documents, ratelimitDocument{file, root})
 	}
@@ -64,22 +64,22 @@ func (found *ratelimitDocuments) addObject(file string, object *yaml.Node) {
 		return
 	}
 	if kind != "ConfigMap" && (kind != "" || lookup(object, "data", 0) == nil) { // the items of a ConfigMapList have no kind
-		found.note(file, object, "the object %s is left out: only the data of a ConfigMap is imported", quote(name))
+		found.note(file, object, "the object %s was skipped: only the data of a ConfigMap is imported", quote(name))
 		return
 	}
 	if binary := lookup(object, "binaryData", 0); binary != nil {
-		found.note(file, binary, "the binaryData of %s is left out: decode it, and import the files", quote(name))
+		found.note(file, binary, "the binaryData of %s was skipped: decode it, and import the files", quote(name))
 	}
 	data := follow(lookup(object, "data", 0))
 	if data == nil || data.Kind != yaml.MappingNode || len(data.Content) == 0 {
-		found.note(file, object, "the object %s is left out: it has no data", quote(name))
+		found.note(file, object, "the object %s was skipped: it has no data", quote(name))
 		return
 	}
 	for i := 0; i+1 < len(data.Content); i += 2 {
 		key, value := data.Content[i], follow(data.Content[i+1])
 		inner := fmt.Sprintf("%s (%s): %s", file, name, key.Value)
 		if value == nil || !found.addEntry(inner, value.Value) {
-			found.note(file, key, "%s in %s is left out: it lacks ratelimit's descriptors", quote(key.Value), quote(name))
+			found.note(file, key, "%s in %s was skipped: it has no ratelimit descriptors", quote(key.Value), quote(name))
 		}
 	}
 }
@@ -145,9 +145,9 @@ func readDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
 // otherKind completes a message with what a document is instead, if its keys tell that.
 func otherKind(root *yaml.Node) string {
 	for _, kind := range []struct{ key, name string }{
-		{"static_resources", "Envoy's own configuration"},
-		{"_format_version", "Kong's configuration"},
-		{"listeners", "weir's configuration"},
+		{"static_resources", "an Envoy configuration"},
+		{"_format_version", "a Kong configuration"},
+		{"listeners", "a weir configuration"},
 		{"services", "a Compose file"},
 	} {
 		if lookup(root, kind.key, 0) != nil {

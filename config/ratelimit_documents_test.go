@@ -50,9 +50,9 @@ func TestImportRatelimitNamesTheWrongFile(t *testing.T) {
 		strings.Replace(ratelimitManifest, "minute", "eon", 1): "f (ConfigMap limits): config.yaml:3:",
 		strings.Replace(ratelimitManifest, "10}}", "10}", 1):   "f (ConfigMap limits): config.yaml:",
 
-		"":                                    "no file of ratelimit",
-		"apiVersion: v1\nkind: Service":       "no file of ratelimit",
-		"static_resources: {}":                "Envoy's own configuration",
+		"":                                    "no ratelimit configuration found",
+		"apiVersion: v1\nkind: Service":       "no ratelimit configuration found",
+		"static_resources: {}":                "an Envoy configuration",
 		"{{- if .Values.limits }}\ndomain: a": "render it first",
 	} {
 		if _, _, err := ImportRatelimit([]Source{{Name: "f", Text: []byte(text)}}, "local"); err == nil || !strings.Contains(err.Error(), want) {

@@ -39,10 +39,10 @@ func HTTPHeader(fields []OutboundHeader) http.Header {
 func (k *checker) checkHeaderSyntax(path string, headers []OutboundHeader) {
 	for i, h := range headers {
 		if h.Name != "" && !isToken(h.Name) {
-			k.fault(fmt.Sprintf("%sheaders[%d].name", path, i), "%s is not a header name: write letters, digits and -", quote(h.Name))
+			k.fault(fmt.Sprintf("%sheaders[%d].name", path, i), "%s is not a valid header name: use letters, digits and -", quote(h.Name))
 		}
 		if !httpguts.ValidHeaderFieldValue(string(h.Value)) {
-			k.fault(fmt.Sprintf("%sheaders[%d].value", path, i), "has a control character: write one line of plain text")
+			k.fault(fmt.Sprintf("%sheaders[%d].value", path, i), "contains a control character: use one line of plain text")
 		}
 	}
 }
@@ -51,7 +51,7 @@ func (k *checker) checkHeaderSyntax(path string, headers []OutboundHeader) {
 func (k *checker) checkOutboundHeaders(path string, headers []OutboundHeader, hasLogin bool) {
 	k.checkHeaderSyntax(path, headers)
 	if len(headers) > maxOutboundHeaders {
-		k.fault(path+"headers", "has %d entries: write at most %d", len(headers), maxOutboundHeaders)
+		k.fault(path+"headers", "has %d entries: use at most %d", len(headers), maxOutboundHeaders)
 	}
 	for i, h := range headers {
 		at := fmt.Sprintf("%sheaders[%d].", path, i)
@@ -59,9 +59,9 @@ func (k *checker) checkOutboundHeaders(path string, headers []OutboundHeader, ha
 		case slices.Contains(reservedHeaders, name):
 			k.fault(at+"name", "weir sets %s itself: remove it", name)
 		case name == "Authorization" && hasLogin:
-			k.fault(at+"name", "the receiver already has a user or a token: remove that, or this header")
+			k.fault(at+"name", "the receiver already authenticates with a username or token: remove either those credentials or this header")
 		case len(h.Value) > maxOutboundValue:
-			k.fault(at+"value", "is too long: write at most %d bytes", maxOutboundValue)
+			k.fault(at+"value", "is too long: use at most %d bytes", maxOutboundValue)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (k *checker) checkClientTLS(path, ca, cert, key, serverName string) {
 	k.checkPair(path+"cert", cert, path+"key", key)
 	_, notIP := netip.ParseAddr(serverName)
 	if serverName != "" && notIP != nil && (!isHost(serverName) || strings.Contains(serverName, ":")) {
-		k.fault(path+"server_name", "%s is not a host name: write one such as hooks.example.com, without a port", quote(serverName))
+		k.fault(path+"server_name", "%s is not a valid host name: use one such as hooks.example.com, without a port", quote(serverName))
 	}
 }
 
@@ -80,7 +80,7 @@ func (k *checker) checkClientTLS(path, ca, cert, key, serverName string) {
 func plainURLProblem(ca, cert, serverName string) string {
 	for _, setting := range [][2]string{{"ca", ca}, {"cert", cert}, {"server_name", serverName}} {
 		if setting[1] != "" {
-			return "an http:// URL does not use " + setting[0] + ": write https://"
+			return "an http:// URL does not use " + setting[0] + ": use https://"
 		}
 	}
 	return ""

@@ -16,7 +16,7 @@ func (c *Config) NeedsRestart(started *Config) error {
 
 // RestartError says that a key can't change while the gateway runs.
 func (c *Config) RestartError(key string) error {
-	return fmt.Errorf("%s: %s cannot change while the gateway runs: restart it", c.Where(key), key)
+	return fmt.Errorf("%s: %s cannot change while the gateway is running: restart it", c.Where(key), key)
 }
 
 // restartKey returns the path of the first tagged key in which two sections differ, or "".

@@ -112,17 +112,17 @@ func badBool(text string) string {
 	case "no", "off", "n", "0", "false", "f", "disabled", "none":
 		write = "false"
 	}
-	return fmt.Sprintf("%s is neither true nor false: write %s", quote(text), write)
+	return fmt.Sprintf("%s is neither true nor false: use %s", quote(text), write)
 }
 
 func badInteger(text string) string {
 	if plain := strings.NewReplacer("_", "", ",", "", " ", "").Replace(text); plain != text && isDigits(plain) {
-		return fmt.Sprintf("%s is not a whole number: write %s", quote(text), plain)
+		return fmt.Sprintf("%s is not a whole number: use %s", quote(text), plain)
 	}
 	if isDigits(strings.TrimPrefix(text, "-")) {
 		return fmt.Sprintf("%s is too large", quote(text))
 	}
-	return fmt.Sprintf("%s is not a whole number: write digits only", quote(text))
+	return fmt.Sprintf("%s is not a whole number: use digits only", quote(text))
 }
 
 func isDigits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
@@ -137,21 +137,21 @@ func parseDuration(text string) (time.Duration, string) {
 	d, err := time.ParseDuration(text)
 	if err == nil {
 		if d < 0 {
-			return 0, fmt.Sprintf("%s is negative: write a duration such as 5s", quote(text))
+			return 0, fmt.Sprintf("%s is negative: use a duration such as 5s", quote(text))
 		}
 		return d, ""
 	}
 	switch {
 	case isNumber(text):
-		return 0, fmt.Sprintf("%s has no unit: write %ss (or %sms, %sm, %sh)", quote(text), text, text, text, text)
+		return 0, fmt.Sprintf("%s has no unit: use %ss (or %sms, %sm, %sh)", quote(text), text, text, text, text)
 	case strings.HasSuffix(text, "d") && isDigits(text[:len(text)-1]) && len(text) < 6:
 		days, _ := strconv.Atoi(text[:len(text)-1])
-		return 0, fmt.Sprintf("%s is not a duration: days are written in hours: write %dh", quote(text), 24*days)
+		return 0, fmt.Sprintf("%s is not a valid duration (days are not supported): use %dh", quote(text), 24*days)
 	}
 	if meant := meantDuration(text); meant > 0 {
-		return 0, fmt.Sprintf("%s is not a duration: write %s", quote(text), formatDuration(meant))
+		return 0, fmt.Sprintf("%s is not a valid duration: use %s", quote(text), formatDuration(meant))
 	}
-	return 0, fmt.Sprintf("%s is not a duration: write for example 250ms, 5s, 1m or 24h", quote(text))
+	return 0, fmt.Sprintf("%s is not a valid duration: use a value such as 250ms, 5s, 1m or 24h", quote(text))
 }
 
 // unitWords are the names that people give to units of time.
@@ -195,18 +195,18 @@ func parseSize(text string) (Size, string) {
 	number, unit := splitUnit(text)
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || unit == "" && strings.Contains(text, " ") {
-		return 0, fmt.Sprintf("%s is not a size: write a whole number and a unit, for example 512, 16KiB, 10MiB or 1GiB", quote(text))
+		return 0, fmt.Sprintf("%s is not a valid size: use a whole number and a unit, for example 512, 16KiB, 10MiB or 1GiB", quote(text))
 	}
 	if unit == "" {
 		return Size(n), ""
 	}
 	if unit[0] == '.' || unit[0] == ',' {
-		return 0, fmt.Sprintf("%s is not a size: write a whole number, in a smaller unit if need be", quote(text))
+		return 0, fmt.Sprintf("%s is not a valid size: use a whole number, in a smaller unit if necessary", quote(text))
 	}
 	for _, u := range sizeUnits {
 		if unit == u.name {
 			if strings.Contains(text, " ") {
-				return 0, fmt.Sprintf("%s is not a size: write %s%s, without a space", quote(text), number, unit)
+				return 0, fmt.Sprintf("%s is not a valid size: use %s%s, without a space", quote(text), number, unit)
 			}
 			if n > math.MaxInt64>>u.shift {
 				return 0, fmt.Sprintf("%s is too large", quote(text))
@@ -214,10 +214,10 @@ func parseSize(text string) (Size, string) {
 			return Size(n << u.shift), ""
 		}
 		if strings.EqualFold(unit[:1], u.name[:1]) {
-			return 0, fmt.Sprintf("%s is not a size: write %s%s", quote(text), number, u.name)
+			return 0, fmt.Sprintf("%s is not a valid size: use %s%s", quote(text), number, u.name)
 		}
 	}
-	return 0, fmt.Sprintf("%s is not a size: the units are KiB, MiB and GiB: write for example %sKiB", quote(text), number)
+	return 0, fmt.Sprintf("%s is not a valid size (the units are KiB, MiB and GiB): use a value such as %sKiB", quote(text), number)
 }
 
 // parsePercent reads 20%, 0.5% or 0.
@@ -226,15 +226,15 @@ func parsePercent(text string) (Percent, string) {
 	f, err := strconv.ParseFloat(number, 64)
 	switch {
 	case err != nil || !isNumber(number):
-		return 0, fmt.Sprintf("%s is not a percentage: write for example 20%%", quote(text))
+		return 0, fmt.Sprintf("%s is not a valid percentage: use a value such as 20%%", quote(text))
 	case f < 0 || (isPercent && f > 100):
-		return 0, fmt.Sprintf("%s is out of range: write 0%% to 100%%", quote(text))
+		return 0, fmt.Sprintf("%s is out of range: use 0%% to 100%%", quote(text))
 	case isPercent || f == 0:
 		return Percent(f / 100), ""
 	case f < 1:
-		return 0, fmt.Sprintf("%s has no unit: write %s", quote(text), Percent(f))
+		return 0, fmt.Sprintf("%s has no unit: use %s", quote(text), Percent(f))
 	}
-	return 0, fmt.Sprintf("%s has no unit: write %s%%", quote(text), number)
+	return 0, fmt.Sprintf("%s has no unit: use %s%%", quote(text), number)
 }
 
 // parseRatio reads 0.8 or 80%.
@@ -246,11 +246,11 @@ func parseRatio(text string) (Ratio, string) {
 	f, err := strconv.ParseFloat(text, 64)
 	switch {
 	case err != nil || strings.Trim(text, "0123456789.-+eE") != "":
-		return 0, fmt.Sprintf("%s is not a number from 0 to 1: write for example 0.8", quote(text))
+		return 0, fmt.Sprintf("%s is not a number from 0 to 1: use a value such as 0.8", quote(text))
 	case f >= 10 && f <= 100 && isNumber(text):
-		return 0, fmt.Sprintf("%s is more than 1: write %s%%", quote(text), text)
+		return 0, fmt.Sprintf("%s is more than 1: use %s%%", quote(text), text)
 	case f < 0 || f > 1:
-		return 0, fmt.Sprintf("%s is out of range: write 0 to 1", quote(text))
+		return 0, fmt.Sprintf("%s is out of range: use 0 to 1", quote(text))
 	}
 	return Ratio(f + 0), "" // not -0
 }
@@ -296,28 +296,28 @@ func parseAmount(text string) (Amount, string) {
 	}
 	p, problem := parsePercent(text)
 	if problem != "" {
-		return Amount{}, strings.Replace(problem, "write 0% to 100%", "write more than 0%, up to 100%", 1)
+		return Amount{}, strings.Replace(problem, "use 0% to 100%", "use more than 0%, up to 100%", 1)
 	}
 	p = Percent(math.Round(float64(p)*shareUnit) / shareUnit) // as it prints
 	if p == 0 {
-		return Amount{}, fmt.Sprintf("%s is out of range: write more than 0%%, up to 100%%", quote(text))
+		return Amount{}, fmt.Sprintf("%s is out of range: use more than 0%%, up to 100%%", quote(text))
 	}
 	return Amount{Share: p}, ""
 }
 
 func badAmount(text string) string {
 	if number := strings.TrimSuffix(text, "percent"); number != text && isNumber(strings.TrimSpace(number)) {
-		return fmt.Sprintf("%s is neither a number nor a share: write %s%%", quote(text), strings.TrimSpace(number))
+		return fmt.Sprintf("%s is neither a number nor a percentage: use %s%%", quote(text), strings.TrimSpace(number))
 	}
 	if count, per, ok := strings.Cut(text, "/"); ok {
 		if n, err := strconv.ParseInt(strings.TrimRight(count, " req"), 10, 64); err == nil { // nginx writes 10r/s
-			return fmt.Sprintf("%s is not a whole number: write limit: %d and window: %s", quote(text), min(max(n, 1), maxUnits),
+			return fmt.Sprintf("%s is not a whole number: use limit: %d and window: %s", quote(text), min(max(n, 1), maxUnits),
 				windowAdvice(cmp.Or(meantDuration(per), time.Second)))
 		}
 	}
 	problem := badInteger(text)
-	if strings.HasSuffix(problem, "write digits only") {
-		problem += ", or a share such as 5%"
+	if strings.HasSuffix(problem, "use digits only") {
+		problem += ", or a percentage such as 5%"
 	}
 	return problem
 }
@@ -332,10 +332,10 @@ func parseWindow(text string) (Window, string) {
 		return Window{Every: d}, ""
 	}
 	if nearest(text, []string{"never", "forever", "lifetime", "total"}) != "" {
-		return Window{}, quote(text) + " is not a window: write never, with algorithm: quota"
+		return Window{}, quote(text) + " is not a valid window: use never, with algorithm: quota"
 	}
 	if meant := cmp.Or(meantDuration(text), meantDuration(nearest(text, calendar))); meant > 0 {
-		problem = fmt.Sprintf("%s is no window: write %s", quote(text), windowAdvice(meant))
+		problem = fmt.Sprintf("%s is not a valid window: use %s", quote(text), windowAdvice(meant))
 	}
 	return Window{}, problem
 }

@@ -59,7 +59,7 @@ func variableFor(key string) string {
 // AddFlags defines a flag such as --node.name for every key that can be overridden. Help lists only those in shown.
 func AddFlags(flags *pflag.FlagSet, shown ...string) {
 	for key, f := range overridable {
-		flags.String(key, "", "overrides "+variableFor(key)+" and the file")
+		flags.String(key, "", "overrides "+variableFor(key)+" and the configuration file")
 		flag := flags.Lookup(key)
 		flag.Hidden = !slices.Contains(shown, key)
 		if f.typ.Kind() == reflect.Bool {
@@ -140,9 +140,9 @@ func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error)
 		case flags.Changed(key):
 			overrides[key] = override{"--" + key, strings.ReplaceAll(text, "${", "$${")}
 		case mentions(p.root, variable):
-			ignored = append(ignored, variable+" overrides nothing: the file uses it as ${"+variable+"}")
+			ignored = append(ignored, variable+" is not applied as an override: the configuration file references it as ${"+variable+"}")
 		case f.rival != "" && hasItems(p.root, f.rival):
-			ignored = append(ignored, variable+" overrides nothing: the file has "+f.rival)
+			ignored = append(ignored, variable+" is not applied as an override: the configuration file sets "+f.rival)
 		default:
 			overrides[key] = override{variable, "${" + variable + "}"} // so it is trimmed like any other variable
 		}

@@ -8,12 +8,12 @@ import (
 
 // Switch is a feature toggle of the applications behind the gateway. It is on for a request that meets all of its conditions.
 type Switch struct {
-	Name     string   `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"off turns it off for every request; true and false mean on and off"`
-	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"share of clients that have it on; raising it keeps those that already do"`
-	By       string   `yaml:"by" doc:"the dimension that identifies a client; needed for a share. Requests without a value are outside any share below 100%"`
-	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"load at which it turns off, until load has been a tenth lower for 5 seconds"`
-	Routes   []string `yaml:"routes" doc:"route names; empty means every route"`
+	Name     string   `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
+	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"off disables the feature flag for every request; true and false are aliases for on and off"`
+	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"percentage of clients that get the feature; clients that already have it keep it when you increase the value"`
+	By       string   `yaml:"by" doc:"dimension that identifies a client; required with share. Requests without a value get the feature only at 100%"`
+	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"load at which the flag turns off; it turns back on once load stays 10% below this value for 5 seconds"`
+	Routes   []string `yaml:"routes" doc:"names of the routes that this applies to; default: all routes"`
 
 	api bool
 }
@@ -21,7 +21,7 @@ type Switch struct {
 // maxSwitchNames bounds Weir-Switches to half of the 8 KiB that many servers accept.
 const maxSwitchNames = 4 << 10
 
-var switchBody = &body{"switch", `write for example {"name": "new-checkout", "share": "10%", "by": "ip"}`}
+var switchBody = &body{"switch", `use a value such as {"name": "new-checkout", "share": "10%", "by": "ip"}`}
 
 // FromAPI reports whether the switch was set through the API.
 func (s *Switch) FromAPI() bool { return s.api }
@@ -57,7 +57,7 @@ func (k *checker) addSwitch(name string) {
 	d := &decoder{faults: k.faults, verbatim: true}
 	d.value(k.root, reflect.ValueOf(&s).Elem(), nil)
 	if !nameForm.MatchString(s.Name) {
-		k.fault("name", "%s is no name: write up to 128 letters, digits, _ . -", quote(s.Name))
+		k.fault("name", "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(s.Name))
 	}
 	k.checkSwitch(&s, "")
 	if i := slices.IndexFunc(k.c.Switches, func(old Switch) bool { return old.Name == s.Name }); i >= 0 {
@@ -88,7 +88,7 @@ func (k *checker) checkSwitch(s *Switch, path string) {
 	if s.By != "" {
 		k.checkReference(under(path, "by"), "dimension", s.By, &k.known.dimensions)
 	} else if s.Share > 0 && s.Share < 1 {
-		k.fault(under(path, "by"), "is missing: a share needs the dimension that identifies a caller, for example by: ip")
+		k.fault(under(path, "by"), "is missing: a percentage rollout requires a dimension that identifies the client, for example by: ip")
 	}
 	for i, name := range s.Routes {
 		k.checkReference(under(path, fmt.Sprintf("routes[%d]", i)), "route", name, &k.known.routes)
@@ -102,7 +102,7 @@ func (k *checker) checkSwitchesFit(path string) {
 		size += len(k.c.Switches[i].Name)
 	}
 	if size > maxSwitchNames {
-		k.fault(path, "the names of all switches take %d bytes, and Weir-Switches holds %d: delete unused switches, or shorten their names", size, maxSwitchNames)
+		k.fault(path, "feature flag names total %d bytes, but the Weir-Switches header is limited to %d: delete unused flags, or shorten their names", size, maxSwitchNames)
 	}
 }
 

@@ -30,14 +30,14 @@ func TestSwitchFaults(t *testing.T) {
 		many = append(many, fmt.Sprintf("name: s%0127d", i))
 	}
 	for want, texts := range map[string][]string{
-		"by: is missing":        {`{name: b, share: 5%}`},
-		"name: is missing":      {`{state: on}`},
-		"is no name":            {`{name: "a,b"}`},
-		"there is no dimension": {`{name: b, by: user}`},
-		"did you mean shop":     {`{name: b, routes: [shpo]}`},
-		"is not one of on, off": {`{name: b, state: maybe}`},
-		"or never":              {`{name: b, off_above: 0}`},
-		"Weir-Switches holds":   many,
+		"by: is missing":                     {`{name: b, share: 5%}`},
+		"name: is missing":                   {`{state: on}`},
+		"is not a valid name":                {`{name: "a,b"}`},
+		"unknown dimension":                  {`{name: b, by: user}`},
+		"did you mean shop":                  {`{name: b, routes: [shpo]}`},
+		"is not one of on, off":              {`{name: b, state: maybe}`},
+		"or never":                           {`{name: b, off_above: 0}`},
+		"Weir-Switches header is limited to": many,
 	} {
 		if _, err := mustParse(t, oneSwitch).WithSwitches(bodies(texts...)); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: %v, want %q", texts[0], err, want)

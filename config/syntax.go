@@ -29,7 +29,7 @@ func readTree(data []byte, faults *faultList) *yaml.Node {
 // plainText returns a file as UTF-8 with LF line ends. It reports false if the file is damaged or exceeds a limit.
 func plainText(data []byte, faults *faultList) ([]byte, bool) {
 	if len(data) > maxFile {
-		faults.add(start, "", "the file has %s: at most %s are read", Size(len(data)), Size(maxFile))
+		faults.add(start, "", "the file is %s, but the limit is %s", Size(len(data)), Size(maxFile))
 		return nil, false
 	}
 	data, err := textfile.Decode(data)
@@ -70,7 +70,7 @@ func parseTree(data []byte, faults *faultList) *yaml.Node {
 	second, err := decodeNext(dec)
 	switch {
 	case err == nil:
-		faults.add(placeOf(second), "", "a second document starts here: one %s: remove the line ---", faults.one())
+		faults.add(placeOf(second), "", "a second document starts here, but the %s: remove the --- line", faults.one())
 		return nil
 	case !errors.Is(err, io.EOF):
 		addSyntax(data, err, faults)
@@ -153,20 +153,20 @@ var (
 
 // plain says in an operator's words what the library says in a parser's.
 var plain = []struct{ says, means string }{
-	{"mapping values are not allowed", "a second \": \" on this line, or a line that is indented too far: put quotes around a value that holds \": \""},
-	{"cannot start any token", "a value that starts with @, `, % or a tab: put it in quotes"},
+	{"mapping values are not allowed", "this line has a second \": \" or is indented too far: quote any value that contains \": \""},
+	{"cannot start any token", "an unquoted value cannot start with @, `, % or a tab: put it in quotes"},
 	{"expected ',' or '}'", "the { that opens here is not closed, or a comma is missing; a value with ${…} inside { } needs quotes"},
 	{"expected ',' or ']'", "the [ that opens here is not closed, or a comma is missing; a value with ${…} inside [ ] needs quotes"},
-	{"expected '-' indicator", "this line is indented differently from the list it stands in: every item starts with - in the same column"},
-	{"expected key", "this line is indented differently from the keys it stands among, or something follows a closed quote"},
+	{"expected '-' indicator", "this line is indented differently from the rest of the list: start every item with - in the same column"},
+	{"expected key", "this line is indented differently from the surrounding keys, or has text after a closing quote"},
 	{"expected node content", "a value is missing here, or a { or [ before it is not closed"},
-	{"could not find expected ':'", "a key without a value: write key: value"},
+	{"could not find expected ':'", "this key has no value: use key: value"},
 	{"unexpected end of stream", "the quote that opens here is not closed"},
-	{"unknown escape character", "an unknown \\ sequence in double quotes: use single quotes, or write \\\\"},
-	{"invalid Unicode character escape", "YAML has no surrogate pairs: write the character itself, or one escape such as \\U0001F600"},
-	{"expected alphabetic or numeric", "a value that starts with * or &: put it in quotes"},
-	{"found a tab character", "a tab in the indentation: use spaces"},
-	{"exceeded max depth", "brackets or indentations are nested more than 10000 deep, which is the limit"},
+	{"unknown escape character", "unknown escape sequence in double quotes: use single quotes, or use \\\\"},
+	{"invalid Unicode character escape", "YAML does not support surrogate pairs: use the character itself, or one escape such as \\U0001F600"},
+	{"expected alphabetic or numeric", "an unquoted value cannot start with * or &: put it in quotes"},
+	{"found a tab character", "tabs are not allowed in indentation: use spaces"},
+	{"exceeded max depth", "brackets or indentation exceed the nesting limit of 10000"},
 }
 
 // addSyntax records an error of the YAML library with the place it means.
@@ -176,12 +176,12 @@ func addSyntax(data []byte, err error, faults *faultList) {
 	}
 	m := lineOf.FindStringSubmatch(err.Error())
 	if m == nil {
-		faults.add(start, "", "the text is not YAML: %v", err)
+		faults.add(start, "", "invalid YAML: %v", err)
 		return
 	}
 	said := m[2]
 	if a := anchorOf.FindStringSubmatch(said); a != nil {
-		faults.add(find(data, "*"+a[1]), "", "the alias *%s has no anchor above it: write &%s before the value it stands for", a[1], a[1])
+		faults.add(find(data, "*"+a[1]), "", "the alias *%s has no anchor above it: add &%s before the value it refers to", a[1], a[1])
 		return
 	}
 	line, _ := strconv.Atoi(m[1])
@@ -198,7 +198,7 @@ func addSyntax(data []byte, err error, faults *faultList) {
 			break
 		}
 	}
-	faults.add(lineStart(data, line), "", "the text is not YAML: %s", said)
+	faults.add(lineStart(data, line), "", "invalid YAML: %s", said)
 }
 
 // pasted is what comes along when a text is copied from a web page or a program. The group is the culprit.
@@ -206,9 +206,9 @@ var pasted = []struct {
 	pattern *regexp.Regexp
 	problem string
 }{
-	{regexp.MustCompile("(?m)^(```)"), "a Markdown fence: remove the lines that start with ```"},
-	{regexp.MustCompile(`(?m)^[ -]*(?:\w+:)?(\x{a0})`), "a no-break space (U+00A0): replace it with a plain space"},
-	{regexp.MustCompile(`\A[\s{]*(//)`), "a // comment, which neither JSON nor YAML has: remove it"},
+	{regexp.MustCompile("(?m)^(```)"), "found a Markdown fence: remove the lines that start with ```"},
+	{regexp.MustCompile(`(?m)^[ -]*(?:\w+:)?(\x{a0})`), "found a no-break space (U+00A0): replace it with a plain space"},
+	{regexp.MustCompile(`\A[\s{]*(//)`), "// comments are not allowed in JSON or YAML: remove the comment"},
 }
 
 // addPasted records the first such leftover in a text that could not be read, and reports whether there was one.
@@ -229,7 +229,7 @@ func addTabs(data []byte, faults *faultList) bool {
 	for i, text := range bytes.Split(data, []byte("\n")) {
 		indent := len(text) - len(bytes.TrimLeft(text, " \t"))
 		if tab := bytes.IndexByte(text[:indent], '\t'); tab >= 0 && indent < len(text) && text[indent] != '#' {
-			faults.add(place{i + 1, tab + 1}, "", "a tab in the indentation: use spaces")
+			faults.add(place{i + 1, tab + 1}, "", "tabs are not allowed in indentation: use spaces")
 			found = true
 		}
 	}

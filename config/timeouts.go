@@ -115,7 +115,7 @@ func (c *Config) warnOfTimeouts(warn func(path, format string, args ...any)) {
 			_, wait := c.Queue(p)
 			triesAgain := slices.Contains(p.Retry.On, "timeout") || r.Fallback.Pool != ""
 			if limit != 0 && limit+wait < r.Timeout && !triesAgain {
-				warn(path, "requests end after %s, the timeout.%s of pool %s: raise that, or leave it out", formatDuration(limit), key, p.Name)
+				warn(path, "requests time out after %s because of timeout.%s in pool %s: increase or remove that timeout", formatDuration(limit), key, p.Name)
 				break
 			}
 		}

@@ -41,8 +41,8 @@ func TestDefaultsFollowLongerTimeouts(t *testing.T) {
 
 	// What the file gives stays.
 	f(", timeout: {response_header: 30s, idle: 60s}", slow, "head 30s, idle 1m0s, routes 5m0s",
-		"after 30s, the timeout.response_header of pool a")
-	f(", timeout: {total: 1m}", slow, "head 5m0s, idle 5m0s, routes 5m0s", "timeout.total of pool a")
+		"after 30s because of timeout.response_header in pool a")
+	f(", timeout: {total: 1m}", slow, "head 5m0s, idle 5m0s, routes 5m0s", "timeout.total in pool a")
 	f(", timeout: {response_header: 1m}, retry: {on: [timeout]}", slow, "head 1m0s, idle 5m0s, routes 5m0s", "")
 
 	// The route's default follows the pool, unless another route accounts for the pool's timeout.

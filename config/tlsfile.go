@@ -43,7 +43,7 @@ func (f TLSFile) Reread() (TLSFile, error) {
 		return f, err
 	}
 	if f.served && len(pair.Leaf.DNSNames)+len(pair.Leaf.IPAddresses) == 0 {
-		return f, fmt.Errorf("the certificate %s has no subject alternative names, and clients ignore the common name: issue it again with DNS names", cert.Name)
+		return f, fmt.Errorf("the certificate %s has no subject alternative names, and clients ignore the common name: reissue it with DNS names", cert.Name)
 	}
 	f.Content = pemfile.Content{Bundle: bundle, Pair: pair}
 	return f, nil
@@ -75,9 +75,9 @@ func (k *checker) checkPair(certPath, cert, keyPath, key string) {
 	switch {
 	case cert == "" && key == "":
 	case cert == "":
-		k.fault(certPath, "is missing: a key needs its certificate")
+		k.fault(certPath, "is missing: a key requires a matching certificate")
 	case key == "":
-		k.fault(keyPath, "is missing: a certificate needs its key")
+		k.fault(keyPath, "is missing: a certificate requires a matching key")
 	default:
 		k.checkPairFiles(TLSFile{Key: certPath, Source: pemfile.Source{Cert: cert, Key: key}}, keyPath)
 	}

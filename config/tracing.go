@@ -7,21 +7,21 @@ import (
 // Tracing exports spans.
 type Tracing struct {
 	OTLP       string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
-	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"auto means grpc for port 4317, and http otherwise"`
-	Sample     Percent            `yaml:"sample" default:"1%" doc:"share of requests traced, unless their traceparent decides"`
-	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"whether a request's traceparent decides on sampling: always, only from trusted_proxies, or never"`
+	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"OTLP transport; auto uses grpc for port 4317 and http otherwise"`
+	Sample     Percent            `yaml:"sample" default:"1%" doc:"percentage of requests to trace when traceparent does not determine sampling"`
+	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"when to honor the sampling decision in a request's traceparent: always, only from trusted_proxies, or never"`
 	Errors     bool               `yaml:"errors" doc:"true also traces every request that ends in a server error"`
 	Service    string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
-	Resource   []TracingAttribute `yaml:"resource" doc:"more attributes that describe this gateway"`
-	Headers    []TracingHeader    `yaml:"headers" doc:"sent to the collector"`
-	Gzip       bool               `yaml:"gzip" doc:"true compresses the spans, which saves traffic and costs CPU"`
-	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"how long one call to the collector may take"`
-	CA         string             `yaml:"ca" doc:"PEM file to verify the collector's certificate with; default: those of the system"`
-	Cert       string             `yaml:"cert" doc:"PEM file; with key: the client certificate for the collector"`
-	Key        string             `yaml:"key" doc:"PEM file"`
-	ServerName string             `yaml:"server_name" sparse:"hash" doc:"the name to send and to verify in the collector's certificate; default: the host that is dialed"`
+	Resource   []TracingAttribute `yaml:"resource" doc:"additional resource attributes that describe this gateway"`
+	Headers    []TracingHeader    `yaml:"headers" doc:"headers sent to the collector"`
+	Gzip       bool               `yaml:"gzip" doc:"if true, spans are compressed, which saves bandwidth but uses more CPU"`
+	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"timeout for each call to the collector"`
+	CA         string             `yaml:"ca" doc:"CA certificates (PEM file) used to verify the collector's certificate; default: the system roots"`
+	Cert       string             `yaml:"cert" doc:"client certificate for the collector (PEM file); requires key"`
+	Key        string             `yaml:"key" doc:"private key for cert (PEM file)"`
+	ServerName string             `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the collector's certificate; default: the host being dialed"`
 
-	Environment bool `yaml:"environment" sparse:"hash" doc:"true reads OpenTelemetry's OTEL_* variables, for the keys that the file does not give"`
+	Environment bool `yaml:"environment" sparse:"hash" doc:"if true, OpenTelemetry's OTEL_* environment variables supply any keys that the configuration file does not set"`
 }
 
 // ExactOTLPPath reports whether even an empty path in the collector's URL is meant as it is. That is so in
@@ -30,14 +30,14 @@ func (c *Config) ExactOTLPPath() bool { return c.source != nil && c.source.otel.
 
 // TracingAttribute is a resource attribute of spans.
 type TracingAttribute struct {
-	Name  string `yaml:"name" required:"true" doc:"such as deployment.environment.name"`
-	Value string `yaml:"value" required:"true" doc:"its value"`
+	Name  string `yaml:"name" required:"true" doc:"attribute name, such as deployment.environment.name"`
+	Value string `yaml:"value" required:"true" doc:"attribute value"`
 }
 
 // TracingHeader is a header field for the collector, or for another HTTP receiver.
 type TracingHeader struct {
 	Name  string `yaml:"name" required:"true" doc:"header name"`
-	Value Secret `yaml:"value" required:"true" doc:"its value, ${VAR} or file:/path"`
+	Value Secret `yaml:"value" required:"true" doc:"header value: a literal, ${VAR} or file:/path"`
 }
 
 // GRPC reports whether the collector is called by gRPC.
@@ -50,13 +50,13 @@ func (t *Tracing) GRPC() bool {
 func (t *Tracing) urlProblem() string {
 	switch u, err := url.Parse(t.OTLP); {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "":
-		return "is not a collector's URL: write http://HOST:4318, or http://HOST:4317 for gRPC; https:// adds TLS"
+		return "is not a valid collector URL: use http://HOST:4318, or http://HOST:4317 for gRPC; https:// adds TLS"
 	case u.User != nil || u.RawQuery != "":
-		return "the URL has a user or a query: move credentials to telemetry.tracing.headers"
+		return "the URL contains a username or query string: move credentials to telemetry.tracing.headers"
 	case t.GRPC() && len(u.Path) > 1:
-		return "a gRPC collector's URL has no path: remove it, or write protocol: http"
+		return "a gRPC collector URL cannot have a path: remove it, or set protocol: http"
 	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
-		return "an http:// URL does not use ca or cert: write https://"
+		return "an http:// URL does not use ca or cert: use https://"
 	case u.Scheme == "http":
 		return plainURLProblem("", "", t.ServerName)
 	}

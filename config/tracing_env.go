@@ -94,9 +94,9 @@ func (e otelEnvironment) readProtocol() {
 		e.t.Protocol = "http"
 	case "http/json":
 		e.t.Protocol = "http"
-		e.warn(variable, "asks for http/json, but spans are sent as http/protobuf")
+		e.warn(variable, "specifies http/json, but spans are sent as http/protobuf")
 	default:
-		e.warn(variable, "is ignored: write grpc or http/protobuf")
+		e.warn(variable, "is ignored: use grpc or http/protobuf")
 	}
 }
 
@@ -140,14 +140,14 @@ func (e otelEnvironment) readTransport() {
 	if variable, value := e.option("COMPRESSION"); value != "" && e.open("gzip") {
 		e.t.Gzip = strings.EqualFold(value, "gzip")
 		if !e.t.Gzip && !strings.EqualFold(value, "none") {
-			e.warn(variable, "is ignored: write gzip or none")
+			e.warn(variable, "is ignored: use gzip or none")
 		}
 	}
 	if variable, value := e.option("TIMEOUT"); value != "" && e.open("timeout") {
 		const shortest, longest = 100 * time.Millisecond, 5 * time.Minute // the range of the key
 		switch ms, err := strconv.ParseUint(value, 10, 31); {
 		case err != nil:
-			e.warn(variable, "is ignored: write milliseconds, such as 10000")
+			e.warn(variable, "is ignored: use milliseconds, such as 10000")
 		case ms == 0: // unlimited
 			e.t.Timeout = longest
 		default:
@@ -176,7 +176,7 @@ func (e otelEnvironment) pairs(variable string) (pairs []TracingAttribute) {
 		name = strings.TrimSpace(name)
 		value, err := url.PathUnescape(strings.TrimSpace(escaped))
 		if !found || name == "" || err != nil {
-			e.warn(variable, fmt.Sprintf("is ignored: write item %d as name=value, with percent-encoding in the value", i+1))
+			e.warn(variable, fmt.Sprintf("is ignored: format item %d as name=value, with percent-encoding in the value", i+1))
 			return nil
 		}
 		pairs = append(pairs, TracingAttribute{Name: name, Value: value})
@@ -190,7 +190,7 @@ func (e otelEnvironment) readHeaders() {
 		sameName := func(h TracingHeader) bool { return strings.EqualFold(h.Name, pair.Name) }
 		switch {
 		case !isToken(pair.Name) || !httpguts.ValidHeaderFieldValue(pair.Value):
-			e.warn(variable, "has an item that is no header field, and is ignored")
+			e.warn(variable, "contains an item that is not a valid header, so that item is ignored")
 		case !slices.ContainsFunc(e.t.Headers, sameName):
 			e.t.Headers = append(e.t.Headers, TracingHeader{Name: pair.Name, Value: Secret(pair.Value)})
 		}
@@ -227,11 +227,11 @@ func (e otelEnvironment) readSampler() {
 		if err == nil && ratio >= 0 && ratio <= 1 {
 			share = ratio
 		} else {
-			e.warn(variable+"_ARG", "is ignored: write a number from 0 to 1")
+			e.warn(variable+"_ARG", "is ignored: use a number from 0 to 1")
 		}
 	default:
 		parentBased = true
-		e.warn(variable, "is ignored: write always_on, always_off or traceidratio, with or without parentbased_ before it")
+		e.warn(variable, "is ignored: use always_on, always_off or traceidratio, with or without the parentbased_ prefix")
 	}
 	if e.open("sample") {
 		e.t.Sample = Percent(share)

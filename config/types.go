@@ -13,37 +13,37 @@ import (
 // Config is one whole configuration, defaulted and validated. It is immutable once loaded.
 type Config struct {
 	Node            Node          `yaml:"node" doc:"this gateway's identity and local resources"`
-	Admin           Admin         `yaml:"admin" opens:"the admin API needs no token" empty:"warn" doc:"API, metrics, health"`
+	Admin           Admin         `yaml:"admin" opens:"the admin API needs no token" empty:"warn" doc:"admin API, metrics and health checks"`
 	Listeners       []Listener    `yaml:"listeners" doc:"addresses that accept requests"`
-	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default none"`
+	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default: none"`
 	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with tls: true"`
 	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
-	JWT             JWT           `yaml:"jwt" doc:"token verification for jwt: dimensions, which need secret, jwks_file or jwks_url; a bad token gets 401"`
-	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"token issuers, and the limit on failures, for routes with auth"`
-	Pools           []Pool        `yaml:"pools" doc:"sets of endpoints that answer requests"`
-	Routes          []Route       `yaml:"routes" doc:"which request goes where; the first match in file order wins"`
-	Policies        []Policy      `yaml:"policies" doc:"limits"`
-	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, which listeners with decide: rls serve"`
-	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"what customers may use, and what that costs"`
-	Customers       []Customer    `yaml:"customers" sparse:"view" opens:"a suspended customer that it should list passes as an unknown one" empty:"warn" doc:"customers and their API keys, besides those made through the API"`
+	JWT             JWT           `yaml:"jwt" doc:"JWT verification for jwt: dimensions; requires secret, jwks_file or jwks_url. An invalid token gets 401"`
+	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"JWT issuers and the limit on failed attempts, for routes with auth"`
+	Pools           []Pool        `yaml:"pools" doc:"groups of endpoints that serve requests"`
+	Routes          []Route       `yaml:"routes" doc:"routing rules; the first match in file order wins"`
+	Policies        []Policy      `yaml:"policies" doc:"rate limits, quotas and concurrency limits"`
+	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with decide: rls"`
+	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`
+	Customers       []Customer    `yaml:"customers" sparse:"view" opens:"suspended customers are treated as unknown customers" empty:"warn" doc:"customers and their API keys, in addition to those created through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
-	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth per flow"`
-	Switches        []Switch      `yaml:"switches" doc:"feature flags of your applications; endpoints get those that are on in Weir-Switches"`
+	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth limits per flow"`
+	Switches        []Switch      `yaml:"switches" doc:"feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header"`
 	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
 	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
-	Cluster         Cluster       `yaml:"cluster" doc:"shares the limits of scope: cluster among gateways"`
-	Control         Control       `yaml:"control" doc:"where changes made through the API are kept; default: control.db in data_dir, for this gateway alone"`
-	Usage           Usage         `yaml:"usage" doc:"the usage store: what each customer has used"`
-	Analytics       Analytics     `yaml:"analytics" doc:"anomalies and forecasts, learned from the usage counts"`
-	Prices          []Price       `yaml:"prices" doc:"what usage costs, for weir invoice; for each measure and policy, the first match in file order wins"`
-	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"the text and the due date of invoices"`
+	Cluster         Cluster       `yaml:"cluster" doc:"lets gateways share limits that have scope: cluster"`
+	Control         Control       `yaml:"control" doc:"the control store, which saves changes made through the API; default: control.db in data_dir, for this gateway only"`
+	Usage           Usage         `yaml:"usage" doc:"the usage store, which records each customer's usage"`
+	Analytics       Analytics     `yaml:"analytics" doc:"anomaly detection and forecasts based on recorded usage"`
+	Prices          []Price       `yaml:"prices" doc:"usage prices for weir invoice; for each measure and policy, the first match in file order wins"`
+	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"invoice text and due date"`
 	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
-	Events          Events        `yaml:"events" doc:"sends what happens to Kafka and webhooks, as CloudEvents"`
-	Alerts          Alerts        `yaml:"alerts" doc:"tells you when trouble begins and ends"`
+	Events          Events        `yaml:"events" doc:"sends events to Kafka and webhooks in the CloudEvents format"`
+	Alerts          Alerts        `yaml:"alerts" doc:"notifies you when problems start and when they are resolved"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
-	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long SIGTERM waits for requests in flight"`
-	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while it is unready, so that load balancers can take it out. shutdown_timeout begins afterwards. auto: 5s in a Kubernetes pod, else 0s"`
+	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long to wait for in-flight requests after SIGTERM"`
+	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while reporting not ready, so that load balancers can remove it. shutdown_timeout starts after this delay. auto is 5s in a Kubernetes pod and 0s elsewhere"`
 
 	Drains map[string]map[string]bool // set through the API: by pool, then by endpoint name or address
 
@@ -53,152 +53,152 @@ type Config struct {
 
 // Node is this gateway's identity and local resources.
 type Node struct {
-	Name    string `yaml:"name" doc:"default: the host name"`
-	Zone    string `yaml:"zone" doc:"endpoints in this zone are preferred: lower latency, but less even load"`
+	Name    string `yaml:"name" doc:"name of this gateway; default: the host name"`
+	Zone    string `yaml:"zone" doc:"this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly"`
 	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
-	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the counts in the database of usage.postgres, or else of control.postgres, so that they survive the loss of every disk. Needs a restart"`
+	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the counts in the usage.postgres database (or control.postgres if that is not set), so that they survive the loss of every disk. Changing it requires a restart"`
 
-	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies that are read or changed; when it is full, further ones get 503. Bodies that are still arriving take half at most"`
+	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when it is full, additional requests get 503. Bodies that are still arriving can use at most half"`
 
-	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override takes a quarter at most. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
+	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override can use at most a quarter. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
 }
 
 // Admin is the operator's listener.
 type Admin struct {
-	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"serves the API, /metrics, /livez and /readyz. Off loopback it needs tokens, plus either cert and key or insecure"`
-	Tokens   []Token `yaml:"tokens" opens:"the admin API needs no token" empty:"warn if written" doc:"bearer tokens; none needed on loopback"`
-	Cert     string  `yaml:"cert" doc:"PEM file; with key: the admin address speaks TLS"`
-	Key      string  `yaml:"key" doc:"PEM file"`
-	Insecure bool    `yaml:"insecure" doc:"true allows tokens in clear text off loopback"`
+	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"address for the admin API, /metrics, /livez and /readyz. A non-loopback address requires tokens, plus either cert and key or insecure"`
+	Tokens   []Token `yaml:"tokens" opens:"the admin API needs no token" empty:"warn if written" doc:"bearer tokens for the admin API; optional on a loopback address"`
+	Cert     string  `yaml:"cert" doc:"certificate (PEM file) that enables TLS on the admin address; requires key"`
+	Key      string  `yaml:"key" doc:"private key for cert (PEM file)"`
+	Insecure bool    `yaml:"insecure" doc:"if true, tokens can be sent in plaintext to a non-loopback address"`
 
-	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the last hour's traffic, on which the API tries other limits"`
+	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the traffic recording, which lets you test other limits against the last hour of traffic"`
 
-	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"open at once, and at most two thirds of the limit on open files. Beyond that the longest idle one is closed, so probes and scrapes get through"`
+	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"maximum open connections, capped at two thirds of the open file limit. Beyond that, the longest-idle connection is closed so that probes and scrapes get through"`
 
-	ProbeAddress string `yaml:"probe_address" sparse:"hash" doc:"a second address that serves only /livez, /readyz and /metrics, without a token or TLS; default none"`
+	ProbeAddress string `yaml:"probe_address" sparse:"hash" doc:"a second address that serves only /livez, /readyz and /metrics, without a token or TLS; default: none"`
 }
 
 // Token lets its bearer use the admin API.
 type Token struct {
-	Name  string `yaml:"name" required:"true" doc:"unique; shown in the audit log"`
-	Token Secret `yaml:"token" required:"true" doc:"at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"metrics can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also spend through POST /api/v1/check; admin can make changes"`
+	Name  string `yaml:"name" required:"true" doc:"unique name, shown in the audit log"`
+	Token Secret `yaml:"token" required:"true" doc:"token value, at least 16 characters: ${VAR} or file:/path"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"metrics can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also call POST /api/v1/check; admin can make changes"`
 }
 
 // Listener is an address that takes requests.
 type Listener struct {
-	Name          string         `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	Address       string         `yaml:"address" required:"true" doc:"host:port, [::1]:port or :port"`
-	TLS           bool           `yaml:"tls" opens:"clients need no certificate here" doc:"true: certificates from tls: by SNI"`
-	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"what serves HTTP/1; auto is native on Linux, and fasthttp elsewhere"`
-	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2: by ALPN over TLS, by prior knowledge in clear text"`
-	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3, on the same address by UDP, and announce it in Alt-Svc; needs tls"`
-	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port that Alt-Svc sends clients to. auto: the port that the connection came to"`
+	Name          string         `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
+	Address       string         `yaml:"address" required:"true" doc:"address to listen on: host:port, [::1]:port or :port"`
+	TLS           bool           `yaml:"tls" opens:"clients need no certificate here" doc:"if true, the listener serves TLS, selecting a certificate from the top-level tls section by SNI"`
+	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"HTTP/1 server implementation; auto is native on Linux and fasthttp elsewhere"`
+	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2, using ALPN over TLS or prior knowledge over plaintext"`
+	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3 over UDP on the same address, and advertise it in Alt-Svc; requires tls"`
+	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port advertised in Alt-Svc; auto uses the port that the connection arrived on"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
 	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 
-	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"the listener decides for others instead of proxying. nginx, ingress-nginx, traefik, caddy: that proxy's forward auth. rls: Envoy's rate limit service. check: POST /api/v1/check"`
+	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. nginx, ingress-nginx, traefik and caddy serve that proxy's forward auth; rls serves Envoy's rate limit service; check serves POST /api/v1/check"`
 
-	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"with forward auth. true: a CORS preflight needs a credential like any request, for a proxy that answers preflights itself"`
+	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"if true, forward auth requires a credential for CORS preflights too. Use it when the proxy handles preflights itself"`
 
-	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges, or file:PATH for a file of them; all others get 403"`
-	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges that get 403, even if allow has them; file:PATH names a file of them"`
+	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
+	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over allow"`
 }
 
 // ListenerLimits bounds a listener's connections and requests.
 type ListenerLimits struct {
-	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"open at once; more are closed at accept"`
-	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"open at once per address (IPv6: per prefix)"`
-	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"bits of an IPv6 address that count as one client"`
+	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"maximum open connections; additional connections are closed immediately"`
+	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"maximum open connections per client address (per prefix for IPv6)"`
+	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"IPv6 prefix length that identifies one client"`
 	HeaderBytes      Size     `yaml:"header_bytes" default:"16KiB" min:"1KiB" max:"1MiB" doc:"maximum size of the request line and headers; larger requests get 431"`
-	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of header fields; requests with more get 431"`
-	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"from the first byte of a request (or of a handshake) to the end of its header"`
+	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of headers; requests with more get 431"`
+	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"maximum time from the first byte of a request or handshake to the end of the request headers"`
 	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests"`
-	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 is unlimited"`
-	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"bytes per second that a client must send or read on average; 0 is no minimum"`
-	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto: twice body_timeout, or 5s if that is auto and the rate is over 1KiB"`
-	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"longest silence of a client while it sends or reads a body. auto: 60s, in some cases longer (docs/proxying.md)"`
-	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"concurrent HTTP/2 or HTTP/3 requests per connection; further ones wait, or are refused and can be retried"`
-	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"burst of HTTP/2 requests that a client may cancel before its connection is closed. It refills by a tenth per second, and by one per answered request"`
-	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"burst of HTTP/2 control frames (pings, settings, resets) that a client may send before its connection is closed. It refills by half per second"`
+	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit"`
+	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
+	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`
+	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"how long a client can stall while sending or reading a body. auto is 60s, or longer in some cases (docs/proxying.md)"`
+	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"maximum concurrent HTTP/2 or HTTP/3 requests per connection; additional requests wait, or are refused and can be retried"`
+	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"burst of HTTP/2 requests that a client may cancel before its connection is closed. The allowance refills by 10% per second, plus one for each response"`
+	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"burst of HTTP/2 control frames (pings, settings, resets) that a client may send before its connection is closed. The allowance refills by 50% per second"`
 }
 
 // TLS configures the listeners that have tls: true.
 type TLS struct {
-	MinVersion   string        `yaml:"min_version" default:"1.2" enum:"1.2,1.3" doc:"lowest TLS version"`
-	Certificates []Certificate `yaml:"certificates" doc:"names come from the certificate; changed files are picked up"`
-	ACME         ACME          `yaml:"acme" doc:"certificates from an ACME authority, such as Let's Encrypt"`
+	MinVersion   string        `yaml:"min_version" default:"1.2" enum:"1.2,1.3" doc:"minimum TLS version"`
+	Certificates []Certificate `yaml:"certificates" doc:"server certificates. Host names are read from each certificate, and files are reloaded when they change"`
+	ACME         ACME          `yaml:"acme" doc:"automatic certificates from an ACME CA, such as Let's Encrypt"`
 	ClientAuth   ClientAuth    `yaml:"client_auth" opens:"clients need no certificate" empty:"warn if written" doc:"client certificates (mTLS)"`
 }
 
 // Certificate is a pair of PEM files.
 type Certificate struct {
-	Cert string `yaml:"cert" required:"true" doc:"PEM file: certificate and chain"`
-	Key  string `yaml:"key" required:"true" doc:"PEM file: private key"`
+	Cert string `yaml:"cert" required:"true" doc:"certificate and its chain (PEM file)"`
+	Key  string `yaml:"key" required:"true" doc:"private key (PEM file)"`
 }
 
 // ClientAuth configures client certificates.
 type ClientAuth struct {
 	Mode string `yaml:"mode" default:"none" enum:"none,request,require" opens:"clients need no certificate" doc:"request: verify a certificate if the client sends one; require: also refuse clients without one"`
-	CA   string `yaml:"ca" doc:"PEM file of roots that sign client certificates"`
+	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates"`
 }
 
 // Dimension is a named property of a request.
 type Dimension struct {
-	Name    string `yaml:"name" required:"true" doc:"unique; small letters, digits, _"`
+	Name    string `yaml:"name" required:"true" doc:"unique name; may contain lowercase letters, digits and underscores"`
 	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
-	Default string `yaml:"default" doc:"value when the request has none; without it the dimension is absent"`
-	Secret  bool   `yaml:"secret" doc:"true: every output shows a hash of the value, also the usage store. Outside the usage store, so it does for a dimension that looks like a credential"`
-	Public  bool   `yaml:"public" sparse:"view" doc:"true: the value is shown, although the dimension or its source looks like a credential"`
-	Trusted bool   `yaml:"trusted" sparse:"view" opens:"any client can set the dimension" doc:"true: only requests from trusted_proxies have a value. Those proxies must replace what their clients send"`
+	Default string `yaml:"default" doc:"value to use when the request has none; without a default, the dimension is absent"`
+	Secret  bool   `yaml:"secret" doc:"if true, the value is hashed in all output, including the usage store. Dimensions that look like credentials are hashed by default everywhere except in the usage store"`
+	Public  bool   `yaml:"public" sparse:"view" doc:"if true, the value is shown even if the dimension or its source looks like a credential"`
+	Trusted bool   `yaml:"trusted" sparse:"view" opens:"any client can set the dimension" doc:"if true, the value is accepted only from trusted_proxies. Those proxies must overwrite any value that clients send"`
 
-	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"up to 10,000 values that the dimension may have; any other becomes default"`
+	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"allowed values, up to 10,000; any other value is replaced with the default"`
 }
 
 // JWT configures token verification. Keys may come from several sources at once.
 type JWT struct {
-	Header   string   `yaml:"header" default:"authorization" doc:"header field that carries the token, with or without Bearer before it"`
-	JWKSFile string   `yaml:"jwks_file" doc:"file of public keys, a JSON Web Key Set"`
-	JWKSURL  string   `yaml:"jwks_url" doc:"URL of public keys: https, or http on loopback"`
-	Refresh  Duration `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; shorter drops a revoked key sooner, but fetches more often"`
-	Secret   Secret   `yaml:"secret" untrimmed:"true" doc:"shared key of HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
-	Issuer   string   `yaml:"issuer" opens:"tokens of any issuer are accepted" empty:"warn if written" doc:"iss that a token must have; default: any"`
-	Audience string   `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"aud that a token must have, or its client_id if it has no aud; default: any"`
+	Header   string   `yaml:"header" default:"authorization" doc:"header that carries the token, with or without the Bearer prefix"`
+	JWKSFile string   `yaml:"jwks_file" doc:"JSON Web Key Set file that contains the public keys"`
+	JWKSURL  string   `yaml:"jwks_url" doc:"URL of the JSON Web Key Set; must use https, or http on loopback"`
+	Refresh  Duration `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
+	Secret   Secret   `yaml:"secret" untrimmed:"true" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
+	Issuer   string   `yaml:"issuer" opens:"tokens from any issuer are accepted" empty:"warn if written" doc:"required value of the iss claim; default: any"`
+	Audience string   `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud; default: any"`
 
 	// Headers is a pointer, so that JWT stays comparable.
-	Headers *[]OutboundHeader `yaml:"headers" sparse:"hash" doc:"sent with every request to jwks_url; at most 32"`
+	Headers *[]OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request to jwks_url; at most 32"`
 
-	TokenFile string `yaml:"token_file" sparse:"view" doc:"file with a bearer token for jwks_url; it is read for each request"`
+	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for jwks_url; it is read for each request"`
 
-	CA         string `yaml:"ca" sparse:"hash" doc:"PEM file to verify jwks_url with; default: the system's roots"`
-	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for jwks_url"`
-	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
-	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
+	CA         string `yaml:"ca" sparse:"hash" doc:"CA certificates (PEM file) used to verify jwks_url; default: the system roots"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for jwks_url (PEM file); requires key"`
+	Key        string `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 }
 
 // Headers selects the response headers that describe limits.
 type Headers struct {
-	RateLimit string `yaml:"ratelimit" default:"draft10" enum:"draft10,off" doc:"RateLimit and RateLimit-Policy of draft-ietf-httpapi-ratelimit-headers-10"`
-	Legacy    bool   `yaml:"legacy" doc:"X-RateLimit-Limit, -Remaining and -Reset as well"`
-	Reason    bool   `yaml:"reason" default:"true" doc:"Weir-Reason on refusals"`
+	RateLimit string `yaml:"ratelimit" default:"draft10" enum:"draft10,off" doc:"sends the RateLimit and RateLimit-Policy headers defined in draft-ietf-httpapi-ratelimit-headers-10"`
+	Legacy    bool   `yaml:"legacy" doc:"also sends X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset"`
+	Reason    bool   `yaml:"reason" default:"true" doc:"sends the Weir-Reason header when a request is rejected"`
 }
 
 // Telemetry configures logs and traces.
 type Telemetry struct {
-	AccessLog AccessLog `yaml:"access_log" doc:"a line per request"`
+	AccessLog AccessLog `yaml:"access_log" doc:"logs one line per request"`
 	Influx    Influx    `yaml:"influx" doc:"pushes metrics to InfluxDB, VictoriaMetrics or Telegraf"`
 	Log       Log       `yaml:"log" doc:"the gateway's own log, on stderr"`
-	Tracing   Tracing   `yaml:"tracing" doc:"export of spans (trace context is passed on in any case)"`
+	Tracing   Tracing   `yaml:"tracing" doc:"exports spans; trace context is propagated even when export is off"`
 }
 
 // AccessLog is the log of requests.
 type AccessLog struct {
-	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file's path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
-	Format string  `yaml:"format" default:"json" enum:"json" doc:"one JSON object a line"`
-	Sample Percent `yaml:"sample" default:"100%" doc:"share of requests logged; refusals and 5xx are always logged"`
+	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
+	Format string  `yaml:"format" default:"json" enum:"json" doc:"log format; json writes one object per line"`
+	Sample Percent `yaml:"sample" default:"100%" doc:"percentage of requests that are logged; refusals and 5xx are always logged"`
 }
 
 // Log is the log of the gateway itself.
@@ -210,30 +210,30 @@ type Log struct {
 // Cluster is the fleet that this gateway belongs to.
 type Cluster struct {
 	Enabled   bool     `yaml:"enabled" doc:"true makes all gateways share each policy with scope: cluster"`
-	Name      string   `yaml:"name" default:"weir" doc:"must be the same on all gateways; others are refused. Needs a restart"`
-	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port for the other gateways, TCP and UDP. Off loopback a key is required. Needs a restart"`
-	Advertise string   `yaml:"advertise" doc:"IP:port that the others reach this one at; default: bind, or a private address of the machine. Needs a restart"`
-	Join      []string `yaml:"join" doc:"host:port of some other gateways; names are re-resolved. If empty, this gateway waits to be contacted"`
+	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing it requires a restart"`
+	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing it requires a restart"`
+	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: bind, or a private address of the machine. Changing it requires a restart"`
+	Join      []string `yaml:"join" doc:"host:port of one or more gateways to join; names are re-resolved. If empty, this gateway waits to be contacted"`
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
-	Keys      []Secret `yaml:"keys" doc:"replaces key for rotation: the first encrypts, all decrypt. Reload [old, new] everywhere, then [new, old], then [new]"`
-	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine updates of buckets and short windows are sent; longer saves traffic, but shares them less precisely"`
-	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request may wait for the other gateways when it doesn't fit this gateway's part of a count; then it gets 429. Longer tolerates a slow network, shorter bounds the delay"`
+	Keys      []Secret `yaml:"keys" doc:"use instead of key to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
+	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine updates for buckets and short windows are sent; a longer interval saves bandwidth but makes shared limits less precise"`
+	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for other gateways when this gateway's portion of a count is too small, before it gets 429. A longer wait tolerates a slow network but adds latency"`
 }
 
 // Redis is the store of strict policies.
 type Redis struct {
-	Addresses []string `yaml:"addresses" doc:"host:port; several: a Redis Cluster, or sentinels if master is given"`
-	Master    string   `yaml:"master" doc:"name of the master that sentinels watch"`
-	Username  string   `yaml:"username" doc:"default: none"`
-	Password  Secret   `yaml:"password" doc:"${VAR} or file:/path"`
-	TLS       bool     `yaml:"tls" doc:"true: TLS 1.2 or later, certificates are verified"`
-	CA        string   `yaml:"ca" doc:"PEM file to verify certificates with; default: those of the system"`
-	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for a reply before on_outage applies. Longer tolerates a slow store; shorter adds less delay in an outage"`
-	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix of all keys"`
+	Addresses []string `yaml:"addresses" doc:"host:port of the Redis server. Multiple addresses are treated as a Redis Cluster, or as Sentinels if master is set"`
+	Master    string   `yaml:"master" doc:"name of the master that the Sentinels monitor"`
+	Username  string   `yaml:"username" doc:"Redis username; default: none"`
+	Password  Secret   `yaml:"password" doc:"Redis password: ${VAR} or file:/path"`
+	TLS       bool     `yaml:"tls" doc:"if true, weir connects with TLS 1.2 or later and verifies certificates"`
+	CA        string   `yaml:"ca" doc:"CA certificates (PEM file) used to verify certificates; default: the system roots"`
+	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for a reply before on_outage applies. A longer timeout tolerates a slow server but adds latency during an outage"`
+	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix for all Redis keys"`
 
-	Cert       string `yaml:"cert" sparse:"hash" doc:"PEM file; with key: the client certificate for Redis, which asks for one by default"`
-	Key        string `yaml:"key" sparse:"hash" doc:"PEM file"`
-	ServerName string `yaml:"server_name" sparse:"hash" doc:"name to verify in the certificate; default: the host"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file), which Redis requests by default; requires key"`
+	Key        string `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 }
 
 // Trusted returns trusted_proxies as prefixes. They were checked when c was loaded.

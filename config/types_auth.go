@@ -7,37 +7,37 @@ import (
 
 // Auth is what all routes with auth share.
 type Auth struct {
-	Issuers       []Issuer `yaml:"issuers" doc:"whose tokens routes with require: [jwt] accept, besides those of the top-level jwt"`
-	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"wrong keys, tokens and passwords per address and failure_window that get 401; further ones get 429. Valid ones still pass"`
-	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"the time in which an address regains all of failures"`
+	Issuers       []Issuer `yaml:"issuers" doc:"JWT issuers accepted by routes with require: [jwt], in addition to the top-level jwt section"`
+	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work"`
+	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"how long it takes for an address's allowance of failures to refill completely"`
 
-	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"true: a check without a credential field is judged like one whose credential is empty"`
+	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a check that omits the credential field is treated as having an empty credential"`
 }
 
 // Issuer is an identity provider that signs tokens.
 type Issuer struct {
-	Name     string `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	Issuer   string `yaml:"issuer" required:"true" doc:"the iss of its tokens. Without jwks_url, jwks_file and secret, its keys are found by OpenID discovery at this URL"`
-	Audience string `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"aud that a token must have, or its client_id if it has no aud; without this key, tokens for any other API are accepted too"`
-	Customer string `yaml:"customer" default:"sub" opens:"sub names the customer" doc:"the claim that names the customer; dots select nested claims"`
-	Prefix   string `yaml:"prefix" opens:"its tokens can name any customer" empty:"warn if written" doc:"put before that claim's value, so that one issuer can't name the customers of another"`
+	Name     string `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
+	Issuer   string `yaml:"issuer" required:"true" doc:"required value of the iss claim. Unless jwks_url, jwks_file or secret is set, keys are fetched from this URL with OpenID discovery"`
+	Audience string `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud. If omitted, tokens issued for other APIs are also accepted"`
+	Customer string `yaml:"customer" default:"sub" opens:"the sub claim identifies the customer" doc:"the claim that identifies the customer; dots select nested claims"`
+	Prefix   string `yaml:"prefix" opens:"the issuer's tokens can impersonate any customer" empty:"warn if written" doc:"prefix added to the customer claim, so that one issuer can't impersonate another issuer's customers"`
 
-	Tenants []string `yaml:"tenants" sparse:"view" doc:"for an issuer with {tenantid}: the IDs of the accepted tenants. A customer's name then starts with the ID and /, unless customer is tid"`
+	Tenants []string `yaml:"tenants" sparse:"view" doc:"accepted tenant IDs, for an issuer that contains {tenantid}. Customer names are prefixed with the tenant ID and a slash, unless customer is tid"`
 
-	SharesCustomers bool `yaml:"shares_customers" sparse:"view" doc:"true: its tokens are meant to name the same customers as another issuer's, so weir does not warn of that"`
+	SharesCustomers bool `yaml:"shares_customers" sparse:"view" doc:"set to true if this issuer intentionally shares customers with another issuer; this silences the warning"`
 
-	JWKSURL  string           `yaml:"jwks_url" doc:"URL of public keys: https, or http on loopback"`
-	JWKSFile string           `yaml:"jwks_file" doc:"file of public keys, a JSON Web Key Set"`
-	Secret   Secret           `yaml:"secret" untrimmed:"true" doc:"shared key of HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
-	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; shorter drops a revoked key sooner, but fetches more often"`
-	Headers  []OutboundHeader `yaml:"headers" doc:"sent with every request for keys; at most 32"`
+	JWKSURL  string           `yaml:"jwks_url" doc:"URL of the JSON Web Key Set; must use https, or http on loopback"`
+	JWKSFile string           `yaml:"jwks_file" doc:"JSON Web Key Set file that contains the public keys"`
+	Secret   Secret           `yaml:"secret" untrimmed:"true" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
+	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
+	Headers  []OutboundHeader `yaml:"headers" doc:"headers sent with every request for keys; at most 32"`
 
-	TokenFile string `yaml:"token_file" sparse:"view" doc:"file with a bearer token for the requests for keys; it is read each time"`
+	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for fetching keys; it is read for each request"`
 
-	CA         string `yaml:"ca" doc:"PEM file to verify the provider with; default: the system's roots"`
-	Cert       string `yaml:"cert" doc:"PEM file; with key: the client certificate for the provider"`
-	Key        string `yaml:"key" doc:"PEM file"`
-	ServerName string `yaml:"server_name" doc:"name to verify in the certificate; default: the host"`
+	CA         string `yaml:"ca" doc:"CA certificates (PEM file) used to verify the provider; default: the system roots"`
+	Cert       string `yaml:"cert" doc:"client certificate for the provider (PEM file); requires key"`
+	Key        string `yaml:"key" doc:"private key for cert (PEM file)"`
+	ServerName string `yaml:"server_name" doc:"server name to verify in the certificate; default: the host"`
 }
 
 // Discovers reports whether the issuer's keys are found by OpenID discovery.
@@ -45,21 +45,21 @@ func (i *Issuer) Discovers() bool { return i.JWKSURL == "" && i.JWKSFile == "" &
 
 // RouteAuth says how the callers of a route prove who they are.
 type RouteAuth struct {
-	Require       []string `yaml:"require" required:"true" doc:"credentials of which a request needs one: key, jwt, mtls, basic or forward"`
-	Optional      bool     `yaml:"optional" doc:"true: a request without a credential passes as anonymous, and is counted by its address. A wrong credential is still 401"`
-	AnonymousPlan string   `yaml:"anonymous_plan" opens:"no plan restricts anonymous clients" empty:"warn if written" doc:"the plan of anonymous clients; default: none"`
-	Scopes        []string `yaml:"scopes" opens:"keys and tokens need no scope" empty:"warn if written" doc:"scopes that a key or token must all have, or it gets 403"`
-	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"for a password, certificate or service, which has no scopes, on a route with scopes. allow: it passes; deny: 403. Default: allow, with a warning"`
+	Require       []string `yaml:"require" required:"true" doc:"accepted credential types: key, jwt, mtls, basic or forward. A request needs any one of them"`
+	Optional      bool     `yaml:"optional" doc:"if true, requests without a credential are allowed as anonymous and counted by address. An invalid credential still gets 401"`
+	AnonymousPlan string   `yaml:"anonymous_plan" opens:"no plan restricts anonymous clients" empty:"warn if written" doc:"plan for anonymous clients; default: none"`
+	Scopes        []string `yaml:"scopes" opens:"no scopes are required" empty:"warn if written" doc:"required scopes; an API key or JWT that is missing any of them gets 403"`
+	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. allow accepts them, and deny returns 403. Default: allow, with a warning"`
 
-	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" opens:"unknown customers are allowed" doc:"for a token, certificate, user or service that names no existing customer. allow: it passes under that name; deny: 403"`
-	DefaultPlan     string `yaml:"default_plan" opens:"no plan restricts clients that have none" empty:"warn if written" doc:"the plan of unknown customers, and of customers that have none"`
-	KeepCredentials bool   `yaml:"keep_credentials" doc:"true: the endpoint also gets the API key or password"`
+	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" opens:"unknown customers are allowed" doc:"what to do when a JWT, certificate, user or auth service identifies a customer that does not exist. allow accepts the request under that name, and deny returns 403"`
+	DefaultPlan     string `yaml:"default_plan" opens:"clients without a plan are unrestricted" empty:"warn if written" doc:"plan for unknown customers and for customers without a plan"`
+	KeepCredentials bool   `yaml:"keep_credentials" doc:"if true, the API key or password is forwarded to the endpoint"`
 
-	Key     KeyAuth      `yaml:"key" doc:"where the API key is; default: X-Api-Key, or a bearer value"`
+	Key     KeyAuth      `yaml:"key" doc:"where to read the API key; default: X-Api-Key, or a bearer token"`
 	JWT     TokenAuth    `yaml:"jwt" opens:"every valid token is accepted" empty:"warn if written" doc:"which tokens are accepted"`
-	MTLS    CertAuth     `yaml:"mtls" opens:"the common name names the customer" empty:"warn if written" doc:"how a client certificate names the customer; tls.client_auth verifies it"`
-	Basic   *BasicAuth   `yaml:"basic" doc:"users and passwords; the user names the customer"`
-	Forward *ForwardAuth `yaml:"forward" doc:"another service decides"`
+	MTLS    CertAuth     `yaml:"mtls" opens:"the common name identifies the customer" empty:"warn if written" doc:"how a client certificate identifies the customer; tls.client_auth verifies it"`
+	Basic   *BasicAuth   `yaml:"basic" doc:"HTTP basic authentication; the username identifies the customer"`
+	Forward *ForwardAuth `yaml:"forward" doc:"delegates authentication to an external service"`
 }
 
 // Accepts reports whether a route takes a kind of proof. a may be nil.
@@ -78,51 +78,51 @@ func (a *RouteAuth) admitsUnknown() bool {
 
 // KeyAuth says where API keys are. The first place that a request fills counts.
 type KeyAuth struct {
-	Header string `yaml:"header" doc:"a header field; Authorization may have any scheme before the key, or none"`
-	Query  string `yaml:"query" doc:"a query parameter"`
-	Cookie string `yaml:"cookie" doc:"a cookie"`
+	Header string `yaml:"header" doc:"header that carries the API key; with Authorization, the scheme is optional and ignored"`
+	Query  string `yaml:"query" doc:"query parameter that carries the API key"`
+	Cookie string `yaml:"cookie" doc:"cookie that carries the API key"`
 }
 
 // TokenAuth narrows the tokens that a route accepts.
 type TokenAuth struct {
 	Issuers  []string `yaml:"issuers" opens:"every issuer's tokens are accepted" doc:"names from auth.issuers, or jwt for the top-level section; default: all of them"`
-	Claims   []Claim  `yaml:"claims" opens:"tokens need no claim" doc:"claims that a token must all have, or it gets 403"`
-	Customer string   `yaml:"customer" opens:"the issuer's claim names the customer" empty:"warn if written" doc:"the claim that names the customer; default: the issuer's, or sub"`
+	Claims   []Claim  `yaml:"claims" opens:"no claims are required" doc:"required claims; a token that is missing any of them gets 403"`
+	Customer string   `yaml:"customer" opens:"the issuer's claim identifies the customer" empty:"warn if written" doc:"the claim that identifies the customer; default: the issuer's, or sub"`
 }
 
 // Claim is a claim that a token must have.
 type Claim struct {
-	Name   string   `yaml:"name" required:"true" doc:"dots select nested claims, as in realm_access.roles"`
-	Values []string `yaml:"values" opens:"any value of the claim is accepted" doc:"the claim must be one of these, or be a list with one of them; default: any value"`
+	Name   string   `yaml:"name" required:"true" doc:"claim name; dots select nested claims, as in realm_access.roles"`
+	Values []string `yaml:"values" opens:"any value of the claim is accepted" doc:"accepted values; if the claim is a list, it must contain at least one. Default: any value"`
 }
 
 // CertAuth says how a client certificate names the customer.
 type CertAuth struct {
-	Customer string `yaml:"customer" default:"cn" enum:"cn,o,ou,dns,email,uri" opens:"the common name names the customer" doc:"a field of the subject, or the first alternative name of that type"`
+	Customer string `yaml:"customer" default:"cn" enum:"cn,o,ou,dns,email,uri" opens:"the common name identifies the customer" doc:"subject field that identifies the customer, or a subject alternative name type, whose first entry is used"`
 }
 
 // BasicAuth configures HTTP basic authentication.
 type BasicAuth struct {
-	File  string `yaml:"file" required:"true" doc:"written by htpasswd, preferably with -B; at most 16MiB; changes are picked up"`
-	Realm string `yaml:"realm" default:"weir" doc:"what browsers show when they ask for the password"`
+	File  string `yaml:"file" required:"true" doc:"htpasswd file, preferably created with -B; at most 16MiB. It is reloaded when it changes"`
+	Realm string `yaml:"realm" default:"weir" doc:"realm that browsers show in the password prompt"`
 }
 
 // ForwardAuth configures a service that decides about requests.
 type ForwardAuth struct {
-	URL             string   `yaml:"url" required:"true" doc:"gets a GET for each request. 2xx lets the request pass; 3xx and 4xx go to the client"`
-	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"for one call; after it, on_outage applies"`
-	Cache           Duration `yaml:"cache" default:"0s" max:"1h" doc:"how long a 2xx is remembered for identical calls. Longer saves calls, but a logout takes that long"`
-	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"when the service fails or gives 5xx. closed: refuse with 503; open: the request passes as anonymous"`
-	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"the client's header fields that the service gets"`
-	ResponseHeaders []string `yaml:"response_headers" opens:"clients can send the fields that it should list" empty:"warn" doc:"fields of the service's 2xx that the endpoint gets, and that clients can't send"`
-	Customer        string   `yaml:"customer" opens:"no customer's plan or suspension applies" empty:"warn if written" doc:"the field of the service's 2xx that names the customer; without one, clients are counted by address"`
+	URL             string   `yaml:"url" required:"true" doc:"URL of the auth service, which receives a GET for each request. A 2xx allows the request; 3xx and 4xx responses are returned to the client"`
+	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"timeout for each call, after which on_outage applies"`
+	Cache           Duration `yaml:"cache" default:"0s" max:"1h" doc:"how long a 2xx response is cached for identical calls. A longer time saves calls but delays logouts"`
+	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"what to do when the service is down or returns 5xx. closed rejects the request with 503, and open allows it as anonymous"`
+	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"client request headers to forward to the auth service"`
+	ResponseHeaders []string `yaml:"response_headers" opens:"clients can forge the auth service's headers" empty:"warn" doc:"headers to copy from the auth service's 2xx response to the upstream request; clients can't set them"`
+	Customer        string   `yaml:"customer" opens:"no customer's plan or suspension applies" empty:"warn if written" doc:"header in the auth service's 2xx response that identifies the customer; without it, clients are counted by address"`
 
-	Headers []OutboundHeader `yaml:"headers" doc:"sent with every call; at most 32"`
+	Headers []OutboundHeader `yaml:"headers" doc:"headers sent with every call; at most 32"`
 
-	CA         string `yaml:"ca" doc:"PEM file to verify the service with; default: the system's roots"`
-	Cert       string `yaml:"cert" doc:"PEM file; with key: the client certificate for the service"`
-	Key        string `yaml:"key" doc:"PEM file"`
-	ServerName string `yaml:"server_name" doc:"name to verify in the certificate; default: the host"`
+	CA         string `yaml:"ca" doc:"CA certificates (PEM file) used to verify the service; default: the system roots"`
+	Cert       string `yaml:"cert" doc:"client certificate for the service (PEM file); requires key"`
+	Key        string `yaml:"key" doc:"private key for cert (PEM file)"`
+	ServerName string `yaml:"server_name" doc:"server name to verify in the certificate; default: the host"`
 }
 
 // AuthSettings returns the auth section, or its defaults if the file has none.

@@ -10,34 +10,34 @@ import (
 
 // Customer is a customer that the file defines.
 type Customer struct {
-	Name        string                   `yaml:"name" required:"true" doc:"unique; up to 128 bytes, such as acme, an email address or the subject of a token"`
-	Plan        string                   `yaml:"plan" opens:"no plan restricts the customer" empty:"warn if written" doc:"one of plans"`
-	Since       string                   `yaml:"since" doc:"when that plan begins, in usage.timezone, such as 2026-12-15; it may lie ahead. Without it, a new customer pays for the whole month, and a change counts from the reload"`
-	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the plans before since, oldest first; the last one applies until then"`
-	Suspended   bool                     `yaml:"suspended" opens:"the customer is not suspended" doc:"true refuses its requests with 403"`
-	Limits      map[string]CustomerLimit `yaml:"limits" doc:"by the name of a policy: its own limits, which come before the plan's"`
-	Keys        []CustomerKey            `yaml:"keys" doc:"its API keys"`
-	Details     map[string]string        `yaml:"details" sparse:"view" doc:"free-form text for its invoices, such as address or tax_number; up to 16 entries and 2 KiB"`
+	Name        string                   `yaml:"name" required:"true" doc:"unique name of up to 128 bytes, such as acme, an email address or the subject of a token"`
+	Plan        string                   `yaml:"plan" opens:"no plan restricts the customer" empty:"warn if written" doc:"name of the customer's plan"`
+	Since       string                   `yaml:"since" doc:"start date of the plan in usage.timezone, such as 2026-12-15; can be in the future. If omitted, a new customer pays for the whole month, and a plan change takes effect on reload"`
+	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the customer's previous plans, oldest first; the last one applies until the since date"`
+	Suspended   bool                     `yaml:"suspended" opens:"the customer is not suspended" doc:"if true, the customer's requests are rejected with 403"`
+	Limits      map[string]CustomerLimit `yaml:"limits" doc:"custom limits, keyed by policy name; they override the plan's limits"`
+	Keys        []CustomerKey            `yaml:"keys" doc:"the customer's API keys"`
+	Details     map[string]string        `yaml:"details" sparse:"view" doc:"free-form text for the customer's invoices, such as address or tax_number; up to 16 entries and 2 KiB"`
 }
 
 // FormerPlan is a plan that a customer had, until the next one began.
 type FormerPlan struct {
-	Plan string `yaml:"plan" doc:"one of plans; without it, the customer had none"`
-	From string `yaml:"from" required:"true" doc:"when it began, in usage.timezone"`
+	Plan string `yaml:"plan" doc:"name of the plan; omit it for a period without a plan"`
+	From string `yaml:"from" required:"true" doc:"start date of the plan, in usage.timezone"`
 }
 
 // CustomerLimit is a customer's own limit for one policy.
 type CustomerLimit struct {
-	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" doc:"instead of the plan's or the policy's limit; 0 refuses every request"`
-	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"instead of the plan's or the policy's burst; default: as limit"`
-	Until string `yaml:"until" doc:"when it ends, in usage.timezone; default: never"`
+	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's limit; 0 refuses every request"`
+	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's burst; default: same as limit"`
+	Until string `yaml:"until" doc:"when the custom limit expires, in usage.timezone; default: never"`
 }
 
 // CustomerKey is an API key that the file defines.
 type CustomerKey struct {
 	SHA256  string   `yaml:"sha256" required:"true" doc:"the key's SHA-256 hash, in hexadecimal; weir api-keys generate prints a key and its hash"`
-	Scopes  []string `yaml:"scopes" doc:"what the key may do; routes can require scopes"`
-	Expires string   `yaml:"expires" opens:"the key never expires" empty:"warn if written" doc:"when it stops working, in usage.timezone; default: never"`
+	Scopes  []string `yaml:"scopes" doc:"scopes granted to the API key, which routes can require"`
+	Expires string   `yaml:"expires" opens:"the key never expires" empty:"warn if written" doc:"when the API key expires, in usage.timezone; default: never"`
 }
 
 // FileCustomers returns the file's customers and keys as a directory takes them.

@@ -4,21 +4,21 @@ import "slices"
 
 // Plan is what a customer may use, and what that costs.
 type Plan struct {
-	Name     string               `yaml:"name" required:"true" doc:"unique; letters, digits, _ . -"`
-	Limits   map[string]PlanLimit `yaml:"limits" doc:"by the name of a policy: numbers instead of the policy's own. A customer's own limit and the policy's overrides come first"`
-	Routes   []string             `yaml:"routes" opens:"the plan includes every route" empty:"warn if written" doc:"the routes that its clients may use, besides those without auth or with usage: true; default: every route"`
-	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority instead of the route's; a policy's priority may raise it"`
-	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"each of its customers' share of a pool's queue, instead of backpressure.queue.default_weight"`
+	Name     string               `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
+	Limits   map[string]PlanLimit `yaml:"limits" doc:"limits for this plan, keyed by policy name. Custom limits and the policy's overrides take precedence"`
+	Routes   []string             `yaml:"routes" opens:"the plan includes every route" empty:"warn if written" doc:"routes that clients on this plan can use; default: all routes. Routes without auth or with usage: true are always available"`
+	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority, which overrides the route's; a policy's priority may raise it"`
+	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"queue weight for each customer on this plan; overrides backpressure.queue.default_weight"`
 
-	Fee            *Fee    `yaml:"fee" doc:"charged each month, and prorated by day"`
-	Prices         []Price `yaml:"prices" doc:"what usage costs under this plan; they come before the top-level prices"`
-	WholeAllowance bool    `yaml:"whole_allowance" sparse:"view" doc:"true gives a customer that joins in mid-month all that the prices include; the fee is still prorated"`
+	Fee            *Fee    `yaml:"fee" doc:"monthly fee, prorated by day"`
+	Prices         []Price `yaml:"prices" doc:"usage prices for this plan, which take precedence over the top-level prices"`
+	WholeAllowance bool    `yaml:"whole_allowance" sparse:"view" doc:"if true, a customer that joins mid-month gets the full included usage; the fee is still prorated"`
 }
 
 // PlanLimit is a plan's numbers for one policy.
 type PlanLimit struct {
 	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window of the policy; 0 refuses every request"`
-	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to limit. For token_bucket, leaky_bucket and adaptive"`
+	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to limit. Applies to token_bucket, leaky_bucket and adaptive"`
 }
 
 // The limits that are no positive number of units. They stand in PlanLimit.Limit, in the Limit of an Override, and in Numbers.

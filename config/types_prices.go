@@ -8,19 +8,19 @@ import (
 
 // Price says what some usage costs. Amounts stay text, so that no float ever holds them.
 type Price struct {
-	Name           string          `yaml:"name" json:"name,omitempty" required:"true" doc:"unique; shown on the invoice"`
-	When           string          `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over the dimensions of usage.by; default every customer"`
-	Routes         []string        `yaml:"routes" json:"routes,omitempty" doc:"the routes that it prices; default all"`
-	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"prices what this policy counted, instead of the totals"`
-	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"routes that were renamed or removed; it prices their usage too. Without routes, it prices only these"`
-	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"earlier names of policy; it prices what they counted too. Without policy, it prices only these"`
-	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"what is priced; successes are requests less errors"`
-	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 code, such as EUR"`
-	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free each month, for each customer"`
-	Price          string          `yaml:"price" json:"price,omitempty" doc:"a decimal such as 0.002; or use tiers"`
-	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"the quantity that prices are quoted for; a part of it costs its share"`
+	Name           string          `yaml:"name" json:"name,omitempty" required:"true" doc:"unique name, shown on the invoice"`
+	When           string          `yaml:"when" json:"when,omitempty" doc:"CEL condition on the usage.by dimensions that selects who gets this price; default: every customer"`
+	Routes         []string        `yaml:"routes" json:"routes,omitempty" doc:"routes that the price applies to; default: all"`
+	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"bills the usage counted by this policy instead of total usage"`
+	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"renamed or removed routes whose usage is also billed. If routes is omitted, only these routes are billed"`
+	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"previous policy names whose usage is also billed. If policy is omitted, only these policies are billed"`
+	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"quantity to bill; successes means requests minus errors"`
+	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 currency code, such as EUR"`
+	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free quantity per customer per month"`
+	Price          string          `yaml:"price" json:"price,omitempty" doc:"amount as a decimal number, such as 0.002; or use tiers"`
+	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"quantity that the price is quoted for; partial quantities are prorated"`
 	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
-	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"other terms for some customers or times. The first match that sets included decides it, and likewise the price or tiers"`
+	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"different terms for specific customers or periods. The first matching override that sets included wins, and the same rule applies separately to price or tiers"`
 
 	// [Config.AllPrices] sets these from the price's plan.
 	Plan           string `json:"plan,omitempty"`
@@ -29,40 +29,40 @@ type Price struct {
 
 // Tier is the price of a part of a month's quantity.
 type Tier struct {
-	UpTo  int64  `yaml:"up_to" json:"up_to,omitempty" min:"0" doc:"the month's quantity at which the tier ends, counting what is included; the last tier has none"`
-	Price string `yaml:"price" json:"price,omitempty" required:"true" doc:"a decimal such as 0.002"`
+	UpTo  int64  `yaml:"up_to" json:"up_to,omitempty" min:"0" doc:"monthly quantity at which the tier ends, counting included usage; omit it in the last tier"`
+	Price string `yaml:"price" json:"price,omitempty" required:"true" doc:"amount as a decimal number, such as 0.002"`
 }
 
 // PriceOverride replaces the terms of a price.
 type PriceOverride struct {
-	When     string `yaml:"when" json:"when,omitempty" doc:"for whom; default every customer of the price"`
-	From     string `yaml:"from" json:"from,omitempty" doc:"when it begins, in usage.timezone: 2026-12-15, or a full hour such as 2026-12-15T09:00"`
-	Until    string `yaml:"until" json:"until,omitempty" doc:"the first day or hour without it"`
-	Included *int64 `yaml:"included" json:"included,omitempty" min:"0" doc:"instead of the price's"`
-	Price    string `yaml:"price" json:"price,omitempty" doc:"instead of the price's own price or tiers"`
-	Tiers    []Tier `yaml:"tiers" json:"tiers,omitempty" doc:"instead of the price's own price or tiers"`
+	When     string `yaml:"when" json:"when,omitempty" doc:"CEL condition that selects customers; default: every customer that the price applies to"`
+	From     string `yaml:"from" json:"from,omitempty" doc:"when the override starts, in usage.timezone: 2026-12-15, or a full hour such as 2026-12-15T09:00"`
+	Until    string `yaml:"until" json:"until,omitempty" doc:"day or hour when the override expires (exclusive)"`
+	Included *int64 `yaml:"included" json:"included,omitempty" min:"0" doc:"overrides the included quantity"`
+	Price    string `yaml:"price" json:"price,omitempty" doc:"price that replaces the base price or tiers"`
+	Tiers    []Tier `yaml:"tiers" json:"tiers,omitempty" doc:"tiers that replace the base price or tiers"`
 }
 
 // Fee is what a plan costs each month.
 type Fee struct {
-	Amount   string `yaml:"amount" json:"amount" required:"true" doc:"a decimal such as 49 or 9.90"`
-	Currency string `yaml:"currency" json:"currency" required:"true" doc:"ISO 4217 code, such as EUR"`
+	Amount   string `yaml:"amount" json:"amount" required:"true" doc:"amount as a decimal number, such as 49 or 9.90"`
+	Currency string `yaml:"currency" json:"currency" required:"true" doc:"ISO 4217 currency code, such as EUR"`
 
-	Overrides []FeeOverride `yaml:"overrides" json:"overrides,omitempty" doc:"another amount for some customers or days; the first match wins"`
+	Overrides []FeeOverride `yaml:"overrides" json:"overrides,omitempty" doc:"different amounts for specific customers or dates; the first match wins"`
 }
 
 // FeeOverride replaces the amount of a fee.
 type FeeOverride struct {
-	When   string `yaml:"when" json:"when,omitempty" doc:"for whom: CEL over customer; default every customer of the plan"`
-	From   string `yaml:"from" json:"from,omitempty" doc:"its first day, in usage.timezone, such as 2027-02-01"`
-	Until  string `yaml:"until" json:"until,omitempty" doc:"the first day without it"`
-	Amount string `yaml:"amount" json:"amount" required:"true" doc:"instead of the fee's"`
+	When   string `yaml:"when" json:"when,omitempty" doc:"CEL condition on customer; default: every customer on the plan"`
+	From   string `yaml:"from" json:"from,omitempty" doc:"first day of the override, in usage.timezone, such as 2027-02-01"`
+	Until  string `yaml:"until" json:"until,omitempty" doc:"day when the override expires (exclusive)"`
+	Amount string `yaml:"amount" json:"amount" required:"true" doc:"overrides the fee amount"`
 }
 
 // Invoices is what an invoice says besides its amounts.
 type Invoices struct {
 	Seller  string `yaml:"seller" doc:"your name, address and tax number, on as many lines as you like; at most 4 KiB"`
-	Footer  string `yaml:"footer" doc:"text below the total, such as terms of payment; at most 4 KiB"`
+	Footer  string `yaml:"footer" doc:"text below the total, such as payment terms; at most 4 KiB"`
 	DueDays int    `yaml:"due_days" sparse:"view" default:"30" min:"0" max:"365" doc:"an invoice is due this many days after its month is closed"`
 }
 
@@ -98,5 +98,5 @@ func ParseTime(text string, zone *time.Location) (time.Time, error) {
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("%s is not a time: write 2026-12-15, 2026-12-15T09:00 or 2026-12-15T09:00:00Z", quote(text))
+	return time.Time{}, fmt.Errorf("%s is not a valid time: use 2026-12-15, 2026-12-15T09:00 or 2026-12-15T09:00:00Z", quote(text))
 }

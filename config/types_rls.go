@@ -19,31 +19,31 @@ func (l *Listener) ForwardAuth() bool {
 
 // RLSDomain holds the rules for one domain of Envoy's rate limit service.
 type RLSDomain struct {
-	Domain        string    `yaml:"domain" required:"true" doc:"unique; as in Envoy's rate limit filter"`
-	Rules         []RLSRule `yaml:"rules" doc:"which policy counts a descriptor; one that matches no rule is not limited"`
-	Headers       bool      `yaml:"headers" default:"true" doc:"Envoy adds the RateLimit fields and Retry-After to its response"`
-	RequestLimits bool      `yaml:"request_limits" default:"true" doc:"a limit in a descriptor replaces the rule's, and needs no rule. It adds the policies rls.1s to rls.8760h; false ignores such limits"`
+	Domain        string    `yaml:"domain" required:"true" doc:"unique domain name, as configured in Envoy's rate limit filter"`
+	Rules         []RLSRule `yaml:"rules" doc:"rules that map descriptors to policies; a descriptor that matches no rule is not limited"`
+	Headers       bool      `yaml:"headers" default:"true" doc:"if true, Envoy adds the RateLimit and Retry-After headers to its response"`
+	RequestLimits bool      `yaml:"request_limits" default:"true" doc:"if true, a limit sent in a descriptor overrides the rule's limit and applies even without a rule. This adds the policies rls.1s to rls.8760h. If false, such limits are ignored"`
 
-	UnitMultiplier bool `yaml:"unit_multiplier" sparse:"view" doc:"true: every Envoy is 1.40 or later, and is told windows such as 10s. An older one would announce 100 in 10 s as 100 a second"`
+	UnitMultiplier bool `yaml:"unit_multiplier" sparse:"view" doc:"if true, windows such as 10s are reported to Envoy. Requires Envoy 1.40 or later everywhere; older versions would report 100 per 10s as 100 per second"`
 }
 
 // RLSRule says how the descriptors with certain entries are counted.
 type RLSRule struct {
-	Match     []RLSEntry `yaml:"match" required:"true" doc:"all entries of a descriptor, in order. For each, an exact value wins over a wildcard, and that over a key alone"`
-	Policy    string     `yaml:"policy" doc:"a policy of the file, charged with its ancestors; without one, the descriptor is not limited"`
-	Unlimited bool       `yaml:"unlimited" doc:"true, instead of policy: Envoy is told the largest possible remainder"`
-	Overdraw  bool       `yaml:"overdraw" doc:"true: hits are charged even if the call is refused, as by envoyproxy/ratelimit. They are billed only if it passes"`
-	Name      string     `yaml:"name" doc:"Envoy gets it as the limit's name, and replaces refers to it"`
-	Replaces  []string   `yaml:"replaces" doc:"names of rules that don't apply to a call that matches this one"`
+	Match     []RLSEntry `yaml:"match" required:"true" doc:"all entries of the descriptor to match, in order. An exact value takes precedence over a wildcard, and a wildcard over a bare key"`
+	Policy    string     `yaml:"policy" doc:"policy from the configuration file to charge, along with its ancestors; if omitted, the descriptor is not limited"`
+	Unlimited bool       `yaml:"unlimited" doc:"if true, weir reports the maximum remaining count to Envoy; use instead of policy"`
+	Overdraw  bool       `yaml:"overdraw" doc:"if true, hits are charged even when the call is rejected, as in envoyproxy/ratelimit. Only allowed calls are billed"`
+	Name      string     `yaml:"name" doc:"limit name reported to Envoy; other rules can reference it in replaces"`
+	Replaces  []string   `yaml:"replaces" doc:"names of rules to skip when a call matches this rule"`
 
-	AfterResponse bool `yaml:"after_response" sparse:"view" doc:"true: a hits_addend is a cost that Envoy reports after the response. It is charged and billed even beyond the limit"`
+	AfterResponse bool `yaml:"after_response" sparse:"view" doc:"if true, a hits_addend is a cost that Envoy reports after the response. It is charged and billed even beyond the limit"`
 }
 
 // RLSEntry matches one entry of a descriptor.
 type RLSEntry struct {
-	Key    string `yaml:"key" alone:"true" required:"true" doc:"the entry's key; it may stand alone"`
-	Value  string `yaml:"value" doc:"the entry's value, in which * stands for any text; default: any value"`
-	Shared bool   `yaml:"shared" doc:"true: all values that match are counted together"`
+	Key    string `yaml:"key" alone:"true" required:"true" doc:"descriptor entry key; can be used without a value"`
+	Value  string `yaml:"value" doc:"descriptor entry value, where * matches any text; default: any value"`
+	Shared bool   `yaml:"shared" doc:"if true, all values that match are counted together"`
 }
 
 // DescriptorDimension holds a descriptor's domain and entries. It is built in if there are rls rules.

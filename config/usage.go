@@ -10,25 +10,25 @@ import (
 
 // Usage says who pays for requests, and where the books are kept.
 type Usage struct {
-	Enabled  bool      `yaml:"enabled" default:"true" doc:"false stops counting; the usage store stays readable"`
-	By       []string  `yaml:"by" doc:"dimensions that say who pays, such as [tenant]; default: [customer] with plans, otherwise only route and policy are counted"`
-	Units    string    `yaml:"units" doc:"the policy whose cost is a request's units; default: the highest cost among its policies, or 1"`
-	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Needs a restart"`
-	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Another host, database or user needs a restart"`
-	Hash     []string  `yaml:"hash" doc:"dimensions of by that are stored as keyed hashes; secret dimensions always are"`
-	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key of those hashes, at least 16 characters and the same on all gateways; default for a single gateway: its secret in data_dir"`
-	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps its sums. Needs a restart"`
-	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"recent customers that a gateway tells apart; further ones are counted as weir:overflow. More take more memory in a flood"`
-	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records that wait for a sink; more outlasts a longer outage. Needs a restart"`
+	Enabled  bool      `yaml:"enabled" default:"true" doc:"if false, usage is not recorded, but the usage store stays readable"`
+	By       []string  `yaml:"by" doc:"dimensions that identify the billing account, such as [tenant]. Defaults to [customer] if plans are defined; otherwise usage is recorded only by route and policy"`
+	Units    string    `yaml:"units" doc:"policy whose cost determines a request's billed units; default: the highest cost among the request's policies, or 1"`
+	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Changing it requires a restart"`
+	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Changing the host, database or user requires a restart"`
+	Hash     []string  `yaml:"hash" doc:"dimensions in usage.by to store as keyed hashes; secret dimensions are always hashed"`
+	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key for hashing dimensions; must be at least 16 characters and the same on all gateways. A single gateway defaults to its secret in data_dir"`
+	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps totals. Changing it requires a restart"`
+	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"maximum number of recent billing accounts that a gateway tracks; additional accounts are counted as weir:overflow. A higher value uses more memory during a flood"`
+	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records awaiting delivery to a sink; more space covers a longer outage. Changing it requires a restart"`
 
-	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest gap of a crash that is accepted without an operator, from the gateway's last count to its restart; invoices list such gaps"`
-	GoneAfter     Duration `yaml:"gone_after" default:"never" min:"1m" words:"never=0" sparse:"hash" doc:"silence after which a gateway counts as crashed, for pods that never come back; choose more than your longest network outage"`
+	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest usage gap after a crash that is accepted automatically, measured from the gateway's last count to its restart; invoices list these gaps"`
+	GoneAfter     Duration `yaml:"gone_after" default:"never" min:"1m" words:"never=0" sparse:"hash" doc:"how long a gateway can be unreachable before it is treated as crashed, for pods that never return; set it longer than your longest network outage"`
 }
 
 // UsageKeep says how long the books keep their sums.
 type UsageKeep struct {
-	Hours Duration `yaml:"hours" default:"2232h" min:"24h" doc:"age at which hours are folded into days; the default is 93 days"`
-	Days  Duration `yaml:"days" default:"forever" min:"24h" words:"forever=0" doc:"age at which days are deleted"`
+	Hours Duration `yaml:"hours" default:"2232h" min:"24h" doc:"age at which hourly totals are rolled up into daily totals; the default is 93 days"`
+	Days  Duration `yaml:"days" default:"forever" min:"24h" words:"forever=0" doc:"age at which daily totals are deleted"`
 }
 
 const (
@@ -66,7 +66,7 @@ func (k *checker) checkUsage() {
 		k.checkReference("usage.units", "policy", u.Units, &policies)
 	}
 	if _, err := time.LoadLocation(u.Timezone); err != nil || u.Timezone == "Local" {
-		k.fault("usage.timezone", "%s is not a time zone: write UTC or an IANA name such as Europe/Berlin", quote(u.Timezone))
+		k.fault("usage.timezone", "%s is not a valid time zone: use UTC or an IANA name such as Europe/Berlin", quote(u.Timezone))
 	}
 	if u.Postgres != "" {
 		if _, err := postgres.Open(string(u.Postgres)); err != nil {
@@ -74,7 +74,7 @@ func (k *checker) checkUsage() {
 		}
 	}
 	if u.Keep.Days != 0 && u.Keep.Days < u.Keep.Hours {
-		k.fault("usage.keep.days", "is less than keep.hours, %s: raise it, or lower keep.hours", formatDuration(u.Keep.Hours))
+		k.fault("usage.keep.days", "is less than keep.hours (%s): increase it, or lower keep.hours", formatDuration(u.Keep.Hours))
 	}
 }
 
@@ -84,11 +84,11 @@ func (k *checker) checkPayers(u *Usage) {
 		case name == "route", name == "policy":
 			k.fault(path, "usage is always counted by %s: remove it", name)
 		case slices.Contains(usageColumns, name):
-			k.fault(path, "%s is a column of usage reports: use a dimension with another name", quote(name))
+			k.fault(path, "%s is a reserved column name in usage reports: use a dimension with another name", quote(name))
 		case slices.Contains(u.By[:i], name):
-			k.fault(path, "the dimension %s is given twice: remove one", quote(name))
+			k.fault(path, "the dimension %s appears twice: remove one", quote(name))
 		case i == maxPayerDimensions:
-			k.fault(path, "a payer has at most %d dimensions: remove some", maxPayerDimensions)
+			k.fault(path, "a billing account can have at most %d dimensions: remove some", maxPayerDimensions)
 		default:
 			k.checkReference(path, "dimension", name, &k.known.dimensions)
 		}
@@ -103,6 +103,6 @@ func (k *checker) checkPayers(u *Usage) {
 		k.fault("usage.hash_key", "has fewer than %d characters: use a key from weir keygen", minHashKey)
 	case u.HashKey == "" && u.Enabled && len(hashed) > 0 && (k.c.Cluster.Enabled || u.Postgres != "" || k.c.Node.DataDir == ""):
 		k.fault("usage.hash_key", "is missing: %s is stored as a hash, which must be the same on every gateway and after a restart: "+
-			`write hash_key: "${USAGE_KEY}", with a key from weir keygen`, hashed[0])
+			`set hash_key: "${USAGE_KEY}", with a key from weir keygen`, hashed[0])
 	}
 }

@@ -32,7 +32,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 		}
 	}
 	if c.Redis.CA != "" && !c.Redis.TLS {
-		warn("redis.ca", "the certificates are not used, and the connection is in clear text: write tls: true too")
+		warn("redis.ca", "the certificates are not used, and the connection is in plaintext: add tls: true")
 	}
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
@@ -108,9 +108,9 @@ func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
 	for i, name := range c.Control.Members {
 		switch path := fmt.Sprintf("control.members[%d]", i); {
 		case strings.Contains(name, ":") && !strings.Contains(c.Node.Name, ":"):
-			warn(path, "%s looks like an address: write the gateway's node.name", quote(name))
+			warn(path, "%s looks like an address: use the gateway's node.name", quote(name))
 		case strings.Contains(name, ".") && !strings.Contains(c.Node.Name, "."):
-			warn(path, "%s looks like a DNS name or an IP address: write the gateway's node.name, which in a pod is the pod's name", quote(name))
+			warn(path, "%s looks like a DNS name or an IP address: use the gateway's node.name, which in a pod is the pod's name", quote(name))
 		}
 	}
 }
@@ -119,19 +119,19 @@ func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
 func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 	for i, t := range c.Admin.Tokens {
 		if s := string(t.Token); strings.ContainsAny(s, "\x00\r\n") || strings.HasSuffix(s, " ") {
-			warn(fmt.Sprintf("admin.tokens[%d].token", i), "no client can send this token: remove its line break, zero byte or trailing blank")
+			warn(fmt.Sprintf("admin.tokens[%d].token", i), "no client can send this token: remove its line break, NUL byte or trailing space")
 		}
 	}
 	if c.SavedRedisPassword() != "" {
-		warn("redis.password", "the password has a byte order mark, blanks or line ends around it, so it is tried without them and then with them: "+
-			"remove them unless they are part of it")
+		warn("redis.password", "the password has a byte order mark or surrounding whitespace, so weir tries it first "+
+			"without and then with those characters: remove them unless they are part of the password")
 	}
 	if c.JWT.Secret != "" {
 		if text, err := textfile.Secret(string(c.JWT.Secret)); err != nil {
 			warn("jwt.secret", "the secret is used as binary data: %v", err)
 		} else if len(text) < minSecret {
-			warn("jwt.secret", "as text the secret has only %d characters, so its byte order mark, encoding and blanks count as part of it: "+
-				"use at least %d, for example from openssl rand -hex 32", len(text), minSecret)
+			warn("jwt.secret", "the secret is only %d characters as text, so weir uses its raw bytes, including any "+
+				"byte order mark and whitespace: use at least %d characters, for example from openssl rand -hex 32", len(text), minSecret)
 		}
 	}
 }
@@ -143,18 +143,18 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 		if len(c.Prices) == 0 {
 			path = "plans"
 		}
-		warn(path, "each gateway keeps its usage in its own data_dir, so invoices lack that of a gateway that is gone: set usage.postgres")
+		warn(path, "each gateway stores usage in its own data_dir, so invoices will be incomplete if a gateway is lost: set usage.postgres")
 	}
 	for i, name := range c.Usage.By {
 		if c.Usage.Enabled && c.Secrets().Dimension(name) && !slices.Contains(c.HashedPayers(), name) {
-			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, and the usage store, invoices and usage events get it in clear text: add it to usage.hash", name)
+			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, but appears in plaintext in the usage store, invoices and usage events: add it to usage.hash", name)
 		}
 	}
 	policies := namesOf(c.Policies, func(p *Policy) string { return p.Name })
 	warnOfPolicies := func(list string, prices []Price) {
 		for i, price := range prices { // not a fault: the policy may be in the control store, or only in old books
 			if price.Policy != "" && !policies.has(price.Policy) {
-				warn(fmt.Sprintf("%s[%d].policy", list, i), "the file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
+				warn(fmt.Sprintf("%s[%d].policy", list, i), "the configuration file has no policy %s, so this price may bill nothing: check the name", quote(price.Policy))
 			}
 		}
 	}
@@ -175,7 +175,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 // warnOfRoutes finds routes that never match, and what only they would use.
 func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 	if len(c.Routes) == 0 && c.needsRoutes() {
-		warn("routes", "there is no route, so every request is answered with 404: write routes: [{name: all, pool: …}]")
+		warn("routes", "no routes are defined, so every request gets a 404: add routes: [{name: all, pool: …}]")
 		return
 	}
 	table := c.routeTable()
@@ -190,22 +190,22 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		}
 		unreachable[r.Name] = true
 		line := (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", by)).line)
-		why := fmt.Sprintf("takes them all, as the first match wins; move %s above it", r.Name)
+		why := fmt.Sprintf("matches all of its requests first; move %s above it", r.Name)
 		ownFile, _ := c.source.fileOf("routes", i)
 		if file, _ := c.source.fileOf("routes", by); file != ownFile {
-			why = fmt.Sprintf("takes them all, as the first match wins; narrow %s, or move it to a file that is included later", first.Name)
+			why = fmt.Sprintf("matches all of its requests first; narrow %s, or move it to a file that is included later", first.Name)
 		}
 		if r.Match.rule().When == nil && table.Covers(i, by) {
-			why = "matches the same, and the first match wins; remove one, or add a condition to " + first.Name
+			why = "matches the same requests first; remove one, or add a condition to " + first.Name
 		}
-		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s in line %s %s", r.Name, first.Name, line, why)
+		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s on line %s %s", r.Name, first.Name, line, why)
 	}
 	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
 	for i := range c.Policies {
 		p := &c.Policies[i]
 		idle := len(p.Routes) > 0 && !slices.ContainsFunc(p.Routes, func(name string) bool { return !unreachable[name] })
 		if idle && !p.api && !parents.has(p.Name) {
-			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s limits nothing: no request reaches its routes", p.Name)
+			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s has no effect: no request reaches its routes", p.Name)
 		}
 	}
 }

@@ -75,8 +75,9 @@ func (c *Config) warnOfQuotasByPath(warn warnFunc) {
 		p := &c.Policies[i]
 		isByPath := p.Algorithm == "quota" && slices.Contains(p.Dimensions, "path")
 		if isByPath && p.PathSpellings == "auto" && p.Mode != "off" {
-			warn(fmt.Sprintf("policies[%d].dimensions", i), "the quota %s gives /a, /A and /a/ a count each, so clients can multiply it: "+
-				"write path_spellings: together, or path_spellings: apart if your application tells them apart", p.Name)
+			warn(fmt.Sprintf("policies[%d].dimensions", i), "the quota %s counts /a, /A and /a/ separately, so clients "+
+				"can multiply their allowance: set path_spellings: together, or path_spellings: apart if your "+
+				"application treats them as different paths", p.Name)
 		}
 	}
 }
@@ -85,8 +86,8 @@ func (c *Config) warnOfQuotasByPath(warn warnFunc) {
 func warnOfScopes(r *Route, path string, warn warnFunc) {
 	unscoped := slices.DeleteFunc(slices.Clone(r.Auth.Require), func(proof string) bool { return proof == "key" || proof == "jwt" })
 	if len(r.Auth.Scopes) > 0 && len(unscoped) > 0 && r.Auth.WithoutScopes == "" {
-		warn(path+".scopes", "only keys and tokens have scopes, so clients with %s pass the route %s without them: "+
-			"write without_scopes: deny, or without_scopes: allow if that is meant", strings.Join(unscoped, " or "), r.Name)
+		warn(path+".scopes", "only API keys and JWTs have scopes, so clients using %s bypass the scope check on the "+
+			"route %s: set without_scopes: deny, or without_scopes: allow if that is intended", strings.Join(unscoped, " or "), r.Name)
 	}
 }
 
@@ -105,7 +106,7 @@ func (c *Config) warnOfRouteIssuers(r *Route, path string, warn warnFunc) {
 		granted = "scopes"
 	}
 	names := namesOf(issuers, func(s *Issuer) string { return s.Name })
-	warn(path, "each issuer (%s) can grant the %s of the route %s: name those that may, as in jwt: {issuers: [%s]}",
+	warn(path, "any issuer (%s) can grant the %s required by the route %s: list the issuers you trust, as in jwt: {issuers: [%s]}",
 		firstFew(names.list), granted, r.Name, names.list[0])
 }
 
@@ -125,8 +126,8 @@ func (c *Config) warnOfSharedNames(warn warnFunc) {
 		for j := range issuers {
 			comesFirst := j < i || j == listed // the top-level section has no prefix to write
 			if s, other := &issuers[i], &issuers[j]; comesFirst && inUse[i] && inUse[j] && s.sharesNamesWith(other) {
-				warn(fmt.Sprintf("auth.issuers[%d]", i), "a token of the issuer %s can name a customer of the issuer %s, and use its plan and usage: "+
-					"write prefix: %q, or shares_customers: true if that is meant", s.Name, other.Name, s.Name+"/")
+				warn(fmt.Sprintf("auth.issuers[%d]", i), "a token from the issuer %s can impersonate a customer of the "+
+					"issuer %s and use its plan and usage: set prefix: %q, or shares_customers: true if that is intended", s.Name, other.Name, s.Name+"/")
 				break
 			}
 		}
@@ -161,12 +162,12 @@ func (c *Config) warnOfCallersWithoutPlan(r *Route, path string, warn warnFunc) 
 		return
 	}
 	if r.Auth.admitsUnknown() && r.Auth.DefaultPlan == "" {
-		warn(path, "users that are no customers have no plan, so they may use the route %s, which the plan %s excludes: "+
-			"write default_plan: %s, or unknown_customer: deny", r.Name, plan, plan)
+		warn(path, "users who are not customers have no plan, so they may use the route %s, which the plan %s "+
+			"excludes: set default_plan: %s, or unknown_customer: deny", r.Name, plan, plan)
 	}
 	if r.Auth.admitsAnonymous() && r.Auth.AnonymousPlan == "" {
-		warn(path, "anonymous clients have no plan, so they may use the route %s, which the plan %s excludes: "+
-			"write anonymous_plan: %s", r.Name, plan, plan)
+		warn(path, "anonymous clients have no plan, so they may use the route %s, which the plan %s excludes: set "+
+			"anonymous_plan: %s", r.Name, plan, plan)
 	}
 }
 
@@ -190,13 +191,13 @@ func (c *Config) WithoutPlanWarning() string {
 	if len(open) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("customers without a plan may use routes that plans exclude (%s): "+
-		"give each customer a plan, or write default_plan in the auth of those routes", firstFew(open))
+	return fmt.Sprintf("customers without a plan may use routes that plans exclude (%s): give each customer a plan, or "+
+		"use default_plan in the auth of those routes", firstFew(open))
 }
 
 // warnOfChosenDimensions finds dimensions that say who calls or pays, and that a client can set as it likes.
 func (c *Config) warnOfChosenDimensions(warn warnFunc) {
-	const advice = "or write trusted: true if a proxy in trusted_proxies sets it"
+	const advice = "or set trusted: true if a proxy in trusted_proxies sets it"
 	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Auth != nil }) { // the file proves nobody, so the value is meant to be believed
 		return
 	}
@@ -217,10 +218,10 @@ func (c *Config) warnOfChosenDimensions(warn warnFunc) {
 		case isOfCaller && len(open) == 0:
 			continue
 		case isOfCaller:
-			warn(path, "a client can choose its own %s on routes where no API key settles it (%s): "+
-				"remove the dimension and give those routes auth, %s", d.Name, firstFew(open), advice)
+			warn(path, "a client can choose its own %s on routes where no API key determines it (%s): remove the "+
+				"dimension and give those routes auth, %s", d.Name, firstFew(open), advice)
 		case c.Usage.Enabled && slices.Contains(c.Usage.By, d.Name):
-			warn(path, "usage.by has %s, so a client can choose who pays: bill by customer on routes with auth, %s", d.Name, advice)
+			warn(path, "usage.by includes %s, so a client can choose which account is billed: bill by customer on routes with auth, %s", d.Name, advice)
 		}
 		chosen = append(chosen, d.Name)
 	}

@@ -45,17 +45,17 @@ const (
 func TestWarningsOfCredentialsWithoutScopes(t *testing.T) {
 	const certificates = "tls: {client_auth: {mode: request, ca: testdata/pki/a.pem}}\n"
 	remedies := []string{"without_scopes: deny", "without_scopes: allow"}
-	warnsUntil(t, routeWith("require: [key, forward], scopes: [a], "+service+", @"), "clients with forward pass", remedies...)
-	warnsUntil(t, certificates+routeWith("require: [key, mtls], scopes: [a], @"), "clients with mtls pass", remedies...)
+	warnsUntil(t, routeWith("require: [key, forward], scopes: [a], "+service+", @"), "clients using forward bypass", remedies...)
+	warnsUntil(t, certificates+routeWith("require: [key, mtls], scopes: [a], @"), "clients using mtls bypass", remedies...)
 	warnsNot(t, routeWith("require: [key], scopes: [a], optional: true"))
 	warnsNot(t, routeWith("require: [key, forward], "+service))
 }
 
 func TestWarningsOfIssuers(t *testing.T) {
 	anyToken := routeWith("require: [jwt]")
-	warnsUntil(t, anyToken+loginIssuer+partner+"@}", "partner can name a customer of the issuer login", `prefix: "partner/"`, "shares_customers: true")
+	warnsUntil(t, anyToken+loginIssuer+partner+"@}", "partner can impersonate a customer of the issuer login", `prefix: "partner/"`, "shares_customers: true")
 	warnsUntil(t, anyToken+topLevel+"auth:\n issuers:\n"+partner+"@}", "of the issuer jwt", `prefix: "partner/"`)
-	warnsUntil(t, anyToken+loginIssuer+partner+"prefix: p}\n  - {name: c, issuer: 'https://c.test', audience: api, prefix: p2}", "c can name")
+	warnsUntil(t, anyToken+loginIssuer+partner+"prefix: p}\n  - {name: c, issuer: 'https://c.test', audience: api, prefix: p2}", "c can impersonate")
 	warnsNot(t, anyToken+loginIssuer+"  - {name: mobile, issuer: 'https://login.test', audience: app}")
 	warnsNot(t, routeWith("require: [jwt], jwt: {issuers: [login]}")+topLevel+loginIssuer+partner+"}")
 
@@ -110,7 +110,7 @@ func TestWarningsOfChosenDimensions(t *testing.T) {
 				open = "api"
 			}
 			priced := proxies + "prices: [{name: p, currency: EUR, price: 1}]\nusage: {by: [host]}\n" + mixed + dimension(name)
-			warnsUntil(t, priced, "choose its own "+name+" on routes where no API key settles it ("+open+")", "trusted: true")
+			warnsUntil(t, priced, "choose its own "+name+" on routes where no API key determines it ("+open+")", "trusted: true")
 			warnsNot(t, openRoute+"usage: {by: [host]}\n"+strings.Replace(dimension(name), "@", "", 1))
 			own := "plans: [{name: free}]\nusage: {enabled: false}\n" + strings.Replace(dimension(name), "@", "", 1)
 			if name == "customer" {
@@ -119,16 +119,16 @@ func TestWarningsOfChosenDimensions(t *testing.T) {
 			warnsUntil(t, routeWith("require: [forward], "+service)+own, "choose its own "+name)
 		}
 		if !strings.HasPrefix(from, "cookie") { // that also looks like a credential
-			warnsUntil(t, billed+routeWith("require: [key]")+dimension("tenant"), "a client can choose who pays", "trusted: true")
+			warnsUntil(t, billed+routeWith("require: [key]")+dimension("tenant"), "a client can choose which account is billed", "trusted: true")
 		}
 	}
 	warnsNot(t, billed+openRoute+"dimensions: [{name: tenant, from: 'header:x-tenant'}]")
-	warnsUntil(t, billed+routeWith("require: [key]")+"dimensions: [{name: a, from: 'header:a', @}, {name: tenant, from: 'expr: a'}]", "who pays", "trusted: true")
+	warnsUntil(t, billed+routeWith("require: [key]")+"dimensions: [{name: a, from: 'header:a', @}, {name: tenant, from: 'expr: a'}]", "which account is billed", "trusted: true")
 	warnsNot(t, billed+routeWith("require: [key]")+"dimensions: [{name: tenant, from: host}]")
 	warnsNot(t, billed+routeWith("require: [key]")+"dimensions: [{name: tenant, from: 'header:x-api-key', secret: true}]")
 	warnsNot(t, openRoute+"usage: {by: [tenant]}\ndimensions: [{name: tenant, from: 'header:x-tenant'}]")
 
-	const want = "write trusted_proxies"
+	const want = "add trusted_proxies"
 	if got := faultsIn(oneListener + "dimensions: [{name: a, from: 'header:a', trusted: true}]"); !strings.Contains(got.Error(), want) {
 		t.Errorf("got %v, want %s", got, want)
 	}
@@ -141,7 +141,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 	keys, tokens := routeWith("require: [key]"), routeWith("require: [jwt]")+loginIssuer
 	warnsUntil(t, keys+by("key"), "count by key_id or customer", `when: key != ""`)
 	warnsUntil(t, openRoute+by("key"), "count by ip")
-	warnsUntil(t, tokens+by("key_id"), "none has the dimension key_id: count by customer")
+	warnsUntil(t, tokens+by("key_id"), "never have the dimension key_id: count by customer")
 	warnsUntil(t, keys+by("plan"), "define plans")
 	warnsUntil(t, openRoute+by("customer")+"plans: [{name: free}]", "give its routes auth")
 	warnsUntil(t, keys+by("a")+"dimensions: [{name: a, from: 'jwt:sub'}]\n"+loginIssuer, "require: [jwt]")
@@ -159,7 +159,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, got := range []Faults{stored.Warnings(time.Now()), stored.AccessWarnings()} {
-		if len(got) != 1 || !strings.HasPrefix(got.Error(), "policy p: the policy p limits no request") {
+		if len(got) != 1 || !strings.HasPrefix(got.Error(), "policy p: the policy p has no effect") {
 			t.Errorf("a policy from the API: %v", got)
 		}
 	}
@@ -167,7 +167,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 
 func TestWarningsOfSpellingsThroughAnotherPool(t *testing.T) {
 	const (
-		want    = "can skip its guards through the route rest, because the pools two and one share servers"
+		want    = "can bypass its access controls through the route rest, because the pools two and one share servers"
 		key     = "auth: {require: [key]}"
 		address = "endpoints: [{address: '127.0.0.1:1'}]"
 	)

@@ -61,8 +61,8 @@ func (c *Config) idleWarning(p *Policy, routes []string) string {
 		if remedy == "" || c.firstRead(p.When, expr.Bool, []string{name}) != "" {
 			continue
 		}
-		return fmt.Sprintf(`the policy %s limits no request on its routes, because none has the dimension %s: %s. `+
-			`If the policy is for checks, write when: %s != ""`, p.Name, name, remedy, name)
+		return fmt.Sprintf(`the policy %s has no effect on its routes, because their requests never have the dimension %s: %s. `+
+			`If the policy is for checks, set when: %s != ""`, p.Name, name, remedy, name)
 	}
 	return ""
 }
@@ -83,7 +83,7 @@ func (c *Config) remedyForAbsent(name string, routes []string) string {
 		switch {
 		case d.Default != "" || slices.Contains(callerDimensions, name):
 		case strings.HasPrefix(d.From, "cert:") && !seesCertificates:
-			return "write tls: true on a listener"
+			return "set tls: true on a listener"
 		case strings.HasPrefix(d.From, "jwt:") && !c.JWT.hasKeys() && !takes("jwt"):
 			return "give its routes auth: {require: [jwt]}"
 		}

@@ -16,7 +16,7 @@ func TestWarningsOfPressure(t *testing.T) {
 		scoped  = "pools: [{name: api, endpoints: [{address: '127.0.0.1:80'}], connections: {scope: local}}]\n"
 	)
 	for text, want := range map[string]string{
-		cluster + remote + "backpressure: {concurrency: {algorithm: gradient}}":                  "each gateway of the cluster finds its own limit",
+		cluster + remote + "backpressure: {concurrency: {algorithm: gradient}}":                  "each gateway in the cluster computes its own limit",
 		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: local}}":    "",
 		cluster + remote + "backpressure: {concurrency: {algorithm: gradient, scope: cluster}}":  "",
 		cluster + remote + "backpressure: {concurrency: {algorithm: fixed}}":                     "",
@@ -25,8 +25,8 @@ func TestWarningsOfPressure(t *testing.T) {
 		cluster + sidecar + "backpressure: {concurrency: {scope: cluster}}":                      "the pool api is on loopback",
 		"cluster: {enabled: true}\n" + sidecar + "backpressure: {concurrency: {scope: cluster}}": "",
 		remote + "backpressure: {concurrency: {algorithm: gradient}}":                            "",
-		remote + "backpressure: {concurrency: {scope: cluster}}":                                 "there is no cluster",
-		remote + "shaping: [{name: files, download: 1MiB, scope: cluster}]":                      "there is no cluster",
+		remote + "backpressure: {concurrency: {scope: cluster}}":                                 "clustering is not enabled",
+		remote + "shaping: [{name: files, download: 1MiB, scope: cluster}]":                      "clustering is not enabled",
 		remote + "backpressure: {queue: {share: time}}":                                          "there is nothing to share",
 		remote + "backpressure: {queue: {share: time, by: ip}}":                                  "",
 	} {

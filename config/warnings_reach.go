@@ -32,8 +32,8 @@ func (c *Config) warnOfPlansAcrossFiles(warn warnFunc) {
 			continue
 		}
 		if j := slices.IndexFunc(examples, func(e example) bool { return e.file != own }); j >= 0 {
-			warn(fmt.Sprintf("plans[%d]", i), "the plan %s lists no routes, so it also includes those of other files, such as %s in %s: "+
-				"list its routes, or move it to the main file if that is meant", c.Plans[i].Name, examples[j].route, examples[j].file)
+			warn(fmt.Sprintf("plans[%d]", i), "the plan %s lists no routes, so it also includes routes from other "+
+				"files, such as %s in %s: list its routes, or move it to the main file if that is intended", c.Plans[i].Name, examples[j].route, examples[j].file)
 		}
 	}
 }
@@ -53,8 +53,9 @@ func (c *Config) warnOfPathsClosedAtOtherHosts(warn warnFunc) {
 		}
 		trials += len(c.Routes)
 		if other := c.routeLosingPaths(servers, i); other != nil {
-			warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s is tied to listeners, so %s gets 404 at the other listeners for the hosts of "+
-				"the route %s too, which has the same servers: before %[3]s, add a route for that path that serves or refuses it",
+			warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s is restricted to specific listeners, so on "+
+				"other listeners %s also returns 404 for the hosts of the route %s, which uses the same servers: add a "+
+				"route before %[3]s that serves or rejects that path",
 				r.Name, r.Match.Path, other.Name)
 		}
 	}

@@ -25,8 +25,9 @@ type detour struct {
 func (c *Config) warnOfDetours(warn warnFunc) {
 	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours(c.skippedAt) })
 	for _, d := range c.source.detours {
-		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s may rewrite a path to %s, which skips the %s of the route %s: "+
-			"write judge: new_path in its rewrite to refuse such requests, or judge: client_path if it is meant",
+		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s may rewrite a path to %s, which skips the %s of "+
+			"the route %s: set judge: new_path in its rewrite to refuse such requests, or judge: client_path if that "+
+			"is intended",
 			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
 }
@@ -46,8 +47,8 @@ func (c *Config) warnOfOldPaths(warn warnFunc) {
 				return (len(p.Routes) == 0 || slices.Contains(p.Routes, r.Name)) && r.rewritesAway(path)
 			}
 			if j := slices.IndexFunc(judging, hides); j >= 0 {
-				warn(fmt.Sprintf("policies[%d]", i), "the policy %s names the path %s, but sees only the rewritten paths of the route %s: "+
-					"write the path as the endpoint gets it", p.Name, path, judging[j].Name)
+				warn(fmt.Sprintf("policies[%d]", i), "the policy %s refers to the path %s, but sees only rewritten "+
+					"paths on the route %s: use the path that the endpoint receives", p.Name, path, judging[j].Name)
 				break
 			}
 		}

@@ -40,7 +40,7 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 	warnsUntil(t, pools+login+"prices: [{name: logins, routes: [login], currency: EUR, price: 1}]", "skips the price")
 	warnsUntil(t, pools+strings.Replace(login, "pool: app", "pool: app, request: {json: {remove: [admin]}}", 1), "skips the JSON changes")
 	judged := pools + open("/v1/*", "strip_prefix: /v1, judge: new_path")
-	warnsUntil(t, judged+`policies: [{name: sends, when: 'request.path == "/v1/send"', limit: 1}]`, "names the path /v1/send")
+	warnsUntil(t, judged+`policies: [{name: sends, when: 'request.path == "/v1/send"', limit: 1}]`, "refers to the path /v1/send")
 	warnsNot(t, judged+`policies: [{name: sends, when: 'request.path == "/send"', limit: 1}]`)
 	warnsNot(t, pools+stripping+strings.NewReplacer("open", "next", "v1", "v2").Replace(stripping)+"policies: [{name: a, routes: [next], limit: 1}]")
 	warnsNot(t, pools+strings.Replace(admin, "path: '/admin/*'", "hosts: [admin.test]", 1)+stripping)
@@ -56,7 +56,7 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 func TestWarningOfAQuotaByPath(t *testing.T) {
 	const text = "routes: [{name: all, respond: {}}]\n" +
 		"policies: [{name: each, dimensions: [ip, path], algorithm: quota, window: day, limit: 1, @}]"
-	warnsUntil(t, text, "clients can multiply it", "path_spellings: together", "path_spellings: apart")
+	warnsUntil(t, text, "clients can multiply their allowance", "path_spellings: together", "path_spellings: apart")
 }
 
 func TestWarningOfRequestsThatEnvoyMayReportTwice(t *testing.T) {

@@ -23,18 +23,18 @@ func TestWarningsOfRoutes(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}
-	f("", "1:1: routes: there is no route, so every request is answered with 404: write routes: [{name: all, pool: …}]")
+	f("", "1:1: routes: no routes are defined, so every request gets a 404: add routes: [{name: all, pool: …}]")
 	f("routes: [{name: all, respond: {body: ok}}]", "")
 	f(`routes:
 - {name: all, respond: {body: ok}}
 - {name: a, match: {path: /a}, respond: {body: a}}
 policies:
 - {name: of-a, routes: [a], limit: 5}
-- {name: of-both, routes: [a, all], limit: 5}`, `4:3: routes[1]: no request reaches the route a: all in line 3 takes them all, as the first match wins; move a above it
-6:24: policies[0].routes: the policy of-a limits nothing: no request reaches its routes`)
+- {name: of-both, routes: [a, all], limit: 5}`, `4:3: routes[1]: no request reaches the route a: all on line 3 matches all of its requests first; move a above it
+6:24: policies[0].routes: the policy of-a has no effect: no request reaches its routes`)
 	f(`routes:
 - {name: a, match: {path: /a}, respond: {body: a}}
-- {name: b, match: {path: /a}, respond: {body: b}}`, "4:3: routes[1]: no request reaches the route b: a in line 3 matches the same, and the first match wins; remove one, or add a condition to a")
+- {name: b, match: {path: /a}, respond: {body: b}}`, "4:3: routes[1]: no request reaches the route b: a on line 3 matches the same requests first; remove one, or add a condition to a")
 	f(`routes:
 - {name: beta, match: {when: 'request.headers["x"] == "1"'}, respond: {body: ok}}
 - {name: a, match: {path: /a}, respond: {body: a}}
@@ -47,8 +47,8 @@ func TestWarningsOfStores(t *testing.T) {
 	for text, want := range map[string]string{
 		`control: {postgres: ""}`:            "",
 		`control: {postgres: "${NO_DSN:-}"}`: "4:21: control.postgres: the value is empty, so this gateway uses its own file in node.data_dir",
-		`control: {members: [weir-0.peers]}`: `4:21: control.members[0]: "weir-0.peers" looks like a DNS name or an IP address: write the gateway's node.name, which in a pod is the pod's name`,
-		`control: {members: ["gw:7946"]}`:    `4:21: control.members[0]: "gw:7946" looks like an address: write the gateway's node.name`,
+		`control: {members: [weir-0.peers]}`: `4:21: control.members[0]: "weir-0.peers" looks like a DNS name or an IP address: use the gateway's node.name, which in a pod is the pod's name`,
+		`control: {members: ["gw:7946"]}`:    `4:21: control.members[0]: "gw:7946" looks like an address: use the gateway's node.name`,
 	} {
 		if got := warned(t, base+text+node, time.Now()); got != want {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
@@ -74,8 +74,8 @@ func TestWarningsOfScopes(t *testing.T) {
 		base  = "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: all, respond: {body: ok}}]\n"
 		fleet = "cluster: {enabled: true}\n"
 		quota = "limit: 1, algorithm: quota, window: day"
-		alone = "there is no cluster, so this gateway counts alone"
-		whole = "each gateway of the cluster grants the whole quota"
+		alone = "clustering is not enabled, so the limit applies to this gateway only"
+		whole = "each gateway in the cluster grants the full quota"
 	)
 	for _, c := range []struct{ cluster, keys, want string }{
 		{"", "limit: 1, scope: cluster", alone},

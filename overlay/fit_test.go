@@ -21,7 +21,7 @@ func TestMisfitKeepsItsLastValidVersion(t *testing.T) {
 	const want = "p=2 child=7 other=5 !policy/never !policy/p"
 	b.has(want)
 	b.peer(plain).has(want)
-	contains(t, *b.List(Policy)[0].Misfit, `policy/p 4 dimensions[0]: there is no dimension "tenant"`)
+	contains(t, *b.List(Policy)[0].Misfit, `policy/p 4 dimensions[0]: unknown dimension "tenant"`)
 	equal(t, b.List(Policy)[0].ETag(), a.List(Policy)[0].ETag())
 	equal(t, b.List(Policy)[3].Name, "never")
 	b.refuses(remove("child"), "parent of never")

@@ -162,7 +162,7 @@ func TestErrors(t *testing.T) {
 		"{limit: 1, routes: [a]}":                            "route matching",
 		"{limit: 1, mode: off}":                              "no policies",
 		"limit: 1\nbrust: 2":                                 "0.yaml:2:1",
-		"[{name: a, limit: 1}, {name: a, limit: 2}]":         "is taken",
+		"[{name: a, limit: 1}, {name: a, limit: 2}]":         "is already used",
 		"policies: {name: a}":                                "a list",
 		"[~, 3]":                                             "0.yaml:1",
 		"":                                                   "empty",

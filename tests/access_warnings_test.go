@@ -37,7 +37,7 @@ routes:
 	ours, theirs := bearer(tokenSecret, "ours"), bearer(otherSecret, "theirs")
 
 	w := start("", "", "", "")
-	w.ctl(t, "status --fail-on notice", 1, "without_scopes: deny", "can grant the claims of the route staff", `prefix: "partner/"`, "choose who pays")
+	w.ctl(t, "status --fail-on notice", 1, "without_scopes: deny", "can grant the claims required by the route staff", `prefix: "partner/"`, "choose which account is billed")
 	w.send(t, "GET", "/orders").has("status 200")
 	w.send(t, "GET", "/staff", theirs).has("status 200")
 	w.send(t, "GET", "/api", theirs).has("Weir-Customer: acme")

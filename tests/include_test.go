@@ -59,7 +59,7 @@ func TestIncludedFilesAreFollowed(t *testing.T) {
 	t.Parallel()
 	d := startFrontDoor(t)
 	d.put("a.yaml", "routes: [{name: a, match: {path: /a}, respond: {status: 201}, deny: ['file:"+d.teams+"/lists/bad.txt']}]")
-	d.awaitLog("there is no file")
+	d.awaitLog("does not exist")
 	d.put("lists/bad.txt", "192.0.2.1\n")
 	d.awaitStatus("/a", 201)
 	d.put("lists/bad.txt", "127.0.0.0/8\n")
@@ -83,7 +83,7 @@ func TestIncludedGuardIsNotLostInSilence(t *testing.T) {
 	terminal{t: t, dir: d.dir}.run("weir explain -c config.yaml GET http://localhost/a", 0, "a.yaml:2", "keyed: auth")
 
 	d.put("a.yaml", open)
-	d.awaitLog("is cut short")
+	d.awaitLog("is truncated")
 	d.awaitStatus("/a", 401)
 
 	d.put("a.yaml", "# This route is public now.\n"+open)
@@ -102,7 +102,7 @@ func TestIncludedGuardIsNotLostInSilence(t *testing.T) {
 		d.awaitStatus("/a", 401)
 	}
 	d.weir.awaitStatus("a.yaml is no longer included", true)
-	if status, body := d.admin("POST", "/api/v1/config/reload", ""); status != 200 || !strings.Contains(body, "without its guards") {
+	if status, body := d.admin("POST", "/api/v1/config/reload", ""); status != 200 || !strings.Contains(body, "without the original access controls") {
 		t.Errorf("a requested reload must apply the change and warn: %d %s", status, body)
 	}
 	d.awaitStatus("/a", 200)

@@ -123,7 +123,7 @@ func TestBadSecretHoldsUpNoOther(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.save("password", "three")
-		g.expect("three", token, "there is no file")
+		g.expect("three", token, "does not exist")
 		g.save("token", token)
 		g.expect("three", token, "")
 	})

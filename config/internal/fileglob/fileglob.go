@@ -33,7 +33,7 @@ func Find(base, pattern string) (r Result) {
 		return Result{Files: []string{base + pattern}}
 	}
 	if _, err := filepath.Match(pattern, ""); err != nil || strings.Contains(pattern, "**") {
-		return Result{Err: fmt.Errorf("%q is not a valid pattern: write one such as teams/*.yaml or teams/*/*.yaml", pattern)}
+		return Result{Err: fmt.Errorf("%q is not a valid pattern: use one such as teams/*.yaml or teams/*/*.yaml", pattern)}
 	}
 	fixed := strings.LastIndexByte(pattern[:wildcard], '/') + 1
 	r.Err = r.search(base+pattern[:fixed], pattern[fixed:])
@@ -42,12 +42,12 @@ func Find(base, pattern string) (r Result) {
 
 func (r *Result) search(dir, pattern string) error {
 	if len(r.Dirs) == maxDirs {
-		return fmt.Errorf("the pattern covers more than %d directories, which is the limit", maxDirs)
+		return fmt.Errorf("the pattern exceeds the limit of %d directories", maxDirs)
 	}
 	r.Dirs = append(r.Dirs, dir+".")
 	entries, err := os.ReadDir(dir + ".")
 	if os.IsNotExist(err) {
-		return fmt.Errorf("there is no directory %s", dir)
+		return fmt.Errorf("the directory %s does not exist", dir)
 	}
 	if err != nil {
 		return err

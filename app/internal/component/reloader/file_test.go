@@ -39,7 +39,7 @@ func TestFailedReloadChangesNothing(t *testing.T) {
 		"missing file":   {func(f *fixture) { os.Remove(f.options.Source.Name) }, "weir.yaml"},
 		"key that needs a restart": {
 			func(f *fixture) { f.save(routes("b") + "usage: {timezone: Europe/Berlin}") },
-			"usage.timezone cannot change while the gateway runs",
+			"usage.timezone cannot change while the gateway is running",
 		},
 		"later component refuses": {
 			func(f *fixture) { f.onPrepare = func() error { return errors.New("the port is taken") } },

@@ -195,8 +195,8 @@ func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) 
 	if was.Number == 0 { // The first top-up came meanwhile, so the request's limit had none.
 		was.Base = min(u.v.spec.Rate.N, customer.MaxLimit)
 	}
-	if is.Number > 0 && is.Base < was.Base {
-		g.OnLateCost(customer.LateCost{Customer: then.Name, Policy: u.p.Name, Base: was.Base, Units: u.n})
+	if base := is.BaseSince(was.Checkpoint); is.Number > 0 && is.Base < base {
+		g.OnLateCost(customer.LateCost{Customer: then.Name, Policy: u.p.Name, Base: base, Units: u.n})
 	}
 }
 

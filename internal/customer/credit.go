@@ -24,6 +24,9 @@ type Checkpoint struct {
 	Spent   int64 `json:"spent,omitempty"`      // This was the count.
 	Covered int64 `json:"covered,omitempty"`    // The customer's limits had covered this part of Spent.
 	Retired int64 `json:"retired,omitempty"`    // These units of top-ups were spent before the count was reset.
+
+	LoweredAt   int64 `json:"lowered_at,omitempty"` // This is the number of the last checkpoint that lowered the limit.
+	LoweredFrom int64 `json:"lowered_from,omitempty"`
 }
 
 // Plus returns c together with another credit of the same period.
@@ -64,8 +67,23 @@ func (c Credit) Next(spent, base int64) Checkpoint {
 	if c.Number == 0 {
 		room = MaxLimit
 	}
-	covered := c.Covered + min(spent-c.Spent, room)
-	return Checkpoint{Number: c.Number + 1, Base: base, Spent: spent, Covered: covered, Retired: c.Retired}
+	next := c.Checkpoint
+	next.Number++
+	next.Base = base
+	next.Spent = spent
+	next.Covered += min(spent-c.Spent, room)
+	if base < c.Base {
+		next.LoweredAt, next.LoweredFrom = next.Number, c.Base
+	}
+	return next
+}
+
+// BaseSince returns the limit that covers a request which began at an earlier checkpoint. It is the highest one known since then.
+func (p Checkpoint) BaseSince(earlier Checkpoint) int64 {
+	if p.LoweredAt > earlier.Number {
+		return max(p.Base, earlier.Base, p.LoweredFrom)
+	}
+	return max(p.Base, earlier.Base)
 }
 
 // NextWithoutDebt is Next for a count that may have passed the limit through no fault of the customer. What it has spent beyond

@@ -78,3 +78,18 @@ func TestRefundAfterADowngradeCreatesNoCredit(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestThroughAnUpgradeAndADowngrade(t *testing.T) {
+	c := Credit{Units: 500}
+	c.Checkpoint = c.Next(0, 1000)
+	began := c.Checkpoint
+	c.Checkpoint = c.Next(0, 5000)
+	c.Checkpoint = c.Next(3000, 1000)
+	if got := c.BaseSince(c.Checkpoint); got != 1000 {
+		t.Errorf("a later request is covered up to %d", got)
+	}
+	c.Checkpoint = c.Cover(LateCost{Base: c.BaseSince(began), Units: 900})
+	if left := c.Raise(1000) - 3900; left != 500 {
+		t.Errorf("%d units are left, want the whole top-up", left)
+	}
+}

@@ -29,7 +29,8 @@ const (
 	maxCheckpointPause    = 2 * time.Second
 )
 
-var errCountUnknown = fmt.Errorf("%w: cannot read the customer's usage from Redis: try again later", api.ErrUnavailable)
+var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable: try again in a minute",
+	api.ErrUnavailable)
 
 // Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
@@ -109,8 +110,12 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 		if len(changed) > 0 {
 			q.Sync()
 		}
+		isInDoubt := k.notices.lost.mayCorrect(q.Config())
 		for batch := range slices.Chunk(changed, readAtOnce) {
 			for i, b := range k.balances(ctx, q, now, batch...) {
+				if credit, base := q.Credit(batch[i], now); isInDoubt && base < credit.Base { // A higher limit can't wait.
+					b.Spent = -1
+				}
 				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
 			}
 		}

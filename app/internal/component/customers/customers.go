@@ -91,6 +91,7 @@ func New(p component.Process, from Sources) *Registry {
 		shared:     from.Store.Shared,
 		directory:  r.directory,
 		fleet:      from.Fleet,
+		lost:       lostGateways{fleet: from.Fleet},
 		allowances: r.allowances,
 	}
 	r.Checkpoints = &Checkpoints{

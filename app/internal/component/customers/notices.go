@@ -39,6 +39,8 @@ type notice struct {
 	until time.Time // It can't come due after this time. Zero means that it always can.
 	local bool      // Only this gateway can find it.
 	muted bool      // Another gateway sends it, so this one only records it.
+
+	tentative bool // A late cost may be about to raise the limit, so the notice is due only if the next search finds it too.
 }
 
 // newNotice returns a notice whose ID depends only on the arguments.
@@ -56,6 +58,9 @@ type noticeFinder struct {
 	directory  *customer.Directory
 	fleet      *fleet.Fleet
 	allowances *allowances
+	lost       lostGateways
+
+	unconfirmed map[string]bool // These are the IDs of the tentative notices that the last search found.
 }
 
 func (f *noticeFinder) wasSent(n notice) bool { return f.store.State().Get(n.key()).Value != "" }
@@ -69,11 +74,23 @@ func (f *noticeFinder) dueNotices(ctx context.Context, now time.Time) []notice {
 	}
 	quotas := f.allowances.quotas()
 	for _, name := range slices.Sorted(maps.Keys(quotas)) {
-		if q := quotas[name]; q.Config().Mode == "enforce" {
+		if q := quotas[name]; q.Config().Mode == "enforce" && !f.lost.mayCorrect(q.Config()) {
 			due = append(due, f.crossedThresholds(ctx, q, customers)...)
 		}
 	}
-	return due
+	return f.confirmed(due)
+}
+
+// confirmed leaves out the tentative notices that are found for the first time.
+func (f *noticeFinder) confirmed(due []notice) []notice {
+	earlier := f.unconfirmed
+	f.unconfirmed = map[string]bool{}
+	for _, n := range due {
+		if n.tentative {
+			f.unconfirmed[n.event.ID] = true
+		}
+	}
+	return slices.DeleteFunc(due, func(n notice) bool { return n.tentative && !earlier[n.event.ID] })
 }
 
 func endedLimits(customers []*customer.Customer, now time.Time) (all []notice) {
@@ -139,18 +156,23 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 // thresholdsOf returns the unsent events of one balance.
 func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, resets resetLog, shares []config.Percent) (all []notice) {
 	p, end := resets.policy, resets.end
+	limit := b.Limit
+	if b.Credit.Covered > b.Credit.Base { // Late costs still change what is covered.
+		limit = b.Credit.Base + b.Credit.Added()
+	}
 	for _, share := range shares {
 		if !hasUsed(b, share) {
 			break
 		}
 		under := func(name string) notice {
-			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), b.Limit, b.Credit.Canceled, resets.total(c.Name), share)
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), limit, b.Credit.LoweredAt, b.Credit.Canceled, resets.total(c.Name), share)
 		}
 		n := under(p.Name)
 		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {
 			continue
 		}
 		n.until = end
+		n.tentative = p.Settle != "" && b.Credit.LoweredAt > 0
 		n.local = p.Scope == "local"
 		n.data = events.Data{
 			"customer":  c.Name,

@@ -78,7 +78,7 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 				continue
 			}
 			spent := k.balances(ctx, q, now, c)[0].Spent
-			if spent < 0 {
+			if spent < 0 || k.notices.lost.mayCorrect(q.Config()) {
 				return nil, errCountUnknown
 			}
 			points[wallet{c.Name, name}] = nextCheckpoint(q, c, spent, now)

@@ -79,3 +79,16 @@ func TestEndedLimitIsDroppedWhenItsEventIsPastDue(t *testing.T) {
 		t.Errorf("a change keeps %v, want %v", kept, had[1:])
 	}
 }
+
+func TestTentativeNoticeNeedsTwoSearchesInARow(t *testing.T) {
+	var f noticeFinder
+	for i, want := range []int{0, 0, 0, 1} {
+		due := []notice{{tentative: true}}
+		if i == 1 {
+			due = nil
+		}
+		if got := len(f.confirmed(due)); got != want {
+			t.Errorf("search %d confirms %d notices, want %d", i, got, want)
+		}
+	}
+}

@@ -8,8 +8,8 @@ import (
 
 func TestRoutingMistakes(t *testing.T) {
 	for keys, want := range map[string]string{
-		"match: {listeners: []}":                   "served at every listener",
-		"match: {listeners: }":                     "served at every listener",
+		"match: {listeners: []}":                   "served on every listener",
+		"match: {listeners: }":                     "served on every listener",
 		"match: {listeners: [nowhere]}":            "nowhere",
 		"match: {path: '/{id}.json'}":              "whole segment",
 		"match: {path: '/{id}/:id'}":               "two parameters",

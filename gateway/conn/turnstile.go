@@ -16,15 +16,17 @@ import (
 // it sends an event of its own through the poller. It never waits for a request, so it doesn't limit concurrency.
 type Turnstile struct {
 	passed  chan struct{} // holds two batches, so that nobody waits while the poller keeps up
+	few     int64         // Up to this many connections need no turnstile.
 	turning atomic.Bool
 	round   socket.Round
 	run     func() // turn, bound once
 }
 
-// The batch grows with the cores, but two of them must fit into a pool of the default size.
+// The sizes grow with the cores, but the requests that they let in must fit into a pool of the default size.
 const (
-	batchPerCore = 128
-	maxBatch     = 512
+	batchPerCore = 16 // The requests of such a batch stay in the processor's cache until their responses arrive.
+	fewPerCore   = 256
+	maxAtOnce    = 1024
 )
 
 // NewTurnstile returns a turnstile. Without Linux or a file descriptor to spare it returns nil, which admits everything.
@@ -33,14 +35,19 @@ func NewTurnstile() *Turnstile {
 	if round == nil {
 		return nil
 	}
-	t := &Turnstile{round: round, passed: make(chan struct{}, 2*min(batchPerCore*runtime.GOMAXPROCS(0), maxBatch))}
+	cores := runtime.GOMAXPROCS(0)
+	t := &Turnstile{
+		round:  round,
+		few:    int64(min(fewPerCore*cores, maxAtOnce)),
+		passed: make(chan struct{}, min(2*batchPerCore*cores, maxAtOnce)),
+	}
 	t.run = t.turn
 	return t
 }
 
-// Pass waits until a new request may start. It costs nothing while the open connections would all fit into two batches.
+// Pass waits until a new request may start. It costs nothing while few connections are open.
 func (t *Turnstile) Pass(open int64) {
-	if t == nil || open <= int64(cap(t.passed)) {
+	if t == nil || open <= t.few {
 		return
 	}
 	t.passed <- struct{}{}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"unicode/utf8"
 
 	"weir/config"
 )
@@ -176,7 +177,10 @@ type scalar string
 func (v *scalar) UnmarshalJSON(b []byte) error {
 	switch b[0] {
 	case '"':
-		return json.Unmarshal(b, (*string)(v))
+		if bytes.IndexByte(b, '\\') >= 0 || !utf8.Valid(b) {
+			return json.Unmarshal(b, (*string)(v))
+		}
+		b = b[1 : len(b)-1]
 	case '{', '[':
 		return errors.New("metadata values must be strings, numbers or booleans")
 	}

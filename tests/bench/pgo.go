@@ -13,7 +13,15 @@ import (
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
 var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close"}
 
-// runPGO runs each of those loads and one with shared permits, and writes the sum of the CPU profiles that weir leaves at exit.
+// checkScript is for the admin address.
+const checkScript = `
+wrk.method = "POST"
+wrk.headers["Content-Type"] = "application/json"
+wrk.body = '{"key": "ann", "metadata": {"api_key": "ann"}}'
+function init() wrk.headers["Host"] = "localhost" end
+`
+
+// runPGO runs each of those loads, one with shared permits and one of checks. It writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
@@ -21,6 +29,7 @@ func runPGO(ctx context.Context, opt *options) error {
 	args := []string{"tool", "pprof", "-proto", "-output", opt.out}
 	loads := slices.DeleteFunc(edgeLoads(), func(l edgeLoad) bool { return !slices.Contains(profiledLoads, l.key) })
 	loads = append(loads, edgeLoad{name: "shared permits", settings: settings{Shared: true}})
+	loads = append(loads, edgeLoad{name: "checks", script: checkScript})
 	for _, l := range loads {
 		l.settings.Edge = true
 		r, err := newRig(ctx, opt, l.settings)
@@ -58,8 +67,12 @@ func (r *rig) profile(ctx context.Context, set settings, script string) (string,
 	if set.Refuse {
 		verify = nearlyAllRefused
 	}
+	url := "http://" + l.address + requestPath
+	if script == checkScript {
+		url = "http://" + l.admin + "/api/v1/check"
+	}
 	for range r.opt.rounds {
-		res, err := runWrk(ctx, r.opt.loadCore, "http://"+l.address+requestPath, r.opt.conns, r.opt.duration, file)
+		res, err := runWrk(ctx, r.opt.loadCore, url, r.opt.conns, r.opt.duration, file)
 		if err = errors.Join(err, verify(res)); err != nil {
 			return "", err
 		}

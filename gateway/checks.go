@@ -74,6 +74,9 @@ func (c *check) findRoute(r *request.Request) {
 
 // screen applies ranges and blocks to a check without a credential.
 func (c *check) screen(r *request.Request) (v verdict.Verdict) {
+	if r.Client.IsValid() && !c.passesListener(r) {
+		return deniedAtListener
+	}
 	if c.Internal != nil {
 		return c.unrouted
 	}
@@ -117,8 +120,25 @@ func (c *check) identify(r *request.Request) verdict.Verdict {
 	return verdict.Verdict{}
 }
 
+// passesListener applies the ranges of the listener that the check names. The ranges of a listener for checks or for
+// Envoy restrict who may call it, so they don't apply to the described client.
+func (c *check) passesListener(r *request.Request) bool {
+	l := c.snapshot.listeners[c.question.Listener]
+	if l == nil || l.Decide == config.DecideCheck || l.Decide == config.DecideRLS {
+		return true
+	}
+	return !c.snapshot.AdmitAtListener(r, l.Name).Refuses()
+}
+
 // admitAddress applies ranges and blocks. A check without an address passes no list of allowed ones.
 func (c *check) admitAddress(r *request.Request) verdict.Verdict {
+	if !c.passesListener(r) {
+		v := deniedAtListener
+		if !r.Client.IsValid() {
+			v.Detail = "the listener is restricted by client address, but the check's metadata has no ip"
+		}
+		return v
+	}
 	if r.Client.IsValid() {
 		return c.snapshot.admitAddress(r, &c.Admission)
 	}

@@ -145,16 +145,21 @@ func (r *Route) sharesEndpoints(other *Route) bool {
 	if r.onlyDecides || other.onlyDecides || r.Targets == nil && other.Targets == nil {
 		return true
 	}
-	for _, t := range r.Targets {
-		if other.sendsTo(t.Pool.Name) {
+	for _, part := range r.Conf.Split {
+		if other.namesPool(part.Pool) {
 			return true
 		}
 	}
-	return r.fallback != nil && other.sendsTo(r.fallback.Name)
+	return other.namesPool(r.Conf.Pool) || other.namesPool(r.Conf.Fallback.Pool)
 }
 
-func (r *Route) sendsTo(pool string) bool {
-	return r.Conf.Fallback.Pool == pool || slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool.Name == pool })
+// namesPool also counts a pool with a weight of 0, because the other pools of its split run the same application.
+func (r *Route) namesPool(pool string) bool {
+	if pool == "" {
+		return false
+	}
+	inSplit := slices.ContainsFunc(r.Conf.Split, func(part config.Split) bool { return part.Pool == pool })
+	return inSplit || r.Conf.Pool == pool || r.Conf.Fallback.Pool == pool
 }
 
 // sameAuth reports whether two routes ask for the same proof.

@@ -104,8 +104,13 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 		return nil, err
 	}
 	r, v := request.Parse(s.Rules, from, head)
-	if r.Listener, err = q.listener(s.Conf.Listeners); err != nil {
+	listener, isCertain, err := q.listener(s.Conf.Listeners)
+	if err != nil {
 		return nil, err
+	}
+	r.Listener = listener
+	if isCertain {
+		q.Listener = listener
 	}
 	r.Upgrade = q.Header.Get("Upgrade") != ""
 	e := &Explanation{Verdict: "pass", Method: cmp.Or(q.Method, "GET"), Host: r.Host(), Path: r.NormalPath, Client: r.Client.String()}
@@ -177,18 +182,20 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 	return head + "\r\n", &tls.Conn{Remote: netip.AddrPortFrom(remote, 0), Secure: u.Scheme == "https"}, nil
 }
 
-// listener returns the name of the listener that the question is about.
-func (q *Question) listener(all []config.Listener) (string, error) {
+// listener returns the name of the listener that the question is about, and whether its name or port singles it out.
+func (q *Question) listener(all []config.Listener) (name string, isCertain bool, err error) {
 	if q.Listener != "" && !slices.ContainsFunc(all, func(l config.Listener) bool { return l.Name == q.Listener }) {
-		return "", fmt.Errorf("there is no listener %q", q.Listener)
+		return "", false, fmt.Errorf("there is no listener %q", q.Listener)
 	}
 	u, err := url.Parse(q.URL)
 	if err != nil || q.Listener != "" || len(all) == 0 {
-		return q.Listener, err
+		return q.Listener, true, err
 	}
 	port := ":" + cmp.Or(u.Port(), map[string]string{"http": "80", "https": "443"}[u.Scheme])
-	i := slices.IndexFunc(all, func(l config.Listener) bool { return strings.HasSuffix(l.Address, port) })
-	return all[max(0, i)].Name, nil
+	hasPort := func(l config.Listener) bool { return strings.HasSuffix(l.Address, port) }
+	i := slices.IndexFunc(all, hasPort)
+	isCertain = i >= 0 && !slices.ContainsFunc(all[i+1:], hasPort)
+	return all[max(0, i)].Name, isCertain, nil
 }
 
 // unsendable finds what can't stand in a request line.

@@ -26,11 +26,14 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// parse reads a configuration; a listener called web is there already.
+// parse reads a configuration; a listener called web is added unless it starts with its own.
 func parse(t testing.TB, yaml string) *config.Config {
 	t.Helper()
 	const web = "listeners: [{name: web, address: '127.0.0.1:0'}]\n"
-	c, err := config.Parse("test.yaml", []byte(web+yaml), func(string) (string, bool) { return "", false })
+	if !strings.HasPrefix(yaml, "listeners:") {
+		yaml = web + yaml
+	}
+	c, err := config.Parse("test.yaml", []byte(yaml), func(string) (string, bool) { return "", false })
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,43 @@
+package explain
+
+import (
+	"testing"
+
+	"weir/gateway/policy"
+)
+
+func TestListenerRangesApplyToDescribedRequests(t *testing.T) {
+	g := newGateway(t, `listeners:
+  - {name: web, address: '127.0.0.1:8000', deny: [192.0.2.7]}
+  - {name: office, address: '127.0.0.1:8001', allow: [192.0.2.7]}
+  - {name: checks, address: '127.0.0.1:8002', decide: check, allow: [127.0.0.1]}
+routes: [{name: all, respond: {}}]`)
+	for listener, refuses := range map[string]bool{"web": true, "office": false, "checks": false, "": false} {
+		for _, headers := range []map[string]string{nil, {}} {
+			q := policy.CheckQuestion{Listener: listener, Headers: headers, Metadata: map[string]string{"endpoint": "/", "ip": "192.0.2.7"}}
+			if got := g.Snapshot().Check(q).Refusal; got.Refuses() != refuses {
+				t.Errorf("a check for the listener %q gets %+v", listener, got)
+			}
+		}
+	}
+	withoutIP := policy.CheckQuestion{Listener: "office", Headers: map[string]string{}}
+	if got := g.Snapshot().Check(withoutIP).Refusal; !got.Refuses() {
+		t.Error("a check without an address passes an allow list")
+	}
+	for url, want := range map[string]string{"http://a:8000/": "blocked", "http://a:8001/": "pass", "/": "pass"} {
+		if e, err := Request(g, g.Snapshot(), Question{URL: url, Remote: "192.0.2.7"}); err != nil || e.Verdict != want {
+			t.Errorf("%s: got %+v and %v, want %s", url, e, err, want)
+		}
+	}
+}
+
+func TestDrainedPoolStillGuardsSpellings(t *testing.T) {
+	const drained = "split: [{pool: api, weight: 0}, {pool: canary, weight: 1}]"
+	pools := poolYAML("", endpoint(t, 200)) + "  - {name: canary, endpoints: [{address: '" + endpoint(t, 200) + "'}]}\n"
+	for staff, site := range map[string]string{"pool: api": drained, drained: "pool: api"} {
+		g := newGateway(t, pools+"routes: [{name: staff, match: {path: '/staff/*'}, allow: [10.0.0.1], "+staff+"}, {name: site, "+site+"}]")
+		if got := get(t, g, "/STAFF/x"); got != 403 {
+			t.Errorf("with %s on the guarded route, the status is %d", staff, got)
+		}
+	}
+}

@@ -299,16 +299,19 @@ routes: [{name: r, pool: p, use: [a, b], refusals: [{status: 401, body: own}]}]
 	}
 }
 
-func TestBeforeDamage(t *testing.T) {
+func TestSavedFiles(t *testing.T) {
 	whole := loadGuardedTeam(t)
-	saved := whole.Inputs().Save()
+	saved := whole.SaveFiles()
 	for text, isDamaged := range map[string]bool{"-": true, guardedTeam[:strings.Index(guardedTeam, "    auth")]: true, routeA: false} {
-		before, err := folder{"teams/a.yaml": text, "teams/b.yaml": "routes: [{name: b, pool: p, deny: ['file:l.txt']}]"}.mustLoad(t).BeforeDamage(saved)
-		if err != nil || (before != nil) != isDamaged || isDamaged && before.Hash() != whole.Hash() {
-			t.Errorf("%q: the files are restored: %v, with the error %v", text, before != nil, err)
+		now := folder{"teams/a.yaml": text}.mustLoad(t)
+		if before, err := now.FromSaved(saved); err != nil || before.Hash() != whole.Hash() {
+			t.Errorf("%q: the copy differs from the original, with the error %v", text, err)
+		}
+		if repaired, err := now.Repaired(saved); err != nil || (repaired.Hash() == whole.Hash()) != isDamaged {
+			t.Errorf("%q: only a damaged file must be restored, and the error is %v", text, err)
 		}
 	}
-	if _, err := whole.BeforeDamage(saved[:len(saved)/2]); err == nil {
+	if _, err := whole.FromSaved(saved[:len(saved)/2]); err == nil {
 		t.Error("half of a copy is accepted")
 	}
 }

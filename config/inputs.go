@@ -14,6 +14,7 @@ import (
 // of secrets use the record instead of the disk. It does not change after the load.
 type Inputs struct {
 	main     string                     // the path of the main file
+	mainText []byte                     // set by Source, for Config.HideVariables
 	searches map[string]fileglob.Result // by pattern
 	files    map[string]inputFile       // by path
 	lists    map[string]string          // where address lists were found, by their path as it is written

@@ -1,42 +1,61 @@
 package config
 
 import (
+	"bytes"
 	"encoding/json"
+	"errors"
 	"maps"
+	"slices"
+	"strings"
 
 	"weir/config/internal/fileglob"
 )
 
-// savedInputs is the stored form of Inputs. It has neither the main file's text, nor the values of variables and secret files.
+// savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files.
 type savedInputs struct {
 	Main    string              `json:"main"`
+	Text    []byte              `json:"text"`
 	Matches map[string][]string `json:"matches"` // The keys are patterns.
 	Files   map[string][]byte   `json:"files"`
 	Lists   map[string]string   `json:"lists"`
+	Denies  map[string]bool     `json:"denies"`
 }
 
-// Save returns a copy of the files for [Config.BeforeDamage], or nil if the configuration includes none.
-func (in *Inputs) Save() []byte {
-	if len(in.searches) == 0 {
+// SaveFiles returns a JSON copy of c's files, or nil if c has no included files, address lists or shared settings.
+func (c *Config) SaveFiles() []byte {
+	s := c.source
+	if len(s.spans) == 0 && len(s.shared) == 0 {
 		return nil
 	}
-	saved := savedInputs{Main: in.main, Matches: map[string][]string{}, Files: map[string][]byte{}, Lists: in.lists}
-	for pattern, found := range in.searches {
+	saved := savedInputs{
+		Main:    s.inputs.main,
+		Text:    s.text,
+		Matches: map[string][]string{},
+		Files:   map[string][]byte{},
+		Lists:   s.inputs.lists,
+		Denies:  s.denyFiles,
+	}
+	for pattern, found := range s.inputs.searches {
 		saved.Matches[pattern] = found.Files
 	}
-	for path, f := range in.files {
-		saved.Files[path] = f.text
+	for _, span := range s.spans {
+		if f, isInput := s.inputs.files[span.name]; isInput {
+			saved.Files[span.name] = f.text
+		}
 	}
 	data, _ := json.Marshal(saved) // Strings and bytes always encode.
 	return data
 }
 
-// BeforeDamage builds c again with the files from [Inputs.Save], if one of them has gone or is cut short since.
-// Otherwise it returns nil, as it does for the files of another main file.
-func (c *Config) BeforeDamage(data []byte) (*Config, error) {
+// FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides.
+// It returns c if the files are unchanged, or if the copy belongs to another main file.
+func (c *Config) FromSaved(data []byte) (*Config, error) {
 	var saved savedInputs
 	if err := json.Unmarshal(data, &saved); err != nil {
 		return nil, err
+	}
+	if saved.Main != c.Inputs().main || bytes.Equal(data, c.SaveFiles()) {
+		return c, nil
 	}
 	inputs := newInputs(saved.Main)
 	maps.Copy(inputs.lists, saved.Lists)
@@ -46,19 +65,68 @@ func (c *Config) BeforeDamage(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	s := c.source
-	if saved.Main != s.inputs.main || len(s.inputs.damageSince(inputs)) == 0 {
-		return nil, nil
+	previous, err := c.buildFrom(saved.Text, inputs)
+	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
+		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
-	p := &parser{path: s.dir, name: s.name, env: s.env}
-	p.inputs = inputs
-	if err := p.read(s.text); err != nil {
+	return previous, err
+}
+
+// Repaired builds c again, taking only the deleted and truncated files from a copy made by [Config.SaveFiles].
+func (c *Config) Repaired(data []byte) (*Config, error) {
+	var saved savedInputs
+	if err := json.Unmarshal(data, &saved); err != nil {
 		return nil, err
 	}
-	before, faults := p.build(s.overrides)
-	if before == nil {
+	inputs := c.Inputs().clone()
+	inputs.lists = map[string]string{}
+	isAllowList := map[string]bool{} // Restoring the end of one would let removed addresses in again.
+	for written, path := range saved.Lists {
+		inputs.lists[written] = path
+		isAllowList[path] = !saved.Denies[path]
+	}
+	maps.Copy(inputs.lists, c.Inputs().lists)
+
+	deleted := map[string]bool{}
+	for path, text := range saved.Files {
+		now := inputs.read(path)
+		deleted[path] = now.problem != "" && !c.Inputs().hasText(text) // Otherwise it was only renamed.
+		if now.problem != "" || isTruncated(text, now.text) && !isAllowList[path] {
+			inputs.files[path] = inputFile{text: text}
+		}
+	}
+	for pattern, found := range inputs.searches {
+		missing := slices.DeleteFunc(saved.Matches[pattern], func(path string) bool { return !deleted[path] })
+		found.Files = slices.Concat(found.Files, missing)
+		slices.SortFunc(found.Files, func(a, b string) int { // Patterns match directory by directory.
+			return slices.Compare(strings.Split(a, "/"), strings.Split(b, "/"))
+		})
+		inputs.searches[pattern] = found
+	}
+	return c.buildFrom(c.source.text, inputs)
+}
+
+func (in *Inputs) hasText(text []byte) bool {
+	for _, f := range in.files {
+		if bytes.Equal(f.text, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// buildFrom builds a configuration from other files, with c's variables and overrides.
+func (c *Config) buildFrom(main []byte, inputs *Inputs) (*Config, error) {
+	s := c.source
+	p := &parser{path: s.dir, name: s.name, env: s.env}
+	p.inputs = inputs
+	if err := p.read(main); err != nil {
+		return nil, err
+	}
+	built, faults := p.build(s.overrides)
+	if built == nil {
 		return nil, faults.err()
 	}
-	before.source.ignored = s.ignored
-	return before, nil
+	built.source.ignored = s.ignored
+	return built, nil
 }

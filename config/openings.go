@@ -40,11 +40,16 @@ func (in *Inputs) damageSince(previous *Inputs) map[string]string {
 	for path, was := range previous.files {
 		if now, exists := in.files[path]; !exists {
 			damage[path] = fileGone
-		} else if rest, isPrefix := bytes.CutPrefix(was.text, now.text); isPrefix && len(bytes.TrimSpace(rest)) > 0 {
+		} else if isTruncated(was.text, now.text) {
 			damage[path] = fileCut
 		}
 	}
 	return damage
+}
+
+func isTruncated(was, now []byte) bool {
+	rest, isPrefix := bytes.CutPrefix(was, now)
+	return isPrefix && len(bytes.TrimSpace(rest)) > 0
 }
 
 // openings compares two configurations.
@@ -157,8 +162,10 @@ func (o *openings) findFallThroughs(gone []int) {
 			keepsListeners := !o.now.isMoreExposed(next, was)
 			isException := existed && was.Match.When == "" && table.Covers(rule, len(gone)+j) && reflect.DeepEqual(o.was.Routes[at].Match, next.Match)
 			cameFirst := existed && at < i
-			if (cameFirst || !was.isGuarded()) && isException || cameFirst && keepsListeners {
-				continue // It already took these requests.
+			wasExempt := isException && (cameFirst || !was.isGuarded())
+			alreadyTookRequests := wasExempt || cameFirst && keepsListeners
+			if alreadyTookRequests {
+				continue
 			}
 			isClosed := next.onlyRefuses() || !was.onlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
 			reaches := decides || was.onlyRefuses() && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])

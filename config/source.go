@@ -118,6 +118,7 @@ func (s Source) Parse(name string, data []byte) (*Config, error) {
 func (s Source) parse(name string, data []byte, inputs *Inputs) (*Config, error) {
 	p := &parser{path: s.Name, name: name, env: os.LookupEnv}
 	p.inputs = inputs
+	inputs.mainText = data
 	v := viper.NewWithOptions(viper.WithDecoderRegistry(codec{p}))
 	v.SetConfigType("yaml")
 	if err := v.ReadConfig(bytes.NewReader(data)); err != nil {

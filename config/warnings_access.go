@@ -39,6 +39,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfCustomersWithoutPlan(warn)
 	c.warnOfSharedNames(warn)
 	c.warnOfBypasses(warn)
+	c.warnOfHostBypasses(warn)
 	c.warnOfDetours(warn)
 	c.warnOfOldPaths(warn)
 	c.warnOfUnlistedValues(warn)

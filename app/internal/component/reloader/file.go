@@ -3,6 +3,7 @@ package reloader
 import (
 	"cmp"
 	"crypto/sha256"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -79,7 +80,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	previousPolicies := r.options.Gateway.Snapshot().Policies
 	var deferred config.Faults
 	asked := w.From != byWatcher
-	file, opened, err := r.included.load(source, previousFile, asked)
+	file, err := r.included.load(source, previousFile, asked)
 	if err == nil {
 		deferred, err = r.applyLocked(file)
 	}
@@ -87,9 +88,8 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 		r.reloadFailed(w, err)
 		return nil, err
 	}
+	deferred = append(deferred, r.included.remember(file, previousFile, asked)...)
 	r.saveIncludedLocked()
-	r.included.remember(opened, previousFile, asked)
-	deferred = append(deferred, opened...)
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
 	r.process.Log.Info("reloaded", "by", cmp.Or(w.Who, w.From), "config", done.Hash,
@@ -110,9 +110,10 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 
 func (r *Reloader) reloadFailed(w *api.Write, err error) {
 	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
-	r.Record(w, overlay.Change{Action: "reload"}, err)
 	firstLine, _, _ := strings.Cut(err.Error(), "\n")
-	cause := printable.Cut(firstLine, maxCause)
+	forViewers := r.Active().Base.HideVariables(firstLine, r.included.inputs)
+	r.Record(w, overlay.Change{Action: "reload"}, errors.New(forViewers))
+	cause := printable.Cut(forViewers, maxCause)
 	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.LastReload().Hash, ReloadError: cause, ReloadedAt: time.Now()})
 }
 

@@ -10,7 +10,12 @@ import (
 	"weir/internal/filewatch"
 )
 
-const restoreAdvice = "restore the file, or run weir reload if this is intended"
+const (
+	restoreAdvice = "restore the file, or run weir reload if this is intended"
+	copyProblem   = "cannot use the copy of the configuration files from the previous run"
+
+	maxBaselines = 8
+)
 
 // included follows the included files and address lists. Reloader.loading guards all fields but opened.
 type included struct {
@@ -18,8 +23,9 @@ type included struct {
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has
 
-	confirmed *config.Config                // the last file before the guards in opened were lost; nil if there are none
-	opened    atomic.Pointer[config.Faults] // for the status
+	baselines  []*config.Config              // earlier configurations with guards that are now lost, oldest first
+	copyFailed bool                          // The saved copy is unusable. It is kept until somebody asks for a reload.
+	opened     atomic.Pointer[config.Faults] // for the status
 }
 
 // follow watches the files of a load, and reports whether they are other files than before.
@@ -31,36 +37,50 @@ func (in *included) follow(inputs *config.Inputs) (differ bool) {
 	return !slices.Equal(before, in.paths)
 }
 
-// load reads the configuration, and returns the guards of previous that it lacks. If nobody asked for the reload, it refuses to
-// open a route whose file has gone or is cut short.
-func (in *included) load(source config.Source, previous *config.Config, asked bool) (*config.Config, config.Faults, error) {
+// load reads the configuration. If nobody asked for the reload, it refuses to open a route whose file has gone or is cut short.
+func (in *included) load(source config.Source, previous *config.Config, asked bool) (*config.Config, error) {
 	file, inputs, err := source.LoadWithInputs()
 	in.follow(inputs)
-	if err != nil {
-		return nil, nil, err
+	if err != nil || asked {
+		return file, err
 	}
-	opened, suspect := file.OpenedSince(previous)
-	if len(suspect) > 0 && !asked {
-		return nil, nil, withAdvice(suspect, restoreAdvice)
+	if _, suspect := file.OpenedSince(previous); len(suspect) > 0 {
+		return nil, withAdvice(suspect, restoreAdvice)
 	}
-	if in.confirmed != nil {
-		earlier, _ := file.OpenedSince(in.confirmed)
-		opened = append(opened, slices.DeleteFunc(earlier, func(f config.Fault) bool { return slices.Contains(opened, f) })...)
-	}
-	return file, opened, nil
+	return file, nil
 }
 
-// remember keeps lost guards in the status until they are back, or somebody asks for a reload.
-func (in *included) remember(opened config.Faults, previous *config.Config, asked bool) {
-	if asked || len(opened) == 0 {
-		in.confirmed = nil
+// remember returns the guards that are lost after a reload. They stay in the status until they are back, or somebody asks
+// for a reload.
+func (in *included) remember(file, previous *config.Config, asked bool) config.Faults {
+	in.baselines = append(in.baselines, previous)
+	opened := in.compare(file)
+	if asked {
+		in.baselines = nil
+		in.copyFailed = false
 		in.opened.Store(nil)
-		return
 	}
-	if in.confirmed == nil {
-		in.confirmed = previous
+	return opened
+}
+
+// compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none.
+func (in *included) compare(file *config.Config) (opened config.Faults) {
+	var needed []*config.Config
+	for _, baseline := range in.baselines {
+		lost, _ := file.OpenedSince(baseline)
+		lost = slices.DeleteFunc(lost, func(f config.Fault) bool { return slices.Contains(opened, f) })
+		opened = append(opened, lost...)
+		if len(lost) > 0 && len(needed) < maxBaselines {
+			needed = append(needed, baseline)
+		}
 	}
-	in.opened.Store(new(withAdvice(opened, "if this is intended, run weir reload to clear this warning")))
+	in.baselines = needed
+	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
+	if in.copyFailed {
+		warnings = append(warnings, config.Fault{Message: copyProblem + ": check that no file is missing, and run weir reload to clear this warning"})
+	}
+	in.opened.Store(&warnings)
+	return opened
 }
 
 // withOpened returns a function that adds the lost guards to warnings.

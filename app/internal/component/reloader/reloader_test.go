@@ -59,6 +59,15 @@ func start(t *testing.T, store *control.Store, dataDir, file string) *fixture {
 	f := &fixture{t: t, dataDir: dataDir, onPrepare: func() error { return nil }}
 	source := config.Source{Name: filepath.Join(t.TempDir(), "weir.yaml")}
 	must(t, os.WriteFile(source.Name, f.complete(file), 0o600))
+	must(t, f.boot(source, store))
+	must(t, f.Start(t.Context()))
+	f.steps = nil
+	return f
+}
+
+// boot gives f a new Reloader and gateway, and activates the configuration.
+func (f *fixture) boot(source config.Source, store *control.Store) error {
+	t := f.t
 	conf, err := source.Load()
 	must(t, err)
 	p := component.Process{Conf: conf, Log: slog.New(slog.DiscardHandler), Life: t.Context(), Tasks: new(sync.WaitGroup)}
@@ -79,10 +88,7 @@ func start(t *testing.T, store *control.Store, dataDir, file string) *fixture {
 		Validate: func(*config.Config) (config.Faults, error) { return nil, nil },
 	})
 	f.OnChange(func(subject, _ string, _ overlay.Change) { f.reported = append(f.reported, subject) })
-	must(t, f.Activate())
-	must(t, f.Start(t.Context()))
-	f.steps = nil
-	return f
+	return f.Activate()
 }
 
 func (f *fixture) prepareOther(*config.Config) (component.Change, error) {

@@ -1,0 +1,136 @@
+package reloader
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"weir/internal/api"
+)
+
+const (
+	sharedParts = "pools: [{name: app, endpoints: [{address: '127.0.0.1:9'}]}]\nroute_settings: {staff: {auth: {require: [key]}}}\n"
+	teamsMain   = sharedParts + "include: [team-*.yaml]\n"
+	staffRoute  = "routes: [{name: law, use: [staff], match: {path: /law}, pool: app, deny: ['file:deny.txt']}]\n"
+	lastTeam    = "routes: [{name: rest, pool: app}]\ncustomers:\n- name: bad\n"
+	suspension  = "  suspended: true\n"
+)
+
+func startTeams(t *testing.T, main string) *fixture {
+	f := start(t, openStore(t, nil), t.TempDir(), routes("a"))
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(staffRoute), 0o600))
+	must(t, os.WriteFile(f.path("team-z.yaml"), []byte(lastTeam+suspension), 0o600))
+	must(t, os.WriteFile(f.path("deny.txt"), []byte("192.0.2.66\n"), 0o600))
+	must(t, f.reload(main))
+	return f
+}
+
+func (f *fixture) path(name string) string {
+	return filepath.Join(filepath.Dir(f.options.Source.Name), name)
+}
+
+func (f *fixture) replaceIn(name, from, to string) {
+	text, err := os.ReadFile(f.path(name))
+	must(f.t, err)
+	must(f.t, os.WriteFile(f.path(name), []byte(strings.ReplaceAll(string(text), from, to)), 0o600))
+}
+
+func (f *fixture) restart() error { return f.boot(f.options.Source, f.options.Store) }
+
+// expectLastingWarning checks that a warning survives restarts and automatic reloads, and ends with a requested reload.
+func (f *fixture) expectLastingWarning(want string) {
+	f.t.Helper()
+	for _, from := range []string{byWatcher, byWatcher, "api"} {
+		must(f.t, f.restart())
+		_, err := f.Reload(&api.Write{From: from})
+		must(f.t, err)
+		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, want) != (from == byWatcher) {
+			f.t.Fatalf("looking for %q after a reload by %s, the warnings are %q", want, from, got)
+		}
+	}
+	must(f.t, f.restart())
+	if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "weir reload") {
+		f.t.Errorf("a cleared warning is back: %s", got)
+	}
+}
+
+func TestLostGuardsSurviveRestarts(t *testing.T) {
+	const onlyDeny = "routes: [{name: a, respond: {}, deny: ['file:deny.txt']}]"
+	for name, c := range map[string]struct{ main, file, remove, want string }{
+		"use":                  {main: teamsMain, file: "team-law.yaml", remove: "use: [staff], ", want: "lost its auth"},
+		"use in the main file": {main: sharedParts + staffRoute, file: "weir.yaml", remove: "use: [staff], ", want: "lost its auth"},
+		"suspension":           {main: teamsMain, file: "team-z.yaml", remove: suspension, want: "no longer suspended"},
+		"only a deny file":     {main: onlyDeny, file: "deny.txt", remove: "6\n", want: "no longer denied"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, isRunning := range []bool{true, false} {
+				f := startTeams(t, c.main)
+				f.replaceIn(c.file, c.remove, "")
+				if isRunning {
+					_, err := f.Reload(&api.Write{From: byWatcher})
+					must(t, err)
+				}
+				f.expectLastingWarning(c.want)
+			}
+		})
+	}
+}
+
+func TestRestartWithAnotherPattern(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	f.replaceIn("weir.yaml", "team-*", "team-z*")
+	f.expectLastingWarning("team-law.yaml is no longer included")
+
+	t.Setenv("TEAMS", "team-")
+	f = startTeams(t, sharedParts+"include: ['${TEAMS}*.yaml']")
+	t.Setenv("TEAMS", "team-z")
+	f.expectLastingWarning(copyProblem)
+}
+
+func TestRestartRestoresOnlyDamagedFiles(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	f.replaceIn("team-z.yaml", suspension, suspension+"- name: worse\n"+suspension)
+	f.replaceIn("deny.txt", "\n", "\n192.0.2.67\n")
+	for range 2 {
+		must(t, f.restart())
+		f.expect("law rest")
+		if c := f.Conf(); len(c.Customers) != 2 || len(*c.Routes[0].Deny) != 2 || f.LastReload().ReloadOK {
+			t.Errorf("customers %v, deny list %v, last reload %+v", c.Customers, c.Routes[0].Deny, f.LastReload())
+		}
+	}
+
+	f.onPrepare = func() error { return errors.New("the port is taken") }
+	if err := f.restart(); err == nil || !strings.Contains(err.Error(), "or remove "+f.copyPath()) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestUnusableCopyIsKept(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	f.replaceIn("weir.yaml", "staff:", "employees:")
+	f.expectLastingWarning(copyProblem)
+
+	must(t, os.WriteFile(f.copyPath(), []byte("[{"), 0o600))
+	f.expectLastingWarning(copyProblem)
+}
+
+func TestReloadErrorHidesVariables(t *testing.T) {
+	f := newFixture(t)
+	for _, value := range []string{"Zebra", "http://zebra.test:1/x", "a\nzebra", strings.Repeat("zebra", 40)} {
+		t.Setenv("TARGET", value)
+		for _, file := range []string{"routes: [{name: a, pool: '${TARGET}'}]", "include: ['${TARGET}.yaml']", "shutdown_timeout: ${TARGET}"} {
+			if f.reload(file) == nil {
+				t.Fatalf("%s was accepted", file)
+			}
+			for _, shown := range []string{f.LastReload().ReloadError, f.Changes(1, 0)[0].Detail} {
+				if strings.Contains(shown, "ebra") || !strings.Contains(shown, "weir.yaml:3") {
+					t.Errorf("a viewer sees %q", shown)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,30 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestHostBypassWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const staff = "{name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}, "
+	const site = "{name: site, pool: p}"
+	for _, c := range []struct {
+		routes string
+		warns  bool
+	}{
+		{staff + site, true},
+		{strings.Replace(staff, "hosts: [a.test], ", "", 1) + site, false},
+		{strings.Replace(staff, "/staff/*", "/*", 1) + site, false},
+		{staff + "{name: site, pool: p, match: {hosts: [a.test]}}", false},
+		{staff + "{name: site, pool: p, match: {path: '/docs/*'}}", false},
+		{staff + "{name: site, pool: p, allow: [10.0.0.1]}", false},
+		{staff + "{name: site, respond: {}}", false},
+		{staff + "{name: closed, match: {path: '/staff/*'}, respond: {status: 404}}, " + site, false},
+	} {
+		got := folder{"main.yaml": doorBase + "routes: [" + c.routes + "]"}.mustLoad(t).AccessWarnings()
+		if strings.Contains(got.Error(), "remove hosts from staff") != c.warns {
+			t.Errorf("%s: the warnings are %v", c.routes, got)
+		}
+	}
+}

@@ -215,6 +215,8 @@ type APIKey = {
   state: string;
   expires?: string;
   last_used?: string;
+  replaced_by?: string;
+  source: string;
 };
 interface Left {
   topped_up?: number;

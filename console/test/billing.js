@@ -47,6 +47,20 @@ runCases('billing', start, {
     assert.equal(await count('.customers tbody tr'), 2);
   },
 
+  async 'a policy shows its limits by plan'() {
+    await go('limits/rate');
+    await see('.detail .lead', /5\/s.* by default/);
+    assert.deepEqual(await page.locator('.plan-limits tbody tr > *').allTextContents(), [
+      'free',
+      '5/s (default)',
+      '1',
+      'gold',
+      '100/s',
+      '2',
+    ]);
+    await inspect('plan-limits');
+  },
+
   async 'a customer’s chart has its units, not its requests'() {
     await go('customers/acme');
     await see('.billed .strip-labels', 'tokens (units)4,000');
@@ -65,7 +79,7 @@ runCases('billing', start, {
     await see('.invoices tbody tr:first-child', /globex.*149\.00/);
     await inspect('invoices');
     await click('button', 'Close month');
-    await see('dialog', /2 invoices, for 208\.00 EUR.*cannot be undone/);
+    await see('dialog', /2 invoices totaling 208\.00 EUR.*cannot be undone/);
     await confirm(/draftclosed/);
     await see('.lead', 'Closed on');
     assert.equal(await count('.action'), 0);

@@ -14,11 +14,11 @@ runCases('console', start, {
     const gateway = await startGateway('empty', { routes: [{ name: 'all', respond: { body: 'ok' } }] });
     const held = new Promise(resolve => page.route('**/status', resolve, { times: 1 }));
     await page.goto(`${gateway.url}/console/`);
-    await see('[role=status]', 'Asking the gateway');
+    await see('[role=status]', 'Connecting to the gateway');
     const first = await held;
     await page.route('**/status', route => route.abort());
     await first.abort();
-    await see('h1', 'does not answer');
+    await see('h1', 'is not responding');
     await page.unroute('**/status');
     await see('h1', 'All is well');
   },
@@ -29,11 +29,11 @@ runCases('console', start, {
     for (const [view, title] of Object.entries({
       limits: 'No limits yet',
       'pools/%': 'No pools',
-      fleet: 'One gateway',
+      fleet: 'Standalone gateway',
       customers: 'No customers yet',
       'customers/nobody': 'no customer',
-      switches: 'No switches',
-      alerts: 'No alert is firing',
+      switches: 'No feature flags',
+      alerts: 'No alerts are firing',
       'alerts/0': 'not found',
       usage: 'No requests in this period',
       changes: 'No changes yet',
@@ -55,7 +55,7 @@ runCases('console', start, {
     await see('.lead', 'This policy is off');
     await fetch(`http://${gateway.address}/`);
     await go('explain?url=/');
-    await see('.way', 'waits for');
+    await see('.way', 'queued for');
     await gateway.kill();
   },
 
@@ -69,7 +69,7 @@ runCases('console', start, {
       policies: [{ name: 'daily', dimensions: ['ip'], algorithm: 'quota', limit: 5, window: 'day', overrides }],
     });
     await page.goto(`${gateway.url}/#/explain?url=/free`);
-    await see('.way .line', /unlimited\s*passes/);
+    await see('.way .line', /unlimited\s*allowed/);
     await go('explain?url=/shut');
     await see('.way .gauge[aria-label^="100"]');
     await fetch(`http://${gateway.address}/shut`);
@@ -94,7 +94,7 @@ runCases('console', start, {
     await confirm(/unlimited/);
     assert.equal(await gateway.status('/', { 'x-user': odd }), 200);
     await buttons('LLL').getByText('Block').click();
-    await see('dialog', 'does not show its values exactly');
+    await see('dialog', 'can’t be identified from this key');
     assert.equal(await buttons('LLL').getByText('Exempt').count(), 0);
     await gateway.kill();
   },
@@ -123,10 +123,10 @@ runCases('console', start, {
     await see('.seats', /2 of 2 shared permits in use; \d+ waiting/);
     await see('.sharing', /3 gateways, coordinated by gw-\d/);
     await see('.tenants', MARKUP);
-    await see('.tenants tr', /acme[45]\d\s%/);
+    await see('.tenants tr', /acme[45]\d%/);
     await inspect('shared-permits');
     await go(`explain?url=/&h=${encodeURIComponent('x-tenant: acme')}`);
-    await see('.way', /acme\) has \d+\s% of the recent work in the fleet/);
+    await see('.way', /acme\) accounts for \d+% of the recent work in the fleet/);
     stopLoad();
     await Promise.all(gateways.map(gateway => gateway.kill()));
   },
@@ -148,14 +148,24 @@ runCases('console', start, {
   async 'a token is needed, and a viewer gets no buttons'() {
     await page.goto(`${fleet[0].url}/#/pools`);
     await login('wrong €');
-    await see('[role=alert]', 'does not know that token');
+    await see('[role=alert]', 'token is not valid');
+    assert.equal(await page.evaluate('sessionStorage.length'), 0);
     const identified = page.waitForResponse('**/whoami');
     await login(VIEWER);
     await identified;
     await see('.statecell', 'connection refused');
-    await see('.load', 'threshold is 80');
+    await see('.load', 'threshold: 80');
     assert.equal(await count('.action'), 0);
-    assert.equal(await page.evaluate('localStorage.length + sessionStorage.length + document.cookie.length'), 0);
+  },
+
+  async 'the token survives a reload, but not signing out'() {
+    await page.reload();
+    await see('.statecell', 'connection refused');
+    assert.equal(await page.evaluate('localStorage.length + document.cookie.length'), 0);
+    await click('button', 'Sign out');
+    await see('h1', 'Sign in');
+    assert.equal(await page.evaluate('sessionStorage.length'), 0);
+    await inspect('sign-in');
   },
 
   async 'Now shows the headline, traffic, keys and forecasts'() {
@@ -165,9 +175,13 @@ runCases('console', start, {
       'the headlines match',
       async () => (await page.locator('.state h1').textContent()) === (await fleet[0].api('status')).headline,
     );
-    await see('.strip-labels', /Served[1-9].*Over a limit[1-9]/);
+    await see('.strip-labels', /Served[1-9].*Limited[1-9]/);
     await see('.keys:not(.quotas)', MARKUP);
     await see('.quotas li', /globex.*of 20,000/);
+    assert.doesNotMatch(
+      await page.locator('.quotas li', { hasText: 'globex' }).locator('.why').textContent(),
+      /globex/i,
+    );
     await inspect('now');
   },
 
@@ -175,7 +189,7 @@ runCases('console', start, {
     await page.focus('.skip');
     await page.keyboard.press('Tab');
     await see('.search :focus');
-    for (const label of 'Pause Now Customers Plans Invoices Limits Routes Pools Switches Alerts Usage Changes Fleet Explain'.split(
+    for (const label of 'Pause Now Customers Plans Invoices Limits Routes Pools Feature Alerts Usage Changes Fleet Explain'.split(
       ' ',
     )) {
       await page.keyboard.press('Tab');
@@ -195,13 +209,13 @@ runCases('console', start, {
 
   async 'a higher limit would have refused nothing'() {
     await go('limits/plan');
-    await see('.detail .keys li', /globex.*asked/);
+    await see('.detail .keys li', /globex.*requested/);
     await page.press('[type=range]', 'ArrowRight');
     await see('.whatif code', 'limit: 13, burst: 12');
     await see('.whatif .lead', 'would have refused');
     await inspect('limits');
     for (const field of await page.locator('.dial .number').all()) await field.fill('5000');
-    await see('.whatif .lead', /would have refused 0\s% instead of [1-9]/);
+    await see('.whatif .lead', /would have refused 0% instead of [1-9]/);
   },
 
   async 'a limited key leads to its explanation'() {
@@ -213,7 +227,7 @@ runCases('console', start, {
     await page.selectOption('select', 'POST');
     await page.fill('textarea', 'x-tenant: hooli');
     await click('button', 'Explain');
-    await see('.verdict', 'It passes');
+    await see('.verdict', 'would be allowed');
     await fetch(`http://${fleet[0].address}/orders/1`, { method: 'POST', headers: { 'x-tenant': 'hooli' } });
     await click('button', 'Explain');
     await see('.verdict', 'refused with 429');
@@ -238,7 +252,7 @@ runCases('console', start, {
     await reaches('healthy');
     await page.keyboard.press('Enter');
     await reaches('draining');
-    await see('button:focus', 'Put back');
+    await see('button:focus', 'Return to service');
     await page.keyboard.press('Enter');
     await seeDiff(/drainedtrueunset/);
     await page.keyboard.press('Enter');
@@ -260,14 +274,14 @@ runCases('console', start, {
     await go('changes');
     await see('.changes', /reset key.*drain.*by ops/);
     await go('fleet');
-    await see('h1', '3 of 3 gateways agree');
+    await see('h1', '3 of 3 gateways are in sync');
     await see('.store', /raft store is ok at revision [1-9]/);
     await inspect('fleet');
   },
 
   async 'a gateway goes, and returns without a peer'() {
     await fleet[0].kill();
-    await see('.gone', 'What you see is from');
+    await see('.gone', 'Showing data from');
     await see('main.old .members');
     await inspect('gone');
     await fleet[2].kill();

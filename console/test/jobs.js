@@ -68,14 +68,14 @@ runCases('daily work', start, {
     await identified;
     await see('.api-keys', 'production');
     assert.equal(await count('.action'), 0);
-    await page.reload();
+    await click('button', 'Sign out');
     await login(ADMIN);
   },
 
   'job: look into an anomaly': job(async () => {
     await click('.state a', 'Traffic for globex is unusual');
     await see('h1', /globex.*× the usual requests/);
-    await see('.strip-labels', /Seen150Usual\d/);
+    await see('.strip-labels', /Observed150Usual\d/);
     assert.match(await page.getAttribute('.band', 'd'), /^M\d/);
     await inspect('anomaly');
     await click('button', 'Mark as false alarm');
@@ -102,7 +102,7 @@ runCases('daily work', start, {
     await seeDiff(/limitunset30.*untilunset\w+ 1, /);
     await inspect('raise');
     await confirm();
-    await see('.left li', /10 left.*30 per month, its own limit until/);
+    await see('.left li', /10 left.*30 per month \(custom limit until/);
     await shop.settled();
     assert.equal(await shop.order('initech', 15), 10);
   }),
@@ -116,9 +116,9 @@ runCases('daily work', start, {
     await inspect('top-up');
   }),
 
-  'job: take back a top-up': job(async () => {
+  'job: cancel a top-up': job(async () => {
     await find('initech');
-    await press('.top-ups tr', 'monthly', 'Take back');
+    await press('.top-ups tr', 'monthly', 'Cancel top-up');
     await confirm(/units7/);
     await see('.top-ups tr', /canceled/);
   }),
@@ -175,7 +175,7 @@ runCases('daily work', start, {
     await seeDiff(/unset40/);
     await theirs(77);
     await click('dialog .do');
-    await see('dialog [role=alert]', 'ops has changed this meanwhile');
+    await see('dialog [role=alert]', 'ops changed this while you were editing');
     assert.equal(await stored(), 77);
     await confirm(/7740/);
     await theirs(88);
@@ -213,10 +213,10 @@ runCases('daily work', start, {
 
   async 'a plan changes, and an API key is created and revoked'() {
     await go('customers/initech');
-    await click('button', 'Back to plan');
+    await click('button', 'Use plan limit');
     await confirm(/30unset/);
     await click('button', 'Change plan');
-    await see('dialog', 'This changes nothing');
+    await see('dialog', 'No changes to apply');
     await page.selectOption('[name=plan]', 'gold');
     await confirm(/planfreegold/);
     await ordersGet(200, 'initech');
@@ -234,6 +234,26 @@ runCases('daily work', start, {
     await ordersGet(401, 'initech', key);
   },
 
+  async 'an API key is rotated, with and without an overlap'() {
+    async function rotate(overlap) {
+      await press('.api-keys tr', 'production', 'Rotate');
+      await page.selectOption('[name=overlap]', overlap);
+      if (overlap === '0') await see('dialog .final', 'cannot be undone');
+      else await inspect('rotate');
+      await confirm(/activerotated/);
+      const key = await page.textContent('dialog pre');
+      await click('dialog button', 'Close');
+      await ordersGet(200, 'initech', key);
+      return key;
+    }
+    const second = await rotate('24h');
+    await see('.api-keys tr', /active until.*\(rotated\)/);
+    await ordersGet(200, 'initech');
+    assert.equal(await count('.api-keys button:text-is("Rotate")'), 1);
+    await rotate('0');
+    await ordersGet(401, 'initech', second);
+  },
+
   async 'an exemption, and a what-if that is applied'() {
     await go('limits/logins');
     await press('.detail .keys li', NEIGHBOUR, 'Exempt');
@@ -242,7 +262,7 @@ runCases('daily work', start, {
     await undo(/unlimitedunset/);
     await until('it is limited again', async () => (await logins(NEIGHBOUR)) < 20);
     for (const field of await page.locator('.dial .number').all()) await field.fill('500');
-    await see('.whatif .lead', /would have refused 0\s%/);
+    await see('.whatif .lead', /would have refused 0%/);
     await click('button', 'Apply');
     await confirm(/limit2500/);
     await until('the limit is higher', async () => (await logins(ABUSER)) === 20);
@@ -361,7 +381,7 @@ runCases('wrong credentials', startGuarded, {
     await login(ADMIN);
     await see('.now .over li', /127\.0\.0\.1.*auth\.failures.*Block/);
     await click('h1 a', '127.0.0.1 is sending invalid credentials');
-    await see('.suspects li', 'Seen at 2 gateways');
+    await see('.suspects li', 'Seen on 2 gateways');
     await inspect('suspects');
     await press('.suspects li', '127.0.0.1', 'Block');
     await confirm('ip=127.0.0.1');

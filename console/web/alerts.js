@@ -24,9 +24,9 @@ function Overview() {
     const firing = alerts.toSorted((a, b) => rank(a) - rank(b)).map(alertRow);
     const recent = resolved.slice(-RESOLVED_ROWS).reverse().map(alertRow);
     return [
-      t('h1', alerts.length ? `${count(alerts.length, 'alert')} firing` : 'No alert is firing'),
+      t('h1', alerts.length ? `${count(alerts.length, 'alert')} firing` : 'No alerts are firing'),
       !receivers.length &&
-        t('p.why.after', 'Nobody is told of alerts: add ', t('code', 'alerts.receivers'), ' to the configuration.'),
+        t('p.why.after', 'To be notified of alerts, add ', t('code', 'alerts.receivers'), ' to the configuration.'),
       receivers.map(
         r =>
           r.error &&
@@ -34,7 +34,7 @@ function Overview() {
             'p.failed.after',
             'The receiver ',
             name(r.name),
-            ` fails, and ${count(r.pending, 'message')} wait: ${r.error}`,
+            ` is failing, with ${count(r.pending, 'message')} pending: ${r.error}`,
           ),
       ),
       t(
@@ -43,14 +43,14 @@ function Overview() {
           'div',
           firing.length > 0 && [t('h2', 'Firing'), t('ul.keys.firing', firing)],
           t('h2', 'Resolved'),
-          recent.length ? t('ul.keys', recent) : nothing('None lately.'),
+          recent.length ? t('ul.keys', recent) : nothing('No recently resolved alerts.'),
         ),
         t(
           'div',
           t('h2', 'Anomalies'),
           h(Anomalies, {}),
           t('h2', 'Silences'),
-          silences.length ? t('ul.keys.silences', silences.map(silenceRow)) : nothing('None.'),
+          silences.length ? t('ul.keys.silences', silences.map(silenceRow)) : nothing('No active silences.'),
         ),
       ),
     ];
@@ -112,24 +112,24 @@ const silenceRow = s =>
 const silence = a => ({
   label: 'Silence',
   title: `Silence this ${a.kind} alert`,
-  stake: `${sentence(a.summary)} It stays listed, and is sent again only if it outlasts the silence.`,
+  stake: `${sentence(a.summary)} The alert stays in the list. Notifications resume if it is still firing when the silence expires.`,
   fields: [
     {
       name: 'length',
-      label: 'For',
+      label: 'Duration',
       value: '2h',
       options: [2, 8, 24, 168].map(hours => [`${hours}h`, hours < 24 ? `${hours} hours` : count(hours / 24, 'day')]),
     },
   ],
   request: ({ length }) => ['POST', 'silences', { match: { ...a.labels, kind: a.kind }, for: length }],
-  done: 'The alert is silenced.',
+  done: 'Alert silenced.',
 });
 
 /** @type {(s: Silence) => Action} */
 const unsilence = s => ({
-  label: 'End silence',
-  title: 'End this silence',
-  stake: 'The alerts that it covers are sent again.',
+  label: 'Remove silence',
+  title: 'Remove this silence',
+  stake: 'Notifications will resume for matching alerts.',
   request: () => ['DELETE', path`silences/${s.id}`],
-  done: 'The silence has ended.',
+  done: 'Silence removed.',
 });

@@ -38,12 +38,12 @@ export function Anomalies() {
         ),
       );
       if (rows.length) return t('ul.keys.anomalies', rows);
-      if (!enabled) return nothing('Analytics is off.');
+      if (!enabled) return nothing('Analytics is disabled.');
       return nothing(
-        'Nothing is unusual.',
+        'No anomalies detected.',
         learning > 0 || !series
-          ? 'A series is judged once it has been watched for two days.'
-          : `Watching ${num(series)} series.`,
+          ? 'Detection starts once a series has two days of data.'
+          : `Monitoring ${num(series)} series.`,
       );
     },
   );
@@ -79,8 +79,8 @@ function Detail({ anomaly: a }) {
   });
   const heads = [
     t('th', 'Series'),
-    t('th.rare', 'Of'),
-    t('th.num', 'Seen'),
+    t('th.rare', 'Metric'),
+    t('th.num', 'Observed'),
     t('th.num', 'Usual'),
     t('th.num.rare', 'Usual range'),
   ];
@@ -96,21 +96,21 @@ function Detail({ anomaly: a }) {
       'p.lead',
       period(a),
       '.',
-      a.event && [' It is planned: ', name(a.event), '.'],
-      customer && [' ', t('a', { href: href('customers', customer) }, 'See the customer'), '.'],
+      a.event && [' This is part of the planned event ', name(a.event), '.'],
+      customer && [' ', t('a', { href: href('customers', customer) }, 'View customer'), '.'],
     ),
     t(
       'h2',
-      `${sentence(finding.metric).slice(0, -1)} of ${finding.kind} `,
+      `${sentence(finding.metric).slice(0, -1)} for ${finding.kind} `,
       name(finding.name),
-      t('span.per', ` in ${span(a.interval_seconds * 1000)}`),
+      t('span.per', ` in ${span(a.interval_seconds * 1000)} intervals`),
     ),
     chart(finding, a.series[shown], a.began),
     t(
       'p.why.after',
-      'The line is each hour’s most unusual interval. The grey band is the usual range, and the dashes are the usual value.',
+      'The solid line shows each hour’s most unusual interval. The gray band is the usual range, and the dashed line is the usual value.',
     ),
-    t('h2', 'Where it shows'),
+    t('h2', 'Affected series'),
     table('findings', heads, rows),
   );
 }
@@ -120,14 +120,14 @@ const formatOf = finding => (finding.metric === 'latency' ? ms : num);
 
 /** @type {(finding: Finding, points: AnomalyPoint[], began: string) => import('./el.js').Child} */
 const chart = (finding, points, began) => {
-  if (points.length < 2) return nothing('The hours around it are no longer known.');
+  if (points.length < 2) return nothing('Data for this period is no longer available.');
   const byHour = new Map(points.map(p => [Date.parse(p.hour), p]));
   const first = Math.min(...byHour.keys());
   const until = Math.max(...byHour.keys()) + 2 * HOUR; // so that the latest hour is clear of the edge
   const hours = Array.from({ length: (until - first) / HOUR + 1 }, (_, i) => byHour.get(first + i * HOUR));
   const values = hours.map(p => p?.value ?? null);
   const signal = {
-    label: 'Seen',
+    label: 'Observed',
     kind: KINDS[finding.metric],
     values,
     usual: hours.map(p => p?.usual),
@@ -140,7 +140,7 @@ const chart = (finding, points, began) => {
     until,
     label: dateTime,
     row: 240,
-    marks: [{ time: began, text: 'began', bad: false }],
+    marks: [{ time: began, text: 'started', bad: false }],
   });
 };
 
@@ -148,22 +148,22 @@ const chart = (finding, points, began) => {
 const mark = a => {
   const url = path`anomalies/${a.id}/wrong`;
   if (a.status === 'wrong') {
-    const stake = 'Its series raise an alarm as easily as before.';
+    const stake = 'Detection will return to normal sensitivity for the affected series.';
     return {
-      label: 'Remove mark',
-      title: 'Count this anomaly as real',
+      label: 'Mark as real',
+      title: 'Mark this anomaly as real',
       stake,
       request: () => ['DELETE', url],
-      done: 'The mark is removed.',
+      done: 'Anomaly marked as real.',
     };
   }
   const stake =
-    'Its alert ends. For 90 days, its series raise an alarm only for a deviation that is 1.5 times as strong.';
+    'This resolves the alert. For the next 90 days, the affected series must deviate 1.5 times as much to trigger another one.';
   return {
     label: 'Mark as false alarm',
     title: 'Mark this anomaly as a false alarm',
     stake,
     request: () => ['PUT', url],
-    done: 'The anomaly is marked.',
+    done: 'Anomaly marked as a false alarm.',
   };
 };

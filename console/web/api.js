@@ -1,6 +1,7 @@
 // Polls the calls that the visible components use. Each call has its own schedule, so a slow one never holds up the
 // others.
 import { useLayoutEffect } from './lib/hooks.js';
+import { savedToken, saveToken } from './token.js';
 
 /**
  * Seconds between calls; the default is 5. Each question about usage makes all gateways deliver theirs.
@@ -43,8 +44,8 @@ const KEPT = 50;
 /** @type {Map<string, Source>} */
 const sources = new Map();
 
-/** `at` is when the status last arrived, and `failures` counts the attempts since. The token lives only here. */
-export const session = { at: 0, failures: 0, token: '', denied: false, paused: false, onChange() {} };
+/** `at` is when the status last arrived, and `failures` counts the attempts since. */
+export const session = { at: 0, failures: 0, token: savedToken(), denied: false, paused: false, onChange() {} };
 
 /**
  * Returns a response with a good status, or throws a Failure.
@@ -62,12 +63,15 @@ const request = async (method, path, body) => {
     body: JSON.stringify(body),
     signal,
   }).catch(() => {
-    throw new Error('The gateway does not answer.');
+    throw new Error('The gateway is not responding.');
   });
-  if (response.status === 401 && token === session.token) session.denied = true;
+  if (response.status === 401 && token === session.token) {
+    session.denied = true;
+    saveToken('');
+  }
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(problem.detail ?? `The response has status ${response.status}.`), {
+  throw Object.assign(new Error(problem.detail ?? `The request failed with status ${response.status}.`), {
     status: response.status,
     change: problem.change,
   });
@@ -127,9 +131,16 @@ export function refresh() {
 
 /** @param {string} token */
 export function login(token) {
+  saveToken(token);
   Object.assign(session, { token, denied: false, at: 0 });
   refresh();
   session.onChange();
+}
+
+/** Reloads the page without the token, which also discards the data that it had loaded. */
+export function logout() {
+  saveToken('');
+  location.reload();
 }
 
 /**

@@ -22,7 +22,7 @@ export function Billed({ customer: { name: id, bill } }) {
       d.startsWith(bill.month),
     );
     const lines = invoices.flatMap(invoice => invoice.lines).filter(line => line.trace);
-    if (!lines.length) return nothing('The invoice has no usage by day.');
+    if (!lines.length) return nothing('This invoice has no daily breakdown.');
     const prices = Map.groupBy(lines, line => `${line.name} (${line.measure.replace('_', ' ')})`);
     const signals = [...prices].map(([label, ofPrice]) => {
       const parts = ofPrice.flatMap(line => line.trace ?? []);
@@ -38,7 +38,7 @@ export function Billed({ customer: { name: id, bill } }) {
       row: 66,
     });
   });
-  return t('section.all.billed', t('h2', 'Billed by day', t('span.per', ` in ${monthName(bill.month)}`)), chart);
+  return t('section.all.billed', t('h2', 'Daily billable usage', t('span.per', ` in ${monthName(bill.month)}`)), chart);
 }
 
 /** @param {{quantity: number}[]} parts */

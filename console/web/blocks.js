@@ -23,7 +23,7 @@ export function Blocks() {
       (blocks.length > ROWS || search.text) && t('div.tools', search.field),
       found.length
         ? t('ul.keys.blocks', found.slice(0, ROWS).map(row))
-        : nothing(blocks.length ? 'No block matches.' : 'Nobody is blocked.'),
+        : nothing(blocks.length ? 'No matching blocks.' : 'No clients are blocked.'),
       found.length > ROWS && t('p.why', `and ${found.length - ROWS} more`),
     ];
   });
@@ -38,7 +38,7 @@ const row = b =>
     t(
       'div.line',
       t('span.grow', name(`${b.dimension} ${b.value}`, 'key')),
-      t('span.by', b.until ? ['until ', when(b.until)] : 'no end'),
+      t('span.by', b.until ? ['until ', when(b.until)] : 'no expiry'),
       act(unblock(b)),
     ),
     t('p.why', 'By ', name(b.who), ', ', when(b.since), b.note && [': ', t('q', b.note)]),
@@ -49,7 +49,7 @@ const row = b =>
 export const unblock = b => ({
   label: 'Unblock',
   title: `Unblock ${b.dimension} ${b.value}`,
-  stake: 'Its requests pass again, within their limits.',
+  stake: 'Requests from this client will be allowed again, subject to the usual limits.',
   request: () => ['DELETE', path`blocks/${b.id}`],
   done: `${b.value} is no longer blocked.`,
 });

@@ -3,7 +3,15 @@
 import { useData, useItem } from './api.js';
 import { Billed } from './billed.js';
 import { unblock } from './blocks.js';
-import { changePlan, createKey, endOwnLimit, raiseLimit, revokeKey, suspendOrResume } from './customeractions.js';
+import {
+  changePlan,
+  createKey,
+  endOwnLimit,
+  raiseLimit,
+  revokeKey,
+  rotateKey,
+  suspendOrResume,
+} from './customeractions.js';
 import { act } from './dialog.js';
 import { href, name, nothing, t, table } from './el.js';
 import { age, allowance, count, day, num, percent, sentence, span, when } from './format.js';
@@ -16,10 +24,10 @@ import { topUp, topUps } from './topups.js';
 
 /** @type {Record<string, string>} */
 const SET_BY = {
-  policy: 'the policy’s limit',
-  plan: 'by its plan',
-  customer: 'its own limit',
-  override: 'by an override of the policy',
+  policy: 'policy default',
+  plan: 'plan limit',
+  customer: 'custom limit',
+  override: 'policy override',
 };
 
 /** @param {{id: string}} props */
@@ -28,7 +36,7 @@ export function Customer({ id }) {
     h(Head, { customer }),
     t(
       'div.two',
-      t('section', t('h2', 'What is left'), h(Limits, { customer })),
+      t('section', t('h2', 'Limits'), h(Limits, { customer })),
       h(Bill, { customer }),
       h(Billed, { customer }),
       h(Used, { id }),
@@ -60,11 +68,11 @@ function Head({ customer: c }) {
     ),
     t(
       'p.lead',
-      c.plan ? ['Plan ', t('strong', name(c.plan))] : 'No plan',
+      c.plan ? ['On the ', t('strong', name(c.plan)), ' plan'] : 'No plan',
       c.since && ` since ${day(c.since)}`,
-      former && ['; before, ', name(former.plan)],
-      c.suspended ? '. Its requests get 403.' : '.',
-      c.source === 'file' && ' It is in the configuration file: change its plan and limits there.',
+      former && [' (previously ', name(former.plan), ')'],
+      c.suspended ? '. All requests are refused with 403.' : '.',
+      c.source === 'file' && ' To change this customer’s plan or limits, edit the configuration file.',
     ),
     c.warnings?.map(warning => t('p.limited', sentence(warning))),
   ];
@@ -98,28 +106,34 @@ function Limits({ customer: c }) {
         t('p.why', terms(l), ' ', !!isQuota(l) && outlook(l, forecast)),
       );
     });
-  return rows.length ? t('ul.keys.left', rows) : nothing('No policy counts by customer.');
+  return rows.length ? t('ul.keys.left', rows) : nothing('No policies have per-customer limits.');
 }
 
 /** @param {Left} l */
 const terms = l => [
   sentence(
-    `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''}, ${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''}`,
+    `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''} (${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''})`,
   ),
-  !!l.topped_up && ` That includes ${num(l.topped_up)} from top-ups.`,
-  l.scope === 'local' && ' Each gateway counts alone.',
+  !!l.topped_up && ` This includes ${num(l.topped_up)} from top-ups.`,
+  l.scope === 'local' && ' Each gateway counts separately.',
 ];
 
 /** Says when a quota runs out. @type {(l: Left, forecast?: Quota) => import('./el.js').Child} */
 const outlook = (l, forecast) => {
   if (l.remaining === null || l.limit === 0) return null;
-  if (l.remaining === l.limit) return 'Nothing is spent yet.';
+  if (l.remaining === l.limit) return 'No usage yet.';
   const renews = l.window !== 'never';
-  const resets = renews ? `resets in ${span(l.reset_after_ms)}` : 'never renews';
-  if (l.remaining === 0) return t('span.limited', `Used up; it ${resets}.`);
-  if (!forecast?.runs_out) return forecast && renews ? `It should last until it ${resets}.` : `It ${resets}.`;
-  const guess = forecast.hours_watched < 24 ? ', by a rough guess' : '';
-  return t('span.limited', 'It runs out around ', when(forecast.runs_out, false), `${guess}, and ${resets}.`);
+  const resets = renews ? `resets in ${span(l.reset_after_ms)}` : 'never resets';
+  if (l.remaining === 0) return t('span.limited', `The quota is used up and ${resets}.`);
+  if (!forecast?.runs_out)
+    return forecast && renews ? `The quota should last until it ${resets}.` : `The quota ${resets}.`;
+  const guess = forecast.hours_watched < 24 ? ' (rough estimate)' : '';
+  return t(
+    'span.limited',
+    'The quota is expected to run out around ',
+    when(forecast.runs_out, false),
+    `${guess}. It ${resets}.`,
+  );
 };
 
 /** @param {{id: string}} props */
@@ -128,18 +142,18 @@ function Used({ id }) {
   if (usage && !usage.by?.includes('customer')) {
     return t(
       'section.all',
-      t('h2', 'Usage by day'),
-      nothing('Usage is not counted by customer.', 'Add customer to ', t('code', 'usage.by'), '.'),
+      t('h2', 'Daily usage'),
+      nothing('Usage is not tracked by customer.', 'Add customer to ', t('code', 'usage.by'), '.'),
     );
   }
   const period = () => t('span.per', ' in the last 31 days');
   return [
     t(
       'section',
-      t('h2', 'Usage by day', period()),
+      t('h2', 'Daily usage', period()),
       h(UsageChart, { range: MONTH, where: { customer: id }, brief: true }),
     ),
-    t('section', t('h2', 'Refusals', period()), h(Refusals, { id })),
+    t('section', t('h2', 'Refused requests', period()), h(Refusals, { id })),
   ];
 }
 
@@ -156,8 +170,8 @@ function Refusals({ id }) {
         t('td.num.limited', num(r.refused)),
         t('td.num', percent(r.refused / (r.requests + r.refused))),
       );
-    const heads = [t('th', 'Policy'), t('th.num', 'Refused'), t('th.num', 'Of its requests')];
-    return refusing.length ? table('refusals', heads, refusing.map(row)) : nothing('No limit has refused it.');
+    const heads = [t('th', 'Policy'), t('th.num', 'Refused'), t('th.num', 'Refusal rate')];
+    return refusing.length ? table('refusals', heads, refusing.map(row)) : nothing('No requests exceeded a limit.');
   });
 }
 
@@ -166,12 +180,12 @@ function apiKeys({ keys, key_count: total }) {
   if (!total) return nothing('No API keys.');
   const working = keys.filter(k => k.state === 'active').length;
   const heads = [
-    t('th', 'Id'),
+    t('th', 'ID'),
     t('th', 'Name'),
     t('th.rare', 'Scopes'),
     t('th', 'State'),
     t('th.rare', 'Last used'),
-    t('th', t('span.unseen', 'Change')),
+    t('th', t('span.unseen', 'Actions')),
   ];
   const rows = keys.map(k =>
     t(
@@ -180,13 +194,24 @@ function apiKeys({ keys, key_count: total }) {
       t('th', name(k.id, 'key')),
       t('td', name(k.name ?? '')),
       t('td.rare', name(k.scopes?.join(' ') ?? '')),
-      t('td', k.state, k.state === 'active' && k.expires && ` until ${day(k.expires)}`),
+      t(
+        'td',
+        k.state,
+        k.state === 'active' && k.expires && [' until ', k.replaced_by ? when(k.expires, false) : day(k.expires)],
+        k.replaced_by && ' (rotated)',
+      ),
       t('td.rare', k.last_used ? `${age(k.last_used)} ago` : 'never'),
-      t('td.num', k.state === 'active' && act(revokeKey(k, working === 1))),
+      t(
+        'td.num',
+        k.state === 'active' && [
+          !k.replaced_by && k.source !== 'file' && act(rotateKey(k)),
+          act(revokeKey(k, working === 1)),
+        ],
+      ),
     ),
   );
   return [
     table('api-keys', heads, rows),
-    total > keys.length && t('p.why', `${count(total - keys.length, 'more key')}: weir api-keys list shows all.`),
+    total > keys.length && t('p.why', `Run weir api-keys list to see ${count(total - keys.length, 'more key')}.`),
   ];
 }

@@ -43,15 +43,15 @@ function List({ query }) {
   const heads = [
     t('th', 'Customer'),
     t('th', 'Plan'),
-    t('th.rare', 'Own limits'),
-    t('th.num.rare', 'On the plan since'),
+    t('th.rare', 'Custom limits'),
+    t('th.num.rare', 'Plan start date'),
   ];
   const content = loaded(last.current, ({ customers, total, next }) => {
     if (!total)
       return nothing(
         text || plan || suspended === 'true'
-          ? 'No customer matches.'
-          : 'No customers yet. A customer has a plan and API keys, and gets invoices.',
+          ? 'No matching customers.'
+          : 'No customers yet. Add one to assign a plan, issue API keys and bill for usage.',
       );
     const pages = (next || starts.length > 1) && [
       pageButton('Previous', starts.length > 1 && starts.slice(0, -1)),

@@ -25,7 +25,7 @@ import { Copy } from './parts.js';
  * @property {(values: Values) => Request} [request]
  * @property {string} [paste] instead of a request: what to put into the configuration file
  * @property {Difference[]} [diff] only for a call that has no dry run
- * @property {string} [final] why there is no Undo
+ * @property {string | ((values: Values) => string)} [final] why there is no Undo
  * @property {Action} [otherwise] what to propose if the store lacks what the request names
  * @property {boolean} [needsNote]
  * @property {string} [done] what the page says afterwards
@@ -74,9 +74,9 @@ export const undo = (id, what, diff) => ({
   stake: what,
   request: () => ['POST', `changes/${id}/revert?annotations=true`],
   final: diff.some(d => /^api-keys\..*\.customer$/.test(d.path) && d.old == null)
-    ? 'An API key that this removes never works again.'
+    ? 'Any API key that this removes will stop working permanently.'
     : undefined,
-  done: `Change ${id} is undone.`,
+  done: `Change ${id} was undone.`,
 });
 
 /** Shows the open dialog, and the outcome of the last change. */
@@ -114,8 +114,7 @@ function Dialog({ action, near }) {
   }
   const style = { '--x': `${near.left}px`, '--y': `${near.bottom + 8}px` };
   let content = /** @type {Child} */ (h(Form, { key: action, action, close, onSecret: setSecret }));
-  if (secret)
-    content = handOver('Copy the API key now. No gateway keeps it, so nobody can show it again.', secret, close);
+  if (secret) content = handOver('Copy the API key now. You won’t be able to see it again.', secret, close);
   if (action.paste) content = handOver(action.stake, action.paste, close);
   return t(
     'dialog',
@@ -170,20 +169,21 @@ const usePreview = (action, values, attempt) => {
       clearTimeout(timer);
     };
   }, [asked]);
-  if (action.diff) return { diff: action.diff, asked };
-  if (!complete) return { warnings: ['Fill in the fields to see the change.'] };
+  if (action.diff) return { diff: action.diff, warnings: [], asked };
+  if (!complete) return { warnings: ['Fill in the fields to preview the change.'] };
   return { ...preview, asked: preview.asked === asked ? asked : undefined };
 };
 
 /** @param {{action: Action, close: () => void, onSecret: (key: string) => void}} props */
 function Form({ action, close, onSecret }) {
-  const note = { name: 'note', label: action.needsNote ? 'Reason' : 'Note, if you like', required: action.needsNote };
+  const note = { name: 'note', label: action.needsNote ? 'Reason' : 'Note (optional)', required: action.needsNote };
   /** @type {Field[]} */
   const fields = [...(action.fields ?? []), note];
   const [values, setValues] = useState(Object.fromEntries(fields.map(f => [f.name, String(f.value ?? '')])));
   const [failure, setFailure] = useState({ attempt: 0, text: '' });
   const [busy, setBusy] = useState(false);
   const preview = usePreview(action, values, failure.attempt);
+  const final = typeof action.final === 'function' ? action.final(values) : action.final;
   const ready = !!preview.asked && !!preview.diff?.length && !busy; // only what is shown can be confirmed
 
   /** @param {Event} e */
@@ -199,10 +199,7 @@ function Form({ action, close, onSecret }) {
       const text = [action.done, warning && sentence(warning)].filter(Boolean).join(' ');
       notice = {
         text,
-        undo:
-          revision && !action.final
-            ? undo(revision, `This takes back: ${action.title}.`, preview.diff ?? [])
-            : undefined,
+        undo: revision && !final ? undo(revision, `This reverts “${action.title}”.`, preview.diff ?? []) : undefined,
       };
       if (value?.key && value.customer) onSecret(value.key);
       else close();
@@ -228,8 +225,12 @@ function Form({ action, close, onSecret }) {
     t('div.fields', inputs),
     failure.text && t('p.failed', { role: 'alert' }, failure.text),
     t('div.preview', { 'aria-live': 'polite', 'aria-busy': !preview.asked }, previewed(preview)),
-    action.final && t('p.final', t('strong', 'This cannot be undone. '), action.final),
-    t('div.buttons', t('button.do', confirm, action.label), t('button', { type: 'button', onClick: close }, 'Cancel')),
+    final && t('p.final', t('strong', 'This cannot be undone. '), final),
+    t(
+      'div.buttons',
+      t('button.do', confirm, action.label),
+      t('button', { type: 'button', onClick: close }, action.label.startsWith('Cancel') ? 'Go back' : 'Cancel'),
+    ),
   );
 }
 
@@ -238,17 +239,17 @@ const ignoreDoubleClick = e => e.detail > 1 && e.preventDefault();
 
 /** @param {import('./api.js').Failure} failure */
 function explain({ status, change, message }) {
-  if (!status) return `${message} The change may have been made: look under Changes before you repeat it.`;
+  if (!status) return `${message} The change may have been applied. Check the Changes page before you try again.`;
   if (status !== 412) return sentence(message);
-  return `${change?.who || 'Somebody'} has changed this meanwhile, so nothing was written. Check the new diff.`;
+  return `${change?.who || 'Someone'} changed this while you were editing, so your change was not saved. Review the updated diff.`;
 }
 
 /** @param {Preview} preview */
 function previewed({ diff, warnings, error }) {
   if (error) return t('p.failed', sentence(error));
   return [
-    diff && (diff.length ? diffTable(diff, true) : t('p.why', 'This changes nothing.')),
-    warnings?.map(warning => t('p.why', sentence(warning))) ?? t('p.why.waiting', 'Asking the gateway…'),
+    diff && (diff.length ? diffTable(diff, true) : t('p.why', 'No changes to apply.')),
+    warnings?.map(warning => t('p.why', sentence(warning))) ?? t('p.why.waiting', 'Loading preview…'),
   ];
 }
 

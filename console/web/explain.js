@@ -21,7 +21,7 @@ export function Explain({ query }) {
     remote: query.get('remote') ?? '',
     customer: query.get('customer') ?? '',
   });
-  const [answer, setAnswer] = useState(nothing('Describe a request to see its route, its limits and its pool.'));
+  const [answer, setAnswer] = useState(nothing('Enter a request to see which route, limits and pool apply.'));
   const ask = async () => call('POST', 'explain', { ...form, headers: parseHeaders(form.headers) });
   /** @param {Event} [event] */
   function onSubmit(event) {
@@ -48,9 +48,9 @@ export function Explain({ query }) {
       t('label', t('span', 'Method'), t('select', bind('method'), methods)),
       t('label.grow', t('span', 'URL or path'), t('input', { ...bind('url'), required: true })),
     ),
-    t('label', t('span', 'Headers, one per line'), t('textarea', { ...bind('headers'), rows: 4 })),
-    t('label', t('span', 'Client address, if not yours'), t('input', bind('remote'))),
-    t('label', t('span', 'Customer, in place of its API key'), t('input', bind('customer'))),
+    t('label', t('span', 'Headers (one per line)'), t('textarea', { ...bind('headers'), rows: 4 })),
+    t('label', t('span', 'Client address (defaults to yours)'), t('input', bind('remote'))),
+    t('label', t('span', 'Customer (instead of an API key)'), t('input', bind('customer'))),
     t('button.do', 'Explain'),
   ];
   return t(
@@ -58,7 +58,7 @@ export function Explain({ query }) {
     t(
       'section',
       t('h1', 'Explain a request'),
-      t('p.why', 'Nothing is sent, and nothing is spent.'),
+      t('p.why', 'The request is not sent and doesn’t count toward any limit.'),
       t('form', { onSubmit }, fields),
     ),
     t('section.answer', { 'aria-live': 'polite' }, answer),
@@ -71,7 +71,7 @@ function parseHeaders(text) {
   for (const [i, line] of text.split('\n').entries()) {
     const [, field, value] = line.trim().match(/^([^:\s]+)\s*:\s*(.*)/) ?? [];
     if (field) headers.set(field, [...(headers.get(field) ?? []), value]);
-    else if (line.trim()) throw new Error(`Write header line ${i + 1} as "name: value".`);
+    else if (line.trim()) throw new Error(`Use the format "name: value" on header line ${i + 1}.`);
   }
   return Object.fromEntries(headers);
 }
@@ -85,19 +85,21 @@ function steps(e) {
   const dimensions = Object.entries(e.dimensions ?? {}).filter(
     ([id]) => !['host', 'method', 'path', 'route'].includes(id),
   );
-  const skipped = e.considered?.map(c => !c.matched && t('p.why', 'Not ', name(c.route), c.why && `: ${c.why}`));
+  const skipped = e.considered?.map(c => !c.matched && t('p.why', 'Skipped ', name(c.route), c.why && `: ${c.why}`));
   return [
-    passes ? t('h2.verdict', 'It passes') : t('h2.verdict.stops', `It is refused with ${e.status}`),
+    passes
+      ? t('h2.verdict', 'The request would be allowed')
+      : t('h2.verdict.stops', `The request would be refused with ${e.status}`),
     e.detail && t('p.lead', sentence(e.detail)),
     t(
       'ol.way',
-      e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No route', skipped),
+      e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No matching route', skipped),
       dimensions.length > 0 &&
-        step('ok', 'Counts for', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
+        step('ok', 'Dimensions', facts(dimensions.map(([id, value]) => [id, name(value, 'key')]))),
       e.route && limitStep(e.policies ?? [], passes),
       passes && e.cache && step('ok', `Cache: ${e.cache}`),
       e.pools?.map(pool => poolStep(pool, passes)),
-      passes && e.answer && step('ok', 'The gateway answers', t('code', e.answer)),
+      passes && e.answer && step('ok', 'The gateway responds directly', t('code', e.answer)),
       passes && e.upstream && step('ok', 'Forwarded as', t('code', e.upstream)),
     ),
   ];
@@ -113,12 +115,12 @@ function limitStep(policies, passes) {
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
     const over = holdsBack(p)
-      ? `${passes ? 'waits' : p.action === 'queue' ? 'full' : 'refuses'}${retry > 0 ? ` for ${span(retry)}` : ''}`
-      : 'over, but passes';
+      ? `${passes ? 'queued' : p.action === 'queue' ? 'queue full' : 'refused'}${retry > 0 ? ` for ${span(retry)}` : ''}`
+      : 'over the limit, but allowed';
     const verdict = p.allowed
       ? t(
           'strong.num',
-          p.wait_ms ? `waits for ${span(p.wait_ms)}` : p.limit < 0 ? 'passes' : `${num(p.remaining)} left`,
+          p.wait_ms ? `queued for ${span(p.wait_ms)}` : p.limit < 0 ? 'allowed' : `${num(p.remaining)} left`,
         )
       : t('strong.num.limited', over);
     return t(
@@ -144,21 +146,27 @@ function limitStep(policies, passes) {
 const poolStep = (explained, passes) => {
   const { pool, share, endpoints, queue } = explained;
   const work = queue?.work?.tenants?.find(tenant => tenant.name === queue.work?.tenant);
-  const where = queue?.fleet ? 'in the fleet' : 'at this gateway';
+  const where = queue?.fleet ? 'in the fleet' : 'on this gateway';
   return step(
     passes ? 'ok' : 'later',
     ['Pool ', name(pool), share < 1 && ` (${percent(share)})`],
     t('p', `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${permitsInUse(explained)}.`),
     sharing(explained),
     queue?.fleet?.problems?.map(problem => t('p.fault', sentence(problem))),
-    work && t('p', 'Its tenant (', tenantName(work.name), `) has ${percent(work.share)} of the recent work ${where}.`),
+    work &&
+      t(
+        'p',
+        'This tenant (',
+        tenantName(work.name),
+        `) accounts for ${percent(work.share)} of the recent work ${where}.`,
+      ),
     queue &&
       !queue.at_once &&
       t(
         'p',
         queue.refused
-          ? `The pool would refuse it: ${queue.refused}.`
-          : `It would wait behind ${count(queue.before ?? 0, 'request')}.`,
+          ? `The pool would refuse the request: ${queue.refused}.`
+          : `The request would wait behind ${count(queue.before ?? 0, 'request')}.`,
       ),
   );
 };

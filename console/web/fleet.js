@@ -25,8 +25,8 @@ export function Fleet() {
 function membership({ enabled, share, members = [] }) {
   if (!enabled)
     return [
-      t('h1', 'One gateway'),
-      t('p.lead', 'To share limits among several, add a ', t('code', 'cluster'), ' section to the configuration.'),
+      t('h1', 'Standalone gateway'),
+      t('p.lead', 'To share limits across gateways, add a ', t('code', 'cluster'), ' section to the configuration.'),
     ];
   const own = members.find(m => m.self)?.config;
   const differs = (/** @type {Member} */ m) => m.config && m.config !== own;
@@ -42,7 +42,7 @@ function membership({ enabled, share, members = [] }) {
   const rows = members.map(m =>
     t(
       'tr',
-      t('th', name(m.name, 'key'), m.self && t('span.per.rare', ' this one')),
+      t('th', name(m.name, 'key'), m.self && t('span.per.rare', ' (this gateway)')),
       m.state === 'alive' ? t('td', 'alive') : t('td.failed', `${m.state} for ${age(m.since)}`),
       t('td', t('code', m.config?.slice(0, 7) || '–'), differs(m) && t('strong.limited', ' differs')),
       t('td.num', ms(m.lag_ms)),
@@ -51,11 +51,14 @@ function membership({ enabled, share, members = [] }) {
     ),
   );
   return [
-    t('h1', members.length > 1 ? `${agreeing} of ${members.length} gateways agree` : 'No other gateway is in reach'),
+    t(
+      'h1',
+      members.length > 1 ? `${agreeing} of ${members.length} gateways are in sync` : 'No other gateways are reachable',
+    ),
     share < 1 &&
       t(
         'p.lead.failed',
-        `This gateway hears too few of the others, and spends only ${percent(share)} of each shared limit.`,
+        `This gateway can’t reach enough of the other gateways, so it allows only ${percent(share)} of each shared limit.`,
       ),
     table('members', heads, rows),
   ];
@@ -77,10 +80,10 @@ function store({ backend, health, leader, revision, gateways, warnings }) {
       `The ${backend} store is `,
       t('strong', { class: health !== 'ok' && 'failed' }, health),
       ` at revision ${revision}.`,
-      leader && ` Its leader is ${leader}.`,
+      leader && ` The leader is ${leader}.`,
     ),
     warnings?.map(warning => t('p.limited', warning)),
-    table('after', [t('th', 'Gateway'), t('th', 'Health'), t('th.num', 'Applied')], rows),
+    table('after', [t('th', 'Gateway'), t('th', 'Health'), t('th.num', 'Applied revision')], rows),
   ];
 }
 
@@ -99,8 +102,8 @@ function Excess() {
     rows.length > 0 &&
     t(
       'section',
-      t('h2', 'Largest excess over shared limits'),
-      table('', [t('th', 'Policy'), t('th.num', 'Possible'), t('th.num', 'Seen')], rows),
+      t('h2', 'Largest overages on shared limits'),
+      table('', [t('th', 'Policy'), t('th.num', 'Upper bound'), t('th.num', 'Observed')], rows),
     )
   );
 }

@@ -24,7 +24,7 @@ export const amount = limit => (limit < 0 ? 'unlimited' : num(limit));
 const unit = (x, suffix) => (Number.isFinite(x) ? num(x) + suffix.replace(' ', '\u00a0') : '–');
 
 /** @type {Format} */
-export const percent = x => unit(x && x * 100, ' %');
+export const percent = x => unit(x && x * 100, '%');
 
 /** @type {Format} */
 export const perSecond = x => unit(x, '/s');
@@ -95,13 +95,13 @@ export const seconds = (window = '') =>
   [...window.matchAll(/([\d.]+)(ms|s|m|h)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
 /**
- * Writes an amount in a limit's unit: 100/s, 4 at once, 50M per month.
+ * Writes an amount in a limit's unit: 100/s, 4 concurrent, 50M per month.
  * @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string}} limit
  */
 export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
-  if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} at once`;
+  if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} concurrent`;
   if (limit.window === 'never') return `${num(amount)} in total`;
   return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

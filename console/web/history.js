@@ -74,7 +74,12 @@ export function UsageChart({ range, where, brief }) {
         row: 66,
       }),
       !report.complete &&
-        t('p.limited', 'Some usage of this period may be missing. ', t('a', { href: '#/usage' }, 'See the gaps'), '.'),
+        t(
+          'p.limited',
+          'Some usage for this period may be missing. ',
+          t('a', { href: '#/usage' }, 'View usage gaps'),
+          '.',
+        ),
     ];
   });
 }

@@ -29,18 +29,18 @@ export function Bill({ customer: { name: id, bill } }) {
   const month = new Date(bill.month).toLocaleDateString('en', { month: 'long', timeZone: 'UTC' });
   const button =
     bill.invoices.length > 0 && h(Download, { label: 'Download', query, file: `invoice-${bill.month}-${id}.html` });
-  const title = heading([`Invoice for ${month}`, t('span.per', bill.closed ? ' closed' : ' so far')], button);
+  const title = heading([`Invoice for ${month}`, t('span.per', bill.closed ? ' (closed)' : ' so far')], button);
   if (bill.error) return t('section', title, t('p.missing', sentence(bill.error)));
   return t(
     'section.bill',
     title,
-    bill.invoices.length ? bill.invoices.map(invoiceTable) : nothing('Nothing to pay.'),
+    bill.invoices.length ? bill.invoices.map(invoiceTable) : nothing('No charges.'),
     !bill.complete &&
       t(
         'p.limited',
-        'The sum may be wrong. ',
-        t('a', { href: '#/usage' }, 'See the gaps in usage'),
-        ', or weir invoice.',
+        'The total may be wrong. ',
+        t('a', { href: '#/usage' }, 'View usage gaps'),
+        ' or run weir invoice for details.',
       ),
   );
 }
@@ -60,5 +60,5 @@ export const invoiceTable = ({ number, currency, lines, total }) =>
 function basis({ measure, quantity, price, per, tier, late }) {
   if (measure === 'days') return `${quantity} of ${per} days, at ${price} a month`;
   const rate = tier === 0 ? 'included' : `at ${price} ${per === 1 ? 'each' : `per ${exact(per)}`}`;
-  return `${exact(quantity)} ${measure.replace('_', ' ')} ${rate}${late ? `, late from ${late}` : ''}`;
+  return `${exact(quantity)} ${measure.replace('_', ' ')} ${rate}${late ? `, carried over from ${late}` : ''}`;
 }

@@ -42,7 +42,7 @@ const monthField = (current, chosen) => {
 
 /** @param {{month: string}} props */
 function Month({ month }) {
-  const search = useSearch('Customer or number');
+  const search = useSearch('Customer or invoice number');
   const [submitted, setSubmitted] = useState(''); // each search prices the whole month, so typing starts none
   const query = new URLSearchParams({ month, search: search.text && submitted, limit: `${LARGEST}` });
   const reading = useData('invoice/top', `${query}`);
@@ -91,17 +91,19 @@ function state({ closing, ended, complete }) {
       closing.by && [' by ', name(closing.by)],
       closing.note ? [': ', t('q', closing.note)] : '.',
     ];
-  if (!ended) return 'These are drafts. The month can be closed once it is over.';
-  return complete ? 'The month is over, and ready to be closed.' : 'The month is over. Resolve its gaps to close it.';
+  if (!ended) return 'These invoices are drafts. You can close the month after it ends.';
+  return complete
+    ? 'The month has ended and is ready to close.'
+    : 'The month has ended. Resolve the usage gaps before you close it.';
 }
 
 /** @param {TopInvoices} top */
 const warnings = ({ gaps, accepted, notices, unpriced_requests: unpriced }) => [
   gaps?.map(gap => [
-    t('p.failed', 'The sum may be wrong. ', name(gap.gateway, 'key'), `: ${sentence(gap.detail)}`),
-    t('p.why', gap.id ? t('a', { href: '#/usage' }, 'See the gaps in usage') : gap.fix && sentence(gap.fix)),
+    t('p.failed', 'The total may be wrong. ', name(gap.gateway, 'key'), `: ${sentence(gap.detail)}`),
+    t('p.why', gap.id ? t('a', { href: '#/usage' }, 'View usage gaps') : gap.fix && sentence(gap.fix)),
   ]),
-  unpriced > 0 && t('p.limited', `No price covers ${count(unpriced, 'request')}: weir invoice lists them.`),
+  unpriced > 0 && t('p.limited', `No price applies to ${count(unpriced, 'request')}. Run weir invoice for details.`),
   notices?.map(notice => t('p.why', sentence(notice.detail))),
   accepted &&
     t(
@@ -115,7 +117,7 @@ const warnings = ({ gaps, accepted, notices, unpriced_requests: unpriced }) => [
 
 /** @param {TopInvoices} top */
 function list({ month, invoices, matches, closing }) {
-  if (!matches) return nothing('No invoice matches.');
+  if (!matches) return nothing('No matching invoices.');
   const heads = [
     t('th', 'Customer'),
     t('th.rare', 'Plan'),
@@ -128,7 +130,11 @@ function list({ month, invoices, matches, closing }) {
   );
   return [
     table('invoices', heads, rows),
-    matches > rows.length && t('p.why.after', `These are the largest of ${exact(matches)}. The CSV has all of them.`),
+    matches > rows.length &&
+      t(
+        'p.why.after',
+        `Showing the ${rows.length} largest of ${exact(matches)} invoices. Download the CSV for the full list.`,
+      ),
   ];
 }
 
@@ -136,7 +142,7 @@ function list({ month, invoices, matches, closing }) {
 function Row({ month, invoice }) {
   const [open, setOpen] = useState(false);
   const { payer, number, due, lines } = invoice;
-  const label = Object.values(payer).join(', ') || 'without a name';
+  const label = Object.values(payer).join(', ') || 'unnamed';
   const customer = customerOf(['customer'], payer.customer);
   const plans = new Set(lines.map(line => line.plan).filter(Boolean));
   const filters = Object.fromEntries(Object.entries(payer).map(([id, value]) => [`where.${id}`, value]));
@@ -165,10 +171,10 @@ const close = top => ({
   label: 'Close month',
   title: `Close ${monthName(top.month)}`,
   stake: top.count
-    ? `This numbers and stores ${count(top.count, 'invoice')}, for ${total(top)}.`
+    ? `This finalizes ${count(top.count, 'invoice')} totaling ${total(top)}.`
     : 'The month has no invoices.',
   diff: [{ path: `invoices.${top.month}`, old: 'draft', new: 'closed' }],
   request: () => ['POST', path`invoice/close?month=${top.month}`],
-  final: 'Usage that arrives later goes on the next invoices.',
+  final: 'Usage that arrives later is billed on the next invoices.',
   done: `${monthName(top.month)} is closed.`,
 });

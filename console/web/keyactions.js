@@ -63,10 +63,10 @@ export function KeyActions({ policy, value }) {
 /** @type {(zone: string | undefined, value: string) => Field} */
 export const untilField = (zone, value) => ({
   name: 'until',
-  label: 'Until',
+  label: 'Expires',
   type: 'date',
   value,
-  hint: `The start of that day in ${zone}. Empty: no end.`,
+  hint: `At the start of this day (${zone}). Leave blank for no expiry.`,
 });
 
 /** @type {(customer: string, policy: string, zone?: string) => Action} */
@@ -74,7 +74,7 @@ const exemptCustomer = (customer, policy, zone) => ({
   label: 'Exempt',
   title: `Exempt ${customer} from ${policy}`,
   stake:
-    'This policy refuses none of its requests meanwhile, unless one of its overrides matches. They are billed as usual. Afterwards the plan’s limit applies, even if the customer had its own.',
+    'This policy won’t limit the customer unless an override matches. Requests are still billed. When the exemption expires, the previous limit applies again.',
   fields: [untilField(zone, dayAfter(today(zone), 7))],
   request: ({ until }) => ['PATCH', path`customers/${customer}`, { limits: { [policy]: { limit: -1, until } } }],
   done: `${customer} is exempt from ${policy}.`,
@@ -93,12 +93,16 @@ const exempt = (policy, parts) => {
   const action = { label: 'Exempt', title: `Exempt ${key} from ${policy.name}` };
   if (policy.source === 'file') {
     const paste = `overrides:\n  - when: '${when.replaceAll("'", "''")}'\n    limit: unlimited`;
-    return { ...action, stake: 'This policy is in the configuration file. Make this its first override there:', paste };
+    return {
+      ...action,
+      stake: 'This policy is defined in the configuration file. Add this as its first override:',
+      paste,
+    };
   }
   return {
     ...action,
     stake:
-      'This policy refuses none of its requests, until you undo that. Nor does a child policy whose limit is a share of it. Other policies still apply.',
+      'Until you undo this change, the key is exempt from this policy and from child policies that use a percentage of its limit. Other policies still apply.',
     request: () => ['PATCH', path`policies/${policy.name}`, { exempt: when }],
     done: `${key} is exempt from ${policy.name}.`,
   };
@@ -107,14 +111,14 @@ const exempt = (policy, parts) => {
 /** @type {Field} */
 const LENGTH = {
   name: 'length',
-  label: 'For',
+  label: 'Duration',
   value: '24h',
   options: [
     ['1h', '1 hour'],
     ['24h', '1 day'],
     ['7d', '7 days'],
     ['30d', '30 days'],
-    ['', 'as long as nobody ends it'],
+    ['', 'until unblocked'],
   ],
 };
 
@@ -122,7 +126,7 @@ const LENGTH = {
 export const block = (dimension, value) => ({
   label: 'Block',
   title: `Block ${dimension} ${value}`,
-  stake: 'All its requests get 403, on every route. Its open streams end.',
+  stake: 'All requests from this client will be refused with 403, and its open streams will be closed.',
   fields: [LENGTH],
   request: ({ length }) => ['POST', 'blocks', { dimension, value, for: length }],
   done: `${value} is blocked.`,
@@ -133,19 +137,19 @@ export const blockAny = dimensions => ({
   ...block('', ''),
   title: 'Block a client',
   fields: [
-    { name: 'dimension', label: 'By', value: dimensions[0], options: dimensions.map(id => [id]) },
-    { name: 'value', label: 'Value, or address range', required: true },
+    { name: 'dimension', label: 'Dimension', value: dimensions[0], options: dimensions.map(id => [id]) },
+    { name: 'value', label: 'Value or address range', required: true },
     LENGTH,
   ],
   request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length }],
-  done: 'The block is active.',
+  done: 'Block added.',
 });
 
 /** @type {(dimensions: string[]) => Action} */
 const blockUnclear = dimensions => ({
   ...blockAny([...new Set([...dimensions.filter(id => !SHARED.includes(id)), 'ip'])]),
   stake:
-    'This key does not show its values exactly. Enter one, or the address from the access log. Its requests get 403.',
+    'The client can’t be identified from this key. Enter a dimension value or an address from the access log. Matching requests will be refused with 403.',
 });
 
 /** @type {(key: string, spent: string, only?: string) => Action} */
@@ -153,10 +157,10 @@ export const reset = (key, spent, only) => ({
   label: 'Reset',
   title: `Reset ${key}`,
   stake: only
-    ? `Clears what it has spent in ${only}, so it can spend all of that again. Its usage and its bill stay.`
-    : 'Clears what it has spent in every policy that renews, quotas included. Its usage and its bill stay.',
-  diff: [{ path: 'spent', old: spent, new: 0 }],
+    ? `This resets the key’s count for ${only}, making the full limit available again. Usage reports and invoices are not affected.`
+    : 'This resets the key’s counts for every policy that renews, including quotas. Usage reports and invoices are not affected.',
+  diff: [{ path: 'used', old: spent, new: 0 }],
   request: () => ['DELETE', only ? path`keys/${key}?policy=${only}` : path`keys/${key}`],
-  final: 'The counts are gone.',
-  done: `${key} starts anew.`,
+  final: 'The current counts will be lost.',
+  done: `${key} was reset.`,
 });

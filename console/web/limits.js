@@ -35,7 +35,7 @@ export function Limits({ item }) {
       const policy = policies.find(p => p.name === item);
       const detail = policy
         ? h(PolicyDetail, { key: item, policy })
-        : nothing('There is no such policy.', t('a', { href: '#/changes' }, 'See the changes'));
+        : nothing('Policy not found.', t('a', { href: '#/changes' }, 'View recent changes'));
       return t(
         'div.master',
         { class: item && 'opened' },
@@ -50,9 +50,12 @@ const firstLimit = () =>
   t(
     'div.narrow',
     t('h1', 'No limits yet'),
-    t('p', 'Every request passes. Add a policy to the configuration; it applies when you save the file:'),
+    t(
+      'p',
+      'Requests are not being limited. Add a policy to the configuration file, and it takes effect when you save:',
+    ),
     t('pre', 'policies:\n  - {name: per-client, dimensions: [ip], limit: 100, window: 1s, mode: shadow}'),
-    t('p', 'A shadow policy only counts what it would refuse.'),
+    t('p', 'In shadow mode, a policy counts requests that exceed the limit but doesn’t refuse them.'),
   );
 
 /** @param {{policies: Policy[], item: string}} props */
@@ -88,7 +91,7 @@ function List({ policies, item }) {
       t('span.count', rows.filter(test).length),
     ),
   );
-  const heads = [t('th', 'Policy'), t('th.mid', 'Allows'), t('th.wide', 'Busiest key'), t('th.num', 'Refused')];
+  const heads = [t('th', 'Policy'), t('th.mid', 'Limit'), t('th.wide', 'Busiest key'), t('th.num', 'Refused')];
   /** @param {Row} row */
   const draw = row =>
     t(
@@ -99,7 +102,7 @@ function List({ policies, item }) {
         t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)),
         row.mode !== 'enforce' && t('span.tag', row.mode),
       ),
-      t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' for all')),
+      t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' overall')),
       t('td', row.keys.length ? [keyGauge(row.keys[0]), t('span.per', keyName(row.keys[0].key))] : '–'),
       t('td.num', { class: FILTERS.Refusing(row) && 'limited' }, perSecond(row.refused)),
     );
@@ -107,7 +110,7 @@ function List({ policies, item }) {
     'section.list',
     t('h1', 'Limits'),
     t('div.tools', search.field, t('div.choice', { role: 'group', 'aria-label': 'Filter' }, filters)),
-    found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No policy matches.'),
+    found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No matching policies.'),
     found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
     h(Suspects, {}),
     h(Blocks, {}),

@@ -1,7 +1,7 @@
 // The frame around the views: navigation, the token, and a gateway that is gone.
 
 import { Alerts } from './alerts.js';
-import { login, poll, refresh, session, useData } from './api.js';
+import { login, logout, poll, refresh, session, useData } from './api.js';
 import { Changes } from './changes.js';
 import { Customers } from './customers.js';
 import { Changing } from './dialog.js';
@@ -40,9 +40,9 @@ const VIEWS = Object.entries({
   Changes,
   Fleet,
   Explain,
-}).map(([title, View]) => ({
-  id: title.toLowerCase(),
-  title,
+}).map(([id, View]) => ({
+  id: id.toLowerCase(),
+  title: View === Switches ? 'Feature flags' : id,
   View,
 }));
 
@@ -63,7 +63,7 @@ function Shell() {
   const { view, item, query } = place();
   const ready = session.at > 0 && !session.denied;
   const stale = ready && session.failures > 0;
-  const retry = t('button', { onClick: refresh }, 'Try now');
+  const retry = t('button', { onClick: refresh }, 'Retry now');
   document.title =
     (session.failures ? '✕ ' : status?.level === 2 ? '● ' : '') +
     [view.title, status?.node, 'weir'].filter(Boolean).join(' – ');
@@ -79,16 +79,16 @@ function Shell() {
       return t(
         'div.inner.narrow',
         t('h1', error),
-        t('p', 'Check ', t('code', 'weir status'), ' and the log. This page keeps trying.'),
+        t('p', 'Check ', t('code', 'weir status'), ' and the gateway’s log. This page retries automatically.'),
         t('p', retry),
       );
-    return t('p.inner.why.waiting', { role: 'status' }, 'Asking the gateway…');
+    return t('p.inner.why.waiting', { role: 'status' }, 'Connecting to the gateway…');
   }
   const links = VIEWS.map(({ id, title }) => {
     const problems = status?.problems.filter(p => p.href.startsWith(`#/${id}`)) ?? [];
     const levels = id === 'alerts' ? firing.map(a => (a.severity === 'critical' ? 2 : 1)) : problems.map(p => p.level);
     const badge =
-      levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to look at'));
+      levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to review'));
     return t('a', { href: `#/${id}`, 'aria-current': id === view.id && 'page' }, title, badge);
   });
   const pause = t(
@@ -106,13 +106,13 @@ function Shell() {
         t('span.brand', 'weir'),
         ready && status && [t('span.node', name(status.node)), h(Search, {}), pause],
       ),
-      ready && t('nav.inner', links),
+      ready && t('nav.inner', links, session.token && t('button.quiet', { onClick: logout }, 'Sign out')),
     ),
     stale &&
       t(
         'div.gone',
         { role: 'alert' },
-        t('div.inner', t('p', t('strong', error), ` What you see is from ${clock(session.at)}.`), retry),
+        t('div.inner', t('p', t('strong', error), ` Showing data from ${clock(session.at)}.`), retry),
       ),
     t('main', { tabIndex: -1, class: stale && 'old' }, content()),
     ready && h(Changing, {}),
@@ -134,15 +134,20 @@ function Login() {
   return t(
     'form.inner.narrow',
     { onSubmit },
-    t('h1', 'This gateway needs a token'),
-    t('p', 'Enter one of its ', t('code', 'admin.tokens'), '. The page forgets it when you reload or close the tab.'),
-    session.token && t('p.fault', { role: 'alert' }, 'The gateway does not know that token.'),
+    t('h1', 'Sign in to this gateway'),
+    t(
+      'p',
+      'Enter a token from ',
+      t('code', 'admin.tokens'),
+      '. You stay signed in until you sign out or close this tab.',
+    ),
+    session.token && t('p.fault', { role: 'alert' }, 'That token is not valid.'),
     t(
       'label',
-      t('span', 'Token'),
+      t('span', 'Admin token'),
       t('input', { ref: useFocus(true), type: 'password', required: true, onInput: e => setToken(e.target.value) }),
     ),
-    t('button.do', 'Open'),
+    t('button.do', 'Sign in'),
   );
 }
 

@@ -21,10 +21,10 @@ export const Now = () => [
   t(
     'div.inner.two.now',
     h(Traffic, {}),
-    t('section', t('h2', 'Over a limit now'), h(Limited, {})),
+    t('section', t('h2', 'Currently limited'), h(Limited, {})),
     t('section', t('h2', 'Pools'), h(PoolList, {})),
-    t('section.tall', t('h2', 'Quotas that run out first'), h(Quotas, {})),
-    t('section', t('h2', 'Latest changes'), h(LatestChanges, {})),
+    t('section.tall', t('h2', 'Quota forecast'), h(Quotas, {})),
+    t('section', t('h2', 'Recent changes'), h(LatestChanges, {})),
   ),
 ];
 
@@ -33,7 +33,7 @@ function Headline() {
   const calm =
     served &&
     (served.some(Boolean)
-      ? `Serving ${count(served.at(-1) ?? 0, 'request')} a second.`
+      ? `Serving ${count(served.at(-1) ?? 0, 'request')} per second.`
       : 'No recent requests. Traffic appears here within seconds.');
   return loaded(useData('status'), ({ level, headline, unreachable, problems }) => {
     const worst = level ? problems[0] : undefined; // routine notices make no headline
@@ -46,13 +46,13 @@ function Headline() {
         t('h1', worst ? problemLink(worst) : headline),
         t(
           'p.why',
-          worst ? [worst.why, worst.since && [' Since ', when(worst.since), `, ${age(worst.since)} ago.`]] : calm,
+          worst ? [worst.why, worst.since && [' Started ', when(worst.since), ` (${age(worst.since)} ago).`]] : calm,
         ),
         rest.length > 0 && t('ul.problems', rest.slice(0, PROBLEM_ROWS).map(problemRow)),
         folded.length > 0 &&
           t('details', t('summary', `${folded.length} more`), t('ul.problems', folded.map(problemRow))),
         !!unreachable?.length &&
-          t('p.why.after', `The numbers leave out ${unreachable.join(', ')}, which did not answer.`),
+          t('p.why.after', `These numbers exclude ${unreachable.join(', ')}, which did not respond.`),
       ),
     );
   });
@@ -70,7 +70,7 @@ function Traffic() {
       .filter(isOut)
       .map(e => e.since)
       .sort();
-    if (out.length) marks.push({ time: out[0], bad: true, text: `${pool.name}: ${out.length} out` });
+    if (out.length) marks.push({ time: out[0], bad: true, text: `${pool.name}: ${out.length} down` });
   }
   marks.sort((a, b) => Date.parse(b.time) - Date.parse(a.time));
   return t(
@@ -82,10 +82,10 @@ function Traffic() {
       const unknown = Array(minutes * perMinute - history.served.length).fill(null);
       const signals = [
         { label: 'Served', kind: 'served', values: unknown.concat(history.served), format: perSecond },
-        { label: 'Over a limit', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
-        { label: 'No room', kind: 'noroom', values: unknown.concat(history.no_room), format: perSecond },
+        { label: 'Limited', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
+        { label: 'Shed (503)', kind: 'noroom', values: unknown.concat(history.no_room), format: perSecond },
         { label: 'Failed', kind: 'failed', values: unknown.concat(history.failed), format: perSecond },
-        { label: 'Slowest 1 %', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },
+        { label: 'p99 latency', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },
       ];
       return [
         heading(
@@ -155,7 +155,7 @@ function Limited() {
     );
   });
   return loaded(reading, () =>
-    rows.length ? t('ul.keys.over', rows.slice(0, 4)) : nothing('No key is over a limit.'),
+    rows.length ? t('ul.keys.over', rows.slice(0, 4)) : nothing('No keys are being limited.'),
   );
 }
 
@@ -186,6 +186,6 @@ function Quotas() {
     const soonest = quotas.toSorted((a, b) => end(a) - end(b));
     const byKey = Map.groupBy(soonest, q => `${q.policy} ${q.key}`); // with scope: local, each gateway has a forecast
     const first = [...byKey.values()].slice(0, 3).map(([q]) => q);
-    return first.length ? t('ul.keys.quotas', first.map(row)) : nothing('No quota is in use.');
+    return first.length ? t('ul.keys.quotas', first.map(row)) : nothing('No quotas are in use.');
   });
 }

@@ -15,7 +15,7 @@ export const loaded = ({ value, error }, draw) => {
     return error || session.failures
       ? t('p.missing', error || 'Not loaded.')
       : t('p.why.waiting', { role: 'status' }, 'Loading…');
-  return [error && !session.failures && t('p.fault', `This is out of date. ${error}`), draw(value)];
+  return [error && !session.failures && t('p.fault', `This data is out of date. ${error}`), draw(value)];
 };
 
 /** Returns a search field and its filter. @param {string} label */

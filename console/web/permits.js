@@ -32,7 +32,7 @@ export function sharing({ seats, queue }) {
     'p.why.sharing',
     `${count(fleet.gateways, 'gateway')}, `,
     coordinator,
-    `. This gateway holds ${count(seats, 'permit')}.`,
+    `. This gateway has ${count(seats, 'permit')}.`,
   );
 }
 

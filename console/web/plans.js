@@ -15,8 +15,8 @@ export function Plans() {
     const rows = plans.filter(plan => search.matches(plan.name)).map(plan => row(plan, policies));
     return [
       plans.length >= SEARCH_FROM && t('div.tools', search.field),
-      rows.length ? t('ul.keys.plans', rows) : nothing('No plan matches.'),
-      t('p.why.after', 'Plans are edited in the configuration file.'),
+      rows.length ? t('ul.keys.plans', rows) : nothing('No matching plans.'),
+      t('p.why.after', 'To change a plan, edit the configuration file.'),
     ];
   });
   return t('div.inner', t('div.title', t('h1', 'Plans')), content);
@@ -37,8 +37,8 @@ const row = (plan, policies) => {
     facts([
       ['Fee', plan.fee ? `${plan.fee.amount} ${plan.fee.currency} a month` : 'none'],
       ['Prices', plan.prices?.map(price => t('p', name(price.name), `: ${terms(price)}`))],
-      ['Note', plan.special_terms && 'Some customers or days have other terms.'],
-      ['Limits', limits.length ? limits : 'the policies’ own'],
+      ['Note', plan.special_terms && 'Different pricing applies to some customers or dates.'],
+      ['Limits', limits.length ? limits : 'policy defaults'],
       ['Routes', plan.routes?.join(', ') ?? 'all'],
     ]),
   );

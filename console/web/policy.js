@@ -2,7 +2,7 @@
 
 import { useData } from './api.js';
 import { act } from './dialog.js';
-import { facts, href, keyName, name, nothing, t } from './el.js';
+import { facts, href, keyName, name, nothing, t, table } from './el.js';
 import { allowance, num } from './format.js';
 import { fill, isRate, keyGauge, refused } from './gauge.js';
 import { customerOf, KeyActions, partsOf, reset } from './keyactions.js';
@@ -13,20 +13,25 @@ import { WhatIf } from './whatif.js';
 
 /** @param {{policy: Policy}} props */
 export function PolicyDetail({ policy: p }) {
+  const plans = useData('plans').value?.plans ?? [];
+  const byPlan = plans.some(plan => Object.hasOwn(plan.limits ?? {}, p.name));
   const who = p.dimensions.length ? `Each ${p.dimensions.join(' and ')} gets` : 'All requests share';
-  const burst = Number(p.burst) > Number(p.limit) ? `, in bursts of up to ${num(Number(p.burst))}` : '';
+  const burst = Number(p.burst) > Number(p.limit) ? ` (burst ${num(Number(p.burst))})` : '';
   const rest =
     p.mode === 'shadow'
-      ? 'is counted and passes'
-      : { reject: 'gets 429', queue: `waits up to ${p.max_wait}`, tag: 'passes with a tag' }[p.action];
+      ? 'are counted but allowed'
+      : { reject: 'are refused with 429', queue: `are queued for up to ${p.max_wait}`, tag: 'are tagged and allowed' }[
+          p.action
+        ];
   return [
     t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
     t(
       'p.lead',
       p.mode === 'off'
-        ? 'This policy is off, and limits nothing.'
-        : `${who} ${allowance(p)}${burst}. The rest ${rest}.`,
+        ? 'This policy is off and doesn’t limit any requests.'
+        : `${who} ${allowance(p)}${burst}${byPlan ? ' by default' : ''}. Requests over the limit ${rest}.`,
     ),
+    byPlan && [t('h2', 'Limits by plan'), planLimits(p, plans)],
     t('h2', 'Busiest keys'),
     h(Keys, { policy: p }),
     p.mode !== 'off' &&
@@ -36,19 +41,35 @@ export function PolicyDetail({ policy: p }) {
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
-      ['Counts', { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' }[p.scope]],
+      ['Counted', { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' }[p.scope]],
       ['Routes', p.routes.join(', ') || 'all'],
-      ['When', p.when && t('code', p.when)],
+      ['Condition', p.when && t('code', p.when)],
       [
         'Overrides',
         p.overrides.length > 0 && p.overrides.map(o => t('p', `${allowance(p, o.limit)} if `, t('code', o.when))),
       ],
       [
-        'Set in',
-        p.source === 'file' ? 'the configuration file' : p.durable ? 'the control store' : 'memory, until a restart',
+        'Defined in',
+        p.source === 'file' ? 'the configuration file' : p.durable ? 'the control store' : 'memory (lost on restart)',
       ],
     ]),
   ];
+}
+
+/** @param {Policy} policy @param {Plan[]} plans */
+function planLimits(policy, plans) {
+  const rows = plans.map(plan => {
+    const limit = new Map(Object.entries(plan.limits ?? {})).get(policy.name);
+    const customers = `#/customers?${new URLSearchParams({ plan: plan.name })}`;
+    return t(
+      'tr',
+      { key: plan.name },
+      t('th', t('a', { href: customers }, name(plan.name))),
+      t('td', allowance(policy, limit), limit === undefined && t('span.per', ' (default)')),
+      t('td.num', num(plan.customers)),
+    );
+  });
+  return table('plan-limits', [t('th', 'Plan'), t('th', 'Limit'), t('th.num', 'Customers')], rows);
 }
 
 /** @param {{policy: Policy}} props */
@@ -72,7 +93,7 @@ function Keys({ policy }) {
       t(
         'div.line',
         key,
-        t('span.by', spending(k), Number(k.gateways) > 1 && (isRate(k) ? ' at each' : ' at one gateway')),
+        t('span.by', spending(k), Number(k.gateways) > 1 && (isRate(k) ? ' per gateway' : ' on one gateway')),
       ),
       keyGauge(k),
       advice(k, actions),
@@ -92,9 +113,9 @@ export const advice = (key, actions) =>
     'div.line.advice',
     t(
       'p.why',
-      key.mode === 'shadow' && 'Shadow: only counted. ',
+      key.mode === 'shadow' && 'Shadow mode: not enforced. ',
       key.advice,
-      Number(key.gateways) > 1 && ` Seen at ${key.gateways} gateways.`,
+      Number(key.gateways) > 1 && ` Seen on ${key.gateways} gateways.`,
     ),
     actions,
   );
@@ -103,7 +124,7 @@ export const advice = (key, actions) =>
 function spending(key) {
   const { used, over } = fill(key);
   return over
-    ? `${allowance(key, (used + over) * key.limit)} asked, ${allowance(key, used * key.limit)} passed`
+    ? `${allowance(key, (used + over) * key.limit)} requested, ${allowance(key, used * key.limit)} allowed`
     : `${num(used * key.limit)} of ${allowance(key)}`;
 }
 

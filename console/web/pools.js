@@ -16,7 +16,7 @@ const FIRST_ROWS = 8;
 const SIGNALS = {
   cpu: 'CPU',
   memory: 'Memory',
-  inflight: 'In progress',
+  inflight: 'In flight',
   endpoints: 'Endpoints',
   peers: 'Other gateways',
 };
@@ -51,7 +51,7 @@ export function Pools({ item }) {
     failing,
     h(Load, {}),
     t('div.tools', search.field),
-    sections.length ? sections : nothing('No pool matches.'),
+    sections.length ? sections : nothing('No matching pools.'),
   ];
   return t(
     'div.inner',
@@ -63,7 +63,7 @@ const firstPool = () =>
   t(
     'div.narrow',
     t('h1', 'No pools'),
-    t('p', 'This gateway answers all requests itself. To proxy them, add a pool to the configuration:'),
+    t('p', 'This gateway responds to all requests directly. To proxy them, add a pool to the configuration:'),
     t('pre', 'pools:\n  - {name: api, endpoints: [{address: "127.0.0.1:9001"}]}'),
   );
 
@@ -79,7 +79,7 @@ function Load() {
   const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
   return t(
     'div.load',
-    t('p', 'This gateway’s load is ', level, !!threshold && `; its threshold is ${percent(threshold)}`),
+    t('p', 'This gateway’s load is ', level, !!threshold && ` (threshold: ${percent(threshold)})`),
     t('ul', signals),
   );
 }
@@ -109,10 +109,10 @@ function PoolSection({ pool, found, here }) {
   const heads = [
     t('th', 'Endpoint'),
     t('th', 'State'),
-    t('th.num', 'In progress'),
+    t('th.num', 'In flight'),
     t('th.num', 'Latency'),
     t('th.num', 'Failures'),
-    admin && t('th', t('span.unseen', 'Change')),
+    admin && t('th', t('span.unseen', 'Actions')),
   ];
   const verdict = pool.problem && t(`span.is.level${pool.level}`, ` ${pool.problem.title[1]}`);
   return t(
@@ -134,7 +134,7 @@ function PoolSection({ pool, found, here }) {
       t(
         'button',
         { class: !rows.length && 'fold', onClick: () => setLength(Infinity) },
-        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint') + (tenants ? ' and the tenants' : ''),
+        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint') + (tenants ? ', plus tenants' : ''),
       ),
   );
 }
@@ -147,7 +147,7 @@ const endpointRow = (pool, e, admin) => {
   const why = [
     e.state !== 'healthy' && ` for ${age(e.since)}`,
     e.reason && `: ${e.reason}`,
-    retry > 0 && `; next try in ${span(retry)}`,
+    retry > 0 && `; retrying in ${span(retry)}`,
   ];
   return t(
     'tr',
@@ -156,7 +156,7 @@ const endpointRow = (pool, e, admin) => {
     isWell(e)
       ? t('td.statecell.well', 'healthy')
       : t('td.statecell', t('strong', { class: isOut(e) && 'failed' }, state), t('span.why', why)),
-    t('td.num', { 'data-label': 'In progress' }, num(e.in_flight)),
+    t('td.num', { 'data-label': 'In flight' }, num(e.in_flight)),
     t('td.num', { 'data-label': 'Latency' }, ms(e.ewma_ms)),
     t('td.num', { 'data-label': 'Failures', class: Number(failing) > 0.05 && 'failed' }, percent(failing)),
     admin && t('td.act', act(drain(pool, e))),
@@ -169,16 +169,16 @@ const drain = (pool, e) => {
   if (e.state === 'draining') {
     const request = () => /** @type {import('./dialog.js').Request} */ (['POST', `${url}/ready`]);
     return {
-      label: 'Put back',
-      title: `Put ${e.name} back`,
-      stake: 'It gets requests again.',
+      label: 'Return to service',
+      title: `Return ${e.name} to service`,
+      stake: 'The endpoint will start receiving requests again.',
       request,
-      done: `${e.name} is back.`,
+      done: `${e.name} is back in service.`,
     };
   }
-  let stake = 'It gets no new requests.';
+  let stake = 'The endpoint will stop receiving new requests.';
   if (isWell(e) && permitsOf(pool).waiting) stake += ' The pool is already full.';
-  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) stake += ' It is the last healthy endpoint.';
+  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) stake += ' This is the last healthy endpoint.';
   return {
     label: 'Drain',
     title: `Drain ${e.name}`,

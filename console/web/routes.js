@@ -38,7 +38,7 @@ export function Routes({ item }) {
         route.when && t('p.why', name(`if ${route.when}`, 'key')),
       ),
       t('td.rare', route.pools ? links('pools', route.pools) : route.answers),
-      t('td.rare', route.auth?.join(' or ') ?? t('span.why', 'open')),
+      t('td.rare', route.auth?.join(' or ') ?? t('span.why', 'none')),
       t(
         'td.rare',
         policies.length ? links('limits', policies.slice(0, POLICIES)) : t('span.why', 'none'),
@@ -49,22 +49,22 @@ export function Routes({ item }) {
   }
   const heads = [
     t('th', 'Route'),
-    t('th.rare', 'Goes to'),
-    t('th.rare', 'Needs'),
+    t('th.rare', 'Destination'),
+    t('th.rare', 'Authentication'),
     t('th.rare', 'Policies'),
     usageHeads(),
   ];
   const content = loaded(useData('routes'), routes => {
     const found = routes.filter(route => [route.name, pattern(route), ...(route.pools ?? [])].some(search.matches));
     return [
-      found.length ? table('routes', heads, found.slice(0, length).map(row)) : nothing('No route matches.'),
+      found.length ? table('routes', heads, found.slice(0, length).map(row)) : nothing('No matching routes.'),
       found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
     ];
   });
   return t(
     'div.inner',
     t('h1', 'Routes'),
-    t('p.why.after', 'The numbers are the fleet’s requests in the last 24 hours.'),
+    t('p.why.after', 'Request counts cover all gateways for the last 24 hours.'),
     problems.length > 0 && t('ul.problems', problems.map(problemRow)),
     t('div.tools', search.field),
     content,

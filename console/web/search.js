@@ -42,7 +42,7 @@ function useHits(text) {
     href: href('customers', c.name),
   }));
   if (key.value)
-    hits.push({ text: key.value.customer, kind: 'has this API key', href: href('customers', key.value.customer) });
+    hits.push({ text: key.value.customer, kind: 'owns this API key', href: href('customers', key.value.customer) });
   for (const [view, { value = [] }] of Object.entries(lists)) {
     const found = value.filter(item => item.name.toLowerCase().includes(text.toLowerCase())).slice(0, OTHERS);
     hits.push(
@@ -139,8 +139,9 @@ export function Search() {
       t('span.by', hit.kind),
     ),
   );
-  let nothing = current ? error || 'Nothing has that name.' : 'Searching…';
-  if (isSecret(typed)) nothing = 'That is an API key, and is not sent. Search for its id or its customer.';
+  let nothing = current ? error || 'No results.' : 'Searching…';
+  if (isSecret(typed))
+    nothing = 'This looks like a secret API key, so it was not sent. Search by key ID or customer name instead.';
   const list = {
     id: 'hits',
     role: 'listbox',

@@ -32,5 +32,5 @@ export function Suspects() {
       advice(k, blockSuspect(k)),
     ),
   );
-  return rows.length > 0 ? t('section', heading('Wrong credentials'), t('ul.keys.suspects', rows)) : null;
+  return rows.length > 0 ? t('section', heading('Invalid credentials'), t('ul.keys.suspects', rows)) : null;
 }

@@ -10,13 +10,13 @@ import { loaded } from './parts.js';
 
 export function Switches() {
   const none = nothing(
-    'No switches.',
-    'A switch tells your application which features are on for a request. Add one with ',
+    'No feature flags yet.',
+    'Feature flags tell your application which features are on for a request. Add one with ',
     t('code', 'weir switches set'),
     '.',
   );
   const content = loaded(useData('switches'), all => (all.length ? t('ul.keys.switches', all.map(row)) : none));
-  return t('div.inner.reading', t('div.title', t('h1', 'Switches')), content);
+  return t('div.inner.reading', t('div.title', t('h1', 'Feature flags')), content);
 }
 
 /** @param {Switch} s */
@@ -24,11 +24,11 @@ const isOn = s => s.state === 'on' || s.state === 'true';
 
 /** @param {Switch} s */
 function row(s) {
-  const whom = s.by ? `a share of ${s.share} by ${s.by}` : 'all requests';
+  const whom = s.by ? `${s.share} of clients (by ${s.by})` : 'all requests';
   const terms = [
-    `${isOn(s) ? 'On' : 'Off. When on, it is'} for ${whom}, on ${s.routes?.join(', ') || 'all routes'}.`,
-    typeof s.off_above === 'number' && ` Load of ${percent(s.off_above)} turns it off.`,
-    s.source === 'file' ? ' Set in the file.' : ' Set in the control store.',
+    `${isOn(s) ? 'Enabled for' : 'When enabled, this flag applies to'} ${whom} on ${s.routes?.join(', ') || 'all routes'}.`,
+    typeof s.off_above === 'number' && ` Turns off when load reaches ${percent(s.off_above)}.`,
+    s.source === 'file' ? ' Defined in the configuration file.' : ' Defined in the control store.',
   ];
   return t(
     'li',
@@ -39,14 +39,14 @@ function row(s) {
       s.by && act(share(s)),
       act(toggle(s)),
     ),
-    s.misfit ? t('p.failed', 'This gateway rejects the stored switch.') : t('p.why', terms),
+    s.misfit ? t('p.failed', 'This gateway rejected the stored feature flag.') : t('p.why', terms),
     isOn(s) && /\bload\b/.test(s.why) && t('p.noroom', sentence(s.why)),
   );
 }
 
 /** @param {Switch} s */
 const replacesFile = s =>
-  s.source === 'file' && ' A stored switch then replaces that of the file, until you undo this.';
+  s.source === 'file' && ' This overrides the flag in the configuration file until you undo the change.';
 
 /** @type {(s: Switch) => Action} */
 const toggle = s => {
@@ -54,7 +54,7 @@ const toggle = s => {
   return {
     label: `Turn ${state}`,
     title: `Turn ${s.name} ${state}`,
-    stake: ['Your application sees this with the next request.', replacesFile(s)],
+    stake: ['Your application will see the change on the next request.', replacesFile(s)],
     request: () => ['PATCH', path`switches/${s.name}`, { state }],
     done: `${s.name} is ${state}.`,
   };
@@ -62,10 +62,10 @@ const toggle = s => {
 
 /** @type {(s: Switch) => Action} */
 const share = s => ({
-  label: 'Change share',
-  title: `Change the share of ${s.name}`,
-  stake: ['A larger share keeps those who have it on.', replacesFile(s)],
-  fields: [{ name: 'share', label: 'Share, in percent', value: parseFloat(s.share), required: true }],
+  label: 'Change rollout',
+  title: `Change the rollout for ${s.name}`,
+  stake: ['If you increase the percentage, clients that already have the feature keep it.', replacesFile(s)],
+  fields: [{ name: 'share', label: 'Rollout percentage', value: parseFloat(s.share), required: true }],
   request: values => ['PATCH', path`switches/${s.name}`, { share: values.share.trim().replace(/\s*%?$/, '%') }],
-  done: `${s.name} has its new share.`,
+  done: `Rollout updated for ${s.name}.`,
 });

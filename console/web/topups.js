@@ -2,30 +2,30 @@
 
 import { act } from './dialog.js';
 import { name, path, t, table } from './el.js';
-import { day, num } from './format.js';
+import { count, day, num } from './format.js';
 
 /** @import { Action } from './dialog.js' */
 
 /** The dialog proposes an ID, so that confirming twice adds once. @type {(c: CustomerSummary, l: Left) => Action} */
 export const topUp = (c, l) => ({
   label: 'Top up',
-  title: `Top up ${l.policy} of ${c.name}`,
-  stake: `The units are added at once, and last until ${l.window === 'never' ? 'they are spent' : `this ${l.window} ends`}.`,
+  title: `Top up ${l.policy} for ${c.name}`,
+  stake: `The units are added immediately and last until ${l.window === 'never' ? 'they are used' : `this ${l.window} ends`}.`,
   fields: [
     { name: 'units', label: 'Units', type: 'number', required: true },
-    { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'An ID adds only once.' },
+    { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'Each ID is applied only once.' },
   ],
   request: ({ units, id }) => ['POST', path`customers/${c.name}/top-ups`, { policy: l.policy, units: +units, id }],
-  done: `${c.name} is topped up.`,
+  done: `Top-up added for ${c.name}.`,
 });
 
 /** @type {(c: CustomerSummary, one: TopUp) => Action} */
 const takeBack = (c, one) => ({
-  label: 'Take back',
-  title: `Take back the top-up ${one.id}`,
-  stake: `${c.name} loses ${num(one.units)} units. What it has spent stays spent.`,
+  label: 'Cancel top-up',
+  title: `Cancel the top-up ${one.id}`,
+  stake: `${c.name} will lose ${count(one.units, 'unit')}. Units that were already used still count toward the limit.`,
   request: () => ['POST', path`customers/${c.name}/top-ups/${one.id}/cancel`],
-  done: 'The top-up is canceled.',
+  done: 'Top-up canceled.',
 });
 
 /** @param {CustomerDetails} c */
@@ -36,7 +36,7 @@ export function topUps(c) {
     t('th.num', 'Units'),
     t('th.rare', 'Added'),
     t('th', 'State'),
-    t('th', t('span.unseen', 'Change')),
+    t('th', t('span.unseen', 'Actions')),
   ];
   const rows = c.top_ups?.map(one =>
     t(

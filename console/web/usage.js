@@ -18,12 +18,12 @@ export function Usage({ query }) {
   const where = route ? { route } : undefined;
   return t(
     'div.inner',
-    t('div.title', t('h1', 'Usage', route && [' of route ', name(route)]), choice),
+    t('div.title', t('h1', 'Usage', route && [' for route ', name(route)]), choice),
     t(
       'div.two',
       t('section.all', h(UsageChart, { range, where })),
       h(Busiest, { range, where }),
-      t('section', t('h2', 'Gaps in usage'), h(Gaps, {})),
+      t('section', t('h2', 'Usage gaps'), h(Gaps, {})),
     ),
   );
 }
@@ -36,9 +36,7 @@ function Busiest({ range, where }) {
   /** @param {UsageRow} r */
   function row(r) {
     const values = by.map(id => r[id]);
-    const key = values.some(Boolean)
-      ? name(values.filter(Boolean).join(', '))
-      : t('span.why', `without ${by.join(' or ')}`);
+    const key = values.some(Boolean) ? name(values.filter(Boolean).join(', ')) : t('span.why', `no ${by.join(' or ')}`);
     const customer = customerOf(['customer'], r.customer);
     return t('tr', t('th', customer ? t('a', { href: href('customers', customer) }, key) : key), usageCells(r));
   }
@@ -48,7 +46,7 @@ function Busiest({ range, where }) {
       : nothing('No requests in this period.'),
     total > rows.length && t('p.why.after', `and ${num(total - rows.length)} more`),
   ]);
-  return t('section', t('h2', 'The busiest', t('span.per', ' at all gateways together')), content);
+  return t('section', t('h2', 'Top usage', t('span.per', ' across all gateways')), content);
 }
 
 export const usageHeads = () => [t('th.num', 'Served'), t('th.num', 'Refused'), t('th.num.rare', 'Failed')];
@@ -80,18 +78,18 @@ function Gaps() {
     );
   return loaded(useData('usage/gaps', 'all=true'), ({ gaps }) => {
     const openFirst = gaps.toSorted((a, b) => +!!a.accepted - +!!b.accepted);
-    return gaps.length ? t('ul.keys.gaps', openFirst.map(row)) : nothing('None. The usage store has every request.');
+    return gaps.length ? t('ul.keys.gaps', openFirst.map(row)) : nothing('No gaps. All usage has been recorded.');
   });
 }
 
 /** @type {(gap: Gap) => import('./dialog.js').Action} */
 const accept = gap => ({
   label: 'Accept',
-  title: `Accept the gap of ${gap.gateway}`,
-  stake: `Invoices count as complete without ${gap.requests ? count(gap.requests, 'request') : 'this usage'}. If the usage turns up, it still counts.`,
+  title: `Accept the usage gap on ${gap.gateway}`,
+  stake: `Invoices will be considered complete without ${gap.requests ? count(gap.requests, 'request') : 'this usage'}. If the usage is recovered later, it will still be counted.`,
   diff: [{ path: `gaps.${gap.id}`, old: 'open', new: 'accepted' }],
   needsNote: true,
   request: () => ['POST', path`usage/gaps/accept?id=${gap.id ?? ''}`],
-  final: 'Reports list the gap with your name and reason.',
-  done: 'The gap is accepted.',
+  final: 'Reports will list the gap with your name and reason.',
+  done: 'Gap accepted.',
 });

@@ -3,7 +3,7 @@
 import { call } from './api.js';
 import { act } from './dialog.js';
 import { keyName, path, t } from './el.js';
-import { allowance, num, percent, perSecond, span } from './format.js';
+import { allowance, num, percent, sentence, span } from './format.js';
 import { useEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { Copy, loaded } from './parts.js';
@@ -25,7 +25,7 @@ export function WhatIf({ policy }) {
     const simulate = () =>
       call('POST', `policies/${encodeURIComponent(policy.name)}/simulate`, { ...trial, minutes: 60 }).then(
         value => wanted && setReading({ value, changed }),
-        e => wanted && setReading({ error: e.message }),
+        e => wanted && setReading({ error: sentence(e.message.replace(/^conflict: /, '')) }),
       );
     // The gateway runs one simulation at a time, so trials that are outdated by their turn are skipped.
     const timer = setTimeout(() => {
@@ -40,10 +40,12 @@ export function WhatIf({ policy }) {
   const yaml = `limit: ${trial.limit}${trial.burst ? `, burst: ${trial.burst}` : ''}`;
   return t(
     'section.whatif',
-    t('h2', 'Try another limit on recent traffic'),
+    t('h2', 'Try a different limit on recent traffic'),
     t(
       'div.dials',
-      dial(`Limit (now ${allowance(policy)})`, current.limit, trial.limit, limit => setTrial({ ...trial, limit })),
+      dial(`Limit (currently ${allowance(policy)})`, current.limit, trial.limit, limit =>
+        setTrial({ ...trial, limit }),
+      ),
       current.burst && trial.burst && dial('Burst', current.burst, trial.burst, burst => setTrial({ ...trial, burst })),
     ),
     loaded(reading, result => outcome(result, reading.changed)),
@@ -56,7 +58,7 @@ export function WhatIf({ policy }) {
       ),
     changed &&
       policy.source === 'file' &&
-      t('p.why.after', 'This policy is in the configuration file: paste the values there.'),
+      t('p.why.after', 'This policy is defined in the configuration file. Paste these values there to apply them.'),
   );
 }
 
@@ -64,9 +66,9 @@ export function WhatIf({ policy }) {
 const apply = (policy, trial) => ({
   label: 'Apply',
   title: `Set ${policy.name} to ${allowance(policy, trial.limit)}`,
-  stake: 'It applies at once. Plans, overrides and customers that have their own numbers keep them.',
+  stake: 'The new limit applies immediately. Plan limits, overrides and custom limits are not affected.',
   request: () => ['PATCH', path`policies/${policy.name}`, trial],
-  done: `${policy.name} allows ${allowance(policy, trial.limit)}.`,
+  done: `${policy.name} now allows ${allowance(policy, trial.limit)}.`,
 });
 
 /**
@@ -93,7 +95,7 @@ const dial = (label, current, value, set) => {
     t('input.number', {
       type: 'number',
       min: 1,
-      'aria-label': `${label}, exact`,
+      'aria-label': `${label}, exact value`,
       // A redraw must not overwrite what is being typed.
       ref: (/** @type {HTMLInputElement | null} */ field) => {
         if (field && field !== document.activeElement) field.value = String(value);
@@ -108,12 +110,12 @@ const outcome = ({ requests, now, then, pool, keys, covered }, changed) => [
   t(
     'p.lead',
     { 'aria-live': 'polite' },
-    `Of ${num(requests)} requests in the last ${span(covered.seconds * 1000)}, ${changed ? 'this would have refused' : 'the current limit refuses'} `,
+    `Of ${num(requests)} requests in the last ${span(covered.seconds * 1000)}, ${changed ? 'this limit would have refused' : 'the current limit refuses'} `,
     t('strong.limited', percent(then.refused / requests)),
     changed ? ` instead of ${percent(now.refused / requests)}.` : '.',
     !!pool?.more_per_s && [
-      ` Pool ${pool.name} would have had up to ${perSecond(Math.abs(pool.more_per_s))} ${pool.more_per_s < 0 ? 'less' : 'more'}.`,
-      pool.full && t('strong.noroom', ' It is full now.'),
+      ` Pool ${pool.name} would have received up to ${num(Math.abs(pool.more_per_s))} ${pool.more_per_s < 0 ? 'fewer' : 'more'} requests per second.`,
+      pool.full && t('strong.noroom', ' The pool is currently full.'),
     ],
   ),
   t('ul.hours', keys.slice(0, 5).map(keyChart)),

@@ -54,6 +54,9 @@ type Member struct {
 	State   State
 	Since   time.Time // when it became a member, died or left, on this node's wall clock; suspicion does not count
 
+	// FirstSeen is when this node learned the name. A restart or a rejoin does not change it. It is zero for this node.
+	FirstSeen time.Time
+
 	// RTT is the last round trip of memberlist's probe; 0: none yet. Each second one member is probed in turn.
 	RTT time.Duration
 	// Lag is the time since its last frame, or since it joined. It is 0 for departed nodes.
@@ -72,6 +75,7 @@ type peer struct {
 	meta  meta
 	state State // Alive, Dead or Left
 	since mono.Time
+	first mono.Time // when the name first joined
 
 	dialing chan struct{} // holds a token for each handshake in progress
 
@@ -114,13 +118,13 @@ func (t *table) put(n *memberlist.Node, m meta, joined bool, now mono.Time) (bac
 	p := t.byName[n.Name]
 	back = p != nil && (joined || p.meta.instance != m.instance)
 	if p == nil {
-		p = &peer{}
+		p = &peer{first: now}
 		t.byName[n.Name] = p
 		joined = true
 	}
 	if joined || back {
 		t.disown(p)
-		*p = peer{state: p.state, since: now, heard: now, dialing: make(chan struct{}, dialsAtOnce)}
+		*p = peer{state: p.state, since: now, first: p.first, heard: now, dialing: make(chan struct{}, dialsAtOnce)}
 	}
 	if joined {
 		p.state = Alive
@@ -317,7 +321,7 @@ func (t *table) members(now mono.Time) []Member {
 	for name, p := range t.byName {
 		m := Member{
 			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version, Streams: p.meta.streams,
-			State: p.state, Since: p.since.Wall(), RTT: p.rtt,
+			State: p.state, Since: p.since.Wall(), FirstSeen: p.first.Wall(), RTT: p.rtt,
 			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost,
 		}
 		if p.state == Alive {

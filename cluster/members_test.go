@@ -161,3 +161,13 @@ func TestLost(t *testing.T) {
 		t.Error("nobody is known")
 	}
 }
+
+func TestTableRemembersTheFirstJoin(t *testing.T) {
+	tb := newTable()
+	tb.put(nodeNamed("a", 1), meta{instance: 1}, true, 10)
+	tb.gone("a", 20)
+	tb.put(nodeNamed("a", 1), meta{instance: 2}, true, 30)
+	if p := tb.byName["a"]; p.first != 10 || p.since != 30 {
+		t.Errorf("first seen at %d and a member since %d, want 10 and 30", p.first, p.since)
+	}
+}

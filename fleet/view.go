@@ -42,6 +42,8 @@ type MemberView struct {
 	Lag     float64        `json:"lag_ms" doc:"The time since the last frame from the gateway, in milliseconds. 0 if it is no longer in the cluster."`
 	Lost    uint64         `json:"lost_frames" doc:"The estimated number of frames from the gateway that were lost."`
 	Config  string         `json:"config,omitempty" doc:"The hash of the gateway's configuration, if known."`
+
+	FirstSeen time.Time `json:"-"` // when the name first joined; zero if unknown
 }
 
 func ms(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
@@ -57,15 +59,33 @@ func (f *Fleet) View(configs map[string]string) View {
 		Sent: trafficView{spending.Sent.Count, spending.Sent.Bytes, net.PacketsSent.Bytes + net.StreamBytesSent},
 		Recv: trafficView{spending.Received.Count, spending.Received.Bytes, net.PacketsReceived.Bytes + net.StreamBytesReceived}}
 	for _, m := range f.node.Members() {
-		v.Members = append(v.Members, MemberView{m.Name, m.Self, m.Address, m.Zone, m.Version, m.State.String(), m.Since, ms(m.RTT), ms(m.Lag), m.Lost, configs[m.Name]})
+		v.Members = append(v.Members, MemberView{
+			Name:      m.Name,
+			Self:      m.Self,
+			Address:   m.Address,
+			Zone:      m.Zone,
+			Version:   m.Version,
+			State:     m.State.String(),
+			Since:     m.Since,
+			RTT:       ms(m.RTT),
+			Lag:       ms(m.Lag),
+			Lost:      m.Lost,
+			Config:    configs[m.Name],
+			FirstSeen: m.FirstSeen,
+		})
 	}
 	return v
 }
 
-// Successors returns, for each dead gateway that has one, a gateway that joined after its death. An orchestrator replaces
-// a gateway under a new name, and the dead one stays listed for ten minutes.
+// Successors returns, for each dead gateway that has one, a gateway that first joined after its death. An orchestrator replaces
+// a gateway under a new name, and the dead one stays listed for ten minutes. A known gateway that rejoins replaces no other.
 func Successors(members []MemberView) map[string]string {
 	members = slices.Clone(members)
+	for i, m := range members {
+		if m.State == "alive" && !m.FirstSeen.IsZero() {
+			members[i].Since = m.FirstSeen
+		}
+	}
 	slices.SortFunc(members, func(a, b MemberView) int { return a.Since.Compare(b.Since) })
 	found := map[string]string{}
 	var dead []string

@@ -101,6 +101,12 @@ func TestHeadlines(t *testing.T) {
 				{Name: "b", State: "dead", Since: noon.Add(-time.Minute)},
 			}
 		},
+		"2 Gateway lost has crashed": func(f *facts) {
+			f.members = []fleet.MemberView{
+				{Name: "rejoined", State: "alive", Since: noon, FirstSeen: noon.Add(-time.Hour)},
+				{Name: "lost", State: "dead", Since: noon.Add(-time.Minute)},
+			}
+		},
 		"2 Redis is unavailable": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "redis_down", Severity: alerts.Critical}}}
 		},

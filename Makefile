@@ -7,6 +7,7 @@ VEGETA      ?= github.com/tsenart/vegeta/v12@v12.13.0
 FUZZTIME    ?= 30s
 FUZZCOVER   ?= all
 VERSION     ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+COMMIT      ?= $(shell git rev-parse HEAD 2>/dev/null)
 BENCHFLAGS  ?=
 BEFORE      ?=
 ALSO        ?=
@@ -35,7 +36,7 @@ help: ## list the targets
 
 # Only linker flags belong here. With -trimpath or CGO_ENABLED=0, `go run .` could not reuse what this compiles.
 build: ## build bin/weir
-	$(GO) build -ldflags "-X main.version=$(VERSION)" -o bin/weir .
+	$(GO) build -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)" -o bin/weir .
 
 run: ## the gateway with the example configuration
 	$(GO) run . run -c config.example.yaml

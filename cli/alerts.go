@@ -141,7 +141,7 @@ func silenceCommand() *cobra.Command {
 func unsilenceCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
-		Use: "unsilence ID", Short: "Remove a silence before it expires", Args: args(cobra.ExactArgs(1)), Example: "  weir alerts unsilence k3x7q2mfa5zd",
+		Use: "unsilence ID", Short: "Remove a silence before it expires", Args: args(cobra.ExactArgs(1)), Example: "  weir alerts unsilence ID",
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if _, err := call(cmd.Context(), &gw, api.DeleteSilence, api.IDPath{ID: ids[0]}); err != nil {
 				return err

@@ -29,6 +29,7 @@ func withCSV(c *cobra.Command) *cobra.Command {
 	c.Flags().StringVar(&f.Column, "column", "", "with --csv: the name or number of the value column, if there are several")
 	c.Flags().StringVar(&f.Dates, "dates", "", "with --csv: dmy or mdy, for dates such as 01/02/2026")
 	c.Flags().DurationVar(&f.warmUp, "warm-up", 48*time.Hour, "with --csv: hide alarms for this long after the first value")
+	c.Flag("warm-up").DefValue = "48h"
 	c.Example += "\n  weir anomalies --csv requests.csv"
 	askGateway := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {

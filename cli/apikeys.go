@@ -23,7 +23,7 @@ func apiKeysCommand() *cobra.Command {
 	c.Aliases = nil
 	c.Short = "Create, list, rotate and revoke customers' API keys"
 	c.Args = args(unknownCommand)
-	c.Example = "  weir api-keys create --customer acme\n  weir api-keys list --customer acme\n  weir api-keys revoke 3f2a9c01b7de"
+	c.Example = "  weir api-keys create --customer acme\n  weir api-keys list --customer acme\n  weir api-keys revoke ID"
 	c.AddCommand(apiKeysCreateCommand(), apiKeysListCommand(), apiKeysRevokeCommand(), apiKeysRotateCommand(), apiKeysImportCommand(),
 		apiKeysGenerateCommand())
 	return c
@@ -174,7 +174,7 @@ func apiKeysRevokeCommand() *cobra.Command {
 		Use: "revoke ID", Short: "Revoke an API key", Args: args(cobra.ExactArgs(1)),
 		Long: "Revoke an API key, even one defined in the configuration file. Pass the " +
 			"key's ID, the key itself, or - to read the key from standard input.",
-		Example: "  weir api-keys revoke 3f2a9c01b7de --note 'found in a public repository'\n  weir api-keys revoke - < leaked.txt",
+		Example: "  weir api-keys revoke ID --note 'found in a public repository'\n  weir api-keys revoke - < leaked.txt",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			id, err := idOf(cmd, a[0])
 			if err != nil {
@@ -211,7 +211,7 @@ func apiKeysRotateCommand() *cobra.Command {
 		Use: "rotate ID", Short: "Replace an API key, with a grace period for the old one", Args: args(cobra.ExactArgs(1)),
 		Long: "Create a key with the same customer, name and scopes as an existing key, " +
 			"and print it once. The old key expires after the overlap period.",
-		Example: "  weir api-keys rotate 3f2a9c01b7de --overlap 7d",
+		Example: "  weir api-keys rotate ID --overlap 7d",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			id, err := idOf(cmd, a[0])
 			if err != nil {

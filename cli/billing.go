@@ -89,8 +89,8 @@ func usageCommand() *cobra.Command {
 		Use: "usage", Short: "Show what each customer used, across the fleet", Args: args(cobra.NoArgs),
 		Long: `Show requests, refusals, units, errors and bytes from the usage stores of all gateways. Times are in usage.timezone.
 Gateways whose usage may be missing are listed on standard error.`,
-		Example: `  weir usage --month 2026-12 --by tenant
-  weir usage --where tenant=acme --by route,day --csv
+		Example: `  weir usage --by customer
+  weir usage --where customer=acme --by route,day --csv
   weir usage --from 2026-12-24 --to 2026-12-27 --by policy,hour --json`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			query, err := f.query(cmd)

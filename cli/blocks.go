@@ -51,7 +51,7 @@ Paths and hosts can be patterns, as in a route's match. Path blocks ignore case,
 For a secret dimension, pass the hash shown in the logs, or - to read the value from standard input.
 Without --for or --until, the block lasts until you run weir unblock. Repeating a block replaces its expiry and note.`,
 		Example: `  weir block ip=203.0.113.0/24 --for 1h --note scraper
-  weir block customer=acme --until 2027-02-01
+  weir block customer=globex --for 24h
   weir block 'path=/export/*'
   weir block 'api_key=#3fa2c81b09de'`,
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
@@ -98,7 +98,7 @@ func unblockCommand() *cobra.Command {
 	var gw apiFlags
 	c := &cobra.Command{
 		Use: "unblock DIMENSION=VALUE | ID", Short: "Remove a block", Args: args(cobra.ExactArgs(1)),
-		Example: "  weir unblock ip=203.0.113.0/24\n  weir unblock 5d1f0c9a77b2e3c4",
+		Example: "  weir unblock ip=203.0.113.0/24\n  weir unblock ID",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			ended, err := unblock(cmd, &gw, a[0])
 			if err == nil {

@@ -23,7 +23,7 @@ func changesCommand() *cobra.Command {
 		Use: "changes", Short: "Show the change history and undo changes", Args: args(unknownCommand),
 		Long: `List the changes made through the API, newest first. They cover policies, backpressure, drains, feature flags, customers and API keys.
 Times are local. Rows without an ID are events on this gateway, such as reloads. They can't be undone.`,
-		Example: "  weir changes --limit 50\n  weir changes show 12\n  weir changes revert 12 --note 'too strict'",
+		Example: "  weir changes --limit 50\n  weir changes show 3\n  weir changes revert 3 --note 'too strict'",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
 				return usageError{errors.New("changes: --limit must be at least 1")}
@@ -47,11 +47,11 @@ Times are local. Rows without an ID are events on this gateway, such as reloads.
 		Use: "restore N", Short: "Roll back to the state right after change N",
 		Long: `Undo all changes after N in a single new change. Change N itself is kept. Use 0 to return to the configuration file's values.
 Customers and API keys are rolled back only if you pass --customers, or if N and all later changes affect nothing else.`,
-		Example: "  weir changes restore 11 --dry-run\n  weir changes restore 11 --note 'back to this morning'",
+		Example: "  weir changes restore 2 --dry-run\n  weir changes restore 2 --note 'back to this morning'",
 	}), undoCommand(api.RevertChange, &cobra.Command{
 		Use: "revert N", Short: "Undo change N and keep the later ones",
 		Long:    "Undo only change N, and record that as a new change. This fails if any affected policy or setting has been modified since.",
-		Example: "  weir changes revert 12 --note 'too strict'",
+		Example: "  weir changes revert 3 --note 'too strict'",
 	}))
 	return c
 }
@@ -98,7 +98,7 @@ func changesShowCommand() *cobra.Command {
 	var asJSON bool
 	var id uint64
 	c := &cobra.Command{
-		Use: "show N", Short: "Show a change with its old and new values", Args: changeNumber(&id), Example: "  weir changes show 12",
+		Use: "show N", Short: "Show a change with its old and new values", Args: changeNumber(&id), Example: "  weir changes show 3",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := sendRecent(cmd.Context(), &gw, api.GetChange, api.ChangePath{ID: id})

@@ -17,23 +17,24 @@ import (
 
 func checkCommand() *cobra.Command {
 	var gw apiFlags
-	var key, customer, apiKey, endpoint string
+	var key, customer, apiKey, endpoint, listener string
 	var tokens int64
-	var metadata, policies []string
+	var metadata, policies, headers []string
 	var asJSON bool
 	var data string
 	c := &cobra.Command{
-		Use: "check --key KEY | --customer NAME | --api-key KEY", Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
+		Use:   "check --key KEY | --customer NAME | --api-key KEY | -H HEADER",
+		Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
 		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
 Each policy charges its own cost unless you set --tokens. Use --tokens 0 to see what is left without charging.
 With --customer or --api-key, that customer is charged under its plan.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
-		Example: `  weir check --key user:12345 -m user_id=12345 -m tenant=acme
-  weir check --customer acme --endpoint /api/data
-  weir check --key acme --policy tenant-monthly -m tenant=acme -m method=POST
-  weir check --key user:12345 --tokens 0 -m user_id=12345 --endpoint /api/data --json`,
+		Example: `  weir check --customer acme --endpoint /orders
+  weir check --customer acme --policy monthly --tokens 0 --json
+  weir check -H "X-Api-Key: $KEY" --listener web --endpoint /orders
+  weir check --key 203.0.113.7 -m ip=203.0.113.7`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if key+customer+apiKey == "" {
+			if key+customer+apiKey == "" && len(headers) == 0 {
 				return usageError{errors.New("check: the key is missing: pass --key, for example --key user:12345")}
 			}
 			if customer+apiKey == "" && (cmd.Flags().Changed("customer") || cmd.Flags().Changed("api-key")) {
@@ -47,6 +48,9 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if check.APIKey, err = readAPIKey(cmd, apiKey); err != nil {
 				return err
 			}
+			if check.Headers, err = checkHeaders(headers); err != nil {
+				return err
+			}
 			body, err := readData(cmd, data)
 			if err != nil {
 				return err
@@ -55,7 +59,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if cmd.Flags().Changed("tokens") {
 				check.Tokens = &tokens
 			}
-			reply, err := send(cmd.Context(), &gw, api.Check, api.Checks{Body: api.CheckBody{CheckRequest: &check}})
+			reply, err := send(cmd.Context(), &gw, api.Check, api.Checks{Listener: listener, Body: api.CheckBody{CheckRequest: &check}})
 			if err != nil {
 				return err
 			}
@@ -84,9 +88,27 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "dimension value as name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
 	c.Flags().StringVarP(&data, "data", "d", "", "JSON request body; use @FILE to read a file or @- for standard input")
+	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "request header as 'Name: value'; repeatable")
+	c.Flags().StringVar(&listener, "listener", "", "listener that received the request, for matching routes")
 	jsonFlag(c, &asJSON)
 	gw.add(c) // after --key, which keeps its meaning
 	return c
+}
+
+// checkHeaders parses the -H flags. The API accepts only one value for each header.
+func checkHeaders(lines []string) (map[string]string, error) {
+	header, err := parseHeaders(lines)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]string{}
+	for name, list := range header {
+		if len(list) > 1 {
+			return nil, usageError{fmt.Errorf("check: header %s is specified twice", name)}
+		}
+		values[name] = list[0]
+	}
+	return values, nil
 }
 
 // readAPIKey returns the value of --api-key, which is standard input for -.
@@ -154,7 +176,7 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 	case r.Status != 0:
 		w.row("refused", fmt.Sprintf("%s: %d, %s", name, r.Status, r.Reason))
 	case !r.Allowed && r.RetryAfterMS > 0:
-		w.row("refused", fmt.Sprintf("%s: retry in %d ms", name, r.RetryAfterMS))
+		w.row("refused", fmt.Sprintf("%s: retry in %s", name, readableMS(r.RetryAfterMS)))
 	case !r.Allowed && r.RetryAfterMS == -1:
 		w.row("refused", fmt.Sprintf("%s: retry when other requests finish", name))
 	case !r.Allowed && r.ResetAfterMS == -2:
@@ -177,7 +199,7 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 		w.row("block", blockLine(r.Block))
 	}
 	if r.WaitMS > 0 {
-		w.row("wait", fmt.Sprintf("%d ms before proceeding", r.WaitMS))
+		w.row("wait", readableMS(r.WaitMS)+" before proceeding")
 	}
 	for _, d := range r.Decisions {
 		verdict := "allows"

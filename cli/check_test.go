@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"weir/admin"
+	"weir/internal/api"
 )
 
 func TestPrintCheck(t *testing.T) {
@@ -60,4 +64,19 @@ func TestParseMetadata(t *testing.T) {
 	f("", "use name=value", "", "=1")
 	f("", "a is specified twice", "", "a=1", "a=1")
 	f("", "endpoint is specified twice", "/x", "endpoint=/y")
+}
+
+func TestCheckSendsListenerAndHeaders(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if r.Header.Get("Weir-Listener") != "web" || string(body) != `{"headers":{"X-Api-Key":"k"}}` {
+			t.Errorf("got the headers %v and the body %s", r.Header, body)
+		}
+		w.Header().Set(api.AdminHeader, "1")
+		io.WriteString(w, `{"allowed":true}`)
+	}))
+	defer server.Close()
+	if out, err := weir("check", "--admin", server.URL, "--listener", "web", "-H", "x-api-key: k"); err != nil {
+		t.Error(out, err)
+	}
 }

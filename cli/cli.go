@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
@@ -54,12 +53,13 @@ func rootCommand(version string) *cobra.Command {
 		Use:   "weir",
 		Short: "An API gateway with fleet-wide rate limits",
 		Long: `Weir is an API gateway. It terminates TLS, routes requests to health-checked pools and enforces rate limits.
+The examples in this help use the gateway from the tutorial "Sell an API with three plans".
 
 ` + precedence,
 		Example: `  weir init
   weir run -c config.yaml
   weir validate -c config.yaml
-  weir explain -c config.yaml GET http://localhost:8000/v1/items -H 'X-Api-Key: demo'`,
+  weir explain -c config.yaml GET http://localhost:8000/orders`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       version,
@@ -67,22 +67,17 @@ func rootCommand(version string) *cobra.Command {
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(runCommand(), initCommand(), validateCommand(), configCommand(), explainCommand(), checkCommand(), policiesCommand(), loadCommand(),
-		changesCommand(), purgeCommand(), switchesCommand(), forecastCommand(), statusCommand(), controlCommand(), usageCommand(), invoiceCommand(),
-		eventsCommand(), alertsCommand(), withCSV(anomaliesCommand()), reloadCommand(), versionCommand(), schemaCommand(), keygenCommand(), manCommand())
-	root.AddCommand(customersCommand(), apiKeysCommand())
-	root.AddCommand(simulateCommand(), suggestCommand())
-	root.AddCommand(blockCommand(), unblockCommand(), blocksCommand())
-	root.AddCommand(translateCommand())
-	root.AddCommand(demoCommand())
+	root.SetVersionTemplate("weir version {{.Version}}" + commitSuffix(buildSettings()) + "\n")
+	addGroup(root, "Get started", initCommand(), runCommand(), demoCommand())
+	addGroup(root, "Configure a gateway",
+		validateCommand(), configCommand(), explainCommand(), reloadCommand(), schemaCommand(), translateCommand())
+	addGroup(root, "Control traffic",
+		policiesCommand(), checkCommand(), blockCommand(), unblockCommand(), blocksCommand(), switchesCommand(), purgeCommand())
+	addGroup(root, "Test limits", simulateCommand(), suggestCommand(), loadCommand())
+	addGroup(root, "Manage customers and billing", customersCommand(), apiKeysCommand(), usageCommand(), invoiceCommand())
+	addGroup(root, "Monitor", statusCommand(), alertsCommand(), eventsCommand(), withCSV(anomaliesCommand()), forecastCommand())
+	addGroup(root, "Operate a fleet", changesCommand(), controlCommand(), keygenCommand())
+	root.AddCommand(versionCommand(), manCommand())
+	separateConnectionFlags(root)
 	return root
-}
-
-func versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Show the version", Args: args(cobra.NoArgs), Example: "  weir version",
-		Run: func(cmd *cobra.Command, _ []string) {
-			fmt.Fprintf(cmd.OutOrStdout(), "weir %s %s %s/%s\n", cmd.Root().Version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-		},
-	}
 }

@@ -62,6 +62,7 @@ func TestCommandsThatWork(t *testing.T) {
 	f(`.TH WEIR 1 "" "weir 1.2.3"`, "man")
 	f(`.SS weir policies apply \-f`, "man")
 	f("weir ", "--version")
+	f(" (commit ", "version")
 	f("fine (1 listeners, 2 routes, 0 pools, 1 policies)", "validate", "-c", path)
 	f("route      hello: matches", "explain", "-c", path, "GET", "http://a/hello")
 	f("policy     by-key (enforce): allows, 5 of 5 left (5 per 1m)", "explain", "-c", path, "GET", "/hello", "-H", "X-Key: k")
@@ -100,6 +101,9 @@ func TestCommandsThatFail(t *testing.T) {
 	f(true, "use -f FILE", "policies", "apply")
 	f(true, "get: ", "policies", "get")
 	f(true, "pass --key", "check")
+	f(true, "header A is specified twice", "check", "-H", "a: 1", "-H", "A: 2")
+	f(true, "use --limit credit=+1000000", "customers", "set", "acme", "--limit", "credit=+1,000,000")
+	f(true, "use --burst rate=2000", "customers", "create", "acme", "--burst", "a=1,rate=2,000,b=3")
 	f(true, "unknown flag: --keys", "check", "--keys", "k")
 	f(true, "use name=value", "check", "--key", "k", "-m", "x")
 	f(false, "cannot reach a gateway at http://127.0.0.1:1", "check", "--key", "k", "--admin", "127.0.0.1:1")
@@ -146,5 +150,12 @@ func TestParseHeaders(t *testing.T) {
 	}
 	if h, err := parseHeaders(nil); err != nil || h == nil || len(h) != 0 {
 		t.Errorf("%v, %v", h, err)
+	}
+}
+
+func TestVersionNamesTheCommit(t *testing.T) {
+	got := commitSuffix(map[string]string{"vcs.revision": "0123456789abcdef", "vcs.modified": "true"})
+	if got != " (commit 0123456789ab, modified)" {
+		t.Error(got)
 	}
 }

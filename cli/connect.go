@@ -30,10 +30,14 @@ type accessFlags struct {
 	command *cobra.Command // prints warnings; may be nil
 }
 
-// addTLS adds the TLS flags. --key means --cert-key, unless c already has a --key.
+// addTLS adds the TLS flags to a command that has --admin and --token. --key means --cert-key, unless c already has a --key.
 func (f *accessFlags) addTLS(c *cobra.Command) {
 	f.command = c
-	add := func(value *string, name, usage string) { c.Flags().StringVar(value, f.tlsPrefix+name, "", usage) }
+	markConnectionFlags(c, "admin", "token")
+	add := func(value *string, name, usage string) {
+		c.Flags().StringVar(value, f.tlsPrefix+name, "", usage)
+		markConnectionFlags(c, f.tlsPrefix+name)
+	}
 	add(&f.tls.CA, "cacert", "PEM file with the CA certificates to trust for the admin API (default $WEIR_CACERT)")
 	add(&f.tls.Cert, "cert", "PEM file with a client certificate for the admin API (default $WEIR_CLIENT_CERT)")
 	add(&f.tls.Key, "cert-key", "PEM file with the client certificate's private key (default $WEIR_CLIENT_KEY)")

@@ -31,7 +31,7 @@ func controlStatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status", Short: "Show the control store's health and each gateway's revision", Args: args(cobra.NoArgs),
 		Long:    "Show the control store's health and each gateway's revision. Exits 0 if this gateway can make changes, otherwise 1.",
-		Example: "  weir control status --admin http://10.0.0.1:8080",
+		Example: "  weir control status",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			reply, err := send(cmd.Context(), &gw, api.GetControl, api.ControlQuery{})
 			if err != nil {

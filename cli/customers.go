@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +26,7 @@ func customersCommand() *cobra.Command {
 	c.Aliases = nil
 	c.Short = "Show and change customers"
 	c.Args = args(unknownCommand)
-	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan gold\n  weir customers show acme"
+	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan pro\n  weir customers show acme"
 	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
 		suspensionCommand("suspend", "Suspend a customer: its requests get 403, but it keeps its API keys and is still charged its fee", true),
 		suspensionCommand("resume", "Resume a suspended customer", false), customersMoveCommand(), customersDeleteCommand(),
@@ -116,7 +117,7 @@ func customersListCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List customers", Args: args(cobra.NoArgs),
-		Example: "  weir customers list --plan gold\n  weir customers list --search example.com --all",
+		Example: "  weir customers list --plan pro\n  weir customers list --search example.com --all",
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			all := api.CustomerPage{Customers: []api.Customer{}}
 			all.Next, err = pages.each(func(paging api.Paging) (int, string, error) {
@@ -220,6 +221,21 @@ type termsFlags struct {
 	details        []string
 }
 
+// groupedNumber matches POLICY=NUMBER in a list, if the number has thousands separators.
+var groupedNumber = regexp.MustCompile(`([^,=]+=\+?)(\d+(?:[,_' ]\d{2,3})*[,_' ]\d{3})(?:,|$)`)
+
+// rejectSeparators explains a value such as monthly=10,000, which the flag has already split at the comma.
+func rejectSeparators(flag string, pairs []string) error {
+	match := groupedNumber.FindStringSubmatch(strings.Join(pairs, ","))
+	if match == nil {
+		return nil
+	}
+	prefix, number := match[1], match[2]
+	digits := strings.NewReplacer(",", "", "_", "", "'", "", " ", "").Replace(number)
+	return usageError{fmt.Errorf("%s %q: numbers can't contain thousands separators: use %s %s",
+		flag, prefix+number, flag, prefix+digits)}
+}
+
 func (f *termsFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.plan, "plan", "", `name of a plan in the configuration file, or "" for no plan`)
 	c.Flags().StringArrayVar(&f.details, "detail", nil, "text for the customer's invoices as NAME=VALUE, or NAME= to remove it; repeatable")
@@ -229,6 +245,9 @@ func (f *termsFlags) add(c *cobra.Command) {
 }
 
 func (f *termsFlags) change(cmd *cobra.Command) (change api.CustomerChange, err error) {
+	if err := errors.Join(rejectSeparators("--limit", f.limits), rejectSeparators("--burst", f.bursts)); err != nil {
+		return change, err
+	}
 	if cmd.Flags().Changed("plan") {
 		change.Plan = &f.plan
 	}
@@ -298,7 +317,7 @@ func customersCreateCommand() *cobra.Command {
 	var terms termsFlags
 	c := &cobra.Command{
 		Use: "create NAME", Short: "Create a customer", Args: customerName,
-		Example: "  weir customers create acme --plan free\n  weir customers create ada@example.com --plan gold",
+		Example: "  weir customers create acme --plan free\n  weir customers create ada@example.com --plan pro",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			change, err := terms.change(cmd)
 			if err != nil {
@@ -323,12 +342,12 @@ func customersSetCommand() *cobra.Command {
 		Use: "set NAME", Short: "Change a customer's plan, custom limits or details", Args: customerName,
 		Long: "Change a customer's plan, custom limits or details. Settings that you omit are unchanged, and usage is not reset.\n" +
 			"--limit POLICY=+NUMBER is a top-up: it adds to a quota until the quota renews.",
-		Example: `  weir customers set acme --plan gold
+		Example: `  weir customers set acme --plan pro
   weir customers set acme --plan free --from 2027-02-01
   weir customers set acme --detail tax_number=DE123456789
-  weir customers set acme --limit monthly=5000 --until 2027-02-01
+  weir customers set acme --limit monthly=5000 --until 30d
   weir customers set acme --limit monthly=plan
-  weir customers set acme --limit credit=+50000 --id payment-8812`,
+  weir customers set acme --limit monthly=+50000 --id payment-8812`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if id != "" || slices.ContainsFunc(terms.limits, isTopUp) {
 				return w.topUp(cmd, a[0], terms.limits, id)

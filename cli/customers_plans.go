@@ -37,8 +37,8 @@ func customersMoveCommand() *cobra.Command {
 		Use: "move", Short: "Move all customers from one plan to another", Args: args(cobra.NoArgs),
 		Long: "Move all customers in the control store from one plan to another. Scheduled " +
 			"moves to the old plan are updated too. The command is safe to repeat.",
-		Example: `  weir customers move --plan gold --to pro
-  weir customers move --plan legacy --to basic --from 2027-02-01`,
+		Example: `  weir customers move --plan pro --to enterprise
+  weir customers move --plan enterprise --to pro --from 2027-02-01`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if request.Name == "" || request.Body.To == "" {
 				return usageError{errors.New("specify both plans, for example --plan gold --to pro")}

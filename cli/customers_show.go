@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -111,7 +110,7 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 	}
 	full := "-"
 	if l.ResetAfterMS > 0 {
-		full = (time.Duration(l.ResetAfterMS+999) * time.Millisecond).Truncate(time.Second).String()
+		full = readableMS(l.ResetAfterMS)
 	}
 	if l.ToppedUp > 0 {
 		l.From += " and top-ups"

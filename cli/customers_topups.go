@@ -18,6 +18,9 @@ func isTopUp(pair string) bool { return strings.Contains(pair, "=+") }
 
 // topUp runs weir customers set for --limit POLICY=+NUMBER. It takes no other change, which a repeated command would make again.
 func (w *customerWrite) topUp(cmd *cobra.Command, name string, limits []string, id api.NonEmpty) error {
+	if err := rejectSeparators("--limit", limits); err != nil {
+		return err
+	}
 	changesMore := slices.ContainsFunc([]string{"plan", "from", "detail", "burst", "until"}, cmd.Flags().Changed)
 	if changesMore || len(limits) != 1 || !isTopUp(limits[0]) {
 		return errTopUpAlone

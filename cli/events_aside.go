@@ -60,7 +60,7 @@ func resendCommand() *cobra.Command {
 		Short: "Resend set-aside events",
 		Long: `Retry set-aside events once, and wait up to 20 seconds for the result.
 Exits 0 if all events are delivered, otherwise 1. Undelivered events stay set aside.`,
-		Example: "  weir events resend 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events resend --all --sink webhook:billing",
+		Example: "  weir events resend ID\n  weir events resend --all --sink webhook:billing",
 	}
 	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
 		resent, err := call(c.Context(), gw, api.ResendSetAside, choice)
@@ -82,7 +82,7 @@ func discardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "discard {ID... | --all}",
 		Short:   "Permanently delete set-aside events",
-		Example: "  weir events discard 4QJ6TX2ZLBN7YV3KD5RWHC2MPA\n  weir events discard --all --sink kafka",
+		Example: "  weir events discard ID\n  weir events discard --all --sink kafka",
 	}
 	return withChoice(c, func(gw *apiFlags, choice api.SetAsideChoice) error {
 		result, err := call(c.Context(), gw, api.DiscardSetAside, choice)

@@ -90,7 +90,8 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 	}
 	if st := e.Stream; st != nil {
-		w.row("stream", fmt.Sprintf("permit %s; idle timeout %s; maximum lifetime %s", st.Seat, st.Idle, st.Lifetime))
+		w.row("stream", fmt.Sprintf("permit %s; idle timeout %s; maximum lifetime %s",
+			st.Seat, readableDuration(st.Idle), readableDuration(st.Lifetime)))
 	}
 	if e.Cache != "" {
 		w.row("cache", e.Cache)
@@ -132,7 +133,7 @@ func queueLine(q *pool.ExplainedQueue) string {
 	case !q.AtOnce && q.WaitMS < 0:
 		line = fmt.Sprintf("would wait: %d ahead in the queue", q.Before)
 	case !q.AtOnce:
-		line = fmt.Sprintf("would wait about %.0f ms: %d ahead in the queue", q.WaitMS, q.Before)
+		line = fmt.Sprintf("would wait about %s: %d ahead in the queue", readableMS(q.WaitMS), q.Before)
 	}
 	if q.Shed > 0 {
 		if line != "" {
@@ -177,7 +178,7 @@ func policyLine(p *policy.Explained) string {
 	case p.Limit == 0 && !p.Allowed:
 		return fmt.Sprintf("%s (%s): always refuses (%s)", p.Policy, how, of)
 	case p.Allowed && p.WaitMS > 0:
-		return fmt.Sprintf("%s (%s): allows after %d ms, %d of %d left (%s)", p.Policy, how, p.WaitMS, p.Remaining, p.Burst, of)
+		return fmt.Sprintf("%s (%s): allows after %s, %d of %d left (%s)", p.Policy, how, readableMS(p.WaitMS), p.Remaining, p.Burst, of)
 	case p.Allowed:
 		return fmt.Sprintf("%s (%s): allows, %d of %d left (%s)", p.Policy, how, p.Remaining, p.Burst, of)
 	case p.RetryAfterMS == -1:
@@ -187,7 +188,7 @@ func policyLine(p *policy.Explained) string {
 	case p.RetryAfterMS == -2:
 		return fmt.Sprintf("%s (%s): refuses, the cost exceeds the burst (%s)", p.Policy, how, of)
 	}
-	return fmt.Sprintf("%s (%s): refuses, retry in %d ms (%s)", p.Policy, how, p.RetryAfterMS, of)
+	return fmt.Sprintf("%s (%s): refuses, retry in %s (%s)", p.Policy, how, readableMS(p.RetryAfterMS), of)
 }
 
 func explainCommand() *cobra.Command {
@@ -199,8 +200,8 @@ func explainCommand() *cobra.Command {
 		Use: "explain METHOD URL", Short: "Show what would happen to a request", Args: args(cobra.ExactArgs(2)),
 		Long: `Show what would happen to a request: its route, dimensions, policies and pools. Nothing is sent or charged.
 Use -c for a file, or --admin for a running gateway. Listener settings such as redirect_https and size limits are not checked.`,
-		Example: `  weir explain -c config.yaml GET http://localhost:8000/limited/a -H 'X-Api-Key: demo'
-  weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/limited/a`,
+		Example: `  weir explain -c config.yaml GET http://localhost:8000/orders
+  weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/orders -H "X-Api-Key: $KEY"`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			header, err := parseHeaders(headers)
 			if err != nil {

@@ -21,7 +21,7 @@ func forecastCommand() *cobra.Command {
 		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes will receive", Args: args(cobra.NoArgs),
 		Long: `List the quotas in use, fullest first, followed by the routes. CHANCE is the probability that a quota runs out before it resets.
 Times are in each quota's time zone.`,
-		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route orders",
+		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route api",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
 				return errors.New("forecast: --limit must be at least 1")
@@ -64,7 +64,7 @@ func printQuotaForecasts(w *table, report outlook.Report) {
 		if q.Node != "" {
 			q.Policy += " at " + q.Node
 		}
-		w.row(q.Policy, q.Used, q.Limit, fmt.Sprintf("%.0f %%", 100*q.Chance), q.Summary)
+		w.row(q.Policy, q.Used, q.Limit, fmt.Sprintf("%.0f%%", 100*q.Chance), q.Summary)
 	}
 	if report.Omitted > 0 {
 		w.linef("and %d more; raise --limit to show them", report.Omitted)

@@ -38,11 +38,11 @@ func invoiceCommand() *cobra.Command {
 Past months use the prices that applied at the time.
 Usage without a price, and edits that changed the amounts, are listed on standard error.
 If the amounts may be wrong, the command says why and exits with 1.`,
-		Example: `  weir invoice --month 2026-12
+		Example: `  weir invoice
   weir invoice --month last --csv
-  weir invoice --month 2026-12 --where tenant=acme --by hour
+  weir invoice --where customer=acme --by hour
   weir invoice close --month last
-  weir invoice --month last --where tenant=acme --html >acme.html`,
+  weir invoice --where customer=acme --html >acme.html`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.show(cmd) },
 	}
 	f.add(c, "break down the usage behind each invoice line by hour or day")
@@ -97,7 +97,7 @@ func closeMonthCommand() *cobra.Command {
 		Long: `Store a month's invoices with their numbers and prices. This can't be undone, so review them with weir invoice first.
 Later edits don't affect closed invoices, and late usage goes on the next invoice. Closing a month again only shows its invoices.`,
 		Example: `  weir invoice close --month last
-  weir invoice close --month 2026-12 --allow-incomplete --note "gw-3 lost its disk"`,
+  weir invoice close --month last --allow-incomplete --note "gw-3 lost its disk"`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if request.Month == "" {
 				return usageError{errors.New("invoice close: specify the month, such as --month 2026-12 or --month last")}

@@ -22,7 +22,7 @@ func policiesCommand() *cobra.Command {
 		Long: `Show and change the policies of running gateways. Policies from the configuration file can only be changed there.
 One address is enough for gateways that share a control store. Repeat --admin to reach other gateways.`,
 		Example: `  weir policies ls
-  weir policies apply -f policies/ --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080`,
+  weir policies apply -f policies/`,
 		Args: args(unknownCommand),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -95,8 +95,8 @@ func policiesGetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "get NAME", Short: "Print a policy with its defaults", Args: args(cobra.ExactArgs(1)),
 		Long: `Print a policy as JSON, with its defaults filled in. You can pass the output to apply or paste it into a configuration file.`,
-		Example: `  weir policies get tenant-plan > tenant-plan.json
-  weir policies apply -f tenant-plan.json --admin http://10.0.0.2:8080`,
+		Example: `  weir policies get per-client > per-client.json
+  weir policies apply -f per-client.json`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			reply, err := send(cmd.Context(), &gw, api.Policies.Get, api.ItemQuery{Name: a[0]})
 			if err != nil {
@@ -148,7 +148,7 @@ func policiesDeleteCommand() *cobra.Command {
 		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete policies created through the API", Args: args(cobra.MinimumNArgs(1)),
 		Long: `Delete policies created through the API, along with their counters. The order does not matter.
 If a policy can't be deleted, the others are still deleted and the exit code is 1.`,
-		Example: "  weir policies delete user-in-tenant tenant-plan",
+		Example: "  weir policies delete per-client",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			made := map[string][]revision{} // at earlier gateways, by policy
 			return fleet.each(func(gw *apiFlags, prefix string) error {

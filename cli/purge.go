@@ -22,7 +22,7 @@ Tags come from the response header named in cache.tags, Surrogate-Key by default
 The gateway passes the purge on to its cluster. The printed count covers only that gateway.`,
 		Example: `  weir purge --tag product-42
   weir purge --url 'https://shop.example/p/42?lang=de'
-  weir purge --prefix https://shop.example/p/ --admin http://10.0.0.1:8080
+  weir purge --prefix https://shop.example/p/
   weir purge --all`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			given := slices.DeleteFunc([]string{"url", "prefix", "tag"}, func(name string) bool { return !cmd.Flag(name).Changed })

@@ -14,6 +14,7 @@ import (
 
 	"weir/app"
 	"weir/internal/system"
+	"weir/store"
 )
 
 // starter is the built-in example, and what weir init writes.
@@ -119,13 +120,25 @@ On SIGTERM or SIGINT, the gateway finishes in-flight requests and then exits.
 			} else if err != nil {
 				return err
 			}
-			if err = app.Run(cmd.Context(), o); example && system.IsAddressInUse(err) {
-				err = fmt.Errorf("%w\nrun weir init, then choose a free port in the config.yaml that it writes", err)
-			}
-			return err
+			return explainConflict(app.Run(cmd.Context(), o), example)
 		},
 	}
 	configFlag(c)
 	c.Flags().StringVar(&localAdmin, "local-admin", "", "also serve the admin API at this loopback address, without TLS")
 	return c
+}
+
+// explainConflict adds the cause and advice to a startup error, if another process has the data directory or an address.
+func explainConflict(err error, example bool) error {
+	advice := "to run a second gateway, give it its own node.data_dir, admin.address and listener addresses"
+	if example {
+		advice = "to use other ports or another node.data_dir, run weir init and edit the config.yaml that it writes"
+	}
+	if locked, ok := errors.AsType[store.InUseError](err); ok {
+		return fmt.Errorf("another gateway is already running and has locked %s: stop that gateway first\n%s", locked.Path, advice)
+	}
+	if system.IsAddressInUse(err) {
+		return fmt.Errorf("%w\nanother gateway or program is already listening there: stop it, or choose a free port\n%s", err, advice)
+	}
+	return err
 }

@@ -34,7 +34,7 @@ Changes made through the API are included. They are read from control.db, or fro
 With --admin, print what a running gateway uses instead.
 
 ` + precedence,
-		Example: "  weir config --changed\n  WEIR_NODE_NAME=gw-1 weir config -c config.yaml --json\n  weir config --admin http://10.0.0.1:8080",
+		Example: "  weir config --changed\n  WEIR_NODE_NAME=gw-1 weir config -c config.yaml --json\n  weir config --admin http://127.0.0.1:8080",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			var settings []config.Setting
 			switch {

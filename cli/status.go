@@ -4,12 +4,8 @@ import (
 	"context"
 	cryptotls "crypto/tls"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +14,8 @@ import (
 	"weir/internal/outbound"
 	"weir/overview"
 )
+
+const redisDown = "redis is down, so the affected strict limits follow their on_outage setting: "
 
 // statusReport is what weir status finds out.
 type statusReport struct {
@@ -46,7 +44,7 @@ func statusCommand() *cobra.Command {
 It also shows the permits that the gateways share, and the tenants that get most of each pool's work.
 Exits 0 if it is ready, otherwise 1. With --fail-on, it also exits 1 if something is wrong.
 If admin.tokens is set, everything except readiness requires a token.`,
-		Example: "  weir status --admin http://127.0.0.1:8080\n  weir status --json\n  weir status --fail-on problem",
+		Example: "  weir status\n  weir status --json\n  weir status --fail-on problem",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if _, ok := failLevels[failOn]; !ok && failOn != "" {
 				return usageError{errors.New("--fail-on must be problem or notice")}
@@ -139,7 +137,7 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	}
 	r.Redis = &redis
 	if !redis.Up {
-		r.Warnings = append(r.Warnings, "redis is down, so the affected strict limits follow their on_outage setting: "+redis.Error)
+		r.Warnings = append(r.Warnings, redisDown+redis.Error)
 	}
 	r.Warnings = append(r.Warnings, redis.EvictionWarnings()...)
 	return nil
@@ -178,72 +176,4 @@ func callOptional[In, Out any](ctx context.Context, gw *apiFlags, e api.Endpoint
 		return response, nil
 	}
 	return response, err
-}
-
-// isProblem reports whether one of the problems already says what a warning does.
-func (r *statusReport) isProblem(warning string) bool {
-	return slices.ContainsFunc(r.Problems, func(p overview.Problem) bool {
-		return p.Warning == "" && strings.Contains(p.Why, warning)
-	})
-}
-
-func (r *statusReport) print(out io.Writer) error {
-	w := newTable(out)
-	w.linef("ready")
-	if r.Note != "" {
-		w.linef("%s", r.Note)
-	} else {
-		w.row("POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
-	}
-	for _, p := range r.Pools {
-		sharing := map[string]int{}
-		for _, e := range p.Endpoints {
-			sharing[e.Name]++
-		}
-		for _, e := range p.Endpoints {
-			if sharing[e.Name] > 1 { // as do the pods of a Service
-				e.Name = e.Address
-			}
-			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
-		}
-	}
-	r.printPermits(w)
-	if r.Redis != nil && r.Redis.Up {
-		w.linef("redis is up (%s)", r.Redis.Mode)
-	}
-	for _, s := range r.Sinks {
-		last := "none yet"
-		if !s.LastSuccess.IsZero() {
-			last = s.LastSuccess.Format(time.RFC3339)
-		}
-		w.linef("sink %s: lag %.0fs, %d pending, %d dropped, last success %s", s.Name, s.LagSeconds, s.Pending,
-			s.Dropped, last)
-	}
-	for _, warning := range r.Warnings {
-		if !r.isProblem(warning) {
-			w.linef("warning: %s", warning)
-		}
-	}
-	for _, p := range r.Problems {
-		if slices.Contains(r.Warnings, p.Warning) {
-			continue
-		}
-		label, since := "notice:", ""
-		if p.Level == overview.Serious {
-			label = "problem:"
-		}
-		if !p.Since.IsZero() {
-			since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
-		}
-		line := p.Text + since + ". " + p.Why
-		if p.Title[2] == "Sink " && strings.HasPrefix(p.Why, "sink "+p.Title[0]+" ") { // Why says all of it
-			line = p.Why + since
-		}
-		w.linef("%s %s", label, strings.TrimSpace(line))
-	}
-	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })
-	if routine && len(r.Warnings) == 0 && r.Headline != "" {
-		w.linef("%s", r.Headline+".")
-	}
-	return w.flush()
 }

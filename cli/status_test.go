@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/api"
 	"weir/overview"
 )
 
@@ -52,4 +53,28 @@ func TestStatusFailsOnALevel(t *testing.T) {
 	if unknown := (statusReport{Ready: true}); unknown.check(overview.Serious) == nil {
 		t.Error("a status that is unknown passes")
 	}
+}
+
+func TestStatusBeginsWithItsVerdict(t *testing.T) {
+	f := func(report statusReport, want string) {
+		t.Helper()
+		var out strings.Builder
+		err := report.print(&out)
+		if got, _, _ := strings.Cut(out.String(), "\n\n"); err != nil || got != want {
+			t.Errorf("got %q (%v), want %q", got, err, want)
+		}
+	}
+	f(statusReport{Headline: "All is well"}, "All is well. The gateway is ready.")
+	f(statusReport{Note: "pass a token"}, "The gateway is ready.\npass a token\n")
+	f(statusReport{Headline: "All is well", Problems: []overview.Problem{{Text: "acme has used up its quota", Routine: true}}},
+		"No action is needed. The gateway is ready.\nnotice: acme has used up its quota.")
+	f(statusReport{
+		Redis:    &api.RedisView{Error: "timeout"},
+		Warnings: []string{"the disk is full", "the disk is full", redisDown + "timeout"},
+		Problems: []overview.Problem{
+			{Level: overview.Serious, Text: "Route a is failing", Why: "route a is failing: pool b is down."},
+			{Level: overview.Serious, Text: "Redis is unavailable"},
+		},
+	}, "Needs attention: 2 problems, 1 warning. The gateway is ready.\nproblem: route a is failing: pool b is down.\n"+
+		"problem: "+redisDown+"timeout.\nwarning: the disk is full")
 }

@@ -54,7 +54,7 @@ func acceptCommand() *cobra.Command {
 		Short: "Accept gaps and bill without the missing usage",
 		Long: `Accept gaps for the whole fleet. Reports and invoices then count as complete, and list the gaps with your name and note.
 A gap reopens if it grows. Usage that arrives later is still counted.`,
-		Example: `  weir usage accept 3fa9c2e1d0 --note "gw-2 ran out of memory; one second is not billed"`,
+		Example: `  weir usage accept ID --note "gw-2 ran out of memory; one second is not billed"`,
 		Args:    args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, ids []string) error {
 			if strings.TrimSpace(flags.note) == "" {

@@ -49,6 +49,13 @@ type database struct {
 	renewed bool // since the last call of renew
 }
 
+// InUseError means that a running gateway has locked the file at Path.
+type InUseError struct{ Path string }
+
+func (e InUseError) Error() string {
+	return "another gateway is using " + e.Path + ": give each gateway its own node.data_dir"
+}
+
 // open opens or creates the file and its directory.
 func (s *database) open() error {
 	dir := filepath.Dir(s.path)
@@ -81,7 +88,7 @@ func (s *database) open() error {
 		s.abandon()
 	}
 	if errors.Is(err, ErrLocked) {
-		return fmt.Errorf("another gateway is using %s: give each gateway its own node.data_dir", s.path)
+		return InUseError{Path: s.path}
 	}
 	return fmt.Errorf("open %s: %w", s.name, err)
 }

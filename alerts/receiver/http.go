@@ -13,6 +13,7 @@ import (
 	"weir/alerts"
 	"weir/events/webhook"
 	"weir/internal/event"
+	"weir/internal/printable"
 	"weir/internal/sink"
 )
 
@@ -30,7 +31,7 @@ func poster(o webhook.Options, mediaType string, format func([]alerts.Alert) any
 	return func(ctx context.Context, batch []alerts.Alert) error {
 		defer hook.Close() // messages are too rare to keep a connection
 		if wait := hook.Wait(); wait > 0 {
-			err := fmt.Errorf("the receiver asked weir to back off for another %v", wait.Round(time.Second))
+			err := fmt.Errorf("the receiver asked weir to back off for another %s", printable.Duration(wait.Round(time.Second)))
 			return sink.WithRetryAfter(err, wait)
 		}
 		body, _ := json.Marshal(format(batch)) // strings and times
@@ -92,7 +93,7 @@ func Slack(o webhook.Options, fleet string) alerts.Receiver {
 		for _, a := range batch {
 			state := "FIRING, " + a.Severity
 			if a.State == alerts.Resolved {
-				state = fmt.Sprint("RESOLVED after ", a.Ended.Sub(a.Began).Round(time.Second))
+				state = "RESOLVED after " + printable.Duration(a.Ended.Sub(a.Began).Round(time.Second))
 			}
 			lines = append(lines, fmt.Sprintf("[%s] %s: %s", state, fleet, a.Summary))
 		}

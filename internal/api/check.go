@@ -23,7 +23,8 @@ var Check = endpoint[Checks, CheckResponse](Spec{
 
 // Checks is one check, or a batch of them.
 type Checks struct {
-	Body CheckBody `body:"json"`
+	Listener string    `header:"Weir-Listener" doc:"The listener that received the request, for matching routes."`
+	Body     CheckBody `body:"json"`
 }
 
 // CheckBody has either one check or a batch. A batch is charged in order, and is always answered with 200.
@@ -119,7 +120,7 @@ func CheckRoute(limits Limits) Route {
 		}
 		results := make([]CheckResult, len(checks))
 		for i, check := range checks {
-			check.Listener = c.r.Header.Get("Weir-Listener")
+			check.Listener = x.Listener
 			results[i] = limits.Check(check)
 			results[i].Key = check.Key
 			if results[i].Decisions == nil {

@@ -139,5 +139,5 @@ func (r *release) checkInvoice(sold map[string]int64) {
 	if !statement.Complete || !maps.Equal(billed, sold) {
 		r.t.Errorf("the invoices bill %v with the gaps %+v, want %v", billed, statement.Gaps, sold)
 	}
-	awaitOutput(r.t, func() (string, error) { return r.weir("status") }, "All is well")
+	awaitOutput(r.t, func() (string, error) { return r.weir("status --json") }, "All is well")
 }

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/overview"
+)
+
+// findingLabels start the lines that say what is wrong, in the order in which they are printed.
+var findingLabels = []string{"problem", "warning", "notice"}
+
+// findings returns what is wrong, by label. Each finding appears once.
+func (r *statusReport) findings() map[string][]string {
+	found := map[string][]string{}
+	add := func(label, line string) {
+		if !slices.Contains(found[label], line) {
+			found[label] = append(found[label], line)
+		}
+	}
+	warnings := slices.Clone(r.Warnings)
+	for _, p := range r.Problems {
+		if slices.Contains(r.Warnings, p.Warning) {
+			continue
+		}
+		if p.Text == "Redis is unavailable" && r.Redis != nil && !r.Redis.Up {
+			p.Why = redisDown + r.Redis.Error
+		}
+		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return strings.Contains(p.Why, warning) })
+		label := "notice"
+		if p.Level == overview.Serious {
+			label = "problem"
+		}
+		add(label, problemLine(p))
+	}
+	for _, warning := range warnings {
+		add("warning", warning)
+	}
+	return found
+}
+
+// problemLine describes a problem. It leaves out the title if the details restate it.
+func problemLine(p overview.Problem) string {
+	since := ""
+	if !p.Since.IsZero() {
+		since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
+	}
+	namesSink := p.Title[2] == "Sink " && strings.HasPrefix(p.Why, "sink "+p.Title[0]+" ")
+	startsWithTitle := strings.HasPrefix(strings.ToLower(p.Why), strings.ToLower(p.Text))
+	if namesSink || startsWithTitle || strings.HasPrefix(p.Why, redisDown) {
+		return strings.TrimSuffix(p.Why, ".") + since + "."
+	}
+	return strings.TrimSpace(p.Text + since + ". " + p.Why)
+}
+
+// verdict returns the first line of the status. It counts the findings instead of repeating one.
+func (r *statusReport) verdict(found map[string][]string) string {
+	const ready = "The gateway is ready."
+	var counts []string
+	for _, label := range findingLabels {
+		if n := len(found[label]); n == 1 {
+			counts = append(counts, "1 "+label)
+		} else if n > 1 {
+			counts = append(counts, fmt.Sprintf("%d %ss", n, label))
+		}
+	}
+	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })
+	switch {
+	case !routine || len(r.Warnings) > 0:
+		return "Needs attention: " + strings.Join(counts, ", ") + ". " + ready
+	case len(counts) > 0:
+		return "No action is needed. " + ready
+	case r.Headline == "": // only readiness is known
+		return ready
+	}
+	return "All is well. " + ready
+}
+
+func (r *statusReport) print(out io.Writer) error {
+	w := newTable(out)
+	found := r.findings()
+	w.linef("%s", r.verdict(found))
+	for _, label := range findingLabels {
+		for _, line := range found[label] {
+			w.linef("%s: %s", label, line)
+		}
+	}
+	if r.Note != "" {
+		w.linef("%s", r.Note)
+	} else {
+		w.linef("")
+		r.printDetails(w)
+	}
+	return w.flush()
+}
+
+func (r *statusReport) printDetails(w *table) {
+	w.row("POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
+	for _, p := range r.Pools {
+		sharing := map[string]int{}
+		for _, e := range p.Endpoints {
+			sharing[e.Name]++
+		}
+		for _, e := range p.Endpoints {
+			if sharing[e.Name] > 1 { // as do the pods of a Service
+				e.Name = e.Address
+			}
+			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
+		}
+	}
+	r.printPermits(w)
+	if r.Redis != nil && r.Redis.Up {
+		w.linef("redis is up (%s)", r.Redis.Mode)
+	}
+	for _, s := range r.Sinks {
+		last := "none yet"
+		if !s.LastSuccess.IsZero() {
+			last = s.LastSuccess.Format(time.RFC3339)
+		}
+		w.linef("sink %s: lag %s, %d pending, %d dropped, last success %s", s.Name, readableMS(1000*s.LagSeconds), s.Pending,
+			s.Dropped, last)
+	}
+}

@@ -1,0 +1,26 @@
+package printable
+
+import (
+	"fmt"
+	"time"
+)
+
+// Duration rounds d to one unit, as in "5 days". Below two of a unit it uses the next smaller one, unless d is exactly one.
+func Duration(d time.Duration) string {
+	if d == 0 {
+		return "0 seconds"
+	}
+	units := []struct {
+		name string
+		size time.Duration
+	}{{"day", 24 * time.Hour}, {"hour", time.Hour}, {"minute", time.Minute}, {"second", time.Second}}
+	for _, unit := range units {
+		if d == unit.size {
+			return "1 " + unit.name
+		}
+		if d >= 2*unit.size {
+			return fmt.Sprintf("%d %ss", d.Round(unit.size)/unit.size, unit.name)
+		}
+	}
+	return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())
+}

@@ -1,0 +1,103 @@
+package tests
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// codeBlocksOf returns the contents of a page's code blocks in one language.
+func codeBlocksOf(t *testing.T, page, language string) (blocks []string) {
+	t.Helper()
+	text, err := os.ReadFile(page)
+	noError(t, err)
+	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, match[1])
+	}
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no %s blocks", page, language)
+	}
+	return blocks
+}
+
+// tutorialTerminal starts the gateway of "Sell an API", with the customer acme and its API key in the file key.
+func tutorialTerminal(t *testing.T) (term terminal, stop func()) {
+	t.Helper()
+	term = isolatedTerminal(t)
+	conf := codeBlocksOf(t, "../docs/tutorials/sell-an-api.md", "yaml")[0]
+	noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(conf), 0o600))
+	_, stop = term.start("weir run", "msg=ready")
+	term.run("weir customers create acme --plan free && weir api-keys create --customer acme >key", 0)
+	term.run("weir customers set acme --plan pro", 0)
+	return term, stop
+}
+
+// examplesNotRun matches the examples that the tutorial's gateway is not enough for.
+var examplesNotRun = regexp.MustCompile(strings.Join([]string{
+	`^weir (run|init$|customers create acme|invoice close)`, // the tutorial has done this
+	`^weir (demo|load) `, // these take many seconds
+	` (ID|NAME)\b`,       // the reader fills in a value
+	`\.csv|\.log|leaked\.txt|import ratelimit`, // the reader's own files
+	`//10\.|//gw-|psql|jq|--sink|alerts test`,  // other servers and programs
+	`control (accept|restore --note)`,          // a control store that has lost changes
+	`block .api_key=`,                          // a secret dimension
+}, "|"))
+
+// TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from.
+func TestHelpExamples(t *testing.T) {
+	t.Parallel()
+	term, _ := tutorialTerminal(t)
+	term.run(`mkdir policies && echo '{name: per-ip, dimensions: [ip], limit: 100, window: 1s}' >policies/ip.yaml`, 0)
+	// These examples need something to exist first.
+	before := map[string]string{
+		"weir customers cancel-top-up": "weir customers set acme --limit monthly=+50000 --id payment-8812",
+		"weir policies get":            "sed s/per-ip/per-client/ policies/ip.yaml | weir policies apply -f -",
+		"weir invoice --where":         "weir customers set acme --plan pro",
+		"weir unblock":                 "weir block ip=203.0.113.0/24",
+	}
+	future := time.Now().AddDate(0, 2, 0).Format(time.DateOnly)
+	dates := strings.NewReplacer("2027-02-01", future, "christmas --from 2026-12-24", "christmas --from "+future)
+	seen := map[string]bool{}
+	var examples, last []string
+	for line := range strings.Lines(strings.Join(codeBlocksOf(t, "../docs/cli.md", "sh"), "")) {
+		line = dates.Replace(strings.TrimSpace(line))
+		switch {
+		case seen[line] || examplesNotRun.MatchString(line):
+		case strings.HasPrefix(line, "weir customers delete"):
+			last = append(last, line)
+		default:
+			examples = append(examples, line)
+		}
+		seen[line] = true
+	}
+	for _, line := range append(examples, last...) {
+		t.Run(line, func(t *testing.T) {
+			shell := terminal{t, term.dir, term.in}
+			for prefix, command := range before {
+				if strings.HasPrefix(line, prefix) {
+					shell.run(command, 0)
+				}
+			}
+			shell.run("set -o pipefail; KEY=$(<key); "+line, 0)
+		})
+	}
+}
+
+func TestCommandAdviceWorks(t *testing.T) {
+	t.Parallel()
+	term, stop := tutorialTerminal(t)
+	const advice = "--limit monthly=10000"
+	term.run("weir customers set acme --limit monthly=10,000", 2, "thousands separators: use "+advice)
+	term.run("weir customers set acme "+advice, 0, "monthly=10000")
+
+	term.run("weir run", 1, "another gateway is already running", "stop that gateway",
+		"its own node.data_dir, admin.address and listener addresses")
+	term.run("weir run --node.data_dir second", 1, "already listening", "choose a free port")
+	term.run("sed s/:8000/:8001/ config.yaml >second.yaml", 0)
+	term.start("weir run -c second.yaml --node.data_dir second --admin.address 127.0.0.1:8081", "msg=ready")
+	stop()
+	term.start("weir run", "msg=ready")
+}

@@ -17,7 +17,7 @@ const (
 )
 
 // ErrRejected marks a failure that another attempt would repeat.
-var ErrRejected = errors.New("the message was rejected")
+var ErrRejected = errors.New("the receiver rejected the message")
 
 // Receiver is a destination of messages.
 type Receiver struct {

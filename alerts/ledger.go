@@ -70,7 +70,7 @@ func (l *ledger) merge(text []byte) error {
 		return err
 	}
 	if other.Version != l.Version {
-		return errors.New("the alerts have an unknown format version")
+		return errors.New("the alert data has an unknown format version")
 	}
 	maps.DeleteFunc(l.Entries, func(id string, e *entry) bool { return other.Entries[id] == nil && !e.Updated.After(other.Forgotten) })
 	for id, theirs := range other.Entries {

@@ -22,7 +22,7 @@ type Chart struct {
 // Point is an hour of a series. An hour that is unknown, or older than three weeks, has none.
 type Point struct {
 	Hour  time.Time `json:"hour" doc:"The start of the hour."`
-	Value float64   `json:"value" doc:"The highest value of any interval in the hour, or the lowest if the anomaly is a drop."`
+	Value float64   `json:"value" doc:"The highest value measured during the hour, or the lowest if the anomaly is a drop."`
 	Usual *Usual    `json:"usual,omitempty" doc:"The baseline for this hour. Omitted until the series has enough history."`
 }
 

@@ -53,7 +53,7 @@ func (p *Event) check(set *Settings) error {
 	case !eventName.MatchString(p.Name):
 		return errors.New("the name must be 1 to 64 letters, digits, dots, dashes or underscores")
 	case !p.Until.After(p.From):
-		return fmt.Errorf("until must be later than from (%s)", p.From.Format(time.RFC3339))
+		return fmt.Errorf("the end time (until) must be later than the start time (%s)", p.From.Format(time.RFC3339))
 	case p.Route != "" && !set.has(Subject{route, p.Route}):
 		return fmt.Errorf("unknown route %q: see GET /api/v1/routes for a list", p.Route)
 	case p.Tenant != "" && len(set.By) == 0:

@@ -105,7 +105,7 @@ type Finding struct {
 	Usual    float64   `json:"usual" doc:"The typical value for that interval, in the same unit as the measured value."`
 	Low      float64   `json:"low" doc:"The lower bound of the normal range."`
 	High     float64   `json:"high" doc:"The upper bound of the normal range."`
-	Surprise float64   `json:"surprise" doc:"How improbable the value was when it was first detected, in bits. Higher is more unusual."`
+	Surprise float64   `json:"surprise" doc:"A score for how unusual the value was when the anomaly was detected, in bits. Higher is more unusual."`
 }
 
 func (f *Finding) drop() bool { return f.Value < f.Usual }

@@ -56,20 +56,20 @@ func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 		names = names || s.host != ""
 		sites = append(sites, s)
 	}
-	bad(names && h.Resolve == nil, "host names need a Resolve hook")
+	bad(names && h.Resolve == nil, "endpoints with host names require a Resolve hook")
 	bad(int(c.Balance) >= len(balanceNames), "unknown %v", c.Balance)
-	bad(c.SlowStart < 0, "slow start %v is negative", c.SlowStart)
+	bad(c.SlowStart < 0, "the slow start duration (%v) must not be negative", c.SlowStart)
 	if a := &c.Active; a.Enabled {
-		bad(h.Probe == nil, "active health needs a Probe hook")
-		bad(a.Interval <= 0 || a.Timeout <= 0, "active health: interval %v and timeout %v must be positive", a.Interval, a.Timeout)
-		bad(a.Rise < 1 || a.Fall < 1, "active health: rise %d and fall %d must be at least 1", a.Rise, a.Fall)
+		bad(h.Probe == nil, "active health checks require a Probe hook")
+		bad(a.Interval <= 0 || a.Timeout <= 0, "active health checks: the interval (%v) and timeout (%v) must be positive", a.Interval, a.Timeout)
+		bad(a.Rise < 1 || a.Fall < 1, "active health checks: the rise (%d) and fall (%d) thresholds must be at least 1", a.Rise, a.Fall)
 	}
 	p := &c.Passive
-	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health: counts must not be negative")
-	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health: error rate %v and max eject %v must be between 0 and 1", p.ErrorRate, p.MaxEject)
-	bad(p.enabled() && p.Eject <= 0, "passive health: eject %v must be positive", p.Eject)
+	bad(p.ConsecutiveFailures < 0 || p.MinRequests < 0, "passive health checks: the failure and request thresholds must not be negative")
+	bad(!share(p.ErrorRate) || !share(p.MaxEject), "passive health checks: the error rate (%v) and the maximum fraction of ejected endpoints (%v) must be between 0 and 1", p.ErrorRate, p.MaxEject)
+	bad(p.enabled() && p.Eject <= 0, "passive health checks: the ejection duration (%v) must be positive", p.Eject)
 	bad(!share(c.Panic), "panic threshold %v must be between 0 and 1", c.Panic)
-	bad(c.MaxConnections < 0, "max connections %d is negative", c.MaxConnections)
+	bad(c.MaxConnections < 0, "the connection limit (%d) must not be negative", c.MaxConnections)
 	bad(!(c.Budget.Ratio >= 0) || !(c.Budget.MinPerSecond >= 0), "retry budget: ratio %v and minimum %v must not be negative", c.Budget.Ratio, c.Budget.MinPerSecond)
 	if err := c.Breaker.check(); err != nil {
 		errs = append(errs, err)

@@ -237,7 +237,7 @@ func (c *Cluster) Leave(timeout time.Duration) error {
 	}
 	c.stop()
 	if err != nil {
-		return fmt.Errorf("cluster: leave: %w", err)
+		return fmt.Errorf("leaving the cluster: %w", err)
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (c Config) Check() error {
 		}
 	}
 	if c.RejoinEvery < 0 {
-		no("rejoin interval %v is negative", c.RejoinEvery)
+		no("rejoin interval %v must not be negative", c.RejoinEvery)
 	}
 	return errors.Join(errs...)
 }

@@ -53,7 +53,7 @@ func (c *credentials) verify(s tls.ConnectionState) error {
 
 func must(b []byte, err error) []byte {
 	if err != nil {
-		panic("BUG: derive credentials from a valid key: " + err.Error())
+		panic("BUG: deriving credentials from a valid key: " + err.Error())
 	}
 	return b
 }

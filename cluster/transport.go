@@ -115,12 +115,12 @@ func advertised(s string, bound netip.AddrPort) (netip.AddrPort, error) {
 	}
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
-		return at, fmt.Errorf("cluster: addresses of this machine: %w", err)
+		return at, fmt.Errorf("cluster: listing this machine's addresses: %w", err)
 	}
 	if ip, found := reachable(addrs, bound.Addr().Is4()); found {
 		return netip.AddrPortFrom(ip, bound.Port()), nil
 	}
-	return at, errors.New("cluster: this machine has no address to advertise: set advertise")
+	return at, errors.New("cluster: this machine has no address to advertise: set cluster.advertise")
 }
 
 // reachable picks the first of a machine's addresses that is private, or else public. With prefer4, IPv6 comes last.

@@ -122,7 +122,7 @@ func (f *File) Append(_ context.Context, n uint64, data []byte) error {
 		case err = <-done:
 			if err != nil && !errors.As(err, new(openError)) {
 				f.refused.Store(int64(len(data)))
-				return fmt.Errorf("%w: write %s: %w", ErrRefused, f.path, err)
+				return fmt.Errorf("%w: writing %s: %w", ErrRefused, f.path, err)
 			}
 			f.refused.Store(0)
 		case <-time.After(diskPatience):
@@ -149,7 +149,7 @@ func (f *File) CheckWrite(context.Context) error {
 		return fs.ErrClosed
 	}
 	if err := f.disk.CheckWrite(int(size)); err != nil {
-		return fmt.Errorf("%w: write %s: %w", ErrRefused, f.path, err)
+		return fmt.Errorf("%w: writing %s: %w", ErrRefused, f.path, err)
 	}
 	f.refused.CompareAndSwap(size, 0)
 	return nil
@@ -250,7 +250,7 @@ func (f *File) load() *State {
 	if err == nil {
 		return state
 	}
-	f.unread = fmt.Errorf("read %s: %w", f.path, err)
+	f.unread = fmt.Errorf("reading %s: %w", f.path, err)
 	if errors.Is(err, ErrRewound) {
 		f.unread = fmt.Errorf("%s is %w: %s", f.path, store.ErrDamaged, strings.TrimPrefix(err.Error(), ErrRewound.Error()+": "))
 	}

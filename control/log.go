@@ -43,7 +43,7 @@ var (
 	// ErrAway means that the store cannot be used now. This call wrote nothing, and never will.
 	ErrAway = errors.New("the control store is unavailable")
 	// ErrRestoring is the ErrAway of a log that ends in the middle of a restore.
-	ErrRestoring = fmt.Errorf("%w: a restore is in progress; if it was interrupted, run it again", ErrAway)
+	ErrRestoring = fmt.Errorf("%w: a restore is in progress; if it was interrupted, run the restore again", ErrAway)
 	// ErrRefused is the ErrAway of a store that can be read and takes no changes, as when it is full or rights are missing.
 	ErrRefused = fmt.Errorf("%w for changes", ErrAway)
 	// ErrUncertain means that a change was sent and may still take effect.
@@ -51,7 +51,7 @@ var (
 	// ErrRewound means that the store contradicts what a gateway knows. Nothing was written.
 	ErrRewound = errors.New("the control store has lost changes")
 	// ErrTooLarge means that a commit does not fit one record.
-	ErrTooLarge = errors.New("the change is larger than 1 MiB when compressed: split it")
+	ErrTooLarge = errors.New("the change is larger than 1 MiB when compressed: split it into smaller changes")
 )
 
 // Log is all that a backend does. Its methods are safe for concurrent use, and return when ctx ends. Package conform tests it.

@@ -283,7 +283,7 @@ func (w *worker) setAside(ctx context.Context, items []*item) {
 	}
 	added, err := w.aside.add(ctx, refused)
 	if errors.Is(err, errAsideFull) {
-		w.status.Warn("no more events can be set aside, so refused events remain in the journal")
+		w.status.Warn("the storage for set-aside events is full, so refused events remain in the journal")
 	} else if err != nil {
 		w.saveAt = time.Now().Add(saveRetry)
 		w.status.Warn("refused events cannot be set aside, so they remain in the journal", "error", err)

@@ -92,7 +92,7 @@ func (f *Fleet) HandOver(timeout time.Duration) error {
 	case <-f.policies.Counts.Leave():
 		return nil
 	case <-time.After(timeout):
-		return errors.New("some gateways have not acknowledged the final counts")
+		return errors.New("some gateways have not acknowledged this gateway's final counts")
 	}
 }
 

@@ -181,7 +181,7 @@ func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, 
 			break
 		}
 		if err := c.node.Receive(link, message, mono.Now()); err != nil {
-			c.log.Warn("received an unusable shared-permit message from another gateway", "node", peer, "error", err)
+			c.log.Warn("received an invalid message about shared concurrency limits from another gateway", "node", peer, "error", err)
 			break
 		}
 		c.step()

@@ -15,17 +15,17 @@ type View struct {
 	Name    string       `json:"name,omitempty" doc:"The cluster's name."`
 	Nodes   int          `json:"nodes" doc:"The number of gateways that share rate limits, including this one."`
 	Heard   int          `json:"heard" doc:"The number of gateways that this gateway is in contact with, including itself."`
-	Share   float64      `json:"share" doc:"The fraction of its share of each rate limit that this gateway uses. Below 1 if it can reach only a minority of the cluster."`
+	Share   float64      `json:"share" doc:"The multiplier applied to this gateway's share of each rate limit. It is below 1 if the gateway can reach only a minority of the cluster."`
 	HotKeys int          `json:"hot_keys" doc:"The number of keys that are busy enough for gateways to exchange their usage."`
 	Members []MemberView `json:"members" doc:"The known gateways, including those that died or left in the last ten minutes."`
 	Sent    trafficView  `json:"sent" doc:"The cluster traffic that this gateway has sent."`
 	Recv    trafficView  `json:"received" doc:"The cluster traffic that this gateway has received."`
-	Dropped uint64       `json:"dropped" doc:"The number of incoming frames dropped because this gateway could not keep up."`
+	Dropped uint64       `json:"dropped" doc:"The number of incoming cluster messages dropped because this gateway could not keep up."`
 }
 
 type trafficView struct {
-	Frames uint64 `json:"frames" doc:"The number of frames that carried updates to shared rate limits."`
-	Bytes  uint64 `json:"bytes" doc:"The total size of the rate limit frames, in bytes."`
+	Frames uint64 `json:"frames" doc:"The number of cluster messages that carried updates to shared rate limits."`
+	Bytes  uint64 `json:"bytes" doc:"The total size of the messages that carried rate limit updates, in bytes."`
 	Wire   uint64 `json:"wire_bytes" doc:"The size of all cluster traffic, including gossip and direct calls, in bytes."`
 }
 
@@ -39,8 +39,8 @@ type MemberView struct {
 	State   string         `json:"state" doc:"The gateway's state: alive, suspect, dead or left."`
 	Since   time.Time      `json:"since" doc:"When the gateway joined, left or was declared dead."`
 	RTT     float64        `json:"rtt_ms,omitempty" doc:"The round-trip time of the last probe, in milliseconds. Omitted until the gateway has been probed."`
-	Lag     float64        `json:"lag_ms" doc:"The time since the last frame from the gateway, in milliseconds. 0 if it is no longer in the cluster."`
-	Lost    uint64         `json:"lost_frames" doc:"The estimated number of frames from the gateway that were lost."`
+	Lag     float64        `json:"lag_ms" doc:"The time since the last message from the gateway, in milliseconds. 0 if the gateway is no longer in the cluster."`
+	Lost    uint64         `json:"lost_frames" doc:"The estimated number of messages from the gateway that were lost."`
 	Config  string         `json:"config,omitempty" doc:"The hash of the gateway's configuration, if known."`
 
 	FirstSeen time.Time `json:"-"` // when the name first joined; zero if unknown

@@ -200,7 +200,7 @@ func TestConnectNotOffered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b, _ := io.ReadAll(resp.Body); resp.StatusCode != 502 || !strings.Contains(string(b), "protocol: http1") {
+		if b, _ := io.ReadAll(resp.Body); resp.StatusCode != 502 || !strings.Contains(string(b), "protocol is http1") {
 			t.Errorf("%d %s", resp.StatusCode, b)
 		}
 		if resp, err = http.ReadResponse(r, nil); err != nil || resp.StatusCode != 200 {

@@ -28,7 +28,7 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	if body := x.Route.body; body != nil && body.Enforced && !x.Preflight {
-		x.relay.Failure = "the route reads the request body, which forward auth does not send: see ignore_body"
+		x.relay.Failure = "the route reads the request body, which forward auth does not send; see the ignore_body setting"
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
 	if v := x.bill.Charge(x.Route.policies, r, x.client); v.Refuses() {
@@ -132,7 +132,7 @@ func (x *exchange) rebuildRequest() verdict.Verdict {
 	if missing := f.missingIn(asked); missing != "" {
 		x.relay.Failure = "the proxy must send exactly one " + missing + " header, as in the example configuration for " + x.client.Listener.Decide
 		if f != ingressFamily && ingressFamily.missingIn(asked) == "" {
-			x.relay.Failure += "; for ingress-nginx, set decide: ingress-nginx"
+			x.relay.Failure += "; for ingress-nginx, set decide to ingress-nginx"
 		}
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
@@ -182,7 +182,7 @@ func (x *exchange) refuseDeception(target string) verdict.Verdict {
 	}
 	for i := range r.Head.Fields {
 		if r.Deceives(i) {
-			return verdict.Bad("a header used for rate limiting is repeated or has an ambiguous spelling")
+			return verdict.Bad("a header used for rate limiting is repeated or has an ambiguous name")
 		}
 	}
 	for _, name := range x.snapshot.serviceFields {

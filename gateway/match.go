@@ -61,7 +61,7 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 	case v.Refuses():
 	case slashed && (m.Route == nil || !m.Route.Conf.EncodedSlash):
 		v = verdict.Verdict{Reason: verdict.BadRequest, Detail: "path contains an encoded slash (%2F), " +
-			"which is allowed only on routes with encoded_slash: true", Close: true}
+			"which is allowed only on routes with encoded_slash enabled", Close: true}
 	case m.Route == nil:
 		v = unrouted
 	case m.Route.onlyDecides && !by.Decides && !by.Explains:

@@ -42,7 +42,7 @@ func TestWhatRoutesGoByIsGuarded(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"there", "value", "regex", "both"} {
-		f("["+name+"]=1", "query parameter "+name+" has an ambiguous spelling that only some servers recognize")
+		f("["+name+"]=1", "query parameter "+name+" is written in an ambiguous form that only some servers recognize")
 		want := "query parameter " + name + " appears more than once with different values"
 		if name == "there" {
 			want = ""

@@ -166,7 +166,7 @@ func (g *Gateway) serveCall(x *exchange) verdict.Verdict {
 		}
 		v = x.chargeHits(d, blocked)
 	} else {
-		x.relay.Failure = fmt.Sprintf("rls has no domain %.64q, so the call is not limited", c.Domain)
+		x.relay.Failure = fmt.Sprintf("the rls section has no domain %.64q, so the call is not limited", c.Domain)
 	}
 	x.body = rls.AppendResponse(x.body[:0], c.statuses, &x.head)
 	x.answerCall(x.body)

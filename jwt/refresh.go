@@ -226,11 +226,11 @@ func (v *Verifier) get(ctx context.Context, address string, header http.Header) 
 		if errors.As(err, &e) {
 			err = e.Err // without the URL, which may hold a secret
 		}
-		return nil, fmt.Errorf("fetch %s: %w", at, err)
+		return nil, fmt.Errorf("fetching %s: %w", at, err)
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("fetch %s: status %d%s", at, resp.StatusCode, reason(resp.Body, header))
+		return nil, fmt.Errorf("fetching %s: status %d%s", at, resp.StatusCode, reason(resp.Body, header))
 	}
 	return readSet(resp.Body, "fetch "+at)
 }

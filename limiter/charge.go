@@ -52,7 +52,7 @@ func (c *Charge) Under(t *Tier) { c.steps[len(c.steps)-1].tier = t }
 func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 	checkUnits(n)
 	if c.state != planned {
-		panic("BUG: limiter: Add to a charge that was taken")
+		panic("BUG: limiter: Add was called after Take")
 	}
 	c.steps = append(c.steps, step{})
 	s := &c.steps[len(c.steps)-1]
@@ -63,7 +63,7 @@ func (c *Charge) plan(l *Limiter, k Key, n int64, soft bool) {
 // call panics unless Again came between.
 func (c *Charge) Take(now mono.Time) (refusedBy int) {
 	if c.state != planned {
-		panic("BUG: limiter: second Take of a charge")
+		panic("BUG: limiter: Take was called twice on one charge")
 	}
 	c.decisions = c.decisions[:0]
 	return c.proceed(now)
@@ -172,7 +172,7 @@ func (c *Charge) back(i int, now mono.Time) {
 // Decline refunds a charge that was taken and records step i as having rejected it. It serves limits that are decided elsewhere.
 func (c *Charge) Decline(i int, now mono.Time) {
 	if c.state != charged {
-		panic("BUG: limiter: Decline of a charge that was not taken")
+		panic("BUG: limiter: Decline was called on a charge that was not taken")
 	}
 	for j := range c.steps {
 		p := &c.steps[j]

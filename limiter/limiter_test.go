@@ -21,7 +21,7 @@ func TestNewRefusesNonsense(t *testing.T) {
 		}
 	}
 	ok := Rate{1, time.Second, 1}
-	f(Rate{0, time.Second, 1}, Options{}, "limiter p: rate of 0 units")
+	f(Rate{0, time.Second, 1}, Options{}, "limiter p: the rate must be at least 1 unit, not 0")
 	f(ok, Options{MaxBytes: MinMaxBytes - 1}, "limiter p: 65535 bytes")
 	f(ok, Options{MaxBytes: -1}, "at least 65536")
 	l := newLimiter(t, ok, Options{MaxBytes: MinMaxBytes})

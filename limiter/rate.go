@@ -28,11 +28,11 @@ type Rate struct {
 func (r Rate) Validate() error {
 	switch {
 	case r.N < 1:
-		return fmt.Errorf("rate of %d units: must be at least 1", r.N)
+		return fmt.Errorf("the rate must be at least 1 unit, not %d", r.N)
 	case r.Per < 1:
-		return fmt.Errorf("rate per %v: the period must be positive", r.Per)
+		return fmt.Errorf("the rate's period must be positive, not %v", r.Per)
 	case r.Burst < 1:
-		return fmt.Errorf("burst of %d units: must be at least 1", r.Burst)
+		return fmt.Errorf("the burst must be at least 1 unit, not %d", r.Burst)
 	}
 	hi, lo := bits.Mul64(uint64(r.Burst), uint64(r.Per))
 	if hi < uint64(r.N) {

@@ -33,7 +33,7 @@ const (
 // levelRange bounds a record's level. A deeper debt is cut off there, and cannot be compared.
 const levelRange = 32000
 
-var errFrame = errors.New("limiter: a frame is malformed")
+var errFrame = errors.New("limiter: malformed message from another gateway")
 
 func packLog(v float64) uint16 {
 	if !(v > 1.0/256) {

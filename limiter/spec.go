@@ -54,20 +54,20 @@ func (s Spec) Validate() error {
 	switch s.Algorithm {
 	case TokenBucket, LeakyBucket, Adaptive:
 		if s.MaxWait < 0 || s.MaxWait > maxWait {
-			return fmt.Errorf("wait of %v: must be between 0 and %v", s.MaxWait, maxWait)
+			return fmt.Errorf("the maximum wait (%v) must be between 0 and %v", s.MaxWait, maxWait)
 		}
 		return s.Rate.Validate()
 	case SlidingWindow:
 		if s.Parts < 1 || s.Parts > MaxParts {
-			return fmt.Errorf("%d sub-windows: must be between 1 and %d", s.Parts, MaxParts)
+			return fmt.Errorf("the number of sub-windows (%d) must be between 1 and %d", s.Parts, MaxParts)
 		}
 		if s.Rate.Per < time.Duration(s.Parts) {
-			return fmt.Errorf("window of %v: too short for %d sub-windows", s.Rate.Per, s.Parts)
+			return fmt.Errorf("a window of %v is too short for %d sub-windows", s.Rate.Per, s.Parts)
 		}
 		fallthrough
 	case FixedWindow:
 		if s.Rate.Per < 1 || s.Rate.Per > maxRefill/2 {
-			return fmt.Errorf("window of %v: must be positive and under 36 years", s.Rate.Per)
+			return fmt.Errorf("the window (%v) must be positive and under 36 years", s.Rate.Per)
 		}
 	case Quota:
 		if err := s.Calendar.validate(); err != nil {
@@ -82,7 +82,7 @@ func (s Spec) Validate() error {
 		most = maxWindowed
 	}
 	if s.Rate.N < 1 || s.Rate.N > most {
-		return fmt.Errorf("limit of %d units: must be between 1 and %d", s.Rate.N, most)
+		return fmt.Errorf("the limit (%d) must be between 1 and %d", s.Rate.N, most)
 	}
 	return nil
 }

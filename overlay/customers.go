@@ -82,7 +82,7 @@ func (d *Draft) restoreCustomers(id uint64) error {
 		isRestoreOfStore := len(c.Changes) == 0 // revisions skip there
 		if c.Revision != previous+1 && !isRestoreOfStore {
 			if !d.undoing.Customers {
-				d.warn("customers and API keys are left unchanged: the history no longer has all their changes since then")
+				d.warn("customers and API keys are left unchanged: the history no longer has all the changes made to them since that revision")
 				return nil
 			}
 			return fmt.Errorf("%w: the history no longer has changes to customers and keys before change %d: "+

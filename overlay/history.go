@@ -170,7 +170,7 @@ func (d *Draft) Revert(id uint64) error {
 		}
 		for _, later := range slices.Backward(after(d.l.State, id)) {
 			if later.Action != ResealAction && slices.ContainsFunc(later.Changes, func(x control.Change) bool { return x.Key == ch.Key }) {
-				return fmt.Errorf("%w: %s changed the %s again in change %d: revert that first, or restore an earlier state",
+				return fmt.Errorf("%w: %s changed the %s again in change %d: revert that change first, or restore an earlier state",
 					ErrConflict, later.Author, label(ch.Key), later.Revision)
 			}
 		}

@@ -134,7 +134,7 @@ func (m *Memory) MarshalBinary() ([]byte, error) {
 func (m *Memory) UnmarshalBinary(data []byte) error {
 	var s stored
 	if err := json.Unmarshal(data, &s); err != nil {
-		return fmt.Errorf("read hourly concurrency history: %w", err)
+		return fmt.Errorf("reading hourly concurrency history: %w", err)
 	}
 	if s.Version != version {
 		return fmt.Errorf("the hourly concurrency history has version %d, but this release of weir reads version %d", s.Version, version)

@@ -86,7 +86,7 @@ func NewGate(c GateConfig) *Gate {
 
 func (c *GateConfig) check() {
 	if c.Limit < 0 || c.Limit > maxSeats || c.MaxLength < 0 || c.MaxWait < 0 || c.Aging < 0 {
-		panic("BUG: shaping: gate of impossible size")
+		panic("BUG: shaping: invalid concurrency limit or queue settings")
 	}
 }
 

@@ -56,7 +56,7 @@ func reading(v float64, err error) Reading {
 	return Reading{Value: v}
 }
 
-var errFirst = errors.New("a second reading is needed")
+var errFirst = errors.New("waiting for a second sample to calculate a rate")
 
 // Readings are all signals at one instant.
 type Readings [Signals]Reading

@@ -200,7 +200,7 @@ func (m *Machine) readMemory() (float64, error) {
 	total, err1 := kilobytes(string(text), "MemTotal:")
 	available, err2 := kilobytes(string(text), "MemAvailable:")
 	if err := errors.Join(err1, err2); err != nil || total == 0 {
-		return 0, errors.Join(errors.New("proc/meminfo: no total"), err)
+		return 0, errors.Join(errors.New("proc/meminfo does not report the total memory"), err)
 	}
 	g := m.golang()
 	worst, limited := 0.0, false
@@ -372,7 +372,7 @@ func parseGroups(text string) (map[string]string, error) {
 		line = strings.TrimSuffix(line, "\n")
 		parts := strings.SplitN(line, ":", 3)
 		if len(parts) != 3 || !strings.HasPrefix(parts[2], "/") {
-			return nil, fmt.Errorf("%.80q is not id:controllers:/path", line)
+			return nil, fmt.Errorf("%.80q is not in the format id:controllers:/path", line)
 		}
 		for controller := range strings.SplitSeq(parts[1], ",") {
 			paths[controller] = parts[2]
@@ -439,7 +439,7 @@ func unescape(s string) string {
 func parseCPUMax(text string) (float64, error) {
 	f := strings.Fields(text)
 	if len(f) != 2 {
-		return 0, fmt.Errorf("%.80q is not a quota and a period", text)
+		return 0, fmt.Errorf("expected a CPU quota and a period, but got %.80q", text)
 	}
 	period, err := strconv.ParseUint(f[1], 10, 63)
 	if err != nil || period == 0 {
@@ -461,7 +461,7 @@ func parseFlat(text string) (map[string]uint64, error) {
 	for line := range strings.Lines(text) {
 		f := strings.Fields(line)
 		if len(f) < 2 {
-			return nil, fmt.Errorf("%.80q is not a name and a number", line)
+			return nil, fmt.Errorf("expected a name and a number, but got %.80q", line)
 		}
 		if n, err := strconv.ParseUint(f[1], 10, 64); err == nil && len(f) == 2 {
 			m[f[0]] = n

@@ -65,7 +65,7 @@ func TestNestedGroups(t *testing.T) {
 	tree, own := recorded(t, "v2"), time.Second
 	m := at(tree, &own)
 	cpu, memory := m.Read(tick)
-	wantUnread(t, "first", cpu, "second reading")
+	wantUnread(t, "first", cpu, "second sample")
 	want(t, "memory", memory, 0.5) // the pod: (768-256)/1024 MiB; the container: (200-100)/800
 
 	const pod, app = "sys/fs/cgroup/kubepods.slice/pod1/", "sys/fs/cgroup/kubepods.slice/pod1/app/"
@@ -172,7 +172,7 @@ func TestUnreadable(t *testing.T) {
 	}
 	f("proc/self/cgroup", "nonsense", "proc/self/cgroup", "proc/self/cgroup")
 	f("proc/self/status", "VmRSS: many\n", "", "VmRSS")
-	f("proc/meminfo", "MemTotal: 0 kB\nMemAvailable: 0 kB\n", "", "no total")
+	f("proc/meminfo", "MemTotal: 0 kB\nMemAvailable: 0 kB\n", "", "does not report the total")
 	f("proc/meminfo", "MemTotal: 5 kB\n", "", "MemAvailable")
 }
 

@@ -40,9 +40,9 @@ func (c PacerConfig) withDefaults() PacerConfig {
 func (c PacerConfig) Validate() error {
 	switch {
 	case c.Rate < 1 || c.Rate > MaxPace:
-		return fmt.Errorf("rate of %d bytes per second: must be between 1 and %d", c.Rate, int64(MaxPace))
+		return fmt.Errorf("the rate (%d bytes per second) must be between 1 and %d", c.Rate, int64(MaxPace))
 	case c.Burst < 0 || c.Burst > MaxPace:
-		return fmt.Errorf("burst of %d bytes: must be between 0 and %d", c.Burst, int64(MaxPace))
+		return fmt.Errorf("the burst (%d bytes) must be between 0 and %d", c.Burst, int64(MaxPace))
 	}
 	return nil
 }

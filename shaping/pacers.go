@@ -38,10 +38,10 @@ type PacersConfig struct {
 // Validate returns an error if c is out of range or contradicts itself.
 func (c PacersConfig) Validate() error {
 	if len(c.Tiers) < 1 || len(c.Tiers) > maxTiers {
-		return fmt.Errorf("%d tiers: must be between 1 and %d", len(c.Tiers), maxTiers)
+		return fmt.Errorf("the number of tiers (%d) must be between 1 and %d", len(c.Tiers), maxTiers)
 	}
 	if c.Flows < 1 {
-		return fmt.Errorf("capacity of %d flows: must be at least 1", c.Flows)
+		return fmt.Errorf("the capacity must be at least 1 flow, not %d", c.Flows)
 	}
 	if c.Total != 0 || c.Burst != 0 {
 		if err := (PacerConfig{c.Total, c.Burst}).Validate(); err != nil {
@@ -59,13 +59,13 @@ func (c PacersConfig) Validate() error {
 func (t Tier) validate(total int64) error {
 	switch {
 	case t.Rate == 0 && total == 0:
-		return errors.New("set a rate or a total")
+		return errors.New("set a per-flow rate or a total rate")
 	case t.Guarantee < 0 || t.Weight < 0 || t.Weight > 1e6:
-		return fmt.Errorf("guarantee %d, weight %d: neither may be negative, and the weight must be at most 1,000,000", t.Guarantee, t.Weight)
+		return fmt.Errorf("the guaranteed rate (%d) and the weight (%d) must not be negative, and the weight must be at most 1,000,000", t.Guarantee, t.Weight)
 	case t.Guarantee > 0 && total == 0:
-		return errors.New("a guarantee needs a total")
+		return errors.New("a guaranteed rate requires a total rate")
 	case t.Guarantee > total || t.Rate > 0 && t.Guarantee > t.Rate:
-		return fmt.Errorf("a guarantee of %d is more than the rate or the total", t.Guarantee)
+		return fmt.Errorf("the guaranteed rate (%d) exceeds the per-flow rate or the total rate", t.Guarantee)
 	case t.Rate == 0:
 		return PacerConfig{total, t.Burst}.Validate()
 	}

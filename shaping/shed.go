@@ -283,7 +283,7 @@ func (c ShedConfig) Validate() error {
 		errs = append(errs, fmt.Errorf("load_threshold is %v: must be above 0 and at most 1", c.Threshold))
 	}
 	if !(c.Rate >= 0 && c.Rate <= 1) {
-		errs = append(errs, fmt.Errorf("shedding_rate is %v: use 0 (off) to 1", c.Rate))
+		errs = append(errs, fmt.Errorf("shedding_rate is %v: use a value from 0 (off) to 1", c.Rate))
 	}
 	sum := 0.0
 	for b, m := range c.Multipliers {

@@ -165,7 +165,7 @@ func (c *checker) freelist(id uint64) error {
 	for i := range n {
 		free := native.Uint64(ids[8*i:])
 		if free >= uint64(len(c.used)) || c.used[free] {
-			return fmt.Errorf("page %d cannot be free", free)
+			return fmt.Errorf("page %d is incorrectly listed as free", free)
 		}
 		c.used[free] = true
 	}
@@ -175,7 +175,7 @@ func (c *checker) freelist(id uint64) error {
 // tree checks the pages from id down. Those of the root bucket hold buckets, those of these do not.
 func (c *checker) tree(id uint64, depth int, keys keyRange, root bool) error {
 	if depth == maxDepth {
-		return fmt.Errorf("page %d is too deep", id)
+		return fmt.Errorf("page %d is nested too deeply", id)
 	}
 	p, err := c.claim(id, &c.bufs[depth])
 	if err != nil {
@@ -187,7 +187,7 @@ func (c *checker) tree(id uint64, depth int, keys keyRange, root bool) error {
 	case branchPage:
 		err = c.branch(p, depth, keys, root)
 	default:
-		err = errors.New("its type is unknown")
+		err = errors.New("the page type is unknown")
 	}
 	if err != nil {
 		return fmt.Errorf("page %d: %w", id, err)
@@ -255,7 +255,7 @@ type keyRange struct {
 func (s *keyRange) next(key []byte) error {
 	order := bytes.Compare(s.low, key)
 	if order > 0 || order == 0 && s.begun || s.high != nil && bytes.Compare(key, s.high) >= 0 {
-		return errors.New("its keys are not in order")
+		return errors.New("the page's keys are out of order")
 	}
 	s.low, s.begun = key, true
 	return nil

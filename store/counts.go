@@ -50,7 +50,7 @@ func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
 		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("save quotas to %s: %w", s.path, err)
+		return fmt.Errorf("saving quotas to %s: %w", s.path, err)
 	}
 	return nil
 }

@@ -319,7 +319,7 @@ func TestDeep(t *testing.T) {
 			native.PutUint64(e[8:], uint64(id)+1)
 		}
 		head(levels+3, leafPage, 0)
-		if err := check(bytes.NewReader(b), int64(len(b))); (err == nil) != want || err != nil && !strings.HasSuffix(err.Error(), "is too deep") {
+		if err := check(bytes.NewReader(b), int64(len(b))); (err == nil) != want || err != nil && !strings.HasSuffix(err.Error(), "is nested too deeply") {
 			t.Errorf("%d levels: %v", levels, err)
 		}
 	}

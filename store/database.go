@@ -256,7 +256,7 @@ func lock(f *os.File) error {
 		case err == nil:
 			return nil
 		case !errors.Is(err, filelock.ErrBusy):
-			return fmt.Errorf("lock %s: %w", f.Name(), err)
+			return fmt.Errorf("locking %s: %w", f.Name(), err)
 		case time.Now().After(end):
 			return ErrLocked
 		}

@@ -42,7 +42,7 @@ func (s *Store) Load(policy string, each func(Record)) error {
 			}
 		})
 		if err != nil {
-			return fmt.Errorf("load quotas: %w", err)
+			return fmt.Errorf("loading quotas: %w", err)
 		}
 		for _, r := range batch {
 			each(r)
@@ -63,7 +63,7 @@ func (s *Store) Save(batch []Change) error {
 	}
 	for i := range batch {
 		if batch[i].Used < 0 {
-			return fmt.Errorf("save quotas: %d units used: a count cannot be negative", batch[i].Used)
+			return fmt.Errorf("saving quotas: the usage count (%d) must not be negative", batch[i].Used)
 		}
 	}
 	err := s.update(func(tx *bbolt.Tx) error {
@@ -73,7 +73,7 @@ func (s *Store) Save(batch []Change) error {
 		return s.mark(tx)
 	})
 	if err != nil {
-		return fmt.Errorf("save quotas to %s: %w", s.path, err)
+		return fmt.Errorf("saving quotas to %s: %w", s.path, err)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func (s *Store) Expire(policy string, before int64) (n int, err error) {
 			n += gone
 		}
 		if err != nil {
-			return n, fmt.Errorf("expire quotas: %w", err)
+			return n, fmt.Errorf("expiring quotas: %w", err)
 		}
 	}
 	return n, nil
@@ -202,7 +202,7 @@ func (s *Store) Retain(policies []string) error {
 		err = s.update(func(tx *bbolt.Tx) error { return s.forget(tx, stale[i]) })
 	}
 	if err != nil {
-		return fmt.Errorf("delete quotas of old policies: %w", err)
+		return fmt.Errorf("deleting quotas of old policies: %w", err)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // alone. Record keys are hashed with the secret, so they are useless without it.
 func Secret(dir string, fresh [16]byte) (secret [16]byte, err error) {
 	if dir == "" {
-		return secret, errors.New("read the gateway's secret: no directory given")
+		return secret, errors.New("reading the gateway's secret: no directory given")
 	}
 	path := filepath.Join(dir, "secret")
 	secret, err = readSecret(path)
@@ -26,7 +26,7 @@ func Secret(dir string, fresh [16]byte) (secret [16]byte, err error) {
 		}
 	}
 	if err != nil {
-		return secret, fmt.Errorf("read the gateway's secret: %w", err)
+		return secret, fmt.Errorf("reading the gateway's secret: %w", err)
 	}
 	return secret, nil
 }

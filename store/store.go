@@ -36,7 +36,7 @@ type Store struct {
 // about 40 ms per million cached records. A damaged or foreign file is left alone, and the error says what to do.
 func Open(dir string) (*Store, error) {
 	if dir == "" {
-		return nil, errors.New("open quota store: no directory given")
+		return nil, errors.New("opening quota store: no directory given")
 	}
 	s := &Store{
 		database: database{path: filepath.Join(dir, fileName), name: "quota store", lost: lost, renews: true},

@@ -32,7 +32,7 @@ var errGaveUp = errors.New("timeout")
 var (
 	errOpen     error = unavailableError{errors.New("it is down")}
 	errNoServer error = unavailableError{errors.New("no server has been discovered yet")}
-	errFull     error = unavailableError{errors.New("too many requests are waiting for it")}
+	errFull     error = unavailableError{errors.New("too many requests are waiting for Redis")}
 	errTimeout  error = unavailableError{errGaveUp}
 	errNonsense error = unavailableError{errors.New("the script returned an invalid reply")}
 	errClosed   error = unavailableError{errors.New("the store is closed")}

@@ -257,7 +257,7 @@ func (s *Store) clustered(from string, parts []redis.ClusterSlot) error {
 		}
 		n := s.nodeAt(withHost(p.Nodes[0].Addr, from), false)
 		if n == nil {
-			return errors.New("too many nodes")
+			return errors.New("the Redis cluster has too many nodes")
 		}
 		if !seen[n] {
 			seen[n] = true

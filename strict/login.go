@@ -36,7 +36,7 @@ func (s *Store) withTLSHint(err error) error {
 	var hint string
 	switch {
 	case s.config.TLS == nil && hungUp:
-		hint = "if this Redis expects TLS, set redis.tls: true"
+		hint = "if this Redis server expects TLS, set redis.tls to true"
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		hint = "set redis.ca to the certificate file of the CA that signed the server's certificate"
 	case errors.As(err, new(x509.HostnameError)):
@@ -44,7 +44,7 @@ func (s *Store) withTLSHint(err error) error {
 	case strings.Contains(err.Error(), "tls: certificate required"): // crypto/tls exports no type for an alert
 		hint = "set redis.cert and redis.key"
 	case hungUp && s.config.TLS.GetClientCertificate == nil && len(s.config.TLS.Certificates) == 0: // a reset can overtake that alert
-		hint = "if this Redis requires a client certificate, set redis.cert and redis.key"
+		hint = "if this Redis server requires a client certificate, set redis.cert and redis.key"
 	default:
 		return err
 	}

@@ -69,11 +69,11 @@ func (o *outageLog) warn(log *slog.Logger, addr string, err error) {
 	switch cause := refusal(err); {
 	case !o.began(cause, time.Now()):
 	case cause == "":
-		log.Warn("redis is unreachable: strict limits follow on_outage", "address", addr, "error", err.Error())
+		log.Warn("redis is unreachable; strict limits fall back to their on_outage setting", "address", addr, "error", err.Error())
 	case cause == commandDenied:
-		log.Warn("redis is refusing a command: strict limits that need it follow on_outage", "address", addr, "cause", cause, "error", err.Error())
+		log.Warn("redis is refusing a command; strict limits that use the command fall back to their on_outage setting", "address", addr, "cause", cause, "error", err.Error())
 	default:
-		log.Warn("redis is refusing requests: strict limits follow on_outage", "address", addr, "cause", cause, "error", err.Error())
+		log.Warn("redis is refusing requests; strict limits fall back to their on_outage setting", "address", addr, "cause", cause, "error", err.Error())
 	}
 }
 

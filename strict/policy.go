@@ -55,7 +55,7 @@ func NewPolicy(id uint64, spec limiter.Spec) (*Policy, error) {
 		p.kind = 'c'
 		return p, p.countable()
 	}
-	return nil, fmt.Errorf("%v cannot be strict: each gateway determines its own rate", spec.Algorithm)
+	return nil, fmt.Errorf("the %v algorithm cannot be strict, because each gateway determines its own rate", spec.Algorithm)
 }
 
 // With returns p with another limit and burst. It counts in the same keys, so what they have spent stays spent.
@@ -72,7 +72,7 @@ func (p *Policy) With(spec limiter.Spec) (*Policy, error) {
 // countable refuses a limit that is not exact in a float64.
 func (p *Policy) countable() error {
 	if p.spec.Rate.N > maxUnits {
-		return fmt.Errorf("limit of %d units: a strict limit can be at most %d", p.spec.Rate.N, int64(maxUnits))
+		return fmt.Errorf("a limit of %d units is too high: a strict limit can be at most %d", p.spec.Rate.N, int64(maxUnits))
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (p *Policy) countable() error {
 // whole refuses a window that the server's clock, of microseconds, cannot cut.
 func (p *Policy) whole() error {
 	if p.spec.Rate.Per%time.Microsecond != 0 {
-		return fmt.Errorf("window of %v: a strict window must be a whole number of microseconds", p.spec.Rate.Per)
+		return fmt.Errorf("the window of a strict limit must be a whole number of microseconds, not %v", p.spec.Rate.Per)
 	}
 	p.length = p.spec.Rate.Per.Microseconds()
 	return p.countable()
@@ -94,7 +94,7 @@ func (p *Policy) bucket() error {
 		p.unitCost = unitCost{num: fine / g, per: uint64(r.Per) / g}
 	}
 	if hi != 0 || p.num > maxNum {
-		return fmt.Errorf("rate of %d per %v: too fine-grained for a strict limit", r.N, r.Per)
+		return fmt.Errorf("a rate of %d per %v is too fine-grained for a strict limit", r.N, r.Per)
 	}
 	p.kind, p.full = 't', p.cost(r.Burst)
 	p.wait = p.spec.MaxWait.Microseconds()
@@ -113,7 +113,7 @@ func (p *Policy) sliding() error {
 	}
 	parts := uint64(p.spec.Parts)
 	if p.length < int64(parts) {
-		return fmt.Errorf("window of %v: too short for %d sub-windows of at least one microsecond", p.spec.Rate.Per, parts)
+		return fmt.Errorf("a window of %v is too short for %d sub-windows of at least one microsecond", p.spec.Rate.Per, parts)
 	}
 	g := gcd(parts, uint64(p.length))
 	p.p, p.q = parts/g, uint64(p.length)/g

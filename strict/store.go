@@ -117,7 +117,7 @@ func open(c Config, log *slog.Logger, clock func() int64) *Store {
 // complete fills in what was left out.
 func (c *Config) complete() error {
 	if len(c.Addresses) == 0 {
-		return errors.New("redis: no address")
+		return errors.New("redis: no address is configured")
 	}
 	for _, a := range c.Addresses {
 		if _, _, err := net.SplitHostPort(a); err != nil {
@@ -129,9 +129,9 @@ func (c *Config) complete() error {
 	c.Prefix = cmp.Or(c.Prefix, defaultPrefix)
 	switch {
 	case c.Timeout < time.Millisecond || c.Timeout > time.Minute:
-		return fmt.Errorf("redis: timeout of %v: must be between 1ms and 1m", c.Timeout)
+		return fmt.Errorf("redis: the timeout (%v) must be between 1ms and 1m", c.Timeout)
 	case c.Lease < 10*c.Timeout || c.Lease > time.Hour:
-		return fmt.Errorf("redis: lease of %v: must be between 10 times the timeout and 1h", c.Lease)
+		return fmt.Errorf("redis: the lease duration (%v) must be between 10 times the timeout and 1h", c.Lease)
 	case strings.ContainsAny(c.Prefix, "{}"):
 		return fmt.Errorf("redis: prefix %q must not contain braces, which select the cluster slot", c.Prefix)
 	}

@@ -30,7 +30,7 @@ func (s *Store) Peek(ctx context.Context, asks []Ask, answers []Answer) (refused
 
 func (s *Store) ask(ctx context.Context, mode string, asks []Ask, answers []Answer) (int, error) {
 	if len(answers) < len(asks) {
-		panic("BUG: strict: fewer answers than asks")
+		panic("BUG: strict: fewer responses than requests")
 	}
 	if len(asks) == 0 {
 		return -1, nil
@@ -169,7 +169,7 @@ func (t *chainCall) await(c *call, n *node) (*call, error) {
 	}
 }
 
-var errElsewhere error = unavailableError{errors.New("no server owns the slot")}
+var errElsewhere error = unavailableError{errors.New("no Redis server owns the key's hash slot")}
 
 // fill writes the answers of a call of a chain that step refused refused.
 func (t *chainCall) fill(c *call, refused int) {

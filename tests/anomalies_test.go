@@ -108,7 +108,7 @@ func TestAnomaliesOnTheFirstDay(t *testing.T) {
 	w.ctl(t, "anomalies unplan x", 1, "not found")
 	w.ctl(t, "anomalies plan x", 2, "--until or --for")
 	w.ctl(t, "anomalies plan x --until soon", 2, "use a time")
-	w.ctl(t, "anomalies plan x --until 2001-01-01", 1, "later than from")
+	w.ctl(t, "anomalies plan x --until 2001-01-01", 1, "later than the start time")
 	w.ctl(t, "anomalies plan x --for 1h --route nope", 1, "unknown route")
 	w.ctl(t, "anomalies plan x --for 1h --metric joy", 1, "unknown metric")
 	if status, body := w.admin("POST", "/api/v1/analytics/step", ""); status != 404 {

@@ -94,5 +94,5 @@ func TestBillingFromPostgres(t *testing.T) {
 	b.wait(10 * time.Second)
 	a.ctl(t, "invoice", 0, "total 1.51 EUR")
 	pg.Kill()
-	a.ctl(t, "invoice", 1, "read the usage store of node-0")
+	a.ctl(t, "invoice", 1, "reading the usage store of node-0")
 }

@@ -124,7 +124,7 @@ routes:
 	f("export", 200, "lax")
 	f("export=1&export=2&export[]=3", 200, "lax")
 	f("exports=1&a=1;b", 200, "strict")
-	const hidden = "query parameter export has an ambiguous spelling that only some servers recognize"
+	const hidden = "query parameter export is written in an ambiguous form that only some servers recognize"
 	for _, q := range []string{"a=1;export=1", "export[]=1", "+export=1", "[export]=1", "export]=1"} {
 		f(q, 400, hidden)
 	}

@@ -93,10 +93,10 @@ func TestInvoiceAfterRouteRename(t *testing.T) {
 	w.stop()
 	w.writeConfig(strings.ReplaceAll(config, "search", "find"))
 	w = w.again()
-	w.ctl(t, "invoice", 1, "set former_routes: [search]", "from 2.00 EUR to 0.01 EUR")
+	w.ctl(t, "invoice", 1, "set former_routes to [search]", "from 2.00 EUR to 0.01 EUR")
 	warned := func() bool {
 		_, body := w.admin("GET", "/api/v1/sinks", "")
-		return strings.Contains(body, "former_routes: [search]")
+		return strings.Contains(body, "former_routes to [search]")
 	}
 	eventually(t, 20*time.Second, "the status warns", warned)
 	w.rewrite(t, "routes: [find]", "routes: [find], former_routes: [search]")

@@ -16,7 +16,7 @@ const (
 	leaseTimeout = 15 * time.Second // after which another gateway takes over an order that has not changed
 )
 
-var errLeaseTaken = errors.New("another gateway has taken over the order")
+var errLeaseTaken = errors.New("another gateway has taken over the certificate order")
 
 // orderState is what gateways know of a domain's current or last order. It holds no point in time: each gateway measures how
 // long it has been unchanged, so clocks need not agree.

@@ -238,7 +238,7 @@ func (o *order) download(ctx context.Context, placed *acme.Order) ([][]byte, err
 		return nil, err
 	}
 	if final.CertURL == "" {
-		return nil, errors.New("the order has no certificate")
+		return nil, errors.New("the ACME order has no certificate")
 	}
 	return o.client.FetchCert(ctx, final.CertURL, true)
 }

@@ -156,7 +156,7 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 		default:
 		}
 		if !transient(err) {
-			return fmt.Errorf("accept on %s: %w", m.ln.Addr(), err)
+			return fmt.Errorf("accepting connections on %s: %w", m.ln.Addr(), err)
 		}
 		if failures++; failures == 1 {
 			m.opts.Load().Log.Error("accept failed, retrying", "address", m.ln.Addr(), "error", err)

@@ -91,7 +91,7 @@ func (o Options) normalize() (Options, error) {
 		o.MinVersion = stdtls.VersionTLS12
 	case stdtls.VersionTLS12, stdtls.VersionTLS13:
 	default:
-		return o, fmt.Errorf("minimum version %s: use TLS 1.2 or 1.3", stdtls.VersionName(o.MinVersion))
+		return o, fmt.Errorf("minimum version %s is not supported: use TLS 1.2 or 1.3", stdtls.VersionName(o.MinVersion))
 	}
 	if o.ClientAuth > Require {
 		return o, fmt.Errorf("unknown client authentication mode %d", o.ClientAuth)

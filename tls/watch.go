@@ -137,7 +137,7 @@ func (s *Store) refreshPairLocked(p *pair) (*pair, []report) {
 	}
 	if err != nil {
 		s.bad[p.files] = sum
-		return nil, []report{{slog.LevelError, "changed certificate cannot be used, keeping the previous one",
+		return nil, []report{{slog.LevelError, "cannot use the changed certificate, keeping the previous one",
 			[]any{"error", err, "not_after", p.cert.Leaf.NotAfter}}}
 	}
 	delete(s.bad, p.files)
@@ -165,7 +165,7 @@ func (s *Store) refreshClientCALocked(v *view) (changed bool, reports []report) 
 	}
 	if err != nil {
 		s.badClientCA = sum
-		return false, []report{{slog.LevelError, "changed client CA cannot be used, keeping the previous one", []any{"error", err}}}
+		return false, []report{{slog.LevelError, "cannot use the changed client CA, keeping the previous one", []any{"error", err}}}
 	}
 	v.clientSum = sum
 	v.clientRoots = roots.Pool()

@@ -27,13 +27,13 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 
 	// Half-written: the former one stays and the log says so.
 	must(t, os.WriteFile(a.Cert, certPEM[:len(certPEM)/2], 0o600))
-	log.wait(t, "changed certificate cannot be used", a.Cert)
+	log.wait(t, "cannot use the changed certificate", a.Cert)
 	if got := serialOf("a.example"); got != first {
 		t.Errorf("a half-written certificate replaced a good one")
 	}
 	// Whole, but the key is still the former one's.
 	must(t, os.WriteFile(a.Cert, certPEM, 0o600))
-	log.wait(t, "changed certificate cannot be used", "are not a pair")
+	log.wait(t, "cannot use the changed certificate", "are not a pair")
 	if got := serialOf("a.example"); got != first {
 		t.Errorf("a certificate without its key replaced a good one")
 	}
@@ -47,7 +47,7 @@ func TestChangedFilesArePickedUp(t *testing.T) {
 	}
 	// Gone: stays.
 	must(t, os.Remove(a.Cert))
-	log.wait(t, "changed certificate cannot be used", "does not exist")
+	log.wait(t, "cannot use the changed certificate", "does not exist")
 	serialOf("a.example")
 	// Replaced by rename, as certbot and editors do.
 	tmp := filepath.Join(c.dir, "tmp")

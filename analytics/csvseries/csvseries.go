@@ -222,7 +222,7 @@ func (t *table) readValues(column int) ([]float64, error) {
 	}
 	for i, r := range t.rows {
 		if len(other) == len(values) && other[i] != values[i] && (t.comma != ',' || hasComma(r)) {
-			t.notes = append(t.notes, fmt.Sprintf("line %d: read %q as %v", r.line, r.cell(column), values[i]))
+			t.notes = append(t.notes, fmt.Sprintf("line %d: interpreted %q as %v", r.line, r.cell(column), values[i]))
 			break
 		}
 	}

@@ -37,7 +37,7 @@ func TestDoubtsAreNamed(t *testing.T) {
 		{text: "t,a,b\n2026-01-01,1,2", want: "--column to choose the value column from: a, b"},
 		{"t,a,b\n2026-01-01,1,2", "UTC 2}", Options{Column: "B"}},
 		{text: "t,value\n2026-01-01,1,5", want: "more columns"},
-		{text: "2026-01-01;1,234", want: `read "1,234" as 1.234`},
+		{text: "2026-01-01;1,234", want: `interpreted "1,234" as 1.234`},
 		{text: "2026-01-01,1\n2026-01-02,x", want: `line 2: "x" is not a number`},
 		{text: "2026-01-01,1\n2026-01-32,1\n2026-02-01,1", want: `line 2: "2026-01-32" is not a time`},
 	} {

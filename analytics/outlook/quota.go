@@ -25,7 +25,7 @@ type Quota struct {
 	Key       string    `json:"key" doc:"The key that the forecast is for."`
 	Override  string    `json:"override,omitempty" doc:"The policy override that applies to the key, if any."`
 	Node      string    `json:"node,omitempty" doc:"The gateway that tracks this quota. Present only if the policy's scope is local."`
-	Summary   string    `json:"summary" doc:"The forecast as a sentence."`
+	Summary   string    `json:"summary" doc:"A one-sentence summary of the forecast."`
 	Limit     int64     `json:"limit" doc:"The quota's limit, in units."`
 	Used      int64     `json:"used" doc:"The units used so far in the current period."`
 	AsOf      time.Time `json:"as_of" doc:"When usage was last read."`

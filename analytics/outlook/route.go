@@ -10,7 +10,7 @@ import (
 // Route is the demand that a route can expect: requests, whether admitted or refused.
 type Route struct {
 	Route   string `json:"route" doc:"The route's name."`
-	Summary string `json:"summary" doc:"The forecast as a sentence."`
+	Summary string `json:"summary" doc:"A one-sentence summary of the forecast."`
 	Learned int    `json:"hours_learned" doc:"The number of hours of traffic that the forecast is based on."`
 	Day     *Range `json:"next_24_hours" doc:"The requests expected in the next 24 hours, including rejected ones. Null until the first full hour of traffic."`
 	Hours   []Hour `json:"hours" doc:"The requests expected in each of the next 24 hours, starting with the current hour."`

@@ -50,11 +50,11 @@ func (e *refusal) Error() string {
 	case e.says("user name is empty"), e.says("authentication failed"):
 		return e.Message + ": check control.username and control.password"
 	case e.says("permission denied"):
-		return e.Message + ": control.username needs readwrite on the prefix /weir/NAME/, where NAME is control.name"
+		return e.Message + ": control.username needs readwrite permission on the prefix /weir/NAME/, where NAME is control.name"
 	case e.says("CommonName"):
 		return e.Message + ": use a client certificate without a common name, and set control.username"
 	case e.status == http.StatusNotFound:
-		return e.Message + ": use the client URL of etcd 3.4 or later, with enable-grpc-gateway: true"
+		return e.Message + ": use the client URL of etcd 3.4 or later, with enable-grpc-gateway set to true"
 	}
 	return e.Message
 }

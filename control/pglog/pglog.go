@@ -83,7 +83,7 @@ func (l *Log) insert(ctx context.Context, n uint64, data []byte) error {
 	rows, err := l.db.Exec(ctx, postgres.SQL(lock), add)
 	if postgres.Code(err) == postgres.UndefinedTable {
 		if rows, err = l.db.Exec(ctx, postgres.SQL(lock), postgres.SQL(schema), add); err != nil {
-			err = fmt.Errorf("create the table weir_control: %w: ask a DBA to run the SQL that `weir control migrations` prints", err)
+			err = fmt.Errorf("creating the table weir_control: %w: ask a DBA to run the SQL that `weir control migrations` prints", err)
 		}
 	}
 	switch code := postgres.Code(err); {

@@ -81,7 +81,7 @@ func firstWriters(t *testing.T, pg *servers.Postgres) {
 func limitedRole(t *testing.T, pg *servers.Postgres) {
 	pg.SQL("CREATE ROLE limited LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC")
 	l := open(t, strings.Replace(pg.DSN, "weir@", "limited@", 1), "weir")
-	conform.Refuses(t, l, 1, "create the table weir_control")
+	conform.Refuses(t, l, 1, "creating the table weir_control")
 	sample, err := os.ReadFile("testdata/v1.sql")
 	if err != nil {
 		t.Fatal(err)

@@ -155,7 +155,7 @@ func (d *disk) write(dropFrom, dropTo uint64, records ...store.LogRecord) error 
 			for _, r := range records {
 				d.refused.Add(int64(len(r.Data)))
 			}
-			d.failed.Store(new(fmt.Errorf("write to %s: %w", d.dir, err)))
+			d.failed.Store(new(fmt.Errorf("writing to %s: %w", d.dir, err)))
 		}
 	}
 	return d.err()

@@ -121,7 +121,7 @@ func (l *Log) checkRoom() error {
 		return nil
 	}
 	if err := l.disk.file.CheckWrite(int(l.refused)); err != nil {
-		return fmt.Errorf("write to %s: %w", l.options.Dir, err)
+		return fmt.Errorf("writing to %s: %w", l.options.Dir, err)
 	}
 	l.refused = 0
 	return nil

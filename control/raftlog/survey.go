@@ -80,7 +80,7 @@ func (s *survey) problem(name string) string {
 	case p.err != nil:
 		return p.err.Error()
 	case p.Opening:
-		return "it is opening its directory"
+		return "it is opening its raft directory"
 	case p.Group != "" && p.Group != s.group:
 		return "it has the log of another Raft group: stop it and move its raft directory aside"
 	default:
@@ -116,7 +116,7 @@ func (s *survey) obstacle() string {
 	case !majority(s.voters, s.usable):
 		return explain(fmt.Sprintf("a majority needs %d of the %d members", len(s.voters)/2+1, len(s.voters)), s.voters, s.problem)
 	case !majority(s.voters, s.joined):
-		return explain("a member with an empty directory must reach all other members before it can vote", s.voters, s.problem)
+		return explain("a member with an empty raft directory must reach all other members before it can vote", s.voters, s.problem)
 	}
 	return ""
 }

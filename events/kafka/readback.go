@@ -19,7 +19,7 @@ const (
 	latest      = -1          // the timestamp that asks for a partition's end
 )
 
-var errLongTail = errors.New("the topic has too many newer records")
+var errLongTail = errors.New("the topic has too many newer records to check for duplicates")
 
 // readBack finds the events that this gateway has written since first happened.
 // If the brokers are up but the topic cannot be read, it gives up: a duplicate is better than no delivery.

@@ -37,12 +37,12 @@ func NewPurge(kind PurgeKind, value string) (Purge, error) {
 	switch kind {
 	case PurgeURL:
 		if err := k.setText(value); err != nil {
-			return p, fmt.Errorf("purge %q: %w", value, err)
+			return p, fmt.Errorf("purging %q: %w", value, err)
 		}
 		p.Value = string(k.URL())
 	case PurgePrefix:
 		if err := k.setText(value); err != nil {
-			return p, fmt.Errorf("purge prefix %q: %w", value, err)
+			return p, fmt.Errorf("purging prefix %q: %w", value, err)
 		}
 		p.Value = string(k.URL())
 	case PurgeTag:

@@ -154,7 +154,7 @@ func (x *Exchange) Write(piece []byte) error {
 		return nil
 	}
 	if x.left > 0 && int64(len(piece)) > x.left {
-		panic("BUG: a response body is longer than its head says")
+		panic("BUG: a response body is longer than its declared length")
 	}
 	if len(x.out)+len(piece) >= http1.LargeBuffer/2 && !x.chunked && x.ch.Raw() != nil {
 		x.took(piece)
@@ -192,7 +192,7 @@ func (x *Exchange) KeepsUp() bool { return !x.blocked && x.ch.Raw() != nil }
 // first, and KeepsUp must hold.
 func (x *Exchange) Splice(move func(client *conn.Conn) (sent int, arrived bool)) (sent int, arrived bool) {
 	if x.left <= 0 || len(x.out) > 0 {
-		panic("BUG: a splice that is not the next part of a body of known length")
+		panic("BUG: a splice must be the next part of a body of known length")
 	}
 	sent, arrived = move(&x.ch.Conn)
 	x.left -= int64(sent)

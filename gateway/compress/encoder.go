@@ -161,7 +161,7 @@ func (e *Encoder) Close() error {
 // Release returns the encoder to its pool, closed or not. Do not use it afterwards.
 func (e *Encoder) Release() {
 	if e.dst.w == nil {
-		panic("BUG: an encoder is released twice")
+		panic("BUG: an encoder was released twice")
 	}
 	e.dst, e.dirty, e.closed = target{}, false, false
 	pools[e.coding][e.level].Put(e)

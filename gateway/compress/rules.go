@@ -24,7 +24,7 @@ type mediaType struct {
 // it is known, is at least minimum bytes.
 func NewRules(types []string, minimum int64) (*Rules, error) {
 	if minimum < 0 {
-		return nil, fmt.Errorf("a minimum of %d bytes is negative", minimum)
+		return nil, fmt.Errorf("the minimum size (%d bytes) must not be negative", minimum)
 	}
 	r := &Rules{minimum: minimum}
 	for _, t := range types {

@@ -66,7 +66,7 @@ type Explanation struct {
 	Pools      []pool.Explained          `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
 	Stream     *Stream                   `json:"stream,omitempty" doc:"The limits on streaming responses and tunnels. Present only if the route has a pool."`
 	Cache      string                    `json:"cache,omitempty" doc:"The cache result: hit, stale, miss or pass. Present only if the route has a cache."`
-	Refusal    string                    `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry pushback used to reject the call. Present only for gRPC calls."`
+	Refusal    string                    `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry delay (pushback) used to reject the call. Present only for gRPC calls."`
 	Changes    []string                  `json:"changes,omitempty" doc:"Descriptions of how the route would transform the method and the request or response body."`
 	Answer     string                    `json:"answer,omitempty" doc:"A description of the response, if the gateway would respond directly."`
 	Upstream   string                    `json:"upstream,omitempty" doc:"The method, target and host that the endpoint would receive."`
@@ -92,7 +92,7 @@ type Rule struct {
 
 // Stream says how long-lived responses and tunnels are bounded.
 type Stream struct {
-	Seat     string `json:"seat" doc:"A description of how long the request keeps its permit."`
+	Seat     string `json:"seat" doc:"A description of how long the request counts toward the pool's concurrency limit."`
 	Idle     string `json:"idle_timeout" doc:"A description of how long the stream can be idle before it is closed."`
 	Lifetime string `json:"max_lifetime" doc:"The maximum duration of the stream, or none."`
 }
@@ -400,7 +400,7 @@ type RouteView struct {
 	Methods  []string `json:"methods,omitempty" doc:"The HTTP methods that the route matches. Omitted if it matches any method."`
 	When     string   `json:"when,omitempty" doc:"The CEL condition that a request must meet, if any."`
 	Pools    []string `json:"pools,omitempty" doc:"The pools that the route forwards to."`
-	Answers  string   `json:"answers,omitempty" doc:"How the route responds without a pool: respond STATUS, redirect STATUS, decision or usage."`
+	Answers  string   `json:"answers,omitempty" doc:"What the route returns if it has no pool: respond STATUS, redirect STATUS, decision or usage."`
 	Policies []string `json:"policies,omitempty" doc:"The policies that apply to the route."`
 	Timeout  string   `json:"timeout" doc:"The route's timeout, as a duration such as 30s. 0s means no timeout."`
 	Auth     []string `json:"auth,omitempty" doc:"The authentication methods that the route accepts."`

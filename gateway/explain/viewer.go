@@ -64,12 +64,12 @@ func (e *Explanation) ForViewer(c *config.Config) (*Explanation, error) {
 func convert(from, to any) error {
 	text, err := json.Marshal(from)
 	if err != nil {
-		return fmt.Errorf("hide variables: %w", err)
+		return fmt.Errorf("hiding variables: %w", err)
 	}
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()
 	if err := d.Decode(to); err != nil {
-		return fmt.Errorf("hide variables: %w", err)
+		return fmt.Errorf("hiding variables: %w", err)
 	}
 	return nil
 }

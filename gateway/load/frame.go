@@ -24,7 +24,7 @@ const (
 	maxFrame     = 1200 // bytes
 )
 
-var errFrame = errors.New("pressure frame is malformed or has an unknown version")
+var errFrame = errors.New("a load report from another gateway is malformed or has an unknown version")
 
 // AppendFrame appends the frame of this gateway, whose id is self. It leaves out pools with nothing to report, and what does not fit.
 func (m *Monitor) AppendFrame(b []byte, self uint64) []byte {

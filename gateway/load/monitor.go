@@ -239,7 +239,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	change := m.degrader.Tick(now, worst)
 	m.degraded.Store(m.degrader.Active())
 	if change.From != change.To {
-		m.log.Warn("disabled features changed because of load", "load", math.Round(100*worst)/100, "signal", signal, "levels", change.To,
+		m.log.Warn("the set of disabled features changed because of load", "load", math.Round(100*worst)/100, "signal", signal, "levels", change.To,
 			"without", m.Degraded().String())
 	}
 }

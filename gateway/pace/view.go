@@ -10,14 +10,14 @@ import (
 type View struct {
 	Rule      string `json:"rule" doc:"The name of the bandwidth rule."`
 	Direction string `json:"direction" doc:"The direction of the traffic: download or upload."`
-	Flows     int    `json:"flows" doc:"The number of flows on this gateway."`
+	Flows     int    `json:"flows" doc:"The number of flows (groups of transfers that share a rate) on this gateway."`
 	Waiting   int    `json:"waiting" doc:"The number of transfers waiting for bandwidth on this gateway."`
 	Bytes     uint64 `json:"bytes" doc:"The number of bytes transferred under this rule on this gateway."`
 
 	// The other fields are set only for a rule with scope: cluster.
 	Scope     string `json:"scope,omitempty" doc:"Set to cluster if the rule is shared by the fleet. Omitted for local rules."`
 	FleetRate int64  `json:"fleet_rate,omitempty" doc:"The combined rate on all gateways, in bytes per second. Present only for shared rules."`
-	FlowRate  int64  `json:"flow_rate,omitempty" doc:"The current limit per flow, in bytes per second, which the rule's total can lower. Present only for shared rules."`
+	FlowRate  int64  `json:"flow_rate,omitempty" doc:"The current limit per flow, in bytes per second. It can be lowered to keep all flows within the rule's total rate. Present only for shared rules."`
 	Gateways  int    `json:"gateways,omitempty" doc:"The number of gateways that are transferring data. Present only for shared rules."`
 	Unshared  string `json:"unshared,omitempty" doc:"Why a shared rule is not being enforced across the fleet, and how to fix it."`
 }
@@ -46,7 +46,7 @@ func (s *Set) Views() []View {
 func (v *View) addFleet(shared *bandwidth.Rule) {
 	v.Scope = "cluster"
 	if shared == nil {
-		v.Unshared = "this gateway is not in a cluster: set cluster: {enabled: true}"
+		v.Unshared = "this gateway is not in a cluster; set cluster.enabled to true"
 		return
 	}
 	st := shared.Status()

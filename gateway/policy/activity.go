@@ -33,7 +33,7 @@ type Activity struct {
 	Window       string    `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
 	Burst        int64     `json:"burst" doc:"The burst size, in units."`
 	Remaining    Remainder `json:"remaining" doc:"The units remaining, or null if unknown."`
-	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 	Allowed      uint64    `json:"allowed" doc:"The number of requests allowed since the key's bucket was created."`
 	Refused      uint64    `json:"refused" doc:"The number of requests over the limit since the key's bucket was created."`
 	Rate1m       Rates     `json:"rate_1m" doc:"The request rates over the last minute."`

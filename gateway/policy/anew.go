@@ -126,7 +126,7 @@ func (s *Set) requestsOf(v *variant) string {
 
 func (p *policy) howToKeep() string {
 	if p.Counts() {
-		return "; set shared_count: true to use one count per key across all overrides, or name the override to keep its counts when you edit it"
+		return "; set shared_count to true to use one count per key across all overrides, or name the override to keep its counts when you edit it"
 	}
 	return "; name the override to keep its buckets when you edit it"
 }

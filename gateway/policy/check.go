@@ -272,7 +272,7 @@ func (b *Bill) fields(ds []limiter.Decision) map[string]string {
 func (s *Set) CheckNames(names []string) error {
 	for _, name := range names {
 		if s.byName[name] == nil {
-			return fmt.Errorf("there is no policy %.130q: GET /api/v1/policies lists them", name)
+			return fmt.Errorf("there is no policy %.130q; use GET /api/v1/policies to list the policies", name)
 		}
 	}
 	return nil

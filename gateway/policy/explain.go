@@ -33,8 +33,8 @@ type Explained struct {
 	Allowed      bool   `json:"allowed" doc:"Whether the request is within the policy's limit."`
 	Remaining    int64  `json:"remaining" doc:"The units remaining. -1 means unlimited."`
 	WaitMS       int64  `json:"wait_ms,omitempty" doc:"How long the request would be queued, in milliseconds."`
-	RetryAfterMS int64  `json:"retry_after_ms,omitempty" doc:"Milliseconds until a retry can succeed. -1 means when other requests finish, and -2 means never."`
-	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	RetryAfterMS int64  `json:"retry_after_ms,omitempty" doc:"Milliseconds until a retry can succeed. -1 means retry after in-flight requests finish, and -2 means a retry will never succeed."`
+	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 }
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.

@@ -37,7 +37,7 @@ type PolicyUsage struct {
 	Window       string      `json:"window,omitempty" doc:"The period that the limit applies to, if the policy has one."`
 	Burst        int64       `json:"burst" doc:"The burst size, in units. -1 means unlimited."`
 	Remaining    int64       `json:"remaining" doc:"The units remaining. -1 means unlimited."`
-	ResetAfterMS int64       `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
+	ResetAfterMS int64       `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 	Allowed      uint32      `json:"allowed" doc:"The number of requests allowed since the key's bucket was created."`
 	Refused      uint32      `json:"refused" doc:"The number of requests over the limit since the key's bucket was created."`
 	Rate1s       *Rates      `json:"rate_1s" doc:"The request rates over the last second. Null until the key has been tracked for a second."`
@@ -76,7 +76,7 @@ type PolicySummary struct {
 	Keys     int64   `json:"keys" doc:"The number of buckets in memory, including idle ones."`
 	Allowed  uint64  `json:"allowed" doc:"The number of requests that this gateway allowed."`
 	Refused  uint64  `json:"refused" doc:"The number of requests that were over the limit on this gateway."`
-	Overflow uint64  `json:"overflow" doc:"The number of requests charged to an overflow bucket because there was no memory for their key."`
+	Overflow uint64  `json:"overflow" doc:"The number of requests charged to a shared overflow bucket because there was no memory for their key."`
 	Factor   float64 `json:"factor,omitempty" doc:"The current multiplier for the limit. Present only for adaptive policies."`
 	Rate1m   *Rates  `json:"rate_1m,omitempty" doc:"The request rates over the last minute."` // set by the caller
 

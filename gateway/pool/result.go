@@ -73,7 +73,7 @@ func (r *Result) Verdict() verdict.Verdict {
 // queueVerdicts refuse a request that got no seat.
 var queueVerdicts = [shaping.Refusals]verdict.Verdict{
 	shaping.QueueFull:    {Reason: verdict.QueueFull, Detail: "the pool is at capacity and its queue is full"},
-	shaping.Displaced:    {Reason: verdict.QueueFull, Detail: "the pool's queue is full, and this request was dropped for a higher-ranked one"},
+	shaping.Displaced:    {Reason: verdict.QueueFull, Detail: "the pool's queue is full, and this request was dropped to make room for a higher-ranked request"},
 	shaping.TooLate:      {Reason: verdict.QueueTimeout, Detail: "the pool's queue is too long for the request to be served in time"},
 	shaping.QueueTimeout: {Reason: verdict.QueueTimeout, Detail: "the request timed out in the pool's queue"},
 	shaping.Gone:         verdict.Gone,

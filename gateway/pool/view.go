@@ -27,7 +27,7 @@ type View struct {
 	Healthy    int            `json:"healthy" doc:"The number of healthy endpoints."`
 	Panic      bool           `json:"panic" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
 	Seats      int            `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
-	InUse      int            `json:"seats_in_use" doc:"The number of permits in use."`
+	InUse      int            `json:"seats_in_use" doc:"The number of concurrency permits in use."`
 	Waiting    int            `json:"waiting" doc:"The number of queued requests."`
 	Tunnels    int            `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
 	MaxTunnels int            `json:"max_tunnels" doc:"The maximum number of open tunnels."`
@@ -62,7 +62,7 @@ type EndpointView struct {
 	State    string  `json:"state" doc:"The endpoint's state: healthy, unhealthy, ejected, draining or resting."`
 	Since    string  `json:"since" doc:"When the endpoint entered its current state, in RFC 3339 format."`
 	Breaker  string  `json:"breaker" doc:"The state of the circuit breaker: closed, open or half_open."`
-	Resting  float64 `json:"resting_s,omitempty" doc:"Currently never set. Use retry_at to see when a resting endpoint receives requests again."`
+	Resting  float64 `json:"resting_s,omitempty" doc:"Currently never set. Use retry_at to see when an endpoint that requested a pause will receive requests again."`
 	InFlight int64   `json:"in_flight" doc:"The number of requests in flight, excluding tunnels."`
 	Tunnels  int64   `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
 	Idle     int     `json:"idle_connections" doc:"The number of idle connections to the endpoint."`
@@ -87,21 +87,21 @@ type QueueView struct {
 	Algorithm string                       `json:"algorithm" doc:"The algorithm that adjusts the concurrency limit, or fixed."`
 	Limit     int                          `json:"limit" doc:"The current concurrency limit. 0 means unlimited."`
 	HardLimit int                          `json:"hard_limit" doc:"The configured maximum for the concurrency limit. 0 means unlimited."`
-	InFlight  int                          `json:"in_flight" doc:"The number of permits in use."`
+	InFlight  int                          `json:"in_flight" doc:"The number of concurrency permits in use."`
 	Waiting   int                          `json:"waiting" doc:"The number of queued requests."`
 	Depth     map[string]int               `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
 	MaxLength int                          `json:"max_length" doc:"The maximum number of queued requests."`
 	Flows     int                          `json:"flows" doc:"The number of tenants with queued requests, counted once per priority."`
 	DelayMS   float64                      `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
-	Waited    uint64                       `json:"waited" doc:"The total number of requests that got a permit after waiting."`
+	Waited    uint64                       `json:"waited" doc:"The total number of requests that were admitted after waiting in the queue."`
 	Refused   map[string]map[string]uint64 `json:"refused,omitempty" doc:"The number of requests that the queue has rejected, by reason and then by priority."`
 	Load      float64                      `json:"load" doc:"The pool's load, where 1 means full capacity."`
-	Shed      map[string]load.ShedView     `json:"shed,omitempty" doc:"Load shedding for tenants that exceed their share, by priority."`
+	Shed      map[string]load.ShedView     `json:"shed,omitempty" doc:"Load shedding statistics for tenants that exceed their share, by priority."`
 	Forecast  predict.View                 `json:"forecast,omitzero" doc:"The prediction for an adaptive limit. Omitted if prediction is off."`
 	Scope     string                       `json:"scope" doc:"The scope of the concurrency limit: cluster if gateways share permits, otherwise local."`
-	Share     string                       `json:"share" doc:"What the queue divides fairly among tenants: requests or time."`
-	Fleet     *FleetView                   `json:"fleet,omitempty" doc:"The permits and queue shared by the fleet. Present only if the scope is cluster."`
-	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Tracked only if the scope is cluster or the queue shares time."`
+	Share     string                       `json:"share" doc:"How the queue measures each tenant's fair share: requests (by request count) or time (by processing time)."`
+	Fleet     *FleetView                   `json:"fleet,omitempty" doc:"The state of the concurrency limit and queue shared by the fleet. Present only if the scope is cluster."`
+	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Tracked only if the scope is cluster or fair shares are measured by time."`
 
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
 }
@@ -200,7 +200,7 @@ type Explained struct {
 	Share      float64             `json:"share" doc:"The fraction of the route's requests that go to this pool, from 0 to 1."` // set by the caller
 	Healthy    int                 `json:"healthy" doc:"The number of healthy endpoints."`
 	Panic      bool                `json:"panic,omitempty" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
-	InUse      int                 `json:"seats_in_use" doc:"The number of permits in use."`
+	InUse      int                 `json:"seats_in_use" doc:"The number of concurrency permits in use."`
 	Seats      int                 `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
 	Waiting    int                 `json:"waiting" doc:"The number of queued requests."`
 	Tunnels    int                 `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
@@ -223,12 +223,12 @@ type ExplainedEndpoint struct {
 type ExplainedQueue struct {
 	Priority string  `json:"priority" doc:"The request's priority."`
 	Shed     float64 `json:"shed_probability,omitempty" doc:"The probability that the request would be shed, from 0 to 1."`
-	AtOnce   bool    `json:"at_once" doc:"Whether the request would get a permit immediately."`
+	AtOnce   bool    `json:"at_once" doc:"Whether the request would be admitted without queuing."`
 	Before   int     `json:"before,omitempty" doc:"The number of queued requests that would be served first."`
 	WaitMS   float64 `json:"expected_wait_ms,omitempty" doc:"The expected time in the queue, in milliseconds. -1 means unknown."`
 	Refused  string  `json:"refused,omitempty" doc:"The reason that the queue would reject the request, if any."`
 
-	Fleet *FleetView     `json:"fleet,omitempty" doc:"The permits and queue shared by the fleet. Present only if the scope is cluster."`
+	Fleet *FleetView     `json:"fleet,omitempty" doc:"The state of the concurrency limit and queue shared by the fleet. Present only if the scope is cluster."`
 	Work  *ExplainedWork `json:"work,omitempty" doc:"How tenants share the pool. Present only if the pool tracks tenants."`
 }
 

@@ -14,22 +14,22 @@ const shownTenants = 8
 
 // FleetView is the permits and the queue that the gateways of a cluster share for one pool.
 type FleetView struct {
-	Coordinator string         `json:"coordinator" doc:"The gateway that distributes the permits."`
-	Gateways    int            `json:"gateways" doc:"The number of gateways that share the permits."`
+	Coordinator string         `json:"coordinator" doc:"The gateway that coordinates the fleet's concurrency limit."`
+	Gateways    int            `json:"gateways" doc:"The number of gateways that share the concurrency limit."`
 	Limit       int            `json:"limit" doc:"The concurrency limit for the whole fleet."`
-	InFlight    int            `json:"in_flight" doc:"The number of permits in use across the fleet."`
+	InFlight    int            `json:"in_flight" doc:"The number of concurrency permits in use across the fleet."`
 	Waiting     int            `json:"waiting" doc:"The number of queued requests across the fleet."`
 	Depth       map[string]int `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`
 	DelayMS     float64        `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
-	Problems    []string       `json:"problems,omitempty" doc:"Why some gateways are not sharing permits, and how to fix it."`
+	Problems    []string       `json:"problems,omitempty" doc:"Why some gateways are not sharing the concurrency limit, and how to fix it."`
 	Upgrading   []string       `json:"-"` // those of Problems that are about an older version
 }
 
 // TenantView is the recent work of one value of queue.by.
 type TenantView struct {
 	Name    string  `json:"name" doc:"The tenant's value for queue.by, hashed if it is secret. Empty for requests without a value."`
-	Share   float64 `json:"share" doc:"The tenant's fraction of the pool's recent permit usage, from 0 to 1."`
-	Permits float64 `json:"permits" doc:"The average number of permits that the tenant recently used."`
+	Share   float64 `json:"share" doc:"The tenant's share of the pool's recent concurrency, from 0 to 1."`
+	Permits float64 `json:"permits" doc:"The tenant's recent average number of concurrent requests."`
 	Flow    uint64  `json:"-"` // the same at all gateways, which the hash of a secret value may not be
 }
 

@@ -128,7 +128,7 @@ func (k *Keeper) Restore(ctx context.Context, formers []Former, memory int64) (u
 	l := &loading{done: make(chan error, 1), read: func() error { return w.restore(formers) }}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("read saved counts: %w", err)
+		return func() {}, fmt.Errorf("reading saved counts: %w", err)
 	}
 	return undo, nil
 }
@@ -274,7 +274,7 @@ func (w *writer) expireCounts(now mono.Time) {
 	}
 	c.expiredAt = now
 	if err := w.disk(func() error { return c.store.ExpireCounts(w.epoch, w.epoch+int64(now)) }); err != nil {
-		w.log.Warn("cannot delete old periods from disk", "error", err)
+		w.log.Warn("cannot delete old quota periods from disk", "error", err)
 	}
 }
 

@@ -122,7 +122,7 @@ func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo 
 	}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("read saved counts: %w", err)
+		return func() {}, fmt.Errorf("reading saved counts: %w", err)
 	}
 	return undo, nil
 }

@@ -95,7 +95,7 @@ func (d *Document) Concerns(h *http1.Head, length int64) (bool, verdict.Verdict)
 	case !isJSON(joined(h, "content-type")):
 		return false, verdict.Verdict{}
 	case encoded(h):
-		return false, unchangeable("the response has a Content-Encoding, although the gateway requested identity")
+		return false, unchangeable("the response has a Content-Encoding, although the gateway requested an uncompressed response")
 	case length > d.Limit:
 		return false, d.tooLong()
 	}

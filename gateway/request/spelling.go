@@ -28,7 +28,7 @@ const (
 	faultTwice     = "appears more than once with different values"
 	faultBroken    = "is malformed, so servers may interpret it differently"
 	faultSemicolon = "is next to an unescaped semicolon"
-	faultHidden    = "has an ambiguous spelling that only some servers recognize"
+	faultHidden    = "is written in an ambiguous form that only some servers recognize"
 )
 
 // readings are the values that servers may read for one name.

@@ -44,7 +44,7 @@ func TestAmbiguousParam(t *testing.T) {
 	f("k&k=2", "k appears more than once with different values")
 	f("x=1&l=1&%6C=2", "l appears more than once with different values")
 	f("k=1;", "k is next to an unescaped semicolon")
-	f("a=1;k=2", "k has an ambiguous spelling that only some servers recognize")
+	f("a=1;k=2", "k is written in an ambiguous form that only some servers recognize")
 	f("k=1;b=2", "k is next to an unescaped semicolon")
 	f("k=%zz", "k is malformed, so servers may interpret it differently")
 	f("k=%4", "k is malformed, so servers may interpret it differently")
@@ -55,7 +55,7 @@ func TestAmbiguousParam(t *testing.T) {
 	f("k=1&a=1;k=1", "")
 	for _, q := range []string{"k[]=1", "k%5B0%5D=1", "+k=1", "k%00x=1", "%6b[a=1", "[k=1", "[k]=1", "%5Bk%5d=1", "k]=1", "]k=1", "[][[k]][x]=1",
 		"+[+k=1", "[k]x=1"} {
-		f(q, "k has an ambiguous spelling that only some servers recognize")
+		f(q, "k is written in an ambiguous form that only some servers recognize")
 		f("k=1&"+q, "")
 		f(q+"&k=2", "k appears more than once with different values")
 	}

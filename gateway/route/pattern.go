@@ -91,7 +91,7 @@ func checkNormal(s string) error {
 		return fmt.Errorf("path %q can never match: percent-encode characters that a URI cannot contain, as in %q", s, encode(s))
 	case bytes.Contains(norm, []byte(EncodedSlash)):
 		return fmt.Errorf("path %q contains an encoded slash: use %q, "+
-			"which matches it on a route with encoded_slash: true", s, DecodeSlashes(string(norm)))
+			"which matches an encoded slash if the route enables encoded_slash", s, DecodeSlashes(string(norm)))
 	case err != nil:
 		return fmt.Errorf("path %q can never match, because requests for it are rejected: %w", s, err)
 	case !bytes.Equal(norm, []byte(s)):

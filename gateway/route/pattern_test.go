@@ -35,7 +35,7 @@ func TestParsePath(t *testing.T) {
 	f("/%c3%a9", `use "/%C3%A9"`)
 	f("/café au lait", `as in "/caf%C3%A9%20au%20lait"`)
 	f("/a?b=c", `as in "/a%3Fb=c"`)
-	f("/a%2Fb", "which matches it on a route with encoded_slash: true")
+	f("/a%2Fb", "which matches an encoded slash if the route enables encoded_slash")
 	f("/../a", "requests for it are rejected: path traverses above the root")
 }
 

@@ -125,7 +125,7 @@ func compileField(m FieldMatch) (f field, part string, err error) {
 	case m.Regex != "" && m.Exact:
 		return f, "regex", errors.New("value and regex cannot both be set: remove one")
 	case m.Value != "" && !m.Exact:
-		return f, "value", errors.New("Value is set without Exact: set Exact")
+		return f, "value", errors.New("the Value field requires Exact to be true")
 	case m.Regex != "":
 		if f.re, err = regexp.Compile(m.Regex); err != nil {
 			return f, "regex", fmt.Errorf("%q is not a valid regular expression (RE2): %w", m.Regex, err)

@@ -28,7 +28,7 @@ func (t *toggle) state(route, caller string) State {
 	case t.Share == 0:
 		return State{false, "the rollout is at 0%"}
 	case caller == "":
-		return State{false, fmt.Sprintf("the %v rollout needs a value for %s", t.Share, t.By)}
+		return State{false, fmt.Sprintf("the %v rollout requires a value for %s", t.Share, t.By)}
 	case t.includes(caller):
 		return State{true, fmt.Sprintf("this %s is in the %v rollout", t.By, t.Share)}
 	}

@@ -67,7 +67,7 @@ const (
 )
 
 // ErrNoTunnel is wrapped by the errors of GetForTunnel.
-var ErrNoTunnel = errors.New("the endpoint does not support WebSockets over HTTP/2 (RFC 8441): use a pool with protocol: http1")
+var ErrNoTunnel = errors.New("the endpoint does not support WebSockets over HTTP/2 (RFC 8441); use a pool whose protocol is http1")
 
 var errNoStreams = errors.New("the endpoint does not allow any HTTP/2 streams")
 
@@ -221,12 +221,12 @@ func (e *Endpoint) addLink(d *Dial, nc net.Conn, until time.Time) (*Conn, error)
 	go func() {
 		if why, by := l.Serve(); why != h2.NoFlood {
 			if suppressed, ok := e.o.Floods.Allow(mono.Now()); ok {
-				e.o.Log.Warn("closed an HTTP/2 connection because of a flood", "pool", e.o.Pool, "endpoint", e.o.Address, "frame", by.String(), "suppressed", suppressed)
+				e.o.Log.Warn("closed an HTTP/2 connection because the endpoint sent a flood of frames", "pool", e.o.Pool, "endpoint", e.o.Address, "frame", by.String(), "suppressed", suppressed)
 			}
 		}
 	}()
 	if err := l.Ready(until); err != nil {
-		return nil, fmt.Errorf("wait for HTTP/2 settings: %w", err)
+		return nil, fmt.Errorf("waiting for HTTP/2 settings: %w", err)
 	}
 	if !l.Reserve() {
 		l.Retire()

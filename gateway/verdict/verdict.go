@@ -116,7 +116,7 @@ func (v Verdict) GRPCStatus() grpc.Code {
 // EndedBy says, for the log, who ended a request that did not arrive whole.
 func (v Verdict) EndedBy() string {
 	if v.Reason == ClientGone {
-		return "client: closed before the end of the request"
+		return "client: disconnected before the request was complete"
 	}
 	return "gateway: " + v.Detail
 }

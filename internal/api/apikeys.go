@@ -195,7 +195,7 @@ type KeyTableDifference struct {
 	Field    string `json:"field" doc:"The field that differs: state, expires, scopes, name or plan."`
 	Stored   string `json:"stored" doc:"The value that was stored before the import."`
 	Table    string `json:"table" doc:"The value in the CSV file."`
-	Needs    string `json:"needs,omitempty" doc:"The parameter that applies this difference: update, extend or revoke_missing. Omitted if an import can't apply it."`
+	Needs    string `json:"needs,omitempty" doc:"The query parameter needed to apply this difference: update, extend or revoke_missing. Omitted if an import can't apply it."`
 	Applied  bool   `json:"applied" doc:"Whether the import applies this difference."`
 }
 

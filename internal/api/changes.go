@@ -35,7 +35,7 @@ var (
 	RestoreChange = endpoint[Undo, *overlay.Result](Spec{
 		Pattern: "POST /api/v1/changes/{id}/restore",
 		Role:    Admin,
-		Summary: "Restore the state as it was immediately after a change",
+		Summary: "Roll back to the state immediately after a given change",
 		Audit:   "restore",
 		Headers: revisionHeaders,
 	})
@@ -103,7 +103,7 @@ func (x *Changes) parseBody(body []byte) error {
 
 func (x *Changes) validate(c *Call) error {
 	if x.Body.Prune && x.Body.Policies == nil {
-		return BadRequest(`"prune" requires a "policies" list with the policies to keep. To delete all stored policies, send "policies": [].`)
+		return BadRequest(`"prune" requires a "policies" list of the policies to keep. To delete all stored policies, send "policies": [].`)
 	}
 	return c.Write.setNote(cmp.Or(x.Body.Note, c.Write.Note))
 }

@@ -46,7 +46,7 @@ type CheckRequest struct {
 	Metadata map[string]string `json:"metadata,omitempty" doc:"Dimension values, by name. Use the name endpoint for the request's path."`
 	Headers  map[string]string `json:"headers,omitempty" doc:"Up to 100 request headers, which are interpreted as they would be for a proxied request."`
 	Body     string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
-	Policies []string          `json:"policies,omitempty" doc:"The names of up to 64 policies to charge, along with their ancestors. Defaults to all policies that apply."`
+	Policies []string          `json:"policies,omitempty" doc:"The names of up to 64 policies to charge, along with their parent policies at every level. Defaults to all policies that apply."`
 
 	// One of these names a customer, whose plan then applies.
 	Customer string `json:"customer,omitempty" doc:"The customer whose plan applies. Can't be combined with api_key."`
@@ -66,10 +66,10 @@ type CheckResult struct {
 	Key          string          `json:"key" doc:"The key that was sent in the check."`
 	Limit        int64           `json:"limit" doc:"The limit of the most restrictive policy, in units. -1 means unlimited."`
 	Remaining    int64           `json:"remaining" doc:"The units remaining under the most restrictive policy. -1 means unlimited."`
-	ResetAfterMS int64           `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means when other requests finish, and -2 means never."`
-	RetryAfterMS int64           `json:"retry_after_ms" doc:"Milliseconds until a retry can succeed. 0 means allowed, -1 means when other requests finish, and -2 means never."`
+	ResetAfterMS int64           `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
+	RetryAfterMS int64           `json:"retry_after_ms" doc:"Milliseconds until a retry can succeed. 0 means the request was allowed, -1 means retry after in-flight requests finish, and -2 means a retry will never succeed."`
 	WaitMS       int64           `json:"wait_ms,omitempty" doc:"How long to wait before proceeding, in milliseconds. Set by policies whose action is queue."`
-	Reason       string          `json:"reason" doc:"Why the request was rejected. For an allowed request, it is empty unless no policy applies."`
+	Reason       string          `json:"reason" doc:"Why the request was rejected. For an allowed request, this is either empty or a note that no policy applies."`
 	Decisions    []CheckDecision `json:"decisions" doc:"The decision of each policy that applies."`
 	Unknown      []string        `json:"unknown,omitempty" doc:"The metadata names that were ignored because they don't match a dimension."`
 

@@ -88,7 +88,7 @@ func (e Endpoint[Request, Response]) Send(ctx context.Context, c *Client, reques
 	reply.Header = response.Header
 	reply.Body, err = textfile.ReadAll(response.Body, limit)
 	if err != nil {
-		return reply, fmt.Errorf("read the response from %s: %w", c.URL(), err)
+		return reply, fmt.Errorf("reading the response from %s: %w", c.URL(), err)
 	}
 	if err := c.checkOrigin(ctx, response, reply.Body); err != nil {
 		return Reply[Response]{Status: reply.Status}, err

@@ -42,7 +42,7 @@ var (
 	AcceptStore = endpoint[None, StoreReplaced](Spec{
 		Pattern: "POST /api/v1/control/accept",
 		Role:    Admin,
-		Summary: "Accept a rewound control store on all gateways",
+		Summary: "Make all gateways accept a control store that has lost changes",
 		Audit:   "accept the control store",
 	})
 )
@@ -59,7 +59,7 @@ func BackupRoute(backup func(context.Context) (b *control.Backup, confirmed bool
 		}
 		c.SetRevision(b.Revision)
 		if !confirmed {
-			c.Header().Set(WarningHeader, "the control store is unavailable or was rewound, so this backup is the gateway's copy and may be missing recent changes")
+			c.Header().Set(WarningHeader, "the control store is unavailable or has lost changes, so this backup is the gateway's copy and may be missing recent changes")
 		}
 		return b, nil
 	})
@@ -113,7 +113,7 @@ const (
 // ControlView is the response to GET /api/v1/control.
 type ControlView struct {
 	Backend string    `json:"backend" doc:"The control store's backend: file, raft, etcd or postgres."`
-	Health  string    `json:"health" doc:"The control store's state: ok, away (unavailable), refusing (read-only) or rewound."`
+	Health  string    `json:"health" doc:"The control store's state: ok, away (unavailable), refusing (read-only) or rewound (has lost changes)."`
 	Since   time.Time `json:"since" doc:"When the control store entered its current state."`
 	Durable bool      `json:"durable" doc:"Whether stored changes survive a restart."`
 	Members []string  `json:"members,omitempty" doc:"The Raft members. Present only for the raft backend."`
@@ -133,9 +133,9 @@ type ControlGateway struct {
 	Self     bool   `json:"self,omitempty" doc:"Whether this is the gateway that served the request."`
 	Store    string `json:"store,omitempty" doc:"An identifier that is the same on gateways that share a control store."`
 	Separate bool   `json:"separate,omitempty" doc:"Whether the gateway uses a different control store than the gateway that served the request."`
-	Health   string `json:"health" doc:"The state of the gateway's control store: ok, away (unavailable), refusing (read-only), rewound, or unreachable if the gateway did not respond."`
+	Health   string `json:"health" doc:"The state of the gateway's control store: ok, away (unavailable), refusing (read-only), rewound (has lost changes), or unreachable if the gateway did not respond."`
 	Error    string `json:"error,omitempty" doc:"The gateway's current control store error, if any."`
-	Rules    int    `json:"rules,omitempty" doc:"The version of the rules for stored entries. It increases when a release interprets entries more strictly."`
+	Rules    int    `json:"rules,omitempty" doc:"The version of the logic that the gateway uses to interpret stored entries. It increases when a release becomes stricter."`
 	control.Position
 	Applied     uint64           `json:"applied" doc:"The latest revision that the gateway has applied."`
 	FileError   string           `json:"file_error,omitempty" doc:"Why the gateway can't write control.db."`

@@ -25,14 +25,14 @@ var (
 	ResendSetAside = endpoint[SetAsideChoice, Resent](Spec{
 		Pattern: "POST /api/v1/events/set-aside/resend",
 		Role:    Admin,
-		Summary: "Resend set-aside events and wait up to 20 seconds for the outcome",
+		Summary: "Resend events that a sink rejected, and wait up to 20 seconds for the outcome",
 		Audit:   "resend events",
 	})
 
 	DiscardSetAside = endpoint[SetAsideChoice, Discarded](Spec{
 		Pattern: "DELETE /api/v1/events/set-aside",
 		Role:    Admin,
-		Summary: "Permanently delete set-aside events",
+		Summary: "Permanently delete events that were set aside after a sink rejected them",
 		Audit:   "discard events",
 	})
 

@@ -75,7 +75,7 @@ type UsageArchive struct {
 // ImportedUsage is the outcome of an import.
 type ImportedUsage struct {
 	Gateway string       `json:"gateway" doc:"The gateway that last used the data directory. Empty if unknown."`
-	Records uint64       `json:"records" doc:"The number of usage records that were new to the fleet."`
-	Closed  []string     `json:"closed,omitempty" doc:"The closed months whose invoices were new to the fleet."`
+	Records uint64       `json:"records" doc:"The number of usage records that were imported, excluding duplicates."`
+	Closed  []string     `json:"closed,omitempty" doc:"The closed months whose invoices were imported, excluding months that the fleet already had."`
 	Gaps    []report.Gap `json:"gaps" doc:"The gaps that are still open after the import."`
 }

@@ -101,7 +101,7 @@ type ExplainRequest struct {
 	Listener string `json:"listener,omitempty" doc:"The listener that receives the request. Defaults to the listener on the URL's port, or else the first listener."`
 
 	// One of these, if set, stands in for the request's proof.
-	Customer string `json:"customer,omitempty" doc:"The customer to treat the request as coming from, in place of a credential."`
+	Customer string `json:"customer,omitempty" doc:"Treat the request as coming from this customer, without requiring a credential."`
 	APIKey   string `json:"api_key,omitempty" doc:"An API key to use as the request's credential."`
 }
 

@@ -13,7 +13,7 @@ import (
 var CloseMonth = endpoint[CloseRequest, *invoice.Statement](Spec{
 	Pattern: "POST /api/v1/invoice/close",
 	Role:    Admin,
-	Summary: "Close a month and finalize its invoices, or return them if it is already closed",
+	Summary: "Close a month and finalize its invoices, or return the invoices if the month is already closed",
 	Audit:   "close month",
 	Slow:    true,
 })

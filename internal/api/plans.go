@@ -22,5 +22,5 @@ type Plan struct {
 	Prices       []config.Price   `json:"prices,omitempty" doc:"The plan's usage prices, without their conditions and overrides."`
 	Limits       map[string]int64 `json:"limits,omitempty" doc:"The plan's limits in units, by policy. -1 means unlimited."`
 	Routes       []string         `json:"routes,omitempty" doc:"The routes that the plan allows. Omitted if it allows all routes."`
-	SpecialTerms bool             `json:"special_terms,omitempty" doc:"Whether a different fee or price applies to some customers or dates."`
+	SpecialTerms bool             `json:"special_terms,omitempty" doc:"Whether the plan's fee or prices are overridden for some customers or dates."`
 }

@@ -45,8 +45,8 @@ type PolicyKeys struct {
 
 // Excess is how far a shared policy admits more than its limit, in units.
 type Excess struct {
-	Bound float64 `json:"bound" doc:"The most that the fleet can exceed the limit by while all gateways are connected, in units."`
-	Seen  float64 `json:"seen" doc:"The largest excess that this gateway has observed, in units."`
+	Bound float64 `json:"bound" doc:"The maximum number of units by which the fleet can exceed the limit while all gateways are connected."`
+	Seen  float64 `json:"seen" doc:"The largest number of units over the limit that this gateway has observed."`
 }
 
 func (p Policy) configKeys() any { return p.Keys }

@@ -24,7 +24,7 @@ type TopInvoicesQuery struct {
 type TopInvoices struct {
 	Month    string            `json:"month" doc:"The billing month, such as 2026-12."`
 	Ended    bool              `json:"ended" doc:"Whether the month is over."`
-	Closing  *invoice.Closing  `json:"closing,omitempty" doc:"Details of how the month was closed, without the prices. Omitted while the invoices are drafts."`
+	Closing  *invoice.Closing  `json:"closing,omitempty" doc:"When and by whom the month was closed. Prices are not included. Omitted while the invoices are drafts."`
 	Totals   map[string]string `json:"totals" doc:"The sum of all invoices in each currency, as decimal strings."`
 	Count    int               `json:"count" doc:"The total number of invoices for the month."`
 	Matches  int               `json:"matches" doc:"The number of invoices that match the search."`

@@ -59,7 +59,7 @@ const maxUnreached = 50
 // usageParameters documents the parameters that [report.Schema.Parse] reads.
 type usageParameters struct {
 	Month    string `query:"month" doc:"The month to report, such as 2026-12, or last for the previous month. Defaults to the current month. Can't be combined with from or to."`
-	From     string `query:"from" doc:"The start of the period (inclusive): a date or time in usage.timezone, rounded down to the hour. Defaults to the start of the period's last month."`
+	From     string `query:"from" doc:"The start of the period (inclusive): a date or time in usage.timezone, rounded down to the hour. Defaults to the start of the month in which the period ends."`
 	To       string `query:"to" doc:"The end of the period (exclusive): a date or time in usage.timezone, rounded up to the hour. Defaults to the end of the current month."`
 	By       string `query:"by" doc:"A comma-separated list of columns to group by: dimensions in usage.by, route, policy, and either hour or day. Use total for a single row. Defaults to usage.by."`
 	Route    string `query:"route" doc:"Report only the usage of this route."`

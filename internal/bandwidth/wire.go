@@ -28,8 +28,8 @@ const (
 )
 
 var (
-	errVersion   = errors.New("bandwidth frame has an unknown version")
-	errMalformed = errors.New("malformed bandwidth frame")
+	errVersion   = errors.New("a bandwidth message from another gateway has an unknown version")
+	errMalformed = errors.New("malformed bandwidth message from another gateway")
 )
 
 type frame struct {

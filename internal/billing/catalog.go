@@ -156,7 +156,7 @@ func (c *catalog) read(ctx context.Context, e entry, first any, visit func(invoi
 		return err
 	}
 	if err := decode(ctx, content, first, visit); err != nil {
-		return fmt.Errorf("read invoices/%s: %w", e.name, err)
+		return fmt.Errorf("reading invoices/%s: %w", e.name, err)
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (c *catalog) flaws() (found []flaw) {
 				months: []string{e.month},
 				hole:   true,
 				detail: fmt.Sprintf("the invoices numbered %d to %d, closed before %s, are missing", next, e.first-1, e.month),
-				fix:    "restore them with weir usage import, from a backup of any data_dir",
+				fix:    "restore the invoices with weir usage import, from a backup of any data_dir",
 			})
 		}
 		next = max(next, e.first+e.count)
@@ -262,7 +262,7 @@ func (b *Biller) copy(ctx context.Context, c *catalog, e entry) error {
 		err = errors.Join(err, b.Database.PutDocument(ctx, e.name, content))
 	}
 	if err != nil {
-		return fmt.Errorf("save a copy of %s: %w", e.name, err)
+		return fmt.Errorf("saving a copy of %s: %w", e.name, err)
 	}
 	return nil
 }
@@ -287,7 +287,7 @@ func (b *Biller) Import(ctx context.Context, dataDir string) (months []string, e
 			_, err = b.keep(ctx, name, content)
 		}
 		if err != nil {
-			return months, fmt.Errorf("import invoices/%s: %w", name, err)
+			return months, fmt.Errorf("importing invoices/%s: %w", name, err)
 		}
 		if !known && e.month != "" {
 			months = append(months, e.month)

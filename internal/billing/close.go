@@ -122,7 +122,7 @@ func (b *Biller) mayClose(c *catalog, q usage.Query, o Order) error {
 	case b.Database == nil && b.dir.path == "":
 		return Refusal("this gateway can't store invoices: set node.data_dir or usage.postgres")
 	case len(b.Config().AllPrices()) == 0:
-		return Refusal("this gateway has no prices, so the month would be closed without invoices: add them under prices:, or give a plan a fee")
+		return Refusal("this gateway has no prices, so the month would be closed without invoices: add them under prices, or give a plan a fee")
 	case now.Before(q.To) && !o.Early:
 		return Refusal(fmt.Sprintf("%s is not over until %s: wait, or pass --early to bill the remaining usage on the next invoice",
 			month, q.To.Format(time.RFC3339)))
@@ -133,7 +133,7 @@ func (b *Biller) mayClose(c *catalog, q usage.Query, o Order) error {
 }
 
 func refuseIncomplete(month string, gaps []report.Gap) error {
-	lines := []string{month + " is incomplete, so amounts may be wrong: fix this, or pass --allow-incomplete"}
+	lines := []string{month + " is incomplete, so amounts may be wrong: fix the cause, or pass --allow-incomplete"}
 	for _, g := range gaps[:min(len(gaps), maxReasons)] {
 		lines = append(lines, fmt.Sprintf("incomplete: %s (%s): %s", g.Gateway, g.Kind, g.Detail))
 		if g.Fix != "" {
@@ -159,18 +159,18 @@ func (b *Biller) commit(ctx context.Context, c *catalog, name string, content []
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case len(now.failures) > 0 && !lenient:
-		return fmt.Errorf("look for closed months: %w", now.failures[0])
+		return fmt.Errorf("looking for closed months: %w", now.failures[0])
 	case !slices.Equal(now.closingNames(), c.closingNames()), time.Since(began) > leaseTime/2:
 		return errOvertaken
 	case b.Database == nil:
 		if err := b.dir.PutDocument(ctx, name, content); err != nil {
-			return fmt.Errorf("store the invoices: %w", err)
+			return fmt.Errorf("storing the invoices: %w", err)
 		}
 		return nil
 	}
 	added, err := b.Database.AddDocument(ctx, name, content, closedPrefix, c.closingNames())
 	if err != nil {
-		return fmt.Errorf("store the invoices: %w; the month may or may not be closed, so close it again", err)
+		return fmt.Errorf("storing the invoices: %w; the month may or may not be closed, so close it again", err)
 	}
 	if !added {
 		return errOvertaken

@@ -204,7 +204,7 @@ func TestFailedWriteClosesNothing(t *testing.T) {
 		if err := os.Symlink(filepath.Join(good, "missing", "deeper"), a.dir.path); err != nil {
 			f.Fatal(err)
 		}
-		a.closes(january, "error: store the invoices")
+		a.closes(january, "error: storing the invoices")
 		a.dir.path = good
 		a.closes(january, "2000-01-000001 acme=1.00")
 	})

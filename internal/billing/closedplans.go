@@ -37,7 +37,7 @@ func (h *header) plansOf(ctx context.Context, month string) (plans billedPlans, 
 		return plans, nil
 	}
 	if err := decode(ctx, h.Plans[month], &plans, nil); err != nil {
-		return plans, fmt.Errorf("read the plans of %s: %w", month, err)
+		return plans, fmt.Errorf("reading the plans of %s: %w", month, err)
 	}
 	return plans, nil
 }

@@ -234,11 +234,11 @@ func (all *customers) findings(billed *subscription.List) (findings []finding) {
 			findings = append(findings, notice(kind, format, some(names)))
 		}
 	}
-	add(kindPlan, later, "no known version of the configuration file listed %s during this month, so no plan is billed to them: "+
-		"set since on any that were customers at the time")
+	add(kindPlan, later, "no known version of the configuration file listed %s during this month, so no plan is billed to them; "+
+		"if they were customers at the time, set their since dates")
 	add(kindPlan, left, "these customers were removed from the configuration file and are billed up to the day of removal: %s. "+
-		"To stop a fee earlier, list the customer with since, suspended: true and no plan")
-	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "dates edited after the month ended changed that month's plans for %s")
+		"To stop a fee earlier, list the customer with a since date, `suspended: true` and no plan")
+	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "plan dates were edited after the month ended, which changed that month's plans for %s")
 	add(kindRepriced, forgotten, "an earlier configuration file listed %s, but the month is billed without those entries: "+
 		"if they were correct, set since and former_plans on each customer")
 	if all.unread != nil {

@@ -52,7 +52,7 @@ type edit struct {
 func editOf(v *version, zone *time.Location) string {
 	switch {
 	case v.since.IsZero():
-		return "this gateway's configuration, which differs from the fleet's last edit,"
+		return "this gateway's configuration, which differs from the fleet's latest version,"
 	case v.skipped > 0:
 		return fmt.Sprintf("%d edits up to %s", v.skipped+1, v.since.In(zone).Format(time.RFC3339))
 	}
@@ -114,7 +114,7 @@ func (c *catalog) stalePrices(ctx context.Context, own *version, q usage.Query) 
 	}
 	return []finding{wrongSum(kindRepriced, "deploy the newer configuration file to this gateway, "+
 		"or restart the gateway if its current file is correct",
-		"this gateway's prices or customers differ from the fleet's last edit, made at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
+		"this gateway's prices or customers differ from the fleet's latest configuration, edited at %s", fleet.since.In(q.From.Location()).Format(time.RFC3339))}
 }
 
 // asOf returns prices without what they say about t and later.

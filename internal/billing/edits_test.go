@@ -48,7 +48,7 @@ func TestRenamedRoute(t *testing.T) {
 		a.edit(conf("find", ""))
 		f.use("", "acme", "find", 10)
 		a.shows("2000-01", "acme=1.00 !renamed ?repriced")
-		a.warns("set former_routes: [search]")
+		a.warns("set former_routes to [search]")
 		a.alerts("renamed")
 		a.closes(Order{Month: "2000-01", Early: true}, "error: the route search no longer exists")
 		a.shows("2000-02", "")
@@ -105,7 +105,7 @@ func TestRouteRenamedAtOneGateway(t *testing.T) {
 		b.edit(conf("v2"))
 		f.use("", "acme", "v2", 5)
 		a.warns("give all gateways the same configuration")
-		b.warns("former_routes: [v1]")
+		b.warns("former_routes to [v1]")
 	})
 }
 
@@ -122,7 +122,7 @@ func TestRenamedPolicy(t *testing.T) {
 		a.warns("there is no policy old")
 		a.edit(conf("new", "policy: new"))
 		a.shows("2000-01", "acme=0.00 !renamed ?units ?units ?repriced")
-		a.warns("former_policies: [old]")
+		a.warns("former_policies to [old]")
 		a.edit(conf("new", "policy: new, former_policies: [old]"))
 		a.shows("2000-01", "acme=100.00 ?units ?units")
 		a.warns("")

@@ -166,7 +166,7 @@ func TestGatewayWithOldCustomersClosesNoMonth(t *testing.T) {
 	withPlans(t, sellingConfig+"customers: [{name: acme, plan: free}]", func(f *fleet, a *gateway) {
 		time.Sleep(aMonth)
 		b := f.start("b", f.TempDir(), sellingConfig+"customers: [{name: acme, plan: flat, since: 2000-01-22}]")
-		a.closes(Order{Month: "2000-01"}, "error: differ from the fleet's last edit")
+		a.closes(Order{Month: "2000-01"}, "error: differ from the fleet's latest configuration")
 		b.closes(Order{Month: "2000-01"}, "2000-01-000001 acme=10.00 ?repriced")
 	})
 }

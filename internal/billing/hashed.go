@@ -46,7 +46,7 @@ func withHashes(prices []config.Price, s report.Schema) ([]config.Price, error) 
 			err = replace(&p.Overrides[j].When)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("hash the billing accounts for the price %s: %w", p.Name, err)
+			return nil, fmt.Errorf("hashing the billing accounts for the price %s: %w", p.Name, err)
 		}
 	}
 	return prices, nil

@@ -216,7 +216,7 @@ func (s *lateSearch) cannotPrice(ctx context.Context, month string, total usage.
 	case !known:
 		s.findings = append(s.findings, notice(kindLate, "late usage for %s can no longer be determined: %v", month, refusal))
 	case total.Requests > billed.Requests || total.Units > billed.Units:
-		fix := "bill it manually using weir usage --month " + month + ", and close this month with --allow-incomplete"
+		fix := "bill the late usage manually using weir usage --month " + month + ", and close this month with --allow-incomplete"
 		s.findings = append(s.findings, wrongSum(kindLate, fix, "%d requests and %d units arrived late for %s, and can't be priced: %v",
 			max(total.Requests-billed.Requests, 0), max(total.Units-billed.Units, 0), month, refusal))
 	case total != billed:

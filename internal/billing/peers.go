@@ -143,7 +143,7 @@ func (b *Biller) takeLeases(ctx context.Context, lenient bool) (release func(), 
 				break
 			}
 			if err != nil {
-				return release, fmt.Errorf("agree on invoice numbers with %s: %w", name, err)
+				return release, fmt.Errorf("coordinating invoice numbers with %s: %w", name, err)
 			}
 			if !backoff.Sleep(ctx, leaseRetry) {
 				return release, ctx.Err()

@@ -239,7 +239,7 @@ func TestGatewayWithOldPricesClosesNoMonth(t *testing.T) {
 		raised := strings.Replace(plansConfig, "amount: 31,", "amount: 62,", 1)
 		f.start("b", f.TempDir(), raised).edit(raised)
 		time.Sleep(aMonth)
-		g.closes(Order{Month: "2000-01"}, "error: differ from the fleet's last edit")
+		g.closes(Order{Month: "2000-01"}, "error: differ from the fleet's latest configuration")
 		g.edit(raised)
 		g.closes(Order{Month: "2000-01"}, "2000-01-000001 acme=62.00 ?repriced")
 	})

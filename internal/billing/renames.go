@@ -117,7 +117,7 @@ func (n naming) lostPrice(history []version, name, price string, requests int64)
 			"the %s %s is configured on another gateway but not on this one, so its %d requests are not billed at the price %s",
 			n.by, name, requests, price)
 	}
-	return wrongSum(kindRenamed, fmt.Sprintf("set %s: [%s] on that price", n.key, name),
+	return wrongSum(kindRenamed, fmt.Sprintf("set %s to [%s] on that price", n.key, name),
 		"the %s %s no longer exists, so its %d requests are not billed at the price %s", n.by, name, requests, price)
 }
 
@@ -164,7 +164,7 @@ func missingPolicies(history []version, exists map[string]bool, q usage.Query) (
 		}
 		said[p.Policy] = true
 		f := notice(kindRenamed, "there is no policy %s, so the price %s does not apply to new requests", p.Policy, p.Name)
-		f.fix = "set former_policies: [" + p.Policy + "] on that price, and either set its policy to the new name or omit it"
+		f.fix = "set former_policies to [" + p.Policy + "] on that price, and either update or remove the price's policy setting"
 		endedLater := false
 		for i := 1; i < len(history); i++ {
 			if history[i-1].Policies[p.Policy] != "" && history[i].Policies[p.Policy] == "" {

@@ -67,7 +67,7 @@ func selects(q usage.Query, payer map[string]string) bool {
 func (b *Biller) priceAgain(ctx context.Context, view Usage, h *header, plans billedPlans, q usage.Query) (*invoice.Statement, error) {
 	schema := b.schema()
 	if plans.Customers != nil && h.Zone != schema.Zone.String() {
-		return nil, report.Invalid("that month's plan days were counted in " + h.Zone + ", and usage.timezone has changed since then")
+		return nil, report.Invalid("the days on each plan in that month were counted in " + h.Zone + ", and usage.timezone has changed since then")
 	}
 	schema.By = h.By
 	if zone, err := time.LoadLocation(h.Zone); err == nil {
@@ -113,7 +113,7 @@ func (b *Biller) trace(ctx context.Context, s *invoice.Statement, h *header, q u
 		}
 	}
 	if untraced > 0 {
-		b.tell(s, notice(kindLate, "%d lines cannot be traced because their usage has changed since the month was closed", untraced))
+		b.tell(s, notice(kindLate, "%d invoice lines cannot be broken down by hour or day because their usage has changed since the month was closed", untraced))
 	}
 	return nil
 }

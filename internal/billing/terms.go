@@ -139,7 +139,7 @@ func (b *Biller) record(ctx context.Context, c *catalog) error {
 		name := pricesName(at, v.content)
 		keeper, err := b.keep(ctx, name, v.content)
 		if err != nil {
-			return fmt.Errorf("record the prices to detect later edits: %w", err)
+			return fmt.Errorf("recording the prices to detect later edits: %w", err)
 		}
 		c.add(name, keeper)
 		c.sort()
@@ -166,7 +166,7 @@ func (c *catalog) readVersions(ctx context.Context, current *version, entries []
 	for i, e := range slices.Concat(entries[:1], entries[1+skipped:]) {
 		v, err := c.readVersion(ctx, current, e)
 		if err != nil {
-			unread = append(unread, notice(kindRepriced, "an edit may have repriced the month: %v", err))
+			unread = append(unread, notice(kindRepriced, "a configuration edit may have changed the month's prices: %v", err))
 			continue
 		}
 		if i == 1 {

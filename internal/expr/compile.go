@@ -36,7 +36,7 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	opts := []cel.ProgramOption{cel.EvalOptions(cel.OptOptimize)}
 	estimate, err := e.cel.EstimateCost(checked, sizes{checked})
 	if err != nil {
-		return nil, fmt.Errorf("estimate the expression's cost: %w", err)
+		return nil, fmt.Errorf("estimating the expression's cost: %w", err)
 	}
 	reads := readsOf(checked)
 	if estimate.Max > maxStatic && !reads.Body { // the shape of JSON is unknown, so only the meter can tell

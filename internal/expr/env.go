@@ -124,7 +124,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 	}
 	var err error
 	if e.cel, err = cel.NewEnv(opts...); err != nil {
-		return nil, fmt.Errorf("declare dimensions: %w", err)
+		return nil, fmt.Errorf("declaring dimensions: %w", err)
 	}
 	e.settle = sync.OnceValues(e.withResponse)
 	e.remember()
@@ -144,7 +144,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.Variable(varMessagesOut, cel.IntType),
 	)
 	if err != nil {
-		return nil, fmt.Errorf("declare the response: %w", err)
+		return nil, fmt.Errorf("declaring the response: %w", err)
 	}
 	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers)
 	return &Env{cel: extended, dims: e.dims, names: names}, nil

@@ -105,7 +105,7 @@ func wrongType(v ref.Val, want Kind) error {
 // eval runs the program. Whatever panics inside, the request's own methods too, comes out as an error.
 func (p *Program) eval(r Request, k Kind) (v ref.Val, err error) {
 	if p.kind != k {
-		panic(fmt.Sprintf("BUG: expr: %v asked of a program that gives %v", k, p.kind))
+		panic(fmt.Sprintf("BUG: expr: requested %v from a program that returns %v", k, p.kind))
 	}
 	in := inputs.Get().(*input)
 	in.env, in.request = p.env, r

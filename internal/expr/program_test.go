@@ -114,7 +114,7 @@ func TestPanicsBecomeErrors(t *testing.T) {
 
 func TestWrongKindIsABug(t *testing.T) {
 	defer func() {
-		if r, _ := recover().(string); !strings.HasPrefix(r, "BUG: expr: string asked of a program that gives bool") {
+		if r, _ := recover().(string); !strings.HasPrefix(r, "BUG: expr: requested string from a program that returns bool") {
 			t.Errorf("recovered %q", r)
 		}
 	}()

@@ -246,7 +246,7 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 	return out.input.ResolveName(name)
 }
 
-var errNoMessages = types.NewErr("this kind of request has no messages")
+var errNoMessages = types.NewErr("message counts are not available for this type of request")
 
 var outcomes = sync.Pool{New: func() any { return newOutcome() }}
 

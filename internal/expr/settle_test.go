@@ -283,7 +283,7 @@ func TestJSONIsAskedOnce(t *testing.T) {
 // TestNoMessages: a request that has no messages has no cost by them, rather than one of nothing.
 func TestNoMessages(t *testing.T) {
 	for _, src := range []string{`request.messages`, `response.messages + 1`} {
-		if n, err := compileSettle(t, src).Cost(newRequest(), &response{}); n != 0 || err == nil || !strings.Contains(err.Error(), "has no messages") {
+		if n, err := compileSettle(t, src).Cost(newRequest(), &response{}); n != 0 || err == nil || !strings.Contains(err.Error(), "message counts are not available") {
 			t.Errorf("%s: %d, %v", src, n, err)
 		}
 	}

@@ -149,7 +149,7 @@ func (b *Body) Pending() bool {
 func (b *Body) Next() ([]byte, error) { return b.next((*Body).fill) }
 
 // ErrMore means that the next piece has not arrived yet.
-var ErrMore = errors.New("more bytes are needed")
+var ErrMore = errors.New("the HTTP message is incomplete")
 
 // NextHere is Next, but returns ErrMore where that would read from the connection.
 func (b *Body) NextHere() ([]byte, error) { return b.next((*Body).noFill) }

@@ -34,7 +34,7 @@ const (
 var faultText = [faults]string{
 	None:            "no error",
 	BadLine:         "malformed start line",
-	BadMethod:       "method is not a token",
+	BadMethod:       "method is not a valid HTTP token",
 	BadTarget:       "malformed request target",
 	BadVersion:      "unknown HTTP version",
 	BadStatus:       "malformed status line",

@@ -82,7 +82,7 @@ var nameAt = func() (at [longestName + 1][32]uint8) {
 	for i, n := range names {
 		p := &at[len(n.name)][ends([]byte(n.name))]
 		if *p != 0 {
-			panic("BUG: http1: two names of one length and like ends")
+			panic("BUG: http1: two names have the same length and the same hash")
 		}
 		*p = uint8(i + 1)
 	}

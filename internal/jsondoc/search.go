@@ -46,7 +46,7 @@ func differ(sent []byte, wanted string) bool {
 
 func (s *search) result() (Value, error) {
 	if s.ambiguous {
-		return nil, fmt.Errorf("the field %+.64q is repeated or has an ambiguous spelling", s.name)
+		return nil, fmt.Errorf("the field %+.64q is repeated or has an ambiguous name", s.name)
 	}
 	if s.found.Kind() == Null {
 		return nil, nil

@@ -63,7 +63,7 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 	if len(in.local) > 0 {
 		var local []string
 		if err := json.Unmarshal(in.local, &local); err != nil {
-			return fmt.Errorf("permits: read the local pools of %s: %w", s.name, err)
+			return fmt.Errorf("permits: reading the local pools of %s: %w", s.name, err)
 		}
 		for _, name := range slices.Concat(s.local, local) {
 			if led := c.byName[name]; led != nil {
@@ -74,7 +74,7 @@ func (c *coordinator) receive(l *Link, in *message, now mono.Time) error {
 	}
 	for i := range in.reports {
 		if err := c.take(s, &in.reports[i], now); err != nil {
-			return fmt.Errorf("permits: read a report from %s: %w", s.name, err)
+			return fmt.Errorf("permits: reading a report from %s: %w", s.name, err)
 		}
 	}
 	return nil

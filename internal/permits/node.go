@@ -222,7 +222,7 @@ func (n *Node) deliverOwn(now mono.Time) (delivered bool) {
 			continue
 		}
 		if err := n.receive(s.Link.twin, s.Message, now); err != nil {
-			panic("BUG: permits: a gateway refuses its own message: " + err.Error())
+			panic("BUG: permits: a gateway rejected its own message: " + err.Error())
 		}
 		delivered = true
 	}

@@ -321,7 +321,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 	if len(o.summary) > 0 {
 		s := new(Summary)
 		if err := json.Unmarshal(o.summary, s); err != nil {
-			return fmt.Errorf("permits: read the summary of pool %s: %w", p.name, err)
+			return fmt.Errorf("permits: reading the summary for pool %s: %w", p.name, err)
 		}
 		p.summary.Store(s)
 		if p.shedder != nil {

@@ -128,7 +128,7 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 			}
 		})
 		first := w.gateways[0]
-		step("the coordinator keeps the pool to itself", 60, "g00 uses scope: local", func() {
+		step("the coordinator keeps the pool to itself", 60, "g00 uses local scope", func() {
 			first.pool.End(w.now())
 			if limit := first.gate.Stats().Limit; limit > 20 {
 				t.Errorf("at the end of sharing, the gate has %d permits", limit)

@@ -43,14 +43,14 @@ func (p *Pool) Problems() (problems []Problem) {
 		}
 	}
 	for _, name := range s.Local {
-		say("%s uses scope: local for this pool, so its permits are not shared: use the same scope on all gateways", name)
+		say("%s uses local scope for this pool, so its permits are not shared: use the same scope on all gateways", name)
 	}
 	for _, name := range s.Renamed {
 		say("%s uses a different pool name for the same endpoints, so its permits are not shared: use the same name on all gateways", name)
 	}
 	for _, name := range s.Differing {
 		say("%s has different limits, endpoints or queue settings for this pool, "+
-			"and they are ignored: use the same configuration on all gateways", name)
+			"and its settings are ignored: use the same configuration on all gateways", name)
 	}
 	return problems
 }

@@ -55,7 +55,7 @@ func Splice(from, to uintptr, n int, spill func() []byte) (sent, spilled int) {
 		spilled, _ = unix.Read(p[0], spill()) // it never waits, so nothing interrupts it
 	}
 	if sent+spilled != taken {
-		panic("BUG: a pipe has kept bytes") // and is not used again
+		panic("BUG: a pipe still contains unread bytes") // and is not used again
 	}
 	p.release()
 	return sent, spilled

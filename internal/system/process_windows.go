@@ -37,7 +37,7 @@ type Job struct{ handle windows.Handle }
 func NewJob() (*Job, error) {
 	handle, err := windows.CreateJobObject(nil, nil)
 	if err != nil {
-		return nil, fmt.Errorf("create a job object: %w", err)
+		return nil, fmt.Errorf("creating a job object: %w", err)
 	}
 	return &Job{handle: handle}, nil
 }
@@ -67,7 +67,7 @@ func (j *Job) Start(cmd *exec.Cmd) error {
 	if err = errors.Join(err, refusal); err != nil {
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		return fmt.Errorf("add %s to a job object: %w", cmd.Path, err)
+		return fmt.Errorf("adding %s to a job object: %w", cmd.Path, err)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (x Index) Plan(q usage.Query, zone *time.Location) (map[time.Time][]Period,
 	show := func(t int64) string { return time.Unix(t, 0).In(zone).Format(time.RFC3339) }
 	asked := Span{q.From.Unix(), q.To.Unix()}
 	if x.DeletedBefore != 0 && asked.Start < x.DeletedBefore {
-		return nil, &RangeError{Reason: fmt.Sprintf("usage before %s has been deleted (usage.keep.days): start at that time or later", show(x.DeletedBefore))}
+		return nil, &RangeError{Reason: fmt.Sprintf("usage before %s has been deleted (usage.keep.days): start the query at that time or later", show(x.DeletedBefore))}
 	}
 	// place returns the line of the answer in which s begins, and whether all of s belongs there.
 	place := func(s Span) (start time.Time, fits bool) {

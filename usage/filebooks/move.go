@@ -64,11 +64,11 @@ func (m *mover) finish(ctx context.Context) error {
 	case m.turn <- struct{}{}:
 		defer func() { <-m.turn }()
 	case <-ctx.Done():
-		return fmt.Errorf("wait for the history in %s to move: %w", m.path, ctx.Err())
+		return fmt.Errorf("waiting for the usage history in %s to be migrated: %w", m.path, ctx.Err())
 	}
 	for !m.done {
 		if err := m.step(ctx); err != nil {
-			return fmt.Errorf("import the history in %s: %w", m.path, err)
+			return fmt.Errorf("importing the history in %s: %w", m.path, err)
 		}
 	}
 	return nil

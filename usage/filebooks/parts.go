@@ -97,7 +97,7 @@ func writeJournals(tx *store.Tx, all books.Journals) {
 func (b *Books) Import(ctx context.Context, h books.History) error {
 	parts := slices.Collect(maps.Keys(h.Journals.Parts()))
 	if len(parts) != 1 {
-		return fmt.Errorf("a history of %d parts can't be imported at once", len(parts))
+		return fmt.Errorf("the usage history must be imported one part at a time, but it has %d parts", len(parts))
 	}
 	part := parts[0]
 	return b.file.Update(func(tx *store.Tx) error {

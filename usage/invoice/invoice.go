@@ -36,7 +36,7 @@ func Parse(s report.Schema, params url.Values, now time.Time) (usage.Query, erro
 		err = report.Invalid("price tiers apply to a billing account's usage for a whole month: choose a month, " +
 			"and filter only by the dimensions in usage.by")
 	case err == nil && !slices.Contains([]string{"", usage.ByHour, usage.ByDay}, strings.Join(q.By, ",")):
-		err = report.Invalid("an invoice can be traced only by hour or by day")
+		err = report.Invalid("an invoice can be broken down only by hour or by day")
 	}
 	return q, err
 }

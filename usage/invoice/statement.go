@@ -21,7 +21,7 @@ type Statement struct {
 	Unpriced []Unpriced        `json:"unpriced" doc:"The usage that is not on any invoice."`
 	report.Coverage
 	Notices []Notice `json:"notices,omitempty" doc:"Notices to review before you send the invoices. Unlike gaps, they don't mean that usage is missing."`
-	Closing *Closing `json:"closing,omitempty" doc:"Details of how the month was closed. Omitted while the invoices are drafts."`
+	Closing *Closing `json:"closing,omitempty" doc:"When and by whom the month was closed, and at what prices. Omitted while the invoices are drafts."`
 	Seller  string   `json:"seller,omitempty" doc:"The seller's details, as printed on each invoice."`
 	Footer  string   `json:"footer,omitempty" doc:"The text printed at the bottom of each invoice."`
 }
@@ -55,13 +55,13 @@ type Invoice struct {
 type Line struct {
 	Name     string    `json:"name" doc:"The name of the price or fee."`
 	Plan     string    `json:"plan,omitempty" doc:"The plan that the price or fee belongs to, if any."`
-	Measure  string    `json:"measure" doc:"What is billed: units, requests, successes, bytes_in, bytes_out, or days for a monthly fee."`
+	Measure  string    `json:"measure" doc:"The unit of measure: units, requests, successes, bytes_in, bytes_out, or days for a monthly fee."`
 	Policy   string    `json:"policy,omitempty" doc:"The policy whose usage is billed, if the price specifies one."`
 	Routes   []string  `json:"routes" doc:"The routes whose usage was billed at this price during the month."`
 	Tier     int       `json:"tier" doc:"The price tier, starting at 1. Tier 0 is the included allowance."`
 	From     time.Time `json:"from" doc:"The start of the period (inclusive)."`
 	To       time.Time `json:"to" doc:"The end of the period (exclusive)."`
-	Quantity int64     `json:"quantity" doc:"The quantity billed, in the line item's measure."`
+	Quantity int64     `json:"quantity" doc:"The quantity billed, in the line item's unit of measure."`
 	Price    string    `json:"price" doc:"The price for the quantity given in the per field, as a decimal string."`
 	Per      int64     `json:"per" doc:"The quantity that the price is quoted for. For a fee, this is the number of days in the month."`
 	Amount   string    `json:"amount" doc:"The amount charged, as a decimal string rounded to the currency's minor unit."`
@@ -72,7 +72,7 @@ type Line struct {
 // Part is what an hour or a day adds to a line.
 type Part struct {
 	Start    time.Time `json:"start" doc:"The start of the hour or day."`
-	Quantity int64     `json:"quantity" doc:"The quantity used in the hour or day, in the line item's measure."`
+	Quantity int64     `json:"quantity" doc:"The quantity used in the hour or day, in the line item's unit of measure."`
 }
 
 // Unpriced is usage that is on no invoice.

@@ -107,7 +107,7 @@ func lock(dir string) (*os.File, error) {
 	}
 	if err := filelock.TryLock(f); err != nil {
 		_ = f.Close()
-		return nil, fmt.Errorf("lock %s: %w", f.Name(), err)
+		return nil, fmt.Errorf("locking %s: %w", f.Name(), err)
 	}
 	return f, nil
 }

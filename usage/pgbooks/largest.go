@@ -31,7 +31,7 @@ func (b *Books) LargestPayers(ctx context.Context, from, to time.Time, n int) (m
 	for _, row := range rows {
 		var dimensions map[string]string
 		if err := json.Unmarshal(row[0], &dimensions); err != nil {
-			return nil, fmt.Errorf("read weir_usage_payers: %w", err)
+			return nil, fmt.Errorf("reading weir_usage_payers: %w", err)
 		}
 		requests[usage.NewPayer(dimensions).Digest()] += int64(row.Bigint(1))
 	}

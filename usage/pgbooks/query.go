@@ -117,7 +117,7 @@ func visitRows(rows []postgres.Row, starts map[int64]time.Time, visit func(usage
 func decodePayer(stored []byte) (usage.Payer, error) {
 	var dimensions map[string]string
 	if err := json.Unmarshal(stored, &dimensions); err != nil {
-		return "", fmt.Errorf("read weir_usage_payers: %w", err)
+		return "", fmt.Errorf("reading weir_usage_payers: %w", err)
 	}
 	return usage.NewPayer(dimensions), nil
 }

@@ -186,7 +186,7 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: ask their owner to run %s", s.name, err, c.command()))
 		}
 		if err != nil {
-			return fmt.Errorf("apply the migration %s to the usage tables: %w", s.name, err)
+			return fmt.Errorf("applying the migration %s to the usage tables: %w", s.name, err)
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func (v *View) Query(ctx context.Context, q usage.Query) (sums []usage.Sum, err 
 		if bad != nil {
 			v.gaps = append(v.gaps, Gap{Gateway: name, Kind: unreached, Detail: bad.Error()})
 			if failed++; failed == len(v.keepers) {
-				err = fmt.Errorf("read the usage store of %s: %w", name, bad)
+				err = fmt.Errorf("reading the usage store of %s: %w", name, bad)
 			}
 			return
 		}

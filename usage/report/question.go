@@ -152,7 +152,7 @@ func (s Schema) period(params url.Values, now time.Time) (from, to time.Time, er
 	to = read("to", s.month(now, 1))
 	from = read("from", s.month(to.Add(-1), 0))
 	if err == nil && !from.Before(to) {
-		err = Invalid("from must be before to (to is exclusive)")
+		err = Invalid("the start time (from) must be before the end time (to), which is exclusive")
 	}
 	return time.Unix(books.HourOf(from, s.Zone).Start, 0).In(s.Zone), time.Unix(books.HourOf(to.Add(-1), s.Zone).End, 0).In(s.Zone), err
 }

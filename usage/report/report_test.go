@@ -213,7 +213,7 @@ func TestParse(t *testing.T) {
 		"month=2026-13":                          "not a month",
 		"month=2026-12&to=2027-01":               "either month",
 		"from=yesterday":                         "not a time",
-		"from=2026-12-05&to=2026-12-05":          "before to",
+		"from=2026-12-05&to=2026-12-05":          "before the end time",
 		"by=hour,day":                            "not both",
 		"tenant=a&tenant=b":                      "specify it only once",
 	} {

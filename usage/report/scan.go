@@ -51,13 +51,13 @@ func (v *View) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) e
 		switch err := errs[i]; {
 		case err == nil:
 			if err := unpack(ctx, answers[i], visit); err != nil {
-				return fmt.Errorf("read the usage store of %s: %w", name, err)
+				return fmt.Errorf("reading the usage store of %s: %w", name, err)
 			}
 			answers[i] = nil
 		case errors.As(err, new(Invalid)):
 			return err
 		case failed+1 == len(v.keepers):
-			return fmt.Errorf("read the usage store of %s: %w", name, err)
+			return fmt.Errorf("reading the usage store of %s: %w", name, err)
 		default:
 			failed++
 			v.mu.Lock()

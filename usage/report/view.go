@@ -48,7 +48,7 @@ func (r *Reader) survey(ctx context.Context, patient bool) (*View, error) {
 	c.Patient = patient
 	if len(c.Stores) == 0 {
 		g := c.Gaps[slices.IndexFunc(c.Gaps, func(g Gap) bool { return g.Kind == unreached })]
-		return nil, fmt.Errorf("read the usage store of %s: %s", g.Gateway, g.Detail)
+		return nil, fmt.Errorf("reading the usage store of %s: %s", g.Gateway, g.Detail)
 	}
 	v := &View{reader: r, schema: r.local.Schema(), gaps: c.Gaps}
 	for _, s := range c.Stores {
@@ -151,7 +151,7 @@ func drops(known map[string]service) (gaps []Gap) {
 			gaps = append(gaps, Gap{
 				Gateway: name,
 				Kind:    "dropped",
-				Detail:  "records were lost until " + to.Format(time.RFC3339),
+				Detail:  "usage records were lost in the period ending at " + to.Format(time.RFC3339),
 				From:    time.Unix(from, 0).UTC(),
 				To:      to,
 			})

@@ -226,7 +226,7 @@ func (r *Rules) counts(conf *config.Config) {
 	}
 	for _, name := range unshared.Twins {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
-			"two gateways are named %s and cannot communicate, so shared limits may be exceeded: give each a unique node.name", name)
+			"two gateways are named %s and cannot communicate, so shared limits may be exceeded: give each gateway a unique node.name", name)
 	}
 	for _, name := range unshared.Silent {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
@@ -260,7 +260,7 @@ func (r *Rules) settles(after time.Duration) {
 		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
 		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
 			"the settle expression of policy %s failed for %d of the recent requests, most recently because %s: "+
-				"make the endpoint report the cost, or handle this case in settle",
+				"make the endpoint report the cost, or handle this case in the expression",
 			u.Policy, u.Requests, u.Cause)
 	}
 }

@@ -14,7 +14,7 @@ import (
 func (r *Rules) unreportedLoad(reasons map[string]string, after time.Duration) {
 	for _, pool := range slices.Sorted(maps.Keys(reasons)) {
 		r.add("load_unreported", alerts.Warning, after, alerts.Labels{"pool": pool},
-			"endpoint load is unknown for pool %s, so the endpoints signal has no effect (%s)", pool, reasons[pool])
+			"endpoint load is unknown for pool %s, so backpressure.signals.endpoints has no effect (%s)", pool, reasons[pool])
 	}
 }
 

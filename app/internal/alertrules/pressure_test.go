@@ -13,7 +13,7 @@ import (
 func TestUnreportedLoad(t *testing.T) {
 	var r Rules
 	r.unreportedLoad(map[string]string{"model": "it reports only named_metrics.queue"}, time.Minute)
-	if got := summaries(&r); len(got) != 1 || !strings.Contains(got[0], "unknown for pool model, so the endpoints signal has no effect (it reports only named_metrics.queue)") {
+	if got := summaries(&r); len(got) != 1 || !strings.Contains(got[0], "unknown for pool model, so backpressure.signals.endpoints has no effect (it reports only named_metrics.queue)") {
 		t.Errorf("got %q", got)
 	}
 }

@@ -28,7 +28,7 @@ const (
 var failureAdvice = [len(telemetry.Failures{})]string{
 	telemetry.ErrorResponse: "its endpoints are returning server errors: see the application's log",
 	telemetry.NoResponse:    "its endpoints are unreachable, too slow or dropping connections: see weir status and the access log",
-	telemetry.GatewayError:  "the gateway itself cannot serve them: see the reason in the access log",
+	telemetry.GatewayError:  "the gateway itself cannot serve the requests: see the reason in the access log",
 }
 
 // sample is the requests that ended between two evaluations.

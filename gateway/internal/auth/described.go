@@ -151,7 +151,7 @@ func (s *Set) ProveNobody(req *request.Request) verdict.Verdict {
 	if len(routes) == 0 && !s.hasPlans && len(s.registry.customers.Plans()) == 0 { // nobody could have a credential
 		return verdict.Verdict{}
 	}
-	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the check must include a credential, or an endpoint that does not require one"}
+	return verdict.Verdict{Reason: verdict.Unauthenticated, Detail: "the check must include a credential, or specify an endpoint that does not require one"}
 }
 
 // GuardsRoutes reports whether some route has auth.

@@ -48,9 +48,9 @@ func (h *health) stats(refuses bool, now mono.Time) telemetry.AuthSourceStats {
 	if o == nil || now.Sub(o.at) >= outageShownFor {
 		return stats
 	}
-	stats.Error, stats.Outcome = o.cause, "requests that depend on it are allowed as anonymous"
+	stats.Error, stats.Outcome = o.cause, "requests that depend on the service are allowed as anonymous"
 	if refuses {
-		stats.Outcome, stats.Refuses = "requests that depend on it get a 503", true
+		stats.Outcome, stats.Refuses = "requests that depend on the service get a 503", true
 	}
 	return stats
 }

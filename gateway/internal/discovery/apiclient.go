@@ -75,9 +75,9 @@ func (c *apiClient) get(ctx context.Context, path string) (*http.Response, error
 	if c.tokenFile != "" {
 		token, err := readLine(c.tokenFile)
 		if err != nil && c.inPod {
-			return nil, fmt.Errorf("read the service account's token: %w: set automountServiceAccountToken: true in the pod", err)
+			return nil, fmt.Errorf("reading the service account's token: %w; set automountServiceAccountToken to true in the pod spec", err)
 		} else if err != nil {
-			return nil, fmt.Errorf("read the token: %w", err)
+			return nil, fmt.Errorf("reading the token: %w", err)
 		}
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -86,7 +86,7 @@ func (c *apiClient) get(ctx context.Context, path string) (*http.Response, error
 	}
 	response, err := c.transport.RoundTrip(request) // follows no redirect, so the token goes nowhere else
 	if err != nil {
-		return nil, fmt.Errorf("connect to the API server %s: %w", c.server, err)
+		return nil, fmt.Errorf("connecting to the API server %s: %w", c.server, err)
 	}
 	if response.StatusCode != http.StatusOK {
 		defer response.Body.Close()

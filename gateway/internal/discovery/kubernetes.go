@@ -131,7 +131,7 @@ func (f *follower) list(ctx context.Context) error {
 	defer response.Body.Close()
 	body, err := textfile.ReadAll(response.Body, maxList)
 	if err != nil {
-		return fmt.Errorf("read the EndpointSlices: %w", err)
+		return fmt.Errorf("reading the EndpointSlices: %w", err)
 	}
 	var list struct {
 		Kind     string

@@ -73,9 +73,9 @@ func TestCallsCannotEvadeEdits(t *testing.T) {
 	parse(t, rules, `{"stream":true,"options":null}`, "")
 	parse(t, rules, `{"stream":true,"options":{"usage":[]}}`, "")
 	parse(t, rules, `{"meta":1,"user":1,"items":[1],"options":1}`, "")
-	parse(t, rules, `{"stream":true,"options":{},"Options":null}`, "ambiguous spelling")
-	parse(t, rules, `{"stream":true,"options":{"usage":true,"Usage":false}}`, "ambiguous spelling")
-	parse(t, rules, `{"user":{"Role":"admin"}}`, "ambiguous spelling")
+	parse(t, rules, `{"stream":true,"options":{},"Options":null}`, "ambiguous name")
+	parse(t, rules, `{"stream":true,"options":{"usage":true,"Usage":false}}`, "ambiguous name")
+	parse(t, rules, `{"user":{"Role":"admin"}}`, "ambiguous name")
 	parse(t, rules, `[{}]`, "one by one")
 
 	rules.edits = compileEdits([]body.Op{{Kind: body.Set, Path: "[].params.id"}})

@@ -18,7 +18,7 @@ type Guard struct {
 
 var guardedElsewhere = verdict.Verdict{
 	Reason: verdict.Forbidden,
-	Detail: "this path is rewritten to one that another route protects or limits",
+	Detail: "this path is rewritten to a path that another route protects or limits",
 }
 
 // Compile returns the guard of a rewrite. The neighbors have indexes of routes and of rules.

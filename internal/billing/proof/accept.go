@@ -33,7 +33,7 @@ func (k *Keeper) Accept(ctx context.Context, ids []string, by, note string) ([]r
 		accepted = append(accepted, g.Gap)
 	}
 	if err := k.recordNow(ctx, news); err != nil {
-		return nil, fmt.Errorf("cannot save the acceptance, so it lasts only until this gateway stops: %w", err)
+		return nil, fmt.Errorf("cannot save the accepted gaps, so they stay accepted only until this gateway stops: %w", err)
 	}
 	return accepted, nil
 }

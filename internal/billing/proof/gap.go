@@ -31,7 +31,7 @@ const importBackup = "run weir usage import DATA_DIR with a copy of the gateway'
 
 // remedies say what to do before a gap is accepted, by kind.
 var remedies = map[string]string{
-	kindUnreached:   "start a gateway on its data directory, or run weir usage import DATA_DIR",
+	kindUnreached:   "start a gateway with that data directory, or run weir usage import DATA_DIR",
 	kindUndelivered: "check weir status on that gateway, and try again",
 	kindDropped:     "restore a newer backup of the usage store, or " + importBackup,
 	kindLost:        "restore the gateway's usage store, or " + importBackup,
@@ -43,7 +43,7 @@ var remedies = map[string]string{
 	kindOverflow:    "raise usage.payers, or bill by a dimension that clients can't forge",
 	kindOff:         "make sure that usage.enabled is true now",
 	kindPayers:      "if the earlier setting was correct, restore it; otherwise, check for billing accounts with two invoices",
-	kindSettings:    "give all gateways the same usage: settings",
+	kindSettings:    "give all gateways the same usage settings",
 }
 
 // gap is a report.Gap in the making.
@@ -90,7 +90,7 @@ func (g *gap) describe() {
 	case g.Accepted != nil:
 		g.Fix = ""
 	case g.ID != "":
-		g.Fix += "; to bill without it, run weir usage accept " + g.ID + " --note TEXT"
+		g.Fix += "; to bill without the missing usage, run weir usage accept " + g.ID + " --note TEXT"
 	}
 }
 

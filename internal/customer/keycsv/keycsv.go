@@ -327,7 +327,7 @@ func (t *table) readKey(row *Row, cell string) error {
 	case bare != cell && strings.EqualFold(strings.Fields(cell)[0], "bearer"):
 		t.remark(row, "the Bearer scheme is not stored as part of the key; clients should keep sending it in the Authorization header")
 	case bare != cell:
-		t.remark(row, "the scheme is not stored as part of the key; clients can keep sending it to routes with key: {header: Authorization}")
+		t.remark(row, "the scheme is not stored as part of the key; clients can keep sending it to routes with `key: {header: Authorization}`")
 	case strings.Contains(cell, " "):
 		t.remark(row, "the key contains a space, so it can't be sent as the entire Authorization header, where the first word is read as a scheme")
 	case t.comma == '\t' && strings.Contains(cell, `\\`):
@@ -385,7 +385,7 @@ func checkKey(key string) error {
 		return errors.New("the key contains a line break or an invisible character, which a client would not send")
 	case customer.Generated(key):
 	case strings.EqualFold(key, "bearer"):
-		return errors.New("this is a scheme without a key: export the whole key, or leave the cell empty")
+		return errors.New("the value is a scheme without a key (such as Bearer alone): export the whole key, or leave the cell empty")
 	case customer.IsPlaceholder(key):
 		return errors.New("this looks like a placeholder, or a masked or truncated key: export the whole key, or leave the cell empty. " +
 			"If it is the whole key, put its hash in the sha256 column")

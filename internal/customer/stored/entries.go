@@ -62,7 +62,7 @@ func DecodeCustomer(value string) (c Customer, err error) {
 		return Customer{}, err
 	}
 	if len(c.History) == 0 {
-		return Customer{}, errors.New("it has no history")
+		return Customer{}, errors.New("the customer has no plan history")
 	}
 	return c, nil
 }

@@ -57,7 +57,7 @@ func DecodeTopUp(key, value string) (t TopUp, err error) {
 		return t, err
 	}
 	if t.Units < 1 || min(t.Base, t.Covered, t.Retired) < 0 || max(t.Units, t.Base, t.Covered) > customer.MaxLimit {
-		return t, errors.New("its units are out of range")
+		return t, errors.New("the top-up's units are out of range")
 	}
 	return t, nil
 }

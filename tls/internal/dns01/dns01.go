@@ -59,7 +59,7 @@ func New(o Options, log *slog.Logger) *Publisher {
 func (p *Publisher) Publish(ctx context.Context, records []Record) error {
 	for _, r := range records {
 		if err := p.change(ctx, present, r); err != nil {
-			return fmt.Errorf("add the TXT record %s: %w", r.Name, err)
+			return fmt.Errorf("adding the TXT record %s: %w", r.Name, err)
 		}
 	}
 	if err := p.await(ctx, records); err != nil && ctx.Err() == nil {

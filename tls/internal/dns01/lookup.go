@@ -103,7 +103,7 @@ func (p *Publisher) check(ctx context.Context, r Record) error {
 	for _, server := range servers {
 		records, err := query(ctx, "udp", server, r.Name, dns.TypeTXT)
 		if err != nil {
-			return fmt.Errorf("query %s for %s: %w", server, r.Name, err)
+			return fmt.Errorf("querying %s for %s: %w", server, r.Name, err)
 		}
 		if !slices.ContainsFunc(records, hasValue) {
 			return fmt.Errorf("%s does not have the new value of %s", server, r.Name)

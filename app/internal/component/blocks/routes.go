@@ -76,7 +76,7 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 		return blocklist.View{}, err
 	}
 	if replaced != nil && !block.Until.IsZero() && !replaced.Ended(block.Until) {
-		c.Write.Warn("this replaces a block that would have lasted longer")
+		c.Write.Warn("the new block replaces one that would have lasted longer")
 	}
 	b.warnIfUnmatched(c.Write, rules, block, x.Body.Value)
 	return *block.View(rules), nil
@@ -124,7 +124,7 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	case block.Hashed():
 	case rules.Dimensions[i].IsPath():
 		if names := conf.RoutesRewritingOnto(block.Value); names != nil {
-			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets judge: new_path: " +
+			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets judge to new_path: " +
 				printable.List(names, 5))
 		}
 	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
@@ -136,7 +136,7 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	case block.Dimension == "route" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == block.Value }):
 		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
 	case block.Dimension == "key" && !rules.DefinesKey():
-		w.Warn("the key dimension exists only in checks: to block an API key, use key_id")
+		w.Warn("the key dimension exists only in the check API: to block an API key, use key_id")
 	}
 }
 

@@ -22,8 +22,8 @@ func TestEvidenceOfLoss(t *testing.T) {
 		{evidence{peer: true, ranBefore: true}, ""},
 		{evidence{empty: true, ranBefore: true}, "the counts were lost"},
 		{evidence{copy: countcopy.Found{SavedAt: saved}}, "as of 2001-09-09"},
-		{evidence{copy: countcopy.Found{SavedAt: saved, Stopped: true}}, "the buckets of daily are"},
-		{evidence{empty: true, copy: countcopy.Found{OtherNode: "pod-1"}}, "node.name: pod-1"},
+		{evidence{copy: countcopy.Found{SavedAt: saved, Stopped: true}}, "the buckets of daily were"},
+		{evidence{empty: true, copy: countcopy.Found{OtherNode: "pod-1"}}, "node.name set to pod-1"},
 	} {
 		got := cmp.Or(c.loss(), c.refilledBuckets(policies))
 		if !strings.Contains(got, c.want) || c.want == "" && got != "" {

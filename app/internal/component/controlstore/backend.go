@@ -96,7 +96,7 @@ func (s *Store) Prepare(conf *config.Config) (change component.Change, err error
 		change.Warnings = append(change.Warnings, config.Fault{Message: message})
 	}
 	if b.dir != "" && filepath.Clean(conf.Node.DataDir) != filepath.Clean(b.dir) {
-		message := "node.data_dir: API changes are kept in " + b.dir + " until a restart: move its files while the gateway is stopped"
+		message := "node.data_dir: API changes are kept in " + b.dir + " until a restart; move the files to the new directory while the gateway is stopped"
 		change.Warnings = append(change.Warnings, config.Fault{Message: message})
 	}
 	change.Commit = func() { b.follow(&conf.Control) }

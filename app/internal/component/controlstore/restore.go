@@ -76,7 +76,7 @@ func (s *Store) droppedWarning(changes int, revision uint64) string {
 	}
 	saved := s.backend.path(fmt.Sprintf("control-%d.json", revision))
 	if _, err := os.Stat(saved); err != nil {
-		return text + "; this gateway did not save a copy of them"
+		return text + "; this gateway did not save a copy of the discarded changes"
 	}
 	return text + "; the previous state was saved on this gateway as " + saved + ": restore that file to roll back"
 }
@@ -128,7 +128,7 @@ func (s *Store) needsDecision(ctx context.Context, peers []api.ControlGateway) e
 	case slices.ContainsFunc(peers, rewound), s.store.Missing() != nil:
 		return nil //nolint:nilerr // a missing file is what the operator decides on
 	}
-	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway has changes that are missing from it", api.ErrConflict)
+	return fmt.Errorf("%w: the control store is healthy, and no reachable gateway has changes that the store is missing", api.ErrConflict)
 }
 
 // knowsMore reports whether restoring a copy at p would drop changes that g has. During a move, g may have the same log in

@@ -46,7 +46,7 @@ func (s *Store) self(status control.Status) api.ControlGateway {
 	}
 	if s.backend.raft != nil && g.Error == "" {
 		if err := s.backend.raft.Status().Err; err != nil {
-			g.Error = "this member does not vote: " + err.Error()
+			g.Error = "this Raft member does not vote: " + err.Error()
 		}
 	}
 	return g
@@ -106,7 +106,7 @@ func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool)
 		v.Members = append(v.Members, m.Name)
 		switch {
 		case !local && !slices.ContainsFunc(v.Gateways, func(g api.ControlGateway) bool { return g.Name == m.Name }):
-			absent := api.ControlGateway{Name: m.Name, Health: api.HealthUnreachable, Error: "this member is not in the cluster"}
+			absent := api.ControlGateway{Name: m.Name, Health: api.HealthUnreachable, Error: "this Raft member is not in the cluster"}
 			v.Gateways = append(v.Gateways, absent)
 		case m.Problem != "":
 			warn(v, "member %s: %s", m.Name, m.Problem)
@@ -131,7 +131,7 @@ func warn(v *api.ControlView, format string, args ...any) {
 
 func warnAbout(v *api.ControlView, g api.ControlGateway) {
 	if g.Separate {
-		warn(v, "%s does not receive this gateway's changes: give all gateways the same control: section", g.Name)
+		warn(v, "%s does not receive this gateway's changes: give all gateways the same control section", g.Name)
 	}
 	if g.Error != "" {
 		warn(v, "%s: %s", g.Name, g.Error)

@@ -211,12 +211,12 @@ func (c *Copy) noteLocked(err error) {
 	case c.unread:
 		trouble.Summary = fmt.Sprintf("cannot read the counts in PostgreSQL, so earlier usage may not count toward limits until this is fixed: %v", err)
 	case err != nil:
-		trouble.Summary = fmt.Sprintf("counts cannot be copied to PostgreSQL, so they would not survive the loss of every disk: %v", err)
+		trouble.Summary = fmt.Sprintf("counts cannot be copied to PostgreSQL, so they will be lost if all gateways lose their disks: %v", err)
 	case errors.Is(c.copier.skipped, escrow.ErrNoRoom):
 		trouble.Summary = "some counts in PostgreSQL do not fit in memory: raise node.limiter_memory and restart"
 	default:
 		trouble.Summary = "some counts in PostgreSQL are damaged: truncate weir_counts and weir_count_writers, " +
-			"and the running gateways will repopulate them"
+			"and the running gateways will repopulate both tables"
 	}
 	if c.trouble.Swap(trouble) == nil {
 		c.process.Log.Warn("the PostgreSQL copy of the counts needs attention", "warning", trouble.Summary)

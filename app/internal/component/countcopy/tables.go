@@ -75,7 +75,7 @@ func (t *tables) exec(ctx context.Context, statements ...postgres.Statement) ([]
 	defer cancel()
 	rows, err := t.db.Exec(ctx, statements...)
 	if postgres.Code(err) == postgres.InsufficientPrivilege {
-		err = fmt.Errorf("%w: create the tables as described in docs/counts.md, or set node.copy_counts: false", err)
+		err = fmt.Errorf("%w: create the tables as described in docs/counts.md, or set node.copy_counts to false", err)
 	}
 	return rows, err
 }

@@ -44,14 +44,14 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 	} else if owed > 0 {
 		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which is deducted from the top-up", p.Name, owed))
 	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
-		all = append(all, fmt.Sprintf("the customer is %d units over its current limit, and these are not deducted from the top-up: "+
-			"to deduct them (for example, after an overdraft or a restore that lost top-ups), cancel this top-up and add only the difference", beyond))
+		all = append(all, fmt.Sprintf("the customer is %d units over its current limit, and the excess is not deducted from the "+
+			"top-up; to deduct it (for example, after an overdraft or a restore that lost top-ups), cancel this top-up and add only the difference", beyond))
 	}
 	if owner.Suspended {
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
 	}
 	if p.Scope == "local" && a.conf().Cluster.Enabled {
-		all = append(all, p.Name+" has scope: local, so the customer gets these units on every gateway: set scope: cluster")
+		all = append(all, p.Name+" has local scope, so the customer gets these units on every gateway; set the policy's scope to cluster")
 	}
 	return all
 }

@@ -164,7 +164,7 @@ func (r *Registry) checkPlan(plan string) error {
 	for _, p := range r.conf().Plans {
 		names = append(names, p.Name)
 	}
-	return undefined("plan", plan, names, "define it under plans: in the configuration file")
+	return undefined("plan", plan, names, "define it under plans in the configuration file")
 }
 
 // undefined says that this gateway has nothing of that name, and what it has.
@@ -188,7 +188,7 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		for _, p := range policies {
 			names = append(names, p.Name)
 		}
-		return l, undefined("policy", policy, names, "define one with dimensions: [customer]")
+		return l, undefined("policy", policy, names, "define a policy with `dimensions: [customer]`")
 	}
 	switch {
 	case change == nil:

@@ -117,7 +117,7 @@ func (r *Registry) Warnings() (all []string) {
 			"revoked and suspended API keys and customers only from other gateways it can reach", since)
 	}
 	if r.keepsKeysToItself() {
-		add("customers and API keys created or revoked here are not shared with the rest of the cluster: give all gateways the same control: section")
+		add("customers and API keys created or revoked here are not shared with the rest of the cluster: give all gateways the same control section")
 	}
 	if text := r.rewind.problem(); text != "" {
 		add("%s", text)
@@ -218,7 +218,7 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
 		warnings = append(warnings, fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
-			"add it under plans:, or run weir customers move --plan %[1]s --to PLAN",
+			"add it under plans, or run weir customers move --plan %[1]s --to PLAN",
 			plan, count(len(names[plan]), "customer"), some(names[plan])))
 	}
 	return warnings
@@ -265,8 +265,8 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 		}
 	}
 	if unlisted != nil {
-		warn("customers removed from the configuration file (%s) can still authenticate with a token, certificate or password: "+
-			"keep them in the file with suspended: true, or set unknown_customer: deny on the routes", some(unlisted))
+		warn("customers removed from the configuration file (%s) can still authenticate with a token, certificate or password; "+
+			"keep them in the file with `suspended: true`, or set unknown_customer to deny on the routes", some(unlisted))
 	}
 	for name, ids := range r.directory.OwnerlessKeys(time.Now()) {
 		if next[name] != nil {

@@ -71,7 +71,7 @@ func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.Importe
 	}
 	rows := table.Rows
 	if x.RevokeMissing && !slices.ContainsFunc(rows, func(row keycsv.Row) bool { return row.HasKey }) {
-		return done, invalid("revoke_missing", errors.New("the table has no keys, so this would revoke all imported keys: export it again"))
+		return done, invalid("revoke_missing", errors.New("the table has no keys, so the import would revoke all previously imported keys; export the table again"))
 	}
 	if len(rows) > rowsAtOnce {
 		defer debug.FreeOSMemory() // the table takes several times the memory of its keys
@@ -329,7 +329,7 @@ func (o *importOutcome) warnings() []string {
 		all = append(all, "these customers are skipped because all their rows are disabled or expired: "+some(o.notCreated))
 	}
 	if o.twins != nil {
-		all = append(all, "these keys have two active IDs, one with the scheme and one without, "+
+		all = append(all, "these keys have two active IDs, one with the scheme prefix (such as Bearer) and one without, "+
 			"so you must revoke both to disable a key: "+some(o.twins))
 	}
 	if o.successors != nil {

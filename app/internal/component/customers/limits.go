@@ -41,7 +41,7 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 		}
 		limits = customer.WithLimit(limits, l)
 		if beyond := slices.IndexFunc(limits, isSame) + maxStacked; beyond < len(limits) && isSame(limits[beyond]) {
-			return nil, fmt.Errorf("%s already has %d stacked custom limits: remove them first with --limit %[1]s=plan", name, maxStacked)
+			return nil, fmt.Errorf("%s already has %d overlapping custom limits: remove them first with --limit %[1]s=plan", name, maxStacked)
 		}
 	}
 	return limits, nil

@@ -83,8 +83,8 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	q, ok := r.allowances.quotaNamed(x.Body.Policy)
 	if !ok {
 		_, unknown := r.limitOf(x.Body.Policy, nil, now.Wall())
-		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with dimensions: [customer], "+
-			"so it can't be topped up: set the total limit instead with --limit %[1]s=NUMBER", x.Body.Policy)))
+		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with `dimensions: [customer]`, "+
+			"so it can't be topped up; set the total limit instead with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
 	b := r.Checkpoints.balances(ctx, q, now, owner)[0]

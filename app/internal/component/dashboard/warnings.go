@@ -34,10 +34,10 @@ func appendNew(all []string, warning string) []string {
 }
 
 func skippedWarning(c *config.Config, policy, dimension string) string {
-	remedy := "limit the policy to routes whose requests have one"
+	remedy := "limit the policy to routes whose requests have that dimension"
 	if slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == dimension }) {
 		remedy = "fix the dimension's from setting, or give it a default"
 	}
-	return fmt.Sprintf(`the policy %s is skipped for most requests, because they have no %s: %s. If this is intended, set when: %s != ""`,
+	return fmt.Sprintf(`the policy %s is skipped for most requests, because they have no %s: %s. If this is intended, set the policy's when condition to %s != ""`,
 		policy, dimension, remedy, dimension)
 }

@@ -65,7 +65,7 @@ func (m *Metering) newEarlierPayers(f *fleet.Fleet) *earlierPayers {
 		if own := e.shared.Load(); own != nil {
 			return *own, nil
 		}
-		return peerPayers{}, errors.New("its billing accounts have not been read yet")
+		return peerPayers{}, errors.New("the gateway has not loaded its billing accounts yet")
 	})
 	return e
 }
@@ -137,7 +137,7 @@ func (e *earlierPayers) run(ctx context.Context) {
 				retry = time.Now().Add(pause.Next())
 			}
 			if err != nil && !failing && ctx.Err() == nil {
-				e.log.Warn("cannot read billing accounts from earlier months yet, so a flood of new accounts could displace them", "error", err)
+				e.log.Warn("cannot read billing accounts from earlier months yet, so a flood of new accounts could push existing accounts over the usage.payers limit", "error", err)
 			}
 			failing = err != nil
 		}

@@ -81,11 +81,11 @@ func (m *Metering) importDir(ctx context.Context, dir string) (uint64, error) {
 	in := &intake{store: kept, fleet: m.proof.FleetHolds()}
 	if filebooks.Exist(dir) {
 		if err := filebooks.Export(ctx, dir, in.takePart); err != nil {
-			return in.records, fmt.Errorf("import usage.db: %w", err)
+			return in.records, fmt.Errorf("importing usage.db: %w", err)
 		}
 	}
 	if err := recorder.Drain(ctx, filepath.Join(dir, journalDir), in, m.process.Log); err != nil {
-		return in.records, fmt.Errorf("import the journal: %w", err)
+		return in.records, fmt.Errorf("importing the journal: %w", err)
 	}
 	return in.records, errors.Join(m.proof.Adopt(ctx, dir), m.reader.Adopt(ctx, dir), in.skipped)
 }

@@ -138,7 +138,7 @@ func (m *Metering) follow(conf *config.Config) {
 		m.database.SetPassword(string(u.Postgres))
 	}
 	if dir := m.process.Conf.Node.DataDir; u.Enabled && conf.Node.DataDir != dir {
-		m.process.Log.Warn("usage stays in the previous node.data_dir until a restart", "directory", dir)
+		m.process.Log.Warn("usage data stays in the previous node.data_dir until a restart", "directory", dir)
 	}
 	m.hashKey.follow(conf)
 }

@@ -39,7 +39,7 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 	required := HasQuota(conf)
 	var kept Identity
 	var readErr error
-	err := fmt.Errorf("read the gateway's secret: %s is not responding", dir)
+	err := fmt.Errorf("reading the gateway's secret: %s is not responding", dir)
 	if component.Within(diskTimeout, func() { kept, readErr = readIdentity(dir, fresh, required) }) {
 		err = readErr
 	}

@@ -51,7 +51,7 @@ func (d *Dir) Unready() string {
 	if dir == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start a gateway that has them; or, %s",
+	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start a gateway that has the counts; or, %s",
 		filepath.Join(*dir, quotaFile), reset)
 }
 

@@ -44,7 +44,7 @@ func olderShortfall(commit *control.Commit) string {
 			return "still accept a deleted customer's JWT, password or certificate: upgrade them, or block the customer with weir block"
 		case c.Next != nil || len(c.Details) > 0:
 			return "drop a customer's details and scheduled plan when they update the customer: " +
-				"do not make changes through them until they are upgraded"
+				"do not make changes through those gateways until they are upgraded"
 		}
 	}
 	return ""

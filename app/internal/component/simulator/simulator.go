@@ -63,7 +63,7 @@ func (s *Simulator) serveTraffic(_ context.Context, q trafficQuestion) (none tra
 	}
 	p, ok := snap.Policies.Recorded(q.Policy)
 	if !ok || !p.Shared {
-		return none, errors.New("it does not share this policy")
+		return none, errors.New("the policy is not shared on that gateway")
 	}
 	return p.Tape.Excerpt(mono.Now()-mono.Time(q.Last), q.Runs), nil
 }

@@ -20,7 +20,7 @@ func anomaliesCommand() *cobra.Command {
 	var all, asJSON bool
 	c := &cobra.Command{
 		Use: "anomalies", Short: "Show traffic anomalies", Args: args(cobra.NoArgs),
-		Long: `List anomalies that are ongoing or ended in the last week, oldest first, with the numbers behind them.
+		Long: `List anomalies that are ongoing or ended in the last week, oldest first, with their actual and expected values.
 Times are local. All gateways in a fleet return the same list.`,
 		Example: "  weir anomalies\n  weir anomalies --all --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,7 +48,7 @@ Times are local. All gateways in a fleet return the same list.`,
 	c.AddCommand(planEventCommand(),
 		annotateCommand("unplan NAME", "Delete a planned event", api.CancelEvent, byName, "is no longer planned"),
 		annotateCommand("wrong ID", "Mark an anomaly as a false alarm", api.MarkAnomaly, byID,
-			"is marked as a false alarm: for the next 90 days, its series must deviate further to raise an alert"),
+			"is marked as a false alarm: for the next 90 days, this metric must deviate more before it raises an alert"),
 		annotateCommand("right ID", "Remove the false alarm mark from an anomaly", api.UnmarkAnomaly, byID, "is no longer marked as a false alarm"))
 	return c
 }
@@ -74,13 +74,13 @@ func printAnomalies(out io.Writer, r *analytics.Report) error {
 		summary = "No anomalies. " + summary
 	}
 	if r.Learning > 0 {
-		summary += fmt.Sprintf(" %d are in their two-day learning period and don't raise alerts yet.", r.Learning)
+		summary += fmt.Sprintf(" %d are still in their two-day learning period and don't raise alerts yet.", r.Learning)
 	} else if r.Series == 0 {
 		summary += fmt.Sprintf(" A series appears within %d minutes of its first request, then has a two-day learning period.", r.Interval/60)
 	}
 	w.linef("%s", summary)
 	if r.Replay {
-		w.linef("This gateway runs on a replay clock.")
+		w.linef("This gateway uses a replay clock instead of real time.")
 	}
 	for _, p := range r.Events {
 		w.row(fmt.Sprintf("Planned: %s", p.Name),

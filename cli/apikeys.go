@@ -123,7 +123,7 @@ func printIssued(cmd *cobra.Command, reply api.Reply[api.IssuedKey], asJSON bool
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), k.Key)
 	}
 	if err != nil {
-		return fmt.Errorf("the key was created but could not be printed: run weir api-keys revoke %s: %w", k.ID, err)
+		return fmt.Errorf("the key was created but could not be printed (run weir api-keys revoke %s to revoke it): %w", k.ID, err)
 	}
 	cmd.PrintErrf("created key %s for %s; it will not be shown again\n", k.ID, oneLine(k.Customer))
 	if !k.Expires.IsZero() {
@@ -255,7 +255,7 @@ The first row contains the column names (case-insensitive, in any order). Only c
   status    state                       a word such as active or revoked
 
 Other columns are ignored with a warning, or refused if they might restrict the keys.
-Use --column to assign a role to a column, or the role ignore to skip it.
+Use --column to assign a role to a column, or assign the role "ignore" to skip the column.
 NULL and \N are treated as empty. A disabled key is stored as revoked and does not create a customer.
 A scheme prefix such as Bearer is removed unless all routes read their keys from somewhere other than the Authorization header.
 

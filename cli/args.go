@@ -59,7 +59,7 @@ func findConfig(cmd *cobra.Command, named ...string) (config.Source, error) {
 	text, err := io.ReadAll(io.LimitReader(cmd.InOrStdin(), maxStdin+1))
 	switch {
 	case err != nil:
-		return config.Source{}, fmt.Errorf("read standard input: %w", err)
+		return config.Source{}, fmt.Errorf("reading standard input: %w", err)
 	case len(text) == 0:
 		return config.Source{}, errors.New("standard input is empty: pipe a configuration into it")
 	case len(text) > maxStdin:

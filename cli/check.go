@@ -83,7 +83,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
 	c.Flags().StringVar(&customer, "customer", "", "the customer to charge")
 	c.Flags().StringVar(&apiKey, "api-key", "", "charge the customer that owns this API key (- for standard input)")
-	c.Flags().Int64Var(&tokens, "tokens", 0, "units to spend instead of each policy's cost; 0 only shows what is left")
+	c.Flags().Int64Var(&tokens, "tokens", 0, "units to charge instead of each policy's cost; use 0 to see the remaining units without charging")
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "dimension value as name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
@@ -119,7 +119,7 @@ func readAPIKey(cmd *cobra.Command, flag string) (string, error) {
 	const limit = 64 << 10
 	saved, err := textfile.ReadAll(cmd.InOrStdin(), limit)
 	if err != nil {
-		return "", fmt.Errorf("read the API key: %w", err)
+		return "", fmt.Errorf("reading the API key: %w", err)
 	}
 	key, err := textfile.Secret(string(saved))
 	if err == nil && key == "" {
@@ -182,7 +182,7 @@ func printCheck(out io.Writer, r *api.CheckResult) error {
 	case !r.Allowed && r.ResetAfterMS == -2:
 		w.row("refused", fmt.Sprintf("%s: %d left, and the quota never renews", name, r.Remaining))
 	case !r.Allowed && r.RetryAfterMS == -2:
-		w.row("refused", fmt.Sprintf("%s: the cost is more than the limit ever allows at once", name))
+		w.row("refused", fmt.Sprintf("%s: the cost exceeds the maximum that the limit allows for one request", name))
 	case !r.Allowed:
 		w.row("refused", name)
 	case len(r.Decisions) == 0:

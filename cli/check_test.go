@@ -30,7 +30,7 @@ func TestPrintCheck(t *testing.T) {
 	f(admin.CheckResult{Allowed: true, WaitMS: 7, Decisions: plan[:1]}, "allowed  k: 0 left\nwait     7 ms before proceeding\npolicy   plan (enforce): allows, 99 left, limit 50\n")
 	f(admin.CheckResult{RetryAfterMS: 12}, "refused  k: retry in 12 ms\n")
 	f(admin.CheckResult{RetryAfterMS: -1}, "refused  k: retry when other requests finish\n")
-	f(admin.CheckResult{RetryAfterMS: -2}, "refused  k: the cost is more than the limit ever allows at once\n")
+	f(admin.CheckResult{RetryAfterMS: -2}, "refused  k: the cost exceeds the maximum that the limit allows for one request\n")
 	f(admin.CheckResult{Allowed: true, Unknown: []string{"usr"}, Decisions: []admin.CheckDecision{{Policy: "plan", Limit: 5, Mode: "enforce", Action: "tag"}}},
 		"allowed  k: 0 left\npolicy   plan (enforce, tag): refuses, 0 left, limit 5\nnote     unknown dimensions: usr\n")
 	f(admin.CheckResult{}, "refused  k\n")

@@ -88,7 +88,7 @@ func (f *apiFlags) connect() (*api.Client, error) {
 	if options := f.tlsOptions(); options != (outbound.TLSOptions{}) && !strings.HasPrefix(client.URL(), "http://") {
 		conf, err := outbound.TLSConfig(options)
 		if err != nil {
-			return nil, fmt.Errorf("TLS for the admin address: %w", err)
+			return nil, fmt.Errorf("configuring TLS for the admin address: %w", err)
 		}
 		transport := outbound.NewTransport(&http.Transport{Proxy: http.ProxyFromEnvironment}, conf)
 		client.HTTP = &http.Client{Transport: transport}

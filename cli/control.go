@@ -120,7 +120,7 @@ An empty backup never overwrites a non-empty one unless you pass --force.`,
 				}
 			}
 			if err := replaceFile(files[0], reply.Body); err != nil {
-				return fmt.Errorf("write %s: %w", files[0], err)
+				return fmt.Errorf("writing %s: %w", files[0], err)
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "saved revision %d to %s\n", reply.Value.Revision, files[0])
 			return err

@@ -28,7 +28,7 @@ func customersCommand() *cobra.Command {
 	c.Args = args(unknownCommand)
 	c.Example = "  weir customers create acme --plan free\n  weir customers set acme --plan pro\n  weir customers show acme"
 	c.AddCommand(customersCreateCommand(), customersListCommand(), customersShowCommand(), customersSetCommand(),
-		suspensionCommand("suspend", "Suspend a customer: its requests get 403, but it keeps its API keys and is still charged its fee", true),
+		suspensionCommand("suspend", "Suspend a customer so that its requests get 403; API keys are kept and the plan fee still applies", true),
 		suspensionCommand("resume", "Resume a suspended customer", false), customersMoveCommand(), customersDeleteCommand(),
 		customersCancelTopUpCommand())
 	return c

@@ -22,7 +22,7 @@ func setAsideCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "set-aside [ID...]",
 		Short: "List the events that a webhook or Kafka refused",
-		Long: `List events that a sink refused while it was accepting others, oldest first for each sink. Times are local.
+		Long: `List events that were set aside because a sink refused them but accepted other events, oldest first for each sink. Times are local.
 Each gateway keeps its set-aside events until you resend or discard them. Events in the "retrying" state have also failed,
 but the problem may be with the receiver. The gateway keeps retrying them unless you discard them by ID.`,
 		Example: "  weir events set-aside\n  weir events set-aside --sink webhook:billing --json",

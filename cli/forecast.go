@@ -19,7 +19,7 @@ func forecastCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes will receive", Args: args(cobra.NoArgs),
-		Long: `List the quotas in use, fullest first, followed by the routes. CHANCE is the probability that a quota runs out before it resets.
+		Long: `List the quotas in use, closest to their limit first, followed by a traffic forecast for each route. CHANCE is the probability that a quota runs out before it resets.
 Times are in each quota's time zone.`,
 		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route api",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -45,7 +45,7 @@ Times are in each quota's time zone.`,
 		},
 	}
 	c.Flags().StringVar(&q.Policy, "policy", "", "show only this quota")
-	c.Flags().StringVar(&q.Key, "key", "", "show only this key: the values of a quota's dimensions, joined by colons")
+	c.Flags().StringVar(&q.Key, "key", "", "show only this key (the quota's dimension values, joined by colons)")
 	c.Flags().StringVar(&q.Route, "route", "", "show only this route, hour by hour")
 	c.Flags().IntVar(&limit, "limit", 100, "list at most this many keys")
 	jsonFlag(c, &asJSON)

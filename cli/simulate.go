@@ -152,7 +152,7 @@ func suggestCommand() *cobra.Command {
 	var f replayFlags
 	var share float64
 	c := &cobra.Command{
-		Use: "suggest --log FILE...", Short: "Suggest a limit that would not have affected the good clients in an access log",
+		Use: "suggest --log FILE...", Short: "Suggest a limit that would not have affected the well-behaved clients in an access log",
 		Example: `  weir suggest --log 'access.log*'
   weir suggest --log access.log --by api_key --share 1`,
 		RunE: func(cmd *cobra.Command, logs []string) error {
@@ -176,6 +176,6 @@ func suggestCommand() *cobra.Command {
 		},
 	}
 	f.addTo(c)
-	c.Flags().Float64Var(&share, "share", 0.99, "fraction of good clients that must never hit the limit")
+	c.Flags().Float64Var(&share, "share", 0.99, "fraction of well-behaved clients that must never hit the limit")
 	return c
 }

@@ -51,7 +51,7 @@ func acceptCommand() *cobra.Command {
 	var flags apiFlags
 	c := &cobra.Command{
 		Use:   "accept ID... --note TEXT",
-		Short: "Accept gaps and bill without the missing usage",
+		Short: "Accept gaps in usage data and bill without the missing usage",
 		Long: `Accept gaps for the whole fleet. Reports and invoices then count as complete, and list the gaps with your name and note.
 A gap reopens if it grows. Usage that arrives later is still counted.`,
 		Example: `  weir usage accept ID --note "gw-2 ran out of memory; one second is not billed"`,

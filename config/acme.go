@@ -16,7 +16,7 @@ type ACME struct {
 	Domains   []string `yaml:"domains" doc:"host names to obtain certificates for; a wildcard such as *.example.com requires dns"`
 	Directory string   `yaml:"directory" doc:"directory URL; default: Let's Encrypt"`
 	CAFile    string   `yaml:"ca_file" doc:"alias for ca"`
-	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"where certificates are stored. dir uses node.data_dir/acme, plus the control store if gateways share one"`
+	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"where certificates are stored. The dir option uses node.data_dir/acme, plus the control store if gateways share one"`
 
 	CA         string `yaml:"ca" sparse:"hash" doc:"CA certificates (PEM file) used to verify the directory; default: the system roots"`
 	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for the directory (PEM file); requires key"`
@@ -33,15 +33,15 @@ type ACMEDNS struct {
 	KeyName      string   `yaml:"key_name" doc:"name of the TSIG key that signs the updates"`
 	KeySecret    Secret   `yaml:"key_secret" doc:"the TSIG key in base64: ${VAR} or file:/path"`
 	KeyAlgorithm string   `yaml:"key_algorithm" default:"hmac-sha256" enum:"hmac-sha1,hmac-sha224,hmac-sha256,hmac-sha384,hmac-sha512" doc:"the TSIG key's algorithm"`
-	Command      []string `yaml:"command" doc:"program and arguments to run (without a shell) instead of using nameserver. weir appends present or cleanup, the record name and the record value"`
+	Command      []string `yaml:"command" doc:"program and arguments to run (without a shell) instead of using nameserver. weir appends three arguments: the action (present or cleanup), the record name and the record value"`
 	CheckServers []string `yaml:"check_servers" doc:"host:port of the DNS servers that must serve a record before the CA is asked to validate it; default: the zone's name servers"`
-	Timeout      Duration `yaml:"timeout" default:"2m" min:"1s" max:"1h" doc:"timeout for publishing a record, and separately for its propagation to check_servers"`
+	Timeout      Duration `yaml:"timeout" default:"2m" min:"1s" max:"1h" doc:"how long to wait for a DNS record to be published, and then for the record to appear on check_servers"`
 }
 
 func (k *checker) checkACME() {
 	a := &k.c.TLS.ACME
 	if a.Enabled && len(a.Domains) == 0 {
-		k.fault("tls.acme.domains", "is missing: list the host names that need certificates, as in domains: [api.example.com]")
+		k.fault("tls.acme.domains", "is missing; list the host names that need certificates, as in `domains: [api.example.com]`")
 	}
 	if a.Enabled && k.c.Node.DataDir == "" {
 		k.fault("node.data_dir", "ACME certificates must be stored on disk to survive a restart: set a directory such as ./data")
@@ -85,7 +85,7 @@ func (k *checker) checkACMEDNS(d *ACMEDNS) {
 	updates := d.Nameserver != "" || d.KeyName != "" || d.KeySecret != ""
 	switch {
 	case len(d.Command) > 0 && updates:
-		k.fault(path+".command", "command cannot be combined with nameserver, key_name or key_secret: remove them, or remove command")
+		k.fault(path+".command", "command cannot be combined with nameserver, key_name or key_secret: remove either those keys or command")
 	case len(d.Command) > 0:
 		k.checkProgram(path+".command", d.Command[0])
 	case d.Nameserver == "":

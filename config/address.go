@@ -23,7 +23,7 @@ func parseAddress(text string, needHost bool) (address, string) {
 	if scheme, _, ok := strings.Cut(text, "://"); ok {
 		advice := pastable(meantAddress(text, needHost))
 		if scheme == "https" && needHost {
-			advice += ", and set tls: {enabled: true} in the pool"
+			advice += ", and set `tls: {enabled: true}` in the pool"
 		}
 		if u, err := url.Parse(text); err == nil && u.User != nil {
 			text = u.Redacted()

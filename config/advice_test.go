@@ -51,7 +51,7 @@ func TestAdviceCanBePasted(t *testing.T) {
 		}
 		for _, slip := range slips {
 			said := faultsIn(strings.Replace(template, "@", slip, 1)).Error()
-			m := proposal.FindStringSubmatch(strings.Split(said, "\n")[0])
+			m := proposal.FindStringSubmatch(strings.ReplaceAll(strings.Split(said, "\n")[0], "`", ""))
 			if m == nil {
 				t.Errorf("%s: no advice in %q", slip, said)
 				continue

@@ -18,11 +18,11 @@ type Alerts struct {
 
 // Receiver is a destination of alerts.
 type Receiver struct {
-	Name           string           `yaml:"name" required:"true" doc:"identifies the receiver across reloads and gateways"`
+	Name           string           `yaml:"name" required:"true" doc:"name that identifies the receiver across reloads and gateways"`
 	Type           string           `yaml:"type" default:"webhook" enum:"webhook,alertmanager,slack,command" doc:"receiver type, which determines the message format"`
 	URL            Secret           `yaml:"url" doc:"http:// or https:// URL, optionally with user:password@; always redacted"`
 	Secret         Secret           `yaml:"secret" doc:"key for signing requests in the Standard Webhooks format. Use a key from weir keygen; default: no signature"`
-	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate secret"`
+	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate the secret"`
 	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
 	Command        []string         `yaml:"command" doc:"program and arguments to run (without a shell) for type: command"`
 	Kinds          []string         `yaml:"kinds" doc:"kinds of alerts to send, such as [breaker_open, pool_down]; default: all"`
@@ -56,7 +56,7 @@ func (k *checker) checkAlerts() {
 		path := fmt.Sprintf("alerts.receivers[%d].", i)
 		switch {
 		case r.Type != "command" && len(r.Command) > 0:
-			k.fault(path+"command", "a receiver of type %s cannot run a command: set type: command", r.Type)
+			k.fault(path+"command", "a receiver of type %s cannot run a command; set `type: command`", r.Type)
 		case r.Type != "command":
 			k.checkWebhook(path, r.Hook())
 		case r.URL != "" || r.Secret != "" || r.CA != "":

@@ -8,7 +8,7 @@ type Analytics struct {
 	Interval  Duration `yaml:"interval" restart:"true" default:"5m" min:"5m" max:"1h" doc:"time covered by each data point; must divide evenly into an hour. Longer intervals suit low traffic but delay alerts. Changing it requires a restart and resets learning"`
 	Tenants   int      `yaml:"tenants" default:"50" min:"0" max:"500" doc:"number of billing accounts (usage.by) to monitor, busiest first"`
 	Subjects  int      `yaml:"subjects" default:"200" min:"1" max:"1000" doc:"number of routes, policies and pools to monitor, busiest first"`
-	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"minimum difference from an interval's usual count to qualify as an anomaly"`
+	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"how much an interval's count must differ from the usual count to qualify as an anomaly"`
 	MinFactor int      `yaml:"min_factor" default:"2" min:"2" doc:"minimum ratio between the actual and usual values to qualify as an anomaly"`
 	Predict   bool     `yaml:"predict" default:"true" doc:"if true, adaptive limits and adaptive concurrency start from the usual demand for the hour; if false, they only react to load"`
 }

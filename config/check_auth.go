@@ -155,13 +155,13 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 		k.fault(path+"key.cookie", "%s is not a valid cookie name: use letters, digits, _ and -", quote(a.Key.Cookie))
 	}
 	if strings.EqualFold(a.Key.Header, "cookie") {
-		k.fault(path+"key.header", "the Cookie header can contain several cookies: select one with cookie: NAME")
+		k.fault(path+"key.header", "the Cookie header can contain several cookies; select one with `cookie: NAME`")
 	}
 	if a.Accepts("jwt") {
 		k.checkTokenAuth(&a.JWT, path)
 	}
 	if a.Accepts("mtls") && k.c.TLS.ClientAuth.Mode == "none" {
-		k.fault(path+"require", "client certificates are not enabled: add tls: {client_auth: {mode: request, ca: …}}")
+		k.fault(path+"require", "client certificates are not enabled; add `tls: {client_auth: {mode: request, ca: …}}`")
 	}
 	if a.Accepts("basic") {
 		k.checkBasicAuth(a.Basic, path+"basic")
@@ -187,7 +187,7 @@ func (k *checker) checkAuthPlans(a *RouteAuth, path string) {
 	if a.AnonymousPlan != "" {
 		k.checkReference(path+"anonymous_plan", "plan", a.AnonymousPlan, &plans)
 		if !a.admitsAnonymous() {
-			k.fault(path+"anonymous_plan", "the route does not allow anonymous clients: add optional: true, or remove anonymous_plan")
+			k.fault(path+"anonymous_plan", "the route does not allow anonymous clients; add `optional: true`, or remove anonymous_plan")
 		}
 	}
 	if a.DefaultPlan != "" {
@@ -209,7 +209,7 @@ func (k *checker) checkFieldName(path, name string) {
 func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 	issuers := namesOf(k.c.tokenIssuers(), func(s *Issuer) string { return s.Name })
 	if len(issuers.list) == 0 && !k.faultyBelow("jwt") && !k.faultyBelow("auth") {
-		k.fault(path+"require", "no JWT issuer is configured: add auth: {issuers: [{name: …, issuer: https://…}]} at the top level")
+		k.fault(path+"require", "no JWT issuer is configured; add `auth: {issuers: [{name: …, issuer: https://…}]}` at the top level")
 		return
 	}
 	for i, claim := range t.Claims {
@@ -224,7 +224,7 @@ func (k *checker) checkTokenAuth(t *TokenAuth, path string) {
 
 func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 	if b == nil {
-		k.fault(path, "is missing: set basic: {file: …}, with a file from htpasswd -B")
+		k.fault(path, "is missing; set `basic: {file: …}`, with a file from htpasswd -B")
 		return
 	}
 	if strings.ContainsFunc(b.Realm, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
@@ -244,7 +244,7 @@ func (k *checker) checkBasicAuth(b *BasicAuth, path string) {
 
 func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 	if f == nil {
-		k.fault(path, "is missing: set forward: {url: …}")
+		k.fault(path, "is missing; set `forward: {url: …}`")
 		return
 	}
 	path += "."
@@ -264,7 +264,7 @@ func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 		at := fmt.Sprintf("%sresponse_headers[%d]", path, i)
 		k.checkFieldName(at, name)
 		if lower := strings.ToLower(name); strings.HasPrefix(lower, "weir-") {
-			k.fault(at, "weir sets %s itself: to identify the customer, set customer: HEADER", name)
+			k.fault(at, "weir sets %s itself; to identify the customer, set `customer: HEADER`", name)
 		} else if lower == "set-cookie" {
 			k.fault(at, "Set-Cookie is always forwarded to the client: remove it from this list")
 		}

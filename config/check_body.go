@@ -22,7 +22,7 @@ func (k *checker) checkJSONPath(path, text string) {
 	case err != nil:
 		k.fault(path, "%s is not a valid path: %v: use a value such as json:params.name", quote(text), err)
 	case steps[0].Element:
-		k.fault(path, "each call in a batch is read separately: start the path with a name, such as json:method")
+		k.fault(path, "each call in a JSON batch is read separately, so the path cannot start with an index: start the path with a name, such as json:method")
 	case slices.ContainsFunc(steps, func(s jsondoc.Step) bool { return s.Index == jsondoc.All }):
 		k.fault(path, "[] selects multiple values, but a dimension can have only one: use an index such as [0]")
 	}
@@ -35,7 +35,7 @@ func (k *checker) checkValues(path string, d *Dimension) {
 	}
 	k.checkValueList(path, *d.Values)
 	if d.Default == "" {
-		k.fault(path, "requests with any other value would bypass the dimension's limits: add default: other")
+		k.fault(path, "requests with any other value would bypass the dimension's limits; add `default: other`")
 	}
 }
 
@@ -100,7 +100,7 @@ func (k *checker) checkBodyUse() {
 			k.fault(fmt.Sprintf("routes[%d].match.when", i), "the body is not read until the route is matched: use pool_by, or move the condition to a policy")
 		}
 		if r.IgnoreBody && (body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)) {
-			k.fault(fmt.Sprintf("routes[%d].ignore_body", i), "the route's pool or priority comes from the body: remove ignore_body")
+			k.fault(fmt.Sprintf("routes[%d].ignore_body", i), "the route needs the request body to choose a pool or priority: remove ignore_body")
 		}
 	}
 }
@@ -130,9 +130,9 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 			warn(path+".ignore_body", "a policy on this route reads the body and will see it as empty: remove ignore_body")
 		case r.IgnoreBody || !reads:
 		case r.OnlyDecides() && c.hasForwardAuth():
-			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500: set ignore_body: true, or proxy the route")
+			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500; set `ignore_body: true`, or proxy the route")
 		case len(r.Request.JSON.Rename) > 0:
-			warn(path+".request.json.rename", "limits read the body before fields are renamed: make sure they check both the old and the new name")
+			warn(path+".request.json.rename", "policies read the body before its fields are renamed: make sure the policies check both the old and the new name")
 		}
 	}
 }
@@ -149,13 +149,13 @@ func (c *Config) warnOfJSONLimit(r *Route, path string, warn warnFunc) {
 	}
 	if r.Body != nil {
 		if *r.Body != 0 && *r.Body < limit {
-			warn(path, "the route's body limit of %v is lower and applies first: set body: %v", *r.Body, limit)
+			warn(path, "the route's body limit of %v is lower and applies first; set `body: %v`", *r.Body, limit)
 		}
 		return
 	}
 	for i := range c.Listeners {
 		if l := &c.Listeners[i]; l.Decide == "" && l.Limits.Body != 0 && l.Limits.Body < limit {
-			warn(path, "the listener %s rejects bodies over %v before this limit applies: set body: %v on the route", l.Name, l.Limits.Body, limit)
+			warn(path, "the listener %s rejects bodies over %v before this limit applies; set `body: %v` on the route", l.Name, l.Limits.Body, limit)
 			return
 		}
 	}

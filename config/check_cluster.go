@@ -20,7 +20,7 @@ func (k *checker) checkCluster() {
 	case err != nil:
 		k.fault("cluster.bind", "%s is not a valid IP:port: use a value such as 10.0.0.5:7946", quote(c.Bind))
 	case c.Enabled && !bind.Addr().IsLoopback() && c.Key == "" && len(c.Keys) == 0:
-		k.fault("cluster.key", "%s is reachable from other machines, so anyone could join the cluster: generate a key with weir keygen and set key: \"${WEIR_CLUSTER_KEY}\"", c.Bind)
+		k.fault("cluster.key", "%s is reachable from other machines, so anyone could join the cluster; generate a key with weir keygen and set `key: \"${WEIR_CLUSTER_KEY}\"`", c.Bind)
 	}
 	if c.Advertise != "" {
 		if _, err := netip.ParseAddrPort(c.Advertise); err != nil {
@@ -60,7 +60,7 @@ func (k *checker) checkCluster() {
 		}
 	}
 	if !r.TLS && (r.Cert != "" || r.Key != "" || r.ServerName != "") {
-		k.fault("redis.tls", "cert, key and server_name apply only to TLS: set tls: true")
+		k.fault("redis.tls", "cert, key and server_name apply only to TLS; set `tls: true`")
 	}
 	k.checkPair("redis.cert", r.Cert, "redis.key", r.Key)
 	k.checkServerName("redis.server_name", r.ServerName)

@@ -87,7 +87,7 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 		switch {
 		case v.Path == "": // recorded as missing
 		case v.Value == "" && v.JSON == "":
-			k.fault(at, "the value is missing: set value: TEXT or json: '1' (use json: '\"\"' for an empty string)")
+			k.fault(at, "the value is missing; set `value: TEXT` or `json: '1'` (use `json: '\"\"'` for an empty string)")
 		case v.Value != "" && v.JSON != "":
 			k.fault(at+".json", "value and json are both set: remove one")
 		default:
@@ -174,10 +174,10 @@ func (k *checker) checkCompress(r *Route, path string) {
 		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove compress")
 	}
 	if len(c.Algorithms) == 0 {
-		k.fault(path+".algorithms", "is empty, so nothing is compressed: use one or more of %s, or enabled: false", strings.Join(compressAlgorithms, ", "))
+		k.fault(path+".algorithms", "is empty, so nothing is compressed; use one or more of %s, or `enabled: false`", strings.Join(compressAlgorithms, ", "))
 	}
 	if len(c.Types) == 0 {
-		k.fault(path+".types", "is empty, so nothing is compressed: remove the key to use the default types, or set enabled: false")
+		k.fault(path+".types", "is empty, so nothing is compressed; remove the key to use the default types, or set `enabled: false`")
 	}
 }
 
@@ -199,7 +199,7 @@ func (k *checker) checkCache(r *Route, path string) {
 		k.fault(path+".tags", "%s does not specify a response header: use a value such as header:surrogate-key", quote(c.Tags))
 	}
 	if most := k.c.Cache.longest(); c.MaxObject > most && k.given(path+".max_object") && !k.faultyBelow("cache.") {
-		k.fault(path+".max_object", "%v is too large, because a cache.max_size of %v fits bodies up to %v: lower max_object, or increase cache.max_size", c.MaxObject, k.c.Cache.MaxSize, most)
+		k.fault(path+".max_object", "%v is too large, because a cache.max_size of %v only allows bodies up to %v: lower max_object, or increase cache.max_size", c.MaxObject, k.c.Cache.MaxSize, most)
 	}
 	if c.Heuristic > 0 && c.TTL > 0 {
 		k.fault(path+".heuristic", "heuristic has no effect when ttl is set: remove one of them")

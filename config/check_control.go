@@ -44,9 +44,9 @@ func (k *checker) checkMembers(members []string) {
 	switch n := len(members); {
 	case n == 0:
 	case n%2 == 0:
-		k.fault("control.members", "%d members tolerate no more failures than %d: list an odd number, usually three or five", n, n-1)
+		k.fault("control.members", "%d Raft members tolerate no more failures than %d would: list an odd number, usually three or five", n, n-1)
 	case !k.c.Cluster.Enabled:
-		k.fault("control.members", "Raft members communicate over the cluster: set cluster: {enabled: true} and add a join list")
+		k.fault("control.members", "Raft members need clustering to communicate with each other; set `cluster: {enabled: true}` and add a join list")
 	}
 }
 
@@ -75,7 +75,7 @@ func (k *checker) checkEtcd(c *Control) {
 	case c.Username == "" && c.Password != "":
 		k.fault("control.username", "is missing: a password requires a username")
 	case c.Username != "" && c.Password == "":
-		k.fault("control.password", `is missing: set password: "${ETCD_PASSWORD}"`)
+		k.fault("control.password", `is missing: set it to a value such as "${ETCD_PASSWORD}"`)
 	}
 	k.checkRoots("control.ca", c.CA)
 	k.checkPair("control.cert", c.Cert, "control.key", c.Key)

@@ -70,7 +70,7 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 		}
 		t := k.time(fromPath, from)
 		if !t.IsZero() && !t.After(previous) {
-			k.fault(fromPath, "%s is not after the start of the previous plan: list former_plans oldest first, with all dates earlier than since", quote(from))
+			k.fault(fromPath, "%s is not after the start of the previous plan: list former_plans oldest first, with all dates before the since date", quote(from))
 		}
 		previous = t
 	}
@@ -125,8 +125,8 @@ func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
 			continue
 		}
 		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
-			warn(fmt.Sprintf("customers[%d].since", i), "since is in the future and no earlier plan is listed, so this "+
-				"plan applies immediately, without its fee: list the customer's current plan under former_plans")
+			warn(fmt.Sprintf("customers[%d].since", i), "the since date is in the future and no earlier plan is listed, "+
+				"so this plan applies immediately, without its fee: list the customer's current plan under former_plans")
 		}
 	}
 }

@@ -23,21 +23,21 @@ func (k *checker) checkDecide(l *Listener, path string) {
 		return
 	}
 	if l.RedirectHTTPS {
-		k.fault(path+".redirect_https", "a listener with decide does not serve clients directly: remove redirect_https")
+		k.fault(path+".redirect_https", "a listener that has decide set does not serve clients directly: remove redirect_https")
 	}
 	addr, _ := parseAddress(l.Address, false)
 	remoteCheck := l.Decide == DecideCheck && !addr.isLoopback()
 	switch {
 	case l.ForwardAuth() && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"]:
-		k.fault(path+".decide", "only trusted proxies can call this listener: add trusted_proxies: [the CIDR of %s]", l.Decide)
+		k.fault(path+".decide", "only trusted proxies can call this listener; add `trusted_proxies: [the CIDR of %s]`", l.Decide)
 	case l.Decide == DecideRLS && !l.HTTP2:
 		k.fault(path+".http2", "Envoy uses gRPC, which requires HTTP/2: remove http2")
 	case l.Decide == DecideRLS && len(k.c.RLS) == 0 && !k.faults.paths["rls"]:
-		k.fault(path+".decide", "there are no rules, so nothing would be limited: add rls: [{domain: …, rules: […]}]")
+		k.fault(path+".decide", "no rls rules are defined, so nothing would be limited; add `rls: [{domain: …, rules: […]}]`")
 	case remoteCheck && len(k.c.Admin.Tokens) == 0:
-		k.fault(path+".decide", "%s is reachable from other machines: add admin: {tokens: [{name: …, token: …, role: checker}]}, or listen on 127.0.0.1", l.Address)
+		k.fault(path+".decide", "%s is reachable from other machines; add `admin: {tokens: [{name: …, token: …, role: checker}]}`, or listen on 127.0.0.1", l.Address)
 	case remoteCheck && !l.TLS && !k.c.Admin.Insecure:
-		k.fault(path+".tls", "admin tokens would cross the network to %s in plaintext: set tls: true, or admin: {insecure: true}", l.Address)
+		k.fault(path+".tls", "admin tokens would cross the network to %s in plaintext; set `tls: true`, or `admin: {insecure: true}`", l.Address)
 	}
 }
 
@@ -79,7 +79,7 @@ func (k *checker) checkRLS() {
 			r, at := &d.Rules[j], fmt.Sprintf("%s.rules[%d]", path, j)
 			match := matchText(r.Match)
 			if first, twice := matches[match]; twice && len(r.Match) > 0 {
-				k.fault(at+".match", "rules[%d] matches the same entries: remove one", first)
+				k.fault(at+".match", "this rule matches the same descriptor entries as rules[%d]: remove one", first)
 			}
 			matches[match] = j
 			k.checkRule(r, at, &ruleNames)
@@ -115,14 +115,14 @@ func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 		k.fault(path+".unlimited", "a rule can have policy or unlimited, but not both: remove one")
 	}
 	if r.AfterResponse && r.Policy == "" {
-		k.fault(path+".after_response", "after_response requires a policy to charge the cost to: set policy")
+		k.fault(path+".after_response", "after_response requires a policy to charge: set policy")
 	}
 	for i, name := range r.Replaces {
 		at := fmt.Sprintf("%s.replaces[%d]", path, i)
 		if name == r.Name {
 			k.fault(at, "a rule can't replace itself: specify another rule")
 		} else if !ruleNames.has(name) {
-			k.fault(at, "no rule in this domain is named %s: set name: %s on the rule you want to replace", quote(name), pastable(name))
+			k.fault(at, "no rule in this domain is named %s; set `name: %s` on the rule you want to replace", quote(name), pastable(name))
 		}
 	}
 }
@@ -138,7 +138,7 @@ func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
 			return d.Name == name && (d.Default != "" || strings.HasPrefix(d.From, "expr:") || strings.HasPrefix(d.From, "client_ip"))
 		})
 		if !isEntry && !isDerived && name != DescriptorDimension && name != "plan" {
-			k.fault(path, "the policy %s counts by %s, which is not a key in match, so it would never apply: give it dimensions: [descriptor]", p.Name, name)
+			k.fault(path, "the policy %s counts by %s, which is not a key in this rule's match list, so it would never apply; set `dimensions: [descriptor]` on the policy", p.Name, name)
 		}
 	}
 }

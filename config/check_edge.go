@@ -27,10 +27,10 @@ func (k *checker) checkAdmin() {
 		k.fault("admin.address", "%s", problem)
 	} else if !addr.isLoopback() {
 		if len(a.Tokens) == 0 {
-			k.fault("admin.address", "%s is reachable from other machines: add tokens: [{name: …, token: …, role: admin}], or listen on 127.0.0.1", a.Address)
+			k.fault("admin.address", "%s is reachable from other machines; add `tokens: [{name: …, token: …, role: admin}]`, or listen on 127.0.0.1", a.Address)
 		}
 		if a.Cert == "" && !a.Insecure {
-			k.fault("admin.insecure", "tokens would cross the network to %s in plaintext: add cert and key, or set insecure: true", a.Address)
+			k.fault("admin.insecure", "tokens would cross the network to %s in plaintext; add cert and key, or set `insecure: true`", a.Address)
 		}
 	}
 	k.checkPair("admin.cert", a.Cert, "admin.key", a.Key)
@@ -51,7 +51,7 @@ func (k *checker) checkAdmin() {
 func (k *checker) checkListeners() {
 	c := k.c
 	if len(c.Listeners) == 0 {
-		k.fault("listeners", "at least one listener is required: add listeners: [{name: web, address: \":8000\"}]")
+		k.fault("listeners", "at least one listener is required; add `listeners: [{name: web, address: \":8000\"}]`")
 	}
 	k.checkNames("listeners", len(c.Listeners), func(i int) string { return c.Listeners[i].Name })
 	type taken struct {
@@ -95,17 +95,17 @@ func (k *checker) checkListeners() {
 
 func (k *checker) checkListener(l *Listener, path string) {
 	if l.TLS && len(k.c.TLS.Certificates) == 0 && !k.c.TLS.ACME.Enabled {
-		k.fault(path+".tls", "no certificate is configured: add tls: {certificates: [{cert: …, key: …}]} or tls: {acme: {enabled: true, domains: […]}} at the top level")
+		k.fault(path+".tls", "no certificate is configured; add `tls: {certificates: [{cert: …, key: …}]}` or `tls: {acme: {enabled: true, domains: […]}}` at the top level")
 	}
 	if l.HTTP3 && !l.TLS {
-		k.fault(path+".http3", "HTTP/3 requires TLS: set tls: true on this listener")
+		k.fault(path+".http3", "HTTP/3 requires TLS; set `tls: true` on this listener")
 	}
 	if l.TLS && l.RedirectHTTPS {
-		k.fault(path+".redirect_https", "this listener already uses TLS, so it would redirect in a loop: move redirect_https: true to a listener without TLS")
+		k.fault(path+".redirect_https", "this listener already uses TLS, so it would redirect in a loop; move `redirect_https: true` to a listener without TLS")
 	}
 	k.checkRanges(path, l.Allow, l.Deny)
 	if l.ProxyProtocol && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
-		k.fault(path+".proxy_protocol", "the PROXY protocol requires a trusted proxy: add trusted_proxies: [the load balancer's CIDR]")
+		k.fault(path+".proxy_protocol", "the PROXY protocol requires a trusted proxy; add `trusted_proxies: [the load balancer's CIDR]`")
 	}
 }
 
@@ -138,7 +138,7 @@ func (k *checker) checkTLS() {
 	k.checkACME()
 	k.checkRoots("tls.client_auth.ca", t.ClientAuth.CA)
 	if t.ClientAuth.Mode != "none" && t.ClientAuth.CA == "" {
-		k.fault("tls.client_auth.ca", "is missing: mode: %s requires a PEM file with the CAs that sign client certificates", t.ClientAuth.Mode)
+		k.fault("tls.client_auth.ca", "is missing; `mode: %s` requires a PEM file with the CAs that sign client certificates", t.ClientAuth.Mode)
 	}
 }
 

@@ -59,7 +59,7 @@ func (k *checker) checkDimensions() {
 			k.fault(path+".public", "a public dimension cannot also be secret or listed in usage.hash: remove one of the settings")
 		}
 		if d.Trusted && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
-			k.fault(path+".trusted", "no trusted proxies are configured: add trusted_proxies: [the CIDR of your proxy]")
+			k.fault(path+".trusted", "no trusted proxies are configured; add `trusted_proxies: [the CIDR of your proxy]`")
 		}
 		if _, twice := first[d.Name]; !twice && dimensionForm.MatchString(d.Name) {
 			if !k.known.dimensions.has(d.Name) {
@@ -150,7 +150,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 	case kind == "cert" && arg != "cn":
 		k.fault(path, "%s is not a valid dimension source: the only certificate source is cert:cn", quote(d.From))
 	case kind == "cert" && k.c.TLS.ClientAuth.Mode == "none":
-		k.fault(path, "client certificates are not enabled: add tls: {client_auth: {mode: request, ca: …}}")
+		k.fault(path, "client certificates are not enabled; add `tls: {client_auth: {mode: request, ca: …}}`")
 	case kind == "json":
 		k.checkJSONPath(path, arg)
 	case kind == "expr":
@@ -161,7 +161,7 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 	case arg == "":
 		k.fault(path, "%s needs a name: use %s:NAME", quote(d.From), kind)
 	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
-		k.fault(path, "no JWT verification keys are configured: add jwt: {jwks_url: …} at the top level, or set jwt.jwks_file or jwt.secret")
+		k.fault(path, "no JWT verification keys are configured; add `jwt: {jwks_url: …}` at the top level, or set jwt.jwks_file or jwt.secret")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):
 		k.fault(path, "%s is not a valid %s name: use letters, digits and !#$%%&'*+-.^_`|~", quote(arg), kind)
 	}
@@ -189,7 +189,7 @@ func (k *checker) checkTemplate(path, text string) {
 				k.fault(path, "the route's path has no parameter %s: add a segment {%s} to match.path", quote(param), param)
 			}
 		} else if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
-			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it under dimensions:, or use $${ to escape it")
+			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it in the dimensions section, or use $${ to escape it")
 			if route.Param(k.routePath, name) != nil {
 				advice = ": use ${path." + name + "} for the path parameter"
 			}

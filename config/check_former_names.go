@@ -27,7 +27,7 @@ func (b *policySet) checkFormerNames() {
 			case name == p.Name:
 				b.fault(i, key, "%s is the policy's current name: remove it here", quote(name))
 			case active:
-				b.fault(i, key, "the policy %s is still active: remove it, or give it mode: off", name)
+				b.fault(i, key, "the policy %s is still active: remove it, or set its mode to off", name)
 			case heirs[name] != "" && p.Mode != "off":
 				b.fault(i, key, "%s is already a former name of the policy %s: remove one of the two", quote(name), heirs[name])
 			}

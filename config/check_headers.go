@@ -42,7 +42,7 @@ func (k *checker) checkHeaderName(path, name, value string) {
 		if value == "" {
 			value = "api.internal"
 		}
-		k.fault(path, "the Host header cannot be changed here: use rewrite: {host: %s}", pastable(value))
+		k.fault(path, "the Host header cannot be changed here; use `rewrite: {host: %s}`", pastable(value))
 	case slices.Contains(wireHeaders, low):
 		k.fault(path, "%s is a framing or hop-by-hop header that the gateway manages: remove it", quote(name))
 	}

@@ -47,7 +47,7 @@ func (k *checker) checkInflux() {
 func influxURLProblem(c *Influx) string {
 	switch u, err := url.Parse(c.URL); {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Path) < 2:
-		return "is not a write URL: use http://HOST:8086/write?db=NAME, or http://HOST:8086/api/v2/write?org=ORG&bucket=NAME for InfluxDB 2"
+		return "is not an InfluxDB write URL: use http://HOST:8086/write?db=NAME, or http://HOST:8086/api/v2/write?org=ORG&bucket=NAME for InfluxDB 2"
 	case u.User != nil, u.Query().Has("p"):
 		return "the URL contains credentials: move them to username and password, or to token"
 	case u.Query().Has("precision") && !strings.HasPrefix(u.Query().Get("precision"), "n"):

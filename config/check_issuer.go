@@ -18,7 +18,7 @@ func (k *checker) checkTenants(s *Issuer, path string) {
 	case k.faultyBelow(path + "tenants"):
 		return
 	case isMultiTenant && len(s.Tenants) == 0:
-		k.fault(path+"issuer", "contains %s, but no tenants are listed, so every token would be rejected: set tenants: [ID, …]", tenantPlaceholder)
+		k.fault(path+"issuer", "contains %s, but no tenants are listed, so every token would be rejected; set `tenants: [ID, …]`", tenantPlaceholder)
 	case !isMultiTenant && len(s.Tenants) > 0:
 		k.fault(path+"tenants", "the issuer does not contain %s: use a URL such as \"https://login.microsoftonline.com/%[1]s/v2.0\", or remove tenants",
 			tenantPlaceholder)

@@ -73,7 +73,7 @@ func (c *Config) warnOfPlans(warn func(path, format string, args ...any)) {
 				warn(path, "plan %s: this limit has no effect unless the policy exists in the control store; %s",
 					plan.Name, hints.undefined("policy", name, names))
 			case len(p.Dimensions) == 0:
-				warn(path, "plan %s: policy %s counts all clients together: set dimensions: [customer] on the policy to count each customer separately",
+				warn(path, "plan %s: policy %s counts all clients together; set `dimensions: [customer]` on the policy to count each customer separately",
 					plan.Name, name)
 			case len(p.Dimensions) > 1 && slices.Contains(p.Dimensions, "plan") && slices.Contains(c.CallerDimensions(), "plan"):
 				warn(path, "plan %s: policy %s counts by plan, so changing plans resets the count: remove plan from its dimensions",

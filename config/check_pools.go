@@ -21,7 +21,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 	case p.Discovery != nil:
 		k.checkDiscovery(p.Discovery, path+".discovery")
 	case p.Demo == nil && len(p.Endpoints) == 0:
-		k.fault(path+".endpoints", "the pool has no endpoints: add endpoints: [{address: \"127.0.0.1:9001\"}], or demo: {} for the built-in echo server")
+		k.fault(path+".endpoints", "the pool has no endpoints; add `endpoints: [{address: \"127.0.0.1:9001\"}]`, or `demo: {}` for the built-in echo server")
 	}
 	if p.Demo != nil {
 		k.checkRespond(p.Demo, path+".demo")
@@ -47,14 +47,14 @@ func (k *checker) checkPool(p *Pool, path string) {
 	case p.HashOn != "":
 		k.checkReference(path+".hash_on", "dimension", p.HashOn, &k.known.dimensions)
 	case p.Balance == "ring_hash" || p.Balance == "maglev":
-		k.fault(path+".hash_on", "is missing: balance: %s needs a dimension to hash, for example hash_on: ip", p.Balance)
+		k.fault(path+".hash_on", "is missing; `balance: %s` needs a dimension to hash, for example `hash_on: ip`", p.Balance)
 	}
 	k.checkPoolTLS(&p.TLS, path+".tls")
 	switch {
 	case p.Protocol == "h2" && !p.TLS.Enabled:
-		k.fault(path+".protocol", "h2 is HTTP/2 over TLS: add tls: {enabled: true}, or protocol: h2c for HTTP/2 in plaintext")
+		k.fault(path+".protocol", "h2 is HTTP/2 over TLS; add `tls: {enabled: true}`, or set `protocol: h2c` for HTTP/2 in plaintext")
 	case p.Protocol == "h2c" && p.TLS.Enabled:
-		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext: set protocol: h2 for HTTP/2 over TLS, or tls: {enabled: false}")
+		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext; set `protocol: h2` for HTTP/2 over TLS, or `tls: {enabled: false}`")
 	}
 	k.checkHealth(&p.Health.Active, p.Protocol, path+".health.active")
 	if problem := p.Breaker.problem(); problem != "" && p.own&breakerTimes != 0 { // else it is that of backpressure
@@ -94,7 +94,7 @@ func (k *checker) checkPoolTLS(t *PoolTLS, path string) {
 	k.checkServerName(path+".server_name", t.ServerName)
 	unused := t.CA != "" || t.ServerName != "" || t.InsecureSkipVerify || t.Cert != "" || t.Key != ""
 	if unused && !t.Enabled && !k.given(path+".enabled") {
-		k.fault(path+".enabled", "requests would be sent in plaintext: set enabled: true, or enabled: false to keep these settings without using them")
+		k.fault(path+".enabled", "requests would be sent in plaintext; set `enabled: true`, or `enabled: false` to keep these settings without using them")
 	}
 }
 
@@ -106,7 +106,7 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 	case k.given(path + ".expect"):
 		k.fault(path+".expect", "does not apply to gRPC health checks, which always expect SERVING: remove it")
 	case protocol != "h2" && protocol != "h2c":
-		k.fault(path+".grpc", "gRPC needs HTTP/2, but the pool's protocol is %s: set protocol: h2c for HTTP/2 in plaintext, or h2 with tls: {enabled: true}", protocol)
+		k.fault(path+".grpc", "gRPC needs HTTP/2, but the pool's protocol is %s; set `protocol: h2c` for HTTP/2 in plaintext, or h2 with `tls: {enabled: true}`", protocol)
 	}
 	if a.Path != "" {
 		k.checkURLPath(path+".path", a.Path)
@@ -133,7 +133,7 @@ func (k *checker) checkProbeFields(a *ActiveHealth, path string) {
 		at := fmt.Sprintf("%s.headers[%d]", path, i)
 		switch name := strings.ToLower(h.Name); {
 		case name == "host" || name == ":authority":
-			k.fault(at+".name", "the Host header cannot be set here: remove it, and set host: %s on the health check", quote(h.Value))
+			k.fault(at+".name", "the Host header cannot be set here; remove it, and set `host: %s` on the health check", quote(h.Value))
 		case name == "content-type" && a.GRPC != nil:
 			k.fault(at+".name", "a gRPC probe always uses application/grpc: remove this header")
 		default:

@@ -66,7 +66,7 @@ func (k *checker) checkSignals(b *Backpressure, path string) {
 	s := &b.Signals
 	sheds := b.LoadShedding != nil && b.LoadShedding.SheddingRate > 0
 	if s.NetworkInterface != "" && s.Network == 0 && !k.faultyBelow(under(path, "signals")) {
-		k.fault(under(path, "signals.network_interface"), "has no effect without a link capacity: set network: 119MiB for a 1 Gbit/s link")
+		k.fault(under(path, "signals.network_interface"), "has no effect without a link capacity; set `network: 119MiB` for a 1 Gbit/s link")
 	}
 	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0 || s.Endpoints != 0
 	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
@@ -102,7 +102,7 @@ func (k *checker) checkLevels(s *LoadShedding, path string) {
 			k.fault(level, "is missing: %s", levels)
 		case k.faults.paths[level]:
 		case l.Level == 0:
-			k.fault(level, "0 is critical, which is never shed: %s, or remove the level", levels)
+			k.fault(level, "level 0 is for critical requests, which are never shed: %s, or remove the level", levels)
 		case l.Level < 0 || l.Level > 3:
 			k.fault(level, "%d is not a valid priority level: %s", l.Level, levels)
 		case twice:
@@ -112,7 +112,7 @@ func (k *checker) checkLevels(s *LoadShedding, path string) {
 		}
 	}
 	if most == 0 && s.SheddingRate > 0 && !k.faultyBelow(path) {
-		k.fault(path, "every multiplier is 0, so nothing is ever shed: raise one above 0, or set shedding_rate: 0")
+		k.fault(path, "every multiplier is 0, so nothing is ever shed; raise one above 0, or set `shedding_rate: 0`")
 	}
 }
 
@@ -124,7 +124,7 @@ func (k *checker) checkConcurrency(c *Concurrency, path string) {
 			is, usual int
 		}{{"min", c.Min, usual.Min}, {"max", c.Max, usual.Max}, {"initial", c.Initial, usual.Initial}} {
 			if f.is != f.usual {
-				k.fault(under(path, f.key), "algorithm: fixed always allows connections.max requests per endpoint: set algorithm: gradient, vegas or aimd, or remove %s", f.key)
+				k.fault(under(path, f.key), "the fixed algorithm always allows connections.max requests per endpoint; set `algorithm: gradient` (or vegas or aimd), or remove %s", f.key)
 			}
 		}
 		return
@@ -143,7 +143,7 @@ func (k *checker) checkQueue(q *Queue, path string) {
 	if q.By != "" && k.known != nil {
 		k.checkReference(path+".by", "dimension", q.By, &k.known.dimensions)
 	} else if q.By == "" && len(q.Weights) > 0 {
-		k.fault(path+".by", "is missing: weights require a dimension, for example by: tenant")
+		k.fault(path+".by", "is missing; queue weights require a dimension, for example `by: tenant`")
 	}
 	if at := path + ".aging"; q.Aging != nil && neverAges(*q.Aging, q.MaxWait) && !k.faults.paths[path+".max_wait"] {
 		k.fault(at, "%s must be shorter than max_wait (%s), or aging never takes effect: %s", formatDuration(*q.Aging), formatDuration(q.MaxWait), agingAdvice)
@@ -196,10 +196,10 @@ func (k *checker) checkDegrade(levels []DegradeLevel, path string) {
 			last = i
 		}
 		if l.ServeStale && !k.caches() {
-			k.fault(at+".serve_stale", "no route caches responses, so there is nothing stale to serve: give a route cache: {enabled: true}, or remove serve_stale")
+			k.fault(at+".serve_stale", "no route caches responses, so there is nothing stale to serve; set `cache: {enabled: true}` on a route, or remove serve_stale")
 		}
 		if len(l.Disable) == 0 && !l.ServeStale && !k.faultyBelow(at+".disable") && !k.faultyBelow(at+".serve_stale") {
-			k.fault(at+".disable", "is missing, so the level does nothing: use one or more of %s, or serve_stale: true", strings.Join(degradable, ", "))
+			k.fault(at+".disable", "is missing, so the level does nothing; use one or more of %s, or `serve_stale: true`", strings.Join(degradable, ", "))
 		}
 		for j, what := range l.Disable {
 			key := fmt.Sprintf("%s.disable[%d]", at, j)
@@ -316,7 +316,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 // checkRates checks what a rule says of each direction.
 func (k *checker) checkRates(s *Shaping, path string) {
 	if s.Download == 0 && s.Upload == 0 && !k.faults.paths[path+".download"] && !k.faults.paths[path+".upload"] {
-		k.fault(path, "the rule has no bandwidth limit: set download or upload in bytes per second, for example download: 10MiB")
+		k.fault(path, "the rule has no bandwidth limit; set download or upload in bytes per second, for example `download: 10MiB`")
 	}
 	totals := 0
 	for _, way := range []struct {
@@ -337,7 +337,7 @@ func (k *checker) checkRates(s *Shaping, path string) {
 		switch {
 		case k.faults.paths[rate]:
 		case way.rate == 0:
-			k.fault(total, "a total also requires a per-flow rate: set %s, which can be as high as the total", way.key)
+			k.fault(total, "a total bandwidth limit also requires a per-flow rate: set %s, which can be as high as the total", way.key)
 		case way.total < way.rate:
 			k.fault(total, "%v is less than the per-flow %s rate (%v): increase the total, or lower %s", way.total, way.key, way.rate, way.key)
 		case s.Guarantee > way.rate:
@@ -346,7 +346,7 @@ func (k *checker) checkRates(s *Shaping, path string) {
 	}
 	k.checkBurst(s, path)
 	if s.Guarantee > 0 && totals == 0 {
-		k.fault(path+".guarantee", "a guarantee has no effect without a total: set total_download or total_upload, or remove guarantee")
+		k.fault(path+".guarantee", "a bandwidth guarantee has no effect without a total limit: set total_download or total_upload, or remove guarantee")
 	}
 }
 

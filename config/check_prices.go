@@ -43,7 +43,7 @@ func (k *checker) checkPrices(list string, prices []Price) {
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
-			k.fault(path, "has no amount: set price: 0.002, or tiers")
+			k.fault(path, "has no amount; set `price: 0.002`, or tiers")
 		}
 		k.checkCurrency(path+".currency", p.Currency)
 		k.checkPricedNames(path, &p)
@@ -133,7 +133,7 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 	for _, i := range p.Uses() {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
-			k.fault(path, "this condition selects billing accounts, not routes: list routes under the price's routes")
+			k.fault(path, "this condition selects billing accounts, not routes: use the price's routes key to select routes")
 		case k.c.BillsPlans() && items == nil && name != customerDimension && k.c.bodyUse().inDimensions(name):
 			k.fault(path, "an override applies to all of a customer's usage, so it can't use %s: add a separate price with this condition", name)
 		case k.c.BillsPlans() && name != customerDimension && !slices.Contains(items, name):

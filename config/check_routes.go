@@ -113,7 +113,7 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		r.Body = body
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
-		k.fault(path+".status", "a response with status %d cannot have a body: remove the body, or set status: 200", r.Status)
+		k.fault(path+".status", "a response with status %d cannot have a body; remove the body, or set `status: 200`", r.Status)
 	}
 	for i := range r.Headers {
 		h, at := &r.Headers[i], fmt.Sprintf("%s.headers[%d]", path, i)
@@ -121,7 +121,7 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		k.checkText(at+".value", h.Value)
 		plain, _ := expand(strings.ReplaceAll(h.Value, "$${", ""), func(string) (string, bool) { return "", true }, "text")
 		if strings.Contains(plain, "${") {
-			k.fault(at+".value", "%s: templates are not supported in a fixed response: use the route's response: {set: …}, or $${ to escape it", quote(h.Value))
+			k.fault(at+".value", "%s: templates are not supported in a fixed response; use the route's `response: {set: …}`, or $${ to escape it", quote(h.Value))
 		}
 		h.Value = strings.ReplaceAll(h.Value, "$${", "${")
 	}
@@ -233,7 +233,7 @@ func (k *checker) checkPriority(p *Priority, path string) {
 	switch {
 	case p.From == "": // the route's own
 	case slices.Contains(priorities, p.From):
-		k.fault(path, "%s is a priority, not a source: set priority: %s", p.From, p.From)
+		k.fault(path, "%s is a priority, not a source; set `priority: %s`", p.From, p.From)
 	case slices.Contains(sourcesOf, kind):
 		k.checkFrom(path, &Dimension{From: p.From})
 	default:
@@ -260,7 +260,7 @@ func (k *checker) checkFallback(r *Route, path string) {
 	case len(f.On) > 0 && !has:
 		k.fault(path, "the fallback has no destination: set respond or pool")
 	case len(f.On) == 0 && has:
-		k.fault(path+".on", "is missing, so the fallback is never used: add conditions such as on: [%s]", strings.Join(fallbackReasons[:3], ", "))
+		k.fault(path+".on", "is missing, so the fallback is never used; add conditions such as `on: [%s]`", strings.Join(fallbackReasons[:3], ", "))
 	case f.Respond != nil && f.Pool != "":
 		k.fault(path+".pool", "a fallback can have respond or pool, but not both: remove one")
 	}

@@ -13,7 +13,7 @@ import (
 // includedSections are the lists that an included file may add to.
 var includedSections = []string{"routes", "pools", "policies", "plans", "customers"}
 
-var includedBody = &body{"part of the configuration", "set routes: [] if this file is intentionally empty"}
+var includedBody = &body{"part of the configuration", "set `routes: []` if this file is intentionally empty"}
 
 // includeFiles appends the lists of the included files to those of root.
 func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
@@ -125,7 +125,7 @@ func (c *composer) collectSections(part *yaml.Node, added map[string][]*yaml.Nod
 			c.fault(key, "", "an included file cannot have the key %s, only %s%s",
 				quote(key.Value), strings.Join(includedSections, ", "), didYouMean(key.Value, includedSections))
 		case isNull(list):
-			c.fault(key, key.Value, "is empty, so the file may be incomplete: use %s: [] if that is intended", key.Value)
+			c.fault(key, key.Value, "is empty, so the file may be incomplete; use `%s: []` if that is intended", key.Value)
 		case list.Kind != yaml.SequenceNode:
 			c.fault(list, key.Value, "expected a list, but found %s: use a list whose items start with -", describe(list))
 		default:

@@ -82,7 +82,7 @@ func (c *composer) readSettings(section *yaml.Node) map[string]sharedSettings {
 		return nil
 	}
 	if section.Kind != yaml.MappingNode {
-		c.fault(section, settingsKey, "expected a mapping, but found %s: use %s: {name: {auth: …}}", describe(section), settingsKey)
+		c.fault(section, settingsKey, "expected a mapping, but found %s; use `%s: {name: {auth: …}}`", describe(section), settingsKey)
 		return nil
 	}
 	defined := map[string]sharedSettings{}

@@ -273,7 +273,7 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 		"match: {path: /orders/public}": "",
 		"match: {methods: [OPTIONS]}":   "",
 
-		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not replaced",
+		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not expanded",
 	} {
 		t.Chdir(t.TempDir())
 		c := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: a, pool: p, " + keys + "}]", "teams/b.yaml": orders}.mustLoad(t)

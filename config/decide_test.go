@@ -19,10 +19,10 @@ func TestDecidingFaults(t *testing.T) {
 	for text, want := range map[string]string{
 		`listeners: [{name: l, address: ":1", decide: caddy}]`:                                  "only trusted proxies can call",
 		`listeners: [{name: l, address: ":1", decide: check}]`:                                  "role: checker",
-		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "there are no rules",
+		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "no rls rules are defined",
 		"listeners: [{name: l, address: \":1\"}]\nroutes: [{name: r}]":                          "the route has no destination",
 		rlsListener + rlsRules("{match: [a], policy: q}") + onePolicy:                           `unknown policy "q"`,
-		rlsListener + rlsRules("{match: [a]}, {match: [{key: a}]}"):                             "matches the same entries",
+		rlsListener + rlsRules("{match: [a]}, {match: [{key: a}]}"):                             "matches the same descriptor entries",
 		rlsListener + rlsRules("{match: [a], after_response: true}"):                            "after_response requires a policy",
 		rlsListener + rlsRules("{match: []}"):                                                   "match",
 		rlsListener + rlsRules("{match: [a], replaces: [b]}"):                                   "no rule in this domain is named",
@@ -64,7 +64,7 @@ prices: [{name: tokens, currency: EUR, price: 1}]
 		rlsListener + rlsRules("{match: [a], policy: p, overdraw: true}") + onePolicy +
 			"\nprices: [{name: calls, currency: EUR, price: 1}]": "is not billed",
 
-		tokens:                       "set usage.units: p",
+		tokens:                       "set `usage.units: p`",
 		tokens + "usage: {units: p}": "",
 
 		strings.Replace(nginxListener, "decide:", "refuse_preflights: true, decide:", 1) +
@@ -150,7 +150,7 @@ descriptors:
 
 func TestImportRatelimitFaults(t *testing.T) {
 	for text, want := range map[string]string{
-		"descriptors: []":                    "is missing: set domain",
+		"descriptors: []":                    "is missing; set `domain",
 		"- a":                                "not a ratelimit configuration",
 		"apiVersion: v1\nkind: ConfigMap":    "or ConfigMap entry",
 		"domain: d\ndescriptors: [{kye: a}]": "f:2:16",

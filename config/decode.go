@@ -77,7 +77,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		if strings.HasSuffix(d.where(), "]") { // an item of a list has no key of its own
 			example = strings.TrimPrefix(example, f.key+": ")
 		}
-		d.fault(n, "expected a mapping, but found %s: use %s", describe(n), example)
+		d.fault(n, "expected a mapping, but found %s; use `%s`", describe(n), example)
 		return
 	}
 	given := make(map[string]bool, len(n.Content)/2)
@@ -90,9 +90,9 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		d.path = append(d.path, f.key)
 		if value := v.Field(f.index); value.IsZero() && !d.faults.paths[d.where()] {
 			if given[f.key] {
-				d.fault(lookup(n, f.key, 0), "is empty: set %s: … (%s)", f.key, f.doc)
+				d.fault(lookup(n, f.key, 0), "is empty; set `%s: …` (%s)", f.key, f.doc)
 			} else {
-				d.fault(n, "is missing: set %s: … (%s)", f.key, f.doc)
+				d.fault(n, "is missing; set `%s: …` (%s)", f.key, f.doc)
 			}
 		}
 		d.path = d.path[:len(d.path)-1]
@@ -116,7 +116,7 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := follow(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
-			d.fault(n.Content[i], "a key must be a plain string: set key: value")
+			d.fault(n.Content[i], "a key must be a plain string, as in `key: value`")
 			continue
 		}
 		if isMerge(key) {
@@ -242,7 +242,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 // scalar decodes a single value, expanding variables and reading secrets from files.
 func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.ScalarNode {
-		d.fault(n, "expected a single value, but found %s: use %s: value", describe(n), f.key)
+		d.fault(n, "expected a single value, but found %s; use `%s: value`", describe(n), f.key)
 		return
 	}
 	text, problem := n.Value, ""

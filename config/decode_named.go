@@ -9,7 +9,7 @@ import (
 // named decodes a mapping whose keys are names that the user chose, into a map of structs or strings.
 func (d *decoder) named(n *yaml.Node, v reflect.Value, f *field) {
 	if n.Kind != yaml.MappingNode {
-		d.fault(n, "expected a mapping, but found %s: use %s: {name: %s}", describe(n), f.key, exampleValue(v))
+		d.fault(n, "expected a mapping, but found %s; use `%s: {name: %s}`", describe(n), f.key, exampleValue(v))
 		return
 	}
 	v.Set(reflect.MakeMap(v.Type()))
@@ -32,7 +32,7 @@ func (d *decoder) namedPairs(n *yaml.Node, v reflect.Value, depth int) {
 		key, value := follow(n.Content[i]), n.Content[i+1]
 		switch {
 		case key == nil || key.Kind != yaml.ScalarNode:
-			d.fault(n.Content[i], "a key must be a plain string: set key: value")
+			d.fault(n.Content[i], "a key must be a plain string, as in `key: value`")
 		case isMerge(key):
 			merged = append(merged, mergeSources(value)...)
 		case !nameForm.MatchString(key.Value):
@@ -66,7 +66,7 @@ func (d *decoder) namedValue(name string, n *yaml.Node, m reflect.Value) {
 	setDefault(item, &field{typ: item.Type()})
 	d.path = append(d.path, name)
 	if isNull(follow(n)) {
-		d.fault(n, "is empty: set %s: %s, or remove it", name, exampleValue(m))
+		d.fault(n, "is empty; set `%s: %s`, or remove it", name, exampleValue(m))
 	} else {
 		d.value(n, item, &field{key: name, typ: item.Type()})
 	}

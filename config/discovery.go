@@ -48,7 +48,7 @@ func (k *checker) checkDiscovery(d *Discovery, path string) {
 	case d.SRV != nil:
 		k.checkSRV(d.SRV, path+".srv")
 	default:
-		k.fault(path, "has no source: set kubernetes: {service: api}, or srv: {name: _http._tcp.api.example.com}")
+		k.fault(path, "has no source; set `kubernetes: {service: api}`, or `srv: {name: _http._tcp.api.example.com}`")
 	}
 }
 

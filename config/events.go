@@ -26,7 +26,7 @@ type Kafka struct {
 	Brokers     []string `yaml:"brokers" doc:"host:port of one or more brokers; default: no Kafka"`
 	Topic       string   `yaml:"topic" default:"weir.events" doc:"topic name; the topic must exist unless the brokers create topics automatically"`
 	Types       []string `yaml:"types" doc:"event types to send, such as [limit.reached, breaker.*]; default: all"`
-	TLS         bool     `yaml:"tls" doc:"true connects with TLS"`
+	TLS         bool     `yaml:"tls" doc:"if true, weir connects to the brokers over TLS"`
 	CA          string   `yaml:"ca" doc:"CA certificates (PEM file) used to verify the brokers; default: the system roots"`
 	Cert        string   `yaml:"cert" doc:"client certificate (PEM file); requires key"`
 	Key         string   `yaml:"key" doc:"private key for cert (PEM file)"`
@@ -42,7 +42,7 @@ type Webhook struct {
 	Name           string           `yaml:"name" required:"true" doc:"identifies the webhook in metrics and tracks its position in the journal"`
 	URL            Secret           `yaml:"url" required:"true" doc:"http:// or https:// URL; always redacted, because webhook URLs often contain a token"`
 	Secret         Secret           `yaml:"secret" doc:"key for signing requests in the Standard Webhooks format. Use a key from weir keygen, or the receiver's whsec_ key; default: no signature"`
-	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate secret"`
+	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate the secret"`
 	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
 	Types          []string         `yaml:"types" doc:"event types to send; default: all"`
 	CA             string           `yaml:"ca" doc:"CA certificates (PEM file) used to verify the receiver; default: the system roots"`
@@ -108,7 +108,7 @@ func (k *checker) checkWebhook(path string, hook Webhook) {
 	switch {
 	case hook.PreviousSecret == "":
 	case hook.Secret == "":
-		k.fault(path+"secret", "is missing: previous_secret only adds a second signature")
+		k.fault(path+"secret", "is missing: previous_secret can be used only together with secret")
 	case len(hook.PreviousSigningKey()) < 16:
 		k.fault(path+"previous_secret", badKey)
 	}
@@ -132,13 +132,13 @@ func (k *checker) checkKafka(c *Kafka) {
 		k.fault(path+"topic", "%s is not a valid topic name: use up to 249 letters, digits, underscores, dots or hyphens", quote(c.Topic))
 	}
 	if !c.TLS && (c.CA != "" || c.Cert != "") {
-		k.fault(path+"tls", "ca and cert apply only to TLS: set tls: true")
+		k.fault(path+"tls", "ca and cert apply only to TLS; set `tls: true`")
 	} else if !c.TLS && c.ServerName != "" {
-		k.fault(path+"tls", "server_name applies only to TLS: set tls: true")
+		k.fault(path+"tls", "server_name applies only to TLS; set `tls: true`")
 	}
 	switch {
 	case c.SASL == "none" && (c.Username != "" || c.Password != ""):
-		k.fault(path+"sasl", "username and password need a mechanism: use plain, scram-sha-256 or scram-sha-512")
+		k.fault(path+"sasl", "username and password require a SASL mechanism: use plain, scram-sha-256 or scram-sha-512")
 	case c.SASL != "none" && (c.Username == "" || c.Password == ""):
 		k.fault(path+"sasl", "requires credentials: set both username and password")
 	}

@@ -87,7 +87,7 @@ func (l *faultList) empty() string {
 	if l.body != nil {
 		return "the input is empty: " + l.body.example
 	}
-	return "the file is empty: add listeners: [{name: web, address: \":8000\"}], or start from config.example.yaml"
+	return "the file is empty; add `listeners: [{name: web, address: \":8000\"}]`, or start from config.example.yaml"
 }
 
 // one says what one text holds.

@@ -45,7 +45,7 @@ func (p *parser) read(data []byte) error {
 	p.root = readTree(data, faults)
 	p.text, p.lines = data, faults.lines
 	if p.root != nil && p.root.Kind != yaml.MappingNode {
-		faults.add(placeOf(p.root), "", "expected a mapping, but found %s: set listeners: …", describe(p.root))
+		faults.add(placeOf(p.root), "", "expected a mapping, but found %s; set `listeners: …`", describe(p.root))
 	} else if p.root != nil {
 		c := newComposer(data, p.inputs, p.env, faults)
 		p.root = c.compose(p.root)

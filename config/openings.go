@@ -225,7 +225,7 @@ func (o *openings) findInLists() {
 		lost := o.was.Inputs().files[file].text[len(kept):]
 		endsWithLine := bytes.HasSuffix(kept, []byte("\n")) || lost[0] == '\n' || lost[0] == '\r'
 		if !endsWithLine || bytes.Count(lost, []byte("\n")) > maxRemovedLines {
-			o.add(&o.all, file, "its last addresses are no longer denied")
+			o.add(&o.all, file, "the addresses that were at the end of the file are no longer denied")
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)
 		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, customerDimension)
 		if monthly && !p.api && p.Timezone != c.Usage.Timezone {
 			warn(fmt.Sprintf("policies[%d].timezone", i),
-				"the quota uses the time zone %s, but invoices use %s: set timezone: %[2]s", p.Timezone, c.Usage.Timezone)
+				"the quota uses the time zone %s, but invoices use %s; set `timezone: %[2]s`", p.Timezone, c.Usage.Timezone)
 		}
 	}
 }

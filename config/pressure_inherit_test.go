@@ -64,7 +64,7 @@ func TestWithBackpressureAcrossKeys(t *testing.T) {
 	f("{}", "{"+off+"}", "")
 	f("{load_shedding: {shedding_rate: 0, priority_levels: [{level: 1, multiplier: 0}]}}", "{load_threshold: 0.5}", "")
 	f("{}", "{load_shedding: {priority_levels: [{level: 1, multiplier: 0}]}}",
-		"body:1:35: load_shedding.priority_levels: every multiplier is 0, so nothing is ever shed: raise one above 0, or set shedding_rate: 0")
+		"body:1:35: load_shedding.priority_levels: every multiplier is 0, so nothing is ever shed; raise one above 0, or set `shedding_rate: 0`")
 	f("{}", "{queue: {aging: 100ms}}",
 		`body:1:17: queue.aging: 100ms must be shorter than the queue_timeout of the pool "a" (100ms), or aging never takes effect: lower it, use 0s to disable it, or remove it to use the default`)
 	f("{}", "{queue: {max_wait: 2s, aging: 99ms}}", "")

@@ -173,7 +173,7 @@ func TestWithBackpressureFaults(t *testing.T) {
 	f("body:1:25: the alias *a is not supported here: replace it with its value", "{queue: &a {}, signals: *a}")
 	f(`body:1:2: unknown key "load_treshold": did you mean load_threshold?`+"\n"+
 		`body:2:18: queue.by: unknown dimension "tenat": did you mean tenant?`+"\n"+
-		`body:3:54: load_shedding.priority_levels[0].level: 0 is critical, which is never shed: use 1 (high), 2 (normal) or 3 (low), or remove the level`,
+		`body:3:54: load_shedding.priority_levels[0].level: level 0 is for critical requests, which are never shed: use 1 (high), 2 (normal) or 3 (low), or remove the level`,
 		"{\"load_treshold\": 0.5,\n \"queue\": {\"by\": \"tenat\"},\n\"load_shedding\": {\"priority_levels\": [{   \"level\":   0, \"multiplier\": 1}]}}")
 	f(`body:1:46: signals.cpu: "${CPU}" is not a valid percentage: use a value such as 20%, or off`, `{"signals": {"memory": "off",         "cpu": "${CPU}"}}`)
 	f(`body:1:34: concurrency: unknown key "min_": did you mean min?`, "{concurrency: {algorithm: vegas, min_: 1}}")

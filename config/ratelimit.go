@@ -42,7 +42,7 @@ type ratelimitLimit struct {
 }
 
 type ratelimitName struct {
-	Name string `yaml:"name" required:"true" doc:"the name of another limit"`
+	Name string `yaml:"name" required:"true" doc:"name of the limit that this limit replaces"`
 }
 
 // unitSeconds are the lengths of ratelimit's units. Its windows count from 1970, and follow no calendar.
@@ -197,7 +197,7 @@ func (im *importer) readLimit(domain string, d *ratelimitDescriptor, rule *RLSRu
 		line += ", mode: shadow"
 	}
 	if d.QuotaMode {
-		im.add(im.notes, path+".quota_mode", "quota_mode is imported as mode: shadow, so the policy %s counts requests but never rejects them", rule.Policy)
+		im.add(im.notes, path+".quota_mode", "quota_mode is imported as `mode: shadow`, so the policy %s counts requests but never rejects them", rule.Policy)
 	}
 	im.policies = append(im.policies, line)
 }
@@ -247,7 +247,7 @@ func (d *importedDomain) dropUnknownReplaces() (notes Faults) {
 	for i := range d.Rules {
 		d.Rules[i].Replaces = slices.DeleteFunc(d.Rules[i].Replaces, func(name string) bool {
 			if !names.has(name) {
-				message := fmt.Sprintf("replaces %s was skipped: no limit has that name", quote(name))
+				message := fmt.Sprintf("the replaces entry %s was skipped: no limit has that name", quote(name))
 				notes = append(notes, Fault{File: "domain " + quote(d.Domain), Message: message})
 			}
 			return !names.has(name)

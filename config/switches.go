@@ -11,8 +11,8 @@ type Switch struct {
 	Name     string   `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"off disables the feature flag for every request; true and false are aliases for on and off"`
 	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"percentage of clients that get the feature; clients that already have it keep it when you increase the value"`
-	By       string   `yaml:"by" doc:"dimension that identifies a client; required with share. Requests without a value get the feature only at 100%"`
-	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"load at which the flag turns off; it turns back on once load stays 10% below this value for 5 seconds"`
+	By       string   `yaml:"by" doc:"dimension that identifies a client; required if share is set. Requests without a value for the dimension get the feature only when share is 100%"`
+	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"gateway load at which the feature flag turns off; it turns back on once load stays 10% below this value for 5 seconds"`
 	Routes   []string `yaml:"routes" doc:"names of the routes that this applies to; default: all routes"`
 
 	api bool
@@ -88,7 +88,7 @@ func (k *checker) checkSwitch(s *Switch, path string) {
 	if s.By != "" {
 		k.checkReference(under(path, "by"), "dimension", s.By, &k.known.dimensions)
 	} else if s.Share > 0 && s.Share < 1 {
-		k.fault(under(path, "by"), "is missing: a percentage rollout requires a dimension that identifies the client, for example by: ip")
+		k.fault(under(path, "by"), "is missing; a percentage rollout requires a dimension that identifies the client, for example `by: ip`")
 	}
 	for i, name := range s.Routes {
 		k.checkReference(under(path, fmt.Sprintf("routes[%d]", i)), "route", name, &k.known.routes)

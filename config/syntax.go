@@ -160,7 +160,7 @@ var plain = []struct{ says, means string }{
 	{"expected '-' indicator", "this line is indented differently from the rest of the list: start every item with - in the same column"},
 	{"expected key", "this line is indented differently from the surrounding keys, or has text after a closing quote"},
 	{"expected node content", "a value is missing here, or a { or [ before it is not closed"},
-	{"could not find expected ':'", "this key has no value: use key: value"},
+	{"could not find expected ':'", "this key has no value; use `key: value`"},
 	{"unexpected end of stream", "the quote that opens here is not closed"},
 	{"unknown escape character", "unknown escape sequence in double quotes: use single quotes, or use \\\\"},
 	{"invalid Unicode character escape", "YAML does not support surrogate pairs: use the character itself, or one escape such as \\U0001F600"},

@@ -8,9 +8,9 @@ import (
 type Tracing struct {
 	OTLP       string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
 	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"OTLP transport; auto uses grpc for port 4317 and http otherwise"`
-	Sample     Percent            `yaml:"sample" default:"1%" doc:"percentage of requests to trace when traceparent does not determine sampling"`
+	Sample     Percent            `yaml:"sample" default:"1%" doc:"percentage of requests to trace when the traceparent header does not determine sampling"`
 	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"when to honor the sampling decision in a request's traceparent: always, only from trusted_proxies, or never"`
-	Errors     bool               `yaml:"errors" doc:"true also traces every request that ends in a server error"`
+	Errors     bool               `yaml:"errors" doc:"if true, weir also traces every request that ends in a server error"`
 	Service    string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
 	Resource   []TracingAttribute `yaml:"resource" doc:"additional resource attributes that describe this gateway"`
 	Headers    []TracingHeader    `yaml:"headers" doc:"headers sent to the collector"`
@@ -54,7 +54,7 @@ func (t *Tracing) urlProblem() string {
 	case u.User != nil || u.RawQuery != "":
 		return "the URL contains a username or query string: move credentials to telemetry.tracing.headers"
 	case t.GRPC() && len(u.Path) > 1:
-		return "a gRPC collector URL cannot have a path: remove it, or set protocol: http"
+		return "a gRPC collector URL cannot have a path; remove it, or set `protocol: http`"
 	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
 		return "an http:// URL does not use ca or cert: use https://"
 	case u.Scheme == "http":

@@ -18,26 +18,26 @@ type Config struct {
 	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default: none"`
 	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with tls: true"`
 	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
-	JWT             JWT           `yaml:"jwt" doc:"JWT verification for jwt: dimensions; requires secret, jwks_file or jwks_url. An invalid token gets 401"`
-	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"JWT issuers and the limit on failed attempts, for routes with auth"`
+	JWT             JWT           `yaml:"jwt" doc:"JWT verification for dimensions that read a JWT claim; requires secret, jwks_file or jwks_url. An invalid token gets 401"`
+	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"authentication settings shared by all routes: JWT issuers and the limit on failed attempts"`
 	Pools           []Pool        `yaml:"pools" doc:"groups of endpoints that serve requests"`
 	Routes          []Route       `yaml:"routes" doc:"routing rules; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"rate limits, quotas and concurrency limits"`
 	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with decide: rls"`
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`
 	Customers       []Customer    `yaml:"customers" sparse:"view" opens:"suspended customers are treated as unknown customers" empty:"warn" doc:"customers and their API keys, in addition to those created through the API"`
-	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. Without it, connections.max limits concurrency, queues order by priority only, and nothing is shed"`
-	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth limits per flow"`
+	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. If this section is omitted, connections.max limits concurrency, queues are ordered by priority only, and nothing is shed"`
+	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth limits for each flow (a group of requests, such as all requests from one tenant)"`
 	Switches        []Switch      `yaml:"switches" doc:"feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header"`
-	Cache           Cache         `yaml:"cache" doc:"memory shared by all routes with cache: {enabled: true}"`
-	Compress        Compress      `yaml:"compress" doc:"memory shared by all routes with compress: {enabled: true}"`
-	Cluster         Cluster       `yaml:"cluster" doc:"lets gateways share limits that have scope: cluster"`
+	Cache           Cache         `yaml:"cache" doc:"settings for the in-memory response cache, which is shared by all routes that enable caching"`
+	Compress        Compress      `yaml:"compress" doc:"memory limit for response compression, shared by all routes that enable compression"`
+	Cluster         Cluster       `yaml:"cluster" doc:"connects gateways so that they can share limits whose scope is cluster"`
 	Control         Control       `yaml:"control" doc:"the control store, which saves changes made through the API; default: control.db in data_dir, for this gateway only"`
 	Usage           Usage         `yaml:"usage" doc:"the usage store, which records each customer's usage"`
 	Analytics       Analytics     `yaml:"analytics" doc:"anomaly detection and forecasts based on recorded usage"`
 	Prices          []Price       `yaml:"prices" doc:"usage prices for weir invoice; for each measure and policy, the first match in file order wins"`
 	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"invoice text and due date"`
-	Redis           Redis         `yaml:"redis" doc:"the store for policies with scope: strict"`
+	Redis           Redis         `yaml:"redis" doc:"the Redis server that stores the counts for policies whose scope is strict"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Events          Events        `yaml:"events" doc:"sends events to Kafka and webhooks in the CloudEvents format"`
 	Alerts          Alerts        `yaml:"alerts" doc:"notifies you when problems start and when they are resolved"`
@@ -57,11 +57,11 @@ type Node struct {
 	Zone    string `yaml:"zone" doc:"this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly"`
 	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
-	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the counts in the usage.postgres database (or control.postgres if that is not set), so that they survive the loss of every disk. Changing it requires a restart"`
+	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the policies' counts in the usage.postgres database (or else in control.postgres), so that the counts survive even if every gateway loses its disk. Changing it requires a restart"`
 
 	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when it is full, additional requests get 503. Bodies that are still arriving can use at most half"`
 
-	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all buckets; one policy or override can use at most a quarter. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container"`
+	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all rate limit buckets; one policy or override can use at most a quarter. When this memory is full, new clients share buckets, and clients that are over their limit stay limited. The default is reduced to fit a container's memory limit"`
 }
 
 // Admin is the operator's listener.
@@ -83,7 +83,7 @@ type Admin struct {
 type Token struct {
 	Name  string `yaml:"name" required:"true" doc:"unique name, shown in the audit log"`
 	Token Secret `yaml:"token" required:"true" doc:"token value, at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"metrics can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also call POST /api/v1/check; admin can make changes"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"what the token can do. The metrics role can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also call POST /api/v1/check; admin can make changes"`
 }
 
 // Listener is an address that takes requests.
@@ -95,12 +95,12 @@ type Listener struct {
 	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2, using ALPN over TLS or prior knowledge over plaintext"`
 	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3 over UDP on the same address, and advertise it in Alt-Svc; requires tls"`
 	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port advertised in Alt-Svc; auto uses the port that the connection arrived on"`
-	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"PROXY protocol v1 and v2, required from trusted_proxies and refused from others"`
+	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"enables the PROXY protocol (v1 and v2). Connections from trusted_proxies must use the protocol, and other connections must not"`
 	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 
-	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. nginx, ingress-nginx, traefik and caddy serve that proxy's forward auth; rls serves Envoy's rate limit service; check serves POST /api/v1/check"`
+	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. Use nginx, ingress-nginx, traefik or caddy for the named proxy's forward auth, rls for Envoy's rate limit service, or check for POST /api/v1/check"`
 
 	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"if true, forward auth requires a credential for CORS preflights too. Use it when the proxy handles preflights itself"`
 
@@ -142,14 +142,14 @@ type Certificate struct {
 
 // ClientAuth configures client certificates.
 type ClientAuth struct {
-	Mode string `yaml:"mode" default:"none" enum:"none,request,require" opens:"clients need no certificate" doc:"request: verify a certificate if the client sends one; require: also refuse clients without one"`
+	Mode string `yaml:"mode" default:"none" enum:"none,request,require" opens:"clients need no certificate" doc:"with request, weir verifies a client certificate if one is sent; with require, weir also refuses clients that don't send one"`
 	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates"`
 }
 
 // Dimension is a named property of a request.
 type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique name; may contain lowercase letters, digits and underscores"`
-	From    string `yaml:"from" required:"true" doc:"client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
+	From    string `yaml:"from" required:"true" doc:"where the value comes from: client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
 	Default string `yaml:"default" doc:"value to use when the request has none; without a default, the dimension is absent"`
 	Secret  bool   `yaml:"secret" doc:"if true, the value is hashed in all output, including the usage store. Dimensions that look like credentials are hashed by default everywhere except in the usage store"`
 	Public  bool   `yaml:"public" sparse:"view" doc:"if true, the value is shown even if the dimension or its source looks like a credential"`
@@ -196,7 +196,7 @@ type Telemetry struct {
 
 // AccessLog is the log of requests.
 type AccessLog struct {
-	Output string  `yaml:"output" default:"stdout" doc:"stdout | stderr | off | a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
+	Output string  `yaml:"output" default:"stdout" doc:"where to write the access log: stdout, stderr, off or a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"log format; json writes one object per line"`
 	Sample Percent `yaml:"sample" default:"100%" doc:"percentage of requests that are logged; refusals and 5xx are always logged"`
 }
@@ -204,20 +204,20 @@ type AccessLog struct {
 // Log is the log of the gateway itself.
 type Log struct {
 	Level  string `yaml:"level" default:"info" enum:"debug,info,warn,error" doc:"lowest severity logged"`
-	Format string `yaml:"format" default:"text" enum:"text,json" doc:"text for people, json for machines"`
+	Format string `yaml:"format" default:"text" enum:"text,json" doc:"log format: text is human-readable, and json is machine-readable"`
 }
 
 // Cluster is the fleet that this gateway belongs to.
 type Cluster struct {
-	Enabled   bool     `yaml:"enabled" doc:"true makes all gateways share each policy with scope: cluster"`
+	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster and share the limits of policies whose scope is cluster"`
 	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing it requires a restart"`
 	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing it requires a restart"`
 	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: bind, or a private address of the machine. Changing it requires a restart"`
-	Join      []string `yaml:"join" doc:"host:port of one or more gateways to join; names are re-resolved. If empty, this gateway waits to be contacted"`
+	Join      []string `yaml:"join" doc:"host:port of one or more gateways to join; host names are resolved again periodically. If empty, this gateway waits to be contacted"`
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
 	Keys      []Secret `yaml:"keys" doc:"use instead of key to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
-	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often routine updates for buckets and short windows are sent; a longer interval saves bandwidth but makes shared limits less precise"`
-	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for other gateways when this gateway's portion of a count is too small, before it gets 429. A longer wait tolerates a slow network but adds latency"`
+	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often gateways send each other routine usage updates for shared rate limits; a longer interval saves bandwidth but makes shared limits less precise"`
+	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for this gateway to get more units of a shared limit from other gateways; after this time, the request gets 429. A longer wait tolerates a slow network but adds latency"`
 }
 
 // Redis is the store of strict policies.
@@ -228,7 +228,7 @@ type Redis struct {
 	Password  Secret   `yaml:"password" doc:"Redis password: ${VAR} or file:/path"`
 	TLS       bool     `yaml:"tls" doc:"if true, weir connects with TLS 1.2 or later and verifies certificates"`
 	CA        string   `yaml:"ca" doc:"CA certificates (PEM file) used to verify certificates; default: the system roots"`
-	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for a reply before on_outage applies. A longer timeout tolerates a slow server but adds latency during an outage"`
+	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for Redis before policies fall back to their on_outage setting. A longer timeout tolerates a slow server but adds latency during an outage"`
 	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix for all Redis keys"`
 
 	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file), which Redis requests by default; requires key"`

@@ -11,7 +11,7 @@ type Auth struct {
 	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work"`
 	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"how long it takes for an address's allowance of failures to refill completely"`
 
-	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a check that omits the credential field is treated as having an empty credential"`
+	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a request to the check API that omits the credential field is treated as having an empty credential"`
 }
 
 // Issuer is an identity provider that signs tokens.
@@ -30,7 +30,7 @@ type Issuer struct {
 	JWKSFile string           `yaml:"jwks_file" doc:"JSON Web Key Set file that contains the public keys"`
 	Secret   Secret           `yaml:"secret" untrimmed:"true" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
 	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
-	Headers  []OutboundHeader `yaml:"headers" doc:"headers sent with every request for keys; at most 32"`
+	Headers  []OutboundHeader `yaml:"headers" doc:"headers sent with every request for the issuer's signing keys; at most 32"`
 
 	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for fetching keys; it is read for each request"`
 
@@ -46,7 +46,7 @@ func (i *Issuer) Discovers() bool { return i.JWKSURL == "" && i.JWKSFile == "" &
 // RouteAuth says how the callers of a route prove who they are.
 type RouteAuth struct {
 	Require       []string `yaml:"require" required:"true" doc:"accepted credential types: key, jwt, mtls, basic or forward. A request needs any one of them"`
-	Optional      bool     `yaml:"optional" doc:"if true, requests without a credential are allowed as anonymous and counted by address. An invalid credential still gets 401"`
+	Optional      bool     `yaml:"optional" doc:"if true, requests without a credential are allowed as anonymous and identified by IP address. An invalid credential still gets 401"`
 	AnonymousPlan string   `yaml:"anonymous_plan" opens:"no plan restricts anonymous clients" empty:"warn if written" doc:"plan for anonymous clients; default: none"`
 	Scopes        []string `yaml:"scopes" opens:"no scopes are required" empty:"warn if written" doc:"required scopes; an API key or JWT that is missing any of them gets 403"`
 	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. allow accepts them, and deny returns 403. Default: allow, with a warning"`
@@ -57,7 +57,7 @@ type RouteAuth struct {
 
 	Key     KeyAuth      `yaml:"key" doc:"where to read the API key; default: X-Api-Key, or a bearer token"`
 	JWT     TokenAuth    `yaml:"jwt" opens:"every valid token is accepted" empty:"warn if written" doc:"which tokens are accepted"`
-	MTLS    CertAuth     `yaml:"mtls" opens:"the common name identifies the customer" empty:"warn if written" doc:"how a client certificate identifies the customer; tls.client_auth verifies it"`
+	MTLS    CertAuth     `yaml:"mtls" opens:"the common name identifies the customer" empty:"warn if written" doc:"how a client certificate identifies the customer; certificate verification is configured in tls.client_auth"`
 	Basic   *BasicAuth   `yaml:"basic" doc:"HTTP basic authentication; the username identifies the customer"`
 	Forward *ForwardAuth `yaml:"forward" doc:"delegates authentication to an external service"`
 }
@@ -85,9 +85,9 @@ type KeyAuth struct {
 
 // TokenAuth narrows the tokens that a route accepts.
 type TokenAuth struct {
-	Issuers  []string `yaml:"issuers" opens:"every issuer's tokens are accepted" doc:"names from auth.issuers, or jwt for the top-level section; default: all of them"`
+	Issuers  []string `yaml:"issuers" opens:"every issuer's tokens are accepted" doc:"issuers to accept, as names from auth.issuers or jwt for the top-level jwt section; default: all issuers"`
 	Claims   []Claim  `yaml:"claims" opens:"no claims are required" doc:"required claims; a token that is missing any of them gets 403"`
-	Customer string   `yaml:"customer" opens:"the issuer's claim identifies the customer" empty:"warn if written" doc:"the claim that identifies the customer; default: the issuer's, or sub"`
+	Customer string   `yaml:"customer" opens:"the issuer's claim identifies the customer" empty:"warn if written" doc:"the claim that identifies the customer; default: the issuer's customer setting, or sub"`
 }
 
 // Claim is a claim that a token must have.
@@ -98,7 +98,7 @@ type Claim struct {
 
 // CertAuth says how a client certificate names the customer.
 type CertAuth struct {
-	Customer string `yaml:"customer" default:"cn" enum:"cn,o,ou,dns,email,uri" opens:"the common name identifies the customer" doc:"subject field that identifies the customer, or a subject alternative name type, whose first entry is used"`
+	Customer string `yaml:"customer" default:"cn" enum:"cn,o,ou,dns,email,uri" opens:"the common name identifies the customer" doc:"certificate field that identifies the customer: a subject field or a type of subject alternative name (the first name of that type is used)"`
 }
 
 // BasicAuth configures HTTP basic authentication.
@@ -110,14 +110,14 @@ type BasicAuth struct {
 // ForwardAuth configures a service that decides about requests.
 type ForwardAuth struct {
 	URL             string   `yaml:"url" required:"true" doc:"URL of the auth service, which receives a GET for each request. A 2xx allows the request; 3xx and 4xx responses are returned to the client"`
-	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"timeout for each call, after which on_outage applies"`
+	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"timeout for each call to the auth service; after a timeout, the on_outage setting applies"`
 	Cache           Duration `yaml:"cache" default:"0s" max:"1h" doc:"how long a 2xx response is cached for identical calls. A longer time saves calls but delays logouts"`
 	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"what to do when the service is down or returns 5xx. closed rejects the request with 503, and open allows it as anonymous"`
 	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"client request headers to forward to the auth service"`
 	ResponseHeaders []string `yaml:"response_headers" opens:"clients can forge the auth service's headers" empty:"warn" doc:"headers to copy from the auth service's 2xx response to the upstream request; clients can't set them"`
-	Customer        string   `yaml:"customer" opens:"no customer's plan or suspension applies" empty:"warn if written" doc:"header in the auth service's 2xx response that identifies the customer; without it, clients are counted by address"`
+	Customer        string   `yaml:"customer" opens:"no customer's plan or suspension applies" empty:"warn if written" doc:"header in the auth service's 2xx response that identifies the customer; if omitted, clients are identified by IP address"`
 
-	Headers []OutboundHeader `yaml:"headers" doc:"headers sent with every call; at most 32"`
+	Headers []OutboundHeader `yaml:"headers" doc:"headers sent with every call to the auth service; at most 32"`
 
 	CA         string `yaml:"ca" doc:"CA certificates (PEM file) used to verify the service; default: the system roots"`
 	Cert       string `yaml:"cert" doc:"client certificate for the service (PEM file); requires key"`

@@ -13,7 +13,7 @@ type Influx struct {
 	Headers    []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
 	Interval   Duration         `yaml:"interval" default:"10s" min:"100ms" doc:"time between metric samples"`
 	Buffer     Size             `yaml:"buffer" default:"16MiB" min:"1KiB" doc:"memory for compressed samples while the server is down; when it is full, the oldest are dropped"`
-	Metrics    []string         `yaml:"metrics" doc:"names of the metrics to write, where * matches any text; default: all of weir's own"`
+	Metrics    []string         `yaml:"metrics" doc:"names of the metrics to write, where * matches any text; default: all weir metrics"`
 	Exclude    []string         `yaml:"exclude" doc:"names of the metrics to exclude, where * matches any text"`
 	Tags       []InfluxTag      `yaml:"tags" doc:"tags added to every line, in addition to gateway and zone"`
 }

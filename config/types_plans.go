@@ -17,7 +17,7 @@ type Plan struct {
 
 // PlanLimit is a plan's numbers for one policy.
 type PlanLimit struct {
-	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window of the policy; 0 refuses every request"`
+	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units allowed in each of the policy's windows; 0 refuses every request"`
 	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to limit. Applies to token_bucket, leaky_bucket and adaptive"`
 }
 

@@ -19,8 +19,8 @@ type Price struct {
 	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free quantity per customer per month"`
 	Price          string          `yaml:"price" json:"price,omitempty" doc:"amount as a decimal number, such as 0.002; or use tiers"`
 	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"quantity that the price is quoted for; partial quantities are prorated"`
-	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated prices, instead of price"`
-	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"different terms for specific customers or periods. The first matching override that sets included wins, and the same rule applies separately to price or tiers"`
+	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated price tiers; an alternative to a single price"`
+	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"different terms for specific customers or periods. The included quantity and the price (or tiers) each come from the first matching override that sets them"`
 
 	// [Config.AllPrices] sets these from the price's plan.
 	Plan           string `json:"plan,omitempty"`

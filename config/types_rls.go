@@ -43,7 +43,7 @@ type RLSRule struct {
 type RLSEntry struct {
 	Key    string `yaml:"key" alone:"true" required:"true" doc:"descriptor entry key; can be used without a value"`
 	Value  string `yaml:"value" doc:"descriptor entry value, where * matches any text; default: any value"`
-	Shared bool   `yaml:"shared" doc:"if true, all values that match are counted together"`
+	Shared bool   `yaml:"shared" doc:"if true, all values that match the wildcard share one count"`
 }
 
 // DescriptorDimension holds a descriptor's domain and entries. It is built in if there are rls rules.

@@ -6,7 +6,7 @@ type Pool struct {
 	Demo        *Respond    `yaml:"demo" doc:"a built-in upstream that echoes requests as JSON, for trying things out; replaces endpoints"`
 	Balance     string      `yaml:"balance" default:"p2c" enum:"round_robin,weighted,least_requests,p2c,random,ring_hash,maglev" doc:"load balancing algorithm"`
 	HashOn      string      `yaml:"hash_on" doc:"dimension to hash for ring_hash and maglev"`
-	Protocol    string      `yaml:"protocol" default:"http1" enum:"http1,h2,h2c,auto" doc:"http1; h2: HTTP/2 over TLS; h2c: HTTP/2 in plaintext; auto: negotiated over TLS, otherwise HTTP/1"`
+	Protocol    string      `yaml:"protocol" default:"http1" enum:"http1,h2,h2c,auto" doc:"protocol used to reach the endpoints: http1, h2 (HTTP/2 over TLS), h2c (HTTP/2 in plaintext) or auto (negotiated over TLS, otherwise HTTP/1)"`
 	TLS         PoolTLS     `yaml:"tls" doc:"TLS settings for connections to the endpoints"`
 	Endpoints   []Endpoint  `yaml:"endpoints" doc:"the upstream servers"`
 	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"discovers upstream servers and tracks changes; use instead of endpoints"`
@@ -23,7 +23,7 @@ type Pool struct {
 
 // Endpoint is one server of a pool.
 type Endpoint struct {
-	Address string `yaml:"address" required:"true" doc:"host:port, or unix:/path for a Unix socket; a host name is re-resolved"`
+	Address string `yaml:"address" required:"true" doc:"host:port, or unix:/path for a Unix socket; host names are resolved again periodically"`
 	Weight  int    `yaml:"weight" default:"1" min:"1" max:"1000" doc:"relative weight for load balancing"`
 	Zone    string `yaml:"zone" doc:"the endpoint's zone; gateways with the same node.zone prefer it"`
 }
@@ -33,7 +33,7 @@ type PoolTLS struct {
 	Enabled            bool   `yaml:"enabled" doc:"if true, weir connects to the endpoints over TLS"`
 	CA                 string `yaml:"ca" doc:"trusted CA certificates (PEM file); default: the system roots"`
 	ServerName         string `yaml:"server_name" doc:"server name to send (SNI) and verify; default: the endpoint's host"`
-	InsecureSkipVerify bool   `yaml:"insecure_skip_verify" doc:"true accepts any certificate; for tests only"`
+	InsecureSkipVerify bool   `yaml:"insecure_skip_verify" doc:"if true, weir accepts any certificate from the endpoints; use only for testing"`
 	Cert               string `yaml:"cert" doc:"client certificate (PEM file) to present to the endpoint"`
 	Key                string `yaml:"key" doc:"private key for cert (PEM file)"`
 }
@@ -42,7 +42,7 @@ type PoolTLS struct {
 type Health struct {
 	Active  ActiveHealth  `yaml:"active" doc:"active health checks; enabled by setting path or grpc"`
 	Passive PassiveHealth `yaml:"passive" doc:"ejects endpoints that fail real requests"`
-	Panic   Percent       `yaml:"panic" default:"30%" doc:"if the percentage of healthy endpoints is below this value but above zero, weir uses all endpoints and reports the condition; 0% disables it"`
+	Panic   Percent       `yaml:"panic" default:"30%" doc:"if the percentage of healthy endpoints is below this value but above zero, weir uses all endpoints and reports that the pool is in panic mode; 0% disables panic mode"`
 }
 
 // ActiveHealth probes endpoints.
@@ -68,7 +68,7 @@ type PassiveHealth struct {
 	ConsecutiveFailures int      `yaml:"consecutive_failures" default:"5" min:"0" max:"1000000" doc:"consecutive failures that eject an endpoint; 0 disables it. Failures are connection errors, timeouts, 502-504, and gRPC's unavailable and deadline exceeded"`
 	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"error rate over the last 10 seconds at which an endpoint is ejected; 0% disables it"`
 	MinRequests         int      `yaml:"min_requests" default:"20" min:"1" max:"1000000" doc:"requests needed before error_rate applies"`
-	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"ejection time; doubles with each consecutive ejection, up to 10 times this value"`
+	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value"`
 	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"maximum percentage of the pool that can be ejected. One endpoint can always be ejected, unless it is the last one"`
 }
 
@@ -77,14 +77,14 @@ type Breaker struct {
 	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"consecutive failures that open the breaker; 0 disables it. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
 	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" doc:"consecutive successes that close a half-open breaker"`
 	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. After connection failures, a pool's last endpoint is retried every second"`
-	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" doc:"upper limit for the doubled timeout"`
+	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" doc:"maximum time that the breaker stays open as its timeout doubles"`
 	HalfOpen          int      `yaml:"half_open" default:"3" min:"1" max:"1000000" doc:"maximum concurrent requests while the breaker is half-open"`
 }
 
 // Retry says when a failed attempt is repeated on another endpoint.
 type Retry struct {
 	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" doc:"total attempts; 1 disables retries"`
-	On       []string `yaml:"on" default:"connect,reset,503" doc:"connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on connect and gRPC statuses"`
+	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on connect and gRPC statuses"`
 	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second"`
 	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; it doubles, with full jitter. The first retry is immediate"`
 }
@@ -92,8 +92,8 @@ type Retry struct {
 // Connections bounds the connections to each endpoint.
 type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue"`
-	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope"`
-	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum additional connections that don't hold a permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
+	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with cluster, the gateways share this pool's concurrency limit and queue, so max is the total per endpoint across all gateways. With local, each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
+	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure). 0 disables queueing"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
@@ -111,7 +111,7 @@ type PoolTimeout struct {
 // Route says where a request goes.
 type Route struct {
 	Name     string        `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
-	Match    Match         `yaml:"match" opens:"the route matches every request" empty:"warn" doc:"conditions that a request must all meet; if omitted, every request matches"`
+	Match    Match         `yaml:"match" opens:"the route matches every request" empty:"warn" doc:"conditions for the route, all of which a request must meet; if omitted, every request matches"`
 	Pool     string        `yaml:"pool" doc:"the pool to proxy to; or use split, respond or redirect"`
 	Split    []Split       `yaml:"split" doc:"splits traffic across several pools by weight"`
 	Respond  *Respond      `yaml:"respond" opens:"other proxies are told to let requests pass" empty:"warn if written" doc:"returns a fixed response instead of proxying"`
@@ -122,17 +122,17 @@ type Route struct {
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"rewrites the method, path, query and host sent upstream"`
 	Request  Transform     `yaml:"request" doc:"changes to the request's headers and JSON body"`
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
-	Cache    RouteCache    `yaml:"cache" doc:"in-memory response cache (RFC 9111); a hit counts against limits but does not use a permit"`
-	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that accept it. Avoid it where responses mix secrets with request data (BREACH)"`
+	Cache    RouteCache    `yaml:"cache" doc:"in-memory response cache (RFC 9111); a cache hit counts against policies, but not against the pool's concurrency limit"`
+	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards its responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers" doc:"how long a request counts as in flight. body: until the response ends; headers: until it begins, which suits event streams"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers" doc:"how long a request counts as in flight: until the response ends (body), or until the response begins (headers), which suits event streams"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 
 	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from split"`
 	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in split, on every gateway"`
-	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so it need not be JSON. json: dimensions use their default, and request.json is empty"`
+	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON. Dimensions that read the JSON body use their default, and request.json is empty"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients authenticate; if omitted, the route is public"`
 
@@ -192,7 +192,7 @@ type Split struct {
 	Pool   string `yaml:"pool" required:"true" doc:"name of the pool"`
 	Weight int    `yaml:"weight" min:"0" max:"1000000" doc:"weight relative to the other pools"`
 
-	For *[]string `yaml:"for" sparse:"view" opens:"the pool receives all other values" doc:"pool_by values to send to this pool; if omitted, the pool gets all values that no other pool lists"`
+	For *[]string `yaml:"for" sparse:"view" opens:"the pool receives all other values" doc:"values of the pool_by dimension that select this pool; if omitted, the pool serves all values that no other pool lists"`
 }
 
 // Respond is a fixed response. In a demo pool it replaces the echo.
@@ -215,15 +215,15 @@ type Rewrite struct {
 	Prefix      string `yaml:"prefix" doc:"prefix to add to the path, such as /api"`
 	Regex       string `yaml:"regex" template:"text" doc:"RE2 regular expression to match against the path"`
 	To          string `yaml:"to" template:"text" doc:"replacement for the regex match; use $1 or ${name} for capture groups"`
-	Host        string `yaml:"host" doc:"Host sent to the upstream; empty keeps the client's"`
+	Host        string `yaml:"host" doc:"Host header sent to the upstream; defaults to the client's Host header"`
 
-	Method string       `yaml:"method" doc:"method sent upstream, such as POST; empty keeps the client's. Retry rules use this method"`
-	Query  QueryRewrite `yaml:"query" doc:"query parameters that the upstream sees"`
+	Method string       `yaml:"method" doc:"method sent upstream, such as POST; defaults to the client's method. Retry rules use this method"`
+	Query  QueryRewrite `yaml:"query" doc:"changes to the query parameters sent upstream"`
 
 	ForwardPrefix bool `yaml:"forward_prefix" sparse:"view" doc:"if true, send the stripped prefix in X-Forwarded-Prefix"`
 	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo strip_prefix, prefix and host in the Location header of responses"`
 
-	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"which path access checks use. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. Default: client_path, with a warning if that could bypass them"`
+	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"whether access checks use the original or the rewritten path. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. Default: client_path, with a warning if the rewrite could bypass another route's controls"`
 }
 
 // Transform changes header fields: remove, then set, then add; and JSON bodies.
@@ -249,31 +249,31 @@ type Mirror struct {
 
 // Fallback is what a client gets instead of a refusal for the reasons in On.
 type Fallback struct {
-	On      []string `yaml:"on" doc:"breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout"`
+	On      []string `yaml:"on" doc:"conditions that trigger the fallback: breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout"`
 	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to pool"`
 	Pool    string   `yaml:"pool" doc:"fallback pool, which is tried once"`
 }
 
 // Priority ranks a route's requests: critical, high, normal or low. From reads it from the request, falling back to Default.
 type Priority struct {
-	From    string `yaml:"from" required:"true" doc:"header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL that returns a priority. Clients can forge headers, so use only a header that a trusted proxy sets"`
+	From    string `yaml:"from" required:"true" doc:"where the priority comes from: header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL that returns a priority. Clients can forge headers, so use only a header that a trusted proxy sets"`
 	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"priority to use when the request has no valid priority"`
 }
 
 // Cache is the response memory shared by all routes.
 type Cache struct {
-	Enabled bool `yaml:"enabled" default:"true" doc:"false turns caching off for every route and empties the cache"`
-	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"total size, including headers, keys and responses being fetched; the least requested are evicted first. The default shrinks to fit a container"`
+	Enabled bool `yaml:"enabled" default:"true" doc:"if false, caching is disabled for every route and the cache is emptied"`
+	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"total cache size, including headers, keys and responses being fetched; the least requested entries are evicted first. The default is reduced to fit a container's memory limit"`
 }
 
 // RouteCache configures a route's response cache.
 type RouteCache struct {
-	Enabled              bool     `yaml:"enabled" doc:"true stores cacheable GET responses and serves GET and HEAD from them"`
-	MaxObject            Size     `yaml:"max_object" default:"8MiB" doc:"largest body to store; 0 allows any that fits"`
-	TTL                  Duration `yaml:"ttl" default:"0s" max:"8760h" doc:"freshness lifetime for responses that don't specify one; with 0s, they are not cached"`
-	StaleWhileRevalidate Duration `yaml:"stale_while_revalidate" default:"0s" max:"8760h" doc:"how long a stale response is served while it is refreshed in the background. The response can set or forbid this"`
-	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"how long a stale response is served when the upstream fails or is overloaded. The response can set or forbid this"`
-	StaleUnderLoad       Duration `yaml:"stale_under_load" default:"1m" max:"8760h" doc:"how long a stale response is served without a refresh while a degrade level has serve_stale. The response can forbid this, or extend it with stale-if-error"`
+	Enabled              bool     `yaml:"enabled" doc:"if true, weir stores cacheable GET responses and uses them to serve GET and HEAD requests"`
+	MaxObject            Size     `yaml:"max_object" default:"8MiB" doc:"largest body to store; 0 allows any body that fits in the cache"`
+	TTL                  Duration `yaml:"ttl" default:"0s" max:"8760h" doc:"freshness lifetime for responses that don't specify one; with 0s, such responses are not cached"`
+	StaleWhileRevalidate Duration `yaml:"stale_while_revalidate" default:"0s" max:"8760h" doc:"how long a stale response is served while it is refreshed in the background. The response's Cache-Control header can set this time or forbid stale responses"`
+	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"how long a stale response is served when the upstream fails or is overloaded. The response's Cache-Control header can set this time or forbid stale responses"`
+	StaleUnderLoad       Duration `yaml:"stale_under_load" default:"1m" max:"8760h" doc:"how long a stale response is served without a refresh while a degrade level with serve_stale is active. The response's Cache-Control header can forbid stale responses, or extend this time with stale-if-error"`
 	Heuristic            Percent  `yaml:"heuristic" default:"0%" doc:"if ttl is not set, a response with no explicit lifetime stays fresh for this percentage of the time since Last-Modified, up to a day. 10% is typical; 0% disables it"`
 	Key                  []string `yaml:"key" opens:"clients share cached responses that should be separate" empty:"warn" doc:"dimensions added to the cache key besides the URL and Vary, such as [tenant]"`
 	Tags                 string   `yaml:"tags" default:"header:surrogate-key" doc:"response header that lists purge tags, separated by spaces or commas; empty disables it"`
@@ -288,7 +288,7 @@ type RouteCache struct {
 type QueryRewrite struct {
 	Set    []QueryValue `yaml:"set" doc:"query parameters to set, replacing existing values; values can use ${dimension}"`
 	Add    []QueryValue `yaml:"add" doc:"query parameters to append"`
-	Remove []string     `yaml:"remove" doc:"query parameters to remove; also removes equivalent spellings such as name[] and nam%65"`
+	Remove []string     `yaml:"remove" doc:"query parameters to remove; also removes equivalent forms of the name, such as name[] and nam%65"`
 }
 
 // QueryValue is a query parameter.
@@ -324,14 +324,14 @@ func (t *JSONTransform) Empty() bool { return len(t.Set)+len(t.Rename)+len(t.Rem
 
 // Compress bounds the compression of all routes.
 type Compress struct {
-	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed. The default shrinks to fit a container"`
+	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed. The default is reduced to fit a container's memory limit"`
 }
 
 // RouteCompress is how a route's responses are compressed.
 type RouteCompress struct {
-	Enabled    bool     `yaml:"enabled" doc:"true compresses uncompressed responses for clients that accept it"`
-	Algorithms []string `yaml:"algorithms" default:"zstd,br,gzip" doc:"zstd | br | gzip; the order breaks ties in the client's preference. Put br first for the smallest bodies"`
+	Enabled    bool     `yaml:"enabled" doc:"if true, weir compresses responses for clients that accept compression, unless the response is already compressed"`
+	Algorithms []string `yaml:"algorithms" default:"zstd,br,gzip" doc:"compression algorithms to offer: zstd, br or gzip. If the client has no preference, the first one listed is used. Put br first for the smallest bodies"`
 	Types      []string `yaml:"types" default:"text/html,text/css,text/plain,text/javascript,text/xml,text/csv,text/markdown,application/json,application/*+json,application/x-ndjson,application/javascript,application/xml,application/*+xml,application/wasm,application/yaml,image/svg+xml" doc:"media types to compress, such as text/html, text/*, application/*+json"`
-	MinSize    Size     `yaml:"min_size" default:"1KiB" doc:"bodies known to be smaller are not compressed"`
+	MinSize    Size     `yaml:"min_size" default:"1KiB" doc:"minimum body size to compress; applies only when the size is known"`
 	Level      string   `yaml:"level" default:"fast" enum:"fast,small" doc:"compression level; small produces about 10% less output than fast, but uses two to three times the CPU"`
 }

@@ -16,9 +16,9 @@ type Usage struct {
 	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Changing it requires a restart"`
 	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Changing the host, database or user requires a restart"`
 	Hash     []string  `yaml:"hash" doc:"dimensions in usage.by to store as keyed hashes; secret dimensions are always hashed"`
-	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key for hashing dimensions; must be at least 16 characters and the same on all gateways. A single gateway defaults to its secret in data_dir"`
+	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key for hashing dimensions; must be at least 16 characters and the same on all gateways. On a single gateway, the default is the secret stored in data_dir"`
 	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps totals. Changing it requires a restart"`
-	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"maximum number of recent billing accounts that a gateway tracks; additional accounts are counted as weir:overflow. A higher value uses more memory during a flood"`
+	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"maximum number of recent billing accounts that a gateway tracks; additional accounts are counted as weir:overflow. A higher value uses more memory during a flood of new accounts"`
 	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records awaiting delivery to a sink; more space covers a longer outage. Changing it requires a restart"`
 
 	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest usage gap after a crash that is accepted automatically, measured from the gateway's last count to its restart; invoices list these gaps"`
@@ -103,6 +103,6 @@ func (k *checker) checkPayers(u *Usage) {
 		k.fault("usage.hash_key", "has fewer than %d characters: use a key from weir keygen", minHashKey)
 	case u.HashKey == "" && u.Enabled && len(hashed) > 0 && (k.c.Cluster.Enabled || u.Postgres != "" || k.c.Node.DataDir == ""):
 		k.fault("usage.hash_key", "is missing: %s is stored as a hash, which must be the same on every gateway and after a restart: "+
-			`set hash_key: "${USAGE_KEY}", with a key from weir keygen`, hashed[0])
+			`set hash_key to a key from weir keygen, for example through "${USAGE_KEY}"`, hashed[0])
 	}
 }

@@ -32,7 +32,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 		}
 	}
 	if c.Redis.CA != "" && !c.Redis.TLS {
-		warn("redis.ca", "the certificates are not used, and the connection is in plaintext: add tls: true")
+		warn("redis.ca", "the certificates are not used, and the connection is in plaintext; add `tls: true`")
 	}
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
@@ -123,8 +123,8 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 		}
 	}
 	if c.SavedRedisPassword() != "" {
-		warn("redis.password", "the password has a byte order mark or surrounding whitespace, so weir tries it first "+
-			"without and then with those characters: remove them unless they are part of the password")
+		warn("redis.password", "the password has a byte order mark or surrounding whitespace, so weir tries the trimmed "+
+			"password first, then the original: remove those characters unless they are part of the password")
 	}
 	if c.JWT.Secret != "" {
 		if text, err := textfile.Secret(string(c.JWT.Secret)); err != nil {
@@ -175,7 +175,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 // warnOfRoutes finds routes that never match, and what only they would use.
 func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 	if len(c.Routes) == 0 && c.needsRoutes() {
-		warn("routes", "no routes are defined, so every request gets a 404: add routes: [{name: all, pool: …}]")
+		warn("routes", "no routes are defined, so every request gets a 404; add `routes: [{name: all, pool: …}]`")
 		return
 	}
 	table := c.routeTable()

@@ -77,8 +77,8 @@ func (c *Config) warnOfQuotasByPath(warn warnFunc) {
 		isByPath := p.Algorithm == "quota" && slices.Contains(p.Dimensions, "path")
 		if isByPath && p.PathSpellings == "auto" && p.Mode != "off" {
 			warn(fmt.Sprintf("policies[%d].dimensions", i), "the quota %s counts /a, /A and /a/ separately, so clients "+
-				"can multiply their allowance: set path_spellings: together, or path_spellings: apart if your "+
-				"application treats them as different paths", p.Name)
+				"can multiply their allowance; set `path_spellings: together`, or `path_spellings: apart` if "+
+				"your application treats them as different paths", p.Name)
 		}
 	}
 }
@@ -88,7 +88,7 @@ func warnOfScopes(r *Route, path string, warn warnFunc) {
 	unscoped := slices.DeleteFunc(slices.Clone(r.Auth.Require), func(proof string) bool { return proof == "key" || proof == "jwt" })
 	if len(r.Auth.Scopes) > 0 && len(unscoped) > 0 && r.Auth.WithoutScopes == "" {
 		warn(path+".scopes", "only API keys and JWTs have scopes, so clients using %s bypass the scope check on the "+
-			"route %s: set without_scopes: deny, or without_scopes: allow if that is intended", strings.Join(unscoped, " or "), r.Name)
+			"route %s; set `without_scopes: deny`, or `without_scopes: allow` if that is intended", strings.Join(unscoped, " or "), r.Name)
 	}
 }
 
@@ -107,7 +107,7 @@ func (c *Config) warnOfRouteIssuers(r *Route, path string, warn warnFunc) {
 		granted = "scopes"
 	}
 	names := namesOf(issuers, func(s *Issuer) string { return s.Name })
-	warn(path, "any issuer (%s) can grant the %s required by the route %s: list the issuers you trust, as in jwt: {issuers: [%s]}",
+	warn(path, "any issuer (%s) can grant the %s required by the route %s; list the issuers you trust, as in `jwt: {issuers: [%s]}`",
 		firstFew(names.list), granted, r.Name, names.list[0])
 }
 
@@ -128,7 +128,7 @@ func (c *Config) warnOfSharedNames(warn warnFunc) {
 			comesFirst := j < i || j == listed // the top-level section has no prefix to write
 			if s, other := &issuers[i], &issuers[j]; comesFirst && inUse[i] && inUse[j] && s.sharesNamesWith(other) {
 				warn(fmt.Sprintf("auth.issuers[%d]", i), "a token from the issuer %s can impersonate a customer of the "+
-					"issuer %s and use its plan and usage: set prefix: %q, or shares_customers: true if that is intended", s.Name, other.Name, s.Name+"/")
+					"issuer %s and use its plan and usage; set `prefix: %q`, or `shares_customers: true` if that is intended", s.Name, other.Name, s.Name+"/")
 				break
 			}
 		}
@@ -164,11 +164,11 @@ func (c *Config) warnOfCallersWithoutPlan(r *Route, path string, warn warnFunc) 
 	}
 	if r.Auth.admitsUnknown() && r.Auth.DefaultPlan == "" {
 		warn(path, "users who are not customers have no plan, so they may use the route %s, which the plan %s "+
-			"excludes: set default_plan: %s, or unknown_customer: deny", r.Name, plan, plan)
+			"excludes; set `default_plan: %s`, or `unknown_customer: deny`", r.Name, plan, plan)
 	}
 	if r.Auth.admitsAnonymous() && r.Auth.AnonymousPlan == "" {
-		warn(path, "anonymous clients have no plan, so they may use the route %s, which the plan %s excludes: set "+
-			"anonymous_plan: %s", r.Name, plan, plan)
+		warn(path, "anonymous clients have no plan, so they may use the route %s, which the plan %s excludes; set "+
+			"`anonymous_plan: %s`", r.Name, plan, plan)
 	}
 }
 
@@ -198,7 +198,7 @@ func (c *Config) WithoutPlanWarning() string {
 
 // warnOfChosenDimensions finds dimensions that say who calls or pays, and that a client can set as it likes.
 func (c *Config) warnOfChosenDimensions(warn warnFunc) {
-	const advice = "or set trusted: true if a proxy in trusted_proxies sets it"
+	const advice = "or set `trusted: true` if a proxy in trusted_proxies sets it"
 	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Auth != nil }) { // the file proves nobody, so the value is meant to be believed
 		return
 	}
@@ -220,7 +220,7 @@ func (c *Config) warnOfChosenDimensions(warn warnFunc) {
 			continue
 		case isOfCaller:
 			warn(path, "a client can choose its own %s on routes where no API key determines it (%s): remove the "+
-				"dimension and give those routes auth, %s", d.Name, firstFew(open), advice)
+				"dimension and add auth to those routes, %s", d.Name, firstFew(open), advice)
 		case c.Usage.Enabled && slices.Contains(c.Usage.By, d.Name):
 			warn(path, "usage.by includes %s, so a client can choose which account is billed: bill by customer on routes with auth, %s", d.Name, advice)
 		}

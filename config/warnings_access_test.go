@@ -128,7 +128,7 @@ func TestWarningsOfChosenDimensions(t *testing.T) {
 	warnsNot(t, billed+routeWith("require: [key]")+"dimensions: [{name: tenant, from: 'header:x-api-key', secret: true}]")
 	warnsNot(t, openRoute+"usage: {by: [tenant]}\ndimensions: [{name: tenant, from: 'header:x-tenant'}]")
 
-	const want = "add trusted_proxies"
+	const want = "add `trusted_proxies"
 	if got := faultsIn(oneListener + "dimensions: [{name: a, from: 'header:a', trusted: true}]"); !strings.Contains(got.Error(), want) {
 		t.Errorf("got %v, want %s", got, want)
 	}
@@ -143,7 +143,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 	warnsUntil(t, openRoute+by("key"), "count by ip")
 	warnsUntil(t, tokens+by("key_id"), "never have the dimension key_id: count by customer")
 	warnsUntil(t, keys+by("plan"), "define plans")
-	warnsUntil(t, openRoute+by("customer")+"plans: [{name: free}]", "give its routes auth")
+	warnsUntil(t, openRoute+by("customer")+"plans: [{name: free}]", "add auth to the policy's routes")
 	warnsUntil(t, keys+by("a")+"dimensions: [{name: a, from: 'jwt:sub'}]\n"+loginIssuer, "require: [jwt]")
 	warnsUntil(t, keys+by("a")+"dimensions: [{name: a, from: 'cert:cn'}]\ntls: {client_auth: {mode: request, ca: testdata/pki/a.pem}}", "tls: true")
 	warnsNot(t, keys+"policies: [{name: p, limit: 1, dimensions: [key_id, customer]}, {name: q, limit: 1, dimensions: [key], mode: 'off'}]")

@@ -21,7 +21,7 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 	for i := range c.Routes {
 		if r := &c.Routes[i]; r.Usage && r.Auth == nil && customersPay {
 			warn(fmt.Sprintf("routes[%d]", i), "the route %s shows usage by customer, so without auth it always "+
-				"returns 401: set auth: {require: [key]}", r.Name)
+				"returns 401; set `auth: {require: [key]}`", r.Name)
 		}
 	}
 	idle := maps.Collect(c.idlePolicies()) // warnOfAccess names these
@@ -56,8 +56,8 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without %s (%s): "+
-		"give them auth, or list the policy's routes", p.Name, p.Dimensions[by], lacking, firstFew(open))
+	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without %s (%s): add auth to "+
+		"those routes, or restrict the policy to other routes", p.Name, p.Dimensions[by], lacking, firstFew(open))
 }
 
 // firstFew lists the first names, for a message.

@@ -50,7 +50,7 @@ func (c *Config) warnOfForwardAuth(warn warnFunc) {
 	}
 	for i := range c.Shaping {
 		if covers(c.Shaping[i].Routes) {
-			warn(fmt.Sprintf("shaping[%d]", i), "forward auth does not see bodies, so this rule cannot limit their bandwidth: limit it in the proxy")
+			warn(fmt.Sprintf("shaping[%d]", i), "forward auth does not see bodies, so this rule cannot limit their bandwidth: limit bandwidth in the proxy")
 		}
 	}
 	warnOfPrices := func(list string, prices []Price) {
@@ -83,10 +83,10 @@ func (c *Config) warnOfDecidedRoute(r *Route, path string, warn warnFunc) {
 		idle = append(idle, "respond with a status of 2xx")
 	}
 	if len(idle) > 0 {
-		warn(path, "forward auth can only allow or deny a request, so the route %s can't apply %s: move that to the proxy", r.Name, strings.Join(idle, ", "))
+		warn(path, "forward auth can only allow or deny a request, so the route %s can't apply %s: configure the proxy to do this instead", r.Name, strings.Join(idle, ", "))
 	}
 	if _, hasCORS := c.source.locate(path + ".cors"); hasCORS && r.Auth != nil && slices.ContainsFunc(c.Listeners, passesPreflights) {
-		warn(path+".cors", "the proxy forwards CORS preflights to the endpoint unauthenticated, subject only to limits for anonymous clients: handle them in the proxy, and set refuse_preflights: true on the listener")
+		warn(path+".cors", "the proxy forwards CORS preflights to the endpoint unauthenticated, subject only to limits for anonymous clients; handle them in the proxy, and set `refuse_preflights: true` on the listener")
 	}
 	if r.Auth.Accepts("mtls") {
 		warn(path+".auth", "forward auth does not see client certificates, so mtls cannot authenticate anyone: require another credential")
@@ -107,14 +107,14 @@ func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
 
 func (c *Config) warnOfRLS(warn warnFunc) {
 	if !c.decides(DecideRLS) {
-		warn("rls", "no listener serves these rules: set decide: rls on a listener")
+		warn("rls", "no listener serves these rules; set `decide: rls` on a listener")
 	}
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		addr, _ := parseAddress(l.Address, false)
 		guarded := addr.isLoopback() || l.Allow != nil || l.TLS && c.TLS.ClientAuth.Mode == "require"
 		if l.Decide == DecideRLS && !guarded {
-			warn(fmt.Sprintf("listeners[%d]", i), "any client that can connect to %s can spend and refund any limit: set allow: [the CIDR of your proxies], or require client certificates", l.Address)
+			warn(fmt.Sprintf("listeners[%d]", i), "any client that can connect to %s can spend and refund any limit; set `allow: [the CIDR of your proxies]`, or require client certificates", l.Address)
 		}
 	}
 	billed := len(c.Prices) > 0 || slices.ContainsFunc(c.Plans, func(p Plan) bool { return len(p.Prices) > 0 })
@@ -124,10 +124,10 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 			charged.add(r.Policy)
 			isOther := func(other RLSRule) bool { return other.Policy != "" && other.Policy != r.Policy }
 			if r.AfterResponse && c.billsTotalUnits() && slices.ContainsFunc(c.RLS[i].Rules, isOther) {
-				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "the billed units mix this cost with the hits of the domain's other policies: set usage.units: %s, or give each price a policy", r.Policy)
+				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "the billed units combine this rule's cost with the request counts of the domain's other policies; set `usage.units: %s`, or give each price a policy", r.Policy)
 			}
 			if r.Overdraw && !r.AfterResponse && billed {
-				warn(fmt.Sprintf("rls[%d].rules[%d].overdraw", i, j), "a rejected call counts against the policy %s, but is not billed: set after_response: true if Envoy reports this cost after the response, or else remove overdraw", r.Policy)
+				warn(fmt.Sprintf("rls[%d].rules[%d].overdraw", i, j), "a rejected call counts against the policy %s, but is not billed; set `after_response: true` if Envoy reports this cost after the response, or else remove overdraw", r.Policy)
 			}
 		}
 	}
@@ -139,7 +139,7 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 		case charged.has(p.Name):
 			warnOfUnseenEnd(p, path, "Envoy", warn)
 			if p.Action == "queue" {
-				warn(path+".action", "Envoy calls cannot be queued, so the policy %s rejects them immediately: set action: reject", p.Name)
+				warn(path+".action", "Envoy calls cannot be queued, so the policy %s rejects them immediately; set `action: reject`", p.Name)
 			}
 		case p.byDescriptor && !p.CountsRequestLimits() && !parents.has(p.Name):
 			warn(path, "the policy %s has no effect, because it counts by descriptor and no rls rule references it", p.Name)

@@ -44,7 +44,7 @@ func (c *Config) findUncoveredHosts(names []string, warn warnFunc) {
 				continue
 			}
 			warn(fmt.Sprintf("routes[%d].match.hosts[%d]", i, j), "no certificate covers the host %s of the route %s, so its TLS handshakes fail: "+
-				"add it to tls.acme.domains or a certificate, or name only listeners without TLS in match.listeners", host, r.Name)
+				"add it to tls.acme.domains or a certificate, or list only listeners without TLS in match.listeners", host, r.Name)
 			reported = append(reported, host)
 			if len(reported) == maxUncoveredHosts {
 				return

@@ -62,7 +62,7 @@ func (c *Config) idleWarning(p *Policy, routes []string) string {
 			continue
 		}
 		return fmt.Sprintf(`the policy %s has no effect on its routes, because their requests never have the dimension %s: %s. `+
-			`If the policy is for checks, set when: %s != ""`, p.Name, name, remedy, name)
+			`If the policy is meant for the check API, set its when condition to %s != ""`, p.Name, name, remedy, name)
 	}
 	return ""
 }
@@ -83,9 +83,9 @@ func (c *Config) remedyForAbsent(name string, routes []string) string {
 		switch {
 		case d.Default != "" || slices.Contains(callerDimensions, name):
 		case strings.HasPrefix(d.From, "cert:") && !seesCertificates:
-			return "set tls: true on a listener"
+			return "set `tls: true` on a listener"
 		case strings.HasPrefix(d.From, "jwt:") && !c.JWT.hasKeys() && !takes("jwt"):
-			return "give its routes auth: {require: [jwt]}"
+			return "add `auth: {require: [jwt]}` to the policy's routes"
 		}
 		return ""
 	}
@@ -97,7 +97,7 @@ func (c *Config) remedyForAbsent(name string, routes []string) string {
 	case name == keyDimension:
 		return "count by ip, or define key under dimensions"
 	case slices.Contains(callerDimensions, name) && !someRoute(hasAuth):
-		return "give its routes auth"
+		return "add auth to the policy's routes"
 	case name == "key_id" && !takes("key"):
 		return "count by customer"
 	case name == "plan" && len(c.Plans) == 0:

@@ -12,17 +12,17 @@ import (
 func (c *Config) warnOfPressure(warn func(path, format string, args ...any)) {
 	c.warnOfPermitScopes(warn)
 	if b := c.Backpressure; b != nil && b.Queue.Share == "time" && c.QueueBy() == "" {
-		warn("backpressure.queue.share", "all requests are in one queue, so there is nothing to share: add queue.by, for example by: customer")
+		warn("backpressure.queue.share", "all requests are in one queue, so there is nothing to share; add queue.by, for example `by: customer`")
 	}
 	for i := range c.Shaping {
 		if c.Shaping[i].Scope == "cluster" && !c.Cluster.Enabled {
-			warn(fmt.Sprintf("shaping[%d].scope", i), "clustering is not enabled, so the rates apply to this gateway only: set cluster: {enabled: true} to share them")
+			warn(fmt.Sprintf("shaping[%d].scope", i), "clustering is not enabled, so the rates apply to this gateway only; set `cluster: {enabled: true}` to share them")
 		}
 	}
 }
 
 func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any)) {
-	const noCluster = "clustering is not enabled, so permits apply to this gateway only: set cluster: {enabled: true} to share them"
+	const noCluster = "clustering is not enabled, so permits apply to this gateway only; set `cluster: {enabled: true}` to share them"
 	b := c.Backpressure
 	if b != nil && b.Concurrency.Scope == "cluster" && !c.Cluster.Enabled {
 		warn("backpressure.concurrency.scope", noCluster)
@@ -31,8 +31,8 @@ func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any))
 	unscoped := slices.ContainsFunc(c.Pools, func(p Pool) bool { return c.permitScope(&p) == "" })
 	if adaptive && unscoped && c.Cluster.Enabled {
 		warn("backpressure.concurrency", "each gateway in the cluster computes its own limit, and together they "+
-			"overload the servers: set scope: cluster for one limit, or scope: local if each gateway has its own "+
-			"servers")
+			"overload the servers; set `scope: cluster` for one limit, or `scope: local` if each gateway has its "+
+			"own servers")
 	}
 	for i := range c.Pools {
 		p := &c.Pools[i]
@@ -40,9 +40,9 @@ func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any))
 		case p.Connections.Scope == "cluster" && !c.Cluster.Enabled:
 			warn(fmt.Sprintf("pools[%d].connections.scope", i), noCluster)
 		case p.Connections.Scope == "" && c.SharesPermits(p) && p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind):
-			warn(fmt.Sprintf("pools[%d]", i), "the pool %s is on loopback, so each gateway probably has its own "+
-				"server, but all gateways share one concurrency limit: set connections: {scope: local}, or {scope: "+
-				"cluster} if the server is the same", p.Name)
+			warn(fmt.Sprintf("pools[%d]", i), "the pool %s is on loopback, so each gateway probably has its own server, "+
+				"but all gateways share one concurrency limit; set `connections: {scope: local}`, or set scope to cluster "+
+				"if the gateways share one server", p.Name)
 		}
 	}
 }

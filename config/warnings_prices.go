@@ -26,15 +26,15 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
-				text = "has mode: off, so it counts nothing and its requests are not billed: use mode: shadow to count requests without rejecting them"
+				text = "has `mode: off`, so it counts nothing and its requests are not billed; use `mode: shadow` to count requests without rejecting them"
 			case maySetUnits && p.Mode != "enforce":
-				text = fmt.Sprintf("has mode: %s, so its cost is not billed: set usage.units to the policy you bill by", p.Mode)
+				text = fmt.Sprintf("has `mode: %s`, so its cost is not billed; set usage.units to the policy you bill by", p.Mode)
 			case maySetUnits:
-				text = "has a cost, and the highest cost among a request's policies is billed: set usage.units to the " +
-					"policy you bill by, or give the prices measure: requests"
+				text = "has a cost, and the highest cost among a request's policies is billed; set usage.units to the " +
+					"policy you bill by, or set `measure: requests` on the prices"
 			case billsUnits && p.Settle != "" && !off && !priced[p.Name] && c.isBesideBilledUnits(p):
 				text = "settles a cost on routes that the policy in usage.units does not cover, so their requests are " +
-					"billed as 0 units: add a price with policy: " + p.Name
+					"billed as 0 units; add a price whose policy is " + p.Name
 			case former[p.Name] && !off:
 				text = "is still active but is listed in a price's former_policies, so a request may be billed twice: remove the policy or that entry"
 			default:
@@ -55,9 +55,9 @@ func (c *Config) warnOfRequestsReportedTwice(warn warnFunc) {
 				return (p.Measure == "requests" || p.Measure == "successes") && p.Routes == nil && (p.Policy == "" || p.Policy == rule.Policy)
 			}
 			if rule.AfterResponse && slices.ContainsFunc(c.AllPrices(), countsCalls) {
-				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "a price counts requests, and a reported "+
-					"cost of 0 looks like a second request: price by units, or restrict the price to a policy whose "+
-					"descriptor Envoy sends only before the request")
+				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "a price is based on the number of requests, "+
+					"so a cost of 0 reported by Envoy is billed as a second request: price by units, or restrict the price to a policy "+
+					"whose descriptor Envoy sends only before the request")
 			}
 		}
 	}

@@ -67,7 +67,7 @@ prices: [{name: calls, measure: requests, currency: EUR, price: 1}]
 `
 	for measure, want := range map[string]bool{"requests": true, "units": false} {
 		got := mustParse(t, strings.Replace(text, "requests", measure, 1)).Warnings(time.Now())
-		if strings.Contains(got.Error(), "a reported cost of 0") != want {
+		if strings.Contains(got.Error(), "a cost of 0 reported by Envoy") != want {
 			t.Errorf("%s: %v", measure, got)
 		}
 	}

@@ -23,7 +23,7 @@ func TestWarningsOfRoutes(t *testing.T) {
 			t.Errorf("%s\n got %s\nwant %s", text, got, want)
 		}
 	}
-	f("", "1:1: routes: no routes are defined, so every request gets a 404: add routes: [{name: all, pool: …}]")
+	f("", "1:1: routes: no routes are defined, so every request gets a 404; add `routes: [{name: all, pool: …}]`")
 	f("routes: [{name: all, respond: {body: ok}}]", "")
 	f(`routes:
 - {name: all, respond: {body: ok}}

@@ -35,7 +35,7 @@ policies: [{name: adaptive, algorithm: adaptive, limit: 60, window: 1s, burst: 1
 	for _, second := range r.Seconds[5:8] {
 		passed += second.Sent - second.Limited
 	}
-	s.checkRange("requests per second that passed the limit in the last 3 s", float64(passed)/3, 10, 50)
+	s.checkRange("requests per second that the limit allowed in the last 3 s", float64(passed)/3, 10, 50)
 
 	s.say("The server recovers, and so does the limit.")
 	api.setDelay(60 * time.Millisecond)

@@ -60,7 +60,7 @@ backpressure:
 		TenantHeader: "X-Tenant", Tenants: mix{{Name: "wide"}}})
 	narrow := s.send(5, load{URLs: urls("", fleet[2]), Rate: 240, TenantHeader: "X-Tenant", Tenants: mix{{Name: "narrow"}}})
 	both := narrow.Admitted + wide().Admitted
-	s.checkRange("narrow's percentage of the served requests", 100*float64(narrow.Admitted)/float64(max(1, both)), 40, 60)
+	s.checkRange("percentage of served requests that came from 'narrow'", 100*float64(narrow.Admitted)/float64(max(1, both)), 40, 60)
 
 	s.say("The spike ends, and load shedding stops automatically.")
 	calm.TenantHeader, calm.Tenants = "X-Priority", mix{{Name: "low"}}

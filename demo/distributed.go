@@ -23,7 +23,7 @@ policies:
 	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
 
-	s.say("The user moves to gateway-3. The limit follows: that gateway gets all of it, not a third.")
+	s.say("The user moves to gateway-3. That gateway now gets the user's whole limit, not just a third.")
 	r = s.send(4, load{URLs: urls("shared", fleet[2]), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
 }

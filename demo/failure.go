@@ -32,20 +32,20 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 	network.blockTCP()
 	checkLimit()
 
-	s.say("Now gateway-3 is cut off from the others, but not from its clients. It hands over most of its share.")
+	s.say("Now gateway-3 is cut off from the others, but not from its clients. It gives up most of its share of the limit.")
 	network.isolate(2)
 	s.sendUntil(demand, "gateway-3 detects that it is in the minority", func() bool {
 		return s.metrics(fleet[2]).sum("weir_cluster_share") < 0.5
 	})
 	s.sendUntil(demand, "gateway-1 reports that the control store and one gateway are down", func() bool { return !storeUp() && alive() == 2 })
 	split := checkLimit()
-	s.checkRange("of those, by gateway-3", float64(split.URLs[demand.URLs[2]].Admitted), 0, 12*split.elapsed)
+	s.checkRange("admitted by gateway-3 alone", float64(split.URLs[demand.URLs[2]].Admitted), 0, 12*split.elapsed)
 
 	s.say("The network is repaired.")
 	network.repair(s.ctx)
 	s.sendUntil(demand, "all three gateways reconnect to each other and to the control store", s.fleetIsWhole)
 
-	s.say("gateway-2 is killed with kill -9, and its clients move to the other two. Its share is unused for a while.")
+	s.say("gateway-2 is killed with kill -9, and its clients move to the other two. Its share of the limit goes unused for a while.")
 	s.kill(fleet[1])
 	survivors := []*gateway{fleet[0], fleet[2]}
 	demand.URLs = urls("", survivors...)

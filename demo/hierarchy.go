@@ -15,7 +15,7 @@ policies:
 	}
 	demand := load{URLs: urls("", g), Rate: 250, Tenants: mix{{Name: "acme"}}, Keys: 1}
 
-	s.say("The platform allows 150 requests per second. A tenant may use 60 of them, and each of its users 15.\n" +
+	s.say("The platform allows 150 requests per second. Each tenant is allowed 60, and each user 15.\n" +
 		"One user sends 250. Refused requests don't count against the tenant or the platform.")
 	checkLevel(s.send(4, demand), "user", 15, 10)
 

@@ -42,7 +42,7 @@ func openPort() (p *port, err error) {
 		}
 		_ = p.tcp.Close()
 	}
-	return nil, fmt.Errorf("find a free port: %w", err)
+	return nil, fmt.Errorf("finding a free port: %w", err)
 }
 
 func (p *port) close() {

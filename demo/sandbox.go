@@ -43,7 +43,7 @@ func newSandbox(sweeper []string) (*sandbox, error) {
 	b := &sandbox{group: group, sweeper: cmd, lifeline: lifeline}
 	if json.NewDecoder(answer).Decode(&b.dir) != nil {
 		b.close()
-		return nil, fmt.Errorf("create a temporary directory: %s; set TMPDIR to a writable directory", strings.TrimSpace(complaint.String()))
+		return nil, fmt.Errorf("creating a temporary directory: %s; set TMPDIR to a writable directory", strings.TrimSpace(complaint.String()))
 	}
 	return b, nil
 }

@@ -22,16 +22,16 @@ backpressure: {queue: {by: tenant, weights: [{value: gold, weight: 3}], max_wait
 	s.plot(310, nil)
 	everyone := mix{{Name: "noisy", Weight: 180}, {Name: "gold", Weight: 120}, {Name: "quiet", Weight: 10}}
 
-	s.say("Each second, noisy sends 180 requests, gold 120 and quiet 10. Their plans allow 20, 80 and 20.")
+	s.say("Each second, tenant 'noisy' sends 180 requests, 'gold' sends 120 and 'quiet' sends 10. Their plans allow 20, 80 and 20.")
 	r := s.send(5, load{URLs: urls("", g), Rate: 310, Tenants: everyone})
-	s.checkLimit("admitted for noisy", r.Tenants["noisy"].Admitted, r, 20, 20)
-	s.checkLimit("admitted for gold", r.Tenants["gold"].Admitted, r, 80, 40)
+	s.checkLimit("admitted for tenant 'noisy'", r.Tenants["noisy"].Admitted, r, 20, 20)
+	s.checkLimit("admitted for tenant 'gold'", r.Tenants["gold"].Admitted, r, 80, 40)
 	s.checkServed("quiet", r.Tenants["quiet"].Counts)
 
 	s.say("The tenants move to a route without limits, whose server can handle only 100 requests per second.\n" +
-		"The queue is fair: all of quiet's requests are served, and gold gets three turns for each of noisy's.")
+		"The queue is fair: all requests from 'quiet' are served, and 'gold' is served three times as often as 'noisy'.")
 	r = s.send(6, load{URLs: urls("reports", g), Rate: 310, Tenants: everyone})
 	s.checkServed("quiet", r.Tenants["quiet"].Counts)
 	gold, noisy := r.Tenants["gold"].Admitted, r.Tenants["noisy"].Admitted
-	s.check(2*noisy < gold && gold < 4*noisy, "gold got %d and noisy %d (expected 2 to 4 times as many)", gold, noisy)
+	s.check(2*noisy < gold && gold < 4*noisy, "%d requests were served for 'gold' and %d for 'noisy' (expected 2 to 4 times as many for 'gold')", gold, noisy)
 }

@@ -55,7 +55,7 @@ type charge struct {
 // newModel asks for the limits of every flow.
 func newModel(o *Options, targets []*target, callers []caller) (*model, error) {
 	if n := len(targets) * len(callers); n > maxQuestions {
-		return nil, fmt.Errorf("URLs × tenants × keys is %d, but at most %d can be compared with the policies: use fewer, or omit --admin", n, maxQuestions)
+		return nil, fmt.Errorf("there are %d combinations of URL, tenant and key, but at most %d can be compared with the policies: use fewer, or omit --admin", n, maxQuestions)
 	}
 	m := &model{Allowance{Tenants: map[string]int{}, Policies: map[string]*PolicyAllowance{}}, map[flow][]charge{}}
 	shared := map[[2]string]*bucket{}

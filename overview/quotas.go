@@ -42,7 +42,7 @@ func (f *facts) judgeQuotas(short []*Key) {
 		usedUp[k.Policy]++
 		if n := usedUp[k.Policy]; n == max(manyKeys, known[k.Policy]/2+1) {
 			f.add(Notable, subject{"limits", k.Policy, "Quota ", k.Policy}, "has been used up by most of its keys",
-				k.LimitedSince, "Check its limit and its cost")
+				k.LimitedSince, "Check the policy's limit and cost settings")
 		}
 	}
 }

@@ -172,7 +172,7 @@ func (f *facts) judgePool(p busyPool) {
 	case queue.refused > 0 && !full.IsZero():
 		f.add(Serious, s, isFull, full, queue.size+", and its queue is refusing "+number(queue.refused)+" requests per second", lost, shed)
 	case shed != "" && p.Queue.Utilization > 0:
-		reported := "They report a utilization of " + number(100*p.Queue.Utilization) + "%"
+		reported := "The endpoints report a utilization of " + number(100*p.Queue.Utilization) + "%"
 		f.add(Serious, s, "has overloaded endpoints", full, reported, lost, shed)
 	case queue.waiting > 0 && queue.delayMS > slowQueueMS || shed != "":
 		f.add(Serious, s, isFull, full, queue.size, lost, shed)
@@ -340,7 +340,7 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "is out of memory for new keys"
 	case "counts_unsaved":
 		if l["store"] != "" {
-			return named("", "PostgreSQL"), "has no current copy of the counts"
+			return named("", "PostgreSQL"), "has no up-to-date copy of the limit counts"
 		}
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":

@@ -141,8 +141,8 @@ func Read(in Input) (*Log, error) {
 		rd.warn("skipped %s: malformed, or no matching route", count(rd.skipped, "request"))
 	}
 	if rd.rules.Errors.Value() > 0 {
-		rd.warn("an expression failed for some requests: as in the gateway, a failed when counts " +
-			"as true, a failed override is skipped, and a failed cost counts as 1")
+		rd.warn("an expression failed for some requests: as in the gateway, a failed when condition " +
+			"counts as true, a failed override is skipped, and a failed cost counts as 1")
 	}
 	for i, h := range rd.habits {
 		product, _, _ := bytes.Cut(h.agent, []byte("/"))

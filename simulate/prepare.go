@@ -43,7 +43,7 @@ func (rd *reader) compile(in Input) (err error) {
 		rd.planner.AddPlans()
 	}
 	if rd.Limits = rd.planner.Limits; len(rd.Limits) == 0 {
-		return errors.New("there are no policies to simulate, or all have mode: off; add one such as {name: per-client, dimensions: [ip], limit: 60, window: 1m}")
+		return errors.New("there are no policies to simulate, or all are turned off; add one such as {name: per-client, dimensions: [ip], limit: 60, window: 1m}")
 	}
 	rd.unseen = map[int]bool{}
 	for _, l := range rd.Limits {

@@ -38,7 +38,7 @@ func (s *Suggestion) Text(top int) string {
 		label = "  and"
 	}
 	for _, h := range s.Halves {
-		b.add("halves", "the %s half of the days suggests %s; in the other half, that limit refuses %d of %s (%s of their requests)",
+		b.add("halves", "the %s half of the log's days suggests %s; in the other half, that limit refuses %d of %s (%s of their requests)",
 			h.Fitted, h.Bucket, h.RefusedClients, count(h.Clients, "good client"), percent(h.Refused, h.Requests))
 	}
 	s.results(&b, top)

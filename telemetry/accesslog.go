@@ -20,7 +20,7 @@ const (
 )
 
 // ErrStuck means that the output is blocked, so the access log can't be flushed or reopened.
-var ErrStuck = errors.New("access log: the output is stuck")
+var ErrStuck = errors.New("access log: writing to the output is blocked")
 
 // AccessLogOptions say where an access log goes and what goes into it.
 type AccessLogOptions struct {
@@ -72,7 +72,7 @@ func OpenAccessLog(o AccessLogOptions) (*AccessLog, error) {
 func openOutput(output string) (*os.File, error) {
 	switch output {
 	case "":
-		return nil, errors.New("access log: no output")
+		return nil, errors.New("access log: no output is configured")
 	case "stdout":
 		return os.Stdout, nil
 	case "stderr":

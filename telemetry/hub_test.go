@@ -55,7 +55,7 @@ func observed() *Hub {
 
 func TestMetricsAsShown(t *testing.T) {
 	want := `
-# HELP weir_http_requests_total Finished requests, by status class. Code none means that the client left first.
+# HELP weir_http_requests_total Finished requests, by status class. The code label is none if the client disconnected first.
 # TYPE weir_http_requests_total counter
 weir_http_requests_total{code="2xx",method="GET",route="v1"} 2
 weir_http_requests_total{code="4xx",method="OTHER",route="v1"} 1
@@ -86,15 +86,15 @@ weir_events_total{route="v1"} 4
 # HELP weir_http_response_bytes_total Response body bytes sent.
 # TYPE weir_http_response_bytes_total counter
 weir_http_response_bytes_total{route="v1"} 1007
-# HELP weir_grpc_responses_total gRPC calls, by the status that the client got. Calls that broke off are not counted.
+# HELP weir_grpc_responses_total gRPC calls, by the status returned to the client. Interrupted calls are not counted.
 # TYPE weir_grpc_responses_total counter
 weir_grpc_responses_total{code="OK",route="v1"} 1
 weir_grpc_responses_total{code="UNAVAILABLE",route="v1"} 2
-# HELP weir_upstream_requests_total Attempts at an endpoint, by status class. Code none means no response.
+# HELP weir_upstream_requests_total Request attempts sent to an endpoint, by status class. The code label is none if there was no response.
 # TYPE weir_upstream_requests_total counter
 weir_upstream_requests_total{code="2xx",endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_requests_total{code="none",endpoint="127.0.0.1:9002",pool="api"} 1
-# HELP weir_upstream_retries_total Attempts after a request's first.
+# HELP weir_upstream_retries_total Retry attempts sent to a pool's endpoints.
 # TYPE weir_upstream_retries_total counter
 weir_upstream_retries_total{pool="api"} 1
 # HELP weir_limiter_decisions_total Policy decisions. In shadow mode, refusals are counted but not enforced.
@@ -103,7 +103,7 @@ weir_limiter_decisions_total{decision="allowed",mode="enforce",policy="tenant"} 
 weir_limiter_decisions_total{decision="allowed",mode="shadow",policy="tenant"} 0
 weir_limiter_decisions_total{decision="refused",mode="enforce",policy="tenant"} 0
 weir_limiter_decisions_total{decision="refused",mode="shadow",policy="tenant"} 1
-# HELP weir_refusals_total Requests that the gateway refused itself.
+# HELP weir_refusals_total Requests refused by the gateway rather than by an endpoint.
 # TYPE weir_refusals_total counter
 weir_refusals_total{reason="limited"} 3
 # HELP weir_panics_total Requests that ended in a panic.
@@ -132,10 +132,10 @@ weir_cache_refused_total{reason="too_large"} 8
 # HELP weir_connections Open client connections.
 # TYPE weir_connections gauge
 weir_connections{listener="web"} 3
-# HELP weir_connections_accepted_total Client connections accepted and kept.
+# HELP weir_connections_accepted_total Client connections accepted, excluding those that were closed immediately.
 # TYPE weir_connections_accepted_total counter
 weir_connections_accepted_total{listener="web"} 9
-# HELP weir_connections_refused_total Client connections closed right after accept.
+# HELP weir_connections_refused_total Client connections closed immediately after being accepted.
 # TYPE weir_connections_refused_total counter
 weir_connections_refused_total{listener="web",reason="connections"} 2
 # HELP weir_tls_certificate_expiry_seconds Unix time at which a certificate expires.
@@ -144,7 +144,7 @@ weir_tls_certificate_expiry_seconds{certificate="a�b"} 1.7e+09
 # HELP weir_config_info Always 1. The label is the hash of the active configuration.
 # TYPE weir_config_info gauge
 weir_config_info{hash="abc"} 1
-# HELP weir_config_reload_success Is 1 if the last reload succeeded, else 0.
+# HELP weir_config_reload_success 1 if the last reload succeeded, otherwise 0.
 # TYPE weir_config_reload_success gauge
 weir_config_reload_success 1
 # HELP weir_config_reload_timestamp_seconds Unix time of the last reload attempt.

@@ -19,13 +19,13 @@ func somePermits() []PermitStats {
 
 func TestPermitsAsShown(t *testing.T) {
 	want := `
-# HELP weir_concurrency_fleet_limit Permits that the gateways share for a pool. Each gateway reports the same number, so don't add them up.
+# HELP weir_concurrency_fleet_limit Cluster-wide concurrency limit of a pool. Every gateway reports the same value, so don't sum across gateways.
 # TYPE weir_concurrency_fleet_limit gauge
 weir_concurrency_fleet_limit{pool="api"} 40
-# HELP weir_concurrency_unshared Is 1 if some gateways don't share a pool's permits although its scope is cluster, else 0.
+# HELP weir_concurrency_unshared 1 if some gateways don't share a pool's concurrency limit even though its scope is cluster, otherwise 0.
 # TYPE weir_concurrency_unshared gauge
 weir_concurrency_unshared{pool="api"} 1
-# HELP weir_queue_tenant_permits Permits that a heavy value of queue.by has recently held, on average. Add up the gateways only for scope local.
+# HELP weir_queue_tenant_permits Average number of permits recently held by each of the busiest tenants (queue.by values). Sum across gateways only when scope is local.
 # TYPE weir_queue_tenant_permits gauge
 weir_queue_tenant_permits{pool="api",scope="cluster",tenant="acme"} 16
 weir_queue_tenant_permits{pool="api",scope="cluster",tenant="weir:none"} 8

@@ -83,10 +83,10 @@ func someSources() Sources {
 
 func TestPressureAsShown(t *testing.T) {
 	want := `
-# HELP weir_concurrency_limit Current limit on a pool's requests in progress. 0 means no limit. With shared permits: those that this gateway holds, which may be none.
+# HELP weir_concurrency_limit Current concurrency limit of a pool; 0 means no limit. With shared permits, this is the number of permits that this gateway holds, which may be 0.
 # TYPE weir_concurrency_limit gauge
 weir_concurrency_limit{pool="api"} 20
-# HELP weir_concurrency_inflight Requests that hold a permit in a pool.
+# HELP weir_concurrency_inflight Requests that currently count against a pool's concurrency limit.
 # TYPE weir_concurrency_inflight gauge
 weir_concurrency_inflight{pool="api"} 20
 # HELP weir_queue_depth Requests waiting for a permit in a pool.
@@ -95,7 +95,7 @@ weir_queue_depth{pool="api",priority="critical"} 0
 weir_queue_depth{pool="api",priority="high"} 0
 weir_queue_depth{pool="api",priority="low"} 7
 weir_queue_depth{pool="api",priority="normal"} 0
-# HELP weir_load Gateway load by signal, where 1 is full. Signal all is the highest load of any signal or pool.
+# HELP weir_load Gateway load by signal, where 1 is full. The series labeled all reports the highest load of any signal or pool.
 # TYPE weir_load gauge
 weir_load{signal="all"} 0.9
 weir_load{signal="cpu"} 0.4
@@ -108,7 +108,7 @@ weir_shed_total{pool="api",priority="critical"} 0
 weir_shed_total{pool="api",priority="high"} 0
 weir_shed_total{pool="api",priority="low"} 11
 weir_shed_total{pool="api",priority="normal"} 0
-# HELP weir_degraded Is 1 if a feature is turned off because of load, else 0.
+# HELP weir_degraded 1 if a feature is turned off because of load, otherwise 0.
 # TYPE weir_degraded gauge
 weir_degraded{feature="mirror"} 1
 weir_degraded{feature="retries"} 0
@@ -137,11 +137,11 @@ weir_cluster_lag_seconds{node="b"} 0.07
 # TYPE weir_cluster_bytes_total counter
 weir_cluster_bytes_total{direction="received"} 20
 weir_cluster_bytes_total{direction="sent"} 10
-# HELP weir_cluster_refused_total Refused gateway announcements: name_taken (a live member has that name) or not_allowed (another cluster or version).
+# HELP weir_cluster_refused_total Refused gateway announcements: name_taken (a live gateway has that name) or not_allowed (another cluster or version).
 # TYPE weir_cluster_refused_total counter
 weir_cluster_refused_total{reason="name_taken"} 8
 weir_cluster_refused_total{reason="not_allowed"} 9
-# HELP weir_limiter_excess_units Overshoot of a shared limit: the worst possible (bound) and the largest known to this gateway (seen).
+# HELP weir_limiter_excess_units Amount by which a shared limit can be exceeded in the worst case (bound), and the largest excess known to this gateway (seen).
 # TYPE weir_limiter_excess_units gauge
 weir_limiter_excess_units{kind="bound",policy="tenant"} 7.5
 weir_limiter_excess_units{kind="seen",policy="tenant"} 0.5
@@ -154,22 +154,22 @@ weir_limiter_excess_units{kind="seen",policy="tenant"} 0.5
 
 func TestPoolsAndLimitersAsShown(t *testing.T) {
 	want := `
-# HELP weir_upstream_healthy Is 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.
+# HELP weir_upstream_healthy 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.
 # TYPE weir_upstream_healthy gauge
 weir_upstream_healthy{endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_healthy{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_healthy{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_inflight Attempts in progress at an endpoint.
+# HELP weir_upstream_inflight Request attempts in flight to an endpoint.
 # TYPE weir_upstream_inflight gauge
 weir_upstream_inflight{endpoint="127.0.0.1:9001",pool="api"} 7
 weir_upstream_inflight{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_inflight{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_tunnels Open WebSockets and other tunnels to an endpoint. Includes slow readers that have given up their permit.
+# HELP weir_upstream_tunnels Open WebSockets and other tunnels to an endpoint. Includes responses to slow clients that no longer count against the concurrency limit.
 # TYPE weir_upstream_tunnels gauge
 weir_upstream_tunnels{endpoint="127.0.0.1:9001",pool="api"} 5
 weir_upstream_tunnels{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_tunnels{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_panic Is 1 if a pool uses all endpoints because too few are healthy, else 0.
+# HELP weir_upstream_panic 1 if a pool uses all endpoints because too few are healthy, otherwise 0.
 # TYPE weir_upstream_panic gauge
 weir_upstream_panic{pool="api"} 1
 # HELP weir_upstream_retries_refused_total Retries that the retry budget did not allow.
@@ -185,7 +185,7 @@ weir_breaker_state{endpoint="127.0.0.1:9003",pool="api"} 1
 weir_breaker_transitions_total{endpoint="127.0.0.1:9001",pool="api"} 0
 weir_breaker_transitions_total{endpoint="127.0.0.1:9002",pool="api"} 3
 weir_breaker_transitions_total{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_limiter_keys Buckets in memory.
+# HELP weir_limiter_keys Rate limit buckets in memory.
 # TYPE weir_limiter_keys gauge
 weir_limiter_keys{policy="tenant"} 5
 # HELP weir_limiter_bytes Memory used by a policy's buckets.
@@ -194,7 +194,7 @@ weir_limiter_bytes{policy="tenant"} 400
 # HELP weir_limiter_evictions_total Refilled buckets that were evicted to make room for another key.
 # TYPE weir_limiter_evictions_total counter
 weir_limiter_evictions_total{policy="tenant"} 2
-# HELP weir_limiter_overflow_total Decisions made on a shared bucket because memory was full.
+# HELP weir_limiter_overflow_total Rate limit decisions that used a bucket shared with other keys because limiter memory was full.
 # TYPE weir_limiter_overflow_total counter
 weir_limiter_overflow_total{policy="tenant"} 1
 `

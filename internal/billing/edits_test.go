@@ -136,7 +136,7 @@ func TestPoliciesThatChangeTheBillAreNamed(t *testing.T) {
 	const plan = "{name: plan, limit: 9}"
 	for policies, want := range map[string]string{
 		plan + ", {name: guard, limit: 99, cost: 50}": "the policy guard has a cost",
-		"{name: plan, limit: 9, mode: off}":           "the policy plan has mode: off",
+		"{name: plan, limit: 9, mode: off}":           "the policy plan has `mode: off`",
 	} {
 		inBubble(t, func(f *fleet) {
 			a := f.start("a", f.TempDir(), conf(plan))

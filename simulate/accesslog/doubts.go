@@ -150,7 +150,7 @@ func (d *doubts) finish() {
 		d.warn("one_address", "nearly all requests come from one address, %s: if that is a load balancer, log X-Forwarded-For and pass --map ip=http_x_forwarded_for", excerpt(d.leader))
 	}
 	if d.anonymous*20 > d.votes {
-		d.warn("no_address", "about %d%% of the requests have no client address: limits by ip cannot tell them apart", 100*d.anonymous/d.votes)
+		d.warn("no_address", "about %d%% of the requests have no client address: per-IP limits cannot tell their clients apart", 100*d.anonymous/d.votes)
 	}
 	d.warnOfFlaws()
 	if s.Unread > 0 {

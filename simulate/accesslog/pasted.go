@@ -47,7 +47,7 @@ func pasted(o *Options) (*Format, error) {
 	f := newPattern(name+"-custom", layout, o)
 	f.joined = lost
 	if !f.Has(Time) {
-		return nil, fmt.Errorf("--format has no time: %s", f.Advice(Time))
+		return nil, fmt.Errorf("--format has no timestamp field: %s", f.Advice(Time))
 	}
 	return f, nil
 }

@@ -54,7 +54,7 @@ func Read(patterns []string, o Options, each func(*Record)) (*Summary, error) {
 		}
 	}
 	if r.Requests == 0 {
-		reason := "pass an access log"
+		reason := "specify an access log"
 		if len(r.Warnings) > 0 {
 			reason = r.Warnings[0].Text
 		}

@@ -13,8 +13,6 @@ import (
 
 	"golang.org/x/net/nettest"
 	"golang.org/x/sys/unix"
-
-	"weir/internal/mono"
 )
 
 func must[T any](v T, err error) T {
@@ -114,7 +112,7 @@ func TestCloseWithoutLingerResets(t *testing.T) {
 
 func TestAcceptRate(t *testing.T) {
 	var rate acceptRate
-	var now mono.Time
+	var now time.Time
 	for _, row := range []struct {
 		connections int
 		every       time.Duration

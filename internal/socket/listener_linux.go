@@ -10,11 +10,10 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
-
-	"weir/internal/mono"
 )
 
 // listener accepts connections with one system call, or with two on a wildcard address. Package net needs four.
@@ -56,7 +55,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	if l.errno != 0 {
 		return nil, os.NewSyscallError("accept4", l.errno)
 	}
-	if l.rate.note(mono.Now()) {
+	if l.rate.note(time.Now()) {
 		l.deferAccept(l.rate.isHigh)
 	}
 	c := &lazyConn{fd: l.accepted, remote: l.peer.addrPort(), local: l.address.AddrPort()}
@@ -86,13 +85,13 @@ const manyPerSecond = 500
 
 // acceptRate tells whether a listener was busy in the last second.
 type acceptRate struct {
-	since  mono.Time
+	since  time.Time
 	count  int
 	isHigh bool
 }
 
 // note counts a connection, and reports whether isHigh has changed.
-func (r *acceptRate) note(now mono.Time) bool {
+func (r *acceptRate) note(now time.Time) bool {
 	r.count++
 	seconds := now.Sub(r.since).Seconds()
 	if seconds < 1 {

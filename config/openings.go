@@ -23,8 +23,11 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 		return nil, nil
 	}
 	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs())}
+	o.findInListeners()
 	o.findInRoutes()
 	o.findInLimits()
+	o.findInPlans()
+	o.findInKeys()
 	o.findInLists()
 	return o.all, o.suspect
 }
@@ -208,6 +211,47 @@ func (o *openings) findInLimits() {
 		passes := !isRefused && (exists || admitsUnknown)
 		if o.damage[file] != "" && was.Suspended && passes {
 			o.add(&o.all, file, "the customer "+was.Name+" is no longer suspended")
+		}
+	}
+}
+
+// findInPlans reports the plans whose list of routes was lost with the end of a file.
+func (o *openings) findInPlans() {
+	for i, was := range o.was.Plans {
+		file, _ := o.was.source.fileOf("plans", i)
+		isUnrestricted := func(p Plan) bool { return p.Name == was.Name && len(p.Routes) == 0 }
+		if o.damage[file] == fileCut && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
+			o.add(&o.all, file, "the plan "+was.Name+" now allows all routes")
+		}
+	}
+}
+
+// findInKeys reports the API keys whose expiry was lost with the end of a file.
+func (o *openings) findInKeys() {
+	isPermanent := map[string]bool{}
+	for i := range o.now.Customers {
+		for _, k := range o.now.Customers[i].Keys {
+			isPermanent[k.SHA256] = k.Expires == ""
+		}
+	}
+	lostExpiry := func(k CustomerKey) bool { return k.Expires != "" && isPermanent[k.SHA256] }
+	for i := range o.was.Customers {
+		was := &o.was.Customers[i]
+		if file, _ := o.was.source.fileOf("customers", i); o.damage[file] == fileCut && slices.ContainsFunc(was.Keys, lostExpiry) {
+			o.add(&o.all, file, "an API key of the customer "+was.Name+" no longer expires")
+		}
+	}
+}
+
+// findInListeners reports the listeners that have lost an address list.
+func (o *openings) findInListeners() {
+	for i := range o.was.Listeners {
+		was := &o.was.Listeners[i]
+		hasLostList := func(l Listener) bool {
+			return l.Name == was.Name && (was.Allow != nil && l.Allow == nil || was.Deny != nil && l.Deny == nil)
+		}
+		if slices.ContainsFunc(o.now.Listeners, hasLostList) {
+			o.add(&o.all, "", "the listener "+was.Name+" has lost its allow or deny list")
 		}
 	}
 }

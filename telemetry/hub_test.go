@@ -144,7 +144,7 @@ weir_tls_certificate_expiry_seconds{certificate="a�b"} 1.7e+09
 # HELP weir_config_info Always 1. The label is the hash of the active configuration.
 # TYPE weir_config_info gauge
 weir_config_info{hash="abc"} 1
-# HELP weir_config_reload_success 1 if the last reload succeeded, otherwise 0.
+# HELP weir_config_reload_success Set to 1 if the last reload succeeded, otherwise 0.
 # TYPE weir_config_reload_success gauge
 weir_config_reload_success 1
 # HELP weir_config_reload_timestamp_seconds Unix time of the last reload attempt.

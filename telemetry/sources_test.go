@@ -108,7 +108,7 @@ weir_shed_total{pool="api",priority="critical"} 0
 weir_shed_total{pool="api",priority="high"} 0
 weir_shed_total{pool="api",priority="low"} 11
 weir_shed_total{pool="api",priority="normal"} 0
-# HELP weir_degraded 1 if a feature is turned off because of load, otherwise 0.
+# HELP weir_degraded Set to 1 if a feature is turned off because of load, otherwise 0.
 # TYPE weir_degraded gauge
 weir_degraded{feature="mirror"} 1
 weir_degraded{feature="retries"} 0
@@ -154,7 +154,7 @@ weir_limiter_excess_units{kind="seen",policy="tenant"} 0.5
 
 func TestPoolsAndLimitersAsShown(t *testing.T) {
 	want := `
-# HELP weir_upstream_healthy 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.
+# HELP weir_upstream_healthy Set to 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.
 # TYPE weir_upstream_healthy gauge
 weir_upstream_healthy{endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_healthy{endpoint="127.0.0.1:9002",pool="api"} 0
@@ -169,7 +169,7 @@ weir_upstream_inflight{endpoint="127.0.0.1:9003",pool="api"} 0
 weir_upstream_tunnels{endpoint="127.0.0.1:9001",pool="api"} 5
 weir_upstream_tunnels{endpoint="127.0.0.1:9002",pool="api"} 0
 weir_upstream_tunnels{endpoint="127.0.0.1:9003",pool="api"} 0
-# HELP weir_upstream_panic 1 if a pool uses all endpoints because too few are healthy, otherwise 0.
+# HELP weir_upstream_panic Set to 1 if a pool uses all endpoints because too few are healthy, otherwise 0.
 # TYPE weir_upstream_panic gauge
 weir_upstream_panic{pool="api"} 1
 # HELP weir_upstream_retries_refused_total Retries that the retry budget did not allow.

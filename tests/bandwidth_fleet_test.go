@@ -242,7 +242,7 @@ func TestLongFleetBandwidthThroughFailures(t *testing.T) {
 	f.nodes[1].rewrite(t, "upload: 1MiB, scope: cluster", "upload: 1MiB")
 	f.nodes[1].signal(syscall.SIGHUP)
 	eventually(t, 5*time.Second, "the other gateway says that the rule is not shared", func() bool {
-		return strings.Contains(f.downloadView(0, "each").Unshared, "at node-1")
+		return strings.Contains(f.downloadView(0, "each").Unshared, "on node-1")
 	})
 	flow.rate = 2 * mib
 	f.expect(3*time.Second, flow, total)

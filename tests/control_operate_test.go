@@ -28,7 +28,7 @@ func TestControlBackup(t *testing.T) {
 	}
 	w.ctl(t, "control accept", 1, "healthy")
 	w.ctl(t, "control restore --force", 1, "healthy")
-	w.ctl(t, "control restore - --note drill <wide", 0, "revision 3", "1 in all", "control-2.json")
+	w.ctl(t, "control restore - --note drill <wide", 0, "revision 3", "1 in total", "control-2.json")
 	w.api("GET", "/api/v1/policies/dropped", "", 404)
 	w.kill()
 	w = w.again()

@@ -234,7 +234,7 @@ func TestImportOfKeys(t *testing.T) {
 	w.ctl(t, "api-keys revoke "+first, 0)
 	w.ctl(t, "customers set 'auth0|1/2' --plan free", 0)
 	w.ctl(t, "customers delete ada@example.com", 0)
-	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, existing keys: 2", "without effect: 2 keys")
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, existing keys: 2", "already revoked or expired: 2 keys")
 	w.keyGets(t, 401, first, second)
 	w.hasPlans(t, "'auth0|1/2'", "gold,free")
 }
@@ -299,7 +299,7 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.rewrite(t, "keys: [", fmt.Sprintf("keys: [{sha256: %q, expires: 2026-01-01}, ", keyHashOf(expired)))
 	w.apiShows("POST", "config/reload", "", 200)
 	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,"+expired), 0o600))
-	w.ctl(t, "api-keys import keys.csv", 0, "new keys: 0", "without effect: 1 key")
+	w.ctl(t, "api-keys import keys.csv", 0, "new keys: 0", "already revoked or expired: 1 key")
 	w.keyGets(t, 401, expired)
 
 	for _, path := range []string{"config", "config/sources", "changes"} {

@@ -128,7 +128,7 @@ routes:
 	for _, q := range []string{"a=1;export=1", "export[]=1", "+export=1", "[export]=1", "export]=1"} {
 		f(q, 400, hidden)
 	}
-	f("export=1;a=1", 400, "query parameter export stands beside a ;")
+	f("export=1;a=1", 400, "query parameter export is next to an unescaped semicolon")
 	for _, q := range []string{"export=%zz", "export=1]=2"} {
 		f(q, 400, "query parameter export is malformed")
 	}

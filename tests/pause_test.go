@@ -168,6 +168,6 @@ routes: [{name: all, pool: up, compress: {enabled: true}}]
 `, map[string]string{"up": up.addr})
 	for _, coding := range []string{"identity", "gzip"} {
 		dial(t, w.addr("web")).send("POST /" + coding + " HTTP/1.1\r\nHost: a.test\r\nAccept-Encoding: " + coding + "\r\nContent-Length: 99999\r\n\r\na")
-		visitor{weir: w}.logged("/"+coding, "gateway: the client was silent")
+		visitor{weir: w}.logged("/"+coding, "gateway: the client sent no data")
 	}
 }

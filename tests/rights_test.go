@@ -43,7 +43,7 @@ func TestNoWayBackLetsInUnasked(t *testing.T) {
 		w.ctl(t, "api-keys list --search "+leaked, 0, "replaced by")
 		w.loginsGet(t, 403, "late", "gone")
 	}
-	w.ctl(t, "changes restore 4", 0, "remain inactive (gone, late): --revive-customers", "remain inactive ("+keyIDOf(leaked)+"): pass --revive-keys")
+	w.ctl(t, "changes restore 4", 0, "remain inactive (gone, late): pass --revive-customers", "remain inactive ("+keyIDOf(leaked)+"): pass --revive-keys")
 	allStaySo()
 	w.ctl(t, "changes restore 4 --revive-customers --dry-run", 0, "restores access for: the customer gone, the customer late")
 
@@ -77,12 +77,12 @@ func TestRestoreNamesEarlierPlans(t *testing.T) {
 	w.output(t, "customers delete again")
 	w.output(t, "customers create again --plan free")
 	w.output(t, "customers suspend late")
-	w.ctl(t, "control restore backup.json", 0, "changes the plan of again from free to platinum, down from free to platinum:",
+	w.ctl(t, "control restore backup.json", 0, "changes the plan of again from free to platinum, down from free to platinum.",
 		"warning: suspensions and deletions still apply to the customer late: weir changes revert 5 restores access for all of them\n")
 
 	w.output(t, "customers resume late")
 	w.output(t, "api-keys revoke "+key)
-	w.ctl(t, "control restore backup.json", 0, "warning: revocations and rotations stay for the key "+keyIDOf(key)+" of down: ",
+	w.ctl(t, "control restore backup.json", 0, "warning: revocations and rotations still apply to the key "+keyIDOf(key)+" of down: ",
 		" --revive-keys restores access for all of them\n")
 }
 

@@ -51,8 +51,8 @@ routes:
 	if resp, _ := fetch(t, "GET", "http://"+w.addr("inner")+"/ops/x", ""); resp.StatusCode != 200 || !allows("checks", "/ops/x") {
 		t.Errorf("the route's own listeners refuse it: %d", resp.StatusCode)
 	}
-	w.apiShows("POST", "explain", `{"url":"http://admin.corp/api/x"}`, 200, "belongs to the route staff")
-	w.apiShows("POST", "explain", `{"url":"/v1/ops/x"}`, 200, "belongs to the route ops")
+	w.apiShows("POST", "explain", `{"url":"http://admin.corp/api/x"}`, 200, "the path matches route staff")
+	w.apiShows("POST", "explain", `{"url":"/v1/ops/x"}`, 200, "the path matches route ops")
 	w.apiShows("POST", "explain", `{"url":"/ops/x","listener":"inner"}`, 200, `"pass"`)
 }
 
@@ -131,7 +131,7 @@ routes:
 	for user := range 100 { // The stable pool's stored response must not hide the canary.
 		fetch(t, "GET", w.url("/api"), "", "X-User: "+fmt.Sprint(user))
 	}
-	w.awaitStatus("route api is failing: pool canary failed 100 %", true)
+	w.awaitStatus("route api is failing: pool canary failed 100%", true)
 	w.awaitStatus("the pool idle has no weight", true)
 	w.awaitStatus("the route site serves the rewritten paths of ops", true)
 }

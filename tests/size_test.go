@@ -51,11 +51,11 @@ func TestFilesBeyondTheirLimit(t *testing.T) {
 	noError(t, os.Truncate(filepath.Join(dir, "huge"), 4<<30)) // sparse
 	nobody := " --admin " + freeAddr(t)
 	for command, want := range map[string]string{
-		"validate merges.yaml":                     "more than 1000 keys",
-		"validate list.yaml":                       "more than 1000000 keys and list items",
+		"validate merges.yaml":                     "exceeds the limit of 1000 keys",
+		"validate list.yaml":                       "exceeds the limit of 1000000 keys and list items",
 		"validate huge":                            "larger than 64MiB",
-		"simulate access.log --policy merges.yaml": "more than 1000 keys",
-		"simulate access.log --policy list.yaml":   "more than 1000000 keys and list items",
+		"simulate access.log --policy merges.yaml": "exceeds the limit of 1000 keys",
+		"simulate access.log --policy list.yaml":   "exceeds the limit of 1000000 keys and list items",
 		"simulate access.log --policy huge":        "limit of 64 MiB",
 		"simulate access.log --policy many.yaml":   "the limit is 10000",
 		"anomalies --csv rows.csv":                 "limit of 2000000 lines",

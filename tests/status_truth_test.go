@@ -64,7 +64,7 @@ routes:
 			return w.metric("weir_http_failures_total", fmt.Sprintf("route=%q", route)) == failures
 		})
 		if failures > 0 {
-			eventually(t, 10*time.Second, route+" has an alert", w.alertsShow("route "+route+" failed 100 %"))
+			eventually(t, 10*time.Second, route+" has an alert", w.alertsShow("route "+route+" failed 100%"))
 		}
 	}
 	w.ctl(t, "status", 0, "problem: Route http is failing", "problem: Route web-2 is failing")
@@ -90,7 +90,7 @@ policies: [{name: plan, limit: 5, window: 24h}]
 	for range 150 {
 		fetch(t, "GET", w.url("/"), "")
 	}
-	eventually(t, 10*time.Second, "the route has an alert", w.alertsShow("route all failed 100 % of its last 5 requests"))
+	eventually(t, 10*time.Second, "the route has an alert", w.alertsShow("route all failed 100% of its last 5 requests"))
 }
 
 func TestBrokenKeyFileIsAProblem(t *testing.T) {

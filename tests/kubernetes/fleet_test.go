@@ -33,7 +33,7 @@ func TestDefaultValuesShareALimit(t *testing.T) {
 	}
 
 	_, err := run("helm", "upgrade", "weir", chart, "--namespace", r.namespace, "--set", "postgres.existingSecret=db")
-	if err == nil || !strings.Contains(err.Error(), "install another release") {
+	if err == nil || !strings.Contains(err.Error(), "install a new release") {
 		t.Errorf("an upgrade that would leave the claims behind: %v", err)
 	}
 	r.upgrade("raft.members=1", 3)

@@ -31,7 +31,7 @@ func TestConfigFaultsAreAllTold(t *testing.T) {
 	f(func(c *Config) { c.Endpoints[0].Address = "10.0.0.1" }, "pool api", "expected host:port")
 	f(func(c *Config) { c.Endpoints[0].Address = "10.0.0.1:0" }, "65535")
 	f(func(c *Config) { c.Endpoints[0].Address = ":80" }, "host is missing")
-	f(func(c *Config) { c.Endpoints[0].Weight = 0; c.Panic = 2 }, "weight 0", "panic 2")
+	f(func(c *Config) { c.Endpoints[0].Weight = 0; c.Panic = 2 }, "weight 0", "panic threshold 2")
 	f(func(c *Config) { c.Endpoints[1] = c.Endpoints[0] }, "listed twice")
 	f(func(c *Config) { c.Endpoints[0].Address = "example.com:80" }, "Resolve")
 	f(func(c *Config) { c.Active.Interval = 0 }, "interval")

@@ -141,7 +141,7 @@ descriptors:
   - {key: a, detailed_metric: true}
   - {key: b, quota_mode: true, metadata: {x: [1]}, rate_limit: {unit: week, requests_per_unit: 1, replaces: [{name: gone}]}}
 `)
-	for _, want := range []string{"f:3:5: descriptors[0]: per-value metrics", "quota_mode is imported as", "metadata was skipped", `replaces "gone"`} {
+	for _, want := range []string{"f:3:5: descriptors[0]: per-value metrics", "quota_mode is imported as", "metadata was skipped", `replaces entry "gone"`} {
 		if !strings.Contains(notes.Error(), want) {
 			t.Errorf("no %q in\n%v", want, notes)
 		}

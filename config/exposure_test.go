@@ -93,3 +93,28 @@ func TestWarningsOfReach(t *testing.T) {
 		}
 	}
 }
+
+func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
+	for _, c := range []struct{ kept, lost, want string }{
+		{"plans:\n- name: free\n", "  routes: [staff]\n", "the plan free now allows all routes"},
+		{
+			"customers:\n- name: acme\n  keys:\n  - sha256: " + strings.Repeat("ab", 32) + "\n", "    expires: 2020-01-01\n",
+			"an API key of the customer acme no longer expires",
+		},
+	} {
+		loadGuardedTeam(t)
+		before := folder{"teams/b.yaml": c.kept + c.lost}.mustLoad(t)
+		if all, _ := (folder{"teams/b.yaml": c.kept}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), c.want) {
+			t.Errorf("got %v, want %s", all, c.want)
+		}
+	}
+}
+
+func TestListenerThatLosesItsList(t *testing.T) {
+	loadGuardedTeam(t)
+	before := folder{"main.yaml": withListener("address: ':1', allow: [10.0.0.0/8]")}.mustLoad(t)
+	all, _ := folder{"main.yaml": withListener("address: ':1'")}.mustLoad(t).OpenedSince(before)
+	if !strings.Contains(all.Error(), "the listener other has lost") {
+		t.Errorf("got %v", all)
+	}
+}

@@ -159,7 +159,7 @@ func TestWithBlamesTheLast(t *testing.T) {
 			t.Errorf("%q: got %s, want %s", texts, got, want)
 		}
 	}
-	const anywhere = `body:1:1: more than 32 unconditional policies could apply to the route "a"`
+	const anywhere = `body:1:1: more than 32 unconditional policies could apply to the route "a", including parent policies`
 	f("", `{name: x, limit: 1}`, `{name: y, limit: 1}`)
 	f(anywhere, `{name: x, limit: 1}`, `{name: y, limit: 1}`, `{name: z, limit: 1}`)
 	f("", `{name: x, limit: 1}`, `{name: y, limit: 1}`, `{name: z, limit: 1, when: "true"}`)

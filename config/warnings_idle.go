@@ -62,7 +62,7 @@ func (c *Config) idleWarning(p *Policy, routes []string) string {
 			continue
 		}
 		return fmt.Sprintf(`the policy %s has no effect on its routes, because their requests never have the dimension %s: %s. `+
-			`If the policy is meant for the check API, set its when condition to %s != ""`, p.Name, name, remedy, name)
+			"If the policy is meant for the check API, add `when: %s != \"\"`", p.Name, name, remedy, name)
 	}
 	return ""
 }

@@ -282,7 +282,7 @@ func TestAnswerJSONRefused(t *testing.T) {
 	f("2048 bytes", head+"Connection: close\r\n\r\n"+long)
 	f("Content-Encoding", head+"Content-Encoding: gzip\r\nContent-Length: 17\r\n\r\n{\"secret\":\"hush\"}")
 	f("Content-Encoding", head+"Content-Encoding: identity\r\nContent-Encoding: br\r\nContent-Length: 17\r\n\r\n{\"secret\":\"hush\"}")
-	f("a part", "HTTP/1.1 206 Partial\r\nContent-Type: application/json\r\nContent-Range: bytes 0-16/30\r\nContent-Length: 17\r\n\r\n{\"secret\":\"hush\"}")
+	f("partial response", "HTTP/1.1 206 Partial\r\nContent-Type: application/json\r\nContent-Range: bytes 0-16/30\r\nContent-Length: 17\r\n\r\n{\"secret\":\"hush\"}")
 	f("did not finish", head+"Content-Length: 27\r\n\r\n{\"secret\":\"hush\"}")
 	f("did not finish", head+"Transfer-Encoding: chunked\r\n\r\n11\r\n{\"secret\":\"hush\"}\r\n")
 	f("not a JSON document", "HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Type: application/json\r\nContent-Length: 4\r\n\r\nhush")

@@ -139,7 +139,7 @@ func TestTunnelEndsUnheard(t *testing.T) {
 	g := newGateway(t, poolYAML("", endpoint(t, "http1", echoSocket(closed)))+"routes: [{name: all, match: {path: /*}, pool: api, stream: {max_lifetime: 100ms}}]\n")
 	c, r := upgraded(t, front(t, g), "/", "websocket")
 	begin := time.Now()
-	if b, err := io.ReadAll(r); err != nil || !strings.HasPrefix(string(b), "\x88\x1c\x03\xe9") || len(b) != 30 {
+	if b, err := io.ReadAll(r); err != nil || string(b) != "\x88\x1a\x03\xe9maximum lifetime reached" {
 		t.Errorf("%q %v", b, err)
 	}
 	if took := time.Since(begin); took < closeWait || took > closeWait+2*time.Second {

@@ -21,7 +21,7 @@ func TestCompileRefuses(t *testing.T) {
 	f(Op{Kind: Remove, Path: "a..b"}, "a field name is missing")
 	f(Op{Kind: Remove, Path: "a.[0]"}, "a field name is missing")
 	f(Op{Kind: Remove, Path: "a[0]b"}, "a dot is missing")
-	f(Op{Kind: Remove, Path: "a[0"}, "not closed")
+	f(Op{Kind: Remove, Path: "a[0"}, "missing closing bracket")
 	f(Op{Kind: Remove, Path: "a[01]"}, "is not valid: use []")
 	f(Op{Kind: Remove, Path: "a[-1]"}, "is not valid: use []")
 	f(Op{Kind: Remove, Path: "a[99999999999999999999]"}, "is not valid: use []")
@@ -29,7 +29,7 @@ func TestCompileRefuses(t *testing.T) {
 	f(Op{Kind: Remove, Path: "a b"}, `["name"]`)
 	f(Op{Kind: Remove, Path: `["a"`}, "no closing quote")
 	f(Op{Kind: Remove, Path: `["a]`}, "no closing quote")
-	f(Op{Kind: Remove, Path: "\xff"}, "not UTF-8")
+	f(Op{Kind: Remove, Path: "\xff"}, "not valid UTF-8")
 	f(Op{Kind: Remove, Path: strings.Repeat("[]", MaxDepth+1)}, "more than 64 segments")
 	f(Op{Kind: Remove, Path: "a", JSON: "1"}, "only the set operation accepts")
 	f(Op{Kind: Rename, Path: "a", Name: "b", Text: "1"}, "only the set operation accepts")
@@ -45,7 +45,7 @@ func TestCompileRefuses(t *testing.T) {
 	f(Op{Kind: Rename, Path: "a"}, "a new name is required")
 	f(Op{Kind: Rename, Path: "a", Name: "a"}, "same as the old name")
 	f(Op{Kind: Rename, Path: "a[0]", Name: "b"}, "cannot be renamed")
-	f(Op{Kind: Rename, Path: "a", Name: "\xff"}, "not UTF-8")
+	f(Op{Kind: Rename, Path: "a", Name: "\xff"}, "not valid UTF-8")
 	if _, err := Compile(make([]Op, MaxOps+1), 100); err == nil {
 		t.Error("too many operations pass")
 	}

@@ -28,7 +28,7 @@ func TestParsePath(t *testing.T) {
 	f("/:", "may contain only letters")
 	f("/:a-b", "may contain only letters")
 	f("/:1a", `use "%3A" for a segment that begins with a colon`)
-	f("/:a/:a", `two parameters ":a"`)
+	f("/:a/:a", `two parameters named ":a"`)
 	f("/a//b", `paths are normalized first: use "/a/b"`)
 	f("/a/../b", `use "/b"`)
 	f("/%61", `use "/a"`)

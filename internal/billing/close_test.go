@@ -40,7 +40,7 @@ func TestClosedMonthNeverChanges(t *testing.T) {
 			s.Invoices[0].Lines[1].Trace[0].Quantity != 20 || s.Invoices[0].Lines[1].Routes[0] != "search" {
 			f.Errorf("%+v", s)
 		}
-		a.shows("2000-01&tennant=acme", `error: no "tennant"`)
+		a.shows("2000-01&tennant=acme", `error: cannot be filtered by "tennant"`)
 		a.edit(strings.Replace(plainConfig, "price: 1}", "price: 7}", 1))
 		f.sums = nil
 		f.accepted = nil

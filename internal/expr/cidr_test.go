@@ -30,7 +30,7 @@ func TestCIDR(t *testing.T) {
 	}
 	for src, want := range map[string]string{
 		`cidr("10.1.2.3", "10.0.0.0/33")`:           "column 18: ",
-		`cidr("10.1.2.3/8").containsIP("10.1.2.3")`: "write 10.0.0.0/8",
+		`cidr("10.1.2.3/8").containsIP("10.1.2.3")`: "use 10.0.0.0/8",
 	} {
 		if _, err := env.Compile(src, Bool); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", src, err)

@@ -171,7 +171,7 @@ func TestNewEnvErrors(t *testing.T) {
 			t.Errorf("NewEnv(%q): %v, want %q", dims, err, want)
 		}
 	}
-	f(`"a" is given twice`, "a", "b", "a")
+	f(`"a" is defined twice`, "a", "b", "a")
 	f(`no name`, "")
 	f(`"a-b" has an invalid name: use letters`, "a-b")
 	f(`"1a" has an invalid name`, "1a")

@@ -64,7 +64,7 @@ var reports = []struct {
 
 	{name: "no report", field: "server", text: "x", problem: "do not include an ORCA load report"},
 	{name: "other names", field: plainField, text: "TEXT named_metrics.b=1, named_metrics.a\x1b=1",
-		problem: `no application_utilization or cpu_utilization, only named_metrics.a\u001b, named_metrics.b: name`},
+		problem: `no application_utilization or cpu_utilization, only named_metrics.a\u001b, named_metrics.b: set`},
 	{name: "an empty report", field: plainField, text: "TEXT", metric: kvCache, problem: "no " + kvCache + ", and no other metrics"},
 	{name: "an empty message", field: binaryField, problem: "no other metrics"},
 	{name: "NaN", field: plainField, text: "TEXT application_utilization=NaN,cpu_utilization=0.1", problem: "utilization=NaN"},

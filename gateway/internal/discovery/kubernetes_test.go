@@ -170,7 +170,7 @@ func TestOutageKeepsTheList(t *testing.T) {
 	s.send("BOOKMARK", `{}`) // the watch is open
 	s.change(func() { s.refusals = map[string]int{"list": 503, "watch": 503} })
 	s.events <- ""
-	becomes(t, w, "10.0.0.1:80", true, "answers 503")
+	becomes(t, w, "10.0.0.1:80", true, "returned 503")
 
 	successor := NewWatcher(Kubernetes(s.outside()), slog.New(slog.DiscardHandler), func() {})
 	successor.Inherit(w)

@@ -53,7 +53,7 @@ func TestBatches(t *testing.T) {
 	parse(t, rules, ` [ ] `, "the batch is empty")
 	parse(t, rules, `[{},1]`, "expected a JSON object")
 	parse(t, rules, "["+strings.Repeat("{},", maxPerBatch-1)+"{}]", "")
-	parse(t, rules, "["+strings.Repeat("{},", maxPerBatch)+"{}]", "1000 calls at most")
+	parse(t, rules, "["+strings.Repeat("{},", maxPerBatch)+"{}]", "at most 1000 calls")
 }
 
 func TestCallsCannotEvadeEdits(t *testing.T) {

@@ -212,7 +212,7 @@ func TestParse(t *testing.T) {
 		"from=&by=&to=2026-11-05T10:00:01+05:30": "11-01 00:00 11-05 11:00 [tenant]",
 		"month=2026-13":                          "not a month",
 		"month=2026-12&to=2027-01":               "either month",
-		"from=yesterday":                         "not a time",
+		"from=yesterday":                         "not a valid time",
 		"from=2026-12-05&to=2026-12-05":          "before the end time",
 		"by=hour,day":                            "not both",
 		"tenant=a&tenant=b":                      "specify it only once",

@@ -48,7 +48,7 @@ Times are local. All gateways in a fleet return the same list.`,
 	c.AddCommand(planEventCommand(),
 		annotateCommand("unplan NAME", "Delete a planned event", api.CancelEvent, byName, "is no longer planned"),
 		annotateCommand("wrong ID", "Mark an anomaly as a false alarm", api.MarkAnomaly, byID,
-			"is marked as a false alarm: for the next 90 days, this metric must deviate more before it raises an alert"),
+			"is marked as a false alarm: for the next 90 days, this metric must deviate further than before to raise an alert"),
 		annotateCommand("right ID", "Remove the false alarm mark from an anomaly", api.UnmarkAnomaly, byID, "is no longer marked as a false alarm"))
 	return c
 }
@@ -74,7 +74,7 @@ func printAnomalies(out io.Writer, r *analytics.Report) error {
 		summary = "No anomalies. " + summary
 	}
 	if r.Learning > 0 {
-		summary += fmt.Sprintf(" %d are still in their two-day learning period and don't raise alerts yet.", r.Learning)
+		summary += fmt.Sprintf(" %d series are still in their two-day learning period and don't raise alerts yet.", r.Learning)
 	} else if r.Series == 0 {
 		summary += fmt.Sprintf(" A series appears within %d minutes of its first request, then has a two-day learning period.", r.Interval/60)
 	}
@@ -137,9 +137,9 @@ func planEventCommand() *cobra.Command {
 	c.Flags().Func("from", "local start `time` of the event, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
 	c.Flags().Func("until", "local end `time` of the event", setLocalTime(&event.Until))
 	c.Flags().DurationVar(&length, "for", 0, "duration of the event")
-	c.Flags().StringVar(&event.Tenant, "tenant", "", "cover only this tenant's anomalies")
-	c.Flags().StringVar(&event.Route, "route", "", "cover only this route's anomalies")
-	c.Flags().StringSliceVar(&event.Metrics, "metric", nil, "cover only these metrics: requests, refusals, errors or latency")
+	c.Flags().StringVar(&event.Tenant, "tenant", "", "apply the planned event only to this tenant")
+	c.Flags().StringVar(&event.Route, "route", "", "apply the planned event only to this route")
+	c.Flags().StringSliceVar(&event.Metrics, "metric", nil, "apply the planned event only to these metrics: requests, refusals, errors or latency")
 	return c
 }
 

@@ -298,7 +298,7 @@ applies only the changes you select with --update, --extend and --revoke-missing
 	jsonFlag(c, &asJSON)
 	c.Flags().StringVar(&table.Plan, "plan", "", "plan for new customers whose rows don't specify one")
 	c.Flags().StringArrayVar(&table.Columns, "column", nil, "assign a role to a column, as HEADING=ROLE or NUMBER=ROLE; repeatable")
-	c.Flags().BoolVar(&table.Update, "update", false, "apply plans, scopes, names and earlier expiry dates from the CSV file, and revoke keys that it marks as disabled")
+	c.Flags().BoolVar(&table.Update, "update", false, "apply plans, scopes, names and earlier expiry dates from the CSV file, and revoke keys that the file marks as disabled")
 	c.Flags().BoolVar(&table.Extend, "extend", false, "apply later expiry dates from the CSV file, even to expired keys")
 	c.Flags().BoolVar(&table.RevokeMissing, "revoke-missing", false, "permanently revoke keys from any previous import that are missing from this CSV file")
 	c.Flags().BoolVar(&table.DryRun, "dry-run", false, dryRunUsage)
@@ -339,7 +339,7 @@ func apiKeysGenerateCommand() *cobra.Command {
 			if _, err := fmt.Fprintln(cmd.OutOrStdout(), secret); err != nil {
 				return err
 			}
-			cmd.PrintErrf("add this to the customer's keys:\n  - sha256: %s\n", hex.EncodeToString(hash[:]))
+			cmd.PrintErrf("add this line to the customer's `keys` list:\n  - sha256: %s\n", hex.EncodeToString(hash[:]))
 			return nil
 		},
 	}

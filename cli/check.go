@@ -24,8 +24,8 @@ func checkCommand() *cobra.Command {
 	var data string
 	c := &cobra.Command{
 		Use:   "check --key KEY | --customer NAME | --api-key KEY | -H HEADER",
-		Short: "Charge a key against a running gateway's limits", Args: args(cobra.NoArgs),
-		Long: `Charge a key against a running gateway's limits, like POST /api/v1/check.
+		Short: "Charge a request from one client against a running gateway's limits", Args: args(cobra.NoArgs),
+		Long: `Charge a request from one client against a running gateway's limits, like POST /api/v1/check.
 Each policy charges its own cost unless you set --tokens. Use --tokens 0 to see what is left without charging.
 With --customer or --api-key, that customer is charged under its plan.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
@@ -80,7 +80,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			return err
 		},
 	}
-	c.Flags().StringVar(&key, "key", "", "the key to charge, such as user:12345")
+	c.Flags().StringVar(&key, "key", "", "client identifier to charge, such as user:12345")
 	c.Flags().StringVar(&customer, "customer", "", "the customer to charge")
 	c.Flags().StringVar(&apiKey, "api-key", "", "charge the customer that owns this API key (- for standard input)")
 	c.Flags().Int64Var(&tokens, "tokens", 0, "units to charge instead of each policy's cost; use 0 to see the remaining units without charging")

@@ -175,7 +175,7 @@ Key revocations and rotations, and customer suspensions and deletions, are prese
 	}
 	gw.add(c)
 	gw.addNote(c)
-	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy even if it is missing changes that another gateway has")
+	c.Flags().BoolVar(&force, "force", false, "use this gateway's copy of the control store even if another gateway has newer changes")
 	return c
 }
 

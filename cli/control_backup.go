@@ -25,7 +25,7 @@ func checkReplaces(path string, next *control.Backup) error {
 		text, err = textfile.Decode(text)
 	}
 	if err != nil {
-		return fmt.Errorf("the control store is empty, and the file that it would replace cannot be checked: %w: %s", err, advice)
+		return fmt.Errorf("the control store is empty, and the existing backup file cannot be checked: %w: %s", err, advice)
 	}
 	var old struct {
 		control.Position

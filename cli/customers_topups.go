@@ -41,7 +41,7 @@ func customersCancelTopUpCommand() *cobra.Command {
 	var w customerWrite
 	c := &cobra.Command{
 		Use: "cancel-top-up NAME ID", Short: "Cancel a top-up", Args: args(cobra.ExactArgs(2)),
-		Long:    "Cancel a top-up. Units that the customer has already used still count. Repeating the top-up with the same ID has no effect.",
+		Long:    "Cancel a top-up. Units that the customer has already used remain recorded as usage. Repeating the top-up with the same ID has no effect.",
 		Example: "  weir customers cancel-top-up acme payment-8812 --note refunded",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			path := api.TopUpPath{CustomerPath: api.CustomerPath{Name: a[0]}, ID: a[1]}

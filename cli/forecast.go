@@ -70,7 +70,7 @@ func printQuotaForecasts(w *table, report outlook.Report) {
 		w.linef("and %d more; raise --limit to show them", report.Omitted)
 	}
 	if len(report.Unreached) > 0 {
-		w.linef("no response from %s: using the last known counts", strings.Join(report.Unreached, ", "))
+		w.linef("no response from %s: using the last known usage", strings.Join(report.Unreached, ", "))
 	}
 }
 

@@ -108,7 +108,7 @@ func reasonToSkip(path string) string {
 	case err != nil:
 		return err.Error()
 	case !domainKey.Match(text):
-		return "the file has no domain or descriptors key"
+		return "the file has no `domain` or `descriptors` key"
 	}
 	return ""
 }

@@ -56,7 +56,7 @@ The exit code is 1 if a URL never responded.`,
 	flags.StringVar(&f.tls.Key, "key", "", "PEM file with the client certificate's key")
 	flags.StringVar(&f.tls.ServerName, "server-name", "", "name to verify in the servers' certificates (default: each URL's host)")
 	flags.BoolVarP(&f.tls.Insecure, "insecure", "k", false, "skip TLS certificate verification for the target URLs")
-	flags.StringVar(&f.gw.admin, "admin", "", "admin address of a gateway, to compare the results with its policies")
+	flags.StringVar(&f.gw.admin, "admin", "", "admin address of a gateway, to compare the results with that gateway's policies")
 	flags.StringVar(&f.gw.token, "token", "", "admin token (default $WEIR_TOKEN)")
 	f.gw.tlsPrefix = "admin-" // the plain names are for the URLs
 	f.gw.addTLS(c)

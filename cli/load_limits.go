@@ -74,7 +74,7 @@ func modelLimit(s api.PolicyKeys, p *policy.Explained, dimensions map[string]str
 	case p.Action == "queue":
 		l.Caveat = "assumes that no request waits"
 	case s.Settle != "":
-		l.Caveat = "assumes that the settle expression does not change any costs"
+		l.Caveat = "assumes that the `settle` expression does not change any costs"
 	}
 	return l
 }

@@ -19,7 +19,7 @@ func purgeCommand() *cobra.Command {
 		Long: `Remove cached responses by URL (all variants), URL prefix or tag, or all of them.
 Write URLs as clients request them, with scheme, host, any non-default port and query.
 Tags come from the response header named in cache.tags, Surrogate-Key by default.
-The purge is forwarded to the rest of the cluster. The printed count covers only the gateway that you contacted.`,
+The purge is forwarded to the rest of the cluster. The reported number of purged responses covers only the gateway that you contacted.`,
 		Example: `  weir purge --tag product-42
   weir purge --url 'https://shop.example/p/42?lang=de'
   weir purge --prefix https://shop.example/p/

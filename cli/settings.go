@@ -73,7 +73,7 @@ With --admin, print what a running gateway uses instead.
 func gatewaySettings(ctx context.Context, gw *apiFlags) (settings []config.Setting, err error) {
 	reply, err := sendRecent(ctx, gw, api.ListSources, api.None{})
 	if errors.Is(err, errNoChanges) {
-		return nil, errors.New("this gateway's version does not report where its settings come from: run weir config on its configuration file")
+		return nil, errors.New("this gateway's version does not report where its settings come from: run weir config on the gateway's configuration file")
 	} else if err != nil {
 		return nil, err
 	}
@@ -98,7 +98,7 @@ func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Se
 	}
 	state, err := storedState(cmd, conf, token)
 	if err != nil {
-		cmd.PrintErrln("warning: cannot read the control store, so its values are omitted:", err)
+		cmd.PrintErrln("warning: cannot read the control store, so values set through the API are omitted:", err)
 	}
 	if state == nil {
 		return settings, nil
@@ -120,7 +120,7 @@ func storedState(cmd *cobra.Command, conf *config.Config, token string) (state *
 	switch {
 	case errors.Is(err, store.ErrLocked):
 		if state, err = askForState(cmd.Context(), conf, token); err != nil {
-			err = fmt.Errorf("a running gateway has %s open, so use --admin with its address; the request to %s failed: %w", path, conf.Admin.Address, err)
+			err = fmt.Errorf("a running gateway has %s open, so use --admin with that gateway's address; the request to %s failed: %w", path, conf.Admin.Address, err)
 		}
 	case errors.Is(err, fs.ErrNotExist) && shared:
 		err = errors.New("node.data_dir has no copy of the control store: use --admin to query a running gateway")

@@ -109,7 +109,7 @@ The result overrides any flag with the same name in the configuration file.`,
 	gw.addNote(c)
 	c.Flags().StringVar(&share, "share", "", "percentage of clients to enable the feature flag for, such as 10%")
 	c.Flags().StringVar(&by, "by", "", "the dimension that identifies a client")
-	c.Flags().StringVar(&offAbove, "off-above", "", "load at which the feature flag turns off, such as 0.8, or never")
+	c.Flags().StringVar(&offAbove, "off-above", "", "gateway load at which the feature flag turns off, such as 0.8; 'never' ignores load")
 	c.Flags().StringSliceVar(&routes, "routes", nil, `route names, separated by commas; "" means every route`)
 	return c
 }

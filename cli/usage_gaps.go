@@ -52,7 +52,7 @@ func acceptCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "accept ID... --note TEXT",
 		Short: "Accept gaps in usage data and bill without the missing usage",
-		Long: `Accept gaps for the whole fleet. Reports and invoices then count as complete, and list the gaps with your name and note.
+		Long: `Accept gaps for the whole fleet. Reports and invoices are then treated as complete, and list the gaps with your name and note.
 A gap reopens if it grows. Usage that arrives later is still counted.`,
 		Example: `  weir usage accept ID --note "gw-2 ran out of memory; one second is not billed"`,
 		Args:    args(cobra.MinimumNArgs(1)),
@@ -76,7 +76,7 @@ func importCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import DATA_DIR",
 		Short: "Import usage from a retired gateway's data directory",
-		Long: `Send the usage in a data directory on this machine to a running gateway, which adds it to its usage store.
+		Long: `Send the usage in a data directory on this machine to a running gateway, which adds the records to its own usage store.
 Each record is counted once, even if you import it again. The directory is not modified, and must not be in use by a gateway.`,
 		Example: "  weir usage import /mnt/gw-2/data --admin https://gw-1:8080",
 		Args:    args(cobra.ExactArgs(1)),

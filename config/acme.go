@@ -13,14 +13,14 @@ import (
 type ACME struct {
 	Enabled   bool     `yaml:"enabled" doc:"if true, weir obtains certificates and accepts the CA's terms of service"`
 	Email     string   `yaml:"email" doc:"contact email address sent to the CA"`
-	Domains   []string `yaml:"domains" doc:"host names to obtain certificates for; a wildcard such as *.example.com requires dns"`
-	Directory string   `yaml:"directory" doc:"directory URL; default: Let's Encrypt"`
-	CAFile    string   `yaml:"ca_file" doc:"alias for ca"`
-	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"where certificates are stored. The dir option uses node.data_dir/acme, plus the control store if gateways share one"`
+	Domains   []string `yaml:"domains" doc:"host names to obtain certificates for; a wildcard such as *.example.com requires the 'dns' section"`
+	Directory string   `yaml:"directory" doc:"ACME directory URL; default: Let's Encrypt"`
+	CAFile    string   `yaml:"ca_file" doc:"alias for the 'ca' setting"`
+	Storage   string   `yaml:"storage" default:"dir" enum:"dir,redis" later:"storage in redis is not available in this version: write storage: dir" doc:"where certificates are stored. The 'dir' option uses node.data_dir/acme, plus the control store if gateways share one"`
 
-	CA         string `yaml:"ca" sparse:"hash" doc:"CA certificates (PEM file) used to verify the directory; default: the system roots"`
-	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for the directory (PEM file); requires key"`
-	Key        string `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	CA         string `yaml:"ca" sparse:"hash" doc:"CA certificates (PEM file) used to verify the ACME server; default: the system roots"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for the ACME server (PEM file); requires the 'key' setting"`
+	Key        string `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 
 	DNS        *ACMEDNS `yaml:"dns" sparse:"view" doc:"validates domains with the DNS-01 challenge, which does not require an open port"`
@@ -33,7 +33,7 @@ type ACMEDNS struct {
 	KeyName      string   `yaml:"key_name" doc:"name of the TSIG key that signs the updates"`
 	KeySecret    Secret   `yaml:"key_secret" doc:"the TSIG key in base64: ${VAR} or file:/path"`
 	KeyAlgorithm string   `yaml:"key_algorithm" default:"hmac-sha256" enum:"hmac-sha1,hmac-sha224,hmac-sha256,hmac-sha384,hmac-sha512" doc:"the TSIG key's algorithm"`
-	Command      []string `yaml:"command" doc:"program and arguments to run (without a shell) instead of using nameserver. weir appends three arguments: the action (present or cleanup), the record name and the record value"`
+	Command      []string `yaml:"command" doc:"program and arguments to run (without a shell) instead of using 'nameserver'. weir appends three arguments: the action (present or cleanup), the record name and the record value"`
 	CheckServers []string `yaml:"check_servers" doc:"host:port of the DNS servers that must serve a record before the CA is asked to validate it; default: the zone's name servers"`
 	Timeout      Duration `yaml:"timeout" default:"2m" min:"1s" max:"1h" doc:"how long to wait for a DNS record to be published, and then for the record to appear on check_servers"`
 }
@@ -61,7 +61,7 @@ func (k *checker) checkACME() {
 		k.fault("tls.acme.email", "%s is not a valid email address: use a value such as ops@example.com", quote(a.Email))
 	}
 	if a.CA != "" && a.CAFile != "" {
-		k.fault("tls.acme.ca_file", "ca and ca_file are both set: use only ca")
+		k.fault("tls.acme.ca_file", "`ca` and `ca_file` are both set: use only `ca`")
 	}
 	k.checkRoots("tls.acme.ca_file", a.CAFile)
 	k.checkRoots("tls.acme.ca", a.CA)
@@ -85,18 +85,18 @@ func (k *checker) checkACMEDNS(d *ACMEDNS) {
 	updates := d.Nameserver != "" || d.KeyName != "" || d.KeySecret != ""
 	switch {
 	case len(d.Command) > 0 && updates:
-		k.fault(path+".command", "command cannot be combined with nameserver, key_name or key_secret: remove either those keys or command")
+		k.fault(path+".command", "`command` cannot be combined with `nameserver`, `key_name` or `key_secret`: remove either those keys or `command`")
 	case len(d.Command) > 0:
 		k.checkProgram(path+".command", d.Command[0])
 	case d.Nameserver == "":
-		k.fault(path+".nameserver", "is missing: set nameserver, key_name and key_secret for dynamic updates, or set command")
+		k.fault(path+".nameserver", "is missing: set `nameserver`, `key_name` and `key_secret` for dynamic updates, or set `command`")
 	default:
 		checkServer(path+".nameserver", d.Nameserver)
 		if d.KeyName == "" {
 			k.fault(path+".key_name", "is missing: set it to the TSIG key name configured on the name server")
 		}
 		if key, err := base64.StdEncoding.DecodeString(string(d.KeySecret)); err != nil || len(key) == 0 {
-			k.fault(path+".key_secret", "is missing or not base64: use only the TSIG key's secret, without the rest of its file")
+			k.fault(path+".key_secret", "is missing or not base64: use only the TSIG key's secret, without the rest of the key file")
 		}
 	}
 }

@@ -24,11 +24,11 @@ type Receiver struct {
 	Secret         Secret           `yaml:"secret" doc:"key for signing requests in the Standard Webhooks format. Use a key from weir keygen; default: no signature"`
 	PreviousSecret Secret           `yaml:"previous_secret" sparse:"hash" doc:"previous signing key; adds a second signature while you rotate the secret"`
 	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
-	Command        []string         `yaml:"command" doc:"program and arguments to run (without a shell) for type: command"`
+	Command        []string         `yaml:"command" doc:"program and arguments to run (without a shell) when 'type' is 'command'"`
 	Kinds          []string         `yaml:"kinds" doc:"kinds of alerts to send, such as [breaker_open, pool_down]; default: all"`
 	CA             string           `yaml:"ca" doc:"CA certificates (PEM file) used to verify the receiver; default: the system roots"`
-	Cert           string           `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file); requires key"`
-	Key            string           `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	Cert           string           `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file); requires the 'key' setting"`
+	Key            string           `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName     string           `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the receiver's certificate; default: the host being dialed"`
 	Timeout        Duration         `yaml:"timeout" default:"15s" min:"100ms" max:"45s" doc:"timeout for each attempt"`
 }
@@ -60,9 +60,9 @@ func (k *checker) checkAlerts() {
 		case r.Type != "command":
 			k.checkWebhook(path, r.Hook())
 		case r.URL != "" || r.Secret != "" || r.CA != "":
-			k.fault(path+"type", "url, secret and ca do not apply to a command receiver: remove them")
+			k.fault(path+"type", "`url`, `secret` and `ca` do not apply to a command receiver: remove them")
 		case r.Cert+r.Key+r.ServerName != "" || r.PreviousSecret != "" || len(r.Headers) > 0:
-			k.fault(path+"type", "headers, previous_secret, cert, key and server_name do not apply to a command receiver: remove them")
+			k.fault(path+"type", "`headers`, `previous_secret`, `cert`, `key` and `server_name` do not apply to a command receiver: remove them")
 		case len(r.Command) == 0:
 			k.fault(path+"command", "is missing: use a list such as [/usr/local/bin/page, --team, ops]")
 		default:

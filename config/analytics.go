@@ -5,10 +5,10 @@ import "time"
 // Analytics says which series are watched, and what is worth an alarm.
 type Analytics struct {
 	Enabled   bool     `yaml:"enabled" default:"true" doc:"if false, anomaly detection and forecasts are disabled; usage.enabled: false also disables them"`
-	Interval  Duration `yaml:"interval" restart:"true" default:"5m" min:"5m" max:"1h" doc:"time covered by each data point; must divide evenly into an hour. Longer intervals suit low traffic but delay alerts. Changing it requires a restart and resets learning"`
+	Interval  Duration `yaml:"interval" restart:"true" default:"5m" min:"5m" max:"1h" doc:"time covered by each data point; must divide evenly into an hour. Longer intervals suit low traffic but delay alerts. Changing this setting requires a restart and resets learning"`
 	Tenants   int      `yaml:"tenants" default:"50" min:"0" max:"500" doc:"number of billing accounts (usage.by) to monitor, busiest first"`
 	Subjects  int      `yaml:"subjects" default:"200" min:"1" max:"1000" doc:"number of routes, policies and pools to monitor, busiest first"`
-	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"how much an interval's count must differ from the usual count to qualify as an anomaly"`
+	MinCount  int      `yaml:"min_count" default:"20" min:"1" doc:"minimum difference between the actual and usual number of requests in an interval to qualify as an anomaly"`
 	MinFactor int      `yaml:"min_factor" default:"2" min:"2" doc:"minimum ratio between the actual and usual values to qualify as an anomaly"`
 	Predict   bool     `yaml:"predict" default:"true" doc:"if true, adaptive limits and adaptive concurrency start from the usual demand for the hour; if false, they only react to load"`
 }

@@ -45,12 +45,12 @@ func (k *checker) checkAuth() {
 	for i := range k.c.Routes {
 		r, path := &k.c.Routes[i], fmt.Sprintf("routes[%d].", i)
 		if name := k.c.firstRead(r.Match.When, expr.Bool, ofCaller); name != "" {
-			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated: list the route in a plan's routes, or move the condition to a policy", name)
+			k.fault(path+"match.when", "%s is not available until the route is matched and the client is authenticated: list the route in a plan's `routes`, or move the condition to a policy", name)
 		}
 		if r.Auth != nil {
 			k.checkRouteAuth(r.Auth, path+"auth.")
 		} else if r.Cache.Shared {
-			k.fault(path+"cache.shared", "the route has no auth, so all clients already share cached responses: remove this key")
+			k.fault(path+"cache.shared", "the route has no `auth` section, so all clients already share cached responses: remove this key")
 		}
 	}
 }
@@ -110,11 +110,11 @@ func (k *checker) checkIssuer(s *Issuer, path string) {
 		fetched = s.Issuer
 		if keyURLProblem(fetched) != "" || strings.ContainsAny(fetched, "?#") {
 			k.fault(path+"issuer", "OpenID discovery requires an https URL (or http on 127.0.0.1) with no username or "+
-				"query: use one such as https://login.example.com, or add jwks_url, jwks_file or secret")
+				"query: use one such as https://login.example.com, or add `jwks_url`, `jwks_file` or `secret`")
 		}
 	}
 	if !strings.HasPrefix(strings.ToLower(fetched), "https://") && cmp.Or(s.CA, s.Cert, s.Key, s.ServerName) != "" {
-		k.fault(path+"issuer", "ca, cert, key and server_name apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
+		k.fault(path+"issuer", "`ca`, `cert`, `key` and `server_name` apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
 	}
 	if s.Customer == "" {
 		k.fault(path+"customer", "is empty: specify the claim that identifies the customer, such as sub")
@@ -145,7 +145,7 @@ func (k *checker) checkRouteAuth(a *RouteAuth, path string) {
 	}
 	for _, proof := range proofs {
 		if configured[proof] && !a.Accepts(proof) && !k.faultyBelow(path+"require") {
-			k.fault(path+proof, "this section has no effect because require does not list %s: add it to require, or remove the section", proof)
+			k.fault(path+proof, "this section has no effect because `require` does not list %s: add that method to `require`, or remove the section", proof)
 		}
 	}
 	k.checkScopes(a, path)
@@ -178,7 +178,7 @@ func (k *checker) checkScopes(a *RouteAuth, path string) {
 		}
 	}
 	if len(a.Scopes) > 0 && !a.Accepts("key") && !a.Accepts("jwt") && !k.faultyBelow(path+"require") {
-		k.fault(path+"scopes", "only API keys and JWTs have scopes: add key or jwt to require, or remove scopes")
+		k.fault(path+"scopes", "only API keys and JWTs have scopes: add `key` or `jwt` to `require`, or remove `scopes`")
 	}
 }
 
@@ -253,7 +253,7 @@ func (k *checker) checkForwardAuth(f *ForwardAuth, path string) {
 	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
 		k.fault(path+"url", "is not a valid URL: use one such as http://auth.internal:4180/verify")
 	case u.User != nil:
-		k.fault(path+"url", "the URL contains a username or password, which would not be redacted: send credentials in headers")
+		k.fault(path+"url", "the URL contains a username or password, which would not be redacted: send credentials in the `headers` setting")
 	case u.Scheme == "http":
 		k.report(path+"url", plainURLProblem(f.CA, f.Cert, f.ServerName))
 	}

@@ -127,7 +127,7 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 		}
 		switch {
 		case r.IgnoreBody && named[r.Name]:
-			warn(path+".ignore_body", "a policy on this route reads the body and will see it as empty: remove ignore_body")
+			warn(path+".ignore_body", "a policy on this route reads the body and will see an empty body: remove ignore_body")
 		case r.IgnoreBody || !reads:
 		case r.OnlyDecides() && c.hasForwardAuth():
 			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500; set `ignore_body: true`, or proxy the route")

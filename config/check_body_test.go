@@ -37,7 +37,7 @@ func TestBodySettings(t *testing.T) {
 	route("pool_by: model, split: [{pool: a, for: [w]}]", `model can never be "w"`)
 	route("pool_by: model, split: [{pool: a, for: []}]", "split[0].for")
 	route("pool_by: model, split: [{pool: a, for: [x]}], ignore_body: true", "remove ignore_body")
-	route("pool_by: model, pool: a", "no pool in split specifies which values")
+	route("pool_by: model, pool: a", "no pool in `split` specifies which values")
 	route("split: [{pool: a, for: [x], weight: 1}]", "set `pool_by")
 	route("pool: a, request: {json: {remove: [a], max: 16MiB}}", "set `body: 16MiB`")
 	route("pool: a, request: {json: {remove: [a], max: 16MiB}}, body: 16MiB", "")

@@ -35,7 +35,7 @@ func (k *checker) checkCluster() {
 		}
 	}
 	if c.Key != "" && len(c.Keys) > 0 {
-		k.fault("cluster.keys", "key and keys are both set: remove one")
+		k.fault("cluster.keys", "`key` and `keys` are both set: remove one")
 	}
 	if c.Key != "" {
 		k.checkClusterKey("cluster.key", c.Key)
@@ -60,7 +60,7 @@ func (k *checker) checkCluster() {
 		}
 	}
 	if !r.TLS && (r.Cert != "" || r.Key != "" || r.ServerName != "") {
-		k.fault("redis.tls", "cert, key and server_name apply only to TLS; set `tls: true`")
+		k.fault("redis.tls", "`cert`, `key` and `server_name` apply only to TLS; set `tls: true`")
 	}
 	k.checkPair("redis.cert", r.Cert, "redis.key", r.Key)
 	k.checkServerName("redis.server_name", r.ServerName)

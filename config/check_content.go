@@ -55,7 +55,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 		at := path + side.key
 		k.checkJSONTransform(side.t, at)
 		if !side.t.Empty() && (r.Respond != nil || r.Redirect != nil || r.Usage) {
-			k.fault(at, "the route responds directly, so there is no proxied body to transform: remove json")
+			k.fault(at, "the route responds directly, so there is no proxied body to transform: remove `json`")
 		}
 	}
 	if r.Response.JSON.Empty() {
@@ -89,7 +89,7 @@ func (k *checker) checkJSONTransform(t *JSONTransform, path string) {
 		case v.Value == "" && v.JSON == "":
 			k.fault(at, "the value is missing; set `value: TEXT` or `json: '1'` (use `json: '\"\"'` for an empty string)")
 		case v.Value != "" && v.JSON != "":
-			k.fault(at+".json", "value and json are both set: remove one")
+			k.fault(at+".json", "`value` and `json` are both set: remove one")
 		default:
 			k.checkTemplate(at+".value", v.Value)
 			k.checkJSONOp(at, jsonbody.Op{Kind: jsonbody.Set, Path: v.Path, Text: v.Value, JSON: v.JSON, If: v.If})
@@ -171,7 +171,7 @@ func (k *checker) checkCompress(r *Route, path string) {
 		return
 	}
 	if r.Respond != nil || r.Redirect != nil || r.Usage {
-		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove compress")
+		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove `compress`")
 	}
 	if len(c.Algorithms) == 0 {
 		k.fault(path+".algorithms", "is empty, so nothing is compressed; use one or more of %s, or `enabled: false`", strings.Join(compressAlgorithms, ", "))
@@ -202,19 +202,19 @@ func (k *checker) checkCache(r *Route, path string) {
 		k.fault(path+".max_object", "%v is too large, because a cache.max_size of %v only allows bodies up to %v: lower max_object, or increase cache.max_size", c.MaxObject, k.c.Cache.MaxSize, most)
 	}
 	if c.Heuristic > 0 && c.TTL > 0 {
-		k.fault(path+".heuristic", "heuristic has no effect when ttl is set: remove one of them")
+		k.fault(path+".heuristic", "`heuristic` has no effect when `ttl` is set: remove one of them")
 	}
 	if !c.Enabled {
 		return
 	}
 	if r.Respond != nil || r.Redirect != nil || r.Usage {
-		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache: remove cache")
+		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache: remove `cache`")
 	}
 	if m := r.Rewrite.Method; m != "" && m != "GET" {
-		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove cache or rewrite.method", m)
+		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove `cache` or `rewrite.method`", m)
 	}
 	if m := r.Match.Methods; len(m) > 0 && !slices.Contains(m, "GET") && !slices.Contains(m, "HEAD") {
-		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached: remove cache, or add GET to match.methods")
+		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached: remove `cache`, or add GET to match.methods")
 	}
 }
 

@@ -12,10 +12,10 @@ import (
 func (k *checker) checkControl() {
 	c := &k.c.Control
 	if len(c.Members) > 0 && len(c.Etcd) > 0 {
-		k.fault("control.etcd", "a fleet can have only one control store: set only one of members, etcd and postgres")
+		k.fault("control.etcd", "a fleet can have only one control store: set only one of `members`, `etcd` and `postgres`")
 	}
 	if c.Postgres != "" && c.Backend() != "postgres" {
-		k.fault("control.postgres", "a fleet can have only one control store: set only one of members, etcd and postgres")
+		k.fault("control.postgres", "a fleet can have only one control store: set only one of `members`, `etcd` and `postgres`")
 	}
 	if len(c.Name) > 64 || !nameForm.MatchString(c.Name) {
 		k.fault("control.name", "%s is not a valid name: use up to 64 letters, digits, underscores, dots or hyphens", quote(c.Name))
@@ -46,7 +46,7 @@ func (k *checker) checkMembers(members []string) {
 	case n%2 == 0:
 		k.fault("control.members", "%d Raft members tolerate no more failures than %d would: list an odd number, usually three or five", n, n-1)
 	case !k.c.Cluster.Enabled:
-		k.fault("control.members", "Raft members need clustering to communicate with each other; set `cluster: {enabled: true}` and add a join list")
+		k.fault("control.members", "Raft members need clustering to communicate with each other; set `cluster: {enabled: true}` and add a `join` list")
 	}
 }
 

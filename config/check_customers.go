@@ -70,7 +70,7 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 		}
 		t := k.time(fromPath, from)
 		if !t.IsZero() && !t.After(previous) {
-			k.fault(fromPath, "%s is not after the start of the previous plan: list former_plans oldest first, with all dates before the since date", quote(from))
+			k.fault(fromPath, "%s is not after the start of the previous plan: list former_plans oldest first, with all dates before the `since` date", quote(from))
 		}
 		previous = t
 	}
@@ -80,7 +80,7 @@ func (k *customerChecker) checkHistory(c *Customer, path string) {
 	}
 	period(path+".plan", c.Plan, path+".since", c.Since)
 	if len(c.FormerPlans) > 0 && c.Since == "" {
-		k.fault(path+".former_plans", "the last former plan has no end date: set since to the date the customer changed plans")
+		k.fault(path+".former_plans", "the last former plan has no end date: set `since` to the date the customer changed plans")
 	}
 }
 
@@ -90,7 +90,7 @@ func (k *customerChecker) checkLimits(c *Customer, path string) {
 		k.time(at+".until", c.Limits[policy].Until)
 		neverRenews := func(p Policy) bool { return p.Name == policy && !p.Window.Renews() }
 		if c.Limits[policy].Until != "" && slices.ContainsFunc(k.c.Policies, neverRenews) {
-			k.fault(at+".until", "%s never renews, so units spent under a temporary limit would count against later top-ups: remove until", policy)
+			k.fault(at+".until", "%s never renews, so units spent under a temporary limit would count against later top-ups: remove `until`", policy)
 		}
 		k.checkReference(at, "policy", policy, &k.policies)
 	}
@@ -125,8 +125,8 @@ func (c *Config) warnOfEarlyPlans(warn func(path, format string, args ...any)) {
 			continue
 		}
 		if since, _ := ParseTime(listed.Since, zone); since.After(time.Now()) {
-			warn(fmt.Sprintf("customers[%d].since", i), "the since date is in the future and no earlier plan is listed, "+
-				"so this plan applies immediately, without its fee: list the customer's current plan under former_plans")
+			warn(fmt.Sprintf("customers[%d].since", i), "the `since` date is in the future and no earlier plan is listed, "+
+				"so this plan applies immediately, without the monthly fee: list the customer's current plan under former_plans")
 		}
 	}
 }

@@ -23,7 +23,7 @@ func (k *checker) checkDecide(l *Listener, path string) {
 		return
 	}
 	if l.RedirectHTTPS {
-		k.fault(path+".redirect_https", "a listener that has decide set does not serve clients directly: remove redirect_https")
+		k.fault(path+".redirect_https", "a listener that has `decide` set does not serve clients directly: remove redirect_https")
 	}
 	addr, _ := parseAddress(l.Address, false)
 	remoteCheck := l.Decide == DecideCheck && !addr.isLoopback()
@@ -31,9 +31,9 @@ func (k *checker) checkDecide(l *Listener, path string) {
 	case l.ForwardAuth() && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"]:
 		k.fault(path+".decide", "only trusted proxies can call this listener; add `trusted_proxies: [the CIDR of %s]`", l.Decide)
 	case l.Decide == DecideRLS && !l.HTTP2:
-		k.fault(path+".http2", "Envoy uses gRPC, which requires HTTP/2: remove http2")
+		k.fault(path+".http2", "Envoy uses gRPC, which requires HTTP/2: remove `http2`")
 	case l.Decide == DecideRLS && len(k.c.RLS) == 0 && !k.faults.paths["rls"]:
-		k.fault(path+".decide", "no rls rules are defined, so nothing would be limited; add `rls: [{domain: …, rules: […]}]`")
+		k.fault(path+".decide", "no `rls` rules are defined, so nothing would be limited; add `rls: [{domain: …, rules: […]}]`")
 	case remoteCheck && len(k.c.Admin.Tokens) == 0:
 		k.fault(path+".decide", "%s is reachable from other machines; add `admin: {tokens: [{name: …, token: …, role: checker}]}`, or listen on 127.0.0.1", l.Address)
 	case remoteCheck && !l.TLS && !k.c.Admin.Insecure:
@@ -50,7 +50,7 @@ func (k *checker) implyDescriptor() {
 		k.known.descriptor = true
 	case len(c.RLS) == 0:
 	case i >= 0:
-		k.fault(fmt.Sprintf("dimensions[%d].name", i), "the name descriptor is reserved for rls: choose another name")
+		k.fault(fmt.Sprintf("dimensions[%d].name", i), "the name `descriptor` is reserved for Envoy's rate limit service: choose another name")
 	default:
 		c.Dimensions = append(c.Dimensions, Dimension{Name: DescriptorDimension, From: DescriptorDimension})
 		k.known.descriptor = true
@@ -68,7 +68,7 @@ func (k *checker) checkRLS() {
 	for i := range k.c.RLS {
 		d, path := &k.c.RLS[i], fmt.Sprintf("rls[%d]", i)
 		if first, twice := domains[d.Domain]; twice && d.Domain != "" {
-			k.fault(path+".domain", "rls[%d] already defines the domain %s: merge their rules", first, quote(d.Domain))
+			k.fault(path+".domain", "rls[%d] already defines the domain %s: merge the rules into one entry", first, quote(d.Domain))
 		}
 		domains[d.Domain] = i
 		k.checkText(path+".domain", d.Domain)
@@ -108,14 +108,14 @@ func (k *checker) checkRule(r *RLSRule, path string, ruleNames *nameSet) {
 	}
 	for i, e := range r.Match {
 		if e.Key == "" {
-			k.fault(fmt.Sprintf("%s.match[%d]", path, i), "is empty: specify the entry's key")
+			k.fault(fmt.Sprintf("%s.match[%d]", path, i), "is empty: specify the descriptor entry's key")
 		}
 	}
 	if r.Unlimited && r.Policy != "" {
-		k.fault(path+".unlimited", "a rule can have policy or unlimited, but not both: remove one")
+		k.fault(path+".unlimited", "a rule can have `policy` or `unlimited`, but not both: remove one")
 	}
 	if r.AfterResponse && r.Policy == "" {
-		k.fault(path+".after_response", "after_response requires a policy to charge: set policy")
+		k.fault(path+".after_response", "`after_response` requires a policy to charge: set `policy`")
 	}
 	for i, name := range r.Replaces {
 		at := fmt.Sprintf("%s.replaces[%d]", path, i)
@@ -138,7 +138,7 @@ func (k *checker) checkRulePolicy(r *RLSRule, p *Policy, path string) {
 			return d.Name == name && (d.Default != "" || strings.HasPrefix(d.From, "expr:") || strings.HasPrefix(d.From, "client_ip"))
 		})
 		if !isEntry && !isDerived && name != DescriptorDimension && name != "plan" {
-			k.fault(path, "the policy %s counts by %s, which is not a key in this rule's match list, so it would never apply; set `dimensions: [descriptor]` on the policy", p.Name, name)
+			k.fault(path, "the policy %s is keyed by %s, which is not a key in this rule's `match` list, so the policy would never apply; set `dimensions: [descriptor]` on the policy", p.Name, name)
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (k *checker) checkAdmin() {
 			k.fault("admin.address", "%s is reachable from other machines; add `tokens: [{name: …, token: …, role: admin}]`, or listen on 127.0.0.1", a.Address)
 		}
 		if a.Cert == "" && !a.Insecure {
-			k.fault("admin.insecure", "tokens would cross the network to %s in plaintext; add cert and key, or set `insecure: true`", a.Address)
+			k.fault("admin.insecure", "tokens would cross the network to %s in plaintext; add `cert` and `key`, or set `insecure: true`", a.Address)
 		}
 	}
 	k.checkPair("admin.cert", a.Cert, "admin.key", a.Key)
@@ -174,7 +174,7 @@ func (k *checker) checkJWT() {
 	}
 	secure := strings.HasPrefix(strings.ToLower(j.JWKSURL), "https://")
 	if !secure && cmp.Or(j.CA, j.Cert, j.Key, j.ServerName) != "" {
-		k.fault("jwt.jwks_url", "ca, cert, key and server_name apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
+		k.fault("jwt.jwks_url", "`ca`, `cert`, `key` and `server_name` apply only when keys are fetched over HTTPS: use an https:// URL, or remove them")
 	}
 	var headers []OutboundHeader
 	if j.Headers != nil {
@@ -183,7 +183,7 @@ func (k *checker) checkJWT() {
 	k.checkTokenFile("jwt.", j.TokenFile, j.JWKSURL != "", headers)
 	if len(headers) > 0 {
 		if j.JWKSURL == "" {
-			k.fault("jwt.headers", "these headers are sent only to jwks_url: set jwks_url, or remove them")
+			k.fault("jwt.headers", "these headers are sent only to jwks_url: set jwks_url, or remove the headers")
 		}
 		k.checkOutboundHeaders("jwt.", headers, false)
 	}

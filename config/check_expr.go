@@ -46,8 +46,8 @@ func (k *checker) checkDimensions() {
 			own++
 		}
 		if most := maxDimensions - len(ofCaller); own == most+1 && d.Name != keyDimension && len(ofCaller) > 0 {
-			k.fault(path, "at most %d dimensions are allowed in addition to %s, which come with auth, plans and "+
-				"customers: remove unused dimensions", most, strings.Join(ofCaller, ", "))
+			k.fault(path, "at most %d dimensions are allowed in addition to %s, which are defined automatically by `auth`, `plans` and `customers`"+
+				": remove unused dimensions", most, strings.Join(ofCaller, ", "))
 		} else if own == most+1 && d.Name != keyDimension {
 			k.fault(path, "at most %d dimensions are allowed: remove unused dimensions", maxDimensions)
 		}
@@ -56,7 +56,7 @@ func (k *checker) checkDimensions() {
 		k.checkText(path+".default", d.Default)
 		k.checkValues(path+".values", d)
 		if d.Public && (d.Secret || slices.Contains(k.c.Usage.Hash, d.Name)) {
-			k.fault(path+".public", "a public dimension cannot also be secret or listed in usage.hash: remove one of the settings")
+			k.fault(path+".public", "a `public` dimension cannot also be `secret` or listed in usage.hash: remove one of the settings")
 		}
 		if d.Trusted && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
 			k.fault(path+".trusted", "no trusted proxies are configured; add `trusted_proxies: [the CIDR of your proxy]`")

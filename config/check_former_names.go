@@ -25,9 +25,9 @@ func (b *policySet) checkFormerNames() {
 			case !nameForm.MatchString(name):
 				b.fault(i, key, "%s is not a valid name: use up to 128 letters, digits, underscores, dots or hyphens", quote(name))
 			case name == p.Name:
-				b.fault(i, key, "%s is the policy's current name: remove it here", quote(name))
+				b.fault(i, key, "%s is the policy's current name: remove it from `former_names`", quote(name))
 			case active:
-				b.fault(i, key, "the policy %s is still active: remove it, or set its mode to off", name)
+				b.fault(i, key, "the policy %s is still active: remove it, or set its `mode` to `off`", name)
 			case heirs[name] != "" && p.Mode != "off":
 				b.fault(i, key, "%s is already a former name of the policy %s: remove one of the two", quote(name), heirs[name])
 			}

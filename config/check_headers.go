@@ -60,7 +60,7 @@ func (k *checker) checkCORS(r *Route, path string) {
 		at := fmt.Sprintf("%s.origins[%d]", path, i)
 		if origin == "*" || origin == "null" {
 			if c.Credentials {
-				k.fault(at, "%s with credentials would let every site act as your users: list the origins, or remove credentials", quote(origin))
+				k.fault(at, "%s with credentials would let every site act as your users: list the origins, or remove `credentials`", quote(origin))
 			}
 			continue
 		}
@@ -93,7 +93,7 @@ func (k *checker) checkCORS(r *Route, path string) {
 	}
 	for _, h := range own {
 		if name := strings.ToLower(h.Name); name == "access-control-allow-origin" || name == "access-control-allow-credentials" {
-			k.fault(path, "the route also sets %s, and browsers refuse a response that has it twice: remove that header", h.Name)
+			k.fault(path, "the route also sets %s, and browsers refuse a response that has this header twice: remove the route's copy", h.Name)
 		}
 	}
 }

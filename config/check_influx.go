@@ -19,7 +19,7 @@ func (k *checker) checkInflux() {
 	}
 	switch {
 	case c.Token != "" && c.Username != "":
-		k.fault(at+"token", "token and username are both set: remove one")
+		k.fault(at+"token", "`token` and `username` are both set: remove one")
 	case c.Password != "" && c.Username == "":
 		k.fault(at+"username", "is missing: a password requires a username")
 	case !httpguts.ValidHeaderFieldValue(string(c.Token)):
@@ -49,9 +49,9 @@ func influxURLProblem(c *Influx) string {
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", len(u.Path) < 2:
 		return "is not an InfluxDB write URL: use http://HOST:8086/write?db=NAME, or http://HOST:8086/api/v2/write?org=ORG&bucket=NAME for InfluxDB 2"
 	case u.User != nil, u.Query().Has("p"):
-		return "the URL contains credentials: move them to username and password, or to token"
+		return "the URL contains credentials: move them to `username` and `password`, or to `token`"
 	case u.Query().Has("precision") && !strings.HasPrefix(u.Query().Get("precision"), "n"):
-		return "weir writes timestamps in nanoseconds: remove precision from the URL"
+		return "weir writes timestamps in nanoseconds: remove the `precision` parameter from the URL"
 	case u.Scheme == "http":
 		return plainURLProblem(c.CA, c.Cert, c.ServerName)
 	}

@@ -20,7 +20,7 @@ func (k *checker) checkTenants(s *Issuer, path string) {
 	case isMultiTenant && len(s.Tenants) == 0:
 		k.fault(path+"issuer", "contains %s, but no tenants are listed, so every token would be rejected; set `tenants: [ID, …]`", tenantPlaceholder)
 	case !isMultiTenant && len(s.Tenants) > 0:
-		k.fault(path+"tenants", "the issuer does not contain %s: use a URL such as \"https://login.microsoftonline.com/%[1]s/v2.0\", or remove tenants",
+		k.fault(path+"tenants", "the issuer does not contain %s: use a URL such as \"https://login.microsoftonline.com/%[1]s/v2.0\", or remove `tenants`",
 			tenantPlaceholder)
 	}
 	for i, tenant := range s.Tenants {
@@ -37,7 +37,7 @@ func (k *checker) checkTokenFile(path, file string, fetches bool, headers []Outb
 	case !fetches:
 		k.fault(path+"token_file", "applies only when keys are fetched from a URL: set jwks_url, or remove token_file")
 	case HTTPHeader(headers).Get("Authorization") != "":
-		k.fault(path+"token_file", "token_file conflicts with the Authorization entry in headers: remove one of them")
+		k.fault(path+"token_file", "token_file conflicts with the Authorization entry in `headers`: remove one of them")
 	case !k.c.source.renewal:
 		_, problem := readBounded(file, maxPEM)
 		k.report(path+"token_file", problem)

@@ -27,15 +27,15 @@ func (k *checker) checkPlans() {
 func (k *checker) checkPlanLimit(path string, l PlanLimit, p *Policy) {
 	switch {
 	case l.Limit < 0 && l.Burst != nil:
-		k.fault(path+".burst", "a limit of %v cannot have a burst: remove burst", Amount{Units: l.Limit})
+		k.fault(path+".burst", "a limit of %v cannot have a burst: remove `burst`", Amount{Units: l.Limit})
 	case p == nil || l.Limit <= 0:
 	case l.Burst != nil && !p.bursts():
-		k.fault(path+".burst", "%s does not support burst (only token_bucket, leaky_bucket and adaptive do): remove burst", p.Algorithm)
+		k.fault(path+".burst", "%s does not support burst (only token_bucket, leaky_bucket and adaptive do): remove `burst`", p.Algorithm)
 	case p.Algorithm == "sliding_window" && l.Limit > maxSliding:
-		k.fault(path+".limit", "a limit of %d exceeds the sliding window maximum of %d: lower it, or use unlimited",
+		k.fault(path+".limit", "a limit of %d exceeds the sliding window maximum of %d: lower it, or use `unlimited`",
 			l.Limit, maxSliding)
 	case l.Limit > maxShared:
-		k.fault(path+".limit", "%d exceeds the maximum of %d for a plan: lower it, or use unlimited", l.Limit, int64(maxShared))
+		k.fault(path+".limit", "%d exceeds the maximum of %d for a plan: lower it, or use `unlimited`", l.Limit, int64(maxShared))
 	case l.Burst != nil && *l.Burst > maxShared:
 		k.fault(path+".burst", "%d exceeds the maximum of %d for a plan: lower it", *l.Burst, int64(maxShared))
 	case l.Burst != nil && p.Window.Every > 0:
@@ -73,10 +73,10 @@ func (c *Config) warnOfPlans(warn func(path, format string, args ...any)) {
 				warn(path, "plan %s: this limit has no effect unless the policy exists in the control store; %s",
 					plan.Name, hints.undefined("policy", name, names))
 			case len(p.Dimensions) == 0:
-				warn(path, "plan %s: policy %s counts all clients together; set `dimensions: [customer]` on the policy to count each customer separately",
+				warn(path, "plan %s: policy %s counts all clients together; set `dimensions: [customer]` on the policy to limit each customer separately",
 					plan.Name, name)
 			case len(p.Dimensions) > 1 && slices.Contains(p.Dimensions, "plan") && slices.Contains(c.CallerDimensions(), "plan"):
-				warn(path, "plan %s: policy %s counts by plan, so changing plans resets the count: remove plan from its dimensions",
+				warn(path, "plan %s: policy %s is keyed by plan, so changing plans resets the usage counter: remove `plan` from the policy's dimensions",
 					plan.Name, name)
 			}
 		}

@@ -145,12 +145,12 @@ func (b *policySet) checkAlgorithm(i int) {
 	if p.Algorithm == "quota" && p.Window.Calendar == "" {
 		b.fault(i, "window", "a quota's window must be hour, day, week, month or year, not %v; set `window: month` or `window: never`, or use `algorithm: fixed_window`", p.Window)
 	} else if p.Algorithm != "quota" && !p.Window.Renews() {
-		b.fault(i, "window", "window can be never only for a quota; set `algorithm: quota`")
+		b.fault(i, "window", "`window` can be `never` only for a quota; set `algorithm: quota`")
 	} else if p.Algorithm != "quota" && p.Window.Calendar != "" {
-		b.fault(i, "window", "window can be %v only for a quota; set `algorithm: quota`, or use a duration such as `window: 24h`", p.Window)
+		b.fault(i, "window", "`window` can be %v only for a quota; set `algorithm: quota`, or use a duration such as `window: 24h`", p.Window)
 	}
 	if !p.bursts() {
-		const problem = "%s does not support burst (only token_bucket, leaky_bucket and adaptive do): remove burst"
+		const problem = "%s does not support burst (only token_bucket, leaky_bucket and adaptive do): remove `burst`"
 		if p.Burst != (Amount{}) {
 			b.fault(i, "burst", problem, p.Algorithm)
 		}
@@ -161,13 +161,13 @@ func (b *policySet) checkAlgorithm(i int) {
 		}
 	}
 	if p.Algorithm != "sliding_window" && p.Granularity != usual.Granularity {
-		b.fault(i, "granularity", "%s has no sub-windows; remove granularity, or set `algorithm: sliding_window`", p.Algorithm)
+		b.fault(i, "granularity", "%s has no sub-windows; remove `granularity`, or set `algorithm: sliding_window`", p.Algorithm)
 	}
 	if p.Algorithm != "quota" && p.Timezone != usual.Timezone {
-		b.fault(i, "timezone", "%s does not use calendar periods; remove timezone, or set `algorithm: quota, window: day`", p.Algorithm)
+		b.fault(i, "timezone", "%s does not use calendar periods; remove `timezone`, or set `algorithm: quota, window: day`", p.Algorithm)
 	}
 	if p.Algorithm != "quota" && p.Status != usual.Status {
-		b.fault(i, "status", "only a quota can respond with %d; remove status, or set `algorithm: quota`", p.Status)
+		b.fault(i, "status", "only a quota can respond with %d; remove `status`, or set `algorithm: quota`", p.Status)
 	}
 	if t.has("timezone") {
 		if _, err := time.LoadLocation(p.Timezone); err != nil || p.Timezone == "" {
@@ -177,19 +177,19 @@ func (b *policySet) checkAlgorithm(i int) {
 		}
 	}
 	if p.Action != "queue" && p.MaxWait > 0 {
-		b.fault(i, "max_wait", "requests are not queued when action is %s; remove max_wait, or set `action: queue`", p.Action)
+		b.fault(i, "max_wait", "requests are not queued when `action` is %s; remove max_wait, or set `action: queue`", p.Action)
 	} else if p.Action == "queue" && p.MaxWait == 0 {
-		b.fault(i, "max_wait", "is missing; the queue action requires a maximum wait, for example `max_wait: 500ms`")
+		b.fault(i, "max_wait", "is missing; the `queue` action requires a maximum wait, for example `max_wait: 500ms`")
 	}
 	if p.OnLostGateway != usual.OnLostGateway && !p.Counts() {
 		b.fault(i, "on_lost_gateway", "%s per %v is a rate limit, and rate limits never wait for an unresponsive gateway: remove on_lost_gateway", p.Algorithm, p.Window)
 	}
 	if p.SharedCount && !p.Counts() {
-		b.fault(i, "shared_count", "%s per %v is a rate limit, so it has no count to share between overrides: remove shared_count, "+
+		b.fault(i, "shared_count", "%s per %v is a rate limit, so it has no usage counter to share between overrides: remove shared_count, "+
 			"or use quota, concurrency, or a fixed or sliding window of 1m or more", p.Algorithm, p.Window)
 	}
 	if p.Algorithm == "concurrency" && p.Settle != "" {
-		b.fault(i, "settle", "a concurrency policy releases its permits when the request finishes, so there is nothing to settle: remove settle")
+		b.fault(i, "settle", "a concurrency policy releases its permits when the request finishes, so there is nothing to settle: remove `settle`")
 	}
 	if per := p.Window.Every; p.Algorithm == "sliding_window" && per > 0 && per/time.Duration(p.Granularity) < minPart {
 		b.fault(i, "granularity", "%d sub-windows of %v would be shorter than %v each; set `granularity: %d` or less, or a longer window",
@@ -205,7 +205,7 @@ func (b *policySet) checkShares(i int) {
 	}
 	check := func(key string, a Amount) {
 		if a.Share > 0 {
-			b.fault(i, key, "%v is a percentage, but the policy has no parent: set parent, or use a number of units", a)
+			b.fault(i, key, "%v is a percentage, but the policy has no parent: set `parent`, or use a number of units", a)
 		}
 	}
 	check("limit", p.Limit)
@@ -239,7 +239,7 @@ func (b *policySet) checkNumbers(i int) {
 			at = fmt.Sprintf("overrides[%d].", o)
 		}
 		if limit, burst := p.amounts(o); limit.Units < 0 && burst != limit {
-			b.fault(i, at+"burst", "a limit of %v cannot have a burst: remove burst", limit)
+			b.fault(i, at+"burst", "a limit of %v cannot have a burst: remove `burst`", limit)
 		}
 		for _, n := range b.numbersBy(i, o) {
 			if p.Algorithm == "sliding_window" && n.Limit > maxSliding {
@@ -319,7 +319,7 @@ func (b *policySet) checkScope(i int) {
 	case p.Scope == "cluster" && !b.known.clustered:
 		p.warning = "clustering is not enabled, so the limit applies to this gateway only; set `cluster: {enabled: true}` to share the limit"
 	case p.Scope == "local" && p.Algorithm == "quota" && b.known.clustered && !t.has("scope"):
-		p.warning = "each gateway in the cluster grants the full quota; set `scope: cluster` to share it, or `scope: local` if that is intended"
+		p.warning = "each gateway in the cluster grants the full quota; set `scope: cluster` to share one quota, or `scope: local` if that is intended"
 	case p.Scope == "strict" && !b.known.stored:
 		b.fault(i, "scope", "the strict scope requires Redis; set `redis: {addresses: [\"127.0.0.1:6379\"]}`")
 	}
@@ -356,7 +356,7 @@ func (a *unconditional) add(b *policySet, i int, besides *unconditional) {
 // checkAlways checks that no request is charged for too many policies that have no condition. How many of those with one hold
 // at once cannot be told. The fault is of the policy that is one too many, which is none of those before first.
 func (b *policySet) checkAlways() {
-	const advice = "including parent policies: add a routes list or a when condition to some policies, or turn some off"
+	const advice = "including parent policies: add a `routes` list or a `when` condition to some policies, or turn some off"
 	var everywhere unconditional
 	for i := range b.policies {
 		p := &b.policies[i]

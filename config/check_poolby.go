@@ -15,10 +15,10 @@ func (k *checker) checkPoolBy(r *Route, path string) {
 	}
 	k.checkReference(path+".pool_by", "dimension", r.PoolBy, &k.known.dimensions)
 	if !slices.ContainsFunc(r.Split, func(s Split) bool { return s.For != nil }) && !k.faultyBelow(path+".split") {
-		k.fault(path+".pool_by", "no pool in split specifies which values of %s it serves; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`", r.PoolBy)
+		k.fault(path+".pool_by", "no pool in `split` specifies which values of %s it serves; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`", r.PoolBy)
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.PoolBy) {
-		k.fault(path+".pool_by", "the route has no auth, so its requests have no %s: add auth", r.PoolBy)
+		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s: add `auth`", r.PoolBy)
 	}
 
 	entries := map[string]int{}
@@ -58,7 +58,7 @@ func (k *checker) checkPoolValues(path, dimension string, values []string) {
 		}
 		for i, value := range values {
 			if value != d.Default && !slices.Contains(*d.Values, value) {
-				k.fault(fmt.Sprintf("%s[%d]", path, i), "the dimension %s can never be %s: add this value to the dimension's values list", d.Name, quote(value))
+				k.fault(fmt.Sprintf("%s[%d]", path, i), "the dimension %s can never be %s: add this value to the dimension's `values` list", d.Name, quote(value))
 			}
 		}
 	}

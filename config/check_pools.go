@@ -15,9 +15,9 @@ func (k *checker) checkPool(p *Pool, path string) {
 	k.checkLoadMetric(p.LoadMetric, path+".load_metric")
 	switch {
 	case p.Demo != nil && len(p.Endpoints) > 0:
-		k.fault(path+".demo", "a pool can have demo or endpoints, but not both: remove one")
+		k.fault(path+".demo", "a pool can have `demo` or `endpoints`, but not both: remove one")
 	case p.Discovery != nil && (p.Demo != nil || len(p.Endpoints) > 0):
-		k.fault(path+".discovery", "a pool can have only one of discovery, endpoints and demo: remove the others")
+		k.fault(path+".discovery", "a pool can have only one of `discovery`, `endpoints` and `demo`: remove the others")
 	case p.Discovery != nil:
 		k.checkDiscovery(p.Discovery, path+".discovery")
 	case p.Demo == nil && len(p.Endpoints) == 0:
@@ -61,12 +61,12 @@ func (k *checker) checkPool(p *Pool, path string) {
 		k.fault(path+".breaker.max_timeout", "%s", problem)
 	}
 	if k.c.poolNeverAges(p) && !k.faults.paths["backpressure.queue.aging"] {
-		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase it, lower aging, or remove aging to use the default",
+		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase this timeout, lower `aging`, or remove `aging` to use the default",
 			formatDuration(*p.Connections.QueueTimeout), formatDuration(k.c.Aging(p)))
 	}
 	k.checkRetryOn(p.Retry.On, path+".retry.on")
 	if at := path + ".connections.idle"; p.Connections.Idle > p.Connections.Max && k.given(at) {
-		k.fault(at, "%d is greater than max (%d): lower idle, or increase max", p.Connections.Idle, p.Connections.Max)
+		k.fault(at, "%d is greater than `max` (%d): lower `idle`, or increase `max`", p.Connections.Idle, p.Connections.Max)
 	}
 }
 
@@ -102,7 +102,7 @@ func (k *checker) checkHealth(a *ActiveHealth, protocol, path string) {
 	switch {
 	case a.GRPC == nil:
 	case a.Path != "":
-		k.fault(path+".grpc", "a health check can use path or grpc, but not both: remove one")
+		k.fault(path+".grpc", "a health check can use `path` or `grpc`, but not both: remove one")
 	case k.given(path + ".expect"):
 		k.fault(path+".expect", "does not apply to gRPC health checks, which always expect SERVING: remove it")
 	case protocol != "h2" && protocol != "h2c":

@@ -72,10 +72,10 @@ func (k *checker) checkSignals(b *Backpressure, path string) {
 	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
 		return
 	}
-	const alone = "every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals"
+	const alone = "every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under `signals`"
 	switch {
 	case k.gives("signals"):
-		k.fault(under(path, "signals"), "every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal")
+		k.fault(under(path, "signals"), "every signal is off, so load is always 0 and `load_shedding` and `degrade` never take effect: turn on at least one signal")
 	case sheds && k.gives("load_shedding"):
 		k.fault(under(path, "load_shedding"), alone)
 	default:
@@ -124,18 +124,18 @@ func (k *checker) checkConcurrency(c *Concurrency, path string) {
 			is, usual int
 		}{{"min", c.Min, usual.Min}, {"max", c.Max, usual.Max}, {"initial", c.Initial, usual.Initial}} {
 			if f.is != f.usual {
-				k.fault(under(path, f.key), "the fixed algorithm always allows connections.max requests per endpoint; set `algorithm: gradient` (or vegas or aimd), or remove %s", f.key)
+				k.fault(under(path, f.key), "the `fixed` algorithm always allows connections.max requests per endpoint; set `algorithm: gradient` (or vegas or aimd), or remove %s", f.key)
 			}
 		}
 		return
 	}
 	switch {
 	case c.Min > c.Max && k.given(path+".max"):
-		k.fault(path+".max", "%d is less than min (%d): increase max, or lower min", c.Max, c.Min)
+		k.fault(path+".max", "%d is less than `min` (%d): increase `max`, or lower `min`", c.Max, c.Min)
 	case c.Min > c.Max:
-		k.fault(path+".min", "%d is greater than max (%d): lower min, or increase max", c.Min, c.Max)
+		k.fault(path+".min", "%d is greater than `max` (%d): lower `min`, or increase `max`", c.Min, c.Max)
 	case c.Initial != 0 && (c.Initial < c.Min || c.Initial > c.Max):
-		k.fault(path+".initial", "%d is out of range: use a value between min and max (%d to %d)", c.Initial, c.Min, c.Max)
+		k.fault(path+".initial", "%d is out of range: use a value between `min` and `max` (%d to %d)", c.Initial, c.Min, c.Max)
 	}
 }
 
@@ -222,7 +222,7 @@ func (b *Breaker) problem() string {
 	if b.MaxTimeout >= b.Timeout {
 		return ""
 	}
-	return fmt.Sprintf("%s is less than timeout (%s): increase max_timeout, or lower timeout", formatDuration(b.MaxTimeout), formatDuration(b.Timeout))
+	return fmt.Sprintf("%s is less than `timeout` (%s): increase `max_timeout`, or lower `timeout`", formatDuration(b.MaxTimeout), formatDuration(b.Timeout))
 }
 
 var breakerLayout = layoutOf(reflect.TypeFor[Breaker]())
@@ -295,7 +295,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 			if i < everywhere {
 				at, other = everywhere, i
 			}
-			k.fault(fmt.Sprintf("shaping[%d].routes", at), "this rule overlaps the rule on line %s, because a rule without routes applies to every route: list different routes in each",
+			k.fault(fmt.Sprintf("shaping[%d].routes", at), "this rule overlaps the rule on line %s, because a rule without `routes` applies to every route: list different routes in each",
 				k.line(fmt.Sprintf("shaping[%d]", other)))
 		}
 		for j, name := range rules[i].Routes {
@@ -305,7 +305,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 			case taken && other == i:
 				k.fault(at, "the route %s appears twice: remove one", quote(name))
 			case taken:
-				k.fault(at, "the route %s is already in the rule %s, and can be in only one rule: remove it from one of them", quote(name), quote(rules[other].Name))
+				k.fault(at, "the route %s is already in the rule %s, and can be in only one rule: remove the route from one of the rules", quote(name), quote(rules[other].Name))
 			default:
 				holder[name] = i
 			}
@@ -316,7 +316,7 @@ func (k *checker) checkShapedRoutes(rules []Shaping) {
 // checkRates checks what a rule says of each direction.
 func (k *checker) checkRates(s *Shaping, path string) {
 	if s.Download == 0 && s.Upload == 0 && !k.faults.paths[path+".download"] && !k.faults.paths[path+".upload"] {
-		k.fault(path, "the rule has no bandwidth limit; set download or upload in bytes per second, for example `download: 10MiB`")
+		k.fault(path, "the rule has no bandwidth limit; set `download` or `upload` in bytes per second, for example `download: 10MiB`")
 	}
 	totals := 0
 	for _, way := range []struct {
@@ -346,7 +346,7 @@ func (k *checker) checkRates(s *Shaping, path string) {
 	}
 	k.checkBurst(s, path)
 	if s.Guarantee > 0 && totals == 0 {
-		k.fault(path+".guarantee", "a bandwidth guarantee has no effect without a total limit: set total_download or total_upload, or remove guarantee")
+		k.fault(path+".guarantee", "a bandwidth guarantee has no effect without a total limit: set total_download or total_upload, or remove `guarantee`")
 	}
 }
 
@@ -361,5 +361,5 @@ func (k *checker) checkBurst(s *Shaping, path string) {
 		return
 	}
 	least = (least + 1<<10 - 1) >> 10 << 10 // whole KiB
-	k.fault(path+".burst", "%v is less than 10 ms of traffic at the %s rate (%v), so flows would run well below that rate: use %v or more, or remove burst", *s.Burst, key, rate, least)
+	k.fault(path+".burst", "%v is less than 10 ms of traffic at the %s rate (%v), so flows would run well below that rate: use %v or more, or remove `burst`", *s.Burst, key, rate, least)
 }

@@ -43,7 +43,7 @@ func (k *checker) checkPrices(list string, prices []Price) {
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {
-			k.fault(path, "has no amount; set `price: 0.002`, or tiers")
+			k.fault(path, "has no amount; set `price: 0.002`, or `tiers`")
 		}
 		k.checkCurrency(path+".currency", p.Currency)
 		k.checkPricedNames(path, &p)
@@ -53,7 +53,7 @@ func (k *checker) checkPrices(list string, prices []Price) {
 		slices.Sort(above)
 		for _, j := range above {
 			if prices[j].hides(&p) {
-				k.fault(path, "never applies, because %s matches first: move it above that price", quote(prices[j].Name))
+				k.fault(path, "never applies, because %s matches first: move this price above that one", quote(prices[j].Name))
 				break
 			}
 		}
@@ -101,7 +101,7 @@ func (p *Price) hides(below *Price) bool {
 func (k *checker) checkPricedNames(path string, p *Price) {
 	for j, route := range p.Routes {
 		if !k.known.routes.has(route) {
-			k.fault(fmt.Sprintf("%s.routes[%d]", path, j), "%s; if it was renamed or removed, move it to former_routes",
+			k.fault(fmt.Sprintf("%s.routes[%d]", path, j), "%s; if the route was renamed or removed, move it to former_routes",
 				k.hints.undefined("route", route, k.known.routes.list))
 		}
 	}
@@ -133,7 +133,7 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 	for _, i := range p.Uses() {
 		switch name := k.known.dimensions.list[i]; {
 		case name == "route":
-			k.fault(path, "this condition selects billing accounts, not routes: use the price's routes key to select routes")
+			k.fault(path, "this condition selects billing accounts, not routes: use the price's `routes` key to select routes")
 		case k.c.BillsPlans() && items == nil && name != customerDimension && k.c.bodyUse().inDimensions(name):
 			k.fault(path, "an override applies to all of a customer's usage, so it can't use %s: add a separate price with this condition", name)
 		case k.c.BillsPlans() && name != customerDimension && !slices.Contains(items, name):
@@ -151,7 +151,7 @@ func (k *checker) checkPayerCondition(path, when string, items []string) {
 func (k *checker) checkTiers(path, price string, tiers []Tier) {
 	k.checkAmount(path+".price", price)
 	if price != "" && len(tiers) > 0 {
-		k.fault(path+".tiers", "price and tiers are mutually exclusive: remove one")
+		k.fault(path+".tiers", "`price` and `tiers` are mutually exclusive: remove one")
 	}
 	var below int64
 	for i, t := range tiers {
@@ -181,7 +181,7 @@ func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 		case k.faultyBelow(path):
 			continue
 		case o.Included == nil && !priced(o):
-			k.fault(path, "the override has no effect: set included, price or tiers")
+			k.fault(path, "the override has no effect: set `included`, `price` or `tiers`")
 		case o.Until != "" && !until[i].After(from[i]):
 			k.fault(path+".until", "the override ends before it begins: use a time after %s", o.From)
 		}
@@ -189,7 +189,7 @@ func (k *checker) checkPriceOverrides(path string, overrides []PriceOverride) {
 			above := overrides[j]
 			covers := !from[j].After(from[i]) && (above.Until == "" || o.Until != "" && !until[j].Before(until[i]))
 			if covers && (priced(above) && priced(o) || above.Included != nil && o.Included != nil) {
-				k.fault(path, "overrides[%d] always matches first: move this one above it", j)
+				k.fault(path, "overrides[%d] always matches first: move this override earlier in the list", j)
 			}
 		}
 	}

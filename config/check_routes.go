@@ -51,7 +51,7 @@ func (k *checker) checkTarget(r *Route, path string) {
 	switch len(ways) {
 	case 0:
 		if !k.c.hasForwardAuth() && !k.c.decides(DecideCheck) {
-			k.fault(path, "the route has no destination: set pool, split, respond or redirect")
+			k.fault(path, "the route has no destination: set `pool`, `split`, `respond` or `redirect`")
 		}
 	case 1:
 	default:
@@ -106,7 +106,7 @@ const maxRespond = 1 << 20
 // checkRespond checks a fixed answer, and reads its file into Body.
 func (k *checker) checkRespond(r *Respond, path string) {
 	if r.Body != "" && r.File != "" {
-		k.fault(path+".file", "a response can have body or file, but not both: remove one")
+		k.fault(path+".file", "a response can have `body` or `file`, but not both: remove one")
 	} else if r.File != "" {
 		body, problem := k.c.source.responseBody(r.File)
 		k.report(path+".file", problem)
@@ -161,7 +161,7 @@ func (k *checker) checkFieldMatch(m *FieldMatch, path string, header bool) {
 		k.fault(path+".name", "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(m.Name))
 	}
 	if m.Value != "" && m.Regex != "" {
-		k.fault(path+".regex", "value and regex are both set: remove one")
+		k.fault(path+".regex", "`value` and `regex` are both set: remove one")
 	}
 	k.checkRegex(path+".regex", m.Regex)
 }
@@ -258,11 +258,11 @@ func (k *checker) checkFallback(r *Route, path string) {
 	}
 	switch has := f.Respond != nil || f.Pool != ""; {
 	case len(f.On) > 0 && !has:
-		k.fault(path, "the fallback has no destination: set respond or pool")
+		k.fault(path, "the fallback has no destination: set `respond` or `pool`")
 	case len(f.On) == 0 && has:
 		k.fault(path+".on", "is missing, so the fallback is never used; add conditions such as `on: [%s]`", strings.Join(fallbackReasons[:3], ", "))
 	case f.Respond != nil && f.Pool != "":
-		k.fault(path+".pool", "a fallback can have respond or pool, but not both: remove one")
+		k.fault(path+".pool", "a fallback can have `respond` or `pool`, but not both: remove one")
 	}
 	if f.Respond != nil {
 		k.checkRespond(f.Respond, path+".respond")

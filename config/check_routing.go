@@ -30,10 +30,10 @@ func (k *checker) checkSticky(r *Route, path string) {
 	}
 	k.checkReference(path, "dimension", r.Sticky, &k.known.dimensions)
 	if len(r.Split) == 0 {
-		k.fault(path, "sticky applies only to routes with split; to pin a client to one endpoint, set hash_on in the pool")
+		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set hash_on in the pool")
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
-		k.fault(path, "the route has no auth, so its requests have no %s: add auth", r.Sticky)
+		k.fault(path, "the route has no authentication, so its requests have no %s: add `auth`", r.Sticky)
 	}
 }
 
@@ -44,10 +44,10 @@ func (k *checker) checkPrefixSettings(r *Route, path string) {
 	}
 	isPrefix := func(h HeaderValue) bool { return strings.EqualFold(h.Name, "x-forwarded-prefix") }
 	if w.ForwardPrefix && slices.ContainsFunc(slices.Concat(r.Request.Set, r.Request.Add), isPrefix) {
-		k.fault(path+".forward_prefix", "the route also sets X-Forwarded-Prefix in its request section: remove one")
+		k.fault(path+".forward_prefix", "the route also sets X-Forwarded-Prefix in its `request` section: remove one")
 	}
 	if w.FixLocation && w.Regex != "" {
-		k.fault(path+".fix_location", "a regex rewrite cannot be reversed in the Location header: use strip_prefix and prefix")
+		k.fault(path+".fix_location", "a regex rewrite cannot be reversed in the Location header: use `strip_prefix` and `prefix`")
 	}
 }
 
@@ -55,7 +55,7 @@ func (k *checker) checkRefusals(all []Respond, path string) {
 	for i := range all {
 		own, at := &all[i], fmt.Sprintf("%s[%d]", path, i)
 		if own.Status != http.StatusUnauthorized && own.Status != http.StatusForbidden {
-			k.fault(at+".status", "must be 401 or 403: to customize the response to rate limiting or upstream failures, use fallback")
+			k.fault(at+".status", "must be 401 or 403: to customize the response to rate limiting or upstream failures, use `fallback`")
 		}
 		if slices.ContainsFunc(all[:i], func(other Respond) bool { return other.Status == own.Status }) {
 			k.fault(at+".status", "the route already has a response for %d: remove one", own.Status)
@@ -73,7 +73,7 @@ func (c *Config) warnOfMissingWeights(warn warnFunc) {
 			}
 			path := fmt.Sprintf("routes[%d].split[%d]", i, j)
 			if n, given := c.source.locate(path + ".weight"); !given || isNull(n) {
-				warn(path, "the pool %s has no weight, so it gets no requests; give it one, or set `weight: 0` if that is intended", part.Pool)
+				warn(path, "the pool %s has no weight, so it gets no requests; give the pool a weight, or set `weight: 0` if that is intended", part.Pool)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func (c *Config) warnOfLiteralParameters(warn warnFunc) {
 			check("redirect.to", r.Redirect.To, true, "use ${path.NAME}")
 		}
 		if r.Respond != nil {
-			check("respond.body", r.Respond.Body, false, "send the value in a header, using the route's response section")
+			check("respond.body", r.Respond.Body, false, "send the value in a header, using the route's `response` section")
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (c *Config) warnOfPublishedPools(warn warnFunc) {
 		publishes := func(j int) bool { return intersect(servers[i], servers[j]) && !c.Routes[j].keepsListenersOf(r) }
 		if j := slices.IndexFunc(open, publishes); j >= 0 {
 			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s on other listeners "+
-				"too: narrow the path of %[1]s, or add auth to that route", c.Routes[open[j]].Name, r.Name)
+				"too: narrow the path of %[1]s, or add `auth` to that route", c.Routes[open[j]].Name, r.Name)
 		}
 	}
 }

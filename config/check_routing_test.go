@@ -13,7 +13,7 @@ func TestRoutingMistakes(t *testing.T) {
 		"match: {listeners: [nowhere]}":            "nowhere",
 		"match: {path: '/{id}.json'}":              "whole segment",
 		"match: {path: '/{id}/:id'}":               "two parameters",
-		"sticky: ip":                               "applies only to routes with split",
+		"sticky: ip":                               "applies only to routes with `split`",
 		"rewrite: {forward_prefix: true}":          "does not strip a prefix",
 		"rewrite: {fix_location: true, regex: a}":  "cannot be reversed",
 		"refusals: [{body: sorry}]":                "401 or 403",

@@ -19,15 +19,15 @@ func TestDecidingFaults(t *testing.T) {
 	for text, want := range map[string]string{
 		`listeners: [{name: l, address: ":1", decide: caddy}]`:                                  "only trusted proxies can call",
 		`listeners: [{name: l, address: ":1", decide: check}]`:                                  "role: checker",
-		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "no rls rules are defined",
+		`listeners: [{name: l, address: ":1", decide: rls}]`:                                    "no `rls` rules are defined",
 		"listeners: [{name: l, address: \":1\"}]\nroutes: [{name: r}]":                          "the route has no destination",
 		rlsListener + rlsRules("{match: [a], policy: q}") + onePolicy:                           `unknown policy "q"`,
 		rlsListener + rlsRules("{match: [a]}, {match: [{key: a}]}"):                             "matches the same descriptor entries",
-		rlsListener + rlsRules("{match: [a], after_response: true}"):                            "after_response requires a policy",
+		rlsListener + rlsRules("{match: [a], after_response: true}"):                            "`after_response` requires a policy",
 		rlsListener + rlsRules("{match: []}"):                                                   "match",
 		rlsListener + rlsRules("{match: [a], replaces: [b]}"):                                   "no rule in this domain is named",
 		rlsListener + rlsRules("{match: [a], policy: p, unlimited: true}") + onePolicy:          "not both",
-		rlsListener + rlsRules("{match: [a]}") + "dimensions: [{name: descriptor, from: host}]": "reserved for rls",
+		rlsListener + rlsRules("{match: [a]}") + "dimensions: [{name: descriptor, from: host}]": "reserved for Envoy's rate limit service",
 
 		rlsListener + rlsRules("{match: [a], policy: p}") + "policies: [{name: p, dimensions: [ip], limit: 1}]": "would never apply",
 		"listeners: [{name: l, address: \":1\", decide: check}]\n" +
@@ -51,7 +51,7 @@ prices: [{name: tokens, currency: EUR, price: 1}]
 		rule + onePolicy: "",
 		`listeners: [{name: l, address: "127.0.0.1:1", decide: check}]`: "",
 
-		route + "policies: [{name: p, algorithm: concurrency, limit: 1}]":          "cannot limit its concurrency",
+		route + "policies: [{name: p, algorithm: concurrency, limit: 1}]":          "cannot limit concurrent requests",
 		route + "policies: [{name: p, limit: 1, settle: response.bytes}]":          "charges only the initial cost",
 		route + "prices: [{name: b, measure: bytes_out, currency: EUR, price: 1}]": "records 0 bytes",
 		nginxListener + "routes: [{name: r, timeout: 1s, rewrite: {prefix: /a}}]":  "can't apply timeout, rewrite",
@@ -141,7 +141,7 @@ descriptors:
   - {key: a, detailed_metric: true}
   - {key: b, quota_mode: true, metadata: {x: [1]}, rate_limit: {unit: week, requests_per_unit: 1, replaces: [{name: gone}]}}
 `)
-	for _, want := range []string{"f:3:5: descriptors[0]: per-value metrics", "quota_mode is imported as", "metadata was skipped", `replaces entry "gone"`} {
+	for _, want := range []string{"f:3:5: descriptors[0]: per-value metrics", "quota_mode is imported as", "`metadata` was skipped", "`replaces` entry \"gone\""} {
 		if !strings.Contains(notes.Error(), want) {
 			t.Errorf("no %q in\n%v", want, notes)
 		}

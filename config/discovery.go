@@ -20,12 +20,12 @@ type KubernetesDiscovery struct {
 	Service   string `yaml:"service" required:"true" doc:"name of the Service"`
 	Namespace string `yaml:"namespace" doc:"namespace of the Service; default: the gateway's namespace, or the default namespace if api_server is set"`
 	Port      string `yaml:"port" doc:"Service port name, or the port number that the pods listen on; default: the Service's only port"`
-	Family    string `yaml:"family" default:"auto" enum:"auto,ipv4,ipv6" doc:"address family to use for dual-stack pods; auto uses IPv4 unless this machine has only IPv6"`
+	Family    string `yaml:"family" default:"auto" enum:"auto,ipv4,ipv6" doc:"address family to use for dual-stack pods; 'auto' uses IPv4 unless this machine has only IPv6"`
 	APIServer string `yaml:"api_server" doc:"Kubernetes API server URL, for a gateway outside the cluster; default: the pod's own cluster and service account"`
-	TokenFile string `yaml:"token_file" doc:"file containing a bearer token for api_server; it is read for each request"`
+	TokenFile string `yaml:"token_file" doc:"file containing a bearer token for api_server; the file is read for each request"`
 	CA        string `yaml:"ca" doc:"CA certificates (PEM file) used to verify api_server; default: the system roots"`
-	Cert      string `yaml:"cert" doc:"client certificate for api_server (PEM file); requires key"`
-	Key       string `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert      string `yaml:"cert" doc:"client certificate for api_server (PEM file); requires the 'key' setting"`
+	Key       string `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 }
 
 // SRVDiscovery names a set of SRV records.
@@ -41,7 +41,7 @@ var kubernetesName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 func (k *checker) checkDiscovery(d *Discovery, path string) {
 	switch {
 	case d.Kubernetes != nil && d.SRV != nil:
-		k.fault(path+".srv", "discovery can use kubernetes or srv, but not both: remove one")
+		k.fault(path+".srv", "discovery can use `kubernetes` or `srv`, but not both: remove one")
 	case d.Kubernetes != nil:
 		k.checkService(d.Kubernetes, path+".kubernetes")
 		k.checkAPIServer(d.Kubernetes, path+".kubernetes")
@@ -55,7 +55,7 @@ func (k *checker) checkDiscovery(d *Discovery, path string) {
 func (k *checker) checkService(d *KubernetesDiscovery, path string) {
 	const form = "up to 63 lowercase letters, digits and -"
 	if d.Service != "" && !kubernetesName.MatchString(d.Service) {
-		k.fault(path+".service", "%s is not a valid Service name: use %s; namespace and port have their own keys", quote(d.Service), form)
+		k.fault(path+".service", "%s is not a valid Service name: use %s; `namespace` and `port` have their own keys", quote(d.Service), form)
 	}
 	if d.Namespace != "" && !kubernetesName.MatchString(d.Namespace) {
 		k.fault(path+".namespace", "%s is not a valid namespace: use %s", quote(d.Namespace), form)
@@ -64,7 +64,7 @@ func (k *checker) checkService(d *KubernetesDiscovery, path string) {
 	isNumber := err == nil && number > 0
 	isName := kubernetesName.MatchString(d.Port) && !isDigits(d.Port)
 	if d.Port != "" && !isNumber && !isName {
-		k.fault(path+".port", "%s is not a valid port: use its name in the Service, such as http, or a number from 1 to 65535", quote(d.Port))
+		k.fault(path+".port", "%s is not a valid port: use a port name from the Service, such as http, or a number from 1 to 65535", quote(d.Port))
 	}
 }
 
@@ -74,12 +74,12 @@ func (k *checker) checkAPIServer(d *KubernetesDiscovery, path string) {
 	// No message quotes the URL, which may hold a password.
 	switch u, err := url.Parse(d.APIServer); {
 	case d.APIServer == "" && hasCredentials:
-		k.fault(at, "is missing, but token_file, ca, cert and key require it: set it, or remove those keys if the gateway runs in a pod")
+		k.fault(at, "is missing, but `token_file`, `ca`, `cert` and `key` require it: set `api_server`, or remove those keys if the gateway runs in a pod")
 	case d.APIServer == "":
 	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", strings.ContainsAny(d.APIServer, "@?#"):
 		k.fault(at, "is not a valid API server URL: use a value such as https://10.0.0.1:6443")
 	case u.Scheme == "http" && hasCredentials:
-		k.fault(at, "token_file, ca, cert and key need TLS: use https://")
+		k.fault(at, "`token_file`, `ca`, `cert` and `key` need TLS: use https://")
 	}
 	k.checkRoots(path+".ca", d.CA)
 	k.checkPair(path+".cert", d.Cert, path+".key", d.Key)

@@ -16,7 +16,7 @@ type Events struct {
 	Kafka    Kafka     `yaml:"kafka" doc:"publishes events to a Kafka topic"`
 	Webhooks []Webhook `yaml:"webhooks" doc:"URLs that receive a POST request for each event"`
 	Quiet    Duration  `yaml:"quiet" default:"1m" min:"2s" max:"24h" doc:"how long a customer must go without being rejected by a policy before the next rejection emits a new limit.reached event"`
-	Journal  Size      `yaml:"journal" restart:"true" default:"256MiB" min:"1MiB" doc:"disk space for events awaiting delivery to Kafka or a webhook; when it is full, the oldest are dropped. Changing it requires a restart"`
+	Journal  Size      `yaml:"journal" restart:"true" default:"256MiB" min:"1MiB" doc:"disk space for events awaiting delivery to Kafka or a webhook; when this space is full, the oldest entries are dropped. Changing this setting requires a restart"`
 
 	QuotaThresholds []Percent `yaml:"quota_thresholds" sparse:"hash" doc:"quota usage percentages that emit a quota.threshold event, such as [80%, 100%]; at most 10; default: none"`
 }
@@ -28,8 +28,8 @@ type Kafka struct {
 	Types       []string `yaml:"types" doc:"event types to send, such as [limit.reached, breaker.*]; default: all"`
 	TLS         bool     `yaml:"tls" doc:"if true, weir connects to the brokers over TLS"`
 	CA          string   `yaml:"ca" doc:"CA certificates (PEM file) used to verify the brokers; default: the system roots"`
-	Cert        string   `yaml:"cert" doc:"client certificate (PEM file); requires key"`
-	Key         string   `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert        string   `yaml:"cert" doc:"client certificate (PEM file); requires the 'key' setting"`
+	Key         string   `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName  string   `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the brokers' certificate; default: the host being dialed"`
 	SASL        string   `yaml:"sasl" default:"none" enum:"none,plain,scram-sha-256,scram-sha-512" doc:"SASL authentication mechanism"`
 	Username    string   `yaml:"username" doc:"SASL username"`
@@ -46,8 +46,8 @@ type Webhook struct {
 	Headers        []OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request; at most 32"`
 	Types          []string         `yaml:"types" doc:"event types to send; default: all"`
 	CA             string           `yaml:"ca" doc:"CA certificates (PEM file) used to verify the receiver; default: the system roots"`
-	Cert           string           `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file); requires key"`
-	Key            string           `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	Cert           string           `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file); requires the 'key' setting"`
+	Key            string           `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName     string           `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the receiver's certificate; default: the host being dialed"`
 	Timeout        Duration         `yaml:"timeout" default:"15s" min:"100ms" max:"5m" doc:"timeout for each attempt"`
 }
@@ -108,7 +108,7 @@ func (k *checker) checkWebhook(path string, hook Webhook) {
 	switch {
 	case hook.PreviousSecret == "":
 	case hook.Secret == "":
-		k.fault(path+"secret", "is missing: previous_secret can be used only together with secret")
+		k.fault(path+"secret", "is missing: previous_secret can be used only together with `secret`")
 	case len(hook.PreviousSigningKey()) < 16:
 		k.fault(path+"previous_secret", badKey)
 	}
@@ -132,7 +132,7 @@ func (k *checker) checkKafka(c *Kafka) {
 		k.fault(path+"topic", "%s is not a valid topic name: use up to 249 letters, digits, underscores, dots or hyphens", quote(c.Topic))
 	}
 	if !c.TLS && (c.CA != "" || c.Cert != "") {
-		k.fault(path+"tls", "ca and cert apply only to TLS; set `tls: true`")
+		k.fault(path+"tls", "`ca` and `cert` apply only to TLS; set `tls: true`")
 	} else if !c.TLS && c.ServerName != "" {
 		k.fault(path+"tls", "server_name applies only to TLS; set `tls: true`")
 	}
@@ -140,7 +140,7 @@ func (k *checker) checkKafka(c *Kafka) {
 	case c.SASL == "none" && (c.Username != "" || c.Password != ""):
 		k.fault(path+"sasl", "username and password require a SASL mechanism: use plain, scram-sha-256 or scram-sha-512")
 	case c.SASL != "none" && (c.Username == "" || c.Password == ""):
-		k.fault(path+"sasl", "requires credentials: set both username and password")
+		k.fault(path+"sasl", "requires credentials: set both `username` and `password`")
 	}
 	k.checkClientTLS(path, c.CA, c.Cert, c.Key, c.ServerName)
 	k.checkEventTypes(path+"types", c.Types)

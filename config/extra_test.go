@@ -113,7 +113,7 @@ func TestWithFaults(t *testing.T) {
 	f("body:1:22: the alias *a is not supported here: replace it with its value", "{name: &a x, parent: *a}")
 	f("body:3:1: a second document starts here, but the input can contain only one policy: remove the --- line", "name: a\nlimit: 5\n---\nname: b\n")
 	f("body:1:1: name: is missing; set `name: …` (unique name; may contain letters, digits, underscores, dots and hyphens)\n"+
-		"body:1:1: limit: is missing; set `limit: …` (units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if parent is set)", "{}")
+		"body:1:1: limit: is missing; set `limit: …` (units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set)", "{}")
 	f(`body:1:2: unknown key "nmae": did you mean name?`+"\n"+`body:2:11: limit: "ten" is not a whole number: use digits only, or a percentage such as 5%`+"\n"+
 		`body:3:17: dimensions[0]: unknown dimension "user": use one of ip, host, path, method, route, key, user_id, api_key`,
 		"{\"nmae\": \"a\",\n \"limit\": \"ten\",\n \"dimensions\": [\"user\"]}")
@@ -121,10 +121,10 @@ func TestWithFaults(t *testing.T) {
 		`body:1:10: name: the name "x" is already used by another policy created through the API: choose another name`,
 		`{"name": "root", "limit": 1}`, `{"name": "x", "limit": 1}`, `{"name": "x", "limit": 1}`)
 	f(`body:1:22: parent: unknown policy "rooot": did you mean root?`, `{name: "x", parent:  "rooot"}`)
-	f("body:1:20: parent: the parent policies form a cycle (x → y → x): remove parent from one of them", `{name: x, parent:  y}`, `{name: y, parent: x}`)
+	f("body:1:20: parent: the parent policies form a cycle (x → y → x): remove `parent` from one of these policies", `{name: x, parent:  y}`, `{name: y, parent: x}`)
 	f("body:1:13: window: a quota's window must be hour, day, week, month or year, not 1s; set `window: month` or `window: never`, or use `algorithm: fixed_window`",
 		`            {name: x, algorithm: quota, limit: 1}`)
-	f(`body:1:19: limit: 5% is a percentage, but the policy has no parent: set parent, or use a number of units`, `{name: x, limit:  5%}`)
+	f("body:1:19: limit: 5% is a percentage, but the policy has no parent: set `parent`, or use a number of units", `{name: x, limit:  5%}`)
 	f("body:1:28: scope: the strict scope requires Redis; set `redis: {addresses: [\"127.0.0.1:6379\"]}`", `{name: x, limit: 1, scope: strict}`)
 }
 
@@ -153,7 +153,7 @@ func TestWithBlamesTheLast(t *testing.T) {
 		_, err := c.With(bodies(texts...))
 		got := ""
 		if err != nil {
-			got, _, _ = strings.Cut(err.Error(), ": add a routes list")
+			got, _, _ = strings.Cut(err.Error(), ": add a `routes` list")
 		}
 		if got != want {
 			t.Errorf("%q: got %s, want %s", texts, got, want)

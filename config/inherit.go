@@ -154,10 +154,10 @@ func (b *policySet) breakCycle(cycle []int) {
 		way = append(append(way[:5:5], "…"), way[len(way)-4:]...)
 	}
 	if len(cycle) == 1 {
-		b.fault(cycle[0], "parent", "the policy is its own parent: choose another policy, or remove parent")
+		b.fault(cycle[0], "parent", "the policy is its own parent: choose another policy, or remove `parent`")
 		return
 	}
-	b.fault(cycle[at], "parent", "the parent policies form a cycle (%s): remove parent from one of them", strings.Join(way, " → "))
+	b.fault(cycle[at], "parent", "the parent policies form a cycle (%s): remove `parent` from one of these policies", strings.Join(way, " → "))
 }
 
 // take gives policy i what it takes from its parent, which has taken already, and drops what its algorithm and action do

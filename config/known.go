@@ -53,7 +53,7 @@ type hints struct{ compared int }
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
 func (h *hints) undefined(what, name string, known []string) string {
 	if what == "dimension" && slices.Contains(callerDimensions, name) {
-		return fmt.Sprintf("the dimension %s comes from authentication, but no route has auth; "+
+		return fmt.Sprintf("the dimension %s comes from authentication, but no route has `auth`; "+
 			"add `auth: {require: [key]}` to a route, or define the dimension in the dimensions section", quote(name))
 	}
 	var advice string

@@ -66,7 +66,7 @@ func (k *checker) defaultPayer() {
 // checkPlanPrices checks the fees and prices of the plans.
 func (k *checker) checkPlanPrices() {
 	if k.c.BillsPlans() && !slices.Contains(k.c.Usage.By, customerDimension) {
-		k.fault("usage.by", "plans with a fee or prices are billed per customer: add customer to usage.by, or remove usage.by")
+		k.fault("usage.by", "plans with a fee or prices are billed per customer: add `customer` to usage.by, or remove usage.by")
 	}
 	for i := range k.c.Plans {
 		plan, path := &k.c.Plans[i], fmt.Sprintf("plans[%d]", i)

@@ -52,11 +52,11 @@ func TestWithBackpressureAcrossKeys(t *testing.T) {
 		}
 	}
 	const off = "signals: {cpu: off, memory: off, queue_delay: off, inflight: off}"
-	const never = "every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal"
+	const never = "every signal is off, so load is always 0 and `load_shedding` and `degrade` never take effect: turn on at least one signal"
 	f("{load_shedding: {}}", "{"+off+"}", "body:1:11: signals: "+never)
 	f("{degrade: [{at: 0.5, disable: [mirror]}]}", "{global: true, "+off+"}", "body:1:25: signals: "+never)
-	f("{"+off+"}", "{load_shedding: {}}", "body:1:17: load_shedding: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals")
-	f("{"+off+"}", "{degrade: [{at: 0.5, disable: [mirror]}]}", "body:1:11: degrade: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under signals")
+	f("{"+off+"}", "{load_shedding: {}}", "body:1:17: load_shedding: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under `signals`")
+	f("{"+off+"}", "{degrade: [{at: 0.5, disable: [mirror]}]}", "body:1:11: degrade: every signal is off, so load is always 0 and this setting never takes effect: turn on at least one under `signals`")
 	f("{"+off+"}", "{load_shedding: {}, signals: {}}", "")
 	f("{"+off+"}", "{load_shedding: {shedding_rate: 0}}", "")
 	f("{"+off+"}", "{load_threshold: 0.5}", "")

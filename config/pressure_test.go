@@ -177,10 +177,10 @@ func TestWithBackpressureFaults(t *testing.T) {
 		"{\"load_treshold\": 0.5,\n \"queue\": {\"by\": \"tenat\"},\n\"load_shedding\": {\"priority_levels\": [{   \"level\":   0, \"multiplier\": 1}]}}")
 	f(`body:1:46: signals.cpu: "${CPU}" is not a valid percentage: use a value such as 20%, or off`, `{"signals": {"memory": "off",         "cpu": "${CPU}"}}`)
 	f(`body:1:34: concurrency: unknown key "min_": did you mean min?`, "{concurrency: {algorithm: vegas, min_: 1}}")
-	f(`body:1:19: circuit_breaker.max_timeout: 5m is less than timeout (10m): increase max_timeout, or lower timeout`, `{circuit_breaker: {timeout: 10m}}`)
-	f(`body:1:19: circuit_breaker: conflicts with the breaker settings of the pool "b", where breaker.max_timeout 30s is less than timeout (1m): increase max_timeout, or lower timeout`,
+	f("body:1:19: circuit_breaker.max_timeout: 5m is less than `timeout` (10m): increase `max_timeout`, or lower `timeout`", `{circuit_breaker: {timeout: 10m}}`)
+	f("body:1:19: circuit_breaker: conflicts with the breaker settings of the pool \"b\", where breaker.max_timeout 30s is less than `timeout` (1m): increase `max_timeout`, or lower `timeout`",
 		`{circuit_breaker: {timeout: 1s, max_timeout: 30s}}`)
-	f("body:1:11: signals: every signal is off, so load is always 0 and load_shedding and degrade never take effect: turn on at least one signal",
+	f("body:1:11: signals: every signal is off, so load is always 0 and `load_shedding` and `degrade` never take effect: turn on at least one signal",
 		`{signals: {cpu: off, memory: off, queue_delay: off, inflight: off}, load_shedding: {}}`)
 }
 

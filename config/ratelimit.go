@@ -21,7 +21,7 @@ type ratelimitFile struct {
 }
 
 type ratelimitDescriptor struct {
-	Key            string                `yaml:"key" required:"true" doc:"the entry's key"`
+	Key            string                `yaml:"key" required:"true" doc:"the descriptor entry's key"`
 	Value          string                `yaml:"value"`
 	RateLimit      *ratelimitLimit       `yaml:"rate_limit"`
 	Descriptors    []ratelimitDescriptor `yaml:"descriptors"`
@@ -61,7 +61,7 @@ func ImportRatelimit(files []Source, scope string) (text []byte, notes Faults, e
 	}
 	faults, notes := found.faults, found.notes
 	if len(files) > 0 && len(found.documents) == 0 && len(faults) == 0 {
-		message := "no ratelimit configuration found: expected a file or ConfigMap entry with domain and descriptors"
+		message := "no ratelimit configuration found: expected a file or ConfigMap entry with `domain` and `descriptors`"
 		return nil, nil, append(notes, Fault{File: files[0].Name, Message: message})
 	}
 	for _, doc := range found.documents {
@@ -109,7 +109,7 @@ func (im *importer) add(list *faultList, path, format string, args ...any) {
 func (im *importer) readDocument(root *yaml.Node) {
 	im.root = root
 	if root.Kind != yaml.MappingNode || lookup(root, "domain", 0) == nil && lookup(root, "descriptors", 0) == nil {
-		im.faults.add(placeOf(root), "", "not a ratelimit configuration file (expected domain and descriptors)%s", otherKind(root))
+		im.faults.add(placeOf(root), "", "not a ratelimit configuration file (expected `domain` and `descriptors`)%s", otherKind(root))
 		return
 	}
 	im.dropMetadata(im.root, "")
@@ -140,7 +140,7 @@ func (im *importer) dropMetadata(n *yaml.Node, path string) {
 		at := under(path, fmt.Sprintf("descriptors[%d]", i))
 		for j := 0; j+1 < len(d.Content); j += 2 {
 			if d.Content[j].Value == "metadata" {
-				im.notes.add(placeOf(d.Content[j]), at+".metadata", "metadata was skipped: weir does not return dynamic metadata")
+				im.notes.add(placeOf(d.Content[j]), at+".metadata", "`metadata` was skipped: weir does not return dynamic metadata")
 				d.Content = slices.Delete(d.Content, j, j+2)
 				break
 			}
@@ -247,7 +247,7 @@ func (d *importedDomain) dropUnknownReplaces() (notes Faults) {
 	for i := range d.Rules {
 		d.Rules[i].Replaces = slices.DeleteFunc(d.Rules[i].Replaces, func(name string) bool {
 			if !names.has(name) {
-				message := fmt.Sprintf("the replaces entry %s was skipped: no limit has that name", quote(name))
+				message := fmt.Sprintf("the `replaces` entry %s was skipped: no limit has that name", quote(name))
 				notes = append(notes, Fault{File: "domain " + quote(d.Domain), Message: message})
 			}
 			return !names.has(name)
@@ -261,7 +261,7 @@ func (im *importer) write() []byte {
 	b = append(b, "  - {name: rls, address: \"127.0.0.1:8081\", decide: rls}  # for other machines, use :8081 and allow: [their CIDR]\n"...)
 	switch im.scope {
 	case "cluster":
-		b = append(b, "cluster: {enabled: true}  # several gateways need bind, join and key to share the counts\n"...)
+		b = append(b, "cluster: {enabled: true}  # several gateways need `bind`, `join` and `key` to share counters\n"...)
 	case "strict":
 		b = append(b, "redis: {addresses: [\"127.0.0.1:6379\"]}\n"...)
 	}

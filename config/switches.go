@@ -9,10 +9,10 @@ import (
 // Switch is a feature toggle of the applications behind the gateway. It is on for a request that meets all of its conditions.
 type Switch struct {
 	Name     string   `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
-	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"off disables the feature flag for every request; true and false are aliases for on and off"`
-	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"percentage of clients that get the feature; clients that already have it keep it when you increase the value"`
-	By       string   `yaml:"by" doc:"dimension that identifies a client; required if share is set. Requests without a value for the dimension get the feature only when share is 100%"`
-	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"gateway load at which the feature flag turns off; it turns back on once load stays 10% below this value for 5 seconds"`
+	State    string   `yaml:"state" default:"on" enum:"on,off,true,false" doc:"whether the feature flag is enabled; 'off' disables the flag for every request; true and false are aliases for on and off"`
+	Share    Percent  `yaml:"share" default:"100%" max:"100%" doc:"percentage of clients that get the feature; clients that already have the feature keep it when you increase the percentage"`
+	By       string   `yaml:"by" doc:"dimension that identifies a client; required if 'share' is set. Requests without a value for the dimension get the feature only when 'share' is 100%"`
+	OffAbove Ratio    `yaml:"off_above" default:"never" min:"0.01" max:"1" words:"never=0" doc:"gateway load at which the feature flag turns off; the flag turns back on once load stays 10% below this value for 5 seconds"`
 	Routes   []string `yaml:"routes" doc:"names of the routes that this applies to; default: all routes"`
 
 	api bool

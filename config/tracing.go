@@ -7,7 +7,7 @@ import (
 // Tracing exports spans.
 type Tracing struct {
 	OTLP       string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
-	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"OTLP transport; auto uses grpc for port 4317 and http otherwise"`
+	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"OTLP transport; 'auto' uses grpc for port 4317 and http otherwise"`
 	Sample     Percent            `yaml:"sample" default:"1%" doc:"percentage of requests to trace when the traceparent header does not determine sampling"`
 	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"when to honor the sampling decision in a request's traceparent: always, only from trusted_proxies, or never"`
 	Errors     bool               `yaml:"errors" doc:"if true, weir also traces every request that ends in a server error"`
@@ -17,8 +17,8 @@ type Tracing struct {
 	Gzip       bool               `yaml:"gzip" doc:"if true, spans are compressed, which saves bandwidth but uses more CPU"`
 	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"timeout for each call to the collector"`
 	CA         string             `yaml:"ca" doc:"CA certificates (PEM file) used to verify the collector's certificate; default: the system roots"`
-	Cert       string             `yaml:"cert" doc:"client certificate for the collector (PEM file); requires key"`
-	Key        string             `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert       string             `yaml:"cert" doc:"client certificate for the collector (PEM file); requires the 'key' setting"`
+	Key        string             `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string             `yaml:"server_name" sparse:"hash" doc:"server name to send (SNI) and verify in the collector's certificate; default: the host being dialed"`
 
 	Environment bool `yaml:"environment" sparse:"hash" doc:"if true, OpenTelemetry's OTEL_* environment variables supply any keys that the configuration file does not set"`
@@ -56,7 +56,7 @@ func (t *Tracing) urlProblem() string {
 	case t.GRPC() && len(u.Path) > 1:
 		return "a gRPC collector URL cannot have a path; remove it, or set `protocol: http`"
 	case u.Scheme == "http" && (t.CA != "" || t.Cert != ""):
-		return "an http:// URL does not use ca or cert: use https://"
+		return "an http:// URL does not use `ca` or `cert`: use https://"
 	case u.Scheme == "http":
 		return plainURLProblem("", "", t.ServerName)
 	}

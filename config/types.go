@@ -16,14 +16,14 @@ type Config struct {
 	Admin           Admin         `yaml:"admin" opens:"the admin API needs no token" empty:"warn" doc:"admin API, metrics and health checks"`
 	Listeners       []Listener    `yaml:"listeners" doc:"addresses that accept requests"`
 	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8]; default: none"`
-	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with tls: true"`
+	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with 'tls: true'"`
 	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
-	JWT             JWT           `yaml:"jwt" doc:"JWT verification for dimensions that read a JWT claim; requires secret, jwks_file or jwks_url. An invalid token gets 401"`
+	JWT             JWT           `yaml:"jwt" doc:"JWT verification for dimensions that read a JWT claim; requires 'secret', 'jwks_file' or 'jwks_url'. An invalid token gets 401"`
 	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"authentication settings shared by all routes: JWT issuers and the limit on failed attempts"`
 	Pools           []Pool        `yaml:"pools" doc:"groups of endpoints that serve requests"`
 	Routes          []Route       `yaml:"routes" doc:"routing rules; the first match in file order wins"`
 	Policies        []Policy      `yaml:"policies" doc:"rate limits, quotas and concurrency limits"`
-	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with decide: rls"`
+	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with 'decide: rls'"`
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`
 	Customers       []Customer    `yaml:"customers" sparse:"view" opens:"suspended customers are treated as unknown customers" empty:"warn" doc:"customers and their API keys, in addition to those created through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. If this section is omitted, connections.max limits concurrency, queues are ordered by priority only, and nothing is shed"`
@@ -31,19 +31,19 @@ type Config struct {
 	Switches        []Switch      `yaml:"switches" doc:"feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header"`
 	Cache           Cache         `yaml:"cache" doc:"settings for the in-memory response cache, which is shared by all routes that enable caching"`
 	Compress        Compress      `yaml:"compress" doc:"memory limit for response compression, shared by all routes that enable compression"`
-	Cluster         Cluster       `yaml:"cluster" doc:"connects gateways so that they can share limits whose scope is cluster"`
+	Cluster         Cluster       `yaml:"cluster" doc:"connects gateways so that they can share limits whose scope is 'cluster'"`
 	Control         Control       `yaml:"control" doc:"the control store, which saves changes made through the API; default: control.db in data_dir, for this gateway only"`
 	Usage           Usage         `yaml:"usage" doc:"the usage store, which records each customer's usage"`
 	Analytics       Analytics     `yaml:"analytics" doc:"anomaly detection and forecasts based on recorded usage"`
 	Prices          []Price       `yaml:"prices" doc:"usage prices for weir invoice; for each measure and policy, the first match in file order wins"`
 	Invoices        Invoices      `yaml:"invoices" sparse:"hash" doc:"invoice text and due date"`
-	Redis           Redis         `yaml:"redis" doc:"the Redis server that stores the counts for policies whose scope is strict"`
+	Redis           Redis         `yaml:"redis" doc:"the Redis server that stores the counters for policies whose scope is 'strict'"`
 	Telemetry       Telemetry     `yaml:"telemetry" doc:"logs and traces"`
 	Events          Events        `yaml:"events" doc:"sends events to Kafka and webhooks in the CloudEvents format"`
 	Alerts          Alerts        `yaml:"alerts" doc:"notifies you when problems start and when they are resolved"`
 	Headers         Headers       `yaml:"headers" doc:"response headers that tell clients about limits"`
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long to wait for in-flight requests after SIGTERM"`
-	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while reporting not ready, so that load balancers can remove it. shutdown_timeout starts after this delay. auto is 5s in a Kubernetes pod and 0s elsewhere"`
+	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while reporting not ready, so that load balancers can remove it. shutdown_timeout starts after this delay. 'auto' is 5s in a Kubernetes pod and 0s elsewhere"`
 
 	Drains map[string]map[string]bool // set through the API: by pool, then by endpoint name or address
 
@@ -57,19 +57,19 @@ type Node struct {
 	Zone    string `yaml:"zone" doc:"this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly"`
 	DataDir string `yaml:"data_dir" default:"./data" doc:"directory for state that survives a restart (ACME certificates, quotas, usage); \"\" keeps nothing on disk"`
 
-	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the policies' counts in the usage.postgres database (or else in control.postgres), so that the counts survive even if every gateway loses its disk. Changing it requires a restart"`
+	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the rate limit and quota counters in the usage.postgres database (or else in control.postgres), so that the counters survive even if every gateway loses its disk. Changing this setting requires a restart"`
 
-	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when it is full, additional requests get 503. Bodies that are still arriving can use at most half"`
+	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when this memory is full, additional requests get 503. Bodies that are still arriving can use at most half"`
 
 	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all rate limit buckets; one policy or override can use at most a quarter. When this memory is full, new clients share buckets, and clients that are over their limit stay limited. The default is reduced to fit a container's memory limit"`
 }
 
 // Admin is the operator's listener.
 type Admin struct {
-	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"address for the admin API, /metrics, /livez and /readyz. A non-loopback address requires tokens, plus either cert and key or insecure"`
+	Address  string  `yaml:"address" default:"127.0.0.1:8080" doc:"address for the admin API, /metrics, /livez and /readyz. A non-loopback address requires 'tokens', plus either 'cert' and 'key' or 'insecure'"`
 	Tokens   []Token `yaml:"tokens" opens:"the admin API needs no token" empty:"warn if written" doc:"bearer tokens for the admin API; optional on a loopback address"`
-	Cert     string  `yaml:"cert" doc:"certificate (PEM file) that enables TLS on the admin address; requires key"`
-	Key      string  `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert     string  `yaml:"cert" doc:"certificate (PEM file) that enables TLS on the admin address; requires the 'key' setting"`
+	Key      string  `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	Insecure bool    `yaml:"insecure" doc:"if true, tokens can be sent in plaintext to a non-loopback address"`
 
 	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the traffic recording, which lets you test other limits against the last hour of traffic"`
@@ -83,7 +83,7 @@ type Admin struct {
 type Token struct {
 	Name  string `yaml:"name" required:"true" doc:"unique name, shown in the audit log"`
 	Token Secret `yaml:"token" required:"true" doc:"token value, at least 16 characters: ${VAR} or file:/path"`
-	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"what the token can do. The metrics role can only read /metrics; customers can only manage customers and their keys; viewer can only read; checker can also call POST /api/v1/check; admin can make changes"`
+	Role  string `yaml:"role" default:"viewer" enum:"admin,checker,viewer,metrics,customers" doc:"what the token can do. The 'metrics' role can only read /metrics; 'customers' can only manage customers and their keys; 'viewer' can only read; 'checker' can also call POST /api/v1/check; 'admin' can make changes"`
 }
 
 // Listener is an address that takes requests.
@@ -91,21 +91,21 @@ type Listener struct {
 	Name          string         `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Address       string         `yaml:"address" required:"true" doc:"address to listen on: host:port, [::1]:port or :port"`
 	TLS           bool           `yaml:"tls" opens:"clients need no certificate here" doc:"if true, the listener serves TLS, selecting a certificate from the top-level tls section by SNI"`
-	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"HTTP/1 server implementation; auto is native on Linux and fasthttp elsewhere"`
+	Engine        string         `yaml:"engine" default:"auto" enum:"auto,native,fasthttp" sparse:"hash" doc:"HTTP/1 server implementation; 'auto' is native on Linux and fasthttp elsewhere"`
 	HTTP2         bool           `yaml:"http2" default:"true" doc:"also serve HTTP/2, using ALPN over TLS or prior knowledge over plaintext"`
-	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3 over UDP on the same address, and advertise it in Alt-Svc; requires tls"`
-	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port advertised in Alt-Svc; auto uses the port that the connection arrived on"`
+	HTTP3         bool           `yaml:"http3" doc:"also serve HTTP/3 over UDP on the same address, and advertise it in Alt-Svc; requires 'tls'"`
+	HTTP3Port     int            `yaml:"http3_port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"hash" doc:"UDP port advertised in Alt-Svc; 'auto' uses the port that the connection arrived on"`
 	ProxyProtocol bool           `yaml:"proxy_protocol" doc:"enables the PROXY protocol (v1 and v2). Connections from trusted_proxies must use the protocol, and other connections must not"`
 	RedirectHTTPS bool           `yaml:"redirect_https" opens:"clients need no certificate here" doc:"redirect requests to https:// with 308, except ACME challenges and requests that reached a trusted proxy over HTTPS"`
 	RedirectPort  int            `yaml:"redirect_port" default:"443" min:"1" max:"65535" doc:"port that redirect_https sends clients to"`
 	Limits        ListenerLimits `yaml:"limits" doc:"limits on connections and requests"`
 
-	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. Use nginx, ingress-nginx, traefik or caddy for the named proxy's forward auth, rls for Envoy's rate limit service, or check for POST /api/v1/check"`
+	Decide string `yaml:"decide" enum:"nginx,ingress-nginx,traefik,caddy,rls,check" sparse:"view" opens:"the listener proxies requests" empty:"warn" doc:"makes the listener return allow or deny decisions instead of proxying. Use nginx, ingress-nginx, traefik or caddy for the named proxy's forward auth, 'rls' for Envoy's rate limit service, or 'check' for POST /api/v1/check"`
 
 	RefusePreflights bool `yaml:"refuse_preflights" sparse:"view" opens:"preflights need no credential" doc:"if true, forward auth requires a credential for CORS preflights too. Use it when the proxy handles preflights itself"`
 
 	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
-	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over allow"`
+	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over the 'allow' list"`
 }
 
 // ListenerLimits bounds a listener's connections and requests.
@@ -119,8 +119,8 @@ type ListenerLimits struct {
 	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests"`
 	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit"`
 	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
-	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. auto is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`
-	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"how long a client can stall while sending or reading a body. auto is 60s, or longer in some cases (docs/proxying.md)"`
+	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. 'auto' is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`
+	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"how long a client can stall while sending or reading a body. 'auto' is 60s, or longer in some cases (docs/proxying.md)"`
 	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"maximum concurrent HTTP/2 or HTTP/3 requests per connection; additional requests wait, or are refused and can be retried"`
 	Resets           int      `yaml:"resets" default:"500" min:"10" max:"10000000" doc:"burst of HTTP/2 requests that a client may cancel before its connection is closed. The allowance refills by 10% per second, plus one for each response"`
 	ControlFrames    int      `yaml:"control_frames" default:"2000" min:"100" max:"10000000" doc:"burst of HTTP/2 control frames (pings, settings, resets) that a client may send before its connection is closed. The allowance refills by 50% per second"`
@@ -142,7 +142,7 @@ type Certificate struct {
 
 // ClientAuth configures client certificates.
 type ClientAuth struct {
-	Mode string `yaml:"mode" default:"none" enum:"none,request,require" opens:"clients need no certificate" doc:"with request, weir verifies a client certificate if one is sent; with require, weir also refuses clients that don't send one"`
+	Mode string `yaml:"mode" default:"none" enum:"none,request,require" opens:"clients need no certificate" doc:"with 'request', weir verifies a client certificate if one is sent; with 'require', weir also refuses clients that don't send one"`
 	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates"`
 }
 
@@ -171,11 +171,11 @@ type JWT struct {
 	// Headers is a pointer, so that JWT stays comparable.
 	Headers *[]OutboundHeader `yaml:"headers" sparse:"hash" doc:"headers sent with every request to jwks_url; at most 32"`
 
-	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for jwks_url; it is read for each request"`
+	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for jwks_url; the file is read for each request"`
 
 	CA         string `yaml:"ca" sparse:"hash" doc:"CA certificates (PEM file) used to verify jwks_url; default: the system roots"`
-	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for jwks_url (PEM file); requires key"`
-	Key        string `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate for jwks_url (PEM file); requires the 'key' setting"`
+	Key        string `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 }
 
@@ -209,20 +209,20 @@ type Log struct {
 
 // Cluster is the fleet that this gateway belongs to.
 type Cluster struct {
-	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster and share the limits of policies whose scope is cluster"`
-	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing it requires a restart"`
-	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing it requires a restart"`
-	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: bind, or a private address of the machine. Changing it requires a restart"`
+	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster and share the limits of policies whose scope is 'cluster'"`
+	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing this setting requires a restart"`
+	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing this setting requires a restart"`
+	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: the 'bind' address, or a private address of the machine. Changing this setting requires a restart"`
 	Join      []string `yaml:"join" doc:"host:port of one or more gateways to join; host names are resolved again periodically. If empty, this gateway waits to be contacted"`
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
-	Keys      []Secret `yaml:"keys" doc:"use instead of key to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
+	Keys      []Secret `yaml:"keys" doc:"use instead of 'key' to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
 	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often gateways send each other routine usage updates for shared rate limits; a longer interval saves bandwidth but makes shared limits less precise"`
 	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for this gateway to get more units of a shared limit from other gateways; after this time, the request gets 429. A longer wait tolerates a slow network but adds latency"`
 }
 
 // Redis is the store of strict policies.
 type Redis struct {
-	Addresses []string `yaml:"addresses" doc:"host:port of the Redis server. Multiple addresses are treated as a Redis Cluster, or as Sentinels if master is set"`
+	Addresses []string `yaml:"addresses" doc:"host:port of the Redis server. Multiple addresses are treated as a Redis Cluster, or as Sentinels if 'master' is set"`
 	Master    string   `yaml:"master" doc:"name of the master that the Sentinels monitor"`
 	Username  string   `yaml:"username" doc:"Redis username; default: none"`
 	Password  Secret   `yaml:"password" doc:"Redis password: ${VAR} or file:/path"`
@@ -231,8 +231,8 @@ type Redis struct {
 	Timeout   Duration `yaml:"timeout" default:"50ms" min:"1ms" max:"5s" doc:"how long to wait for Redis before policies fall back to their on_outage setting. A longer timeout tolerates a slow server but adds latency during an outage"`
 	Prefix    string   `yaml:"prefix" default:"weir" doc:"prefix for all Redis keys"`
 
-	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file), which Redis requests by default; requires key"`
-	Key        string `yaml:"key" sparse:"hash" doc:"private key for cert (PEM file)"`
+	Cert       string `yaml:"cert" sparse:"hash" doc:"client certificate (PEM file), which Redis requests by default; requires the 'key' setting"`
+	Key        string `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 }
 

@@ -7,7 +7,7 @@ import (
 
 // Auth is what all routes with auth share.
 type Auth struct {
-	Issuers       []Issuer `yaml:"issuers" doc:"JWT issuers accepted by routes with require: [jwt], in addition to the top-level jwt section"`
+	Issuers       []Issuer `yaml:"issuers" doc:"JWT issuers accepted by routes with 'require: [jwt]', in addition to the top-level jwt section"`
 	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work"`
 	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"how long it takes for an address's allowance of failures to refill completely"`
 
@@ -17,12 +17,12 @@ type Auth struct {
 // Issuer is an identity provider that signs tokens.
 type Issuer struct {
 	Name     string `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
-	Issuer   string `yaml:"issuer" required:"true" doc:"required value of the iss claim. Unless jwks_url, jwks_file or secret is set, keys are fetched from this URL with OpenID discovery"`
+	Issuer   string `yaml:"issuer" required:"true" doc:"required value of the iss claim. Unless 'jwks_url', 'jwks_file' or 'secret' is set, keys are fetched from this URL with OpenID discovery"`
 	Audience string `yaml:"audience" opens:"tokens for any other API are accepted" empty:"warn if written" doc:"required value of the aud claim, or of client_id if the token has no aud. If omitted, tokens issued for other APIs are also accepted"`
 	Customer string `yaml:"customer" default:"sub" opens:"the sub claim identifies the customer" doc:"the claim that identifies the customer; dots select nested claims"`
 	Prefix   string `yaml:"prefix" opens:"the issuer's tokens can impersonate any customer" empty:"warn if written" doc:"prefix added to the customer claim, so that one issuer can't impersonate another issuer's customers"`
 
-	Tenants []string `yaml:"tenants" sparse:"view" doc:"accepted tenant IDs, for an issuer that contains {tenantid}. Customer names are prefixed with the tenant ID and a slash, unless customer is tid"`
+	Tenants []string `yaml:"tenants" sparse:"view" doc:"accepted tenant IDs, for an issuer that contains {tenantid}. Customer names are prefixed with the tenant ID and a slash, unless 'customer' is 'tid'"`
 
 	SharesCustomers bool `yaml:"shares_customers" sparse:"view" doc:"set to true if this issuer intentionally shares customers with another issuer; this silences the warning"`
 
@@ -32,11 +32,11 @@ type Issuer struct {
 	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
 	Headers  []OutboundHeader `yaml:"headers" doc:"headers sent with every request for the issuer's signing keys; at most 32"`
 
-	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for fetching keys; it is read for each request"`
+	TokenFile string `yaml:"token_file" sparse:"view" doc:"file containing a bearer token for fetching keys; the file is read for each request"`
 
 	CA         string `yaml:"ca" doc:"CA certificates (PEM file) used to verify the provider; default: the system roots"`
-	Cert       string `yaml:"cert" doc:"client certificate for the provider (PEM file); requires key"`
-	Key        string `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert       string `yaml:"cert" doc:"client certificate for the provider (PEM file); requires the 'key' setting"`
+	Key        string `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" doc:"server name to verify in the certificate; default: the host"`
 }
 
@@ -49,9 +49,9 @@ type RouteAuth struct {
 	Optional      bool     `yaml:"optional" doc:"if true, requests without a credential are allowed as anonymous and identified by IP address. An invalid credential still gets 401"`
 	AnonymousPlan string   `yaml:"anonymous_plan" opens:"no plan restricts anonymous clients" empty:"warn if written" doc:"plan for anonymous clients; default: none"`
 	Scopes        []string `yaml:"scopes" opens:"no scopes are required" empty:"warn if written" doc:"required scopes; an API key or JWT that is missing any of them gets 403"`
-	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. allow accepts them, and deny returns 403. Default: allow, with a warning"`
+	WithoutScopes string   `yaml:"without_scopes" enum:"allow,deny" sparse:"view" doc:"how a route with scopes treats passwords, certificates and forward auth, which carry no scopes. 'allow' accepts these credentials, and 'deny' returns 403. Default: 'allow', with a warning"`
 
-	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" opens:"unknown customers are allowed" doc:"what to do when a JWT, certificate, user or auth service identifies a customer that does not exist. allow accepts the request under that name, and deny returns 403"`
+	UnknownCustomer string `yaml:"unknown_customer" default:"allow" enum:"allow,deny" opens:"unknown customers are allowed" doc:"what to do when a JWT, certificate, user or auth service identifies a customer that does not exist. 'allow' accepts the request under that name, and 'deny' returns 403"`
 	DefaultPlan     string `yaml:"default_plan" opens:"clients without a plan are unrestricted" empty:"warn if written" doc:"plan for unknown customers and for customers without a plan"`
 	KeepCredentials bool   `yaml:"keep_credentials" doc:"if true, the API key or password is forwarded to the endpoint"`
 
@@ -85,9 +85,9 @@ type KeyAuth struct {
 
 // TokenAuth narrows the tokens that a route accepts.
 type TokenAuth struct {
-	Issuers  []string `yaml:"issuers" opens:"every issuer's tokens are accepted" doc:"issuers to accept, as names from auth.issuers or jwt for the top-level jwt section; default: all issuers"`
+	Issuers  []string `yaml:"issuers" opens:"every issuer's tokens are accepted" doc:"issuers to accept, as names from auth.issuers or 'jwt' for the top-level jwt section; default: all issuers"`
 	Claims   []Claim  `yaml:"claims" opens:"no claims are required" doc:"required claims; a token that is missing any of them gets 403"`
-	Customer string   `yaml:"customer" opens:"the issuer's claim identifies the customer" empty:"warn if written" doc:"the claim that identifies the customer; default: the issuer's customer setting, or sub"`
+	Customer string   `yaml:"customer" opens:"the issuer's claim identifies the customer" empty:"warn if written" doc:"the claim that identifies the customer; default: the issuer's 'customer' setting, or 'sub'"`
 }
 
 // Claim is a claim that a token must have.
@@ -112,7 +112,7 @@ type ForwardAuth struct {
 	URL             string   `yaml:"url" required:"true" doc:"URL of the auth service, which receives a GET for each request. A 2xx allows the request; 3xx and 4xx responses are returned to the client"`
 	Timeout         Duration `yaml:"timeout" default:"2s" min:"10ms" max:"1m" doc:"timeout for each call to the auth service; after a timeout, the on_outage setting applies"`
 	Cache           Duration `yaml:"cache" default:"0s" max:"1h" doc:"how long a 2xx response is cached for identical calls. A longer time saves calls but delays logouts"`
-	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"what to do when the service is down or returns 5xx. closed rejects the request with 503, and open allows it as anonymous"`
+	OnOutage        string   `yaml:"on_outage" default:"closed" enum:"closed,open" doc:"what to do when the service is down or returns 5xx. 'closed' rejects the request with 503, and 'open' allows it as anonymous"`
 	RequestHeaders  []string `yaml:"request_headers" default:"Authorization,Cookie,X-Api-Key,Accept,User-Agent,X-Requested-With" doc:"client request headers to forward to the auth service"`
 	ResponseHeaders []string `yaml:"response_headers" opens:"clients can forge the auth service's headers" empty:"warn" doc:"headers to copy from the auth service's 2xx response to the upstream request; clients can't set them"`
 	Customer        string   `yaml:"customer" opens:"no customer's plan or suspension applies" empty:"warn if written" doc:"header in the auth service's 2xx response that identifies the customer; if omitted, clients are identified by IP address"`
@@ -120,8 +120,8 @@ type ForwardAuth struct {
 	Headers []OutboundHeader `yaml:"headers" doc:"headers sent with every call to the auth service; at most 32"`
 
 	CA         string `yaml:"ca" doc:"CA certificates (PEM file) used to verify the service; default: the system roots"`
-	Cert       string `yaml:"cert" doc:"client certificate for the service (PEM file); requires key"`
-	Key        string `yaml:"key" doc:"private key for cert (PEM file)"`
+	Cert       string `yaml:"cert" doc:"client certificate for the service (PEM file); requires the 'key' setting"`
+	Key        string `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" doc:"server name to verify in the certificate; default: the host"`
 }
 

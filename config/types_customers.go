@@ -13,7 +13,7 @@ type Customer struct {
 	Name        string                   `yaml:"name" required:"true" doc:"unique name of up to 128 bytes, such as acme, an email address or the subject of a token"`
 	Plan        string                   `yaml:"plan" opens:"no plan restricts the customer" empty:"warn if written" doc:"name of the customer's plan"`
 	Since       string                   `yaml:"since" doc:"start date of the plan in usage.timezone, such as 2026-12-15; can be in the future. If omitted, a new customer pays for the whole month, and a plan change takes effect on reload"`
-	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the customer's previous plans, oldest first; the last one applies until the since date"`
+	FormerPlans []FormerPlan             `yaml:"former_plans" doc:"the customer's previous plans, oldest first; the last one applies until the 'since' date"`
 	Suspended   bool                     `yaml:"suspended" opens:"the customer is not suspended" doc:"if true, the customer's requests are rejected with 403"`
 	Limits      map[string]CustomerLimit `yaml:"limits" doc:"custom limits, keyed by policy name; they override the plan's limits"`
 	Keys        []CustomerKey            `yaml:"keys" doc:"the customer's API keys"`
@@ -29,7 +29,7 @@ type FormerPlan struct {
 // CustomerLimit is a customer's own limit for one policy.
 type CustomerLimit struct {
 	Limit int64  `yaml:"limit" required:"true" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's limit; 0 refuses every request"`
-	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's burst; default: same as limit"`
+	Burst int64  `yaml:"burst" min:"0" max:"70368744177664" doc:"overrides the plan's or the policy's burst; default: same as 'limit'"`
 	Until string `yaml:"until" doc:"when the custom limit expires, in usage.timezone; default: never"`
 }
 

@@ -6,8 +6,8 @@ import "slices"
 type Plan struct {
 	Name     string               `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Limits   map[string]PlanLimit `yaml:"limits" doc:"limits for this plan, keyed by policy name. Custom limits and the policy's overrides take precedence"`
-	Routes   []string             `yaml:"routes" opens:"the plan includes every route" empty:"warn if written" doc:"routes that clients on this plan can use; default: all routes. Routes without auth or with usage: true are always available"`
-	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority, which overrides the route's; a policy's priority may raise it"`
+	Routes   []string             `yaml:"routes" opens:"the plan includes every route" empty:"warn if written" doc:"routes that clients on this plan can use; default: all routes. Routes without 'auth' or with 'usage: true' are always available"`
+	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority, which overrides the route's priority; a policy's priority may raise it"`
 	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"queue weight for each customer on this plan; overrides backpressure.queue.default_weight"`
 
 	Fee            *Fee    `yaml:"fee" doc:"monthly fee, prorated by day"`
@@ -18,7 +18,7 @@ type Plan struct {
 // PlanLimit is a plan's numbers for one policy.
 type PlanLimit struct {
 	Limit int64  `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units allowed in each of the policy's windows; 0 refuses every request"`
-	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to limit. Applies to token_bucket, leaky_bucket and adaptive"`
+	Burst *int64 `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size; defaults to 'limit'. Applies to token_bucket, leaky_bucket and adaptive"`
 }
 
 // The limits that are no positive number of units. They stand in PlanLimit.Limit, in the Limit of an Override, and in Numbers.

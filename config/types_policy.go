@@ -12,31 +12,31 @@ import (
 // Policy is a named limit, with inherited values and defaults filled in.
 type Policy struct {
 	Name        string     `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
-	Dimensions  []string   `yaml:"dimensions" doc:"dimensions to count by. Each distinct combination of values gets its own bucket; if empty, all requests share one bucket"`
-	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"limiting algorithm. token_bucket allows a burst, then a steady rate. leaky_bucket also spaces requests evenly if action is queue. sliding_window prevents bursts at window boundaries, and supports limits up to 1000000000. fixed_window is the cheapest, but can allow twice the limit around a window boundary. concurrency limits requests in flight. adaptive is a token bucket whose rate adjusts to pool load. quota counts usage per calendar period"`
-	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if parent is set"`
+	Dimensions  []string   `yaml:"dimensions" doc:"dimensions that make up the rate limit key. Each distinct combination of values gets its own bucket; if empty, all requests share one bucket"`
+	Algorithm   string     `yaml:"algorithm" default:"token_bucket" enum:"token_bucket,sliding_window,leaky_bucket,fixed_window,concurrency,adaptive,quota" doc:"limiting algorithm. token_bucket allows a burst, then a steady rate. leaky_bucket also spaces requests evenly if 'action' is 'queue'. sliding_window prevents bursts at window boundaries, and supports limits up to 1000000000. fixed_window is the cheapest, but can allow twice the limit around a window boundary. 'concurrency' limits requests in flight. 'adaptive' is a token bucket whose rate adjusts to pool load. 'quota' counts usage per calendar period"`
+	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set"`
 	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"period that the limit applies to: a duration or, for a quota, hour, day, week, month, year or never. Ignored by the concurrency algorithm"`
-	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to limit. Applies to token_bucket, leaky_bucket and adaptive"`
-	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"where the limit is counted. With local, each gateway counts separately. With cluster, gateways share the limit; quotas, concurrency limits and windows of a minute or more are exact, and other limits have a small error bound that the API reports. With strict, the limit is exact, and every request calls Redis"`
-	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what a strict policy does while Redis is down. cluster falls back to cluster scope (or local scope if there is no cluster). local counts on each gateway separately. open allows all requests. closed rejects all requests with 503, and is the default if window is never"`
+	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. Applies to token_bucket, leaky_bucket and adaptive"`
+	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"where the limit is enforced. With 'local', each gateway keeps its own counters. With 'cluster', gateways share the limit; quotas, concurrency limits and windows of a minute or more are exact, and other limits have a small error bound that the API reports. With 'strict', the limit is exact, and every request calls Redis"`
+	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what a strict policy does while Redis is down. 'cluster' falls back to cluster scope (or local scope if there is no cluster). 'local' enforces the limit on each gateway separately. 'open' allows all requests. 'closed' rejects all requests with 503, and is the default if 'window' is 'never'"`
 	Routes      []string   `yaml:"routes" doc:"names of the routes that this applies to; default: all routes"`
 	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
-	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"enforcement mode; shadow counts and reports requests but never rejects them"`
-	Parent      string     `yaml:"parent" doc:"parent policy; a request is charged to both policies or to neither. Omitted keys are inherited, except for overrides and burst (which defaults to limit)"`
+	Mode        string     `yaml:"mode" default:"enforce" enum:"enforce,shadow,off" doc:"enforcement mode; 'shadow' counts and reports requests but never rejects them"`
+	Parent      string     `yaml:"parent" doc:"parent policy; a request is charged to both policies or to neither. Omitted keys are inherited, except for 'overrides' and 'burst' (which defaults to 'limit')"`
 	Overrides   []Override `yaml:"overrides" doc:"different limits for some requests; the first match wins. Not inherited"`
-	SharedCount bool       `yaml:"shared_count" sparse:"view" doc:"if true, each key has one count across all overrides, so usage carries over when its plan changes. Applies to quota, concurrency, and fixed or sliding windows of a minute or more"`
+	SharedCount bool       `yaml:"shared_count" sparse:"view" doc:"if true, each key has one usage counter across all overrides, so usage carries over when a client's plan changes. Applies to quota, concurrency, and fixed or sliding windows of a minute or more"`
 	Granularity int        `yaml:"granularity" default:"60" min:"1" max:"1000" doc:"number of sub-windows in a sliding window; higher values are more accurate but use more memory per bucket"`
 	Priority    string     `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority of requests under this policy"`
 	Cost        string     `yaml:"cost" default:"1" doc:"CEL expression for a request's cost in units; must return a non-negative integer"`
 	Settle      string     `yaml:"settle" doc:"CEL expression that computes the actual cost from the request and response; the difference from the initial cost is charged or refunded"`
-	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"what to do with requests over the limit. reject returns 429; queue waits up to max_wait before returning 429; tag forwards the request with a Weir-Limited header"`
-	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"how long a request can wait if action is queue; a longer wait rejects fewer requests but keeps more in the queue"`
+	Action      string     `yaml:"action" default:"reject" enum:"reject,queue,tag" doc:"what to do with requests over the limit. 'reject' returns 429; 'queue' waits up to max_wait before returning 429; 'tag' forwards the request with a Weir-Limited header"`
+	MaxWait     Duration   `yaml:"max_wait" default:"0s" max:"1m" doc:"how long a request can wait if 'action' is 'queue'; a longer wait rejects fewer requests but keeps more in the queue"`
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
-	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 previous names of the policy, so that counts survive a rename. Not inherited"`
-	PathSpellings string   `yaml:"path_spellings" default:"auto" enum:"auto,together,apart" sparse:"view" doc:"whether a policy that counts by path treats /a, /A and /a/ as the same path. With auto, these variants are counted together, except that quotas count them separately and produce a warning"`
-	OnLostGateway string   `yaml:"on_lost_gateway" default:"auto" enum:"auto,allow,wait" sparse:"view" doc:"what to do when the remaining units of a shared limit may be held by an unresponsive gateway. allow grants the units anyway, which can exceed the limit by a bounded amount. wait returns 429 for a few seconds. auto means wait for concurrency limits and quotas that never renew, and allow for other policies"`
+	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 previous names of the policy, so that usage counters survive a rename. Not inherited"`
+	PathSpellings string   `yaml:"path_spellings" default:"auto" enum:"auto,together,apart" sparse:"view" doc:"whether a policy keyed by path treats /a, /A and /a/ as the same path. With 'auto', these variants share one counter, except that quotas keep separate counters and produce a warning"`
+	OnLostGateway string   `yaml:"on_lost_gateway" default:"auto" enum:"auto,allow,wait" sparse:"view" doc:"what to do when the remaining units of a shared limit may be held by an unresponsive gateway. 'allow' grants the units anyway, which can exceed the limit by a bounded amount. 'wait' returns 429 for a few seconds. 'auto' means 'wait' for concurrency limits and quotas that never renew, and 'allow' for other policies"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
@@ -51,8 +51,8 @@ type Policy struct {
 // Override is a different limit for requests that meet When.
 type Override struct {
 	When  string `yaml:"when" required:"true" doc:"CEL condition that selects the requests to override"`
-	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. unlimited exempts the request, and 0 refuses it"`
-	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to limit"`
+	Limit Amount `yaml:"limit" required:"true" min:"1" max:"1000000000000000" words:"unlimited=-1,0=-2" doc:"units per window, or a percentage of the parent's limit. 'unlimited' exempts the request, and 0 refuses it"`
+	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'"`
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
 }
 

@@ -8,7 +8,7 @@ import (
 // Backpressure configures overload protection.
 type Backpressure struct {
 	LoadThreshold  Ratio          `yaml:"load_threshold" default:"0.8" min:"0.01" max:"1" doc:"load at which shedding starts; a lower value keeps latency down but rejects more requests. Load is the highest ratio of any signal to its limit"`
-	Signals        Signals        `yaml:"signals" doc:"load signals; set each to the value that counts as full load, or to off"`
+	Signals        Signals        `yaml:"signals" doc:"load signals; set each to the value that counts as full load, or to 'off'"`
 	LoadShedding   *LoadShedding  `yaml:"load_shedding" doc:"refuses requests with 503 before they queue, lowest priority first; if omitted, nothing is shed"`
 	Concurrency    Concurrency    `yaml:"concurrency" doc:"limits the number of in-flight requests per pool"`
 	Queue          Queue          `yaml:"queue" doc:"where requests wait for a pool: by priority, and fairly within each priority"`
@@ -22,10 +22,10 @@ type Signals struct {
 	CPU        Percent  `yaml:"cpu" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"CPU usage that counts as full load, as a percentage of the CPU available to this process"`
 	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"memory usage that counts as full load, as a percentage of the memory available to this process"`
 	QueueDelay Duration `yaml:"queue_delay" default:"50ms" min:"1ms" max:"1m" words:"off=0" doc:"queue delay that counts as full load, measured as the shortest recent wait in a pool's queue; a higher value tolerates bursts but adds latency"`
-	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"number of in-flight and queued requests that counts as full load; auto is the capacity of all pools and their queues"`
+	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"number of in-flight and queued requests that counts as full load; 'auto' is the capacity of all pools and their queues"`
 
 	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"link capacity in bytes per second in each direction, such as 119MiB for 1 Gbit/s. Linux only"`
-	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"network interface to measure for the network signal, such as eth0; default: the busiest. Loopback counts only if all listeners are on it"`
+	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"network interface to measure for the network signal, such as eth0; default: the busiest. Loopback is considered only if all listeners use loopback addresses"`
 
 	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report through ORCA, as vLLM and gRPC servers do. The pool's load_metric selects the metric. The reports are removed from responses to clients"`
 }
@@ -44,22 +44,22 @@ type PriorityLevel struct {
 
 // Concurrency is how many requests a pool has in progress. Initial is 0 for auto.
 type Concurrency struct {
-	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"how the concurrency limit is set. fixed (the default) allows connections.max requests per endpoint. gradient adapts to response times, vegas to the upstream's queue length, and aimd to failures only"`
-	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"minimum concurrency limit; ignored by the fixed algorithm. The limit drops below the default minimum only if the server returns 503 when overloaded"`
-	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the fixed algorithm"`
-	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"initial concurrency limit, between min and max; ignored by the fixed algorithm"`
-	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with local (the default), each gateway has its own concurrency limit and queue for each pool. With cluster, all gateways share one limit and one queue. A pool's connections.scope overrides this setting"`
+	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"how the concurrency limit is set. 'fixed' (the default) allows connections.max requests per endpoint. 'gradient' adapts to response times, 'vegas' to the upstream's queue length, and 'aimd' to failures only"`
+	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. The limit drops below the default minimum only if the server returns 503 when overloaded"`
+	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm"`
+	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"initial concurrency limit, between 'min' and 'max'; ignored by the 'fixed' algorithm"`
+	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local' (the default), each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting"`
 }
 
 // Queue is where requests wait for a pool.
 type Queue struct {
 	By            string        `yaml:"by" doc:"dimension for fair queueing, such as tenant. Each value gets a fair share of the pool; if empty, all requests share one queue"`
-	Share         string        `yaml:"share" default:"requests" enum:"requests,time" sparse:"view" doc:"how fairness between tenants is measured: requests counts their requests, and time counts how long their requests hold permits"`
+	Share         string        `yaml:"share" default:"requests" enum:"requests,time" sparse:"view" doc:"how fairness between tenants is measured: 'requests' uses each tenant's number of requests, and 'time' uses how long those requests hold concurrency permits"`
 	Weights       []QueueWeight `yaml:"weights" doc:"weights, from 1 to 1000, for specific values of the queue.by dimension"`
-	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight for dimension values that are not listed in weights, and for requests without a value"`
+	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight for dimension values that are not listed in 'weights', and for requests without a value"`
 	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"maximum time in the queue; a longer wait rejects fewer requests but adds latency. 0s disables queueing"`
 	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" doc:"maximum queued requests per pool; 0 disables queueing"`
-	Aging         *Duration     `yaml:"aging" max:"10m" doc:"prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables it. Default: 125ms, or a quarter of the maximum wait if that is less"`
+	Aging         *Duration     `yaml:"aging" max:"10m" doc:"prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables aging. Default: 125ms, or a quarter of the maximum wait if that is less"`
 }
 
 // QueueWeight is the share of one value of the queue's dimension.
@@ -86,7 +86,7 @@ type Shaping struct {
 	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that a flow gets even when demand exceeds total_download or total_upload"`
 	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second for all flows together; 0 means no limit"`
 	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second for all flows together; 0 means no limit"`
-	Scope         string   `yaml:"scope" default:"local" enum:"local,cluster" sparse:"view" doc:"local applies the rates to each gateway separately; cluster applies them to all gateways combined"`
+	Scope         string   `yaml:"scope" default:"local" enum:"local,cluster" sparse:"view" doc:"'local' applies the rates to each gateway separately; 'cluster' applies them to all gateways combined"`
 }
 
 // usualAging is the longest time after which a priority ages if the file does not say.

@@ -12,12 +12,12 @@ type Price struct {
 	When           string          `yaml:"when" json:"when,omitempty" doc:"CEL condition on the usage.by dimensions that selects who gets this price; default: every customer"`
 	Routes         []string        `yaml:"routes" json:"routes,omitempty" doc:"routes that the price applies to; default: all"`
 	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"bills the usage counted by this policy instead of total usage"`
-	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"renamed or removed routes whose usage is also billed. If routes is omitted, only these routes are billed"`
-	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"previous policy names whose usage is also billed. If policy is omitted, only these policies are billed"`
-	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"quantity to bill; successes means requests minus errors"`
+	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"renamed or removed routes whose usage is also billed. If 'routes' is omitted, only these routes are billed"`
+	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"previous policy names whose usage is also billed. If 'policy' is omitted, only these policies are billed"`
+	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"quantity to bill; 'successes' means requests minus errors"`
 	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 currency code, such as EUR"`
 	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free quantity per customer per month"`
-	Price          string          `yaml:"price" json:"price,omitempty" doc:"amount as a decimal number, such as 0.002; or use tiers"`
+	Price          string          `yaml:"price" json:"price,omitempty" doc:"amount as a decimal number, such as 0.002; an alternative to 'tiers'"`
 	Per            int64           `yaml:"per" json:"per,omitempty" default:"1" min:"1" doc:"quantity that the price is quoted for; partial quantities are prorated"`
 	Tiers          []Tier          `yaml:"tiers" json:"tiers,omitempty" doc:"graduated price tiers; an alternative to a single price"`
 	Overrides      []PriceOverride `yaml:"overrides" json:"overrides,omitempty" doc:"different terms for specific customers or periods. The included quantity and the price (or tiers) each come from the first matching override that sets them"`
@@ -53,7 +53,7 @@ type Fee struct {
 
 // FeeOverride replaces the amount of a fee.
 type FeeOverride struct {
-	When   string `yaml:"when" json:"when,omitempty" doc:"CEL condition on customer; default: every customer on the plan"`
+	When   string `yaml:"when" json:"when,omitempty" doc:"CEL condition on the 'customer' dimension; default: every customer on the plan"`
 	From   string `yaml:"from" json:"from,omitempty" doc:"first day of the override, in usage.timezone, such as 2027-02-01"`
 	Until  string `yaml:"until" json:"until,omitempty" doc:"day when the override expires (exclusive)"`
 	Amount string `yaml:"amount" json:"amount" required:"true" doc:"overrides the fee amount"`

@@ -31,9 +31,9 @@ type RLSDomain struct {
 type RLSRule struct {
 	Match     []RLSEntry `yaml:"match" required:"true" doc:"all entries of the descriptor to match, in order. An exact value takes precedence over a wildcard, and a wildcard over a bare key"`
 	Policy    string     `yaml:"policy" doc:"policy from the configuration file to charge, along with its ancestors; if omitted, the descriptor is not limited"`
-	Unlimited bool       `yaml:"unlimited" doc:"if true, weir reports the maximum remaining count to Envoy; use instead of policy"`
+	Unlimited bool       `yaml:"unlimited" doc:"if true, weir reports the descriptor to Envoy as unlimited (the largest possible remaining value); use instead of 'policy'"`
 	Overdraw  bool       `yaml:"overdraw" doc:"if true, hits are charged even when the call is rejected, as in envoyproxy/ratelimit. Only allowed calls are billed"`
-	Name      string     `yaml:"name" doc:"limit name reported to Envoy; other rules can reference it in replaces"`
+	Name      string     `yaml:"name" doc:"limit name reported to Envoy; other rules can reference it in their 'replaces' list"`
 	Replaces  []string   `yaml:"replaces" doc:"names of rules to skip when a call matches this rule"`
 
 	AfterResponse bool `yaml:"after_response" sparse:"view" doc:"if true, a hits_addend is a cost that Envoy reports after the response. It is charged and billed even beyond the limit"`
@@ -43,7 +43,7 @@ type RLSRule struct {
 type RLSEntry struct {
 	Key    string `yaml:"key" alone:"true" required:"true" doc:"descriptor entry key; can be used without a value"`
 	Value  string `yaml:"value" doc:"descriptor entry value, where * matches any text; default: any value"`
-	Shared bool   `yaml:"shared" doc:"if true, all values that match the wildcard share one count"`
+	Shared bool   `yaml:"shared" doc:"if true, all values that match the wildcard share one counter"`
 }
 
 // DescriptorDimension holds a descriptor's domain and entries. It is built in if there are rls rules.

@@ -3,15 +3,15 @@ package config
 // Pool is a set of endpoints that answer the same requests.
 type Pool struct {
 	Name        string      `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
-	Demo        *Respond    `yaml:"demo" doc:"a built-in upstream that echoes requests as JSON, for trying things out; replaces endpoints"`
+	Demo        *Respond    `yaml:"demo" doc:"a built-in upstream that echoes requests as JSON, for trying things out; replaces 'endpoints'"`
 	Balance     string      `yaml:"balance" default:"p2c" enum:"round_robin,weighted,least_requests,p2c,random,ring_hash,maglev" doc:"load balancing algorithm"`
 	HashOn      string      `yaml:"hash_on" doc:"dimension to hash for ring_hash and maglev"`
 	Protocol    string      `yaml:"protocol" default:"http1" enum:"http1,h2,h2c,auto" doc:"protocol used to reach the endpoints: http1, h2 (HTTP/2 over TLS), h2c (HTTP/2 in plaintext) or auto (negotiated over TLS, otherwise HTTP/1)"`
 	TLS         PoolTLS     `yaml:"tls" doc:"TLS settings for connections to the endpoints"`
 	Endpoints   []Endpoint  `yaml:"endpoints" doc:"the upstream servers"`
-	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"discovers upstream servers and tracks changes; use instead of endpoints"`
+	Discovery   *Discovery  `yaml:"discovery" sparse:"view" doc:"discovers upstream servers and tracks changes; use instead of 'endpoints'"`
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
-	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc for vLLM; off excludes the pool. Default: application_utilization, falling back to cpu_utilization"`
+	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc for vLLM; 'off' excludes the pool. Default: application_utilization, falling back to cpu_utilization"`
 	Health      Health      `yaml:"health" doc:"health checks"`
 	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker"`
 	Retry       Retry       `yaml:"retry" doc:"retries failed attempts on another endpoint"`
@@ -35,12 +35,12 @@ type PoolTLS struct {
 	ServerName         string `yaml:"server_name" doc:"server name to send (SNI) and verify; default: the endpoint's host"`
 	InsecureSkipVerify bool   `yaml:"insecure_skip_verify" doc:"if true, weir accepts any certificate from the endpoints; use only for testing"`
 	Cert               string `yaml:"cert" doc:"client certificate (PEM file) to present to the endpoint"`
-	Key                string `yaml:"key" doc:"private key for cert (PEM file)"`
+	Key                string `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 }
 
 // Health configures a pool's health checks.
 type Health struct {
-	Active  ActiveHealth  `yaml:"active" doc:"active health checks; enabled by setting path or grpc"`
+	Active  ActiveHealth  `yaml:"active" doc:"active health checks; enabled by setting 'path' or 'grpc'"`
 	Passive PassiveHealth `yaml:"passive" doc:"ejects endpoints that fail real requests"`
 	Panic   Percent       `yaml:"panic" default:"30%" doc:"if the percentage of healthy endpoints is below this value but above zero, weir uses all endpoints and reports that the pool is in panic mode; 0% disables panic mode"`
 }
@@ -65,8 +65,8 @@ type GRPCHealth struct {
 
 // PassiveHealth ejects endpoints that fail requests.
 type PassiveHealth struct {
-	ConsecutiveFailures int      `yaml:"consecutive_failures" default:"5" min:"0" max:"1000000" doc:"consecutive failures that eject an endpoint; 0 disables it. Failures are connection errors, timeouts, 502-504, and gRPC's unavailable and deadline exceeded"`
-	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"error rate over the last 10 seconds at which an endpoint is ejected; 0% disables it"`
+	ConsecutiveFailures int      `yaml:"consecutive_failures" default:"5" min:"0" max:"1000000" doc:"consecutive failures that eject an endpoint; 0 disables this check. Failures are connection errors, timeouts, 502-504, and gRPC's unavailable and deadline exceeded"`
+	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"error rate over the last 10 seconds at which an endpoint is ejected; 0% disables this check"`
 	MinRequests         int      `yaml:"min_requests" default:"20" min:"1" max:"1000000" doc:"requests needed before error_rate applies"`
 	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value"`
 	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"maximum percentage of the pool that can be ejected. One endpoint can always be ejected, unless it is the last one"`
@@ -74,7 +74,7 @@ type PassiveHealth struct {
 
 // Breaker pauses traffic to a failing endpoint. A pool's Breaker includes inherited values.
 type Breaker struct {
-	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"consecutive failures that open the breaker; 0 disables it. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
+	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"consecutive failures that open the breaker; 0 disables the breaker. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
 	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" doc:"consecutive successes that close a half-open breaker"`
 	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. After connection failures, a pool's last endpoint is retried every second"`
 	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" doc:"maximum time that the breaker stays open as its timeout doubles"`
@@ -84,15 +84,15 @@ type Breaker struct {
 // Retry says when a failed attempt is repeated on another endpoint.
 type Retry struct {
 	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" doc:"total attempts; 1 disables retries"`
-	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on connect and gRPC statuses"`
+	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on 'connect' and gRPC statuses"`
 	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second"`
-	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; it doubles, with full jitter. The first retry is immediate"`
+	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; the delay doubles for each further retry, with full jitter. The first retry is immediate"`
 }
 
 // Connections bounds the connections to each endpoint.
 type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue"`
-	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with cluster, the gateways share this pool's concurrency limit and queue, so max is the total per endpoint across all gateways. With local, each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
+	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'cluster', the gateways share this pool's concurrency limit and queue, so 'max' is the total per endpoint across all gateways. With 'local', each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
 	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure). 0 disables queueing"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`
@@ -112,7 +112,7 @@ type PoolTimeout struct {
 type Route struct {
 	Name     string        `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Match    Match         `yaml:"match" opens:"the route matches every request" empty:"warn" doc:"conditions for the route, all of which a request must meet; if omitted, every request matches"`
-	Pool     string        `yaml:"pool" doc:"the pool to proxy to; or use split, respond or redirect"`
+	Pool     string        `yaml:"pool" doc:"the pool to proxy to; an alternative to 'split', 'respond' or 'redirect'"`
 	Split    []Split       `yaml:"split" doc:"splits traffic across several pools by weight"`
 	Respond  *Respond      `yaml:"respond" opens:"other proxies are told to let requests pass" empty:"warn if written" doc:"returns a fixed response instead of proxying"`
 	Redirect *Redirect     `yaml:"redirect" doc:"returns a redirect instead of proxying"`
@@ -124,14 +124,14 @@ type Route struct {
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
 	Cache    RouteCache    `yaml:"cache" doc:"in-memory response cache (RFC 9111); a cache hit counts against policies, but not against the pool's concurrency limit"`
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
-	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards its responses"`
+	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards that pool's responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers" doc:"how long a request counts as in flight: until the response ends (body), or until the response begins (headers), which suits event streams"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers" doc:"how long a request counts as in flight: until the response ends ('body'), or until the response begins ('headers'), which suits event streams"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 
-	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from split"`
-	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in split, on every gateway"`
+	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from the 'split' list"`
+	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in the 'split' list, on every gateway"`
 	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON. Dimensions that read the JSON body use their default, and request.json is empty"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients authenticate; if omitted, the route is public"`
@@ -143,7 +143,7 @@ type Route struct {
 	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"overrides the listener's limits.body_timeout"`
 
 	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
-	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over allow"`
+	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over the 'allow' list"`
 
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
@@ -183,7 +183,7 @@ type Match struct {
 // FieldMatch is a header field or query parameter that must be there. At most one of Value and Regex is given.
 type FieldMatch struct {
 	Name  string `yaml:"name" required:"true" doc:"header name (case-insensitive) or query parameter name (case-sensitive)"`
-	Value string `yaml:"value" opens:"any value matches" empty:"warn if written" doc:"exact value to match; if value and regex are omitted, any value matches"`
+	Value string `yaml:"value" opens:"any value matches" empty:"warn if written" doc:"exact value to match; if 'value' and 'regex' are omitted, any value matches"`
 	Regex string `yaml:"regex" template:"text" opens:"any value matches" empty:"warn if written" doc:"RE2 regular expression, matched anywhere in the value"`
 }
 
@@ -198,7 +198,7 @@ type Split struct {
 // Respond is a fixed response. In a demo pool it replaces the echo.
 type Respond struct {
 	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code"`
-	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to file"`
+	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to 'file'"`
 	File    string        `yaml:"file" doc:"file containing the response body, read when the configuration loads; at most 1MiB"`
 	Headers []HeaderValue `yaml:"headers" doc:"response headers"`
 }
@@ -221,7 +221,7 @@ type Rewrite struct {
 	Query  QueryRewrite `yaml:"query" doc:"changes to the query parameters sent upstream"`
 
 	ForwardPrefix bool `yaml:"forward_prefix" sparse:"view" doc:"if true, send the stripped prefix in X-Forwarded-Prefix"`
-	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo strip_prefix, prefix and host in the Location header of responses"`
+	FixLocation   bool `yaml:"fix_location" sparse:"view" doc:"if true, undo the 'strip_prefix', 'prefix' and 'host' rewrites in the Location header of responses"`
 
 	Judge string `yaml:"judge" enum:"new_path,client_path" sparse:"view" doc:"whether access checks use the original or the rewritten path. With new_path, policies and blocks see the rewritten path, and the request gets 403 if another route has additional access controls or limits for that path. Default: client_path, with a warning if the rewrite could bypass another route's controls"`
 }
@@ -250,7 +250,7 @@ type Mirror struct {
 // Fallback is what a client gets instead of a refusal for the reasons in On.
 type Fallback struct {
 	On      []string `yaml:"on" doc:"conditions that trigger the fallback: breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout"`
-	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to pool"`
+	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to 'pool'"`
 	Pool    string   `yaml:"pool" doc:"fallback pool, which is tried once"`
 }
 
@@ -274,14 +274,14 @@ type RouteCache struct {
 	StaleWhileRevalidate Duration `yaml:"stale_while_revalidate" default:"0s" max:"8760h" doc:"how long a stale response is served while it is refreshed in the background. The response's Cache-Control header can set this time or forbid stale responses"`
 	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"how long a stale response is served when the upstream fails or is overloaded. The response's Cache-Control header can set this time or forbid stale responses"`
 	StaleUnderLoad       Duration `yaml:"stale_under_load" default:"1m" max:"8760h" doc:"how long a stale response is served without a refresh while a degrade level with serve_stale is active. The response's Cache-Control header can forbid stale responses, or extend this time with stale-if-error"`
-	Heuristic            Percent  `yaml:"heuristic" default:"0%" doc:"if ttl is not set, a response with no explicit lifetime stays fresh for this percentage of the time since Last-Modified, up to a day. 10% is typical; 0% disables it"`
+	Heuristic            Percent  `yaml:"heuristic" default:"0%" doc:"if 'ttl' is not set, a response with no explicit lifetime stays fresh for this percentage of the time since Last-Modified, up to a day. 10% is typical; 0% disables this heuristic"`
 	Key                  []string `yaml:"key" opens:"clients share cached responses that should be separate" empty:"warn" doc:"dimensions added to the cache key besides the URL and Vary, such as [tenant]"`
-	Tags                 string   `yaml:"tags" default:"header:surrogate-key" doc:"response header that lists purge tags, separated by spaces or commas; empty disables it"`
+	Tags                 string   `yaml:"tags" default:"header:surrogate-key" doc:"response header that lists purge tags, separated by spaces or commas; an empty value disables tagging"`
 	IgnoreClient         bool     `yaml:"ignore_client" default:"true" doc:"ignore the client's Cache-Control, except no-store and only-if-cached. With false, any client can bypass the cache with no-cache or max-age"`
 	IgnoreCookies        bool     `yaml:"ignore_cookies" doc:"if true, weir also caches responses that have Set-Cookie, and responses with no explicit lifetime when the request has Cookie. Use it only if cookies don't affect the response"`
 	Coalesce             bool     `yaml:"coalesce" default:"true" doc:"concurrent requests for the same response share one upstream request"`
 
-	Shared bool `yaml:"shared" sparse:"view" doc:"if true, clients on a route with auth share cached responses. Otherwise responses are cached per client, unless key includes customer or plan"`
+	Shared bool `yaml:"shared" sparse:"view" doc:"if true, clients on a route with auth share cached responses. Otherwise responses are cached per client, unless 'key' includes 'customer' or 'plan'"`
 }
 
 // QueryRewrite changes the query that the upstream sees: remove, then set, then add.
@@ -309,7 +309,7 @@ type JSONTransform struct {
 type JSONValue struct {
 	Path  string `yaml:"path" required:"true" doc:"path of the field to set, such as user.tenant, items[].price, [].id, user[\"first.name\"]"`
 	Value string `yaml:"value" template:"dimensions" doc:"string value; can use ${dimension}, ${uri} and ${query}. A lone ${dimension} becomes null if the request has no value for it"`
-	JSON  string `yaml:"json" template:"text" doc:"raw JSON to use instead of value, such as '1', 'true', '[\"a\"]', '\"\"'"`
+	JSON  string `yaml:"json" template:"text" doc:"raw JSON to use instead of 'value', such as '1', 'true', '[\"a\"]', '\"\"'"`
 	If    string `yaml:"if" sparse:"view" doc:"path of a field, such as stream; the value is set only if that field exists and is not false or null"`
 }
 
@@ -333,5 +333,5 @@ type RouteCompress struct {
 	Algorithms []string `yaml:"algorithms" default:"zstd,br,gzip" doc:"compression algorithms to offer: zstd, br or gzip. If the client has no preference, the first one listed is used. Put br first for the smallest bodies"`
 	Types      []string `yaml:"types" default:"text/html,text/css,text/plain,text/javascript,text/xml,text/csv,text/markdown,application/json,application/*+json,application/x-ndjson,application/javascript,application/xml,application/*+xml,application/wasm,application/yaml,image/svg+xml" doc:"media types to compress, such as text/html, text/*, application/*+json"`
 	MinSize    Size     `yaml:"min_size" default:"1KiB" doc:"minimum body size to compress; applies only when the size is known"`
-	Level      string   `yaml:"level" default:"fast" enum:"fast,small" doc:"compression level; small produces about 10% less output than fast, but uses two to three times the CPU"`
+	Level      string   `yaml:"level" default:"fast" enum:"fast,small" doc:"compression level; 'small' produces about 10% less output than 'fast', but uses two to three times the CPU"`
 }

@@ -13,15 +13,15 @@ type Usage struct {
 	Enabled  bool      `yaml:"enabled" default:"true" doc:"if false, usage is not recorded, but the usage store stays readable"`
 	By       []string  `yaml:"by" doc:"dimensions that identify the billing account, such as [tenant]. Defaults to [customer] if plans are defined; otherwise usage is recorded only by route and policy"`
 	Units    string    `yaml:"units" doc:"policy whose cost determines a request's billed units; default: the highest cost among the request's policies, or 1"`
-	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Changing it requires a restart"`
+	Timezone string    `yaml:"timezone" restart:"true" default:"UTC" doc:"time zone of the usage store's hours, days and months, such as Europe/Berlin. Changing this setting requires a restart"`
 	Postgres Secret    `yaml:"postgres" doc:"connection string of the database for the usage store: ${VAR} or file:/path; default: a file in data_dir. Changing the host, database or user requires a restart"`
 	Hash     []string  `yaml:"hash" doc:"dimensions in usage.by to store as keyed hashes; secret dimensions are always hashed"`
 	HashKey  Secret    `yaml:"hash_key" unwatched:"true" doc:"key for hashing dimensions; must be at least 16 characters and the same on all gateways. On a single gateway, the default is the secret stored in data_dir"`
-	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps totals. Changing it requires a restart"`
-	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"maximum number of recent billing accounts that a gateway tracks; additional accounts are counted as weir:overflow. A higher value uses more memory during a flood of new accounts"`
-	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records awaiting delivery to a sink; more space covers a longer outage. Changing it requires a restart"`
+	Keep     UsageKeep `yaml:"keep" restart:"true" doc:"how long the usage store keeps totals. Changing this setting requires a restart"`
+	Payers   int       `yaml:"payers" default:"100000" min:"10" max:"10000000" doc:"maximum number of recent billing accounts that a gateway tracks; additional accounts are recorded as weir:overflow. A higher value uses more memory during a flood of new accounts"`
+	Journal  Size      `yaml:"journal" restart:"true" default:"1GiB" min:"1MiB" doc:"disk space for records awaiting delivery to a sink; more space covers a longer outage. Changing this setting requires a restart"`
 
-	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest usage gap after a crash that is accepted automatically, measured from the gateway's last count to its restart; invoices list these gaps"`
+	AcceptCrashes Duration `yaml:"accept_crashes" default:"off" min:"30s" max:"24h" words:"off=0" sparse:"hash" doc:"longest usage gap after a crash that is accepted automatically, measured from the gateway's last recorded usage to its restart; invoices list these gaps"`
 	GoneAfter     Duration `yaml:"gone_after" default:"never" min:"1m" words:"never=0" sparse:"hash" doc:"how long a gateway can be unreachable before it is treated as crashed, for pods that never return; set it longer than your longest network outage"`
 }
 
@@ -82,7 +82,7 @@ func (k *checker) checkPayers(u *Usage) {
 	for i, name := range u.By {
 		switch path := fmt.Sprintf("usage.by[%d]", i); {
 		case name == "route", name == "policy":
-			k.fault(path, "usage is always counted by %s: remove it", name)
+			k.fault(path, "usage is always recorded by %s: remove it from this list", name)
 		case slices.Contains(usageColumns, name):
 			k.fault(path, "%s is a reserved column name in usage reports: use a dimension with another name", quote(name))
 		case slices.Contains(u.By[:i], name):
@@ -95,7 +95,7 @@ func (k *checker) checkPayers(u *Usage) {
 	}
 	for i, name := range u.Hash {
 		if !slices.Contains(u.By, name) {
-			k.fault(fmt.Sprintf("usage.hash[%d]", i), "%s is not in usage.by: add it there, or remove it here", quote(name))
+			k.fault(fmt.Sprintf("usage.hash[%d]", i), "%s is not in usage.by: add the dimension to usage.by, or remove it from this list", quote(name))
 		}
 	}
 	switch hashed := k.c.HashedPayers(); {

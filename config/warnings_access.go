@@ -128,7 +128,7 @@ func (c *Config) warnOfSharedNames(warn warnFunc) {
 			comesFirst := j < i || j == listed // the top-level section has no prefix to write
 			if s, other := &issuers[i], &issuers[j]; comesFirst && inUse[i] && inUse[j] && s.sharesNamesWith(other) {
 				warn(fmt.Sprintf("auth.issuers[%d]", i), "a token from the issuer %s can impersonate a customer of the "+
-					"issuer %s and use its plan and usage; set `prefix: %q`, or `shares_customers: true` if that is intended", s.Name, other.Name, s.Name+"/")
+					"issuer %s and use that customer's plan and usage; set `prefix: %q`, or `shares_customers: true` if that is intended", s.Name, other.Name, s.Name+"/")
 				break
 			}
 		}
@@ -193,12 +193,12 @@ func (c *Config) WithoutPlanWarning() string {
 		return ""
 	}
 	return fmt.Sprintf("customers without a plan may use routes that plans exclude (%s): give each customer a plan, or "+
-		"use default_plan in the auth of those routes", firstFew(open))
+		"use default_plan in the `auth` section of those routes", firstFew(open))
 }
 
 // warnOfChosenDimensions finds dimensions that say who calls or pays, and that a client can set as it likes.
 func (c *Config) warnOfChosenDimensions(warn warnFunc) {
-	const advice = "or set `trusted: true` if a proxy in trusted_proxies sets it"
+	const advice = "or set `trusted: true` if a proxy in trusted_proxies sets the value"
 	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Auth != nil }) { // the file proves nobody, so the value is meant to be believed
 		return
 	}
@@ -219,10 +219,10 @@ func (c *Config) warnOfChosenDimensions(warn warnFunc) {
 		case isOfCaller && len(open) == 0:
 			continue
 		case isOfCaller:
-			warn(path, "a client can choose its own %s on routes where no API key determines it (%s): remove the "+
-				"dimension and add auth to those routes, %s", d.Name, firstFew(open), advice)
+			warn(path, "a client can choose its own %s on routes where no API key determines the value (%s): remove the "+
+				"dimension and add `auth` to those routes, %s", d.Name, firstFew(open), advice)
 		case c.Usage.Enabled && slices.Contains(c.Usage.By, d.Name):
-			warn(path, "usage.by includes %s, so a client can choose which account is billed: bill by customer on routes with auth, %s", d.Name, advice)
+			warn(path, "usage.by includes %s, so a client can choose which account is billed: bill by customer on routes with `auth`, %s", d.Name, advice)
 		}
 		chosen = append(chosen, d.Name)
 	}

@@ -110,7 +110,7 @@ func TestWarningsOfChosenDimensions(t *testing.T) {
 				open = "api"
 			}
 			priced := proxies + "prices: [{name: p, currency: EUR, price: 1}]\nusage: {by: [host]}\n" + mixed + dimension(name)
-			warnsUntil(t, priced, "choose its own "+name+" on routes where no API key determines it ("+open+")", "trusted: true")
+			warnsUntil(t, priced, "choose its own "+name+" on routes where no API key determines the value ("+open+")", "trusted: true")
 			warnsNot(t, openRoute+"usage: {by: [host]}\n"+strings.Replace(dimension(name), "@", "", 1))
 			own := "plans: [{name: free}]\nusage: {enabled: false}\n" + strings.Replace(dimension(name), "@", "", 1)
 			if name == "customer" {
@@ -139,11 +139,11 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 		return "policies: [{name: p, limit: 1, dimensions: [" + dimension + "], @}]\n"
 	}
 	keys, tokens := routeWith("require: [key]"), routeWith("require: [jwt]")+loginIssuer
-	warnsUntil(t, keys+by("key"), "count by key_id or customer", `when: key != ""`)
-	warnsUntil(t, openRoute+by("key"), "count by ip")
-	warnsUntil(t, tokens+by("key_id"), "never have the dimension key_id: count by customer")
+	warnsUntil(t, keys+by("key"), "use the `key_id` or `customer` dimension", `when: key != ""`)
+	warnsUntil(t, openRoute+by("key"), "use the `ip` dimension")
+	warnsUntil(t, tokens+by("key_id"), "never have the dimension key_id: use the `customer` dimension")
 	warnsUntil(t, keys+by("plan"), "define plans")
-	warnsUntil(t, openRoute+by("customer")+"plans: [{name: free}]", "add auth to the policy's routes")
+	warnsUntil(t, openRoute+by("customer")+"plans: [{name: free}]", "add `auth` to the policy's routes")
 	warnsUntil(t, keys+by("a")+"dimensions: [{name: a, from: 'jwt:sub'}]\n"+loginIssuer, "require: [jwt]")
 	warnsUntil(t, keys+by("a")+"dimensions: [{name: a, from: 'cert:cn'}]\ntls: {client_auth: {mode: request, ca: testdata/pki/a.pem}}", "tls: true")
 	warnsNot(t, keys+"policies: [{name: p, limit: 1, dimensions: [key_id, customer]}, {name: q, limit: 1, dimensions: [key], mode: 'off'}]")
@@ -167,7 +167,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 
 func TestWarningsOfSpellingsThroughAnotherPool(t *testing.T) {
 	const (
-		want    = "can bypass its access controls through the route rest, because the pools two and one share servers"
+		want    = "can bypass that route's access controls through the route rest, because the pools two and one share servers"
 		key     = "auth: {require: [key]}"
 		address = "endpoints: [{address: '127.0.0.1:1'}]"
 	)

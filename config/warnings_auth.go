@@ -11,7 +11,7 @@ import (
 func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 	for i, s := range c.AuthSettings().Issuers {
 		if path := fmt.Sprintf("auth.issuers[%d]", i); s.Audience == "" && c.source.emptyGuards[path+".audience"] == "" {
-			warn(path, "tokens that %s issued for other APIs are also accepted: set audience", s.Name)
+			warn(path, "tokens that %s issued for other APIs are also accepted: set `audience`", s.Name)
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(c.source.weakHashes)) {
@@ -20,7 +20,7 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 	customersPay := slices.Contains(c.Usage.By, "customer") && slices.Contains(c.CallerDimensions(), "customer")
 	for i := range c.Routes {
 		if r := &c.Routes[i]; r.Usage && r.Auth == nil && customersPay {
-			warn(fmt.Sprintf("routes[%d]", i), "the route %s shows usage by customer, so without auth it always "+
+			warn(fmt.Sprintf("routes[%d]", i), "the route %s shows usage by customer, so without `auth` it always "+
 				"returns 401; set `auth: {require: [key]}`", r.Name)
 		}
 	}
@@ -56,7 +56,7 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	if len(open) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("the policy %s counts by %s, so it neither limits nor bills the routes without %s (%s): add auth to "+
+	return fmt.Sprintf("the policy %s is keyed by %s, so it neither limits nor bills the routes without %s (%s): add `auth` to "+
 		"those routes, or restrict the policy to other routes", p.Name, p.Dimensions[by], lacking, firstFew(open))
 }
 

@@ -89,7 +89,7 @@ func (c *Config) warnOfDecidedRoute(r *Route, path string, warn warnFunc) {
 		warn(path+".cors", "the proxy forwards CORS preflights to the endpoint unauthenticated, subject only to limits for anonymous clients; handle them in the proxy, and set `refuse_preflights: true` on the listener")
 	}
 	if r.Auth.Accepts("mtls") {
-		warn(path+".auth", "forward auth does not see client certificates, so mtls cannot authenticate anyone: require another credential")
+		warn(path+".auth", "forward auth does not see client certificates, so `mtls` cannot authenticate anyone: require another credential")
 	}
 }
 
@@ -99,9 +99,9 @@ func passesPreflights(l Listener) bool { return l.ForwardAuth() && !l.RefusePref
 func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
 	switch {
 	case p.Algorithm == "concurrency":
-		warn(path+".algorithm", "%s does not report when a request ends, so the policy %s cannot limit its concurrency: use a rate limit instead", asker, p.Name)
+		warn(path+".algorithm", "%s does not report when a request ends, so the policy %s cannot limit concurrent requests: use a rate limit instead", asker, p.Name)
 	case p.Settle != "":
-		warn(path+".settle", "%s does not report responses, so the policy %s charges only the initial cost: remove settle", asker, p.Name)
+		warn(path+".settle", "%s does not report responses, so the policy %s charges only the initial cost: remove `settle`", asker, p.Name)
 	}
 }
 
@@ -127,7 +127,7 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 				warn(fmt.Sprintf("rls[%d].rules[%d].after_response", i, j), "the billed units combine this rule's cost with the request counts of the domain's other policies; set `usage.units: %s`, or give each price a policy", r.Policy)
 			}
 			if r.Overdraw && !r.AfterResponse && billed {
-				warn(fmt.Sprintf("rls[%d].rules[%d].overdraw", i, j), "a rejected call counts against the policy %s, but is not billed; set `after_response: true` if Envoy reports this cost after the response, or else remove overdraw", r.Policy)
+				warn(fmt.Sprintf("rls[%d].rules[%d].overdraw", i, j), "a rejected call counts against the policy %s, but is not billed; set `after_response: true` if Envoy reports this cost after the response, or else remove `overdraw`", r.Policy)
 			}
 		}
 	}
@@ -142,7 +142,7 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 				warn(path+".action", "Envoy calls cannot be queued, so the policy %s rejects them immediately; set `action: reject`", p.Name)
 			}
 		case p.byDescriptor && !p.CountsRequestLimits() && !parents.has(p.Name):
-			warn(path, "the policy %s has no effect, because it counts by descriptor and no rls rule references it", p.Name)
+			warn(path, "the policy %s has no effect, because it is keyed by `descriptor` and no `rls` rule references it", p.Name)
 		}
 	}
 }

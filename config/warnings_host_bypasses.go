@@ -35,8 +35,8 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 			r, open := &c.Routes[i], &c.Routes[j]
 			if intersect(servers[i], servers[j]) && open.skipsGuardsOf(r) {
 				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+
-					"controls of the route %s through the route %s, which uses the same servers: remove hosts from %[1]s, "+
-					"or set hosts on %[2]s if the application serves each host separately", r.Name, open.Name)
+					"controls of the route %s through the route %s, which uses the same servers: remove `hosts` from %[1]s, "+
+					"or set `hosts` on %[2]s if the application serves each host separately", r.Name, open.Name)
 				break
 			}
 			if open.Match.When == "" && open.Match.Listeners == nil && table.Covers(j, i) {

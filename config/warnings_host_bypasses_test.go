@@ -23,7 +23,7 @@ func TestHostBypassWarning(t *testing.T) {
 		{staff + "{name: closed, match: {path: '/staff/*'}, respond: {status: 404}}, " + site, false},
 	} {
 		got := folder{"main.yaml": doorBase + "routes: [" + c.routes + "]"}.mustLoad(t).AccessWarnings()
-		if strings.Contains(got.Error(), "remove hosts from staff") != c.warns {
+		if strings.Contains(got.Error(), "remove `hosts` from staff") != c.warns {
 			t.Errorf("%s: the warnings are %v", c.routes, got)
 		}
 	}

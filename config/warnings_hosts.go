@@ -43,8 +43,8 @@ func (c *Config) findUncoveredHosts(names []string, warn warnFunc) {
 			if covers(host) || slices.Contains(reported, host) {
 				continue
 			}
-			warn(fmt.Sprintf("routes[%d].match.hosts[%d]", i, j), "no certificate covers the host %s of the route %s, so its TLS handshakes fail: "+
-				"add it to tls.acme.domains or a certificate, or list only listeners without TLS in match.listeners", host, r.Name)
+			warn(fmt.Sprintf("routes[%d].match.hosts[%d]", i, j), "no certificate covers the host %s of the route %s, so TLS handshakes for that host fail: "+
+				"add the host to tls.acme.domains or a certificate, or list only listeners without TLS in match.listeners", host, r.Name)
 			reported = append(reported, host)
 			if len(reported) == maxUncoveredHosts {
 				return

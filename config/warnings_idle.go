@@ -61,7 +61,7 @@ func (c *Config) idleWarning(p *Policy, routes []string) string {
 		if remedy == "" || c.firstRead(p.When, expr.Bool, []string{name}) != "" {
 			continue
 		}
-		return fmt.Sprintf(`the policy %s has no effect on its routes, because their requests never have the dimension %s: %s. `+
+		return fmt.Sprintf(`the policy %s has no effect on its routes, because requests on those routes never have the dimension %s: %s. `+
 			"If the policy is meant for the check API, add `when: %s != \"\"`", p.Name, name, remedy, name)
 	}
 	return ""
@@ -91,17 +91,17 @@ func (c *Config) remedyForAbsent(name string, routes []string) string {
 	}
 	switch {
 	case name == keyDimension && takes("key"):
-		return "count by key_id or customer"
+		return "use the `key_id` or `customer` dimension"
 	case name == keyDimension && someRoute(hasAuth):
-		return "count by customer"
+		return "use the `customer` dimension"
 	case name == keyDimension:
-		return "count by ip, or define key under dimensions"
+		return "use the `ip` dimension, or define `key` under `dimensions`"
 	case slices.Contains(callerDimensions, name) && !someRoute(hasAuth):
-		return "add auth to the policy's routes"
+		return "add `auth` to the policy's routes"
 	case name == "key_id" && !takes("key"):
-		return "count by customer"
+		return "use the `customer` dimension"
 	case name == "plan" && len(c.Plans) == 0:
-		return "define plans, or count by customer"
+		return "define plans, or use the `customer` dimension"
 	}
 	return ""
 }

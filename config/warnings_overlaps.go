@@ -18,7 +18,7 @@ func (c *Config) warnOfOverlaps(warn warnFunc) {
 	for _, o := range c.source.overlaps {
 		file, _ := c.source.fileOf("routes", o.hidden)
 		warn(fmt.Sprintf("routes[%d].match", o.broad), "the route %s matches some requests meant for the route %s in "+
-			"%s, bypassing its access controls and limits: narrow one of them, or move %[1]s to a file that is "+
+			"%s, bypassing the second route's access controls and limits: narrow one of the routes, or move %[1]s to a file that is "+
 			"included later", c.Routes[o.broad].Name, c.Routes[o.hidden].Name, file)
 	}
 }

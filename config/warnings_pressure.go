@@ -22,7 +22,7 @@ func (c *Config) warnOfPressure(warn func(path, format string, args ...any)) {
 }
 
 func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any)) {
-	const noCluster = "clustering is not enabled, so permits apply to this gateway only; set `cluster: {enabled: true}` to share them"
+	const noCluster = "clustering is not enabled, so the concurrency limit applies to this gateway only; set `cluster: {enabled: true}` to share the limit"
 	b := c.Backpressure
 	if b != nil && b.Concurrency.Scope == "cluster" && !c.Cluster.Enabled {
 		warn("backpressure.concurrency.scope", noCluster)
@@ -41,7 +41,7 @@ func (c *Config) warnOfPermitScopes(warn func(path, format string, args ...any))
 			warn(fmt.Sprintf("pools[%d].connections.scope", i), noCluster)
 		case p.Connections.Scope == "" && c.SharesPermits(p) && p.onLoopback() && !isLoopbackAddress(c.Cluster.Bind):
 			warn(fmt.Sprintf("pools[%d]", i), "the pool %s is on loopback, so each gateway probably has its own server, "+
-				"but all gateways share one concurrency limit; set `connections: {scope: local}`, or set scope to cluster "+
+				"but all gateways share one concurrency limit; set `connections: {scope: local}`, or set `scope` to `cluster` "+
 				"if the gateways share one server", p.Name)
 		}
 	}

@@ -26,14 +26,14 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
-				text = "has `mode: off`, so it counts nothing and its requests are not billed; use `mode: shadow` to count requests without rejecting them"
+				text = "has `mode: off`, so it records no usage and its requests are not billed; use `mode: shadow` to count requests without rejecting them"
 			case maySetUnits && p.Mode != "enforce":
 				text = fmt.Sprintf("has `mode: %s`, so its cost is not billed; set usage.units to the policy you bill by", p.Mode)
 			case maySetUnits:
 				text = "has a cost, and the highest cost among a request's policies is billed; set usage.units to the " +
 					"policy you bill by, or set `measure: requests` on the prices"
 			case billsUnits && p.Settle != "" && !off && !priced[p.Name] && c.isBesideBilledUnits(p):
-				text = "settles a cost on routes that the policy in usage.units does not cover, so their requests are " +
+				text = "settles a cost on routes that the policy in usage.units does not cover, so requests on those routes are " +
 					"billed as 0 units; add a price whose policy is " + p.Name
 			case former[p.Name] && !off:
 				text = "is still active but is listed in a price's former_policies, so a request may be billed twice: remove the policy or that entry"

@@ -33,7 +33,7 @@ func (c *Config) warnOfPlansAcrossFiles(warn warnFunc) {
 		}
 		if j := slices.IndexFunc(examples, func(e example) bool { return e.file != own }); j >= 0 {
 			warn(fmt.Sprintf("plans[%d]", i), "the plan %s lists no routes, so it also includes routes from other "+
-				"files, such as %s in %s: list its routes, or move it to the main file if that is intended", c.Plans[i].Name, examples[j].route, examples[j].file)
+				"files, such as %s in %s: list the plan's routes, or move the plan to the main file if that is intended", c.Plans[i].Name, examples[j].route, examples[j].file)
 		}
 	}
 }

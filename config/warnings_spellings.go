@@ -24,8 +24,8 @@ func (c *Config) warnOfBypasses(warn warnFunc) {
 	for _, b := range c.source.bypasses {
 		guarded := c.Routes[b.guarded].Name
 		warn(fmt.Sprintf("routes[%d].match", b.guarded), "a path that differs from the route %s by letter case, a trailing "+
-			"slash or ;parameters can bypass its access controls through the route %s, because the pools %s and %s share "+
-			"servers; use one pool for both routes, or set `exact_spelling: true` in the match of %s if your application "+
+			"slash or ;parameters can bypass that route's access controls through the route %s, because the pools %s and %s share "+
+			"servers; use one pool for both routes, or set `exact_spelling: true` in the `match` section of %s if your application "+
 			"treats these variants as different paths",
 			guarded, c.Routes[b.open].Name, c.Pools[b.guardedPool].Name, c.Pools[b.openPool].Name, guarded)
 	}

@@ -17,7 +17,7 @@ func (c *Config) warnOfUnlistedValues(warn warnFunc) {
 		}
 		check := func(owner, source string, kind expr.Kind) {
 			if value, found := c.unlistedValue(d, source, kind); found {
-				warn(fmt.Sprintf("dimensions[%d].values", i), "the %s compares %s with %q, which never matches: add this value to the dimension's values list",
+				warn(fmt.Sprintf("dimensions[%d].values", i), "the %s compares %s with %q, which never matches: add this value to the dimension's `values` list",
 					owner, d.Name, value)
 			}
 		}

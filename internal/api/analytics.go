@@ -83,7 +83,7 @@ var (
 
 // AnomaliesQuery selects anomalies.
 type AnomaliesQuery struct {
-	Status []string `query:"status" doc:"A comma-separated list of statuses to return: open, ended, planned, wrong or all. Defaults to open and ended."`
+	Status []string `query:"status" doc:"A comma-separated list of statuses to return: open, ended, planned, wrong or all. Defaults to 'open' and 'ended'."`
 	Limit  Limit    `query:"limit" default:"1000" doc:"The maximum number of anomalies to return."`
 }
 

@@ -137,10 +137,10 @@ type Rotation struct {
 type APIKeyImport struct {
 	Plan   string `query:"plan" doc:"The plan for new customers whose rows don't specify one."`
 	DryRun bool   `query:"dry_run" doc:"Validate the CSV file without importing it."`
-	Body   []byte `body:"text" doc:"A CSV file with a customer column and a key or sha256 column. Optional columns are plan, name, scopes, expires and disabled."`
+	Body   []byte `body:"text" doc:"A CSV file with a 'customer' column and a 'key' or 'sha256' column. Optional columns are plan, name, scopes, expires and disabled."`
 
 	Columns       []string `query:"column" doc:"A column mapping in the form HEADING=ROLE or NUMBER=ROLE, such as owner=customer or state=ignore. Can be repeated."`
-	Update        bool     `query:"update" doc:"Apply the plans, scopes, names and earlier expiry dates in the CSV file, and revoke keys that it marks as disabled."`
+	Update        bool     `query:"update" doc:"Apply the plans, scopes, names and earlier expiry dates in the CSV file, and revoke keys that the file marks as disabled."`
 	Extend        bool     `query:"extend" doc:"Apply later expiry dates from the CSV file, even to expired keys. Revoked and rotated keys are not changed."`
 	RevokeMissing bool     `query:"revoke_missing" doc:"Revoke all previously imported keys that are not in the CSV file."`
 }
@@ -164,7 +164,7 @@ type APIKey struct {
 // APIKeyPage is a part of the list of keys.
 type APIKeyPage struct {
 	Keys     []APIKey `json:"keys" doc:"The API keys on this page, sorted by ID."`
-	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Pass it in the after parameter. Omitted on the last page."`
+	Next     string   `json:"next,omitempty" doc:"The cursor for the next page. Pass it in the 'after' parameter. Omitted on the last page."`
 	Warnings []string `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
 

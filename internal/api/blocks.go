@@ -22,7 +22,7 @@ var (
 	CreateBlock = endpoint[NewBlock, blocklist.View](Spec{
 		Pattern:  "POST /api/v1/blocks",
 		Role:     Admin,
-		Summary:  "Block an address range or dimension value on all gateways, replacing any existing block for it",
+		Summary:  "Block an address range or dimension value on all gateways, replacing any existing block for the same value",
 		Audit:    "block",
 		Statuses: []int{http.StatusCreated},
 	})

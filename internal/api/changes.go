@@ -71,7 +71,7 @@ const maxChanges = 100_000
 type ChangesQuery struct {
 	Limit  Limit  `query:"limit" default:"100" doc:"The maximum number of changes to return, up to 100,000."`
 	Before uint64 `query:"before" default:"0" doc:"Return only changes before this revision. Use 0 to start with the newest change."`
-	Only   string `query:"only" default:"all" enum:"all,customers,config" doc:"Which changes to return: customers for changes to customers and API keys, config for all other changes, or all."`
+	Only   string `query:"only" default:"all" enum:"all,customers,config" doc:"Which changes to return: 'customers' for changes to customers and API keys, 'config' for all other changes, or 'all'."`
 }
 
 // ChangePath names a change by its revision.

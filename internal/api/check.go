@@ -41,16 +41,16 @@ type CheckResponse struct {
 
 // CheckRequest asks whether a key may spend. Metadata holds dimension values, and the path as endpoint.
 type CheckRequest struct {
-	Key      string            `json:"key,omitempty" doc:"The client's identifier, from 1 to 1,024 bytes. Optional if customer, api_key or headers is set."`
+	Key      string            `json:"key,omitempty" doc:"The client's identifier, from 1 to 1,024 bytes. Optional if 'customer', 'api_key' or 'headers' is set."`
 	Tokens   *int64            `json:"tokens,omitempty" doc:"The units to charge, from 0 to 1,000,000,000. Defaults to each policy's cost. Use 0 to read the remaining units."`
-	Metadata map[string]string `json:"metadata,omitempty" doc:"Dimension values, by name. Use the name endpoint for the request's path."`
+	Metadata map[string]string `json:"metadata,omitempty" doc:"Dimension values, by name. Use the name 'endpoint' for the request's path."`
 	Headers  map[string]string `json:"headers,omitempty" doc:"Up to 100 request headers, which are interpreted as they would be for a proxied request."`
 	Body     string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
 	Policies []string          `json:"policies,omitempty" doc:"The names of up to 64 policies to charge, along with their parent policies at every level. Defaults to all policies that apply."`
 
 	// One of these names a customer, whose plan then applies.
 	Customer string `json:"customer,omitempty" doc:"The customer whose plan applies. Can't be combined with api_key."`
-	APIKey   string `json:"api_key,omitempty" doc:"An API key that identifies the customer whose plan applies. Can't be combined with customer."`
+	APIKey   string `json:"api_key,omitempty" doc:"An API key that identifies the customer whose plan applies. Can't be combined with 'customer'."`
 
 	Listener        string `json:"-"` // from the header Weir-Listener
 	EmptyCredential bool   `json:"-"` // one of them was sent, but empty or null
@@ -68,7 +68,7 @@ type CheckResult struct {
 	Remaining    int64           `json:"remaining" doc:"The units remaining under the most restrictive policy. -1 means unlimited."`
 	ResetAfterMS int64           `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 	RetryAfterMS int64           `json:"retry_after_ms" doc:"Milliseconds until a retry can succeed. 0 means the request was allowed, -1 means retry after in-flight requests finish, and -2 means a retry will never succeed."`
-	WaitMS       int64           `json:"wait_ms,omitempty" doc:"How long to wait before proceeding, in milliseconds. Set by policies whose action is queue."`
+	WaitMS       int64           `json:"wait_ms,omitempty" doc:"How long to wait before proceeding, in milliseconds. Set by policies whose action is 'queue'."`
 	Reason       string          `json:"reason" doc:"Why the request was rejected. For an allowed request, this is either empty or a note that no policy applies."`
 	Decisions    []CheckDecision `json:"decisions" doc:"The decision of each policy that applies."`
 	Unknown      []string        `json:"unknown,omitempty" doc:"The metadata names that were ignored because they don't match a dimension."`
@@ -81,7 +81,7 @@ type CheckResult struct {
 	KeyID    string `json:"key_id,omitempty" doc:"The ID of the API key that was used."`
 	Status   int    `json:"status,omitempty" doc:"The HTTP status that a proxied request would be rejected with. If omitted, a rejection uses 429."`
 
-	Block *blocklist.View `json:"block,omitempty" doc:"The block that rejected the request, if any. Don't show its note to the client."`
+	Block *blocklist.View `json:"block,omitempty" doc:"The block that rejected the request, if any. Don't show the block's note to the client."`
 }
 
 // CheckDecision is one policy's decision. Level is 0 for a policy without a parent.
@@ -92,7 +92,7 @@ type CheckDecision struct {
 	Limit     int64  `json:"limit" doc:"The limit that applies, in units. -1 means unlimited."`
 	Remaining int64  `json:"remaining" doc:"The units remaining. -1 means unlimited."`
 	Mode      string `json:"mode" doc:"The policy's mode: enforce, shadow or off."`
-	Action    string `json:"action,omitempty" doc:"What the policy does with requests over the limit: queue or tag. Omitted if it rejects them."`
+	Action    string `json:"action,omitempty" doc:"What the policy does with requests over the limit: queue or tag. Omitted if the policy rejects such requests."`
 	Cost      int64  `json:"cost,omitempty" doc:"The units that were requested. Present only if they exceeded the limit."`
 }
 

@@ -79,7 +79,7 @@ func parseChecks(body []byte) (checks []CheckRequest, many bool, err error) {
 	many = form.Checks != nil
 	if many {
 		if form.Key != nil || form.Tokens != nil || form.Metadata != nil || form.Headers != nil || form.Policies != nil || form.Customer.value+form.APIKey.value+form.Body != "" {
-			return nil, true, BadRequest("Send either a single check or a list in the checks field, not both.")
+			return nil, true, BadRequest("Send either a single check or a list in the `checks` field, not both.")
 		}
 		if sent, err = listOf(*form.Checks); err != nil {
 			return nil, true, err

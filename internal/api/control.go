@@ -135,7 +135,7 @@ type ControlGateway struct {
 	Separate bool   `json:"separate,omitempty" doc:"Whether the gateway uses a different control store than the gateway that served the request."`
 	Health   string `json:"health" doc:"The state of the gateway's control store: ok, away (unavailable), refusing (read-only), rewound (has lost changes), or unreachable if the gateway did not respond."`
 	Error    string `json:"error,omitempty" doc:"The gateway's current control store error, if any."`
-	Rules    int    `json:"rules,omitempty" doc:"The version of the logic that the gateway uses to interpret stored entries. It increases when a release becomes stricter."`
+	Rules    int    `json:"rules,omitempty" doc:"The version of the logic that the gateway uses to interpret stored entries. The version increases when a release interprets entries more strictly."`
 	control.Position
 	Applied     uint64           `json:"applied" doc:"The latest revision that the gateway has applied."`
 	FileError   string           `json:"file_error,omitempty" doc:"Why the gateway can't write control.db."`

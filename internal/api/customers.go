@@ -59,7 +59,7 @@ const MaxPage = 1000
 
 // Paging selects a page of a sorted list.
 type Paging struct {
-	After string `query:"after" doc:"The pagination cursor, from the next field of the previous page."`
+	After string `query:"after" doc:"The pagination cursor, from the 'next' field of the previous page."`
 	Limit Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of items per page, up to 1,000."`
 }
 
@@ -137,7 +137,7 @@ type CustomerLimit struct {
 type CustomerPage struct {
 	Customers []Customer `json:"customers" doc:"The customers on this page, sorted by name."`
 	Total     int        `json:"total" doc:"The number of matching customers across all pages."`
-	Next      string     `json:"next,omitempty" doc:"The cursor for the next page. Pass it in the after parameter. Omitted on the last page."`
+	Next      string     `json:"next,omitempty" doc:"The cursor for the next page. Pass it in the 'after' parameter. Omitted on the last page."`
 }
 
 // CustomerDetails is all that the fleet knows of a customer.
@@ -162,7 +162,7 @@ type CustomerBill struct {
 	Month    string            `json:"month" doc:"The billing month, such as 2026-12."`
 	Invoices []invoice.Invoice `json:"invoices" doc:"The customer's invoices for the month so far, one per currency."`
 	Complete bool              `json:"complete" doc:"Whether the response includes all usage for the period, apart from accepted gaps."`
-	Closed   bool              `json:"closed" doc:"Whether the month was closed early. If so, the rest of its usage goes on the next invoice."`
+	Closed   bool              `json:"closed" doc:"Whether the month was closed early. If so, the rest of the month's usage goes on the next invoice."`
 	Error    string            `json:"error,omitempty" doc:"Why the bill could not be calculated."`
 }
 

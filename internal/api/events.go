@@ -75,13 +75,13 @@ func (q *SetAsideQuery) validate(*Call) error { return checkEventIDs(q.IDs) }
 // SetAsideChoice selects set-aside events to resend or discard.
 type SetAsideChoice struct {
 	Sink string   `query:"sink" doc:"The sink to select events from: kafka or webhook:NAME. Defaults to all sinks."`
-	IDs  []string `query:"id" doc:"The ID of an event to select. Can be repeated up to 400 times. Required unless all is true."`
-	All  bool     `query:"all" doc:"Select all set-aside events, excluding events that are still being retried. Can't be combined with id."`
+	IDs  []string `query:"id" doc:"The ID of an event to select. Can be repeated up to 400 times. Required unless 'all' is true."`
+	All  bool     `query:"all" doc:"Select all set-aside events, excluding events that are still being retried. Can't be combined with 'id'."`
 }
 
 func (q *SetAsideChoice) validate(c *Call) error {
 	if q.All == (len(q.IDs) > 0) {
-		return BadRequest("Select events with either id or all=true.")
+		return BadRequest("Select events with either `id` or `all=true`.")
 	}
 	if err := checkEventIDs(q.IDs); err != nil {
 		return err
@@ -102,12 +102,12 @@ func checkEventIDs(ids []string) error {
 
 // SetAsideList is a list of set-aside events.
 type SetAsideList struct {
-	Total  int             `json:"total" doc:"The number of matching set-aside events, including any beyond the limit."`
+	Total  int             `json:"total" doc:"The number of matching set-aside events, including any beyond the 'limit' parameter."`
 	Events []SetAsideEvent `json:"events" doc:"The set-aside events, oldest first for each sink."`
 
 	// Events that have failed too, but are still retried. They have a limit of their own.
 	RetryingTotal int             `json:"retrying_total,omitempty" doc:"The number of failed events that are still being retried."`
-	Retrying      []SetAsideEvent `json:"retrying,omitempty" doc:"The failed events that are still being retried. The limit applies to this list separately."`
+	Retrying      []SetAsideEvent `json:"retrying,omitempty" doc:"The failed events that are still being retried. The 'limit' parameter applies to this list separately."`
 }
 
 // SetAsideEvent is an event that a sink refused while it took others.

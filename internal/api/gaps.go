@@ -21,7 +21,7 @@ var (
 	AcceptGaps = endpoint[GapChoice, GapList](Spec{
 		Pattern: "POST /api/v1/usage/gaps/accept",
 		Role:    Admin,
-		Summary: "Accept gaps so that invoices count as complete without the missing usage; requires a note",
+		Summary: "Accept gaps so that invoices are treated as complete without the missing usage; requires a note",
 		Audit:   "accept usage gaps",
 	})
 
@@ -39,7 +39,7 @@ var (
 
 // GapsQuery selects gaps.
 type GapsQuery struct {
-	Month string `query:"month" doc:"The month to list gaps for, such as 2026-12, or last for the previous month. Defaults to all months."`
+	Month string `query:"month" doc:"The month to list gaps for, such as 2026-12, or 'last' for the previous month. Defaults to all months."`
 	All   bool   `query:"all" doc:"Include gaps that have been accepted."`
 }
 
@@ -58,7 +58,7 @@ type GapChoice struct {
 
 func (q *GapChoice) validate(c *Call) error {
 	if len(q.IDs) == 0 || len(q.IDs) > maxGapIDs {
-		return BadRequest(fmt.Sprintf("Specify 1 to %d gaps with the id parameter.", maxGapIDs))
+		return BadRequest(fmt.Sprintf("Specify 1 to %d gaps with the `id` parameter.", maxGapIDs))
 	}
 	if c.Write.Note == "" {
 		return BadRequest("A note is required. Explain why you are accepting the missing usage.")

@@ -71,7 +71,7 @@ func (v RedisView) EvictionWarnings() (all []string) {
 			all = append(all, "redis "+s.Address+" does not report its maxmemory-policy in INFO: make sure it is noeviction")
 		case s.Eviction != "" && s.Eviction != "noeviction":
 			all = append(all, "redis "+s.Address+" has maxmemory-policy "+s.Eviction+
-				", and an evicted key resets its limit: set maxmemory-policy noeviction")
+				", and an evicted key resets a rate limit counter: set maxmemory-policy noeviction")
 		}
 	}
 	return all
@@ -152,7 +152,7 @@ func (v *Values) UnmarshalJSON(b []byte) error {
 
 // Purge names what to remove from the cache. Exactly one parameter is set.
 type Purge struct {
-	URL    string `query:"url" doc:"Purge this URL, such as http://host/path. Specify exactly one of url, prefix, tag and all."`
+	URL    string `query:"url" doc:"Purge this URL, such as http://host/path. Specify exactly one of 'url', 'prefix', 'tag' and 'all'."`
 	Prefix string `query:"prefix" doc:"Purge all URLs that start with this prefix."`
 	Tag    string `query:"tag" doc:"Purge all responses that have this tag."`
 	All    string `query:"all" doc:"Set to true to purge the entire cache."`
@@ -168,7 +168,7 @@ func (p *Purge) validate(c *Call) error {
 		p.Value = values[0]
 		switch {
 		case len(query) > 1 || len(values) > 1:
-			return BadRequest("Specify only one of url, prefix, tag or all.")
+			return BadRequest("Specify only one of `url`, `prefix`, `tag` or `all`.")
 		case name == "all" && p.Value != "true":
 			return BadRequest("Use all=true to purge everything.")
 		case p.Value == "":

@@ -20,8 +20,8 @@ var CloseMonth = endpoint[CloseRequest, *invoice.Statement](Spec{
 
 // CloseRequest names the month to close.
 type CloseRequest struct {
-	Month           string `query:"month" doc:"The month to close, such as 2026-12, or last for the previous month. Required."`
-	Early           bool   `query:"early" doc:"Close the month before it is over. The rest of its usage goes on the next invoice."`
+	Month           string `query:"month" doc:"The month to close, such as 2026-12, or 'last' for the previous month. Required."`
+	Early           bool   `query:"early" doc:"Close the month before it is over. The rest of the month's usage goes on the next invoice."`
 	AllowIncomplete bool   `query:"allow_incomplete" doc:"Close the month even if usage may be missing."`
 	CurrentPrices   bool   `query:"current_prices" doc:"Use the current prices instead of the prices that applied when the month ended."`
 	ResendEvents    bool   `query:"resend_events" doc:"If the month is already closed, resend its invoice events with the same IDs."`

@@ -35,7 +35,7 @@ type Version struct {
 
 // Identity is the name and the role of the caller's token.
 type Identity struct {
-	Name string `json:"name" doc:"The name of the admin token, or local if the gateway has no tokens."`
+	Name string `json:"name" doc:"The name of the admin token, or 'local' if the gateway has no tokens."`
 	Role string `json:"role" doc:"The token's role: metrics, customers, viewer, checker or admin."`
 }
 

@@ -15,7 +15,7 @@ func (n *NonEmpty) UnmarshalJSON(text []byte) error {
 		return err
 	}
 	if *n == "" {
-		return errors.New("the id and customer fields must not be empty or null")
+		return errors.New("the `id` and `customer` fields must not be empty or null")
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (n Limit) Int() int { return int(min(n, math.MaxInt32)) }
 // KeysQuery selects keys.
 type KeysQuery struct {
 	Policy string `query:"policy" doc:"Return only the keys for this policy."`
-	Sort   string `query:"sort" default:"refused" enum:"refused,used" doc:"The sort order, highest first: refused sorts by rejection rate, and used sorts by the fraction of the limit used."`
+	Sort   string `query:"sort" default:"refused" enum:"refused,used" doc:"The sort order, highest first: 'refused' sorts by rejection rate, and 'used' sorts by the fraction of the limit used."`
 	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of keys to return."`
 	Fleet  bool   `query:"fleet" doc:"For policies with local scope, include keys from other gateways, combined into one item per key."`
 }
@@ -83,7 +83,7 @@ type SpendingQuery struct {
 
 func (q *SpendingQuery) validate(c *Call) error {
 	if keys := c.r.URL.Query()["key"]; len(keys) > 1 || len(keys) == 1 && q.Key == "" {
-		return BadRequest("Specify one non-empty key, or omit the key parameter to get a summary.")
+		return BadRequest("Specify one non-empty key, or omit the `key` parameter to get a summary.")
 	}
 	return nil
 }

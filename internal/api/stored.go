@@ -83,7 +83,7 @@ type SwitchKeys struct {
 	Share    any      `json:"share,omitempty" doc:"The share of clients that the flag is enabled for."`
 	By       string   `json:"by,omitempty" doc:"The dimension that identifies a client for a partial rollout."`
 	Routes   []string `json:"routes,omitempty" doc:"The routes that the flag applies to. If empty, it applies to all routes."`
-	OffAbove any      `json:"off_above,omitempty" doc:"The load at which the flag turns off automatically, from 0.01 to 1, or never."`
+	OffAbove any      `json:"off_above,omitempty" doc:"The load at which the flag turns off automatically, from 0.01 to 1, or 'never'."`
 }
 
 func (s Switch) configKeys() any { return s.Keys }

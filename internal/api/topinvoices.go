@@ -15,7 +15,7 @@ var GetTopInvoices = endpoint[TopInvoicesQuery, TopInvoices](Spec{
 
 // TopInvoicesQuery chooses the month and the invoices to list.
 type TopInvoicesQuery struct {
-	Month  string `query:"month" doc:"The billing month, such as 2026-12, or last for the previous month. Defaults to the current month."`
+	Month  string `query:"month" doc:"The billing month, such as 2026-12, or 'last' for the previous month. Defaults to the current month."`
 	Search string `query:"search" doc:"Return only invoices whose customer name or invoice number contains this text, ignoring case."`
 	Limit  Limit  `query:"limit" default:"100" min:"1" doc:"The maximum number of invoices to return."`
 }

@@ -17,7 +17,7 @@ var (
 		Pattern:      "POST /api/v1/customers/{name}/top-ups/{id}/cancel",
 		Role:         Admin,
 		ForRegistrar: true,
-		Summary:      "Cancel a top-up, for example after a refund; its ID can't be reused",
+		Summary:      "Cancel a top-up, for example after a refund; the top-up's ID can't be reused",
 		Audit:        "cancel top-up",
 		Headers:      revisionHeaders,
 	})

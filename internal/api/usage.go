@@ -58,21 +58,21 @@ const maxUnreached = 50
 
 // usageParameters documents the parameters that [report.Schema.Parse] reads.
 type usageParameters struct {
-	Month    string `query:"month" doc:"The month to report, such as 2026-12, or last for the previous month. Defaults to the current month. Can't be combined with from or to."`
+	Month    string `query:"month" doc:"The month to report, such as 2026-12, or 'last' for the previous month. Defaults to the current month. Can't be combined with 'from' or 'to'."`
 	From     string `query:"from" doc:"The start of the period (inclusive): a date or time in usage.timezone, rounded down to the hour. Defaults to the start of the month in which the period ends."`
 	To       string `query:"to" doc:"The end of the period (exclusive): a date or time in usage.timezone, rounded up to the hour. Defaults to the end of the current month."`
-	By       string `query:"by" doc:"A comma-separated list of columns to group by: dimensions in usage.by, route, policy, and either hour or day. Use total for a single row. Defaults to usage.by."`
+	By       string `query:"by" doc:"A comma-separated list of columns to group by: dimensions in usage.by, route, policy, and either hour or day. Use 'total' for a single row. Defaults to usage.by."`
 	Route    string `query:"route" doc:"Report only the usage of this route."`
-	Policy   string `query:"policy" doc:"Report only the usage that this policy counted."`
-	Customer string `query:"customer" doc:"Report only this customer's usage, if usage.by includes customer. Required for tokens with the customers role."`
+	Policy   string `query:"policy" doc:"Report only the usage recorded under this policy."`
+	Customer string `query:"customer" doc:"Report only this customer's usage, if usage.by includes 'customer'. Required for tokens with the 'customers' role."`
 }
 
 // invoiceParameters documents the parameters that [invoice.Parse] and the biller read.
 type invoiceParameters struct {
-	Month         string `query:"month" doc:"The billing month, such as 2026-12, or last for the previous month. Defaults to the current month."`
-	By            string `query:"by" doc:"Set to hour or day to break down each line item's quantity by that interval."`
+	Month         string `query:"month" doc:"The billing month, such as 2026-12, or 'last' for the previous month. Defaults to the current month."`
+	By            string `query:"by" doc:"Set to 'hour' or 'day' to break down each line item's quantity by that interval."`
 	CurrentPrices bool   `query:"current_prices" doc:"Use the current prices instead of the prices that applied when the month ended. Not allowed for a closed month."`
-	Customer      string `query:"customer" doc:"Return only this customer's invoices, if usage.by includes customer. Required for tokens with the customers role."`
+	Customer      string `query:"customer" doc:"Return only this customer's invoices, if usage.by includes 'customer'. Required for tokens with the 'customers' role."`
 }
 
 // ReportQuery selects usage.

@@ -195,13 +195,13 @@ func TestSavedFiles(t *testing.T) {
 func TestBadSilences(t *testing.T) {
 	all := Labels{"kind": "*"}
 	for want, r := range map[string]SilenceRequest{
-		"match field is empty": {For: "1h"},
-		`label "pol"`:          {Match: Labels{"pol": "api"}},
-		"needs a value":        {Match: Labels{"pool": "\n"}},
-		"needs an expiry":      {Match: all},
-		"not a duration":       {Match: all, For: "5"},
-		"in the future":        {Match: all, For: "-1h"},
-		"at most one year":     {Match: all, For: "400d"},
+		"\"match\" field is empty": {For: "1h"},
+		`label "pol"`:              {Match: Labels{"pol": "api"}},
+		"needs a value":            {Match: Labels{"pool": "\n"}},
+		"needs an expiry":          {Match: all},
+		"not a duration":           {Match: all, For: "5"},
+		"in the future":            {Match: all, For: "-1h"},
+		"at most one year":         {Match: all, For: "400d"},
 	} {
 		if _, err := r.Silence(time.Now()); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)

@@ -35,7 +35,7 @@ type Silence struct {
 // SilenceRequest asks for a silence. It has either For or Until.
 type SilenceRequest struct {
 	Match Labels    `json:"match" doc:"The labels that an alert must have to be silenced. A value ending in * matches by prefix."`
-	For   string    `json:"for,omitempty" doc:"How long the silence lasts, such as 30m, 2h or 7d, up to one year. Required unless the until field is set."`
+	For   string    `json:"for,omitempty" doc:"How long the silence lasts, such as 30m, 2h or 7d, up to one year. Required unless the 'until' field is set."`
 	Until time.Time `json:"until,omitzero" doc:"When the silence expires, at most one year from now. Can't be combined with a duration."`
 	Note  string    `json:"note,omitempty" doc:"The reason for the silence."`
 }
@@ -43,7 +43,7 @@ type SilenceRequest struct {
 // Silence validates r and returns a silence with a new ID.
 func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 	if len(r.Match) == 0 {
-		return s, errors.New(`the match field is empty: specify a label such as {"pool": "api"}, or use {"kind": "*"} to match every alert`)
+		return s, errors.New(`the "match" field is empty: specify a label such as {"pool": "api"}, or use {"kind": "*"} to match every alert`)
 	}
 	for name, value := range r.Match {
 		switch {

@@ -28,7 +28,7 @@ type Point struct {
 
 // Usual is the usual value of an interval, and its usual range.
 type Usual struct {
-	Value float64 `json:"value" doc:"The typical value for one interval: milliseconds for latency, otherwise a count."`
+	Value float64 `json:"value" doc:"The typical value for one interval: milliseconds for latency, otherwise a number of requests."`
 	Low   float64 `json:"low" doc:"The lower bound of the normal range."`
 	High  float64 `json:"high" doc:"The upper bound of the normal range."`
 }

@@ -84,7 +84,7 @@ func (e *Engine) decode(data []byte) error {
 	for name, data := range snap.Parts {
 		if p, ok := e.parts[name]; ok {
 			if err := p.UnmarshalBinary(data); err != nil {
-				e.o.Log.Warn("cannot load part of the analytics state; resetting that part", "part", name, "error", err)
+				e.o.Log.Warn("cannot load part of the analytics state; resetting the unreadable part", "part", name, "error", err)
 			}
 		}
 	}

@@ -101,7 +101,7 @@ type Finding struct {
 	Subject
 	Metric   string    `json:"metric" doc:"The affected metric: errors, latency, refusals or requests."`
 	At       time.Time `json:"at" doc:"The time of the most unusual interval."`
-	Value    float64   `json:"value" doc:"The value in the most unusual interval: milliseconds for latency, otherwise a count."`
+	Value    float64   `json:"value" doc:"The value in the most unusual interval: milliseconds for latency, otherwise a number of requests."`
 	Usual    float64   `json:"usual" doc:"The typical value for that interval, in the same unit as the measured value."`
 	Low      float64   `json:"low" doc:"The lower bound of the normal range."`
 	High     float64   `json:"high" doc:"The upper bound of the normal range."`

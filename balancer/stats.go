@@ -94,7 +94,7 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 	case e.draining:
 		return "drained by an operator", 0
 	case e.unhealthy && e.pool.view.Load().down && e.answering.trusted(e.pool.hooks.Now()):
-		return "health check failed: " + e.whyUnhealthy + "; it still receives requests because no endpoint is healthy", 0
+		return "health check failed: " + e.whyUnhealthy + "; the endpoint still receives requests because no endpoint is healthy", 0
 	case e.unhealthy:
 		return "health check failed: " + e.whyUnhealthy, 0
 	case e.ejected:

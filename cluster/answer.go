@@ -60,7 +60,7 @@ func (c *Cluster) misdirected(r *http.Request) []byte {
 		return []byte(err.Error())
 	}
 	if r.URL.Query().Get("to") != c.cfg.Name {
-		return []byte("its address now belongs to " + c.cfg.Name)
+		return []byte("the gateway's address now belongs to " + c.cfg.Name)
 	}
 	return nil
 }

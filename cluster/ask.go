@@ -28,8 +28,8 @@ const (
 
 // After these errors of Ask, no handler has seen the request. After any other, one may have.
 var (
-	ErrUnreachable = errors.New("it is unreachable")
-	ErrOld         = errors.New("it runs an older version of weir")
+	ErrUnreachable = errors.New("the gateway is unreachable")
+	ErrOld         = errors.New("the gateway runs an older version of weir")
 	ErrNoHandler   = rpc.ErrNoHandler
 )
 

@@ -68,7 +68,7 @@ func (c Config) Check() error {
 	case err != nil:
 		errs = append(errs, err)
 	case !bind.Addr().IsLoopback() && len(c.Keys) == 0:
-		no("bind %s is not a loopback address: set a key (weir keygen), or anyone on the network could join", c.Bind)
+		no("the bind address %s is not a loopback address: set a key (weir keygen), or anyone on the network could join", c.Bind)
 	}
 	if _, err := parseAdvertise(c.Advertise, 1); err != nil {
 		errs = append(errs, err)

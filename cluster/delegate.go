@@ -115,11 +115,11 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	switch {
 	case err != nil:
 	case m.cluster != c.cfg.Cluster:
-		err = fmt.Errorf("it belongs to cluster %q, but this gateway belongs to %q", m.cluster, c.cfg.Cluster)
+		err = fmt.Errorf("the other gateway belongs to cluster %q, but this gateway belongs to %q", m.cluster, c.cfg.Cluster)
 	case len(n.Name) > maxName:
-		err = errors.New("its name is too long")
+		err = errors.New("the other gateway's name is too long")
 	case len(n.Addr) != net.IPv4len && len(n.Addr) != net.IPv6len || n.Port == 0:
-		err = errors.New("it has no address")
+		err = errors.New("the other gateway has no address")
 	default:
 		return nil
 	}

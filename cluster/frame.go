@@ -138,7 +138,7 @@ const (
 	flagStreams
 )
 
-var errMeta = errors.New("it is not a weir gateway")
+var errMeta = errors.New("the peer is not a weir gateway")
 
 func (m *meta) encode() []byte {
 	var flags byte

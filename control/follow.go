@@ -50,7 +50,7 @@ func (s *Store) sync(ctx context.Context, toWrite bool) (*State, error) {
 		state, err = s.catchUp(ctx)
 		for name, p := range peers {
 			if err == nil && p.ahead(state.Position) {
-				err = fmt.Errorf("%w: it is at revision %d, but gateway %s has seen revision %d", ErrRewound, state.Revision, name, p.Revision)
+				err = fmt.Errorf("%w: the store is at revision %d, but gateway %s has seen revision %d", ErrRewound, state.Revision, name, p.Revision)
 			}
 		}
 		if err == nil {
@@ -132,7 +132,7 @@ func (s *Store) catchUp(ctx context.Context) (*State, error) {
 			return s.State(), nil
 		}
 		if len(page.Records) == 0 {
-			return nil, fmt.Errorf("%w: it is empty, but this gateway has seen revision %d", ErrRewound, was.Revision)
+			return nil, fmt.Errorf("%w: the store is empty, but this gateway has seen revision %d", ErrRewound, was.Revision)
 		}
 		state, err := s.readReplacement(ctx, was, last(page.Records))
 		if err != nil {
@@ -169,12 +169,12 @@ func (s *Store) mayReplace(was *State, h header) error {
 	case was.Revision == 0, h.Epoch > was.Epoch:
 		return nil
 	case h.Log != was.Log:
-		return fmt.Errorf("%w: it contains a different log at revision %d, but this gateway has seen revision %d", ErrRewound, h.Revision, was.Revision)
+		return fmt.Errorf("%w: the store contains a different log at revision %d, but this gateway has seen revision %d", ErrRewound, h.Revision, was.Revision)
 	case h.Floor > last(was.records).N && s.contradicted.Load() != was: // trimmed while this gateway was away
 		return nil
 	}
 	s.contradicted.Store(was)
-	return fmt.Errorf("%w: it is at revision %d, which has diverged from this gateway's revision %d", ErrRewound, h.Revision, was.Revision)
+	return fmt.Errorf("%w: the store is at revision %d, which has diverged from this gateway's revision %d", ErrRewound, h.Revision, was.Revision)
 }
 
 func (s *Store) read(ctx context.Context, from uint64, timeout time.Duration) (Page, error) {

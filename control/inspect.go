@@ -4,7 +4,7 @@ import "weir/store"
 
 // ReadFile returns the state in a control.db, and creates or changes nothing. The error is store.ErrLocked while a gateway has the file open.
 func ReadFile(path string) (*State, error) {
-	records, err := store.ReadLog(path, "its changes will then be lost")
+	records, err := store.ReadLog(path, "the changes stored in the file will then be lost")
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func (s *Store) noticeLoss() {
 	}
 	var err error
 	if s.options.Shared == nil {
-		err = fmt.Errorf("%w, so its limits are not active: %w. Run `weir control restore FILE` with a backup, "+
+		err = fmt.Errorf("%w, so the stored limits are not active: %w. Run `weir control restore FILE` with a backup, "+
 			"or `weir control accept` to continue without them", ErrRewound, cause)
 		s.trouble = err
 	} else {

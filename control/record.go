@@ -51,7 +51,7 @@ type Entry struct {
 
 // Position says how far a gateway has read, and in which log.
 type Position struct {
-	Log      string `json:"log" doc:"The random ID of the control store's log. It changes whenever the epoch field increases."`
+	Log      string `json:"log" doc:"The random ID of the control store's log. It changes whenever the 'epoch' field increases."`
 	Epoch    int64  `json:"epoch" doc:"A number that increases each time the control store is restored or an operator accepts a store that lost changes."`
 	Revision uint64 `json:"revision" doc:"The latest revision read from the control store."`
 }

@@ -19,7 +19,7 @@ policies:
 	r := s.send(3, load{URLs: urls("separate", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 3*60, 3*30)
 
-	s.say("With scope: cluster, the gateways share the limit by gossip. No request waits for another gateway.")
+	s.say("With `scope: cluster`, the gateways share the limit by gossip. No request waits for another gateway.")
 	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
 

@@ -134,7 +134,7 @@ func (f *asideFiles) read(path string) []SetAside {
 		err = json.Unmarshal(text, &content)
 	}
 	if err == nil && content.Version != asideVersion {
-		err = fmt.Errorf("it has format version %d, but this version of weir supports %d", content.Version, asideVersion)
+		err = fmt.Errorf("the file has format version %d, but this version of weir supports %d", content.Version, asideVersion)
 	}
 	if err == nil {
 		return content.Events

@@ -45,7 +45,7 @@ func (s *Stream) RemovalWarnings(targets []Target) (all []string) {
 }
 
 func removedText(name string, events int64) string {
-	return fmt.Sprintf("sink %s was removed but has undelivered events (%d in total): add it back under the same name, "+
+	return fmt.Sprintf("sink %s was removed but has undelivered events (%d in total): add the sink back under the same name, "+
 		"or list the events with weir events set-aside and discard them", name, events)
 }
 

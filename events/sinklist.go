@@ -91,7 +91,7 @@ func (s *Stream) loadList(ctx context.Context) map[string]event.Filter {
 			if err := json.Unmarshal(text, &list); err != nil || list.Version == sinkListVersion {
 				return err
 			}
-			return fmt.Errorf("it has format version %d, but this version of weir supports %d", list.Version, sinkListVersion)
+			return fmt.Errorf("the file has format version %d, but this version of weir supports %d", list.Version, sinkListVersion)
 		})
 	})
 	if err == nil {

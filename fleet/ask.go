@@ -11,7 +11,7 @@ import (
 
 // Reasons why a gateway was not asked.
 var (
-	ErrLost      = errors.New("it crashed or is unreachable")
+	ErrLost      = errors.New("the gateway crashed or is unreachable")
 	ErrOld       = cluster.ErrOld
 	ErrNoHandler = cluster.ErrNoHandler
 )

@@ -25,7 +25,7 @@ func (f *Fleet) joinCounts(ctx, life context.Context) {
 	select {
 	case <-known:
 	case <-ctx.Done():
-		f.conf.Log.Warn("other gateways are slow to send their counts, which delays requests that use shared quotas")
+		f.conf.Log.Warn("other gateways are slow to send their usage counters, which delays requests that use shared quotas")
 	}
 }
 
@@ -92,7 +92,7 @@ func (f *Fleet) HandOver(timeout time.Duration) error {
 	case <-f.policies.Counts.Leave():
 		return nil
 	case <-time.After(timeout):
-		return errors.New("some gateways have not acknowledged this gateway's final counts")
+		return errors.New("some gateways have not acknowledged this gateway's final usage counters")
 	}
 }
 

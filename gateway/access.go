@@ -16,7 +16,7 @@ import (
 var (
 	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this listener", Close: true}
 	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this route"}
-	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so it is available only on listeners that have the decide setting"}
+	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so it is available only on listeners that have the `decide` setting"}
 	unrouted         = verdict.Verdict{Reason: verdict.NoRoute, Detail: "no route matches this host, path and method"}
 	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
 )

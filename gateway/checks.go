@@ -135,7 +135,7 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	if !c.passesListener(r) {
 		v := deniedAtListener
 		if !r.Client.IsValid() {
-			v.Detail = "the listener is restricted by client address, but the check's metadata has no ip"
+			v.Detail = "the listener is restricted by client address, but the check's metadata has no `ip` field"
 		}
 		return v
 	}
@@ -144,7 +144,7 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	}
 	needsAddress := func(route *Route) bool { return route != nil && !route.ranges.Admits(r.Client) }
 	if needsAddress(c.Route) || slices.ContainsFunc(c.others(), needsAddress) {
-		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no ip"}
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no `ip` field"}
 	}
 	return verdict.Verdict{}
 }

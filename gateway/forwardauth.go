@@ -132,7 +132,7 @@ func (x *exchange) rebuildRequest() verdict.Verdict {
 	if missing := f.missingIn(asked); missing != "" {
 		x.relay.Failure = "the proxy must send exactly one " + missing + " header, as in the example configuration for " + x.client.Listener.Decide
 		if f != ingressFamily && ingressFamily.missingIn(asked) == "" {
-			x.relay.Failure += "; for ingress-nginx, set decide to ingress-nginx"
+			x.relay.Failure += "; for ingress-nginx, set `decide` to `ingress-nginx`"
 		}
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}

@@ -166,7 +166,7 @@ func (g *Gateway) serveCall(x *exchange) verdict.Verdict {
 		}
 		v = x.chargeHits(d, blocked)
 	} else {
-		x.relay.Failure = fmt.Sprintf("the rls section has no domain %.64q, so the call is not limited", c.Domain)
+		x.relay.Failure = fmt.Sprintf("the `rls` section has no domain %.64q, so the call is not limited", c.Domain)
 	}
 	x.body = rls.AppendResponse(x.body[:0], c.statuses, &x.head)
 	x.answerCall(x.body)
@@ -218,7 +218,7 @@ func (x *exchange) planHits(domain *rlsDomain) (isBlocked bool, err error) {
 			}
 			if ask.PaysAfter && ask.Policy != rule.Policy { // prices and usage.units would miss the cost
 				return false, fmt.Errorf("a descriptor limit per %v requires the same window in policy %s, "+
-					"because its rule sets after_response", d.Window, rule.Policy)
+					"because the descriptor's rule sets after_response", d.Window, rule.Policy)
 			}
 			c.rules[i] = nil // the limit takes the rule's place
 		}

@@ -41,7 +41,7 @@ func algorithmsOf(public any, alg string) ([]string, error) {
 	case err != nil || alg == "":
 		return all, err
 	case !slices.Contains(all, alg):
-		return nil, fmt.Errorf("the alg parameter does not match the key, which supports %s", strings.Join(all, ", "))
+		return nil, fmt.Errorf("the `alg` parameter does not match the key, which supports %s", strings.Join(all, ", "))
 	case slices.Contains(ed25519Algorithms, alg):
 		return all, nil
 	}

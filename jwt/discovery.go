@@ -32,7 +32,7 @@ func (v *Verifier) discover(ctx context.Context, header http.Header) ([]byte, er
 		return nil, fmt.Errorf("%s is not an OpenID configuration with a jwks_uri: check the issuer's URL", shown(from))
 	}
 	if provider.Issuer != v.o.Issuer {
-		return nil, fmt.Errorf("the provider's issuer is %.200q, not %q: set issuer exactly as it appears in the tokens", provider.Issuer, v.o.Issuer)
+		return nil, fmt.Errorf("the provider's issuer is %.200q, not %q: set `issuer` exactly as it appears in the tokens", provider.Issuer, v.o.Issuer)
 	}
 	keys, err := url.Parse(provider.Keys)
 	if err != nil {
@@ -48,7 +48,7 @@ func (v *Verifier) discover(ctx context.Context, header http.Header) ([]byte, er
 	}
 	text, err = v.get(ctx, provider.Keys, nil) // the fields may hold a credential
 	if err != nil && len(header) > 0 {
-		return nil, fmt.Errorf("%w; headers and token_file are sent only to the issuer's host: set jwks_url if another host requires them", err)
+		return nil, fmt.Errorf("%w; `headers` and `token_file` are sent only to the issuer's host: set jwks_url if another host requires them", err)
 	}
 	return text, err
 }

@@ -32,7 +32,7 @@ func TestDiscover(t *testing.T) {
 		}
 	}
 	f(`{"issuer": "SELF/realm/", "jwks_uri": "SELF/certs"}`, "the keys at /certs")
-	f(`{"issuer": "SELF/realm", "jwks_uri": "SELF/certs"}`, "set issuer exactly")
+	f(`{"issuer": "SELF/realm", "jwks_uri": "SELF/certs"}`, "set `issuer` exactly")
 	f(`{"issuer": "SELF/realm/", "jwks_uri": "http://localhost:1/certs"}`, "does not use https")
 	f(`<html>`, "is not an OpenID configuration")
 }

@@ -17,7 +17,7 @@ const (
 	encrypted    fault = "the token is encrypted; only signed tokens are accepted"
 	nested       fault = "the token contains another token; nested tokens are not accepted"
 	critical     fault = "the token's header requires extensions (crit, b64) that are not supported"
-	badKeyName   fault = "the token's kid is empty or not a string"
+	badKeyName   fault = "the token's key ID (kid) is empty or not a string"
 	badAlgorithm fault = "the token's algorithm is not accepted"
 	badSignature fault = "the token's signature is invalid"
 	badClaim     fault = "a token claim has the wrong type or is out of range"
@@ -29,7 +29,7 @@ const (
 	expired      fault = "the token has expired"
 	notYet       fault = "the token is not valid yet"
 	unknownKey   fault = "the token is signed with an unknown key"
-	ambiguous    fault = "the token needs a kid because too many keys could match it"
+	ambiguous    fault = "the token needs a key ID (kid) because too many keys could match it"
 	noKeys       fault = "no JWT keys have been loaded yet"
 )
 

@@ -146,10 +146,10 @@ func parseKey(raw []byte) (key, error) {
 		return key{}, errPrivate
 	}
 	if m.USE != "" && m.USE != jwkset.UseSig {
-		return key{}, errors.New("the key's use parameter is not sig")
+		return key{}, errors.New("the key's `use` parameter is not `sig`")
 	}
 	if len(m.KEYOPS) > 0 && !slices.Contains(m.KEYOPS, jwkset.KeyOpsVerify) {
-		return key{}, errors.New("the key's key_ops parameter does not include verify")
+		return key{}, errors.New("the key's `key_ops` parameter does not include `verify`")
 	}
 	m.X5U, m.X5C, m.X5T, m.X5TS256 = "", nil, "", ""
 	m.KEYOPS = nil

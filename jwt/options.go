@@ -58,7 +58,7 @@ func (o *Options) prepare() error {
 		}
 	}
 	if len(o.Tenants) > 0 && !strings.Contains(o.Issuer, tenantPlaceholder) {
-		return errors.New("the tenants setting requires an issuer that contains " + tenantPlaceholder)
+		return errors.New("the `tenants` setting requires an issuer that contains " + tenantPlaceholder)
 	}
 	if o.Refresh == 0 {
 		o.Refresh = defaultRefresh

@@ -131,7 +131,7 @@ func TestBadKeys(t *testing.T) {
 	f("unknown kid", sign(ed, edKey(), named("x"), c), unknownKey)
 	f("kid as path", sign(ed, edKey(), named("../../dev/null"), c), unknownKey)
 	f("kid is a number", sign(ed, edKey(), object{"kid": 1}, c), badKeyName)
-	f("kid is empty", sign(ed, edKey(), named(""), c), badKeyName)
+	f("(kid) is empty", sign(ed, edKey(), named(""), c), badKeyName)
 }
 
 func split(token string) (header, payload, signature string) {

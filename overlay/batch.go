@@ -11,7 +11,7 @@ import (
 type Batch struct {
 	Note           string                     `json:"note,omitempty" doc:"The reason for the change."`
 	Policies       []File                     `json:"policies,omitzero" doc:"The policies to create or replace."`
-	Prune          bool                       `json:"prune,omitempty" doc:"Whether to delete all stored policies that are not in this request. Requires the policies field."`
+	Prune          bool                       `json:"prune,omitempty" doc:"Whether to delete all stored policies that are not in this request. Requires the 'policies' field."`
 	DeletePolicies []string                   `json:"delete_policies,omitempty" doc:"The names of the stored policies to delete."`
 	Switches       map[string]json.RawMessage `json:"switches,omitempty" doc:"The feature flags to create or replace, by name. A null value deletes the stored flag."`
 	Backpressure   json.RawMessage            `json:"backpressure,omitempty" doc:"The backpressure settings to override, with the same keys as in the configuration file."`

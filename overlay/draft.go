@@ -45,7 +45,7 @@ type Plan struct {
 type Result struct {
 	ID      uint64       `json:"id" doc:"The change's revision. 0 means that nothing was committed."`
 	Durable bool         `json:"durable" doc:"Whether stored changes survive a restart."`
-	Log     string       `json:"log" doc:"The random ID of the control store's log. It changes whenever the epoch field increases."`
+	Log     string       `json:"log" doc:"The random ID of the control store's log. It changes whenever the 'epoch' field increases."`
 	Store   string       `json:"store" doc:"The control store's backend: file, raft, etcd or postgres."`
 	Items   []Item       `json:"items" doc:"The result for each affected entry."`
 	Diff    []Difference `json:"diff" doc:"The values that changed, with secrets redacted."`

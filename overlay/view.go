@@ -152,7 +152,7 @@ func (l *Layer) RequireUnchanged(revision uint64, values map[string]string) erro
 	commits, whole := l.State.Since(control.Position{Log: l.State.Log, Revision: revision})
 	switch {
 	case changesAny(commits, written):
-		return &StaleError{Change: l.lastChange(written), problem: fmt.Sprint("it was changed after revision ", revision)}
+		return &StaleError{Change: l.lastChange(written), problem: fmt.Sprint("an affected entry was changed after revision ", revision)}
 	case len(values) == 0 && len(commits) > 0:
 		return &StaleError{problem: fmt.Sprint("the request no longer changes anything, and the store has changed since revision ", revision)}
 	case !whole:

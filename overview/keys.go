@@ -208,7 +208,7 @@ func (k *Key) advise(now time.Time) string {
 	case age >= 30*time.Minute:
 		return asks + ", and the key has been limited for " + span(age) + ". The limit is too low for this key."
 	case k.LimitedSince.Sub(k.Watched) > time.Minute:
-		return asks + ", and the key has been limited for " + span(age) + ". Before that, it was within the limit."
+		return asks + ", and the key has been limited for " + span(age) + ". Before then, the key was within the limit."
 	}
 	return asks + ", and the key has been limited for " + span(age) + "."
 }

@@ -83,7 +83,7 @@ func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
 	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}, Utilization: 0.95})
 	s := f.status()
-	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%. It is shedding 50% of requests with low priority.\n",
+	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%. Load shedding is rejecting 50% of requests with low priority.\n",
 		s.Headline, s.Problems[0].Why)
 
 	f = onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})

@@ -208,7 +208,7 @@ func (f *facts) peersWith(kind, pool string, long time.Duration) (nodes []string
 func shedding(byPriority map[string]load.ShedView) (text string) {
 	for _, priority := range []string{"high", "normal", "low"} {
 		if p := byPriority[priority].Probability; p > 0 {
-			text = sentences(text, "It is shedding "+number(100*p)+"% of requests with "+priority+" priority")
+			text = sentences(text, "Load shedding is rejecting "+number(100*p)+"% of requests with "+priority+" priority")
 		}
 	}
 	return text
@@ -226,16 +226,16 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
-			f.add(Serious, s, "has crashed or is unreachable", m.Since, "Its traffic is not included in these numbers")
+			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers")
 		case slices.Contains(f.unreachable, m.Name):
-			f.add(Notable, s, "is not reporting", time.Time{}, "It is slow, unreachable or running an older version", "Its traffic is not included in these numbers")
+			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow, unreachable or running an older version", "The gateway's traffic is not included in these numbers")
 		case h == nil:
 		case !h.ReloadFailed.IsZero():
-			cause := "See its log for the error"
+			cause := "See the gateway's log for the error"
 			if h.ReloadError != "" {
 				cause = "Cause: " + h.ReloadError
 			}
-			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "It is still using the previous configuration", cause)
+			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "The gateway is still using the previous configuration", cause)
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
 			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
@@ -308,9 +308,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return named("Authentication with ", l["source"]), "is failing"
 	case "counts_lost":
 		if l["store"] != "" {
-			return named("", "A restart"), "caused counts to be lost"
+			return named("", "A restart"), "caused usage counters to be lost"
 		}
-		return named("", "Redis"), "has lost the counts for strict policies"
+		return named("", "Redis"), "has lost the counters for strict policies"
 	case "secret_stale":
 		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
@@ -340,11 +340,11 @@ func describe(c alerts.Condition) (s subject, what string) {
 		return subject{"limits", l["policy"], "Policy ", l["policy"]}, "is out of memory for new keys"
 	case "counts_unsaved":
 		if l["store"] != "" {
-			return named("", "PostgreSQL"), "has no up-to-date copy of the limit counts"
+			return named("", "PostgreSQL"), "has no up-to-date copy of the usage counters"
 		}
 		return named("", "quota.db"), "cannot be written"
 	case "counts_unshared":
-		return named("Gateway ", l["peer"]), "is not sharing exact counts"
+		return named("Gateway ", l["peer"]), "is not sharing exact usage counters"
 	case "permits_unshared":
 		return permitsSubject, permitsUnshared
 	case "bandwidth_unshared":

@@ -90,10 +90,10 @@ func (c LoadConfig) Validate() error {
 		errs = append(errs, fmt.Errorf("queue_delay is %v: use a positive duration, or off", c.QueueDelay))
 	}
 	if c.InFlight < InFlightAuto {
-		errs = append(errs, fmt.Errorf("inflight is %d: use auto, a positive number of requests, or off", c.InFlight))
+		errs = append(errs, fmt.Errorf("`inflight` is %d: use auto, a positive number of requests, or off", c.InFlight))
 	}
 	if !(c.Network >= 0) {
-		errs = append(errs, fmt.Errorf("network is %v: use a positive number of bytes per second, or off", c.Network))
+		errs = append(errs, fmt.Errorf("`network` is %v: use a positive number of bytes per second, or off", c.Network))
 	}
 	if c == (LoadConfig{Global: c.Global}) {
 		errs = append(errs, errors.New("all signals are off: enable at least one, or remove the backpressure section"))

@@ -115,7 +115,7 @@ func TestLoadConfigFaults(t *testing.T) {
 	f(LoadConfig{CPU: math.NaN()}, "cpu is NaN")
 	f(LoadConfig{CPU: 1, Memory: -0.1}, "memory is -0.1")
 	f(LoadConfig{QueueDelay: -1}, "queue_delay is -1ns")
-	f(LoadConfig{InFlight: -2}, "inflight is -2")
+	f(LoadConfig{InFlight: -2}, "`inflight` is -2")
 	m := meter(t, LoadConfig{CPU: 0.5})
 	if m.Reshape(LoadConfig{CPU: 2}) == nil || m.config.CPU != 0.5 {
 		t.Error("a faulty configuration was taken")

@@ -141,8 +141,8 @@ func Read(in Input) (*Log, error) {
 		rd.warn("skipped %s: malformed, or no matching route", count(rd.skipped, "request"))
 	}
 	if rd.rules.Errors.Value() > 0 {
-		rd.warn("an expression failed for some requests: as in the gateway, a failed when condition " +
-			"counts as true, a failed override is skipped, and a failed cost counts as 1")
+		rd.warn("an expression failed for some requests: as in the gateway, a failed " +
+			"`when` condition is treated as true, a failed override is skipped, and a failed `cost` is treated as 1")
 	}
 	for i, h := range rd.habits {
 		product, _, _ := bytes.Cut(h.agent, []byte("/"))
@@ -163,7 +163,7 @@ func (l *Log) Simulate() (*Report, error) {
 	r.Source, r.Warnings = &l.read, slices.Insert(r.Warnings, 0, l.warnings...)
 	for _, p := range r.Policies {
 		if p.Requests == 0 {
-			r.Warnings = append(r.Warnings, "policy "+p.Name+" does not apply to any request: check its dimensions, routes and when settings")
+			r.Warnings = append(r.Warnings, "policy "+p.Name+" does not apply to any request: check its `dimensions`, `routes` and `when` settings")
 		}
 	}
 	return r, nil

@@ -139,7 +139,7 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 		}
 	}
 	if rec.brief() {
-		r.Warnings = append(r.Warnings, "the requests cover a day or less, so clients count as good even if they were seen on only one day")
+		r.Warnings = append(r.Warnings, "the requests cover a day or less, so clients are treated as good clients even if they were seen on only one day")
 	}
 	timeline, step := rec.timeline(r.From, r.To)
 	r.StepSeconds = int64(step / time.Second)

@@ -29,7 +29,7 @@ func (rd *reader) checkUnknown(sum *accesslog.Summary, mapsCost bool) error {
 		}
 	}
 	if mapsCost && !slices.Contains(rd.want, accesslog.Cost) && !slices.Contains(rd.want, accesslog.Dimension("cost")) {
-		rd.warn("no policy uses the log's cost column: it applies only to policies whose settle expression reads the response")
+		rd.warn("no policy uses the log's cost column: the column applies only to policies whose `settle` expression reads the response")
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func (c *checker) header(size int64) (header, error) {
 	var b [2 * pageSize]byte
 	if _, err := c.f.ReadAt(b[:], 0); err != nil {
 		if err == io.EOF {
-			return header{}, errors.New("it is too short")
+			return header{}, errors.New("the file is too short")
 		}
 		return header{}, err
 	}
@@ -108,11 +108,11 @@ func (c *checker) header(size int64) (header, error) {
 	}
 	switch {
 	case !ok:
-		return h, errors.New("it has no valid header")
+		return h, errors.New("the file has no valid header")
 	case h.pages > uint64(size)/pageSize:
-		return h, fmt.Errorf("it is truncated: %d bytes, but %d pages of %d are in use", size, h.pages, pageSize)
+		return h, fmt.Errorf("the file is truncated: %d bytes, but %d pages of %d bytes are in use", size, h.pages, pageSize)
 	case h.pages < bornPages || h.txid >= 1<<62:
-		return h, errors.New("its header is invalid")
+		return h, errors.New("the file's header is invalid")
 	}
 	return h, nil
 }

@@ -66,7 +66,7 @@ func (s *Store) LoadCounts(after int64, each func(*Count) error) error {
 		cursor := b.Cursor()
 		for k, v := cursor.Seek(number(after)); k != nil; k, v = cursor.Next() {
 			if len(k) != countKeySize || len(v) < 8 {
-				return s.damaged(fmt.Errorf("a count record has an invalid size (%d-byte key, %d-byte value)", len(k), len(v)))
+				return s.damaged(fmt.Errorf("a usage counter record has an invalid size (%d-byte key, %d-byte value)", len(k), len(v)))
 			}
 			c := Count{
 				KeepUntil: int64(binary.BigEndian.Uint64(k)),

@@ -191,12 +191,12 @@ func TestDamaged(t *testing.T) {
 	f("text", []byte("hello"), "too short")
 	f("one page", good[:pageSize], "too short")
 	f("zeros", make([]byte, len(good)), "no valid header")
-	f("half", good[:len(good)/2], "it is truncated")
+	f("half", good[:len(good)/2], "the file is truncated")
 	h, _ := parseHeader(good[:pageSize])
 	if other, _ := parseHeader(good[pageSize : 2*pageSize]); other.txid > h.txid {
 		h = other
 	}
-	f("the last page cut", good[:h.pages*pageSize-1], "it is truncated")
+	f("the last page cut", good[:h.pages*pageSize-1], "the file is truncated")
 	broken := func(off uint64, b ...byte) []byte {
 		c := slices.Clone(good)
 		copy(c[off:], b)

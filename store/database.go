@@ -204,7 +204,7 @@ func (s *database) guarded(f func() error) (err error) {
 // causeOf describes a panic. One with an address is a fault in the memory map.
 func causeOf(panicked any) error {
 	if _, fault := panicked.(interface{ Addr() uintptr }); fault {
-		return errors.New("it was truncated while in use, or the disk cannot read it")
+		return errors.New("the file was truncated while in use, or the disk cannot read it")
 	}
 	return fmt.Errorf("%v", panicked)
 }

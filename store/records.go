@@ -63,7 +63,7 @@ func (s *Store) Save(batch []Change) error {
 	}
 	for i := range batch {
 		if batch[i].Used < 0 {
-			return fmt.Errorf("saving quotas: the usage count (%d) must not be negative", batch[i].Used)
+			return fmt.Errorf("saving quotas: the usage counter (%d) must not be negative", batch[i].Used)
 		}
 	}
 	err := s.update(func(tx *bbolt.Tx) error {

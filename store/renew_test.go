@@ -48,7 +48,7 @@ func TestWriteNamesWhatHappenedToTheFile(t *testing.T) {
 func TestEmptiedSecretSparesTheCounts(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "secret"), nil, 0o600))
-	if _, err := Secret(dir, anySecret()); err == nil || !strings.Contains(err.Error(), "removing it preserves the counts") {
+	if _, err := Secret(dir, anySecret()); err == nil || !strings.Contains(err.Error(), "removing it preserves the usage counters") {
 		t.Error(err)
 	}
 }

@@ -38,7 +38,7 @@ func readSecret(path string) (secret [16]byte, err error) {
 	}
 	if !info.Mode().IsRegular() || info.Size() != int64(len(secret)) {
 		return secret, fmt.Errorf("%s is not a %d-byte file: restore it, or remove it and restart the gateway; "+
-			"removing it preserves the counts in %s, and the gateway will report if anything else needs the old secret", path, len(secret), fileName)
+			"removing it preserves the usage counters in %s, and the gateway will report if anything else needs the old secret", path, len(secret), fileName)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 const (
 	growBy   = 256 << 10 // bbolt would double the file up to 16 MiB
 	fileName = "quota.db"
-	lost     = "all quota usage will then reset to zero, except for counts shared by other gateways"
+	lost     = "all quota usage will then reset to zero, except for counters shared by other gateways"
 )
 
 // policyID stands for a policy in the file.

@@ -30,7 +30,7 @@ var errGaveUp = errors.New("timeout")
 
 // These need no allocation.
 var (
-	errOpen     error = unavailableError{errors.New("it is down")}
+	errOpen     error = unavailableError{errors.New("the server is down")}
 	errNoServer error = unavailableError{errors.New("no server has been discovered yet")}
 	errFull     error = unavailableError{errors.New("too many requests are waiting for Redis")}
 	errTimeout  error = unavailableError{errGaveUp}
@@ -172,4 +172,4 @@ func withHost(addr, from string) string {
 }
 
 // answered is the error of a call to which the server said no.
-func answered(err error) error { return unavailableError{fmt.Errorf("it returned %w", err)} }
+func answered(err error) error { return unavailableError{fmt.Errorf("the server returned %w", err)} }

@@ -84,6 +84,6 @@ func (n *node) checkMarker(ctx context.Context, key string) {
 	now.name, _ = reply[0].(string)
 	now.number, _ = reply[1].(int64)
 	if s.losses.observe(key, n.addr, now) {
-		s.log.Warn("redis has lost data, so strict limits no longer count some earlier usage: turn on appendonly", "address", n.addr)
+		s.log.Warn("redis has lost data, so strict limits no longer count some earlier usage: enable `appendonly` in the Redis configuration", "address", n.addr)
 	}
 }

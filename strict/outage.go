@@ -31,7 +31,7 @@ var refusals = []struct{ text, cause string }{
 	{"ERR invalid password", noLogin},
 	{"DENIED ", "protected mode"},
 	{"LOADING ", "loading its data"},
-	{"MASTERDOWN ", "its master is down"},
+	{"MASTERDOWN ", "the replica's master is down"},
 	{"CLUSTERDOWN ", "the cluster is down"},
 	{"MISCONF ", "cannot write to its disk"},
 	{"NOREPLICAS ", "too few replicas"},

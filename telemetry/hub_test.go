@@ -55,7 +55,7 @@ func observed() *Hub {
 
 func TestMetricsAsShown(t *testing.T) {
 	want := `
-# HELP weir_http_requests_total Finished requests, by status class. The code label is none if the client disconnected first.
+# HELP weir_http_requests_total Finished requests, by status class. The 'code' label is 'none' if the client disconnected first.
 # TYPE weir_http_requests_total counter
 weir_http_requests_total{code="2xx",method="GET",route="v1"} 2
 weir_http_requests_total{code="4xx",method="OTHER",route="v1"} 1
@@ -90,7 +90,7 @@ weir_http_response_bytes_total{route="v1"} 1007
 # TYPE weir_grpc_responses_total counter
 weir_grpc_responses_total{code="OK",route="v1"} 1
 weir_grpc_responses_total{code="UNAVAILABLE",route="v1"} 2
-# HELP weir_upstream_requests_total Request attempts sent to an endpoint, by status class. The code label is none if there was no response.
+# HELP weir_upstream_requests_total Request attempts sent to an endpoint, by status class. The 'code' label is 'none' if there was no response.
 # TYPE weir_upstream_requests_total counter
 weir_upstream_requests_total{code="2xx",endpoint="127.0.0.1:9001",pool="api"} 1
 weir_upstream_requests_total{code="none",endpoint="127.0.0.1:9002",pool="api"} 1

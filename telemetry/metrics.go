@@ -13,7 +13,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // docs/metrics.md is generated from these: go test ./telemetry -run TestReference -update.
 var (
-	httpRequests   = desc("http_requests_total", "Finished requests, by status class. The code label is none if the client disconnected first.", "route", "method", "code")
+	httpRequests   = desc("http_requests_total", "Finished requests, by status class. The 'code' label is 'none' if the client disconnected first.", "route", "method", "code")
 	httpDuration   = desc("http_request_duration_seconds", "Time from receiving the request headers to sending the last byte of the response.", "route")
 	httpIn         = desc("http_request_bytes_total", "Request body bytes received.", "route")
 	httpOut        = desc("http_response_bytes_total", "Response body bytes sent.", "route")
@@ -31,7 +31,7 @@ var (
 	exprErrors     = desc("expression_errors_total", "CEL expressions that could not be evaluated for a request.")
 	mirrorsDropped = desc("mirrors_dropped_total", "Requests not mirrored because they were too large, or too many were in progress.")
 
-	upstreamRequests = desc("upstream_requests_total", "Request attempts sent to an endpoint, by status class. The code label is none if there was no response.", "pool", "endpoint", "code")
+	upstreamRequests = desc("upstream_requests_total", "Request attempts sent to an endpoint, by status class. The 'code' label is 'none' if there was no response.", "pool", "endpoint", "code")
 	queueDepth       = desc("queue_depth", "Requests waiting for a permit in a pool.", "pool", "priority")
 	queueWait        = desc("queue_wait_seconds", "Time that queued requests waited for a permit.", "pool")
 	queueFlows       = desc("queue_flows", "Distinct values of queue.by that currently share a pool's queue.", "pool")
@@ -46,12 +46,12 @@ var (
 	fleetGateways   = desc("concurrency_fleet_gateways", "Gateways that share a pool's concurrency limit.", "pool")
 	fleetDepth      = desc("queue_fleet_depth", "Requests waiting for a shared permit, across all gateways.", "pool", "priority")
 	fleetDelay      = desc("queue_fleet_delay_seconds", "Shortest recent wait in a pool's cluster-wide queue.", "pool")
-	permitsUnshared = desc("concurrency_unshared", "Set to 1 if some gateways don't share a pool's concurrency limit even though its scope is cluster, otherwise 0.", "pool")
+	permitsUnshared = desc("concurrency_unshared", "Set to 1 if some gateways don't share a pool's concurrency limit even though the limit's 'scope' is 'cluster', otherwise 0.", "pool")
 
-	tenantShare   = desc("queue_tenant_share", "Share of a pool's recent usage that came from each of the busiest tenants (queue.by values), from 0 to 1. Covers all gateways if the scope is cluster.", "pool", "scope", "tenant")
-	tenantPermits = desc("queue_tenant_permits", "Average number of permits recently held by each of the busiest tenants (queue.by values). Sum across gateways only when scope is local.", "pool", "scope", "tenant")
+	tenantShare   = desc("queue_tenant_share", "Share of a pool's recent usage that came from each of the busiest tenants (queue.by values), from 0 to 1. Covers all gateways if 'scope' is 'cluster'.", "pool", "scope", "tenant")
+	tenantPermits = desc("queue_tenant_permits", "Average number of permits recently held by each of the busiest tenants (queue.by values). Sum across gateways only when 'scope' is 'local'.", "pool", "scope", "tenant")
 
-	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. The series labeled all reports the highest load of any signal or pool.", "signal")
+	loadLevel   = desc("load", "Gateway load by signal, where 1 is full. The series labeled 'all' reports the highest load of any signal or pool.", "signal")
 	poolLoad    = desc("pool_load", "Load of a pool's queue and endpoints, where 1 is full.", "pool")
 	shedTotal   = desc("shed_total", "Requests refused before queueing because the gateway or the pool was overloaded.", "pool", "priority")
 	degradedOff = desc("degraded", "Set to 1 if a feature is turned off because of load, otherwise 0.", "feature")
@@ -103,7 +103,7 @@ var (
 	limiterFactor    = desc("limiter_adaptive_factor", "Current multiplier of an adaptive policy's limit.", "policy")
 	limiterMemory    = desc("limiter_memory_bytes", "Memory used by all buckets.")
 	limiterMemoryMax = desc("limiter_memory_max_bytes", "Memory limit for all buckets (node.limiter_memory).")
-	limiterSettles   = desc("limiter_settles_total", "Requests charged the cost from the settle expression (settled), or the initial cost because the expression failed (estimated).", "policy", "result", "mode")
+	limiterSettles   = desc("limiter_settles_total", "Requests charged the cost from the 'settle' expression (settled), or the initial cost because the expression failed (estimated).", "policy", "result", "mode")
 	limiterDecisions = desc("limiter_decisions_total", "Policy decisions. In shadow mode, refusals are counted but not enforced.", "policy", "decision", "mode")
 
 	limiterExcess = desc("limiter_excess_units", "Amount by which a shared limit can be exceeded in the worst case (bound), and the largest excess known to this gateway (seen).", "policy", "kind")
@@ -114,12 +114,12 @@ var (
 	clusterFrames  = desc("cluster_frames_total", "Usage messages exchanged with other gateways.", "direction")
 	clusterDropped = desc("cluster_frames_dropped_total", "Messages from other gateways that were dropped because they arrived faster than they could be processed.")
 	clusterRefused = desc("cluster_refused_total", "Refused gateway announcements: name_taken (a live gateway has that name) or not_allowed (another cluster or version).", "reason")
-	clusterShare   = desc("cluster_share", "Fraction of this gateway's portion of shared limits that it may use. Below 1 while the gateway can reach less than half of the cluster.")
+	clusterShare   = desc("cluster_share", "Multiplier applied to this gateway's share of each shared rate limit. Below 1 while the gateway can reach less than half of the cluster.")
 	clusterHotKeys = desc("cluster_hot_keys", "Rate limit keys whose usage is exchanged between gateways because the keys are close to their limit.")
 
 	clusterCountWaits   = desc("cluster_count_waits_total", "Requests that waited for other gateways to grant units of a shared limit.")
 	clusterCountRetries = desc("cluster_count_retries_total", "Requests that waited for units of a shared limit and were told to retry, because the wait timed out or an unresponsive gateway holds the units.")
-	clusterCountSilent  = desc("cluster_count_silent_members", "Gateways that are not exchanging counts with this gateway because they are unresponsive or run an older version.")
+	clusterCountSilent  = desc("cluster_count_silent_members", "Gateways that are not exchanging usage counters with this gateway because they are unresponsive or run an older version.")
 
 	controlUp       = desc("control_up", "Set to 1 if this gateway is in sync with the control store and can make changes, otherwise 0.", "backend")
 	controlRewound  = desc("control_rewound", "Set to 1 if the control store has lost changes and needs operator action, otherwise 0.")
@@ -137,7 +137,7 @@ var (
 	redisUp       = desc("redis_up", "Set to 1 if Redis responds and accepts writes, otherwise 0.")
 	redisCalls    = desc("redis_calls_total", "Redis calls for strict policies.", "result")
 	redisDuration = desc("redis_call_duration_seconds", "Duration of Redis calls that received a response.")
-	redisLosses   = desc("redis_data_losses_total", "Times that a Redis server was found to have lost its data, including the counts for strict policies.")
+	redisLosses   = desc("redis_data_losses_total", "Times that a Redis server was found to have lost its data, including the counters for strict policies.")
 	redisDropped  = desc("redis_corrections_dropped_total", "Cost corrections and permit releases that could not be sent to Redis.")
 
 	cacheRequests  = desc("cache_requests_total", "Requests on cached routes, by result: hit, coalesced, stale, rescued, miss, revalidated, pass or unavailable.", "route", "result")
@@ -166,7 +166,7 @@ var (
 
 	planMissing    = desc("plan_missing_customers", "Customers whose plan is missing from this gateway's configuration file. Their requests get 403.", "plan")
 	planLimitsIdle = desc("plan_limits_idle", "Plan limits that refer to a policy that does not exist.")
-	blocks         = desc("blocks", "Request blocks that have not expired. Blocks labeled inactive have no effect on this gateway.", "state")
+	blocks         = desc("blocks", "Request blocks that have not expired. Blocks labeled 'inactive' have no effect on this gateway.", "state")
 
 	connections         = desc("connections", "Open client connections.", "listener")
 	connectionsAccepted = desc("connections_accepted_total", "Client connections accepted, excluding those that were closed immediately.", "listener")

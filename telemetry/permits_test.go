@@ -22,10 +22,10 @@ func TestPermitsAsShown(t *testing.T) {
 # HELP weir_concurrency_fleet_limit Cluster-wide concurrency limit of a pool. Every gateway reports the same value, so don't sum across gateways.
 # TYPE weir_concurrency_fleet_limit gauge
 weir_concurrency_fleet_limit{pool="api"} 40
-# HELP weir_concurrency_unshared Set to 1 if some gateways don't share a pool's concurrency limit even though its scope is cluster, otherwise 0.
+# HELP weir_concurrency_unshared Set to 1 if some gateways don't share a pool's concurrency limit even though the limit's 'scope' is 'cluster', otherwise 0.
 # TYPE weir_concurrency_unshared gauge
 weir_concurrency_unshared{pool="api"} 1
-# HELP weir_queue_tenant_permits Average number of permits recently held by each of the busiest tenants (queue.by values). Sum across gateways only when scope is local.
+# HELP weir_queue_tenant_permits Average number of permits recently held by each of the busiest tenants (queue.by values). Sum across gateways only when 'scope' is 'local'.
 # TYPE weir_queue_tenant_permits gauge
 weir_queue_tenant_permits{pool="api",scope="cluster",tenant="acme"} 16
 weir_queue_tenant_permits{pool="api",scope="cluster",tenant="weir:none"} 8

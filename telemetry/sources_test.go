@@ -95,7 +95,7 @@ weir_queue_depth{pool="api",priority="critical"} 0
 weir_queue_depth{pool="api",priority="high"} 0
 weir_queue_depth{pool="api",priority="low"} 7
 weir_queue_depth{pool="api",priority="normal"} 0
-# HELP weir_load Gateway load by signal, where 1 is full. The series labeled all reports the highest load of any signal or pool.
+# HELP weir_load Gateway load by signal, where 1 is full. The series labeled 'all' reports the highest load of any signal or pool.
 # TYPE weir_load gauge
 weir_load{signal="all"} 0.9
 weir_load{signal="cpu"} 0.4

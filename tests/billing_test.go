@@ -72,7 +72,7 @@ func TestBillingFromOwnBooks(t *testing.T) {
 	a.signal(syscall.SIGTERM)
 	a.wait(10 * time.Second)
 	a = a.again()
-	a.ctl(t, "invoice", 1, "total 1.01 EUR", "node-1 (unreached): it is gone")
+	a.ctl(t, "invoice", 1, "total 1.01 EUR", "node-1 (unreached): the gateway is gone")
 	a.ctl(t, "invoice --allow-incomplete --format json", 0, `"complete": false`)
 	a.ctl(t, "invoice --month last", 0)
 }

@@ -28,22 +28,22 @@ policies: [{name: file, algorithm: quota, limit: 10, window: %s}]
 		return body
 	}
 	apply("", "limit: 10, window: month")
-	if body := apply("", "limit: 20, window: month"); strings.Contains(body, "counts are reset") {
+	if body := apply("", "limit: 20, window: month"); strings.Contains(body, "counters are reset") {
 		t.Errorf("a higher limit: %s", body)
 	}
 	for _, query := range []string{"?dry_run=true", ""} {
-		if body := apply(query, "limit: 20, window: day"); !strings.Contains(body, "policy stored: counts are reset") {
+		if body := apply(query, "limit: 20, window: day"); !strings.Contains(body, "policy stored: counters are reset") {
 			t.Errorf("another period%s: %s", query, body)
 		}
 	}
 
 	// An editor's save reloads the file before weir reload does, which must still warn.
 	w.writeConfig(fmt.Sprintf(config, "week"))
-	eventually(t, 10*time.Second, "the log warns", func() bool { return strings.Contains(w.log.String(), "policy file: counts are reset") })
-	if _, body := w.admin("POST", "/api/v1/config/reload", ""); !strings.Contains(body, "policy file: counts are reset") {
+	eventually(t, 10*time.Second, "the log warns", func() bool { return strings.Contains(w.log.String(), "policy file: counters are reset") })
+	if _, body := w.admin("POST", "/api/v1/config/reload", ""); !strings.Contains(body, "policy file: counters are reset") {
 		t.Errorf("reload: %s", body)
 	}
-	if _, body := w.admin("POST", "/api/v1/config/reload", ""); strings.Contains(body, "counts are reset") {
+	if _, body := w.admin("POST", "/api/v1/config/reload", ""); strings.Contains(body, "counters are reset") {
 		t.Errorf("a second reload: %s", body)
 	}
 }
@@ -59,7 +59,7 @@ func TestSilentGatewayHoldsItsPartAndShows(t *testing.T) {
 	defer paused.signal(syscall.SIGCONT)
 	eventually(t, 10*time.Second, "the status names the gateway", func() bool {
 		_, body := survivor.admin("GET", "/api/v1/status", "")
-		return strings.Contains(body, "node-1 is not sharing exact counts")
+		return strings.Contains(body, "node-1 is not sharing exact usage counters")
 	})
 	passed := 0
 	eventually(t, 30*time.Second, "the quota is used up", func() bool {

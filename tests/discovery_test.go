@@ -47,7 +47,7 @@ routes: [{name: all, pool: api}]
 
 	refuses.Store(true)
 	eventually(t, 20*time.Second, "the alert fires", w.alertsShow("discovery_failing"))
-	eventually(t, 20*time.Second, "the status says what to do", w.statusShows("grant list and watch"))
+	eventually(t, 20*time.Second, "the status says what to do", w.statusShows("grant the `list` and `watch`"))
 	if up := w.metric("weir_upstream_discovery_up", "default/green"); up != 0 {
 		t.Errorf("weir_upstream_discovery_up is %v in an outage", up)
 	}

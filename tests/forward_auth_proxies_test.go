@@ -284,7 +284,7 @@ func TestIngressNginxWithoutSnippets(t *testing.T) {
 
 	_, body := fetch(t, "GET", "http://"+w.addr("plain"), "",
 		"X-Original-Method: GET", "X-Original-URL: http://shop.test/open/a", "X-Forwarded-For: 192.0.2.1")
-	if !strings.Contains(body, "set decide to ingress-nginx") {
+	if !strings.Contains(body, "set `decide` to `ingress-nginx`") {
 		t.Errorf("a listener for plain nginx gives no advice: %s", body)
 	}
 }

@@ -79,7 +79,7 @@ func TestBrokenHealthCheck(t *testing.T) {
 		map[string]string{"up": up.addr})
 	eventually(t, 10*time.Second, "the probes fail", func() bool {
 		_, pools := w.admin("GET", "/api/v1/pools", "")
-		return strings.Contains(pools, "status 503; it still receives requests")
+		return strings.Contains(pools, "status 503; the endpoint still receives requests")
 	})
 	v := visitor{w, w.client(), w.url("")}
 	v.expect("GET /", http.StatusOK)

@@ -115,14 +115,14 @@ func TestRestartAndRenameRefillNothing(t *testing.T) {
 		for i := range len(kinds) * len(scopes) {
 			w.expectLeft(fmt.Sprint(edit[0], i), 8-2*round)
 		}
-		w.warns("counts are reset", false)
+		w.warns("counters are reset", false)
 	}
 	w.stop()
 	w.writeConfig(config("c", "x", "UTC"))
 	noError(t, os.Truncate(filepath.Join(w.dir, "data", "buckets.state"), 10))
 	w = w.again()
-	w.warns("policy c0: counts are reset, because they are stored under the old name b0", true)
-	w.warns("slow-refilling buckets were reset", true)
+	w.warns("policy c0: counters are reset, because they are stored under the old name b0", true)
+	w.warns("slow-refilling rate limit buckets were reset", true)
 }
 
 // joinLasting starts a gateway with an empty disk, which joins seed unless that is nil.
@@ -181,7 +181,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			c := joinLasting(t, config, "c", nil)
 			c.expectLeft("credit", 93)
-			c.warns("caused counts to be lost", false)
+			c.warns("caused usage counters to be lost", false)
 			c.passes("", "acme", 3)
 			pg.SQL("DELETE FROM weir_counts; DELETE FROM weir_count_writers") // as an old dump does
 			holds("count(*) > 0 FROM weir_count_writers WHERE saves > 2")
@@ -190,7 +190,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			d := joinLasting(t, config, "d", nil)
 			d.expectLeft("credit", 90)
-			d.warns("caused counts to be lost", true)
+			d.warns("caused usage counters to be lost", true)
 			d.stop()
 			a = a.again() // its disk and the copy have some of the same units
 			a.expectLeft("credit", 90)
@@ -198,7 +198,7 @@ func TestCountsSurviveTheLossOfEveryDisk(t *testing.T) {
 
 			if store == "control" {
 				pg.SQL("DROP TABLE weir_counts, weir_count_writers")
-				joinLasting(t, config, "e", nil).warns("caused counts to be lost", true)
+				joinLasting(t, config, "e", nil).warns("caused usage counters to be lost", true)
 			}
 		})
 	}

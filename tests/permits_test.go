@@ -339,8 +339,8 @@ func TestPermitsSplit(t *testing.T) {
 		r.load(c, 500*time.Millisecond+long)
 		r.expectPeak(db, c, 0, time.Since(c.begin), 2*fewWorkers, "in the split")
 		r.expectServed(c, recovery, long, "0", "1")
-		f.nodes[1].awaitProblem("node-2 ", "its permits are not shared")
-		f.nodes[2].awaitProblem("node-0 ", "its permits are not shared")
+		f.nodes[1].awaitProblem("node-2 ", "does not share the concurrency limit")
+		f.nodes[2].awaitProblem("node-0 ", "does not share the concurrency limit")
 
 		cut(0)
 		f.awaitShared()

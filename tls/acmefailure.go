@@ -63,7 +63,7 @@ func explainOrder(err error) orderFailure {
 	case errors.Is(err, errUnusable):
 		return orderFailure{advice: "check this machine's clock"}
 	case errors.Is(err, errUndelivered): // it may have been issued, so the next order waits as after a refusal
-		return orderFailure{advice: "check the CA's status, and this machine's connection to it"}
+		return orderFailure{advice: "check the CA's status, and this machine's connection to the CA"}
 	case challenge.kind == challengeDNS:
 		return orderFailure{advice: "check tls.acme.dns, and that the CA can see the zone's TXT records"}
 	case refused && isRateLimit(refusal):
@@ -73,7 +73,7 @@ func explainOrder(err error) orderFailure {
 		advice := fmt.Sprintf("the CA returned status %d", refusal.StatusCode)
 		return orderFailure{advice: advice, outage: true, responded: true}
 	case refused:
-		return orderFailure{advice: "the CA rejected the request: check tls.acme.directory, email and domains"}
+		return orderFailure{advice: "the CA rejected the request: check tls.acme.directory, tls.acme.email and tls.acme.domains"}
 	case unanswered:
 		return orderFailure{advice: explainCall(call), outage: true}
 	case errors.As(err, new(*acme.OrderError)), unproven:

@@ -144,7 +144,7 @@ func (t *table) add(r row) {
 			return
 		}
 	}
-	t.notes = []string{fmt.Sprintf("skipped everything up to line %d, which has a time but no number", r.line)}
+	t.notes = []string{fmt.Sprintf("skipped everything up to line %d, which has a time but no numeric value", r.line)}
 }
 
 // timeColumn prefers a written date or a column named for time, because a large value also looks like a Unix time.

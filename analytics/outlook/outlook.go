@@ -34,9 +34,9 @@ type Query struct {
 // Report is the answer to a Query.
 type Report struct {
 	Quotas    []Quota  `json:"quotas" doc:"The quota forecasts, starting with the quota that is closest to its limit."`
-	Omitted   int      `json:"omitted" doc:"The number of quota forecasts left out because of the limit parameter."`
+	Omitted   int      `json:"omitted" doc:"The number of quota forecasts left out because of the 'limit' parameter."`
 	Routes    []Route  `json:"routes" doc:"The demand forecast for each route."`
-	Unreached []string `json:"unreached,omitempty" doc:"The gateways that did not respond. Their last known counts are used instead."`
+	Unreached []string `json:"unreached,omitempty" doc:"The gateways that did not respond. The forecasts use the last usage that these gateways reported."`
 }
 
 // history is what a gateway has learned about quotas. It is safe for concurrent use.

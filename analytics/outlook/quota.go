@@ -34,9 +34,9 @@ type Quota struct {
 	Chance    float64   `json:"chance" doc:"The probability that the quota runs out within the forecast period, from 0 to 1."`
 
 	// When it has run out with a chance of 50, 10 and 90 %; nil if that is not before Resets.
-	RunsOut *time.Time `json:"runs_out" doc:"When the chance of running out reaches 50%. Null if that is beyond the forecast period or the quota is used up."`
-	Early   *time.Time `json:"runs_out_early" doc:"When the chance of running out reaches 10%. Null if that is beyond the forecast period or the quota is used up."`
-	Late    *time.Time `json:"runs_out_late" doc:"When the chance of running out reaches 90%. Null if that is beyond the forecast period or the quota is used up."`
+	RunsOut *time.Time `json:"runs_out" doc:"When the chance of running out reaches 50%. Null if that time is beyond the forecast period or the quota is used up."`
+	Early   *time.Time `json:"runs_out_early" doc:"When the chance of running out reaches 10%. Null if that time is beyond the forecast period or the quota is used up."`
+	Late    *time.Time `json:"runs_out_late" doc:"When the chance of running out reaches 90%. Null if that time is beyond the forecast period or the quota is used up."`
 
 	Demand  Range   `json:"demand" doc:"The expected demand for the whole period, including units already used."`
 	Basis   string  `json:"basis" doc:"The forecast method: pace (the recent rate) or pattern (the learned traffic pattern)."`

@@ -102,7 +102,7 @@ func (d *disk) load() error {
 		return err
 	}
 	if json.Unmarshal(records[0].Data, &d.state) != nil || d.state.Format != format || d.state.Numbers == nil || d.state.Values == nil {
-		return errors.New("this version of weir does not support its format")
+		return errors.New("this version of weir does not support the file's format")
 	}
 	var entries []*raft.Log
 	for _, r := range records[1:] {

@@ -106,7 +106,7 @@ func TestRestartOfAll(t *testing.T) {
 		f.write(x, time.Second)
 		f.kill("abc")
 		f.start(leader, "abc")
-		f.refuses(leader, "waiting for "+x+" (it is unreachable), "+y)
+		f.refuses(leader, "waiting for "+x+" (the gateway is unreachable), "+y)
 		f.start(x, "abc")
 		f.write(x, 5*time.Second)
 	})

@@ -33,7 +33,7 @@ func (f *lab) wantVoters(want string) {
 func TestFirstStart(t *testing.T) {
 	simulate(t, "", func(f *lab) {
 		f.start("ab", "abc")
-		f.refuses("b", "all members must be up for the first start: waiting for c (it is unreachable)")
+		f.refuses("b", "all members must be up for the first start: waiting for c (the gateway is unreachable)")
 		f.start("c", "bcd")
 		f.refuses("a", "c (its control.members is [b, c, d])")
 		f.at("c").SetMembers(letters("cba"))

@@ -52,7 +52,7 @@ type peer struct {
 	stop    context.CancelFunc
 }
 
-var errPending = errors.New("it has not responded yet")
+var errPending = errors.New("the gateway has not responded yet")
 
 // watch polls exactly these gateways from now on.
 func (l *Log) watch(names []string) {
@@ -107,9 +107,9 @@ func (l *Log) fetch(ctx context.Context, name string) (r report, err error) {
 	case errors.Is(err, cluster.ErrNoHandler):
 		err = errUnconfigured
 	case err != nil && ctx.Err() != nil:
-		err = errors.New("it is not responding")
+		err = errors.New("the gateway is not responding")
 	}
 	return r, err
 }
 
-var errUnconfigured = errors.New("it does not have control.members set")
+var errUnconfigured = errors.New("the gateway does not have control.members set")

@@ -77,7 +77,7 @@ func (l *Log) enter(s *survey) {
 
 // retire deletes a removed member's log, which would only grow stale.
 func (l *Log) retire(n *node) {
-	l.options.Log.Info("this gateway is no longer a member of the control store, but still receives its changes")
+	l.options.Log.Info("this gateway is no longer a member of the control store, but still receives the store's changes")
 	l.node.Store(nil)
 	n.close()
 	path := filepath.Join(l.options.Dir, logFile)

@@ -80,9 +80,9 @@ func (s *survey) problem(name string) string {
 	case p.err != nil:
 		return p.err.Error()
 	case p.Opening:
-		return "it is opening its raft directory"
+		return "the gateway is opening its raft directory"
 	case p.Group != "" && p.Group != s.group:
-		return "it has the log of another Raft group: stop it and move its raft directory aside"
+		return "the gateway has the log of another Raft group: stop it and move its raft directory aside"
 	default:
 		return p.DiskErr
 	}
@@ -102,17 +102,17 @@ func (s *survey) obstacle() string {
 	case s.leader != "" && majority(s.voters, s.usable):
 		return ""
 	case s.group == "":
-		return explain("no reachable gateway has the log, and all members must be up for the first start", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
+		return explain("no reachable gateway has the Raft log, and all members must be up for the first start", slices.Sorted(maps.Keys(s.peers)), func(name string) string {
 			if slices.Contains(s.members, name) {
 				return s.dissent(name)
 			}
 			if p := s.peers[name]; p.Opening || p.err != nil && !errors.Is(p.err, errUnconfigured) && !errors.Is(p.err, cluster.ErrOld) {
-				return "it may have a log, and " + s.problem(name)
+				return "the gateway may have a Raft log, and " + s.problem(name)
 			}
 			return ""
 		})
 	case len(s.voters) == 0:
-		return "no reachable member has the log"
+		return "no reachable member has the Raft log"
 	case !majority(s.voters, s.usable):
 		return explain(fmt.Sprintf("a majority needs %d of the %d members", len(s.voters)/2+1, len(s.voters)), s.voters, s.problem)
 	case !majority(s.voters, s.joined):

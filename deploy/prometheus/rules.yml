@@ -123,7 +123,7 @@ groups:
       - alert: WeirRedisLostData
         expr: increase(weir_redis_data_losses_total[10m]) > 0
         labels: {severity: critical}
-        annotations: {summary: "Gateway {{ $labels.instance }} found that Redis has lost the counts for strict limits."}
+        annotations: {summary: "Gateway {{ $labels.instance }} found that Redis has lost the counters for strict limits."}
       - alert: WeirTokenKeysStale
         expr: weir_jwt_keys_stale == 1
         for: 5m

@@ -267,7 +267,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
-            exp_annotations: {summary: "Gateway a found that Redis has lost the counts for strict limits."}
+            exp_annotations: {summary: "Gateway a found that Redis has lost the counters for strict limits."}
 
   - interval: 1m
     input_series:

@@ -119,10 +119,10 @@ func (p *Program) compile(op *Op) (operation, error) {
 		err = errors.New("unknown operation")
 	}
 	if op.Kind != Set && (op.JSON != "" || op.Text != "") {
-		err = errors.New("only the set operation accepts a value")
+		err = errors.New("only the `set` operation accepts a value")
 	}
 	if op.Kind != Rename && op.Name != "" {
-		err = errors.New("only the rename operation accepts a new name")
+		err = errors.New("only the `rename` operation accepts a new name")
 	}
 	return o, err
 }

@@ -151,7 +151,7 @@ func (q *Question) wire() (string, *tls.Conn, error) {
 	case u.User != nil:
 		return "", nil, errors.New("the URL must not contain a username or password: use an Authorization header instead")
 	case !ok:
-		return "", nil, fmt.Errorf("remote %q is not a valid IP address", q.Remote)
+		return "", nil, fmt.Errorf("remote address %q is not a valid IP address", q.Remote)
 	}
 	host := cmp.Or(q.Header.Get("Host"), u.Host)
 	if host == "" && u.Scheme == "" {
@@ -312,7 +312,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	// How long the response may go on.
 	e.Stream = &Stream{"until the response is sent", orNone(targets[0].Pool.Conf.Timeout.Idle) + ", set by the pool", orNone(c.Stream.MaxLifetime)}
 	if r.Upgrade {
-		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then it counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
+		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then the connection counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
 	} else if !rt.HoldsSeat {
 		e.Stream.Seat = "until the response begins"
 	}
@@ -366,7 +366,7 @@ func (e *Explanation) describeCaller(s *gateway.Snapshot, rt *gateway.Route, c *
 	}
 	switch {
 	case c.Proof == request.ByService:
-		e.Caller.Note = "the forward-auth service would decide; it was not called"
+		e.Caller.Note = "the forward-auth service would decide whether to allow the request, but was not called"
 	case c.Proof == request.Preflight:
 		e.Caller.Note = "a CORS preflight needs no credentials"
 	case c.Proof > request.Anonymous && c.Customer == nil:

@@ -276,9 +276,9 @@ func TestExplainStream(t *testing.T) {
 		}
 	}
 	f("/events", "", &Stream{"until the response begins", "5m0s", "1h0m0s"})
-	f("/events", "websocket", &Stream{"until the 101 response; then it counts as one of the pool's tunnels", "5m0s", "1h0m0s"})
+	f("/events", "websocket", &Stream{"until the 101 response; then the connection counts as one of the pool's tunnels", "5m0s", "1h0m0s"})
 	f("/x", "", &Stream{"until the response is sent", "7s, set by the pool", "none"})
-	f("/x", "websocket", &Stream{"until the 101 response; then it counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout", "none"})
+	f("/x", "websocket", &Stream{"until the 101 response; then the connection counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout", "none"})
 	f("/fixed", "", nil)
 }
 

@@ -71,7 +71,7 @@ func (p *Pool) readEndpointsLocked(log *slog.Logger, now mono.Time) {
 	p.gauge.meter.SetEndpoints(r)
 	if p.endpoints.shouldWarn(problemOf(r) != nil, now) {
 		log.Warn("cannot read backpressure.signals.endpoints for a pool, ignoring this load signal",
-			"pool", p.name, "error", r.Err, "advice", "if the endpoints do not send load reports, set the pool's load_metric to off")
+			"pool", p.name, "error", r.Err, "advice", "if the endpoints do not send load reports, set the pool's `load_metric` to `off`")
 	}
 }
 

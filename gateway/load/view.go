@@ -16,7 +16,7 @@ type View struct {
 	Pool     string                `json:"worst_pool,omitempty" doc:"The pool with the highest load. Omitted if the highest load is on the gateway itself."`
 	Signals  map[string]SignalView `json:"signals,omitempty" doc:"The load signals, by name. Pool signals show the pool with the highest load."`
 	Peers    int                   `json:"peers_heard" doc:"The number of other gateways that recently reported their load."`
-	Shed     map[string]ShedView   `json:"shed,omitempty" doc:"Load shedding statistics for each priority. Probabilities reflect only the gateway's load, while counts cover all pools."`
+	Shed     map[string]ShedView   `json:"shed,omitempty" doc:"Load shedding statistics for each priority. Probabilities reflect only the gateway's load, while request totals cover all pools."`
 	Degraded []string              `json:"degraded" doc:"The features that are currently turned off because of load, such as mirror or retries."`
 
 	Unreported map[string]string `json:"unreported,omitempty" doc:"Why endpoints are not reporting their load, by pool."`

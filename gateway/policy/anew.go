@@ -28,7 +28,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 		}
 		if was == nil {
 			if from := old.renamedTo(p, whole); from != "" && p.resumes() {
-				warn("policy %s: its earlier counts are restored, excluding usage under the name %s", p.Name, from)
+				warn("policy %s: the policy's earlier counters are restored, excluding usage under the name %s", p.Name, from)
 			} else if from != "" {
 				warn("%s", quota.RenameWarning(p.Name, from))
 			}
@@ -38,16 +38,16 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			continue
 		}
 		if !slices.ContainsFunc(was.variants, func(from *variant) bool { return p.table[0].keeps(from) }) {
-			what := "counts are reset"
+			what := "counters are reset"
 			if p.resumes() {
-				what = "its earlier counts are restored, excluding usage since then"
+				what = "the policy's earlier counters are restored, excluding usage since they were last active"
 			}
 			warn("policy %s: %s, because %s changed", p.Name, what, s.changeOf(p, was, old))
 			continue
 		}
 		for _, v := range p.variants {
 			if !slices.ContainsFunc(was.variants, func(from *variant) bool { return v.keeps(from) }) {
-				warn("policy %s: counts are reset for %s%s", p.Name, s.requestsOf(v), p.howToKeep())
+				warn("policy %s: counters are reset for %s%s", p.Name, s.requestsOf(v), p.howToKeep())
 			}
 		}
 		for _, from := range was.variants {
@@ -126,7 +126,7 @@ func (s *Set) requestsOf(v *variant) string {
 
 func (p *policy) howToKeep() string {
 	if p.Counts() {
-		return "; set shared_count to true to use one count per key across all overrides, or name the override to keep its counts when you edit it"
+		return "; set shared_count to true to use one counter per key across all overrides, or name the override to keep its counters when you edit it"
 	}
 	return "; name the override to keep its buckets when you edit it"
 }

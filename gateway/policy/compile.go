@@ -73,7 +73,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	}
 	if s.fixed = int64(len(s.variants)) * limiter.FixedBytes(s.bucketBytes()); s.fixed > s.maxFixed() {
 		return nil, fmt.Errorf("%d policies and overrides need at least %d MiB, "+
-			"which is more than half of node.limiter_memory: raise it to %d MiB, or remove some policies or overrides",
+			"which is more than half of node.limiter_memory: raise that setting to %d MiB, or remove some policies or overrides",
 			len(s.variants), s.fixed>>20, 2*s.fixed>>20+1)
 	}
 

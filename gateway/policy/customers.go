@@ -19,8 +19,8 @@ type CustomerLimit struct {
 	From         string    `json:"from" doc:"Where the limit comes from: policy, plan, customer or override."`
 	Until        time.Time `json:"until,omitzero" doc:"When the custom limit expires, if it has an expiry."`
 	Scope        string    `json:"scope" doc:"The policy's scope: local, cluster or strict. If it is local, the remaining units are for this gateway only."`
-	Per          []string  `json:"per,omitempty" doc:"The policy's dimensions. Present only if the policy does not keep a single count per customer."`
-	Remaining    Remainder `json:"remaining" doc:"The units remaining. Null if there is no limit, there is no single count per customer, or Redis is unavailable."`
+	Per          []string  `json:"per,omitempty" doc:"The policy's dimensions. Present only if the policy does not keep a single counter per customer."`
+	Remaining    Remainder `json:"remaining" doc:"The units remaining. Null if there is no limit, there is no single counter per customer, or Redis is unavailable."`
 	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 
 	ToppedUp int64 `json:"topped_up,omitempty" doc:"The number of units in the limit that come from top-ups."`

@@ -285,7 +285,7 @@ func TestManyVariantsMustFit(t *testing.T) {
 	}
 	g := newRegistry(t, "routes: [{name: all, respond: {body: ok}}]\n")
 	_, err := compile(t, g, b.String())
-	if err == nil || !strings.Contains(err.Error(), "node.limiter_memory: raise it to") {
+	if err == nil || !strings.Contains(err.Error(), "node.limiter_memory: raise that setting to") {
 		t.Errorf("got %v", err)
 	}
 	s, err := compile(t, g, strings.Replace(b.String(), "1MiB", "64MiB", 1))

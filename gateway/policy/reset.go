@@ -11,13 +11,13 @@ import (
 )
 
 // ErrStoreDown says that a reset did not reach the store of strict policies.
-var ErrStoreDown = errors.New("the store for strict policies is unavailable, so their counts were not reset")
+var ErrStoreDown = errors.New("the store for strict policies is unavailable, so their counters were not reset")
 
 // KeyReset is the result of a reset.
 type KeyReset struct {
 	Key         string   `json:"key" doc:"The key, with secret values hashed."`
 	Buckets     int      `json:"buckets" doc:"The number of buckets that were reset. A shared bucket counts once."`
-	Done        string   `json:"done" doc:"The action that was performed. Always reset."`
+	Done        string   `json:"done" doc:"The action that was performed. Always 'reset'."`
 	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and may still count the key's earlier usage."`
 	Warnings    []string `json:"warnings,omitempty" doc:"Warnings about usage that was not reset."`
 }
@@ -48,7 +48,7 @@ func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string)
 		case q.Policy == ref.Policy, q.Policy == "" && s.byName[ref.Policy].Window.Renews():
 			refs = append(refs, ref)
 		case q.Policy == "":
-			warnings = append(warnings, fmt.Sprintf("policy %s never renews, so its count was kept: add ?policy=%[1]s to reset it", ref.Policy))
+			warnings = append(warnings, fmt.Sprintf("policy %s never renews, so its usage was kept: add ?policy=%[1]s to reset it", ref.Policy))
 		}
 	}
 	return refs, warnings
@@ -92,7 +92,7 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 		default:
 			r.Buckets += cleared
 			if v.counter == nil && len(ref.Values) == 0 && len(replies) > 1 {
-				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s counts per gateway, and only %s could identify "+
+				r.Warnings = append(r.Warnings, fmt.Sprintf("policy %s keeps a separate counter on each gateway, and only %s could identify "+
 					"and reset the key by this name: specify the key's value to reset it on all gateways", ref.Policy, ref.Node))
 			}
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrUnknown says that a key has no bucket.
-var ErrUnknown = errors.New("unknown key: it has no usage, or its buckets have already refilled")
+var ErrUnknown = errors.New("unknown key: the key has no usage, or its buckets have already refilled")
 
 // Usage is what a key has spent.
 type Usage struct {

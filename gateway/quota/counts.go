@@ -128,7 +128,7 @@ func (k *Keeper) Restore(ctx context.Context, formers []Former, memory int64) (u
 	l := &loading{done: make(chan error, 1), read: func() error { return w.restore(formers) }}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("reading saved counts: %w", err)
+		return func() {}, fmt.Errorf("reading saved usage counters: %w", err)
 	}
 	return undo, nil
 }
@@ -139,7 +139,7 @@ func (w *writer) restore(formers []Former) error {
 	lost := 0
 	defer func() {
 		if lost > 0 {
-			w.log.Error("some counts could not be restored: raise node.limiter_memory and restart", "without_room", lost)
+			w.log.Error("some usage counters could not be restored: raise node.limiter_memory and restart", "without_room", lost)
 		}
 	}()
 	s, ok := w.store.(countStore)
@@ -171,7 +171,7 @@ func (w *writer) restore(formers []Former) error {
 		w.imported.Store(f.Identity, true)
 	}
 	if skipped = w.store.Skipped() - skipped; skipped > 0 {
-		w.log.Error("some counts could not be restored", "damaged", skipped)
+		w.log.Error("some usage counters could not be restored", "damaged", skipped)
 	}
 	return nil
 }

@@ -17,8 +17,8 @@ type Outline struct {
 
 // RenameWarning says that a policy has lost its counts to a new name.
 func RenameWarning(name, former string) string {
-	return fmt.Sprintf("policy %s: counts are reset, because they are stored under the old name %s; "+
-		"add former_names: [%[2]s] to keep them", name, former)
+	return fmt.Sprintf("policy %s: counters are reset, because they are stored under the old name %s; "+
+		"add `former_names: [%[2]s]` to keep them", name, former)
 }
 
 // Anew returns a warning for each policy of now that does not continue the counts that it had before.
@@ -29,7 +29,7 @@ func Anew(before, now []Outline) (warnings []string) {
 	for _, was := range before {
 		if i := slices.IndexFunc(now, was.precedes); i >= 0 {
 			if change := was.changeTo(now[i]); change != "" {
-				warnings = append(warnings, fmt.Sprintf("policy %s: counts are reset, because %s changed", now[i].Name, change))
+				warnings = append(warnings, fmt.Sprintf("policy %s: counters are reset, because %s changed", now[i].Name, change))
 			}
 			continue
 		}

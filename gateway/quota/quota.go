@@ -79,7 +79,7 @@ func (k *Keeper) Close(ctx context.Context) error {
 	if !w.active.Load() {
 		return nil
 	}
-	return fmt.Errorf("quotas: %w: changes to counts since %s are lost", w.hangs(), w.savedUntil())
+	return fmt.Errorf("quotas: %w: changes to usage counters since %s are lost", w.hangs(), w.savedUntil())
 }
 
 // working returns the writer, or nil if there is none, or it has failed or is stopping.
@@ -122,7 +122,7 @@ func (k *Keeper) Load(ctx context.Context, quotas []*Quota, memory int64) (undo 
 	}
 	if err := w.submit(ctx, l); err != nil {
 		undo()
-		return func() {}, fmt.Errorf("reading saved counts: %w", err)
+		return func() {}, fmt.Errorf("reading saved usage counters: %w", err)
 	}
 	return undo, nil
 }
@@ -189,7 +189,7 @@ func (k *Keeper) Watch(now mono.Time) {
 	hung := w.busyFor(now) > hungAfter
 	switch {
 	case hung && !k.hung:
-		k.log.Error("cannot save quotas because the disk is not responding; further changes to counts will be lost on restart", "since", w.savedUntil())
+		k.log.Error("cannot save quotas because the disk is not responding; further changes to usage counters will be lost on restart", "since", w.savedUntil())
 	case !hung && k.hung:
 		k.log.Info("the disk that stores quotas is responding again")
 	}

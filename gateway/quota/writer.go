@@ -242,12 +242,12 @@ func (w *writer) save() error {
 	case err == nil && w.failing:
 		w.log.Info("quotas are being saved again")
 	case err != nil && !w.failing:
-		w.log.Error("cannot save quotas, will retry; unsaved changes to counts will be lost on restart", "error", err)
+		w.log.Error("cannot save quotas, will retry; unsaved changes to usage counters will be lost on restart", "error", err)
 	}
 	w.failing = err != nil
 	if w.failing {
 		w.trouble.Store(err.Error())
-		return fmt.Errorf("quotas: changes to counts since %s are lost: %w", w.savedUntil(), err)
+		return fmt.Errorf("quotas: changes to usage counters since %s are lost: %w", w.savedUntil(), err)
 	}
 	w.trouble.Store("")
 	w.saved.Store(int64(now))
@@ -287,7 +287,7 @@ func (w *writer) load(l *loading) error {
 			restore(key, t)
 		}
 		if skipped = w.store.Skipped() - skipped; lost > 0 || skipped > 0 {
-			w.log.Error("some of a quota's counts could not be restored", "policy", q.Limiter.Name(), "without_room", lost, "damaged", skipped)
+			w.log.Error("some of a quota's usage counters could not be restored", "policy", q.Limiter.Name(), "without_room", lost, "damaged", skipped)
 		}
 		if err != nil {
 			return fmt.Errorf("policy %s: %w", q.Limiter.Name(), err)

@@ -46,7 +46,7 @@ func (s *Rules) Canonical(i int, text string) (string, error) {
 		return strings.Clone(r.Path()), nil
 	}
 	if d := &s.Dimensions[i]; d.listed != nil && d.orDefault(text) != text {
-		return "", fmt.Errorf("dimension %s does not list this value, so it is treated as %q: add it to the dimension's values",
+		return "", fmt.Errorf("dimension %s does not list this value, so the value is treated as %q: add it to the dimension's `values` list",
 			d.Name, d.def)
 	}
 	r.Assume(i, text)

@@ -73,7 +73,7 @@ func (r *Request) checkClaims() verdict.Verdict {
 		l := &r.Rules.limits[i]
 		if open := l.claims & compound; open != 0 && l.covers(r.Route) && r.skips(l, open) {
 			claim := r.Rules.Dimensions[bits.TrailingZeros64(open)].arg
-			detail := "a limit uses the claim " + claim + ", which is a list or an object in this token: use a token in which it has a single value"
+			detail := "a limit uses the claim " + claim + ", which is a list or an object in this token: use a token in which the claim has a single value"
 			return verdict.Verdict{Reason: verdict.Forbidden, Detail: detail}
 		}
 	}

@@ -76,7 +76,7 @@ func (r *rule) refuses(h Head) string {
 		}
 	}
 	if r.when != nil && !r.when(h) {
-		return "the when condition is false"
+		return "the `when` condition is false"
 	}
 	return ""
 }

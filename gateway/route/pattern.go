@@ -167,9 +167,9 @@ func parseHost(s string) (host string, wildcard bool, err error) {
 	}
 	switch {
 	case s == "":
-		return "", false, errors.New("host is empty: omit hosts to match every host")
+		return "", false, errors.New("host is empty: omit `hosts` to match every host")
 	case s == "*":
-		return "", false, errors.New(`host "*" is not needed: omit hosts to match every host`)
+		return "", false, errors.New("host \"*\" is not needed: omit `hosts` to match every host")
 	case strings.Contains(host, "*"):
 		return "", false, fmt.Errorf(`host %q: a "*" can only be the whole first label, as in "*.example.org"`, s)
 	case strings.Contains(host, "://") || strings.Contains(host, "/"):

@@ -121,9 +121,9 @@ func compileField(m FieldMatch) (f field, part string, err error) {
 	f = field{name: m.Name, value: m.Value, exact: m.Exact}
 	switch {
 	case m.Name == "":
-		return f, "name", errors.New("name is empty: specify the header or query parameter to match")
+		return f, "name", errors.New("`name` is empty: specify the header or query parameter to match")
 	case m.Regex != "" && m.Exact:
-		return f, "regex", errors.New("value and regex cannot both be set: remove one")
+		return f, "regex", errors.New("`value` and `regex` cannot both be set: remove one")
 	case m.Value != "" && !m.Exact:
 		return f, "value", errors.New("the Value field requires Exact to be true")
 	case m.Regex != "":

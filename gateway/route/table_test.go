@@ -156,7 +156,7 @@ func TestMatchTheRest(t *testing.T) {
 	f(Rule{Query: []FieldMatch{{Name: "q", Exact: true, Value: "a b"}}}, x("a b"), "")
 	f(Rule{Query: []FieldMatch{{Name: "Q"}}}, x(""), "query Q is missing")
 	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "X"}, "")
-	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "Y"}, "the when condition is false")
+	f(Rule{When: func(h Head) bool { return h.Method() == "X" }}, &head{method: "Y"}, "the `when` condition is false")
 }
 
 func TestFirstMatchWins(t *testing.T) {

@@ -38,7 +38,7 @@ const (
 // Close stores a month's invoices under their numbers, and returns them. For a closed month it only returns them.
 func (b *Biller) Close(ctx context.Context, o Order) (*invoice.Statement, error) {
 	if o.Month == "" {
-		return nil, report.Invalid("specify the month to close, such as 2026-12 or last")
+		return nil, report.Invalid("specify the month to close, such as 2026-12 or `last`")
 	}
 	q, err := invoice.Parse(b.schema(), url.Values{"month": {o.Month}}, time.Now())
 	if err != nil {
@@ -122,7 +122,7 @@ func (b *Biller) mayClose(c *catalog, q usage.Query, o Order) error {
 	case b.Database == nil && b.dir.path == "":
 		return Refusal("this gateway can't store invoices: set node.data_dir or usage.postgres")
 	case len(b.Config().AllPrices()) == 0:
-		return Refusal("this gateway has no prices, so the month would be closed without invoices: add them under prices, or give a plan a fee")
+		return Refusal("this gateway has no prices, so the month would be closed without invoices: add a `prices` section, or give a plan a fee")
 	case now.Before(q.To) && !o.Early:
 		return Refusal(fmt.Sprintf("%s is not over until %s: wait, or pass --early to bill the remaining usage on the next invoice",
 			month, q.To.Format(time.RFC3339)))

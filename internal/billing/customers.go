@@ -235,14 +235,14 @@ func (all *customers) findings(billed *subscription.List) (findings []finding) {
 		}
 	}
 	add(kindPlan, later, "no known version of the configuration file listed %s during this month, so no plan is billed to them; "+
-		"if they were customers at the time, set their since dates")
+		"if they were customers at the time, set each customer's `since` date")
 	add(kindPlan, left, "these customers were removed from the configuration file and are billed up to the day of removal: %s. "+
-		"To stop a fee earlier, list the customer with a since date, `suspended: true` and no plan")
+		"To stop a fee earlier, list the customer with a `since` date, `suspended: true` and no plan")
 	add(kindRepriced, slices.Collect(maps.Keys(all.redated)), "plan dates were edited after the month ended, which changed that month's plans for %s")
 	add(kindRepriced, forgotten, "an earlier configuration file listed %s, but the month is billed without those entries: "+
-		"if they were correct, set since and former_plans on each customer")
+		"if the entries were correct, set `since` and `former_plans` on each customer")
 	if all.unread != nil {
-		findings = append(findings, wrongSum(kindPlan, "pass --allow-incomplete if that file did not change any customers",
+		findings = append(findings, wrongSum(kindPlan, "pass --allow-incomplete if the earlier configuration file did not change any customers",
 			"cannot read the customers from an earlier configuration file: %v", all.unread))
 	}
 	return findings

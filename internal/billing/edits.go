@@ -168,7 +168,7 @@ func (m *basis) effectOf(ctx context.Context, view Usage, e edit, q usage.Query)
 		what = "usage and daily fees"
 	}
 	return []finding{notice(kindRepriced,
-		"%s repriced the %s before %s from %s to %s (invoices changed: %d); to change only later usage, use an override with a from date",
+		"%s repriced the %s before %s from %s to %s (invoices changed: %d); to change only later usage, use an override with a `from` date",
 		e.what, what, usedBefore.To.In(schema.Zone).Format(time.RFC3339), amounts(before), amounts(after), changed)}, nil
 }
 

@@ -164,7 +164,7 @@ func missingPolicies(history []version, exists map[string]bool, q usage.Query) (
 		}
 		said[p.Policy] = true
 		f := notice(kindRenamed, "there is no policy %s, so the price %s does not apply to new requests", p.Policy, p.Name)
-		f.fix = "set former_policies to [" + p.Policy + "] on that price, and either update or remove the price's policy setting"
+		f.fix = "set former_policies to [" + p.Policy + "] on that price, and either update or remove the price's `policy` setting"
 		endedLater := false
 		for i := 1; i < len(history); i++ {
 			if history[i-1].Policies[p.Policy] != "" && history[i].Policies[p.Policy] == "" {

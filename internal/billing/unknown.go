@@ -75,7 +75,7 @@ func (w *lossWatch) findings() (found []finding) {
 		return found
 	}
 	return append(found, wrongSum(kindPlan, "restore the control store, or list the customers in the configuration file with "+
-		"a since date; then close the month",
+		"a `since` date; then close the month",
 		"usage was recorded for customers that are unknown to this gateway or are on a different plan here, so their fees are not billed: %s",
 		some(slices.Sorted(maps.Keys(w.lost)))))
 }
@@ -128,6 +128,6 @@ func (b *Biller) unsharedCustomers(ctx context.Context) []finding {
 	if len(names) == 0 {
 		return nil
 	}
-	return []finding{wrongSum(kindPlan, "query the gateway that has all customers, or give all gateways the same control section",
+	return []finding{wrongSum(kindPlan, "query the gateway that has all customers, or give all gateways the same `control` section",
 		"this gateway may be missing customers that are stored only on %s", some(names))}
 }

@@ -108,7 +108,7 @@ func (b *Block) Problem(rules *request.Rules) string {
 		return "the configuration has no dimension " + b.Dimension
 	}
 	if b.HashKey != "" && b.HashKey != hashKeyOf(rules) {
-		return "its hash was computed with a different key: block the hash that weir shows now, and set usage.hash_key to keep hashes stable"
+		return "the block's hash was computed with a different key: block the hash that weir shows now, and set usage.hash_key to keep hashes stable"
 	}
 	return ""
 }

@@ -19,7 +19,7 @@ type Copy struct {
 }
 
 // ErrNoRoom says that some keys of a batch did not fit into memory.
-var ErrNoRoom = errors.New("some counts do not fit in memory")
+var ErrNoRoom = errors.New("some usage counters do not fit in memory")
 
 func (s *shard) uncopiedLocked(e *entry) {
 	if !e.uncopied && s.table.node.Copy.copying.Load() && !s.table.terms.Load().Volatile {

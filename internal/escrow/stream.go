@@ -11,7 +11,7 @@ const (
 	mostMessageBytes = 32 << 20
 )
 
-var errRefused = errors.New("escrow: this gateway does not share counts with the sender")
+var errRefused = errors.New("escrow: this gateway does not share usage counters with the sender")
 
 // publish logs an entry with its changed lines and its claim. The caller holds the shard's lock too.
 func (n *Node) publish(s *shard, e *entry) {

@@ -136,7 +136,7 @@ func isMissing(err error) bool {
 func bodyPaths(checked *cel.Ast) (paths [][]jsondoc.Step, err error) {
 	for _, loop := range ast.MatchDescendants(ast.NavigateAST(checked.NativeRep()), ast.KindMatcher(ast.ComprehensionKind)) {
 		if names(loop, varBody) {
-			return nil, errors.New("column 1: a settle expression cannot use request.json in a loop: compute the value in a dimension")
+			return nil, errors.New("column 1: a `settle` expression cannot use request.json in a loop: compute the value in a dimension")
 		}
 	}
 	for _, path := range jsonPaths(checked, varBody) {

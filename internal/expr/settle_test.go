@@ -230,7 +230,7 @@ func TestResponseIsOnlyKnownInSettle(t *testing.T) {
 	}
 	for _, src := range []string{`response.status == 200`, `response.json.a.b == 1`, `response.headers["a"] == ""`, `"a" in response.headers`, `has(response.json.a)`, `response == 1`, `request.messages > 1`, `response.messages > 1`} {
 		_, err := e.Compile(src, Bool)
-		if err == nil || !strings.Contains(err.Error(), "is only available in settle: this expression runs before there is a response") || !strings.Contains(err.Error(), "column ") {
+		if err == nil || !strings.Contains(err.Error(), "is only available in `settle`: this expression runs before there is a response") || !strings.Contains(err.Error(), "column ") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}

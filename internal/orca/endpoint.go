@@ -77,7 +77,7 @@ var ErrZeroOrMissing = errors.New("this format omits metrics whose value is 0")
 
 var (
 	errNoReport      = errors.New("responses do not include an ORCA load report (vLLM omits it from streamed responses)")
-	errNeverReported = fmt.Errorf("%w: if the pool's endpoints never report their load, set its load_metric to off", errNoReport)
+	errNeverReported = fmt.Errorf("%w: if the pool's endpoints never report their load, set the pool's `load_metric` to `off`", errNoReport)
 )
 
 // Read returns the utilization by that metric. An empty name means application_utilization, or else cpu_utilization.

@@ -65,7 +65,7 @@ type report struct {
 // parse parses the value of one of the Fields.
 func parse(field, value string) (report, error) {
 	if len(value) > maxReport {
-		return report{}, fmt.Errorf("it is longer than %d bytes", maxReport)
+		return report{}, fmt.Errorf("the report is longer than %d bytes", maxReport)
 	}
 	format, rest, _ := strings.Cut(value, " ")
 	switch {
@@ -80,7 +80,7 @@ func parse(field, value string) (report, error) {
 	case format == "BIN":
 		return parseBinary(rest)
 	}
-	return report{}, errors.New("it does not begin with TEXT, JSON or BIN")
+	return report{}, errors.New("the report does not begin with TEXT, JSON or BIN")
 }
 
 // parseText parses a list of name=value. Early senders write name:value.
@@ -122,7 +122,7 @@ var jsonNames = map[string]string{
 func parseJSON(text string) (report, error) {
 	var members map[string]any
 	if json.Unmarshal([]byte(text), &members) != nil {
-		return report{}, errors.New("it is not a valid JSON object")
+		return report{}, errors.New("the report is not a valid JSON object")
 	}
 	r := report{metrics: map[string]float64{}, omitsZeros: true}
 	for name, member := range members {
@@ -155,7 +155,7 @@ var (
 	mapFields    = map[protowire.Number]string{4: "request_cost", 5: "utilization", 8: "named_metrics"}
 )
 
-var errBinary = errors.New("it is not a base64-encoded protocol buffer")
+var errBinary = errors.New("the report is not a base64-encoded protocol buffer")
 
 // parseBinary parses the message in base64, which gRPC sends with or without padding.
 func parseBinary(text string) (report, error) {

@@ -26,9 +26,9 @@ func (p *Pool) Problems() (problems []Problem) {
 		case peer.Lost:
 			lost = append(lost, peer.Name)
 			say("%s has crashed or is unreachable. If it is still serving requests, "+
-				"its permits are not shared: check that it is running and reachable", peer.Name)
+				"it does not share the concurrency limit: check that it is running and reachable", peer.Name)
 		case peer.Older:
-			say("%s runs an older version of weir that does not share permits: upgrade it", peer.Name)
+			say("%s runs an older version of weir that does not share concurrency limits: upgrade it", peer.Name)
 			problems[len(problems)-1].Older = true
 		}
 	}
@@ -38,19 +38,19 @@ func (p *Pool) Problems() (problems []Problem) {
 	}
 	for _, name := range s.Absent {
 		if !slices.Contains(lost, name) {
-			say("%s is not connected to the coordinator %s. If it is still serving requests, its permits are not shared: "+
+			say("%s is not connected to the coordinator %s. If it is still serving requests, it does not share the concurrency limit: "+
 				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP", name, s.Coordinator)
 		}
 	}
 	for _, name := range s.Local {
-		say("%s uses local scope for this pool, so its permits are not shared: use the same scope on all gateways", name)
+		say("%s uses local scope for this pool, so that gateway does not share the concurrency limit: use the same scope on all gateways", name)
 	}
 	for _, name := range s.Renamed {
-		say("%s uses a different pool name for the same endpoints, so its permits are not shared: use the same name on all gateways", name)
+		say("%s uses a different pool name for the same endpoints, so that gateway does not share the concurrency limit: use the same name on all gateways", name)
 	}
 	for _, name := range s.Differing {
 		say("%s has different limits, endpoints or queue settings for this pool, "+
-			"and its settings are ignored: use the same configuration on all gateways", name)
+			"and that gateway's settings are ignored: use the same configuration on all gateways", name)
 	}
 	return problems
 }

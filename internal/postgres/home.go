@@ -120,7 +120,7 @@ func (h *Home) Choose(ctx context.Context, l *Layout, held map[string]string) (C
 	}
 	fix := fmt.Sprintf("the first schema in search_path, %s, does not exist or is not accessible to %s", missing, l.User)
 	if schema == "" && missing != "" && held[first] != "" {
-		return Choice{}, fmt.Errorf("%s: create it and grant USAGE and CREATE, or put %s first if its tables belong to this fleet", fix, first)
+		return Choice{}, fmt.Errorf("%s: create the schema and grant USAGE and CREATE, or put %s first if its tables belong to this fleet", fix, first)
 	}
 	c := Choice{Schema: cmp.Or(schema, first)}
 	warn := func(format string, args ...any) { c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...)) }

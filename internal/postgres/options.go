@@ -30,10 +30,10 @@ var limited = []struct {
 	{"gssdelegation", []string{"0"}, "remove it"},
 	{"requiressl", []string{"0"}, "use sslmode=require"},
 	{"sslcompression", []string{"0", "1"}, "remove it"}, // servers have refused compression since version 14
-	{"sslcrl", nil, "remove it; revocation lists are not checked"},
-	{"sslcrldir", nil, "remove it; revocation lists are not checked"},
+	{"sslcrl", nil, "remove the option; revocation lists are not checked"},
+	{"sslcrldir", nil, "remove the option; revocation lists are not checked"},
 	{"sslkeylogfile", nil, "remove it"},
-	{"requirepeer", nil, "remove it, and protect the socket's directory"},
+	{"requirepeer", nil, "remove the option, and protect the socket's directory"},
 	{"replication", []string{"0", "false", "off", "no"}, "remove it"},
 	{"scram_client_key", nil, "use a password"},
 	{"scram_server_key", nil, "use a password"},
@@ -82,7 +82,7 @@ func takeOptions(c *pgconn.Config) (o clientOptions, err error) {
 	case "random":
 		o.shuffle = true
 	default:
-		return o, errors.New("the option load_balance_hosts must be disable or random")
+		return o, errors.New("the option load_balance_hosts must be `disable` or `random`")
 	}
 	if list := params.take("hostaddr"); list != "" {
 		o.addresses = strings.Split(list, ",")
@@ -187,7 +187,7 @@ func withAddresses(hosts []*host, addresses []string) ([]*host, error) {
 			continue
 		}
 		if _, err := netip.ParseAddr(address); err != nil {
-			return nil, errors.New("the option hostaddr accepts only IP addresses: put host names in the host option")
+			return nil, errors.New("the option hostaddr accepts only IP addresses: put host names in the `host` option")
 		}
 		hosts[i].address = address
 		hosts[i].LookupFunc = func(context.Context, string) ([]string, error) { return []string{address}, nil }

@@ -51,7 +51,7 @@ var timeFlaws = []struct {
 	{regexp.MustCompile(`^\d{1,2}\.\d{1,2}\.\d\d\b`), "has a two-digit year: write dates as 2026-03-14 or 14.03.2026"},
 	{regexp.MustCompile(`(?i)[ap]m$`), "uses a 12-hour clock: use 24-hour times"},
 	{regexp.MustCompile(`^[\d./-]{8,10}(?:[ T,]+\d\d?:\d\d)?$`), "has no seconds: format the column as yyyy-mm-dd hh:mm:ss.000 before you export it"},
-	{regexp.MustCompile(`^\d\d?:\d\d`), "has no date: add a column named date"},
+	{regexp.MustCompile(`^\d\d?:\d\d`), "has no date: add a column named `date`"},
 }
 
 // timeFlaw says why a time can't be read.

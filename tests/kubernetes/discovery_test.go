@@ -41,7 +41,7 @@ routes:
 	request := func(path string) func() (string, error) { return fetch("http://" + web + path) }
 	metrics := fetch("http://" + admin + "/metrics")
 
-	awaitOutput(t, status, "Pool slices", "returned 403", "grant list and watch on endpointslices")
+	awaitOutput(t, status, "Pool slices", "returned 403", "grant the `list` and `watch` permissions on endpointslices")
 	for _, path := range []string{"/srv", "/name"} {
 		awaitOutput(t, request(path), "200 OK")
 	}

@@ -83,7 +83,7 @@ func (x Index) Plan(q usage.Query, zone *time.Location) (map[time.Time][]Period,
 		}
 		if DayOf(time.Unix(p.Start, 0), zone) != p.Day {
 			reason = "usage from %s to %s was stored as a single total under a different usage.timezone: " +
-				"query a range that includes all or none of it, and don't group by hour or day"
+				"query a range that includes all or none of that period, and don't group by hour or day"
 		}
 		return nil, &RangeError{fmt.Sprintf(reason, show(whole.Start), show(whole.End)), x.Folded[p.Day]}
 	}

@@ -15,7 +15,7 @@ type Statement struct {
 	Month    string            `json:"month,omitempty" doc:"The billing month, such as 2026-12."`
 	From     time.Time         `json:"from" doc:"The start of the period (inclusive)."`
 	To       time.Time         `json:"to" doc:"The end of the period (exclusive)."`
-	Closed   bool              `json:"closed" doc:"Whether the month is over. The invoices are final only if the closing field is present."`
+	Closed   bool              `json:"closed" doc:"Whether the month is over. The invoices are final only if the 'closing' field is present."`
 	Invoices []Invoice         `json:"invoices" doc:"One invoice for each billing account and currency."`
 	Totals   map[string]string `json:"totals" doc:"The sum of all invoices in each currency, as decimal strings."`
 	Unpriced []Unpriced        `json:"unpriced" doc:"The usage that is not on any invoice."`
@@ -62,7 +62,7 @@ type Line struct {
 	From     time.Time `json:"from" doc:"The start of the period (inclusive)."`
 	To       time.Time `json:"to" doc:"The end of the period (exclusive)."`
 	Quantity int64     `json:"quantity" doc:"The quantity billed, in the line item's unit of measure."`
-	Price    string    `json:"price" doc:"The price for the quantity given in the per field, as a decimal string."`
+	Price    string    `json:"price" doc:"The price for the quantity given in the 'per' field, as a decimal string."`
 	Per      int64     `json:"per" doc:"The quantity that the price is quoted for. For a fee, this is the number of days in the month."`
 	Amount   string    `json:"amount" doc:"The amount charged, as a decimal string rounded to the currency's minor unit."`
 	Late     string    `json:"late,omitempty" doc:"The closed month that the usage belongs to. Present only for usage that is billed late."`

@@ -89,7 +89,7 @@ func inspect(ctx context.Context, db *postgres.DB) (*contents, error) {
 	}
 	if c := all[choice.Schema]; slices.ContainsFunc(steps, c.awaitsOwner) {
 		choice.Warnings = append(choice.Warnings, "the SQL usage views are outdated and show a separate row for each of a customer's "+
-			"plans: ask their owner to run "+c.command())
+			"plans: ask the views' owner to run "+c.command())
 	}
 	home.Enter(choice)
 	return all[choice.Schema], nil
@@ -183,7 +183,7 @@ func (c *contents) apply(ctx context.Context, db *postgres.DB) error {
 		}
 		err := write(ctx, db, statements...)
 		if postgres.Code(err) == postgres.InsufficientPrivilege {
-			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: ask their owner to run %s", s.name, err, c.command()))
+			return db.Home().Block(fmt.Errorf("the usage tables need the migration %s: %w: ask the tables' owner to run %s", s.name, err, c.command()))
 		}
 		if err != nil {
 			return fmt.Errorf("applying the migration %s to the usage tables: %w", s.name, err)

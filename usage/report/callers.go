@@ -90,7 +90,7 @@ func (c *Callers) Report(ctx context.Context, payer map[string]string, params ur
 	case err != nil:
 		return nil, err
 	case len(schema.strangers(q)) > 0:
-		return nil, Invalid("the by parameter accepts only route, policy, hour and day")
+		return nil, Invalid("the `by` parameter accepts only route, policy, hour and day")
 	case q.To.Sub(q.From) > callerDays*24*time.Hour:
 		return nil, Invalid(fmt.Sprintf("the time range can be at most %d days", callerDays))
 	}

@@ -16,7 +16,7 @@ import (
 //	label   a field with the route, a field with the policy, the start in Unix seconds or 0
 //	row     the label's position, requests, refused, errors, units, bytes in, bytes out, nanoseconds
 
-var errPacked = errors.New("its usage totals are malformed")
+var errPacked = errors.New("the gateway's usage totals are malformed")
 
 type packedLabel struct {
 	route, policy string

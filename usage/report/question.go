@@ -87,7 +87,7 @@ func (s Schema) Parse(params url.Values, now time.Time) (q usage.Query, err erro
 		}
 		switch name = strings.TrimPrefix(name, "where."); {
 		case isTime(name):
-			return q, Invalid(name + " is not a filter: use from and to")
+			return q, Invalid(name + " is not a filter: use `from` and `to`")
 		case !isDimension(name), values[0] == "", storedForm.MatchString(values[0]):
 			q.Where[name] = values[0]
 		default:
@@ -141,12 +141,12 @@ func (s Schema) period(params url.Values, now time.Time) (from, to time.Time, er
 	switch month := params.Get("month"); {
 	case month == "":
 	case params.Get("from")+params.Get("to") != "":
-		return from, to, Invalid("specify either month, or from and to")
+		return from, to, Invalid("specify either `month`, or `from` and `to`")
 	case month == "last":
 		now = s.month(now, -1)
 	default:
 		if now = read("month", now); err != nil || len(month) != len(monthLayout) {
-			return from, to, Invalid(fmt.Sprintf("%.64q is not a month: use a value such as 2026-12, or last", month))
+			return from, to, Invalid(fmt.Sprintf("%.64q is not a month: use a value such as 2026-12, or `last`", month))
 		}
 	}
 	to = read("to", s.month(now, 1))

@@ -144,7 +144,7 @@ func (r *Reader) status(ctx context.Context) status {
 		defer cancel()
 		var err error
 		if s.Books, err = r.local.SharedID(ctx); err != nil {
-			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "its database is not responding: " + err.Error()})
+			s.Books, s.Gaps = "", append(s.Gaps, Gap{Kind: unreached, Detail: "the gateway's database is not responding: " + err.Error()})
 		} else {
 			r.noteBooks(s.Books)
 		}
@@ -156,11 +156,11 @@ func (r *Reader) status(ctx context.Context) status {
 	s.Roster = r.merge(map[string]service{r.local.Name: self})
 	if !s.Roster.Moved.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: "lost", From: s.Roster.Created, To: s.Roster.Moved,
-			Detail: "its usage before " + s.Roster.Moved.Format(time.RFC3339) + " is in another database or usage.db"})
+			Detail: "the gateway's usage before " + s.Roster.Moved.Format(time.RFC3339) + " is in another database or usage.db"})
 	}
 	if at := s.Roster.renamedAt(l.account(s.Probe)); !at.IsZero() {
 		s.Gaps = append(s.Gaps, Gap{Kind: renamed, From: s.Roster.Created, To: at,
-			Detail: "usage.by, hash or hash_key was different before " + at.Format(time.RFC3339) + ", so a billing account may get two " +
+			Detail: "usage.by, usage.hash or usage.hash_key was different before " + at.Format(time.RFC3339) + ", so a billing account may get two " +
 				"invoices or not get its custom prices"})
 	}
 	if r.damage != nil {

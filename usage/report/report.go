@@ -26,7 +26,7 @@ type Report struct {
 // Coverage says whether an answer has all usage of its period.
 type Coverage struct {
 	Complete  bool     `json:"complete" doc:"Whether the response includes all usage for the period, apart from accepted gaps."`
-	Unreached []string `json:"unreached,omitzero" doc:"The gateways whose usage could not be read. The gaps field explains why."`
+	Unreached []string `json:"unreached,omitzero" doc:"The gateways whose usage could not be read. The 'gaps' field explains why."`
 	Gaps      []Gap    `json:"gaps,omitzero" doc:"The open gaps in the period."`
 	Accepted  []Gap    `json:"accepted,omitempty" doc:"The gaps in the period that have been accepted."`
 }

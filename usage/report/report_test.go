@@ -211,7 +211,7 @@ func TestParse(t *testing.T) {
 		"from=2026-12-05T10:00:00Z":              "12-05 15:00 02-01 00:00",
 		"from=&by=&to=2026-11-05T10:00:01+05:30": "11-01 00:00 11-05 11:00 [tenant]",
 		"month=2026-13":                          "not a month",
-		"month=2026-12&to=2027-01":               "either month",
+		"month=2026-12&to=2027-01":               "either `month`",
 		"from=yesterday":                         "not a valid time",
 		"from=2026-12-05&to=2026-12-05":          "before the end time",
 		"by=hour,day":                            "not both",

@@ -128,12 +128,12 @@ func (s status) gaps(name string, served service, ours status, schema Schema) []
 	case differs:
 		gaps = append(gaps, Gap{
 			Kind:   "settings",
-			Detail: "its usage.enabled, by, timezone, hash or hash_key differs from that of " + ours.Roster.Name,
+			Detail: "the gateway's usage.enabled, usage.by, usage.timezone, usage.hash or usage.hash_key setting differs from that of " + ours.Roster.Name,
 		})
 	case unproven && !s.Roster.Shared && s.Roster.Created.After(served.Created):
 		gaps = append(gaps, Gap{
 			Kind:   "lost",
-			Detail: "it restarted without its data_dir at " + s.Roster.Created.Format(time.RFC3339),
+			Detail: "the gateway restarted without its data_dir at " + s.Roster.Created.Format(time.RFC3339),
 			From:   served.Created,
 			To:     earlier(s.Roster.Created, served.Proven),
 		})
@@ -169,7 +169,7 @@ func gone(absent map[string]service) (gaps []Gap) {
 		gaps = append(gaps, Gap{
 			Gateway: name,
 			Kind:    unreached,
-			Detail:  "it is gone, and was last seen at " + served.Last.Format(time.RFC3339),
+			Detail:  "the gateway is gone, and was last seen at " + served.Last.Format(time.RFC3339),
 			From:    later(served.First, served.Delivered),
 			To:      served.Last.Add(rosterEvery),
 		})

@@ -164,7 +164,7 @@ func (r *Rules) redis(conf *config.Config) {
 	}
 	if time.Since(stats.Loss.Last) < lossShownFor {
 		r.add("counts_lost", alerts.Critical, 0, nil,
-			"Redis %s lost data (detected at %s), so strict quotas and windows no longer count some earlier usage: turn on appendonly",
+			"Redis %s lost data (detected at %s), so strict quotas and windows no longer count some earlier usage: enable `appendonly` in the Redis configuration",
 			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))
 	}
 }
@@ -209,7 +209,7 @@ func (r *Rules) counts(conf *config.Config) {
 	r.found = slices.Concat(r.found, r.from.CountCopy(), r.from.LostCounts())
 	for _, name := range policies.Crowded(now) {
 		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
-			"policy %s is out of memory for new keys, so they share one count and their limits are not exact: raise node.limiter_memory", name)
+			"policy %s is out of memory for new keys, so new keys share one counter and are not limited individually: raise node.limiter_memory", name)
 	}
 	if why := policies.Quotas.Trouble(now); why != "" {
 		r.add("counts_unsaved", alerts.Critical, after, nil,
@@ -221,7 +221,7 @@ func (r *Rules) counts(conf *config.Config) {
 	unshared := r.from.Fleet.Unshared()
 	if unshared.Alone {
 		r.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
-			"gateway %s has not reached any address in cluster.join since it started, so its counts may be incomplete: "+
+			"gateway %s has not reached any address in cluster.join since it started, so its usage counters may be incomplete: "+
 				"start the other gateways, or check cluster.join", conf.Node.Name)
 	}
 	for _, name := range unshared.Twins {
@@ -230,12 +230,12 @@ func (r *Rules) counts(conf *config.Config) {
 	}
 	for _, name := range unshared.Silent {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
-			"gateway %s is not responding to requests for shared counts, so limits may be exceeded: "+
-				"check that it is running and that its cluster.bind TCP port is reachable", name)
+			"gateway %s is not responding to requests for shared counters, so limits may be exceeded: "+
+				"check that the gateway is running and that its cluster.bind TCP port is reachable", name)
 	}
 	for _, name := range unshared.Older {
 		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
-			"gateway %s runs an older version of weir, so shared counts are not exact: upgrade it", name)
+			"gateway %s runs an older version of weir, so shared counters are not exact: upgrade it", name)
 	}
 }
 
@@ -259,7 +259,7 @@ func (r *Rules) settles(after time.Duration) {
 	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
 		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
 		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
-			"the settle expression of policy %s failed for %d of the recent requests, most recently because %s: "+
+			"the `settle` expression of policy %s failed for %d of the recent requests, most recently because %s: "+
 				"make the endpoint report the cost, or handle this case in the expression",
 			u.Policy, u.Requests, u.Cause)
 	}
@@ -271,7 +271,7 @@ func (r *Rules) envoyCalls(after time.Duration) {
 		lasting := after + now.Sub(t.Last) // as for settles
 		if t.Domain != "" {
 			r.add("rls_failing", alerts.Critical, lasting, alerts.Labels{"domain": t.Domain},
-				"%d calls from Envoy were not limited because their domain %q is not configured under rls: "+
+				"%d calls from Envoy were not limited because the domain %q is not configured under `rls`: "+
 					"add the domain, or fix Envoy's filter", t.Calls, t.Domain)
 		} else {
 			r.add("rls_failing", alerts.Critical, lasting, nil,

@@ -14,8 +14,8 @@ func (r *Rules) plans(after time.Duration) {
 	missing := policies.MissingPlans()
 	for _, plan := range slices.Sorted(maps.Keys(missing)) {
 		r.add("plan_missing", alerts.Warning, after, alerts.Labels{"plan": plan},
-			"plan %s is not in the configuration file, so its customers (%d) get 403: add it under plans, "+
-				"or find them with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
+			"plan %s is not in the configuration file, so its customers (%d) get 403: "+
+				"add the plan under `plans`, or find the customers with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
 	}
 	for _, l := range policies.IdleLimits() {
 		r.add("plan_limit_idle", alerts.Warning, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},

@@ -26,8 +26,8 @@ const (
 
 // failureAdvice explains each telemetry.Failure.
 var failureAdvice = [len(telemetry.Failures{})]string{
-	telemetry.ErrorResponse: "its endpoints are returning server errors: see the application's log",
-	telemetry.NoResponse:    "its endpoints are unreachable, too slow or dropping connections: see weir status and the access log",
+	telemetry.ErrorResponse: "the route's endpoints are returning server errors: see the application's log",
+	telemetry.NoResponse:    "the route's endpoints are unreachable, too slow or dropping connections: see weir status and the access log",
 	telemetry.GatewayError:  "the gateway itself cannot serve the requests: see the reason in the access log",
 }
 

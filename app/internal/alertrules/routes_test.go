@@ -88,7 +88,7 @@ func TestFailingRouteNamesShareAndCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rig := newRouteRig()
 		rig.run(phase{10, 10, 2})
-		const want = "route all failed 50% of its last 100 requests, because its endpoints are returning server errors"
+		const want = "route all failed 50% of its last 100 requests, because the route's endpoints are returning server errors"
 		if got := rig.rules.found[0].Summary; !strings.HasPrefix(got, want) {
 			t.Error(got)
 		}

@@ -187,7 +187,7 @@ func (w *Watcher) publish(rejected map[string]string) {
 		maps.Copy(now, w.options.Unusable())
 	}
 	for _, key := range w.options.Refused() {
-		now[key] = "the server rejected the new password: set it on the server, or correct the secret"
+		now[key] = "the server rejected the new password: set the same password on the server, or correct the secret"
 	}
 	maps.Copy(now, rejected)
 	before := *w.problems.Swap(&now)

@@ -64,7 +64,7 @@ func readLine(path string) (string, error) {
 // get returns a response with status 200, or an error. It reads the token each time, because Kubernetes rotates it.
 func (c *apiClient) get(ctx context.Context, path string) (*http.Response, error) {
 	if c.server == "" {
-		return nil, errors.New("this gateway is not running in a pod: set api_server, ca and token_file")
+		return nil, errors.New("this gateway is not running in a pod: set `api_server`, `ca` and `token_file`")
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.server+path, nil)
 	if err != nil {

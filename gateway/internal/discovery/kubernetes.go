@@ -90,7 +90,7 @@ func (s *service) advise(err error) error {
 	case http.StatusUnauthorized:
 		return fmt.Errorf("%w: check the token or the client certificate", err)
 	case http.StatusForbidden:
-		return fmt.Errorf("%w: grant list and watch on endpointslices.discovery.k8s.io in the namespace %s", err, s.namespace)
+		return fmt.Errorf("%w: grant the `list` and `watch` permissions on endpointslices.discovery.k8s.io in the namespace %s", err, s.namespace)
 	}
 	return err
 }

@@ -188,7 +188,7 @@ func TestRightToListAlone(t *testing.T) {
 	s := newAPIServer(t)
 	s.refusals = map[string]int{"watch": 403}
 	w := start(t, Kubernetes(s.outside()))
-	const advice = "(cannot watch): grant list and watch on endpointslices.discovery.k8s.io in the namespace shop"
+	const advice = "(cannot watch): grant the `list` and `watch` permissions on endpointslices.discovery.k8s.io in the namespace shop"
 	becomes(t, w, "10.0.0.1:80", true, advice)
 	s.change(func() { s.list = sliceJSON("a", "2", "10.0.0.2") })
 	becomes(t, w, "10.0.0.2:80", true, advice)

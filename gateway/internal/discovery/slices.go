@@ -124,11 +124,11 @@ func (s selection) portIn(slice endpointSlice) (uint16, error) {
 	case len(offered) == 0 && err == nil: // a headless Service need not list its ports
 		return uint16(number), nil
 	case len(offered) == 0:
-		return 0, errors.New("the Service has no TCP port: set port to the number that its pods listen on")
+		return 0, errors.New("the Service has no TCP port: set `port` to the number that its pods listen on")
 	case s.port == "" && len(offered) == 1:
 		return only, nil
 	case s.port == "":
-		return 0, fmt.Errorf("the Service has several ports: set port to one of %s", strings.Join(offered, ", "))
+		return 0, fmt.Errorf("the Service has several ports: set `port` to one of %s", strings.Join(offered, ", "))
 	}
-	return 0, fmt.Errorf("the pods have no port %s: set port to one of %s", s.port, strings.Join(offered, ", "))
+	return 0, fmt.Errorf("the pods have no port %s: set `port` to one of %s", s.port, strings.Join(offered, ", "))
 }

@@ -54,8 +54,8 @@ func TestSelection(t *testing.T) {
 	f(selection{port: "8080"}, "10.0.0.1:8080", slice("IPv4", twoPorts, ready))
 	f(selection{port: "7000"}, "10.0.0.1:7000", slice("IPv4", `"ports": []`, ready))
 	f(selection{port: "http"}, "10.0.0.1:8080 10.0.0.2:81", slice("IPv4", http, ready), slice("IPv4", `"ports": [{"name": "http", "port": 81}]`, unknown))
-	f(auto, "the Service has several ports: set port to one of http, admin", slice("IPv4", twoPorts, ready))
-	f(selection{port: "dns"}, "the pods have no port dns: set port to one of http, admin", slice("IPv4", twoPorts, ready))
+	f(auto, "the Service has several ports: set `port` to one of http, admin", slice("IPv4", twoPorts, ready))
+	f(selection{port: "dns"}, "the pods have no port dns: set `port` to one of http, admin", slice("IPv4", twoPorts, ready))
 
 	f(auto, "[fd00::1]:8080", v6)
 	f(selection{family: "ipv4"}, "10.0.0.1:8080", v6, slice("IPv4", http, ready))

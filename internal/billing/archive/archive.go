@@ -95,7 +95,7 @@ func Extract(r io.Reader, dir string) error {
 		case errors.Is(err, io.EOF) && files > 0:
 			return nil
 		case errors.Is(err, io.EOF):
-			return fmt.Errorf("%w: it contains no usage data", ErrInvalid)
+			return fmt.Errorf("%w: the archive contains no usage data", ErrInvalid)
 		case err != nil:
 			return fmt.Errorf("%w: %w", ErrInvalid, err)
 		}
@@ -107,7 +107,7 @@ func Extract(r io.Reader, dir string) error {
 			name = storeFile
 		}
 		if h.Size > room {
-			return fmt.Errorf("%w: its files are larger than the limit of %d GiB", ErrInvalid, maxBytes>>30)
+			return fmt.Errorf("%w: the archive's files are larger than the limit of %d GiB", ErrInvalid, maxBytes>>30)
 		}
 		if h.Size > maxOther && name != storeFile {
 			return fmt.Errorf("%w: %s is larger than the limit of %d MiB", ErrInvalid, name, maxOther>>20)
@@ -118,7 +118,7 @@ func Extract(r io.Reader, dir string) error {
 		}
 		files++
 	}
-	return fmt.Errorf("%w: it has more than %d files", ErrInvalid, maxFiles)
+	return fmt.Errorf("%w: the archive has more than %d files", ErrInvalid, maxFiles)
 }
 
 func create(path string, content io.Reader) error {
@@ -127,7 +127,7 @@ func create(path string, content io.Reader) error {
 	}
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("%w: it contains %s twice", ErrInvalid, filepath.Base(path))
+		return fmt.Errorf("%w: the archive contains %s twice", ErrInvalid, filepath.Base(path))
 	}
 	if err != nil {
 		return err

@@ -133,7 +133,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 	calling, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	if err := k.awaitDisk(calling); err != nil {
-		gaps = append(gaps, passing(k.Gateway, "its run history can't be read", err))
+		gaps = append(gaps, passing(k.Gateway, "the gateway's run history can't be read", err))
 	}
 	var failed map[string]error
 	e.answered, failed = k.exchange(calling, c.Provers[1:], k.ledger.pick(k.name))
@@ -152,7 +152,7 @@ func (k *Keeper) gatherLedgers(ctx context.Context, c report.Census, e *evidence
 	}
 	if err := k.shared.sync(calling); err != nil {
 		k.noteIsolation()
-		return append(gaps, passing(k.Gateway, "the run history in its database can't be read", err))
+		return append(gaps, passing(k.Gateway, "the run history in the gateway's database can't be read", err))
 	}
 	k.awaitHeartbeats(ctx, c.Patient, e)
 	return gaps
@@ -221,7 +221,7 @@ func (k *Keeper) gatherStores(ctx context.Context, c report.Census, e *evidence)
 			stores = append(stores, s)
 			continue
 		}
-		gaps = append(gaps, passing(s.Keeper, "its usage store can't be read", errs[i]))
+		gaps = append(gaps, passing(s.Keeper, "the gateway's usage store can't be read", errs[i]))
 		e.unread[e.answered[s.Keeper].Dir] = true
 		e.noDatabase = e.noDatabase || s.Shared
 	}

@@ -59,7 +59,7 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 // twice returns the gap for records of which some count in another store too.
 func twice(keeper string, records books.Journals, now time.Time) gap {
 	first := slices.Min(slices.Collect(maps.Keys(records)))
-	g := gap{source: first, cause: "some records are in both its usage store and another one, so they are counted twice"}
+	g := gap{source: first, cause: "some records are in both the gateway's usage store and another usage store, so they are counted twice"}
 	g.Gateway = keeper
 	g.Kind = kindCopied
 	g.From = journal.Began(first)

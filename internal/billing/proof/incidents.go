@@ -194,13 +194,13 @@ func (s *sighting) gap() gap {
 	g.Requests = s.Requests
 	switch s.Kind {
 	case kindPayers:
-		g.cause = "usage.by, hash or hash_key was different (usage.by was [" + dimensions(s.Subject) + "]), or the secret file in data_dir was lost"
+		g.cause = "usage.by, usage.hash or usage.hash_key was different (usage.by was [" + dimensions(s.Subject) + "]), or the secret file in data_dir was lost"
 	case kindOverflow:
 		g.cause = "there were more billing accounts than usage.payers allows, so some were counted as " + usage.Overflow
 	case kindOff:
 		g.cause = "usage.enabled was false"
 	case kindRestored:
-		g.cause = "its data directory is a copy, so there is no record of gateways that ran after the copy was made"
+		g.cause = "the gateway's data directory is a copy, so there is no record of gateways that ran after the copy was made"
 	case kindUnproven:
 		g.cause = s.Subject + " was damaged, so weir cannot verify that the usage store is complete"
 	case kindUnjoined:

@@ -44,7 +44,7 @@ func (k *Keeper) deliver(ctx context.Context) error {
 		return err
 	}
 	for name, numbers := range lost {
-		k.Log.Warn("the usage store has lost records; sending them again", "run", name, "records", numbers.Size())
+		k.Log.Warn("the usage store has lost records; sending the lost records again", "run", name, "records", numbers.Size())
 		k.Recorder.Resend(name, numbers[0][0])
 	}
 	if err := k.Recorder.Sync(ctx); err != nil {

@@ -136,20 +136,20 @@ func (e *evidence) recordGap(name string, numbers [2]uint64, only, intact bool) 
 	switch {
 	case !arrived && (e.alive[name] || e.waits(name)):
 		g.Kind = kindUndelivered
-		g.cause = "its records have not reached the usage store yet"
+		g.cause = "the gateway's records have not reached the usage store yet"
 		g.source = ""
 	case !e.present(r) && !(r.Shared && arrived):
 		g.Kind, g.cause = e.absence(r)
 	case e.absentImporter(r) != nil:
 		g.Kind = kindUnreached
-		g.cause = "it was imported on " + e.absentImporter(r).Gateway + ", whose data directory is unreachable"
+		g.cause = "the gateway's usage was imported on " + e.absentImporter(r).Gateway + ", whose data directory is unreachable"
 	case !arrived && isTail && e.provenCrash(name).length > 0:
 		g.Kind = kindDropped
-		g.cause = "it crashed before its last records reached the journal"
+		g.cause = "the gateway crashed before its last records reached the journal"
 		g.crash = e.provenCrash(name)
 	case !arrived:
 		g.Kind = kindDropped
-		g.cause = "its records reached neither the journal nor the usage store, for example because the disk was full or read-only"
+		g.cause = "the gateway's records reached neither the journal nor the usage store, for example because the disk was full or read-only"
 	case intact:
 		g.Kind = kindDropped
 		g.cause = "the usage store is missing records, for example because of a restore or a full or damaged journal"
@@ -202,12 +202,12 @@ func (e *evidence) absence(r *run) (kind, cause string) {
 		return kindUnjoined, s.gap().cause
 	}
 	if e.succeeds(e.answered[r.Gateway], r) {
-		return kindLost, "it restarted without its data_dir"
+		return kindLost, "the gateway restarted without its data_dir"
 	}
 	if err := e.silent[r.Gateway]; err != nil {
 		return kindUnreached, err.Error()
 	}
-	return kindUnreached, "it is gone, and was last seen at " + r.Seen.Format(time.RFC3339)
+	return kindUnreached, "the gateway is gone, and was last seen at " + r.Seen.Format(time.RFC3339)
 }
 
 // openEnd returns the gap of a run that has neither a final count nor a sign of life.
@@ -222,7 +222,7 @@ func (e *evidence) openEnd(name string) (g gap, open bool) {
 	g.To = r.Seen.Add(lastWordWithin)
 	if endedBy := e.known[endedPrefix+name].EndedBy; endedBy.After(r.Seen) {
 		g.Kind = kindKilled
-		g.cause = "it stopped without saving its final count, for example because of kill -9, a power failure or an unwritable disk"
+		g.cause = "the gateway stopped without saving its final request total, for example because of kill -9, a power failure or an unwritable disk"
 		g.To = endedBy
 		g.crash = e.provenCrash(name)
 		return g, true
@@ -230,12 +230,12 @@ func (e *evidence) openEnd(name string) (g gap, open bool) {
 	g.crash = e.presumedCrash(r)
 	if g.crash.length > 0 {
 		g.Kind = kindKilled
-		g.cause = "it has been unreachable for longer than usage.gone_after, so it is treated as crashed"
+		g.cause = "the gateway has been unreachable for longer than usage.gone_after, so it is treated as crashed"
 		return g, true
 	}
 	g.Kind, g.cause = e.absence(r)
 	if e.settings.AcceptCrashes > 0 && g.Kind != kindUnjoined {
-		g.Fix = remedies[g.Kind] + "; it may still be serving requests, so it is treated as crashed only after usage.gone_after"
+		g.Fix = remedies[g.Kind] + "; the gateway may still be serving requests, so it is treated as crashed only after usage.gone_after"
 	}
 	if e.silent[r.Gateway] != nil && e.latestOf(r) {
 		g.To = latest(g.To, e.now) // it may be cut off, and still serve

@@ -99,7 +99,7 @@ func (t *table) readExpiry(row *Row, cell string) (time.Time, error) {
 	if m == nil || squeeze(t.columns[t.find(asExpires)].heading) != "ttl" {
 		return t.parseTime(cell)
 	}
-	t.remark(row, "ttl is counted from the time of this import, not the export, so the key expires later than it originally would have")
+	t.remark(row, "the `ttl` column is counted from the time of this import, not the export, so the key expires later than it originally would have")
 	left, err := time.ParseDuration(m[1] + "s")
 	return t.Now.Add(left), err
 }

@@ -225,7 +225,7 @@ func (t *table) placeUnknown(i int) {
 		t.fault(i, "column %d has an unknown heading, and there is no key column: add --column %[1]d=key, or --column %[1]d=ignore", i+1)
 	case mayRestrict(c.heading):
 		t.fault(i, "column %d has an unknown heading, %.40q, and may restrict the keys: add --column %[1]d=ignore, "+
-			"or replace ignore with the column's role: expires, disabled, enabled, status, scopes, plan or key", i+1, c.heading)
+			"or replace `ignore` with the column's role: expires, disabled, enabled, status, scopes, plan or key", i+1, c.heading)
 	case squeeze(c.heading) == "customid" && t.find(asCustomID) < 0:
 		c.role = asCustomID
 	default:

@@ -234,7 +234,7 @@ func (t *table) completeRow(row *Row, cells []string) {
 		}
 		row.hasCustomID = true
 		t.byCustomID[row.Customer] = row.Line
-		t.remark(row, "the customer cell is empty, so custom_id is used as the customer's name")
+		t.remark(row, "the `customer` cell is empty, so custom_id is used as the customer's name")
 	}
 	describesKey := row.Name != "" || row.Scopes != nil || !row.Expires.IsZero()
 	switch {

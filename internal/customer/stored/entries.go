@@ -182,7 +182,7 @@ func DecodeKey(id, value string) (k Key, err error) {
 		return Key{}, err
 	}
 	if len(k.Hash) != len(customer.Hash{}) || k.ID() != id {
-		return Key{}, fmt.Errorf("its hash does not begin with %.20q", id)
+		return Key{}, fmt.Errorf("the API key's hash does not begin with %.20q", id)
 	}
 	return k, nil
 }

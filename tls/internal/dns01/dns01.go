@@ -64,7 +64,7 @@ func (p *Publisher) Publish(ctx context.Context, records []Record) error {
 	}
 	if err := p.await(ctx, records); err != nil && ctx.Err() == nil {
 		p.log.Warn("the TXT record is not visible from this gateway, so validation may fail: "+
-			"check tls.acme.dns.check_servers and timeout", "error", err)
+			"check tls.acme.dns.check_servers and tls.acme.dns.timeout", "error", err)
 	}
 	return ctx.Err()
 }

@@ -54,7 +54,7 @@ func (a *Alerting) hideKeys(match alerts.Labels) error {
 	switch {
 	case key == "" || strings.HasPrefix(key, "#") || certain && name == key:
 	case !certain:
-		return fmt.Errorf("%w: some quotas hash their keys and others do not; add a policy label to select one quota", api.ErrInvalid)
+		return fmt.Errorf("%w: some quotas hash their keys and other quotas do not; add a `policy` label to select one quota", api.ErrInvalid)
 	case isPrefix:
 		return fmt.Errorf("%w: alerts contain only hashes of these keys, so a prefix cannot match: specify the full key", api.ErrInvalid)
 	default:

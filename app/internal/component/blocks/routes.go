@@ -64,7 +64,7 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 	c.Audit("name", block.ID())
 	if conf := b.config.Conf(); block.Hashed() && conf.NamesKey("") == "" && conf.Node.DataDir != "" { // hashes go by the node's secret
 		if err := b.config.KeepSecret(); err != nil {
-			c.Write.Warn("the displayed hash will change after a restart because the gateway cannot save its secret: set usage.hash_key")
+			c.Write.Warn("the displayed hash will change after a restart because the gateway cannot save its hashing secret: set usage.hash_key")
 		}
 	}
 	var replaced *blocklist.Block
@@ -100,7 +100,7 @@ func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request
 	}
 	if others >= blocklist.Max {
 		return nil, nil, fmt.Errorf("%w: the limit of %d blocks has been reached: remove some, block wider ranges, "+
-			"or list addresses under deny in the configuration file", api.ErrConflict, others)
+			"or list addresses under `deny` in the configuration file", api.ErrConflict, others)
 	}
 	if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
 		maps.Copy(values, endedBefore(all, now))
@@ -124,11 +124,11 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	case block.Hashed():
 	case rules.Dimensions[i].IsPath():
 		if names := conf.RoutesRewritingOnto(block.Value); names != nil {
-			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets judge to new_path: " +
+			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets `judge` to `new_path`: " +
 				printable.List(names, 5))
 		}
 	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
-		w.Warn("the range includes trusted proxies: requests that they forward are matched by the client's address instead")
+		w.Warn("the range includes trusted proxies: requests that those proxies forward are matched by the client's address instead")
 	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:
 		w.Warn("there is no such customer: the block applies only if a token, a certificate or a future customer uses that name")
 	case builtIn && block.Dimension == "plan" && !b.gateway.Snapshot().Policies.HasPlan(block.Value):
@@ -136,7 +136,7 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	case block.Dimension == "route" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == block.Value }):
 		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
 	case block.Dimension == "key" && !rules.DefinesKey():
-		w.Warn("the key dimension exists only in the check API: to block an API key, use key_id")
+		w.Warn("the `key` dimension exists only in the check API: to block an API key, use key_id")
 	}
 }
 

@@ -87,14 +87,14 @@ func (e evidence) loss() string {
 	case e.disk, e.peer, e.copy.Stopped, e.copy.Unread:
 		return ""
 	case !e.copy.SavedAt.IsZero():
-		return fmt.Sprintf("the counts were restored from PostgreSQL as of %s, and later usage is missing from them; run weir usage to see how much is missing",
+		return fmt.Sprintf("the usage counters were restored from PostgreSQL as of %s, and later usage is missing; run weir usage to see how much is missing",
 			e.copy.SavedAt.UTC().Format("2006-01-02 15:04:05 MST"))
 	case e.empty && e.copy.OtherNode != "":
-		return fmt.Sprintf("quotas start from zero because PostgreSQL has no counts for this gateway's name. "+
-			"This is expected for a new gateway; if it replaces %s, restart it with node.name set to %[1]s", e.copy.OtherNode)
+		return fmt.Sprintf("quotas start from zero because PostgreSQL has no usage counters for this gateway's name. "+
+			"This is expected for a new gateway; if this gateway replaces %s, restart it with node.name set to %[1]s", e.copy.OtherNode)
 	case e.empty && e.ranBefore:
-		return "the counts were lost, so quotas start from zero: they were not found in quota.db, on another gateway or in PostgreSQL; " +
-			"to recover them, restart with a backup of node.data_dir"
+		return "the usage counters were lost, so quotas start from zero: no copy was found in quota.db, on another gateway or in PostgreSQL; " +
+			"to recover the counters, restart with a backup of node.data_dir"
 	}
 	return ""
 }
@@ -114,7 +114,7 @@ func (e evidence) refilledBuckets(policies []quota.Outline) string {
 		return ""
 	}
 	return "the buckets of " + strings.Join(names, ", ") + " were refilled because their state was not found on disk or on another " +
-		"gateway; to persist a limit in PostgreSQL, set its algorithm to quota"
+		"gateway; to persist a limit in PostgreSQL, set the policy's `algorithm` to `quota`"
 }
 
 // New returns the component.
@@ -162,7 +162,7 @@ func (c *Check) Start(ctx context.Context) error {
 	}
 	r.loss = cmp.Or(r.loss, e.refilledBuckets(now))
 	if r.loss != "" {
-		c.process.Log.Warn("some counts are missing", "warning", r.loss)
+		c.process.Log.Warn("some usage counters are missing", "warning", r.loss)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func TestEvidenceOfLoss(t *testing.T) {
 		{evidence{empty: true}, ""},
 		{evidence{disk: true, ranBefore: true}, ""},
 		{evidence{peer: true, ranBefore: true}, ""},
-		{evidence{empty: true, ranBefore: true}, "the counts were lost"},
+		{evidence{empty: true, ranBefore: true}, "the usage counters were lost"},
 		{evidence{copy: countcopy.Found{SavedAt: saved}}, "as of 2001-09-09"},
 		{evidence{copy: countcopy.Found{SavedAt: saved, Stopped: true}}, "the buckets of daily were"},
 		{evidence{empty: true, copy: countcopy.Found{OtherNode: "pod-1"}}, "node.name set to pod-1"},

@@ -92,7 +92,7 @@ func (s *Store) Prepare(conf *config.Config) (change component.Change, err error
 		return change, nil
 	}
 	if b.waitsForRestart(conf.Control) {
-		message := "control: settings other than members, seal_keys and passwords take effect after a gateway restart"
+		message := "control: settings other than `members`, `seal_keys` and passwords take effect after a gateway restart"
 		change.Warnings = append(change.Warnings, config.Fault{Message: message})
 	}
 	if b.dir != "" && filepath.Clean(conf.Node.DataDir) != filepath.Clean(b.dir) {

@@ -154,7 +154,7 @@ func (s *Store) replaced(c *api.Call, previous *control.State, done *control.Com
 	}
 	for _, g := range peers {
 		if g.Health == api.HealthUnreachable && s.backend.shared() {
-			v.Warnings = append(v.Warnings, g.Name+" did not respond: if it has additional changes, "+
+			v.Warnings = append(v.Warnings, g.Name+" did not respond: if that gateway has additional changes, "+
 				"it will save them as a backup in its node.data_dir when it reconnects")
 		}
 	}

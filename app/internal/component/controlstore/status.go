@@ -131,7 +131,7 @@ func warn(v *api.ControlView, format string, args ...any) {
 
 func warnAbout(v *api.ControlView, g api.ControlGateway) {
 	if g.Separate {
-		warn(v, "%s does not receive this gateway's changes: give all gateways the same control section", g.Name)
+		warn(v, "%s does not receive this gateway's changes: give all gateways the same `control` section", g.Name)
 	}
 	if g.Error != "" {
 		warn(v, "%s: %s", g.Name, g.Error)

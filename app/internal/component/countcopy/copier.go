@@ -13,7 +13,7 @@ const (
 	maxBatches = 1000 // that a gateway adds between two rewrites
 )
 
-var errRewound = errors.New("the database has lost previously saved counts")
+var errRewound = errors.New("the database has lost previously saved usage counters")
 
 // database is implemented by tables.
 type database interface {

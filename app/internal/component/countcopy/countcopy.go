@@ -195,7 +195,7 @@ func (c *Copy) update(ctx context.Context, stopped bool) time.Duration {
 func (c *Copy) noteLocked(err error) {
 	if cmp.Or(err, c.copier.skipped) == nil {
 		if c.trouble.Swap(nil) != nil {
-			c.process.Log.Info("counts are being copied to PostgreSQL")
+			c.process.Log.Info("usage counters are being copied to PostgreSQL")
 		}
 		return
 	}
@@ -209,17 +209,17 @@ func (c *Copy) noteLocked(err error) {
 	case errors.Is(err, errRestoring):
 		return // the other store reports that, unless it is just creating its tables
 	case c.unread:
-		trouble.Summary = fmt.Sprintf("cannot read the counts in PostgreSQL, so earlier usage may not count toward limits until this is fixed: %v", err)
+		trouble.Summary = fmt.Sprintf("cannot read the usage counters in PostgreSQL, so earlier usage may not count toward limits until this is fixed: %v", err)
 	case err != nil:
-		trouble.Summary = fmt.Sprintf("counts cannot be copied to PostgreSQL, so they will be lost if all gateways lose their disks: %v", err)
+		trouble.Summary = fmt.Sprintf("usage counters cannot be copied to PostgreSQL, so they will be lost if all gateways lose their disks: %v", err)
 	case errors.Is(c.copier.skipped, escrow.ErrNoRoom):
-		trouble.Summary = "some counts in PostgreSQL do not fit in memory: raise node.limiter_memory and restart"
+		trouble.Summary = "some usage counters in PostgreSQL do not fit in memory: raise node.limiter_memory and restart"
 	default:
-		trouble.Summary = "some counts in PostgreSQL are damaged: truncate weir_counts and weir_count_writers, " +
+		trouble.Summary = "some usage counters in PostgreSQL are damaged: truncate weir_counts and weir_count_writers, " +
 			"and the running gateways will repopulate both tables"
 	}
 	if c.trouble.Swap(trouble) == nil {
-		c.process.Log.Warn("the PostgreSQL copy of the counts needs attention", "warning", trouble.Summary)
+		c.process.Log.Warn("the PostgreSQL copy of the usage counters needs attention", "warning", trouble.Summary)
 	}
 }
 

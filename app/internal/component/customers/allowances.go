@@ -51,7 +51,7 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
 	}
 	if p.Scope == "local" && a.conf().Cluster.Enabled {
-		all = append(all, p.Name+" has local scope, so the customer gets these units on every gateway; set the policy's scope to cluster")
+		all = append(all, p.Name+" has local scope, so the customer gets these units on every gateway; set the policy's `scope` to `cluster`")
 	}
 	return all
 }

@@ -77,7 +77,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		}
 		view = r.customerView(current.Named(name), now)
 		if current.Plan() == "" && len(r.conf().Plans) > 0 {
-			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' default limits apply and it pays no fee")
+			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' default limits apply and no fee is billed")
 		}
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
@@ -164,7 +164,7 @@ func (r *Registry) checkPlan(plan string) error {
 	for _, p := range r.conf().Plans {
 		names = append(names, p.Name)
 	}
-	return undefined("plan", plan, names, "define it under plans in the configuration file")
+	return undefined("plan", plan, names, "define the plan under `plans` in the configuration file")
 }
 
 // undefined says that this gateway has nothing of that name, and what it has.
@@ -198,7 +198,7 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 	case *change.Limit < config.Unlimited || change.Burst < 0 || max(*change.Limit, change.Burst) > customer.MaxLimit:
 		return l, fmt.Errorf("%s: a limit or burst must be a number from 0 to %d; a limit of -1 means unlimited", policy, int64(customer.MaxLimit))
 	case change.Burst > 0 && policies[i].Replaced(config.Numbers{Limit: *change.Limit, Burst: change.Burst}).Burst != change.Burst:
-		return l, fmt.Errorf("%s: %s does not support burst: remove it", policy, policies[i].Algorithm)
+		return l, fmt.Errorf("%s: %s does not support burst: remove the `burst` value", policy, policies[i].Algorithm)
 	}
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
 	if l.Until, err = r.parseEnd(change.Until, now); err != nil {

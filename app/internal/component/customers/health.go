@@ -117,7 +117,7 @@ func (r *Registry) Warnings() (all []string) {
 			"revoked and suspended API keys and customers only from other gateways it can reach", since)
 	}
 	if r.keepsKeysToItself() {
-		add("customers and API keys created or revoked here are not shared with the rest of the cluster: give all gateways the same control section")
+		add("customers and API keys created or revoked here are not shared with the rest of the cluster: give all gateways the same `control` section")
 	}
 	if text := r.rewind.problem(); text != "" {
 		add("%s", text)
@@ -129,7 +129,7 @@ func (r *Registry) Warnings() (all []string) {
 		ids := slices.Concat(slices.Collect(maps.Values(keys))...)
 		slices.Sort(ids)
 		add("the customers %s are no longer in the configuration file, but their stored API keys %s would work for a new customer of the "+
-			"same name: revoke them with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
+			"same name: revoke the keys with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
 	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
@@ -191,7 +191,7 @@ func (r *Registry) idleLimits() (warnings []string) {
 	for _, policy := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[policy])
 		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the custom limits of %s have no effect: "+
-			"set them under the policy's new name, and remove the old ones with weir customers set "+
+			"set the limits under the policy's new name, and remove the old ones with weir customers set "+
 			"NAME --limit %[1]s=plan", policy, some(names[policy])))
 	}
 	return warnings
@@ -218,7 +218,7 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
 		warnings = append(warnings, fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
-			"add it under plans, or run weir customers move --plan %[1]s --to PLAN",
+			"add the plan under `plans`, or run weir customers move --plan %[1]s --to PLAN",
 			plan, count(len(names[plan]), "customer"), some(names[plan])))
 	}
 	return warnings
@@ -266,7 +266,7 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 	}
 	if unlisted != nil {
 		warn("customers removed from the configuration file (%s) can still authenticate with a token, certificate or password; "+
-			"keep them in the file with `suspended: true`, or set unknown_customer to deny on the routes", some(unlisted))
+			"keep them in the file with `suspended: true`, or set `unknown_customer` to `deny` on the routes", some(unlisted))
 	}
 	for name, ids := range r.directory.OwnerlessKeys(time.Now()) {
 		if next[name] != nil {

@@ -314,7 +314,7 @@ func (o *importOutcome) warnings() []string {
 	all := append(o.Warnings, o.pendingWarnings()...)
 	if o.revived != nil {
 		all = append(all, "importing a new key recreates these deleted customers, "+
-			"so their other credentials also work again: "+printable.List(o.revived, 5))
+			"so those customers' other credentials also work again: "+printable.List(o.revived, 5))
 	}
 	if o.ended > 0 {
 		all = append(all, "already revoked or expired: "+count(o.ended, "key"))

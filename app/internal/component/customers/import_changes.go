@@ -60,9 +60,9 @@ func pendingAdvice(d api.KeyTableDifference) string {
 	case d.Field == "state":
 		return "these keys are disabled in the table but still work: %s; use --update to revoke them"
 	case d.Field == "expires":
-		return "these keys keep their current expiry, although the table has an earlier one: %s; use --update to apply it"
+		return "these keys keep their current expiry, although the table has an earlier one: %s; use --update to apply the earlier expiry"
 	case d.Field == "plan":
-		return "these existing customers keep their plans, although the table lists different ones: %s; use --update to change them"
+		return "these existing customers keep their plans, although the table lists different ones: %s; use --update to change the plans"
 	}
 	return "these keys differ from the table in their " + d.Field + ": %s; use --update to apply the table's values"
 }

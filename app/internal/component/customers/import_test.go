@@ -75,7 +75,7 @@ func TestImport(t *testing.T) {
 	}
 
 	// A new key does, and the import says so.
-	expectWarning(t, f.expectImport("?plan=free", "customer,key\nacme,a-new-key-of-acme-0123456789\n", 1, 1, 0).Warnings, "deleted customers, so their other credentials also work again: acme")
+	expectWarning(t, f.expectImport("?plan=free", "customer,key\nacme,a-new-key-of-acme-0123456789\n", 1, 1, 0).Warnings, "deleted customers, so those customers' other credentials also work again: acme")
 }
 
 func TestOneBadRowRefusesTheWholeTable(t *testing.T) {

@@ -181,7 +181,7 @@ func checkRotation(old stored.Key) error {
 	case old.Revoked != 0:
 		return fmt.Errorf("%w: the key %s is revoked: create a new one with weir api-keys create", api.ErrConflict, old.ID())
 	case old.Origin == stored.FromFile:
-		return fmt.Errorf("%w: the key %s is defined in the configuration file: add a new key there, and set expires on the old key",
+		return fmt.Errorf("%w: the key %s is defined in the configuration file: add a new key there, and set `expires` on the old key",
 			api.ErrConflict, old.ID())
 	}
 	return nil

@@ -88,7 +88,7 @@ func (r *Registry) missingNextPlans(conf *config.Config) (warnings []string) {
 	for _, plan := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[plan])
 		warnings = append(warnings, fmt.Sprintf("the plan %q is scheduled for %s but is not in the configuration file, "+
-			"so their requests will get 403 once it starts: add it under plans, "+
+			"so those customers will get 403 once the plan starts: add the plan under `plans`, "+
 			"or run weir customers move --plan %[1]s --to PLAN", plan, some(names[plan])))
 	}
 	return warnings

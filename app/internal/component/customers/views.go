@@ -74,7 +74,7 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		isShared := func(p config.Policy) bool { return p.Name == l.Policy && len(p.Dimensions) == 0 }
 		if slices.ContainsFunc(r.conf().Policies, isShared) {
 			view.Warnings = append(view.Warnings,
-				"the policy "+l.Policy+" has one count shared by all clients; set its dimensions to [customer] to count each customer separately")
+				"the policy "+l.Policy+" has one counter shared by all clients; set the policy's `dimensions` to [customer] to count each customer separately")
 		}
 	}
 	return view
@@ -277,7 +277,7 @@ func (r *Registry) blocked(c *customer.Customer) []string {
 func (r *Registry) bill(ctx context.Context, name string, now time.Time) api.CustomerBill {
 	bill := api.CustomerBill{Month: now.In(r.zone).Format("2006-01"), Invoices: []invoice.Invoice{}}
 	if !slices.Contains(r.conf().Usage.By, "customer") {
-		bill.Error = "usage is not recorded by customer; add customer to usage.by"
+		bill.Error = "usage is not recorded by customer; add `customer` to usage.by"
 		return bill
 	}
 	ctx, cancel := context.WithTimeout(ctx, billTimeout)

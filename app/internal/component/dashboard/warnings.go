@@ -36,8 +36,8 @@ func appendNew(all []string, warning string) []string {
 func skippedWarning(c *config.Config, policy, dimension string) string {
 	remedy := "limit the policy to routes whose requests have that dimension"
 	if slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == dimension }) {
-		remedy = "fix the dimension's from setting, or give it a default"
+		remedy = "fix the dimension's `from` setting, or give the dimension a default value"
 	}
-	return fmt.Sprintf(`the policy %s is skipped for most requests, because they have no %s: %s. If this is intended, set the policy's when condition to %s != ""`,
+	return fmt.Sprintf("the policy %s is skipped for most requests, because they have no %s: %s. If this is intended, set the policy's `when` condition to %s != \"\"",
 		policy, dimension, remedy, dimension)
 }

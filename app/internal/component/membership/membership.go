@@ -57,14 +57,14 @@ func (m *Member) Shutdown() []component.Step {
 
 func (m *Member) handOver(d component.Deadline) error {
 	if err := m.fleet.HandOver(d.Left(handOverGrace, handOverTimeout)); err != nil {
-		m.process.Log.Warn("other gateways may not count this gateway's most recent usage until it rejoins", "error", err)
+		m.process.Log.Warn("other gateways may not count this gateway's most recent usage until this gateway rejoins", "error", err)
 	}
 	return nil
 }
 
 func (m *Member) leave(d component.Deadline) error {
 	if err := m.fleet.Leave(d.Left(component.FleetGrace, time.Second)); err != nil {
-		m.process.Log.Warn("some gateways were not notified that this one is leaving; they will mark it dead in a few seconds", "error", err)
+		m.process.Log.Warn("some gateways were not notified that this one is leaving; they will mark this gateway as dead in a few seconds", "error", err)
 	}
 	return nil
 }

@@ -64,6 +64,6 @@ func tooLarge(conf *config.Config, b config.Budgets, limit config.Size) string {
 	if sum <= limit/4*3 {
 		return ""
 	}
-	return fmt.Sprintf("the memory budgets add up to %v of the %v available, so the gateway may be killed once they fill up: "+
-		"give it more memory, or remove cache.max_size, node.limiter_memory and compress.max_memory to use defaults that fit", sum, limit)
+	return fmt.Sprintf("the memory budgets add up to %v of the %v available, so the gateway may be killed "+
+		"once the budgets are fully used: give the gateway more memory, or remove cache.max_size, node.limiter_memory and compress.max_memory to use defaults that fit", sum, limit)
 }

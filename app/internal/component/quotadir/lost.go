@@ -51,7 +51,7 @@ func (d *Dir) Unready() string {
 	if dir == nil {
 		return ""
 	}
-	return fmt.Sprintf("%s was emptied, and no other gateway has supplied its counts yet: start a gateway that has the counts; or, %s",
+	return fmt.Sprintf("%s was emptied, and no other gateway has supplied the usage counters yet: start a gateway that has the counters; or, %s",
 		filepath.Join(*dir, quotaFile), reset)
 }
 
@@ -104,7 +104,7 @@ func (d *Dir) keepSecret(dir string, s *store.Store) error {
 	}
 	kept, err := store.Secret(dir, d.identity.Secret)
 	if err == nil && kept != d.identity.Secret {
-		return errors.New("the counts were saved with a different secret than this gateway is using: restart the gateway")
+		return errors.New("the usage counters were saved with a different secret than this gateway is using: restart the gateway")
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (d *Dir) findCounts(ctx context.Context) bool {
 	defer cancel()
 	for _, reply := range rpc.CallAll(ctx, d.fleet, intactMethod, rpc.None{}) {
 		if reply.Value {
-			d.process.Log.Warn("quota.db was emptied: recovering its counts from the other gateways", "gateway", reply.Node)
+			d.process.Log.Warn("quota.db was emptied: recovering the usage counters from the other gateways", "gateway", reply.Node)
 			d.awaited.Store(nil)
 			_ = os.Remove(filepath.Join(*dir, emptiedFile)) // if it stays, the next start asks again
 			return true

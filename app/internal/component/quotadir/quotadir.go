@@ -111,7 +111,7 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		return false, fmt.Errorf("%w: quotas cannot be stored in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {
-		d.process.Log.Warn("cannot save the counts for limits with long windows, so a restart may reset them", "error", err)
+		d.process.Log.Warn("cannot save the counters for limits with long windows, so a restart may reset them", "error", err)
 		d.unsaved.Store(new(err))
 		d.unusable = dir
 		return false, nil
@@ -125,7 +125,7 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 // Warnings says if long windows are not saved.
 func (d *Dir) Warnings() []string {
 	if err := d.unsaved.Load(); err != nil {
-		return []string{fmt.Sprintf("cannot save the counts for limits with long windows, so a restart may reset them: %v; fix node.data_dir and restart", *err)}
+		return []string{fmt.Sprintf("cannot save the counters for limits with long windows, so a restart may reset them: %v; fix node.data_dir and restart", *err)}
 	}
 	return nil
 }

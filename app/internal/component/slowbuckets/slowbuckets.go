@@ -79,13 +79,13 @@ func (k *Keeper) Start(context.Context) error {
 	case !errors.Is(err, errHung) && damage != nil:
 		k.noteLoss(fmt.Errorf("%s: %w", path, statefile.SetAside(path, ".damaged", err)))
 	default: // the gateway may have no use for the directory, and a failed save will show in the status
-		k.process.Log.Warn("saved buckets cannot be read", "file", path, "error", err)
+		k.process.Log.Warn("saved rate limit buckets cannot be read", "file", path, "error", err)
 	}
 	return nil
 }
 
 func (k *Keeper) noteLoss(err error) {
-	k.process.Log.Error("slow-refilling buckets were reset by the restart", "error", err)
+	k.process.Log.Error("slow-refilling rate limit buckets were reset by the restart", "error", err)
 	k.lost.Store(&err)
 }
 
@@ -169,17 +169,17 @@ func (k *Keeper) noteSave(err error) {
 	if err == nil {
 		k.unsaved.Store(nil)
 	} else if k.unsaved.Swap(&err) == nil {
-		k.process.Log.Warn("slow-refilling buckets cannot be saved, so a restart may reset them", "error", err)
+		k.process.Log.Warn("slow-refilling rate limit buckets cannot be saved, so a restart may reset them", "error", err)
 	}
 }
 
 // Warnings says if buckets were refilled, or would be.
 func (k *Keeper) Warnings() (all []string) {
 	if err := k.lost.Load(); err != nil && mono.Now().Sub(0) < lossShownFor {
-		all = append(all, fmt.Sprintf("slow-refilling buckets were reset by the restart: %v", *err))
+		all = append(all, fmt.Sprintf("slow-refilling rate limit buckets were reset by the restart: %v", *err))
 	}
 	if err := k.unsaved.Load(); err != nil {
-		all = append(all, fmt.Sprintf("slow-refilling buckets cannot be saved in node.data_dir, so a restart may reset them: %v", *err))
+		all = append(all, fmt.Sprintf("slow-refilling rate limit buckets cannot be saved in node.data_dir, so a restart may reset them: %v", *err))
 	}
 	return all
 }

@@ -110,14 +110,14 @@ bench-tools: build
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
 bench bench-h1 bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request of both engines for many loads, beside nginx and haproxy → docs/bench/edge.md (about 15 min; BEFORE=commit or binary says which loads have changed)
+bench: bench-tools ## CPU per request of both engines for many workloads, compared with nginx and haproxy → docs/bench/edge.md (about 15 min; BEFORE=commit or binary prints which workloads changed)
 	$(BENCH) edge -rounds 8 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
-bench-h1: bench-tools ## a large configuration and latency at half load, beside nginx, haproxy and bare fasthttp → docs/bench/h1.md
+bench-h1: bench-tools ## a large configuration and latency at half load, compared with nginx, haproxy and bare fasthttp → docs/bench/h1.md
 	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)
 
-bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits beside nginx and haproxy → docs/bench/protocols.md (about 5 min)
-	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir beside its peers" -out docs/bench/protocols.md -before "$(BEFORE)" $(BENCHFLAGS)
+bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits compared with nginx and haproxy → docs/bench/protocols.md (about 5 min)
+	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir compared with other proxies" -out docs/bench/protocols.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
@@ -128,22 +128,22 @@ bench-fleet: bench-tools ## gateways that share limits: error, excess, failures,
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)
 	$(BENCH) control -out docs/bench/control.md $(BENCHFLAGS)
 
-bench-customers: bench-tools ## 100,000 API keys on three gateways: start, memory, how fast changes hold → docs/bench/customers.md (about 4 min)
+bench-customers: bench-tools ## 100,000 API keys on three gateways: startup, memory, propagation of changes → docs/bench/customers.md (about 4 min)
 	$(BENCH) customers -out docs/bench/customers.md $(BENCHFLAGS)
 
-bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 12 min, 4 GB of disk)
+bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, rollup → docs/bench/books.md (about 12 min, 4 GB of disk)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 
-bench-invoices: ## invoices for 100,000 payers on 40 routes: time and memory → docs/bench/invoices.md (about 9 min)
+bench-invoices: ## invoices for 100,000 billing accounts on 40 routes: time and memory → docs/bench/invoices.md (about 9 min)
 	$(GO) test ./tests -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/docs/bench/invoices.md $(BENCHFLAGS)
 
-bench-usage: bench-tools ## CPU per request with books, events and traces, beside BEFORE or a build without them → docs/bench/usage.md (about 25 min)
-	$(BENCH) usage -rounds 30 -duration 2s -before "$(or $(BEFORE),9bb6998)" -out docs/bench/usage.md $(BENCHFLAGS)
+bench-usage: bench-tools ## CPU per request with and without usage, events and traces → docs/bench/usage.md (about 5 min)
+	$(BENCH) usage -rounds 30 -duration 2s -before "$(BEFORE)" -out docs/bench/usage.md $(BENCHFLAGS)
 
-bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks, beside the check of BEFORE or c28d375 → docs/bench/decisions.md (about 2 min)
-	$(BENCH) decisions -rounds 7 -duration 2s -before "$(or $(BEFORE),c28d375)" -out docs/bench/decisions.md $(BENCHFLAGS)
+bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)
+	$(BENCH) decisions -rounds 7 -duration 2s -before "$(BEFORE)" -out docs/bench/decisions.md $(BENCHFLAGS)
 
-soak-usage: bench-tools ## the books beside the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
+soak-usage: bench-tools ## the usage store compared with the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
 	$(BENCH) soak -out docs/bench/usage-soak.md
 
 bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
@@ -159,7 +159,7 @@ bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of e
 	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
 bench-load: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
-bench-load: bin/vegeta ## weir load beside wrk and vegeta on one core → docs/bench/load.md (about 30 s)
+bench-load: bin/vegeta ## weir load compared with wrk and vegeta on one core → docs/bench/load.md (about 30 s)
 	$(GO) build -o bin/weir-nopgo .
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 	$(BENCH) load -weir bin/weir-nopgo -rounds 3 -duration 3s -out docs/bench/load.md $(BENCHFLAGS)
@@ -167,28 +167,28 @@ bench-load: bin/vegeta ## weir load beside wrk and vegeta on one core → docs/b
 bin/vegeta:
 	GOBIN="$(CURDIR)/bin" $(GO) install $(VEGETA)
 
-bench-limiter: ## one decision beside golang.org/x/time/rate and throttled → docs/bench/limiter.md
+bench-limiter: ## one decision compared with golang.org/x/time/rate and throttled → docs/bench/limiter.md
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
 	bin/limiters -out docs/bench/limiter.md
 
 OVERLOAD = -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
-bench-overload: ## overload, fairness, priorities and bandwidth before an upstream of known capacity → docs/bench/overload.md (about 13 min)
+bench-overload: ## overload, fairness, priorities and bandwidth in front of an upstream of known capacity → docs/bench/overload.md (about 13 min)
 	cd tests/bench && $(GO) test -run '^Test(Overload|SideBySide)Report$$' $(OVERLOAD)
 
-bench-overload-fleet: ## only its last part: one gateway and five, beside haproxy, with the chart docs/images/overload.svg (about 5 min)
+bench-overload-fleet: ## only its last part: one gateway and five, compared with haproxy, with the chart docs/images/overload.svg (about 5 min)
 	cd tests/bench && $(GO) test -run '^TestSideBySideReport$$' $(OVERLOAD)
 
-bench-permits: bench-tools ## CPU per request with free shared permits, beside BEFORE or 1fe6e86 → docs/bench/permits.md (about 3 min)
-	$(BENCH) permits -rounds 30 -duration 4s -before "$(or $(BEFORE),1fe6e86)" -out docs/bench/permits.md $(BENCHFLAGS)
+bench-permits: bench-tools ## CPU per request with shared permits, compared with local ones → docs/bench/permits.md (about 3 min)
+	$(BENCH) permits -rounds 30 -duration 4s -before "$(BEFORE)" -out docs/bench/permits.md $(BENCHFLAGS)
 
-overload-table: ## permits shared by 1 to 30 gateways beside one gate, in simulation → docs/bench/overload-sim.md
+overload-table: ## permits shared by 1 to 30 gateways compared with a single concurrency limit, in simulation → docs/bench/overload-sim.md
 	$(GO) test ./internal/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/docs/bench/overload-sim.md
 
-bench-predict: ## adaptive limits and gates with and without a forecast → docs/bench/predict.md (about 4 min)
+bench-predict: ## adaptive rate and concurrency limits with and without a forecast → docs/bench/predict.md (about 4 min)
 	GO=$(GO) scripts/bench-predict.sh
 
-fleet-table: ## limits shared by 3, 10 and 30 nodes, in simulation → docs/bench/fleet-sim.md
+fleet-table: ## limits shared by 3, 10 and 30 gateways, in simulation → docs/bench/fleet-sim.md
 	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/docs/bench/fleet-sim.md
 
 pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it

@@ -30,12 +30,12 @@ const invoiceReportHead = `# Invoices: time and memory
 
 Written by ~make bench-invoices~ on %d cores, load average %s at the start.
 
-Each of %d payers uses each of 40 routes on %d of the month's days. Every further day of such traffic is read as well.
-A tenth of the payers have terms of their own: half by a price, and half by an override.
-Time is that of the whole command, with ~--csv~. CPU and the growth of resident memory are those of the gateway that is asked, without PostgreSQL's.
-Memory includes the pages of ~usage.db~ that were read. ~BENCHFLAGS="-invoice-payers=N -invoice-days=N"~ measures another size.
+Each of %d billing accounts uses all 40 routes on %d of the month's days. Each additional day of traffic adds more data to read.
+One account in ten has custom pricing: half through a separate price, and half through an override.
+Time covers the whole command, with ~--csv~. CPU and resident memory growth are measured on the gateway that handles the request, and exclude PostgreSQL.
+Memory includes the pages read from ~usage.db~. ~BENCHFLAGS="-invoice-payers=N -invoice-days=N"~ measures a different size.
 
-| Usage is in | Step | Time, s | CPU, s | Memory, MB |
+| Usage store | Step | Time, s | CPU, s | Memory, MB |
 |---|---|--:|--:|--:|
 `
 
@@ -81,7 +81,7 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: ["@seed"], key: "` 
 	databaseDraft := measure(c, "PostgreSQL", "draft")
 	report += c.measureCancelled(t, "PostgreSQL")
 	databaseClose := measure(c, "PostgreSQL", "close")
-	report += fmt.Sprintf("\nPostgreSQL takes %.1f times the file's time for a draft, and %.1f times for closing. The target is under 3.\n",
+	report += fmt.Sprintf("\nPostgreSQL takes %.1f times as long as the file store for a draft, and %.1f times as long to close the month. The target is under 3.\n",
 		databaseDraft/fileDraft, databaseClose/fileClose)
 	noError(t, os.WriteFile(*invoiceReport, []byte(strings.ReplaceAll(report, "~", "`")), 0o644))
 }
@@ -169,5 +169,5 @@ func (w *weir) measureCancelled(t *testing.T, store string) string {
 	}
 	cpu := w.cpu()
 	time.Sleep(5 * time.Second)
-	return fmt.Sprintf("| %s | the 5 s after a request is cancelled | | %.1f | |\n", store, (w.cpu() - cpu).Seconds())
+	return fmt.Sprintf("| %s | the 5 s after a request is canceled | | %.1f | |\n", store, (w.cpu() - cpu).Seconds())
 }

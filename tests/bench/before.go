@@ -6,11 +6,28 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"weir/tests/bench/stats"
 )
 
 // legBefore names the leg that runs the binary of -before.
 const legBefore = "weir before"
+
+// dropEarlier removes the binary of -before from the results. Comparisons with it go to the terminal, and never into a report.
+func dropEarlier(opt *options, tables []*table) {
+	opt.legs = without(opt.legs, legBefore)
+	for _, t := range tables {
+		t.rows = slices.DeleteFunc(t.rows, func(f *figures) bool { return f.leg == legBefore })
+	}
+}
+
+// comparedWithEarlier returns a line that compares CPU per request, round by round, with that of the binary of -before.
+func comparedWithEarlier(name string, now, earlier []float64) string {
+	r := stats.Of(pairwise(now, earlier, over))
+	return fmt.Sprintf("%s: %.3f (%.3f–%.3f) × the CPU of the earlier build\n", name, r.Median, r.Min, r.Max)
+}
 
 // earlierBinary returns the path of the binary that before stands for. A file is used as it is. A commit is built into the
 // repository's bin/, with its own profile and with the same compiler settings as `make build`.

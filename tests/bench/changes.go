@@ -10,7 +10,7 @@ import (
 )
 
 // legTwin is a second copy of the weir under test. How far the two differ is the noise of a run.
-const legTwin = "weir again"
+const legTwin = "weir, second copy"
 
 // maxNoise is the most by which two copies of one binary may differ in a run that is to decide anything.
 const maxNoise = 0.02
@@ -79,7 +79,7 @@ func changes(tables []*table) string {
 	if where == "" {
 		return ""
 	}
-	text := fmt.Sprintf("Two copies of one binary differ by at most **%.1f %%** (%s).\n", 100*most, where)
+	text := fmt.Sprintf("Two copies of the same binary differ by at most **%.1f %%** (%s).\n", 100*most, where)
 	var changed strings.Builder
 	compared := false
 	for _, t := range tables {

@@ -33,10 +33,8 @@ func runControl(ctx context.Context, opt *options) error {
 		fmt.Fprintf(&b, "## %s\n\n%s\n", t.name, t.markdown())
 	}
 	fmt.Fprintf(&b, "## One change\n\n```console\n$ go test -run '^$' -bench Change ./control\n%s```\n", change)
-	old, errOld := os.Stat(earlier)
-	now, errNow := os.Stat(opt.weir)
-	if errOld == nil && errNow == nil {
-		fmt.Fprintf(&b, "\n## Size\n\nThe binary has %.1f MB, and had %.1f MB at %s.\n", float64(now.Size())/1e6, float64(old.Size())/1e6, beforeControl)
+	if info, err := os.Stat(opt.weir); err == nil {
+		fmt.Fprintf(&b, "\n## Size\n\nThe binary is %.1f MB.\n", float64(info.Size())/1e6)
 	}
 	return errors.Join(failed, publish(opt, b.String()))
 }

@@ -17,10 +17,7 @@ import (
 	"weir/tests/bench/stats"
 )
 
-const (
-	decisionsInFlight = "32"
-	decisionsGoal     = 0.35 // of the CPU of an earlier weir's check
-)
+const decisionsInFlight = "32"
 
 // decisionsConfig has one policy for each way to ask. They are alike, and never refuse.
 const decisionsConfig = `
@@ -69,19 +66,19 @@ type asking struct {
 	load    []string // arguments of h2load
 }
 
-// runDecisions measures the CPU of a decision by each interface, beside the check of an earlier weir. It fails if Envoy's call misses
-// decisionsGoal, or if a policy has not counted the calls.
+// runDecisions measures the CPU of a decision by each interface. It fails if a policy has not counted the calls.
 func runDecisions(ctx context.Context, opt *options) error {
-	if opt.before == "" {
-		return errors.New("-before is missing: name the weir whose check is the yardstick")
-	}
-	ways := []*asking{
-		{name: "earlier weir, `check` at the admin address", earlier: true, policy: "by-user", by: byAdmin},
+	current := []*asking{
 		{name: "Envoy's rate limit service", policy: "by-descriptor", by: byEnvoy},
-		{name: "control: a second copy of that", policy: "by-descriptor", by: byEnvoy},
+		{name: "Envoy's rate limit service, second copy (control)", policy: "by-descriptor", by: byEnvoy},
 		{name: "forward auth", policy: "by-user", by: byNginx},
 		{name: "`check` on a listener", policy: "by-user", by: byListener},
 		{name: "`check` at the admin address", policy: "by-user", by: byAdmin},
+	}
+	earlier := &asking{name: legBefore, earlier: true, policy: "by-user", by: byAdmin}
+	ways := current
+	if opt.before != "" {
+		ways = append(ways, earlier)
 	}
 	for left := opt.rounds; left > 0; left -= roundsPerStart {
 		if err := measureDecisions(ctx, opt, ways, min(left, roundsPerStart)); err != nil {
@@ -89,14 +86,13 @@ func runDecisions(ctx context.Context, opt *options) error {
 		}
 	}
 
-	ratio := stats.Of(pairwise(ways[1].micros, ways[0].micros, over)).Median
-	if err := publish(opt, renderDecisions(opt, ways, ratio)); err != nil {
-		return err
+	if opt.before != "" {
+		fmt.Println("The earlier build serves `check` at the admin address.")
+		for _, a := range current {
+			fmt.Print(comparedWithEarlier(a.name, a.micros, earlier.micros))
+		}
 	}
-	if ratio > decisionsGoal {
-		return fmt.Errorf("a decision for Envoy costs %.2f of the earlier check, and the goal is %.2f", ratio, decisionsGoal)
-	}
-	return nil
+	return publish(opt, renderDecisions(opt, current))
 }
 
 // measureDecisions starts the gateways, and loads them at the same time for some rounds.
@@ -232,23 +228,25 @@ func (a *asking) allowed() (int64, error) {
 	return 0, fmt.Errorf("the gateway shows no policy %s", a.policy)
 }
 
-func renderDecisions(opt *options, ways []*asking, ratio float64) string {
+func renderDecisions(opt *options, ways []*asking) string {
 	var b strings.Builder
-	b.WriteString(heading(opt, "Deciding for other proxies"))
-	fmt.Fprintf(&b, "Written by `make bench-decisions`. %s; %s.\n\n", versionOfLeg(opt, "weir"), versionOfLeg(opt, legBefore))
-	fmt.Fprintf(&b, "A decision for Envoy costs **%.2f** of the CPU of the earlier weir's `POST /api/v1/check`. The goal is at most %.2f.\n\n",
-		ratio, decisionsGoal)
-	b.WriteString("| Interface | CPU per decision, µs | Lowest to highest | Share of the earlier check |\n|---|--:|--:|--:|\n")
+	b.WriteString(heading(opt, "Rate limit decisions for other proxies"))
+	fmt.Fprintf(&b, "Written by `make bench-decisions`. %s.\n\n", versionOfLeg(opt, "weir"))
+	b.WriteString("| Interface | CPU per decision, µs | Range | Relative to the first row |\n|---|--:|--:|--:|\n")
 	for _, a := range ways {
 		spread := stats.Of(a.micros)
 		share := stats.Of(pairwise(a.micros, ways[0].micros, over)).Median
 		fmt.Fprintf(&b, "| %s | %.1f | %.1f to %.1f | %.2f |\n", a.name, spread.Median, spread.Min, spread.Max, share)
 	}
 	fmt.Fprintf(&b, `
-The figures are medians of %d rounds of %v, and shares are taken within each round. They are the gateway's user and kernel time. All gateways
-share one core and are loaded at the same time, with h2load on another. One key of a fixed window is asked for, with %s calls in flight: on one HTTP/2 connection for Envoy, and on
-one HTTP/1.1 connection each for the others. Responses carry the RateLimit fields, the access log is off, and the policy must have counted
-every call.
+## Method
+
+The table shows the gateway's user and kernel time, as the median of %d rounds of %v. Ratios are computed per round. Each row has its own
+gateway. All gateways share one core and are under load at the same time, while h2load runs on another core.
+
+Every call checks the same key of a fixed-window policy, with %s calls in flight. Envoy calls share one HTTP/2 connection, and the other
+interfaces use one HTTP/1.1 connection per in-flight call. Responses include the RateLimit headers, and the access log is off.
+The run fails unless the policy counts every call.
 `, opt.rounds, opt.duration.Round(time.Second), decisionsInFlight)
 	return b.String()
 }

@@ -29,12 +29,12 @@ func edgeLoads() []edgeLoad {
 	policies := manyPolicies()["weir, 1,000 policies"]
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
-		{key: "key", name: "the same with an API key, a plan and a shared quota", settings: settings{Key: true}},
+		{key: "key", name: "GET with an API key, a plan and a shared quota", settings: settings{Key: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
 		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
 		{key: "post4", name: "4 kB POST of JSON", script: chatScript},
-		{key: "json", name: "the same with a json: dimension", settings: settings{JSON: true}, script: chatScript},
+		{key: "json", name: "4 kB POST with a json: dimension", settings: settings{JSON: true}, script: chatScript},
 		{key: "post16", name: "16 kB POST", script: postScript(16_000)},
 		{key: "post64", name: "64 kB POST", script: postScript(64_000)},
 		{key: "get32", name: "32 kB response", settings: settings{Bytes: 32_000}},
@@ -43,7 +43,7 @@ func edgeLoads() []edgeLoad {
 		{key: "close", name: "a connection per request", script: `wrk.headers["Connection"] = "close"`},
 		{key: "handshake", name: "a full TLS handshake per request", settings: settings{TLS: true}, load: ownLoad("handshakes")},
 		{key: "many", name: "1,000 connections", conns: 1000, settings: settings{Crowd: true}},
-		{key: "cores", name: "two cores, shared with the load", settings: settings{Threads: 2}},
+		{key: "cores", name: "two cores, shared with the load generator", settings: settings{Threads: 2}},
 		{key: "h2", name: "HTTP/2 over TLS", settings: settings{HTTP2: true, TLS: true}, load: h2Load("https://", false)},
 		{key: "h3", name: "HTTP/3", settings: settings{HTTP3: true, TLS: true}, load: ownLoad("h3load")},
 		{key: "grpc", name: "gRPC, unary", settings: settings{HTTP2: true, GRPC: true}, load: h2Load("http://", true)},
@@ -92,18 +92,15 @@ func runEdge(ctx context.Context, opt *options) error {
 		}
 		tables = append(tables, t)
 	}
-	if opt.before != "" { // The comparison is for the terminal. The report has only today's figures.
+	if opt.before != "" {
 		fmt.Println(edgeTable(opt, tables) + "\n" + changes(tables))
-		opt.legs = without(opt.legs, legBefore)
-		for _, t := range tables {
-			t.rows = slices.DeleteFunc(t.rows, func(f *figures) bool { return f.leg == legBefore })
-		}
+		dropEarlier(opt, tables)
 	}
 	connections, err := measureConnections(ctx, opt)
 	if err != nil {
 		return err
 	}
-	report := heading(opt, "The edge: weir beside nginx and HAProxy") + edgeTable(opt, tables) + "\n" + changes(tables)
+	report := heading(opt, "The edge: weir compared with nginx and HAProxy") + edgeTable(opt, tables) + "\n" + changes(tables)
 	return publishIfQuiet(opt, report+connections+edgeMethod(opt), tables)
 }
 
@@ -165,19 +162,26 @@ func edgeMethod(opt *options) string {
 	return fmt.Sprintf(`
 ## Method
 
-All gateways share one core and are loaded at the same time, so they meet the same noise. Each has a load generator of its own on the other
-core, beside the upstream. This is the cost on a busy host, whose caches are cold. There are %d rounds of %s, and the gateways are
-started again every %d rounds. A load whose rounds scatter widely gets up to six times as many.
+All gateways share one core and are under load at the same time, so noise affects them equally. Each has its own load generator,
+which shares the other core with the upstream. The results reflect a busy host with cold CPU caches. Each workload runs for %d rounds
+of %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to six times as many rounds.
 
-CPU is the user and kernel time of all a gateway's processes, divided by the completed requests. A ratio is the median of the rounds'
-ratios, with the lowest and highest in brackets. A round with an error status, missing body bytes or a socket error is repeated once for all
-gateways. A second failure fails the run. So does a difference of more than %.0f %% between the two copies of weir.
+CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. Ratios are
+computed per round. The table shows their median, with the range in parentheses. A round with an error status, a truncated body or a socket
+error is repeated once for all gateways. The run fails if that round fails again, or if two copies of weir differ by more than %.0f %%.
 
-weir has its defaults and one limit per key. nginx and HAProxy do the same work: they limit by the same key, and add the same request and
-response headers. nginx has buffers that keep every body in memory, and `+"`multi_accept`"+` for 1,000 connections.
-"nginx, bare" has `+"`limit_req`"+` and no added headers. Access logs are off outside their row. In the row of 1,000
-policies, the peers have only the one that applies. In the row with an API key, only weir checks the key, and it is a cluster of one.
-In the row with a json: dimension, only weir reads the body.
+weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. nginx and HAProxy do the
+same work: they limit by the same key and add the same request and response headers. nginx's buffers are large enough to keep every body
+in memory, and it uses `+"`multi_accept`"+` for 1,000 connections. "nginx, bare" uses `+"`limit_req`"+` but adds no headers.
+Access logs are off unless a row says otherwise.
+
+In three rows, weir does more work than the other proxies:
+
+- With 1,000 policies, the others are configured with only the limit that applies.
+- With an API key, only weir verifies the key. It runs as a single-gateway cluster.
+- With a json: dimension, only weir parses the body.
+
+Versions:
 
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 

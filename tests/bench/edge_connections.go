@@ -171,8 +171,8 @@ func connectionFigures() []connectionFigure {
 		return fmt.Sprintf("%.1f ms", stats.Of(took).Median), nil
 	}
 	return []connectionFigure{
-		{key: "idle", name: "memory of an idle connection, clear text", measure: memory(nil)},
-		{key: "idle-tls", name: "the same with TLS", tls: true, measure: memory(fullHandshake)},
+		{key: "idle", name: "memory per idle connection, cleartext", measure: memory(nil)},
+		{key: "idle-tls", name: "memory per idle connection, TLS", tls: true, measure: memory(fullHandshake)},
 		{key: "first", name: "first request after a TLS handshake, Nagle on", tls: true, measure: first},
 	}
 }
@@ -196,7 +196,8 @@ func measureConnections(ctx context.Context, opt *options) (string, error) {
 		}
 		fmt.Fprintf(&b, "| %s | %s |\n", f.name, strings.Join(cells, " | "))
 	}
-	fmt.Fprintf(&b, "\nMemory is the growth of the resident set for %d connections that have had one request. nginx reserves part of it at its start.\n", idleConnections)
+	fmt.Fprintf(&b, "\nMemory is the growth in resident set size over %d connections that have each served one request. "+
+		"nginx preallocates part of its connection memory at startup.\n", idleConnections)
 	return b.String(), nil
 }
 

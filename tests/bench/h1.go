@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	passAbout   = "Every request is routed, passes the limits and is answered by the upstream."
-	refuseAbout = "Every request is refused with 429 (nginx, haproxy: by the client's address). The bare proxy cannot refuse. " +
-		"Access logs are off everywhere: weir would otherwise log every refusal."
-	policiesAbout = "10,000 clients (tenant and user vary from request to request); 3 policies apply to each request. " +
-		"The other 997 should cost nothing. Half belong to unused routes, and half have a condition that is never true: `tenant == 'nobody-N'`. Both have 120 routes."
+	passAbout   = "Every request is routed, checked against the limits and forwarded to the upstream."
+	refuseAbout = "Every request is refused with a 429. nginx and HAProxy limit by client address. The bare proxy is left out because it has no limits. " +
+		"Access logs are off, because weir would otherwise log every refusal."
+	policiesAbout = "Requests come from 10,000 clients, so the tenant and user vary. Three policies apply to each request, and the other 997 should cost nothing. " +
+		"Half of those belong to unused routes, and half have a condition that is never true: `tenant == 'nobody-N'`. Both configurations have 120 routes."
 )
 
 func noErrors(r wrkResult) error {
@@ -65,7 +65,7 @@ func runH1(ctx context.Context, opt *options) error {
 		}
 		tables = append(tables, t)
 	}
-	return publishIfQuiet(opt, render(opt, tables, h1Loads(opt)), tables)
+	return publishTables(opt, tables, h1Loads(opt))
 }
 
 // manyPolicies are two configurations with the same 120 routes, one with the 3 policies that apply, one with 997 others: half of them are ruled

@@ -85,9 +85,9 @@ func idleMeasures() []idleMeasure {
 	h2 := &cryptotls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}} //nolint:gosec // as above
 	return []idleMeasure{
 		{false, func(g *idleRig) (idleFigures, error) {
-			return g.sockets("WebSockets in clear text", g.mostTunnels(), nil)
+			return g.sockets("WebSockets without TLS", g.mostTunnels(), nil)
 		}},
-		{false, func(g *idleRig) (idleFigures, error) { return g.multiplexed("in clear text", nil) }},
+		{false, func(g *idleRig) (idleFigures, error) { return g.multiplexed("without TLS", nil) }},
 		{false, (*idleRig).streams},
 		{true, func(g *idleRig) (idleFigures, error) {
 			return g.sockets("WebSockets over TLS", min(g.mostTunnels(), idleSecure), h1)
@@ -353,10 +353,15 @@ func selfSigned(dir string) error {
 func renderIdle(opt *options, all []idleFigures) string {
 	var b strings.Builder
 	m := machine.This()
-	fmt.Fprintf(&b, "# Memory of idle streams\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
+	fmt.Fprintf(&b, "# Memory use of idle streams\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
 		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
-	fmt.Fprintf(&b, "`make bench-idle`: clients connect through the real binary and stay idle for %v; then each gets a message and disconnects. A lost message fails the run. Each WebSocket also echoes one message first. HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket endpoint speaks HTTP/1. Each row uses a new process. *KiB each* is its growth in resident memory per client, without the kernel's socket buffers. There are %d WebSockets by HTTP/1 in clear text unless the limit of open files allows fewer: each needs two files, or one over HTTP/2.\n\n", idleSettle, idleTunnels)
-	b.WriteString("| | open | KiB each | MiB in all | goroutines each | open files each | opened in | message to all in | MiB when they had left | goroutines, files left |\n|---|---|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(&b, "Clients connect through a gateway and stay idle for %v. Each client then receives a message and disconnects. "+
+		"The run fails if a message is lost. Each WebSocket also echoes one message before it goes idle. "+
+		"HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket endpoint uses HTTP/1.\n\n"+
+		"Each row uses a new gateway process. *KiB each* is its growth in resident memory per client, excluding kernel socket buffers. "+
+		"The first row opens %d WebSockets, or as many as the open file limit allows. "+
+		"Each needs two file descriptors, or one over HTTP/2. Repeat with `make bench-idle`.\n\n", idleSettle, idleTunnels)
+	b.WriteString("| | open | KiB each | total MiB | goroutines each | open files each | time to open | time to message all | MiB after disconnecting | leftover goroutines, files |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, f := range all {
 		fmt.Fprintf(&b, "| %s | %d | %.1f | %.0f | %.1f | %.1f | %.1f s | %.1f s | %.0f | %d, %d |\n", f.what, f.n, float64(f.with-f.before)/1024/float64(f.n), float64(f.with)/(1<<20),
 			float64(f.goroutines)/float64(f.n), float64(f.files)/float64(f.n), f.took.Seconds(), f.firstByteAfter.Seconds(), float64(f.after)/(1<<20), f.left, f.filesLeft)

@@ -39,9 +39,9 @@ func measureLatency(ctx context.Context, opt *options, rate float64) (*table, er
 	}
 	legs = append([]*leg{{name: direct, address: local(r.upstream), server: r.servers[0]}}, legs...)
 	t := &table{name: "Latency at half load", peer: direct, about: fmt.Sprintf(
-		"Requests at a constant %.0f/s on %d connections: half of the peak of the slowest gateway above. Latency is to the last byte of "+
-			"the answer. CPU per request is higher than at the peak: a gateway that sleeps between requests finds fewer of them per wake-up. "+
-			"In this table each gateway runs alone, for its CPU too.",
+		"Requests arrive at a constant %.0f/s on %d connections, which is half the peak rate of the slowest gateway above. "+
+			"Latency is measured to the last byte of the response. CPU per request is higher than at peak load, because a gateway "+
+			"handles fewer requests each time it wakes up. All figures in this table, including CPU, are measured one gateway at a time.",
 		rate, opt.conns)}
 	for _, l := range legs {
 		t.rows = append(t.rows, &figures{leg: l.name})

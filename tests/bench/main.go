@@ -8,10 +8,10 @@
 //	bench fleet   gateways that share limits: what they admit, send each other and cost
 //	bench control  the control store under failures
 //	bench customers  100,000 API keys: start, memory, and how fast changes hold
-//	bench usage   CPU per request with books, events and traces
+//	bench usage   CPU per request with usage, events and traces
 //	bench decisions  CPU per decision for Envoy, forward auth and checks
-//	bench permits  CPU per request with free permits, beside an earlier weir
-//	bench soak    the books beside the clients' counts, through outages
+//	bench permits  CPU per request with shared permits, compared with local ones
+//	bench soak    the usage store compared with the clients' counts, through outages
 //	bench idle    what idle WebSockets and event streams take of memory
 //	bench load    weir load beside wrk and vegeta
 //
@@ -69,7 +69,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h tells the flags")
+var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -82,7 +82,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with: a binary, or a commit to build (edge, h1, protocols, usage, decisions, permits)")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with, in the terminal only: a binary, or a commit to build (edge, h1, protocols, usage, decisions, permits)")
 	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
@@ -94,7 +94,7 @@ func run(ctx context.Context, args []string) error {
 	flags.IntVar(&opt.loadCore, "load-core", 1, "core of the load and the upstream")
 	flags.StringVar(&opt.out, "out", "", "file to write to as well: the report (h1, reload) or the profile (pgo)")
 	flags.StringVar(&opt.repo, "repo", ".", "git tree that the report names")
-	flags.StringVar(&opt.title, "title", "HTTP/1.1: weir beside its peers", "title of the report")
+	flags.StringVar(&opt.title, "title", "HTTP/1.1: weir compared with other proxies", "title of the report")
 	flags.Var(&opt.targets, "targets", "address to listen on (unary)")
 	flags.StringVar(&opt.vegeta, "vegeta", "bin/vegeta", "the vegeta binary (load)")
 	if err := flags.Parse(args[1:]); err != nil {

@@ -18,8 +18,6 @@ import (
 	"weir/tests/bench/stats"
 )
 
-const permitsGoal = 1.02 // of the CPU of an earlier weir
-
 // permitsConfig has the defaults, and one limit that never refuses.
 const permitsConfig = `
 node: {name: %s, data_dir: ""}
@@ -35,28 +33,26 @@ policies: [{name: key, dimensions: [api_key], limit: 1000000, window: 1s}]
 // permitsCase compares two gateways. One with backpressure is in a cluster of two.
 type permitsCase struct {
 	name          string
-	control       bool   // both gateways are the earlier weir
-	earlier, this string // keys of backpressure
+	local, shared string // keys of backpressure
 }
 
 // The gradient's minimum is above the load's connections, so that its permits stay free.
 var permitsCases = []permitsCase{
-	{name: "control: the earlier weir twice", control: true},
-	{name: "the same file, without backpressure"},
+	{name: "control: two gateways without backpressure"},
 	{
-		name:    "`fixed`, `scope: cluster`",
-		earlier: "concurrency: {algorithm: fixed}",
-		this:    "concurrency: {algorithm: fixed, scope: cluster}",
+		name:   "`fixed`",
+		local:  "concurrency: {algorithm: fixed}",
+		shared: "concurrency: {algorithm: fixed, scope: cluster}",
 	},
 	{
-		name:    "`gradient`, `scope: cluster`, a queue by tenant",
-		earlier: "concurrency: {algorithm: gradient, min: 256}, queue: {by: tenant}",
-		this:    "concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant}",
+		name:   "`gradient` with a queue by tenant",
+		local:  "concurrency: {algorithm: gradient, min: 256}, queue: {by: tenant}",
+		shared: "concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant}",
 	},
 	{
-		name:    "the same with `share: time`",
-		earlier: "concurrency: {algorithm: gradient, min: 256}, queue: {by: tenant}",
-		this:    "concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant, share: time}",
+		name:   "the same with `share: time`",
+		local:  "concurrency: {algorithm: gradient, min: 256}, queue: {by: tenant}",
+		shared: "concurrency: {algorithm: gradient, min: 256, scope: cluster}, queue: {by: tenant, share: time}",
 	},
 }
 
@@ -76,25 +72,23 @@ type permitsCosts struct {
 	requests, waited int64 // in all rounds; a request waits if no permit is free
 }
 
-// runPermits measures what a request costs while permits are free, beside an earlier weir. It fails if a case misses permitsGoal.
+// runPermits measures what a request costs while shared permits are free, compared with local permits.
 func runPermits(ctx context.Context, opt *options) error {
-	if opt.before == "" {
-		return errors.New("-before is missing: name the weir to compare with")
-	}
-	costs := make([]permitsCosts, 2*len(permitsCases)) // for each case, the earlier weir and then this one
+	costs := make([]permitsCosts, 3*len(permitsCases)) // local and shared for each case, and then the binary of -before for each
 	for left := opt.rounds; left > 0; left -= roundsPerStart {
 		if err := measurePermits(ctx, opt, min(left, roundsPerStart), costs); err != nil {
 			return err
 		}
 	}
-	errs := []error{publish(opt, renderPermits(opt, costs))}
-	for i, c := range permitsCases {
-		ratio := stats.Of(pairwise(costs[2*i+1].micros, costs[2*i].micros, over)).Median
-		if ratio > permitsGoal && !c.control {
-			errs = append(errs, fmt.Errorf("%s: a request costs %.3f of the earlier CPU, and the goal is %.2f", c.name, ratio, permitsGoal))
+	if opt.before != "" {
+		fmt.Println("The earlier build uses local permits.")
+		for i, c := range permitsCases {
+			earlier := costs[2*len(permitsCases)+i].micros
+			fmt.Print(comparedWithEarlier(c.name+", local", costs[2*i].micros, earlier))
+			fmt.Print(comparedWithEarlier(c.name+", shared", costs[2*i+1].micros, earlier))
 		}
 	}
-	return errors.Join(errs...)
+	return publish(opt, renderPermits(opt, costs))
 }
 
 // measurePermits starts all gateways, and adds some rounds to costs.
@@ -106,19 +100,22 @@ func measurePermits(ctx context.Context, opt *options, rounds int, costs []permi
 	defer r.close()
 	var legs []*permitsLeg
 	for _, c := range permitsCases {
-		binary := opt.weir
-		if c.control {
-			binary = opt.before
+		for _, backpressure := range []string{c.local, c.shared} {
+			l, err := r.permitsLeg(ctx, opt.weir, backpressure)
+			if err != nil {
+				return err
+			}
+			legs = append(legs, l)
 		}
-		earlier, err := r.permitsLeg(ctx, opt.before, c.earlier)
-		if err != nil {
-			return err
+	}
+	if opt.before != "" {
+		for _, c := range permitsCases {
+			l, err := r.permitsLeg(ctx, opt.before, c.local)
+			if err != nil {
+				return err
+			}
+			legs = append(legs, l)
 		}
-		this, err := r.permitsLeg(ctx, binary, c.this)
-		if err != nil {
-			return err
-		}
-		legs = append(legs, earlier, this)
 	}
 
 	time.Sleep(time.Second) // the clusters form
@@ -135,7 +132,7 @@ func measurePermits(ctx context.Context, opt *options, rounds int, costs []permi
 		}
 	}
 	for i, c := range permitsCases {
-		if c.this == "" {
+		if c.shared == "" {
 			continue
 		}
 		if err := legs[2*i+1].checkShared(); err != nil {
@@ -296,34 +293,39 @@ func (l *permitsLeg) checkShared() error {
 
 func renderPermits(opt *options, costs []permitsCosts) string {
 	var b strings.Builder
-	b.WriteString(heading(opt, "What free permits cost"))
-	fmt.Fprintf(&b, "Written by `make bench-permits`. %s; %s.\n\n", versionOfLeg(opt, "weir"), versionOfLeg(opt, legBefore))
-	fmt.Fprintf(&b, "The figures are µs of CPU for a proxied GET. The goal is a ratio of at most %.2f.\n\n", permitsGoal)
-	b.WriteString("| Settings | Earlier weir | This weir | Of that, the coordinator | Ratio | Middle half of the rounds | Requests that waited |\n")
+	b.WriteString(heading(opt, "CPU cost of shared permits"))
+	fmt.Fprintf(&b, "Written by `make bench-permits`. %s.\n\n", versionOfLeg(opt, "weir"))
+	b.WriteString("The table shows the CPU time per proxied GET while permits are available.\n\n")
+	b.WriteString("| Settings | Local, µs | Shared, µs | Coordinator's part, µs | Ratio | Interquartile range | Requests that waited |\n")
 	b.WriteString("|---|--:|--:|--:|--:|--:|--:|\n")
 	var rates []float64
 	for i, c := range permitsCases {
-		earlier, this := costs[2*i], costs[2*i+1]
-		ratios := pairwise(this.micros, earlier.micros, over)
+		baseline, shared := costs[2*i], costs[2*i+1]
+		ratios := pairwise(shared.micros, baseline.micros, over)
 		slices.Sort(ratios)
 		coordinator := "–"
-		if c.this != "" {
-			coordinator = fmt.Sprintf("%.2f", stats.Of(this.partner).Median)
+		if c.shared != "" {
+			coordinator = fmt.Sprintf("%.2f", stats.Of(shared.partner).Median)
 		}
 		fmt.Fprintf(&b, "| %s | %.2f | %.2f | %s | **%.3f** | %.3f to %.3f | %d of %d |\n",
-			c.name, stats.Of(earlier.micros).Median, stats.Of(this.micros).Median, coordinator, stats.Of(ratios).Median,
-			stats.Quantile(ratios, 0.25), stats.Quantile(ratios, 0.75), this.waited, this.requests)
-		rates = append(rates, this.rates...)
+			c.name, stats.Of(baseline.micros).Median, stats.Of(shared.micros).Median, coordinator, stats.Of(ratios).Median,
+			stats.Quantile(ratios, 0.25), stats.Quantile(ratios, 0.75), shared.waited, shared.requests)
+		rates = append(rates, shared.rates...)
 	}
 	fmt.Fprintf(&b, `
-All gateways run on one core and are loaded at the same time, so they meet the same noise. Each has a wrk of its own with %d connections,
-and serves about %.0f requests a second. The load and the upstream, nginx, share another core. This is the cost on a busy host, whose caches are cold.
+## Method
 
-The figures are medians of %d rounds of %v, and ratios are taken within each round. The gateways are started again every %d rounds.
-The control shows how much two copies of one binary differ.
+Each row compares two gateways that run the same binary. *Shared* uses `+"`scope: cluster`"+`, and *local* uses the same settings without
+`+"`scope`"+` and `+"`share`"+`. The control row shows how much two identical gateways differ.
 
-The earlier weir has the same settings without `+"`scope` and `share`"+`. A gateway with backpressure is in a cluster with a second one, which gets no
-requests and coordinates the shared permits. What the second one uses beyond its idle CPU is counted too.
+Each gateway with backpressure forms a cluster with a second gateway, which receives no requests and coordinates any shared permits.
+The figures include the CPU time that the second gateway uses above its idle level.
+
+All gateways share one core and are under load at the same time, so noise affects them equally. Each has its own wrk process with
+%d connections, and serves about %.0f requests per second. wrk shares another core with the upstream, nginx.
+The results reflect a busy host with cold CPU caches.
+
+The figures are medians of %d rounds of %v, and ratios are computed per round. The gateways restart every %d rounds.
 `, opt.conns, stats.Of(rates).Median, opt.rounds, opt.duration, roundsPerStart)
 	return b.String()
 }

@@ -18,28 +18,28 @@ import (
 )
 
 const (
-	h2About = "Clients speak HTTP/2, the upstream HTTP/1.1: every request is routed, passes the limits and is answered by the upstream. " +
-		"h2load with 8 connections and 8 requests in flight on each."
-	grpcAbout = "Unary gRPC calls, HTTP/2 in clear on both sides: a message of 110 bytes each way, grpc-status in the trailers. The upstream is a server that " +
-		"answers nothing else. h2load with 8 connections and 8 calls in flight on each."
-	cacheAbout = "Every answer comes from the gateway's cache. HTTP/1.1, wrk with 64 keep-alive connections. weir's hits pass its limits, and are counted and logged like other requests; " +
-		"nginx has `limit_req` before its `proxy_cache` (files, in the page cache of the system; sendfile and open_file_cache are on), haproxy its stick table before its cache."
+	h2About   = "Clients use HTTP/2, and the upstream uses HTTP/1.1. " + passAbout + " h2load keeps 8 requests in flight on each of 8 connections."
+	grpcAbout = "Unary gRPC calls use cleartext HTTP/2 on both sides, with a 110-byte message in each direction and grpc-status in the trailers. " +
+		"The upstream is a minimal server that handles only this call. h2load keeps 8 calls in flight on each of 8 connections."
+	cacheAbout = "Every response comes from the gateway's cache. wrk uses 64 HTTP/1.1 keep-alive connections. " +
+		"weir limits, counts and logs cache hits like any other request. nginx runs `limit_req` in front of `proxy_cache`, " +
+		"with its files in the page cache and with sendfile and open_file_cache on. HAProxy runs a stick table in front of its cache."
 )
 
 // protocols are the scenarios of runProtocols, by name.
 func protocols(opt *options) map[string]scenario {
 	return map[string]scenario{
-		"h2c":   {name: "HTTP/2 in clear", about: h2About, settings: settings{HTTP2: true}, load: h2Load("http://", false)},
-		"h2":    {name: "HTTP/2 over TLS", about: h2About + " TLS 1.3, one handshake for each connection.", settings: settings{HTTP2: true, TLS: true}, load: h2Load("https://", false)},
+		"h2c":   {name: "Cleartext HTTP/2", about: h2About, settings: settings{HTTP2: true}, load: h2Load("http://", false)},
+		"h2":    {name: "HTTP/2 over TLS", about: h2About + " Each connection makes one TLS 1.3 handshake.", settings: settings{HTTP2: true, TLS: true}, load: h2Load("https://", false)},
 		"grpc":  {name: "gRPC, unary", about: grpcAbout, settings: settings{HTTP2: true, GRPC: true}, load: h2Load("http://", true)},
 		"cache": {name: "Cache hits, 110 bytes", about: cacheAbout, settings: settings{Cache: true}},
-		"large": {name: "Cache hits, 16 KiB", about: "The same with larger answers.", settings: settings{Cache: true, Large: true}},
+		"large": {name: "Cache hits, 16 KiB", about: "This is the same test with larger responses.", settings: settings{Cache: true, Large: true}},
 	}
 }
 
 // runProtocols measures HTTP/2, gRPC and cache hits, and writes the report.
 func runProtocols(ctx context.Context, opt *options) error {
-	by := loads{"Clients send as fast as they get responses.", []string{wrkVersion(), machine.Version("h2load", "--version")}, "bench-protocols"}
+	by := loads{"Clients send the next request as soon as they receive a response.", []string{wrkVersion(), machine.Version("h2load", "--version")}, "bench-protocols"}
 	var tables []*table
 	known := protocols(opt)
 	for _, name := range opt.scenarios {
@@ -58,7 +58,7 @@ func runProtocols(ctx context.Context, opt *options) error {
 		}
 		tables = append(tables, t)
 	}
-	return publishIfQuiet(opt, render(opt, tables, by), tables)
+	return publishTables(opt, tables, by)
 }
 
 // h2Load is a load over HTTP/2; its requests are gRPC calls if unary is set.

@@ -204,11 +204,13 @@ func renderReload(opt *options, rate float64, startUp time.Duration, rounds []re
 	m := machine.This()
 	fmt.Fprintf(&b, "# Reload under load\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
 		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
-	fmt.Fprintf(&b, "%d routes and %d policies; %.0f requests/s on %d connections while the file is replaced and `POST /api/v1/config/reload` "+
-		"called. Each version changes every tenth route and every policy. No request failed, and each version was active as soon as the call returned. Start to the "+
-		"first accepted connection with this file: %v. Nothing is pinned: gateway, load and upstream share the machine.\n\n", reloadRoutes,
+	fmt.Fprintf(&b, "The gateway has %d routes and %d policies. It serves %.0f requests/s on %d connections while its configuration is "+
+		"replaced and reloaded with `POST /api/v1/config/reload`. Each version changes every tenth route and every policy. "+
+		"The gateway, load generator and upstream share the machine, without CPU pinning.\n\n"+
+		"No request failed, and each version was active as soon as the call returned. "+
+		"With this configuration, the gateway accepted its first connection %v after it started.\n\n", reloadRoutes,
 		reloadPolicies, rate, opt.conns, startUp.Round(time.Millisecond))
-	b.WriteString("| reload | files with routes | took | p99 in the 2 s before | p99 from the call to 1 s after it |\n|---:|---:|---:|---:|---:|\n")
+	b.WriteString("| reload | files with routes | duration | p99 in the preceding 2 s | p99 during the reload and the next 1 s |\n|---:|---:|---:|---:|---:|\n")
 	for i, f := range rounds {
 		fmt.Fprintf(&b, "| %d | %d | %v | %s | %s |\n", i+1, f.files, f.took.Round(time.Millisecond), inMicros(micros(f.before)), inMicros(micros(f.after)))
 	}

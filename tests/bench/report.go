@@ -20,7 +20,7 @@ type loads struct {
 }
 
 func h1Loads(opt *options) loads {
-	return loads{fmt.Sprintf("The first tables use wrk at full speed, with %d keep-alive connections.", opt.conns), []string{wrkVersion()}, "bench-h1"}
+	return loads{fmt.Sprintf("Except in the latency test, wrk runs at full speed on %d keep-alive connections.", opt.conns), []string{wrkVersion()}, "bench-h1"}
 }
 
 func wrkVersion() string {
@@ -43,31 +43,26 @@ func publish(opt *options, report string) error {
 	return os.WriteFile(opt.out, []byte(report), 0o644)
 }
 
+// publishTables publishes the report of a quiet run. With -before, it first prints the tables that include the earlier build.
+func publishTables(opt *options, tables []*table, by loads) error {
+	if opt.before != "" {
+		fmt.Println(render(opt, tables, by))
+		dropEarlier(opt, tables)
+	}
+	return publishIfQuiet(opt, render(opt, tables, by), tables)
+}
+
 // render is the report as Markdown.
 func render(opt *options, tables []*table, by loads) string {
 	var b strings.Builder
-	m := machine.This()
-	fmt.Fprintf(&b, "# %s\n\n", opt.title)
-	fmt.Fprintf(&b, "%s, commit %s. %s, %s, %s. Load average before the run: %s (a quiet machine is below 0.5; on a busy one the "+
-		"figures scatter).\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore)
+	b.WriteString(heading(opt, opt.title))
 	for _, t := range tables {
 		fmt.Fprintf(&b, "## %s\n\n%s\n\n%s\n", t.name, t.about, t.markdown())
 	}
 	if text := changes(tables); text != "" {
-		b.WriteString("## Noise and changes\n\n" + text + "\n")
+		b.WriteString("## Noise\n\n" + text + "\n")
 	}
-	b.WriteString("## How it is measured\n\n")
-	fmt.Fprintf(&b, "The gateways are pinned to core %d with one thread each (GOMAXPROCS=1, `worker_processes 1`, `nbthread 1`); the load and the "+
-		"upstream (nginx, a 110-byte JSON answer) share core %d. For CPU per request, all gateways are loaded at the same time, in %d rounds of %v "+
-		"after a second of warm-up. For rates and latencies, each one runs alone. Figures are medians of the rounds with the lowest and highest "+
-		"in brackets; a ratio is the median of the rounds' ratios. %s\n\n",
-		opt.gatewayCore, opt.loadCore, opt.rounds, opt.duration, by.about)
-	b.WriteString("CPU per request is the user and kernel time of all the gateway's processes, divided by the completed requests. It varies less with other load than throughput and latency do. " +
-		"A round at full speed with an error status, missing body bytes or a socket error is repeated once. Any other failure fails the run.\n\n")
-	b.WriteString("Setup: weir has 20 routes, 3 dimensions, 3 token buckets that all apply, breaker, active and passive health, " +
-		"retries, metrics, `X-Forwarded-*` and `X-Request-Id`, and an access log of 1 % of the requests to a file. nginx has one `limit_req` and " +
-		"keep-alive to the upstream, haproxy one stick table with a request rate; both without access log and forwarded headers. " +
-		"The bare fasthttp proxy has no features.\n\n")
+	fmt.Fprintf(&b, tablesMethod, opt.gatewayCore, opt.loadCore, opt.rounds, opt.duration, by.about)
 	for _, l := range without(opt.legs, legTwin) {
 		fmt.Fprintf(&b, "- %s\n", versionOfLeg(opt, l))
 	}
@@ -77,6 +72,26 @@ func render(opt *options, tables []*table, by loads) string {
 	fmt.Fprintf(&b, "\nRepeat with `make deps %s` (Linux, two cores or more, root for `deps` only).\n", by.again)
 	return b.String()
 }
+
+const tablesMethod = `## Method
+
+The gateways are pinned to core %d with one thread each (GOMAXPROCS=1, ` + "`worker_processes 1`" + `, ` + "`nbthread 1`" + `).
+The load generator shares core %d with the upstream, which by default is nginx serving a 110-byte JSON response.
+
+CPU per request is measured with all gateways under load at the same time, in %d rounds of %v after a one-second warm-up. Throughput and
+latency are measured one gateway at a time. The tables show medians, with the range in parentheses. Ratios are computed per round.
+%s
+
+CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. It is less
+sensitive to background load than throughput or latency. A full-speed round with an error status, a truncated body or a socket error is
+repeated once. Any other error fails the run.
+
+weir is configured with 20 routes, 3 dimensions, 3 token buckets that all apply, a circuit breaker, active and passive health checks,
+retries and metrics. It adds ` + "`X-Forwarded-*`" + ` and ` + "`X-Request-Id`" + ` headers, and logs 1 %% of requests to a file.
+nginx uses one ` + "`limit_req`" + ` and upstream keep-alive. HAProxy uses one stick table that tracks the request rate.
+Neither writes an access log or adds forwarding headers. The bare fasthttp proxy only forwards requests.
+
+`
 
 func versionOfLeg(opt *options, name string) string {
 	kind, binary, other := strings.Cut(name, "=")
@@ -115,8 +130,7 @@ func (t *table) markdown() string {
 			orNone(stats.Of(f.p99).Median), resident)
 	}
 	if now, before := t.row("weir"), t.row(legBefore); now != nil && before != nil {
-		r := stats.Of(pairwise(now.cpu, before.cpu, over))
-		fmt.Fprintf(&b, "\nweir takes **%.2f** (%.2f–%.2f) × the CPU per request of the build before.\n", r.Median, r.Min, r.Max)
+		b.WriteString("\n" + comparedWithEarlier("weir", now.cpu, before.cpu))
 	}
 	return b.String()
 }

@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
@@ -23,115 +22,142 @@ import (
 
 var tenantsScript = strings.Replace(clientsScript, "i % 100)", "i % 1000)", 1)
 
-// contender is a gateway that is compared with the build before, or with itself without books.
+// usageTrials is how often the gateways are started. Each trial should last a minute, which is the interval of usage events.
+const usageTrials = 4
+
+// contender is one gateway of the usage benchmark.
 type contender struct {
-	name, leg, beside string
-	set               settings
-	rounds            int
+	name, leg     string
+	set           settings
+	micros, rates []float64 // CPU per request and requests per second, by trial
 }
 
-// runUsage measures what books, events and traces add to the CPU per request.
+// runUsage measures what usage, events and traces add to the CPU per request.
 func runUsage(ctx context.Context, opt *options) error {
-	if opt.before == "" {
-		return errors.New("usage needs -before: a build without books")
-	}
-	broker, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "weir.events"))
-	if err != nil {
-		return err
-	}
-	defer broker.Close()
-	kafka := broker.ListenAddrs()[0]
 	collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body) // the gateway reports a failure
 		w.Header().Set("Content-Type", "application/x-protobuf")
 	}))
 	defer collector.Close()
 
-	books := settings{Kafka: kafka, NoRecording: true}
-	traces := settings{Kafka: kafka, NoRecording: true, OTLP: collector.URL}
-	few := max(2, opt.rounds/5)
-	report := heading(opt, "The cost of usage, events and traces") + "| gateway | beside | ratio of CPU per request | in each trial |\n|---|---|---|---|\n"
-	for _, c := range []contender{
-		{"the build before (control)", legBefore, legBefore, settings{}, few},
-		{"books and events", "weir", legBefore, books, opt.rounds},
-		{"books, events and 1 % traces", "weir", legBefore, traces, opt.rounds},
-		{"books, events and the what-if recording", "weir", legBefore, settings{Kafka: kafka}, opt.rounds},
-		{"books and events", "weir", "weir", books, opt.rounds},
-	} {
-		row, err := c.measure(ctx, opt)
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.name, err)
+	off := settings{NoBooks: true, NoRecording: true}
+	counting := &contender{name: "usage and events", leg: "weir", set: settings{NoRecording: true}}
+	traces := settings{NoRecording: true, OTLP: collector.URL}
+	current := []*contender{
+		{name: "none (baseline)", leg: "weir", set: off},
+		{name: "none, second copy (control)", leg: "weir", set: off},
+		counting,
+		{name: "usage, events and 1 % traces", leg: "weir", set: traces},
+		{name: "usage, events and traffic recording", leg: "weir"},
+	}
+	earlier := &contender{name: legBefore, leg: legBefore, set: counting.set}
+	all := current
+	if opt.before != "" {
+		all = append(all, earlier)
+	}
+	for trial := range usageTrials {
+		fmt.Fprintf(os.Stderr, "trial %d of %d\n", trial+1, usageTrials)
+		if err := usageTrial(ctx, opt, all); err != nil {
+			return err
 		}
-		fmt.Fprint(os.Stderr, row)
-		report += row
+	}
+	if opt.before != "" {
+		fmt.Print(comparedWithEarlier(counting.name, counting.micros, earlier.micros))
 	}
 	shares, err := usageShares(ctx, opt, traces)
 	if err != nil {
 		return fmt.Errorf("profile: %w", err)
 	}
-	report += shares + usageMethod
-	for _, name := range []string{"weir", legBefore} {
-		report += "- " + versionOfLeg(opt, name) + "\n"
-	}
-	return publish(opt, report)
+	method := fmt.Sprintf(usageMethod, usageTrials, time.Duration(opt.rounds)*opt.duration, stats.Of(counting.rates).Median, versionOfLeg(opt, "weir"))
+	return publish(opt, heading(opt, "The cost of usage, events and traces")+usageTable(current)+shares+method)
 }
 
-// measure returns c's row of the table.
-func (c contender) measure(ctx context.Context, opt *options) (string, error) {
-	var ratios [5]float64
-	mean, each, beside := 0.0, "", "the build before"
-	for i := range ratios {
-		var err error
-		if ratios[i], err = c.trial(ctx, opt); err != nil {
-			return "", err
+// usageTable compares each contender with the first, trial by trial.
+func usageTable(all []*contender) string {
+	table := "| features | CPU per request, µs | × baseline | ratio in each trial |\n|---|--:|---|---|\n"
+	table += fmt.Sprintf("| %s | %.2f | – | – |\n", all[0].name, stats.Of(all[0].micros).Median)
+	for _, c := range all[1:] {
+		ratios := pairwise(c.micros, all[0].micros, over)
+		mean, each := 0.0, ""
+		for _, ratio := range ratios {
+			mean += ratio / float64(len(ratios))
+			each += fmt.Sprintf("%.3f ", ratio)
 		}
-		mean, each = mean+ratios[i]/float64(len(ratios)), each+fmt.Sprintf("%.3f ", ratios[i])
+		table += fmt.Sprintf("| %s | %.2f | **%.3f** ± %.3f | %s|\n", c.name, stats.Of(c.micros).Median, mean, stats.StandardError(ratios), each)
 	}
-	if c.beside != legBefore {
-		beside = "this build with books off"
-	}
-	return fmt.Sprintf("| %s | %s | **%.3f** ± %.3f | %s|\n", c.name, beside, mean, stats.StandardError(ratios[:]), each), nil
+	return table
 }
 
-// trial starts both gateways, loads them at the same time on one core, and returns the ratio of their CPU per request.
-func (c contender) trial(ctx context.Context, opt *options) (float64, error) {
+func newBroker() (*kfake.Cluster, error) {
+	return kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "weir.events"))
+}
+
+// usageTrial starts all gateways, loads them at the same time on one core, and adds the results to the contenders.
+func usageTrial(ctx context.Context, opt *options, all []*contender) error {
+	sets := make([]settings, len(all))
+	for i, c := range all {
+		sets[i] = c.set
+		if c.set.NoBooks {
+			continue
+		}
+		broker, err := newBroker() // one each, because the gateways have the same name
+		if err != nil {
+			return err
+		}
+		defer broker.Close()
+		sets[i].Kafka = broker.ListenAddrs()[0]
+	}
 	r, err := newRig(ctx, opt, settings{})
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer r.close()
 	script := filepath.Join(r.dir, "requests.lua")
-	own, errOwn := r.gateway(ctx, c.leg, c.set)
-	before, errBefore := r.gateway(ctx, c.beside, settings{NoBooks: c.beside != legBefore, NoRecording: c.beside != legBefore})
-	if err := errors.Join(errOwn, errBefore, os.WriteFile(script, []byte(tenantsScript), 0o644)); err != nil {
-		return 0, err
+	if err := os.WriteFile(script, []byte(tenantsScript), 0o644); err != nil {
+		return err
 	}
-	a, b := &account{leg: own}, &account{leg: before}
+	accounts := make([]*account, len(all))
+	for i, c := range all {
+		l, err := r.gateway(ctx, c.leg, sets[i])
+		if err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+		accounts[i] = &account{leg: l}
+	}
 	var begin time.Time
-	for round := range 1 + c.rounds {
+	for round := range 1 + opt.rounds {
 		if round == 1 { // round 0 warms up
 			begin = time.Now()
 		}
-		var errs [2]error
-		var both sync.WaitGroup
-		for i := range errs {
-			both.Go(func() { errs[i] = []*account{a, b}[(i+round)%2].load(ctx, opt, script) })
-		}
-		both.Wait()
-		if err := errors.Join(errs[:]...); err != nil {
-			return 0, err
+		// The loads take turns at starting first.
+		err := atOnce(accounts, func(i int, _ *account) error { return accounts[(i+round)%len(accounts)].load(ctx, opt, script) })
+		if err != nil {
+			return err
 		}
 	}
-	if c.set.Kafka != "" {
-		if err := checkSinks(own, time.Since(begin)); err != nil {
-			return 0, err
+	loaded := time.Since(begin)
+	for i, c := range all {
+		a := accounts[i]
+		c.micros = append(c.micros, a.perRequest())
+		c.rates = append(c.rates, float64(a.total-a.requests[0])/loaded.Seconds())
+		if c.set.NoBooks {
+			continue
+		}
+		if err := checkSinks(a.leg, loaded); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	return a.perRequest() / b.perRequest(), nil
+	return nil
 }
 
 // usageShares profiles a gateway that has a core to itself, and returns a table of where the added time goes.
 func usageShares(ctx context.Context, opt *options, set settings) (string, error) {
+	broker, err := newBroker()
+	if err != nil {
+		return "", err
+	}
+	defer broker.Close()
+	set.Kafka = broker.ListenAddrs()[0]
 	r, err := newRig(ctx, opt, settings{})
 	if err != nil {
 		return "", err
@@ -141,11 +167,11 @@ func usageShares(ctx context.Context, opt *options, set settings) (string, error
 	if err != nil {
 		return "", err
 	}
-	table := "\nIn a profile of one gateway on a saturated core, with books, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
+	table := "\nThe next table comes from a CPU profile of one gateway that saturates a core, with usage, events and 1 % traces:\n\n| work | share of the CPU |\n|---|---:|\n"
 	for _, part := range []struct{ name, functions string }{
 		{"counting, on the request path", `Bill\)\.(Open|FindPayer|jointRow)$|Set\)\.prices$|exchange\)\.record$|Meter\)\.Prefetch$`},
-		{"journal, books, events and series, in the background", `weir/usage/|weir/events|franz-go`},
-		{"making and sending spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
+		{"journal, usage store, events and time series, in the background", `weir/usage/|weir/events|franz-go`},
+		{"creating and exporting spans", `exportSpans|weir/telemetry/otlp|net/http\.\(\*persistConn`},
 	} {
 		out, err := exec.CommandContext(ctx, "go", "tool", "pprof", "-top", "-nodefraction=0", "-focus="+part.functions, profile).Output()
 		share := regexp.MustCompile(`accounting for \S+, ([\d.]+)%`).FindSubmatch(out)
@@ -210,20 +236,24 @@ func checkSinks(l *leg, loaded time.Duration) error {
 }
 
 const usageMethod = `
-## How it is measured
+## Method
 
-Two gateways run at the same time, pinned to the same core, each under its own wrk at full speed. Both therefore meet the same noise.
-Equal processes still differ by a percent or two, so each row has five trials with new ones. ± is the standard error over the trials.
-The profile has a few dozen samples in each row, so its shares may be off by some tenths of a percent.
+All rows use the same binary. The baseline has usage, events, traces and traffic recording turned off. The gateways share one core
+and run at the same time, each under full load from its own wrk process, so noise affects them equally.
 
-The build before has no books. It is also slower at unrelated work, mostly in its list of busy callers, which flatters the rows beside it. The last row
-is free of that. The what-if recording is a separate feature that is on by default; here it is off unless a row names it.
+Even identical processes can differ by a percent or two, so the benchmark runs %d trials of %v, each with new processes. CPU per request
+is the median of the trials. The ratio is their mean, ± the standard error. Each row of the profile is based on a few dozen samples,
+so it may be off by a few tenths of a percentage point.
 
-The setup is that of [HTTP/1.1](h1.md), with 10,000 clients in 1,000 tenants. The books are a file in data_dir, with four rows per tenant. Events go
-to franz-go's in-memory broker, and traces by OTLP/HTTP to a server that discards them. A sink that fails or drops anything fails the run.
-One local policy counts by tenant too, so the books reuse its hash; otherwise each request needs one more.
+The configuration is the same as in the [HTTP/1.1 benchmark](h1.md), with 10,000 clients in 1,000 tenants. The usage store is a file in
+data_dir, with four rows per tenant. Events go to franz-go's in-memory broker, and traces go over OTLP/HTTP to a server that discards them.
+The run fails if a sink fails or drops data. One local policy also counts by tenant, so usage counting reuses its hash.
+Without such a policy, each request needs one more hash.
 
-CPU is all the time of the process, including the journal, the books and the minute's usage events. That work depends on the number of tenants,
-not of requests. Each gateway has half a core here: the work weighs half as much on a saturated core, and more on an idle one.
+CPU time covers the whole process, including the journal, the usage store and the usage events that are sent every minute. This background
+work depends on the number of tenants, not on the number of requests. Each gateway here gets only part of a core, and serves about
+%.0f requests per second. The overhead per request is lower on a busier gateway, and higher on a quieter one.
 
-Repeat with ` + "`make bench-usage`.\n\n"
+- %s
+
+Repeat with ` + "`make bench-usage`.\n"

@@ -1,4 +1,4 @@
-node: {name: bench, data_dir: "{{if .Kafka}}{{.Dir}}/data{{end}}"}
+node: {name: bench, data_dir: "{{if .Kafka}}{{.Dir}}/data-{{.Listen}}{{end}}"}
 admin: {address: "127.0.0.1:{{.Admin}}"{{if .NoRecording}}, recording: "off"{{end}}}
 
 listeners:

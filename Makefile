@@ -131,7 +131,7 @@ bench-control: bench-tools ## the control store: propagation, kills, partitions,
 bench-customers: bench-tools ## 100,000 API keys on three gateways: startup, memory, propagation of changes → docs/bench/customers.md (about 4 min)
 	$(BENCH) customers -out docs/bench/customers.md $(BENCHFLAGS)
 
-bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, rollup → docs/bench/books.md (about 12 min, 4 GB of disk)
+bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 12 min, 4 GB of disk)
 	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
 
 bench-invoices: ## invoices for 100,000 billing accounts on 40 routes: time and memory → docs/bench/invoices.md (about 9 min)

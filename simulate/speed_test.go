@@ -49,14 +49,14 @@ func TestSpeedReport(t *testing.T) {
 	if _, rest, ok := strings.Cut(string(info), "model name\t: "); ok {
 		cpu, _, _ = strings.Cut(rest, "\n")
 	}
-	out := fmt.Sprintf("# Speed of weir simulate\n\nWritten by `make bench-simulate` on %s, with %s and the profile that the binary is built with.\n\n"+
+	out := fmt.Sprintf("# Speed of weir simulate\n\nWritten by `make bench-simulate` on %s, with %s and the same PGO profile as the binary.\n\n"+
 		"The input is %s lines in the combined format: a real log, copied into %d files with different years.\n"+
-		"A run reads and sorts them, replays them four times (½×, 1×, 2× and 4×), and writes the report.\n"+
-		"The time is user and system CPU time of all threads, as the median of five runs.\n\n"+
+		"A run reads and sorts the lines, replays them four times (½×, 1×, 2× and 4×), and writes the report.\n"+
+		"Results are the median of five runs, and count the user and system CPU time of all threads.\n\n"+
 		"| Case | Million lines per CPU-second |\n|---|---|\n", cpu, runtime.Version(), number(lines), copies)
 	for i, c := range [][3]string{
 		{"token bucket by address", "*.log", perClient},
-		{"the same from gzip", "*.gz", perClient},
+		{"token bucket by address, gzipped input", "*.gz", perClient},
 		{"sliding window by address", "*.log", "{dimensions: [ip], limit: 60, window: 1m, algorithm: sliding_window}"},
 		{"two levels, with a condition on the path", "*.log", `[{name: all, limit: 50}, {name: each, parent: all, limit: 10%, dimensions: [ip], when: '!path.endsWith(".css")'}]`},
 	} {

@@ -182,7 +182,7 @@ var shapes = []struct {
 	rate, burst int64
 }{{"/64KiB", 64 * kib, 64 * kib}, {"/1MiB", mib, 64 * kib}, {"/10MiB", 10 * mib, mib}, {"/100MiB", 100 * mib, 4 * mib}}
 
-const rateColumns = "direction | what | connections | set | measured | off by"
+const rateColumns = "direction | scenario | connections | configured | measured | error"
 
 // rate records a rate that was measured, and expects it to be what was set within a tolerance.
 func (r *trial) rate(direction, what string, conns int, set, got, tolerance float64) {
@@ -256,7 +256,7 @@ func TestBandwidthFlows(t *testing.T) {
 		close(stop)
 		wg.Wait()
 		for _, x := range tenants {
-			r.rate("download", "a tenant beside two others, 1 MiB/s each", x.conns, mib, meters[x.name].between(begin.Add(settle), begin.Add(long)), either(0.04, 0.02))
+			r.rate("download", "one of three tenants, 1 MiB/s each", x.conns, mib, meters[x.name].between(begin.Add(settle), begin.Add(long)), either(0.04, 0.02))
 		}
 		w.stop()
 	})
@@ -288,7 +288,7 @@ func TestBandwidthShared(t *testing.T) {
 		time.Sleep(time.Until(at(end)))
 		close(stop)
 		wg.Wait()
-		r.rate("download", "a tenant alone, all tenants have 3 MiB/s", 1, 3*mib, one.between(at(alone/2), at(alone)), either(0.06, 0.03))
+		r.rate("download", "a tenant alone, 3 MiB/s shared by all tenants", 1, 3*mib, one.between(at(alone/2), at(alone)), either(0.06, 0.03))
 		settle, sum := alone+time.Second, 0.0
 		for _, x := range []struct {
 			m     *meter
@@ -296,9 +296,9 @@ func TestBandwidthShared(t *testing.T) {
 		}{{one, 1}, {two, 1}, {six, 6}} {
 			got := x.m.between(at(settle), at(end))
 			sum += got
-			r.rate("download", "one of three tenants, all tenants have 3 MiB/s", x.conns, mib, got, either(0.1, 0.05))
+			r.rate("download", "one of three tenants, 3 MiB/s shared by all tenants", x.conns, mib, got, either(0.1, 0.05))
 		}
-		r.rate("download", "the three together", 8, 3*mib, sum, either(0.04, 0.02))
+		r.rate("download", "all three tenants", 8, 3*mib, sum, either(0.04, 0.02))
 		w.stop()
 	})
 }

@@ -27,8 +27,8 @@ func TestLongControlKills(t *testing.T) {
 	f.nodes[second].ctl(t, "control status", 0, "node-0, node-1, node-2", fmt.Sprintf("node-%d   unreachable", leader))
 
 	f.kill(second)
-	f.took("raft: majority just killed, a change is refused", f.refused(third), 5*time.Second)
-	f.took("raft: majority gone, the next change is refused", f.refused(third), time.Second)
+	f.took("raft: majority just killed, until a change is refused", f.refused(third), 5*time.Second)
+	f.took("raft: majority down, until the next change is refused", f.refused(third), time.Second)
 	f.has("a", "b")
 
 	f.kill(third)
@@ -45,7 +45,7 @@ func TestLongControlKills(t *testing.T) {
 	f.start(0, 1, 2)
 	f.create(1, "e")
 	f.agree()
-	f.took("raft: all killed and restarted, until a change is in force everywhere", time.Since(begin), 0)
+	f.took("raft: all killed and restarted, until a change is active on all gateways", time.Since(begin), 0)
 	f.has("a", "b", "c", "d", "e")
 }
 
@@ -62,7 +62,7 @@ func TestLongControlPartition(t *testing.T) {
 	f.create(second, "b")
 	<-healed
 	f.net.rule(leader, -1, rule{})
-	f.took(fmt.Sprintf("raft: leader cut off for %v, until all agree", long), f.agree(), 3*time.Second)
+	f.took(fmt.Sprintf("raft: leader partitioned for %v, until all gateways are in sync", long), f.agree(), 3*time.Second)
 	f.create(leader, "c")
 	f.agree()
 	f.has("a", "b", "c")
@@ -99,8 +99,8 @@ func (f *controlFleet) propagation(backend string) (names []string) {
 		times = append(times, f.create(i%3, names[i])+f.agree())
 	}
 	slices.Sort(times)
-	f.took(backend+": a change is in force everywhere, median", times[rounds/2], 200*time.Millisecond)
-	f.took(backend+": a change is in force everywhere, worst", times[rounds-1], time.Second)
+	f.took(backend+": a change is active on all gateways, median", times[rounds/2], 200*time.Millisecond)
+	f.took(backend+": a change is active on all gateways, worst", times[rounds-1], time.Second)
 	return append(names, "first")
 }
 
@@ -132,8 +132,8 @@ func TestLongControlTwoWriters(t *testing.T) {
 	}
 	writers.Wait()
 	f.agree()
-	f.took(fmt.Sprintf("raft: %d policies from two writers, one commit each, until all agree", 2*each), time.Since(begin), 10*time.Second)
-	f.took("raft: CPU time of the three gateways meanwhile, requests included", cpu()-used, 0)
+	f.took(fmt.Sprintf("raft: %d policies from two writers, one commit each, until all gateways are in sync", 2*each), time.Since(begin), 10*time.Second)
+	f.took("raft: CPU time of the three gateways during those commits, including requests", cpu()-used, 0)
 	f.has(names...)
 
 	// Each policy is exactly one commit, and all gateways have the same history.
@@ -200,7 +200,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 	names := f.propagation(backend)
 
 	server.Kill()
-	f.took(backend+": killed, a change is refused", f.refused(0), time.Second)
+	f.took(backend+": killed, until a change is refused", f.refused(0), time.Second)
 	f.nodes[0].ctl(t, "status", 0, "warning:", "control store is unavailable")
 	f.nodes[0].ctl(t, "control backup copy.json", 0, "warning:", "saved revision")
 	f.wipe(1)
@@ -208,7 +208,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 	f.has(names...) // node-1 has a peer's copy before its first request
 	f.kill(2)       // and misses the next change
 	server.Start()
-	f.took(backend+": back, until the next change", f.create(1, "late"), 0)
+	f.took(backend+": restarted, until the next change", f.create(1, "late"), 0)
 	f.agree()
 	names = append(names, "late")
 
@@ -225,7 +225,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 	f.nodes[0].ctl(t, "control status", 1, "rewound", "weir control restore")
 	f.nodes[2].ctl(t, "control restore", 1, "has changes", "--force")
 	f.nodes[1].ctl(t, "control restore", 0)
-	f.took(backend+": emptied and restored, until all agree", f.agree(), 0)
+	f.took(backend+": emptied and restored, until all gateways are in sync", f.agree(), 0)
 	f.has(names...)
 
 	saved := fmt.Sprintf("data/control-%d.json", f.state(0).Revision)
@@ -264,7 +264,7 @@ func TestLongControlMixedVersions(t *testing.T) {
 		f.start(i)
 	}
 	spend(40)
-	record(t, "A rolling upgrade of three gateways in four", "shared limit | offered | admitted", 100, 220, admitted)
+	record(t, "Rolling upgrade of three out of four gateways", "shared limit | offered | admitted", 100, 220, admitted)
 	if admitted < 95 || admitted > 104 {
 		t.Errorf("%d requests admitted, the limit is 100", admitted)
 	}

@@ -197,7 +197,7 @@ func (f *controlFleet) took(what string, d, bound time.Duration) {
 	if bound > 0 {
 		promised = bound.String()
 	}
-	record(f.t, "Three gateways under load", "scenario | took | bound", what, d.Round(100*time.Microsecond), promised)
+	record(f.t, "Three gateways under load", "scenario | time | target", what, d.Round(100*time.Microsecond), promised)
 	if inFull && bound > 0 && d > bound {
 		f.t.Errorf("%s: took %v, want at most %v", what, d, bound)
 	}

@@ -191,7 +191,7 @@ func TestLongCustomersAtScale(t *testing.T) {
 		t.Parallel()
 	}
 	for _, size := range sizes {
-		name := fmt.Sprintf("%d keys of %d customers", size[0], size[1])
+		name := fmt.Sprintf("%d keys for %d customers", size[0], size[1])
 		t.Run(name, func(t *testing.T) { measureKeys(t, name, size[0], size[1]) })
 	}
 }
@@ -205,7 +205,7 @@ func measureKeys(t *testing.T, title string, keyCount, customers int) {
 		if bound > 0 {
 			promised = fmt.Sprint(bound, " ", unit)
 		}
-		record(t, title, "what | measured | bound", what, fmt.Sprintf("%.0f %s", value, unit), promised)
+		record(t, title, "measurement | result | target", what, fmt.Sprintf("%.0f %s", value, unit), promised)
 		if inFull && bound > 0 && value > bound {
 			t.Errorf("%s: %.0f %s, want at most %s", what, value, unit, promised)
 		}
@@ -249,13 +249,13 @@ func measureKeys(t *testing.T, title string, keyCount, customers int) {
 	figure("import, until the last key works everywhere", ms(time.Since(began)), 0, "ms")
 	f.awaitQuietStore()
 
-	figure("start, until ready", ms(restart(false)), 3000, "ms")
+	figure("startup, until ready", ms(restart(false)), 3000, "ms")
 	fullHeap := f.nodes[2].metric(heap)
-	figure("heap of the keys, after the start", (fullHeap-keylessHeap)/1e6, 60, "MB")
-	figure("heap of keys and customers, after the start", (fullHeap-emptyHeap)/1e6, 0, "MB")
-	figure("resident memory of keys and customers, after the start", float64(f.nodes[2].rss()-emptyResident)/1e6, 0, "MB")
+	figure("heap for keys, after startup", (fullHeap-keylessHeap)/1e6, 60, "MB")
+	figure("heap for keys and customers, after startup", (fullHeap-emptyHeap)/1e6, 0, "MB")
+	figure("resident memory for keys and customers, after startup", float64(f.nodes[2].rss()-emptyResident)/1e6, 0, "MB")
 	f.nodes[2].keyGets(t, 200, keys[0], keys[keyCount-1])
-	figure("start with an empty disk, until ready", ms(restart(true)), 0, "ms")
+	figure("startup with an empty disk, until ready", ms(restart(true)), 0, "ms")
 	f.await("ok", 0, 1, 2)
 	f.awaitQuietStore()
 	restart(false)
@@ -263,11 +263,11 @@ func measureKeys(t *testing.T, title string, keyCount, customers int) {
 	stop := f.loadWithKeys(keys)
 	for _, change := range f.timeChanges() {
 		slices.Sort(change.times)
-		figure(change.what+" holds everywhere, median", ms(change.times[len(change.times)/2]), 0, "ms")
-		figure(change.what+" holds everywhere, worst", ms(slices.Max(change.times)), 1000, "ms")
+		figure(change.what+" reaches all gateways, median", ms(change.times[len(change.times)/2]), 0, "ms")
+		figure(change.what+" reaches all gateways, worst", ms(slices.Max(change.times)), 1000, "ms")
 	}
 	figure("load with valid keys, none refused", stop(), 0, "requests/s")
-	figure("resident memory of keys and customers, after the load", float64(f.nodes[2].rss()-emptyResident)/1e6, 0, "MB")
+	figure("resident memory for keys and customers, after the load test", float64(f.nodes[2].rss()-emptyResident)/1e6, 0, "MB")
 	f.nodes[2].ctl(t, "changes show 1", 0, "p-early")
 }
 
@@ -329,7 +329,7 @@ func (f *controlFleet) timeChanges() []*timedChange {
 	if inFull {
 		rounds = 60
 	}
-	create, plan := &timedChange{what: "a new key"}, &timedChange{what: "a change of plan"}
+	create, plan := &timedChange{what: "a new key"}, &timedChange{what: "a plan change"}
 	suspend, revoke := &timedChange{what: "a suspension"}, &timedChange{what: "a revocation"}
 	for round := range rounds {
 		at, name := round%3, fmt.Sprint("probe-", round)

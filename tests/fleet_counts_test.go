@@ -94,7 +94,7 @@ func TestFleetSpendsAQuotaExactly(t *testing.T) {
 	for _, w := range f.nodes {
 		waited += w.metric("weir_cluster_count_waits_total")
 	}
-	record(t, "A quota spent to its last unit", "limit | offered | admitted | waited for a round | of the limit",
+	record(t, "Exhausting a quota", "limit | offered | admitted | waited for other gateways | as a share of the limit",
 		limit, got.offered, got.admitted, waited, fmt.Sprintf("%.2f %%", 100*waited/float64(limit)))
 	if got.admitted != limit || inFull && waited >= float64(limit)/100 {
 		t.Errorf("%d of %d admitted, and %.0f waited", got.admitted, limit, waited)
@@ -122,7 +122,7 @@ func TestFleetWithManyKeys(t *testing.T) {
 	for key := 0; key < keys; key += keys / 100 {
 		f.expectSpent(w, key, 3)
 	}
-	record(t, "A quota with many keys", "keys | a new gateway is ready after | kB/s that an idle gateway sends | memory | quota.db",
+	record(t, "A quota with many keys", "keys | time until a new gateway is ready | kB/s sent per idle gateway | memory | quota.db",
 		keys, ready.Round(10*time.Millisecond), kb(perSecond), megabytes(memory), megabytes(file))
 	if ready > 3*time.Second || perSecond >= 10_000 {
 		t.Errorf("ready after %v; %.0f bytes a second while idle", ready, perSecond)
@@ -150,7 +150,7 @@ func TestFleetOfReplacedGateways(t *testing.T) {
 		f.expectSpent(f.nodes[key%3], key, 3+replaced)
 	}
 	memoryAfter, fileAfter := f.size()
-	const table, columns = "A quota after 100 replaced gateways", "the largest of three gateways | before | after | ratio"
+	const table, columns = "A quota after 100 gateway replacements", "maximum of three gateways | at the start | at the end | ratio"
 	record(t, table, columns, "memory", megabytes(memory), megabytes(memoryAfter), fmt.Sprintf("%.2f", memoryAfter/memory))
 	record(t, table, columns, "quota.db", megabytes(file), megabytes(fileAfter), fmt.Sprintf("%.2f", fileAfter/file))
 	if memoryAfter > 1.5*memory || fileAfter > 1.5*file {

@@ -50,8 +50,8 @@ func TestFleetKill(t *testing.T) {
 		for full < back && float64(o.between(full, full+time.Second)) < 0.98*fleetRate {
 			full += 100 * time.Millisecond
 		}
-		record(t, "One of three killed, and started again",
-			"offered | admitted | one bucket admits | error over the run | rate until held dead | all used again after | rate in the last 5 s | most over the envelope | bound shown | held dead after | together after",
+		record(t, "One of three gateways crashes and restarts",
+			"offered | admitted | single bucket | error over the run | rate error until declared dead | time to recover the full rate | rate error in the last 5 s | peak excess | reported bound | time until declared dead | time to rejoin",
 			o.offered, o.admitted, o.ideal, percent(o.err()), share(killed+time.Second, killed+dead), (full - killed).Round(100*time.Millisecond),
 			share(long-5*time.Second, long), fmt.Sprintf("%+.1f", o.over), bound, dead.Round(100*time.Millisecond), together.Round(100*time.Millisecond))
 		if o.over > bound {
@@ -123,7 +123,7 @@ func TestFleetSplit(t *testing.T) {
 	lossy := lasting(8*time.Second, 30*time.Second)
 	even := spread(2*fleetRate, 1, 1, 1)
 	for _, c := range []disturbed{
-		{name: "split", what: "two of three cut off from the third", disturb: func(nw *network) { nw.rule(2, -1, rule{loss: 1}) }, long: cut, before: 4 * time.Second, after: 8 * time.Second, rate: even, deaths: true, apart: 1.0 / 3},
+		{name: "split", what: "one gateway is isolated", disturb: func(nw *network) { nw.rule(2, -1, rule{loss: 1}) }, long: cut, before: 4 * time.Second, after: 8 * time.Second, rate: even, deaths: true, apart: 1.0 / 3},
 		{name: "one-way", what: "one link fails", disturb: func(nw *network) { nw.oneWay(2, 0, rule{loss: 1}) }, long: lossy, before: 4 * time.Second, after: 5 * time.Second, rate: even},
 		{name: "loss", what: "20 % of all packets are lost", disturb: func(nw *network) { nw.rule(-1, -1, rule{loss: 0.2}) }, long: lossy, before: 4 * time.Second, after: 5 * time.Second, rate: even},
 	} {
@@ -197,8 +197,8 @@ func (c disturbed) run(t *testing.T) (problems []string, stall time.Duration) {
 		least = min(least, 3*float64(own.between(calm, until))/float64(after))
 	}
 	shareOf := func(n int, d time.Duration) string { return percent(float64(n)/(fleetRate*d.Seconds()) - 1) }
-	record(t, "A network that fails for a while",
-		"what happens | for | offered | admitted | one bucket admits | error over the run | rate while it lasts | rate from 3 s after the heal | least of the gateways then, of a third | most over the envelope | by times of answers | bound shown | most in one second | views complete after the heal | counters equal after | held dead at once | frames missed",
+	record(t, "Temporary network failures",
+		"failure | duration | offered | admitted | single bucket | error over the run | rate error during the failure | rate error from 3 s after recovery | smallest gateway share after recovery, relative to an even split | peak excess | peak excess at response time | reported bound | most in one second | time for membership to converge | time for counters to converge | most gateways declared dead at once | frames missed",
 		c.what, c.long, o.offered, o.admitted, o.ideal, percent(o.err()), shareOf(during, c.long-time.Second), shareOf(after, until-calm), fmt.Sprintf("%.0f %%", 100*least),
 		fmt.Sprintf("%+.1f", o.over), fmt.Sprintf("%+.1f", o.apparent), bound, o.busiest(time.Second), took(views), took(equal), dead, lost)
 	t.Logf("views:\n%s\nadmitted in each second:\n%s", strings.Join(course, "\n"), d.course())
@@ -278,7 +278,7 @@ func TestFleetFarAway(t *testing.T) {
 		for i, d := range drives {
 			o := d.tally(fleetBurst, fleetRate)
 			stall = max(stall, d.stall)
-			record(t, "Gateways 50 ms apart that lose 5 % of the packets", accuracyColumns, loads[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
+			record(t, "Gateways 50 ms apart with 5 % packet loss", accuracyColumns, loads[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
 				fmt.Sprintf("%+.1f", o.over), fmt.Sprintf("%+.1f", o.apparent), bound, seen)
 			if o.over > bound {
 				problems = append(problems, fmt.Sprintf("%s: %.1f over the envelope, the bound is %.1f", loads[i].name, o.over, bound))

@@ -159,7 +159,7 @@ func movingSpot(total float64) func(int, time.Duration) float64 {
 	}
 }
 
-const accuracyColumns = "demand | offered | admitted | one bucket admits | error | most over the envelope | by times of answers | bound shown | seen by nodes"
+const accuracyColumns = "demand | offered | admitted | single bucket | error | peak excess | peak excess at response time | reported bound | reported excess"
 
 // fleetDemands are how clients spread what they ask of three gateways.
 var fleetDemands = []struct {
@@ -168,7 +168,7 @@ var fleetDemands = []struct {
 }{
 	{"balanced, 2 × the limit", spread(2*fleetRate, 1, 1, 1)},
 	{"90 / 5 / 5, 2 × the limit", spread(2*fleetRate, 90, 5, 5)},
-	{"90 % at another node each second, 2 × the limit", movingSpot(2 * fleetRate)},
+	{"90 % to a different gateway each second, 2 × the limit", movingSpot(2 * fleetRate)},
 	{"balanced, 95 % of the limit", spread(0.95*fleetRate, 1, 1, 1)},
 	{"90 / 5 / 5, 95 % of the limit", spread(0.95*fleetRate, 90, 5, 5)},
 }
@@ -223,7 +223,7 @@ func twice(t *testing.T, measure func() (problems []string, stall time.Duration)
 			continue
 		}
 		for _, p := range problems {
-			record(t, "What does not hold", "test | what", t.Name(), p)
+			record(t, "Failed assertions", "test | failure", t.Name(), p)
 			t.Error(p)
 		}
 		return

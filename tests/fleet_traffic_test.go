@@ -63,8 +63,8 @@ policies:
 				ip += to[i].bytes - from[i].bytes
 				hot = max(hot, after[i].HotKeys)
 			}
-			record(t, "What gateways send each other",
-				"gateways | keys at their limit | hot keys shown | frames/s | kB/s of frames | kB/s with encryption and membership | IP packets/s | kB/s of IP packets",
+			record(t, "Traffic between gateways",
+				"gateways | keys at their limit | hot keys reported | frames/s | kB/s of frames | kB/s with encryption and membership | IP packets/s | kB/s of IP packets",
 				n, c.keys, hot, fmt.Sprintf("%.0f", per(frames)), kb(per(bytes)), kb(per(wire)), fmt.Sprintf("%.0f", per(packets)), kb(per(ip)))
 			if c.keys > hot {
 				t.Errorf("%d hot keys of %d", hot, c.keys)

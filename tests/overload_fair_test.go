@@ -21,7 +21,7 @@ func numbered(prefix string, n int) (names []string) {
 	return names
 }
 
-const floodColumns = "load | nine tenants sent | served | the worst served of them | their p50 | p99 | the tenth sent | goodput/s"
+const floodColumns = "load | sent by the nine | served | worst-served tenant | p50 | p99 | sent by the tenth | its goodput/s"
 
 // TestFairFlood has ten tenants share an upstream. Nine ask for 90 % of their shares, the tenth for a hundred times its own: it is refused what it
 // asks for too much, and the nine hardly notice.
@@ -47,13 +47,13 @@ func TestFairFlood(t *testing.T) {
 			}
 			o = c.sent(settle, end, nine...)
 			flooder := c.sent(settle, end, "flooder")
-			r.row("One tenant of ten at a hundred times its share", floodColumns, load, o.sent, share(o.served()), share(worst), whole(o.p50), whole(o.p99), flooder.sent,
+			r.row("One of ten tenants sends 100 times its share", floodColumns, load, o.sent, share(o.served()), share(worst), whole(o.p50), whole(o.p99), flooder.sent,
 				fmt.Sprintf("%.1f", c.goodput(settle, end, "flooder")))
 			r.expect(flood == 0 || flooder.odd() == 0 && flooder.bare == 0, "the flooder: %s; %d without Retry-After", flooder.seen(), flooder.bare)
 			return c.goodput(settle, end, nine...), worst, o
 		}
-		calm, _, before := run("nine alone", 0)
-		kept, worst, o := run("and the tenth", 100*fair)
+		calm, _, before := run("nine tenants", 0)
+		kept, worst, o := run("all ten tenants", 100*fair)
 		r.expect(kept >= either(0.92, 0.95)*calm, "the nine: %.1f/s beside the flood, %.1f/s without it", kept, calm)
 		r.expect(worst >= either(0.85, 0.95), "the worst served of the nine: %s", share(worst))
 		bound := max(2*before.p99, before.p99+50*time.Millisecond)
@@ -106,7 +106,7 @@ func servedByWeight(t *testing.T, title string, parts map[string]string, askOf f
 		total := c.goodput(settle, end)
 		for _, x := range tenants {
 			got, want := c.goodput(settle, end, x.name)/total, x.weight/7
-			r.row(title+" 4 : 2 : 1, each asks for the whole capacity", "tenant | weight | due | got | off by", x.name, x.weight, share(want), share(got), percent(got/want-1))
+			r.row(title+" 4 : 2 : 1, with each tenant demanding the full capacity", "tenant | weight | expected | measured | error", x.name, x.weight, share(want), share(got), percent(got/want-1))
 			r.expect(math.Abs(got/want-1) <= either(0.08, 0.05), "%s has %s, due are %s", x.name, share(got), share(want))
 		}
 		r.expect(total >= either(0.9, 0.95)*m.capacity(), "goodput is %s of the capacity", share(total/m.capacity()))
@@ -132,7 +132,7 @@ func TestFairEqual(t *testing.T) {
 		}
 		total := c.goodput(settle, end)
 		j := jain(got)
-		r.row("Ten tenants, each asks for 1.5 to 4.5 times its share", "Jain's index | least served | most served | goodput/s | of the capacity", fmt.Sprintf("%.4f", j),
+		r.row("Ten tenants, each sending 1.5 to 4.5 times its share", "Jain's index | least served | most served | goodput/s | share of capacity", fmt.Sprintf("%.4f", j),
 			fmt.Sprintf("%.1f/s", slices.Min(got)), fmt.Sprintf("%.1f/s", slices.Max(got)), fmt.Sprintf("%.0f", total), share(total/m.capacity()))
 		r.expect(j >= 0.98, "Jain's index is %.4f: %.1f", j, got)
 		r.expect(total >= either(0.9, 0.95)*m.capacity(), "goodput is %s of the capacity", share(total/m.capacity()))

@@ -330,7 +330,7 @@ func steadily(t *testing.T, scenario func(r *trial)) {
 		row()
 	}
 	for _, p := range r.problems {
-		record(t, "What does not hold", "test | what", t.Name(), strings.ReplaceAll(p, "|", "/"))
+		record(t, "Failed assertions", "test | failure", t.Name(), strings.ReplaceAll(p, "|", "/"))
 		t.Error(p, r.busy)
 	}
 }

@@ -9,7 +9,7 @@ import (
 // byPriority is a route whose requests say how much they matter.
 const byPriority = `timeout: 30s, priority: {from: "header:x-priority", default: normal}`
 
-const priorityColumns = "shedding | priority | of the load | sent | served | p50 | p99 | not served"
+const priorityColumns = "shedding | priority | share of load | sent | served | p50 | p99 | not served"
 
 // ageing is a queue in which the lowest priority gets something after this time.
 var ageing = strings.Replace(pressured, "max_length: 1024", "max_length: 1024, aging: 150ms", 1)

@@ -50,7 +50,7 @@ func startOverload(t *testing.T, m *mill, parts map[string]string) *weir {
 	return startWeir(t, overloadConfig, vars)
 }
 
-const stepColumns = "gate | offered | sent | goodput/s | of the capacity | p50 | p99 | at the upstream | not served"
+const stepColumns = "concurrency limit | offered | sent | goodput/s | share of capacity | p50 | p99 | upstream time | not served"
 
 // gates are the ways to stand before a mill.
 var gates = []struct {
@@ -60,7 +60,7 @@ var gates = []struct {
 	bounds bool      // goodput and latency are held to the bounds; if not, goodput must fall below half of the capacity
 }{
 	{"none", map[string]string{"pool": noBreaker + "connections: {max: 4096, queue: 0}"}, []float64{3, 3}, false},
-	{"fixed at the right size", map[string]string{"pool": noBreaker + fmt.Sprintf("connections: {max: %d, queue: 1024, queue_timeout: 500ms}", millWorkers+2)},
+	{"fixed, hand-tuned", map[string]string{"pool": noBreaker + fmt.Sprintf("connections: {max: %d, queue: 1024, queue_timeout: 500ms}", millWorkers+2)},
 		[]float64{3}, true},
 	{"gradient", map[string]string{"rest": pressured}, []float64{0.5, 1, 1.5, 2, 3, 5, 10}, true},
 }
@@ -135,7 +135,7 @@ var troubles = []struct {
 	{"connections closed", func(m *mill) { m.mood.Store(fails) }, func(m *mill) { m.mood.Store(works) }, true},
 }
 
-const troubleColumns = "trouble for 5 s | sent | attempts at the upstream | first attempts until it ended | retries until then | goodput/s before | from 2 s after | of the capacity | not served"
+const troubleColumns = "failure (5 s) | sent | attempts at the upstream | first attempts until recovery | retries until recovery | initial goodput/s | goodput/s from 2 s after recovery | share of capacity | not served"
 
 // TestOverloadTrouble has the upstream in trouble for five seconds while it is asked for one and a half times what it can do, with retries: their
 // budget holds, and two seconds later all is well.
@@ -163,7 +163,7 @@ func TestOverloadTrouble(t *testing.T) {
 				o, all := c.sent(0, end), float64(m.hits.Load())
 				first := attempts - retries
 				before, after := c.goodput(from/2, from), c.goodput(to+2*time.Second, end)
-				r.row("An upstream in trouble, and retries", troubleColumns, x.name, o.sent, all, first, retries,
+				r.row("Retries against a failing upstream", troubleColumns, x.name, o.sent, all, first, retries,
 					fmt.Sprintf("%.0f", before), fmt.Sprintf("%.0f", after), share(after/m.capacity()), o.seen())
 				r.expect(all <= 1.2*float64(o.sent), "%s: %v attempts for %d requests", x.name, all, o.sent)
 				// The budget is 20 % of what was sent on in the last 10 s, and 3 a second.
@@ -175,7 +175,7 @@ func TestOverloadTrouble(t *testing.T) {
 	}
 }
 
-const killColumns = "sent | in progress when killed | 502 | not served of what was sent while it was away | not served before and after | goodput/s from 2 s after its return | of the capacity"
+const killColumns = "sent | in flight when killed | 502 | not served during the outage | not served outside the outage | goodput/s from 2 s after recovery | share of capacity"
 
 // TestOverloadKilled kills the upstream while it is asked for three times what it can do, and starts it again after two seconds: those in progress
 // fail, the others are told at once that nobody is there, and two seconds after its return it does what it can do.
@@ -204,7 +204,7 @@ func TestOverloadKilled(t *testing.T) {
 				bad += n
 			}
 		}
-		r.row("The upstream killed for 2 s at three times its capacity", killColumns, o.sent, inFlight, bad, away.seen(), around.seen(), fmt.Sprintf("%.0f", good), share(good/m.capacity()))
+		r.row("A 2 s upstream outage at three times the capacity", killColumns, o.sent, inFlight, bad, away.seen(), around.seen(), fmt.Sprintf("%.0f", good), share(good/m.capacity()))
 		// Those in progress, those whose failures open the breaker, and three at each half-opening.
 		r.expect(float64(bad) <= 1.5*inFlight+10+3*10, "%d answers of 502; %v were in progress", bad, inFlight)
 		r.expect(good >= either(0.9, 0.95)*m.capacity(), "goodput is %s of the capacity from 2 s after the return on", share(good/m.capacity()))

@@ -255,7 +255,7 @@ func TestLongPermitsCritical(t *testing.T) {
 		for _, c := range r.compare(x) {
 			critical := c.sent(from, to, "critical")
 			good := c.useful(from, to, usualWork)
-			r.row("Critical requests at a quiet gateway", "gateways | critical requests served | their p50 | their p99 | goodput",
+			r.row("Critical requests at a quiet gateway", "gateways | critical requests served | critical p50 | critical p99 | goodput",
 				c.name, share(critical.served()), whole(critical.p50), whole(critical.p99), share(good))
 			if c.judged {
 				r.expect(critical.served() >= 0.99, "%s: the critical requests got %s", c.name, critical.seen())
@@ -281,7 +281,7 @@ func TestLongPermitsSpread(t *testing.T) {
 			spread := c.useful(from, to, usualWork, "spread")
 			sticky := c.useful(from, to, usualWork, "sticky")
 			good := spread + sticky
-			r.row("A tenant that uses all gateways, and one that doesn't", "gateways | tenant at all | tenant at one | goodput",
+			r.row("A tenant that uses all gateways, and one that doesn't", "gateways | tenant using all gateways | tenant using one gateway | goodput",
 				c.name, share(spread), share(sticky), share(good))
 			if c.judged {
 				r.expect(sticky >= 0.44*good && sticky <= 0.56*good, "%s: the tenants got %s and %s", c.name, share(spread), share(sticky))

@@ -136,7 +136,7 @@ func TestLongUsageSoak(t *testing.T) {
 	topic, events := soakTopic(t, broker)
 
 	slices.Sort(waits)
-	record(t, "Load", "duration | answers a second | p99 | slowest | unanswered | usage events", elapsed.Round(time.Second),
+	record(t, "Load", "duration | responses per second | p99 | slowest | no response | usage events", elapsed.Round(time.Second),
 		int(float64(len(waits))/elapsed.Seconds()+0.5), waits[len(waits)*99/100].Round(time.Microsecond), waits[len(waits)-1].Round(time.Millisecond),
 		len(calls)-len(waits), events)
 	judge := func(name string, l soakLedger) {
@@ -155,7 +155,7 @@ func TestLongUsageSoak(t *testing.T) {
 		if len(l) > len(possible) {
 			t.Errorf("%s has %d tenants, want %d", name, len(l), len(possible))
 		}
-		record(t, "Counts", "counted by | requests | refused | units | bytes out | tenants equal to the clients' count | tenants out of bounds",
+		record(t, "Counts", "counted by | requests | refused | units | bytes out | tenants matching the clients' count | tenants out of bounds",
 			name, sum.Requests, sum.Refused, sum.Units, sum.BytesOut, exact, wrong)
 	}
 	sql := soakSQL(t, db)

@@ -24,12 +24,12 @@ func TestReport(t *testing.T) {
 	line(`# Anomalies and forecasts on public data
 
 Written by %s. The data is %d series of the [Numenta Anomaly Benchmark](../../analytics/evaluation/testdata/SOURCE.md).
-The detector was designed on these series, so the table flatters it. On the corpus's other 28 series, by the same scoring, its standard score is
-**66.0**: 50 of 63 anomalies, with 76 false alarms. Those series are kept out of this repository, so that nothing is tuned on them.
+The detector was designed on these series, so the results below are optimistic. On the other 28 series in the corpus, its standard score is
+**66.0**. It finds 50 of 63 anomalies, with 76 false alarms. Those series are kept out of this repository, so that nothing is tuned on them.
 
 ## Anomalies
 
-A perfect detector scores 100, and a silent one 0. The default threshold is %v bits.
+A perfect detector scores 100, and one that never raises an alarm scores 0. The default threshold is %v bits.
 
 | threshold | standard | low FP | low FN | anomalies found | false alarms | values per false alarm |
 |---|---|---|---|---|---|---|`, "`make bench-analytics`", len(corpus()), anomaly.Threshold)
@@ -40,7 +40,7 @@ A perfect detector scores 100, and a silent one 0. The default threshold is %v b
 	line(`
 ## Forecasts
 
-These are the five series of tweet volumes, from their fourth day on. The seasonal naive forecast is the same hour yesterday.
+Forecasts are tested on the five tweet volume series, starting on day four. The seasonal naive baseline repeats the value from 24 hours earlier.
 
 | hours ahead | mean absolute error ÷ seasonal naive | within the 90 %% range |
 |---|---|---|`)
@@ -48,7 +48,7 @@ These are the five series of tweet volumes, from their fourth day on. The season
 		relative, inRange := predict(h[0], h[1])
 		line("| %d to %d | %.3f | %.1f %% |", h[0], h[1], relative, 100*inRange)
 	}
-	line("\nHow often a total was reached, by the chance that it was given:\n\n| days | 10 %% | 50 %% | 90 %% |\n|---|---|---|---|")
+	line("\nThe next table shows how often a total was actually reached, for each predicted probability:\n\n| days | 10 %% | 50 %% | 90 %% |\n|---|---|---|---|")
 	for _, days := range []int{1, 7, 21} {
 		line("| %d | %.0f %% | %.0f %% | %.0f %% |", days, 100*reached(24*days, 0.1), 100*reached(24*days, 0.5), 100*reached(24*days, 0.9))
 	}
@@ -58,7 +58,7 @@ These are the five series of tweet volumes, from their fourth day on. The season
 	points := corpus()[len(corpus())-1].points
 	detecting := nanoseconds(func(i int) { d.Add(points[i%len(points)].Time, points[i%len(points)].Value) })
 	learning := nanoseconds(func(i int) { f.Add(int64(i), points[i%len(points)].Value) })
-	line("\n## Cost\n\nMeasured with %s on %s.\n\n| | ns a value | bytes a series |\n|---|---|---|", runtime.Version(), processor())
+	line("\n## Cost\n\nMeasured with %s on %s.\n\n| | ns per value | bytes per series |\n|---|---|---|", runtime.Version(), processor())
 	line("| detector | %d | %d |\n| forecaster | %d | %d |", detecting, unsafe.Sizeof(d), learning, unsafe.Sizeof(f))
 	must(0, os.WriteFile(*report, text, 0o644))
 	if detecting > 1000 {

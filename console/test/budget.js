@@ -47,11 +47,12 @@ async function measureCrowd(page) {
   const steps = {
     'first page of the list': () =>
       page.click('nav a[href="#/customers"]').then(() => page.waitForSelector('.customers')),
-    'search, with the pause after typing': () =>
+    'search, including the debounce delay': () =>
       page.fill('.search input', 'customer-54321').then(() => page.waitForSelector('[role=option]')),
     "a customer's page with its usage": () =>
       page.click('[role=option]').then(() => page.waitForSelector('.customer .bars', { state: 'attached' })),
-    'the busiest of 31 days': () => page.click('nav a[href="#/usage"]').then(() => page.waitForSelector('.busiest')),
+    'top customers over 31 days': () =>
+      page.click('nav a[href="#/usage"]').then(() => page.waitForSelector('.busiest')),
   };
   for (const [what, step] of Object.entries(steps)) {
     const began = performance.now();
@@ -62,10 +63,10 @@ async function measureCrowd(page) {
 
 try {
   console.log(
-    `# The console's budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`,
+    `# Console performance budgets\n\n\`make bench-console\` on ${cpus().length} × ${cpus()[0].model}, load average ${loadavg()[0]}.`,
   );
   console.log(
-    `One gateway with 500 policies, 200 endpoints and 20 requests/s. Medians of ${LOADS} uncached loads; CPU over ${SECONDS} s.\n`,
+    `The gateway has 500 policies and 200 endpoints, and serves 20 requests/s. Load times are medians of ${LOADS} uncached page loads. CPU is measured over ${SECONDS} s.\n`,
   );
   console.log('| | measured | budget |\n|---|--:|--:|');
   const gateway = await startLarge();
@@ -77,16 +78,16 @@ try {
     await page.close();
   }
   const median = field => loads.map(load => load[field]).sort((a, b) => a - b)[LOADS >> 1];
-  report('files sent, KiB', median('bytes') / 1024, 200);
+  report('download size, KiB', median('bytes') / 1024, 200);
   report('first paint (the top bar), ms', median('paint'), 200);
-  report('headline received, ms', median('status'));
+  report('status received, ms', median('status'));
   const without = await cpuPercent(gateway.process);
-  report("gateway's CPU without a console, % of a core", without);
+  report("gateway's CPU with the console closed, % of a core", without);
   const page = await open();
   for (const view of ['now', 'limits/policy-0', 'pools', 'routes', 'alerts', 'usage', 'fleet']) {
     await page.goto(`${gateway.url}/#/${view}`);
     await sleep(2000);
-    report(`added by ${view}`, (await cpuPercent(gateway.process)) - without, 1);
+    report(`CPU added by the view ${view}`, (await cpuPercent(gateway.process)) - without, 1);
   }
   await gateway.kill();
   await measureCrowd(page);

@@ -13,9 +13,11 @@ var reportFile = flag.String("report", "", "write the simulation's tables to thi
 
 const reportHead = `# Shared permits in simulation
 
-The real protocol and gates run on a virtual clock, beside one gate that gets the same requests. The server has 20 workers, and is
-offered about four times its capacity. Each cell has the fleet's goodput in percent of the single gate's, and the largest difference in a
-tenant's share of the work, in points. No run exceeded a fixed size. Repeat with ` + "`make overload-table`" + `; the figures don't depend on the machine.
+The simulation runs the real protocol and concurrency limits on a virtual clock. It compares the fleet with a single concurrency limit that
+receives the same requests. The server has 20 workers, and the offered load is about four times its capacity.
+
+Each cell shows the fleet's goodput as a percentage of the single limit's, followed by the largest difference in any tenant's share of the work,
+in percentage points. No run exceeded a fixed limit. Repeat with ` + "`make overload-table`" + `; the figures don't depend on the machine.
 `
 
 // TestReport writes docs/bench/overload-sim.md, and judges all its runs.
@@ -25,8 +27,9 @@ func TestReport(t *testing.T) {
 	}
 	var out strings.Builder
 	out.WriteString(reportHead)
-	reportSpeeds(t, &out, fixedSize, "A fixed size", "One tenant uses all gateways, another uses one, and critical requests come at a third.")
-	reportSpeeds(t, &out, database, "A database with `gradient`", "It slows down when crowded. A flood comes at four gateways, and critical requests at another.")
+	reportSpeeds(t, &out, fixedSize, "A fixed concurrency limit", "One tenant uses all gateways, another uses one, and critical requests arrive at a third gateway.")
+	reportSpeeds(t, &out, database, "A database with `gradient`", "The server slows down as concurrency rises. "+
+		"Four gateways are flooded with requests, and another receives critical requests.")
 	reportScenarios(t, &out)
 	reportFailures(t, &out)
 	reportTraffic(t, &out)
@@ -45,7 +48,7 @@ func cell(t *testing.T, sc scenario, c conditions) string {
 
 func reportSpeeds(t *testing.T, out *strings.Builder, sc scenario, title, text string) {
 	fmt.Fprintf(out, "\n## %s\n\n%s\n\n", title, text)
-	out.WriteString("| a request takes | round trip | 1 gateway | 5 gateways | 30 gateways |\n|--:|--:|--:|--:|--:|\n")
+	out.WriteString("| request duration | round trip | 1 gateway | 5 gateways | 30 gateways |\n|--:|--:|--:|--:|--:|\n")
 	for _, work := range []time.Duration{2 * ms, 25 * ms, usual, 10 * time.Second} {
 		for _, roundTrip := range []time.Duration{ms / 5, ms, 10 * ms, 50 * ms} {
 			if work > time.Second && roundTrip != ms && roundTrip != 50*ms {
@@ -62,11 +65,11 @@ func reportSpeeds(t *testing.T, out *strings.Builder, sc scenario, title, text s
 
 func reportScenarios(t *testing.T, out *strings.Builder) {
 	out.WriteString(`
-## Other situations, and lost messages
+## Other scenarios and lost messages
 
-Requests take 25 ms, and a round trip 1 ms. As in TCP, a lost message holds up its stream: for 10 ms, or in one case of ten for 200 ms.
+Requests take 25 ms, and a round trip takes 1 ms. As in TCP, a lost message stalls its stream. The stall lasts 10 ms, or 200 ms in one case out of ten.
 
-| situation | 5 gateways | 30 gateways | 5, with 0.1 % lost | 5, with 1 % lost |
+| scenario | 5 gateways | 30 gateways | 5, with 0.1 % lost | 5, with 1 % lost |
 |---|--:|--:|--:|--:|
 `)
 	for _, sc := range scenarios {
@@ -83,9 +86,9 @@ func reportFailures(t *testing.T, out *strings.Builder) {
 	out.WriteString(`
 ## One of five gateways fails
 
-Requests take 100 ms. Goodput is in percent of the server's capacity.
+Requests take 100 ms. Goodput is a percentage of the server's capacity.
 
-| gateway | goodput in the next 3 s | in the 3 s after that | critical requests served in the first 3 s |
+| failure | goodput in the next 3 s | in the 3 s after that | critical requests served in the first 3 s |
 |---|--:|--:|--:|
 `)
 	for _, f := range failures {
@@ -106,9 +109,9 @@ func reportTraffic(t *testing.T, out *strings.Builder) {
 	out.WriteString(`
 ## Traffic under overload
 
-Messages and their bytes for the whole fleet, without TLS and TCP, at a round trip of 1 ms.
+The figures are totals for the whole fleet, with a 1 ms round trip. They exclude TLS and TCP overhead.
 
-| gateways | requests offered a second | messages a second | kB a second |
+| gateways | requests offered per second | messages per second | kB per second |
 |--:|--:|--:|--:|
 `)
 	for _, gateways := range []int{5, 30} {

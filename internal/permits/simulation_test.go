@@ -123,7 +123,7 @@ var (
 		{name: "aging", settings: fixed(20), workers: 20, flows: []flow{
 			{band: high, load: 2, work: usual},
 			{band: low, load: 1, work: usual, at: []int{1}}}},
-		{name: "high beside low", settings: fixed(20), workers: 20, flows: []flow{
+		{name: "high and low priority", settings: fixed(20), workers: 20, flows: []flow{
 			{band: low, load: 3, work: usual, at: []int{1, 2}},
 			{band: high, load: 0.7, work: usual, at: []int{0}}}},
 		{name: "gradient", settings: adaptive(shaping.Gradient), workers: 40, flows: spreadAndSticky},

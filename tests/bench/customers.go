@@ -32,14 +32,14 @@ func runCustomers(ctx context.Context, opt *options) (err error) {
 	for _, t := range tables {
 		fmt.Fprintf(&b, "## %s\n\n%s\n", t.name, t.markdown())
 	}
-	fmt.Fprintf(&b, "## Checking one key of 100,000\n\n```console\n$ go test -run '^$' -bench Verify ./internal/customer\n%s```\n", verify)
+	fmt.Fprintf(&b, "## Verifying one key out of 100,000\n\n```console\n$ go test -run '^$' -bench Verify ./internal/customer\n%s```\n", verify)
 	return errors.Join(failed, publish(opt, b.String()))
 }
 
-const customersMethod = `Three gateways agree by Raft, and share one machine with their clients. The keys are imported from CSV. Start and memory are
-measured once, at one gateway. Memory is the difference from a start before the import. Resident memory also has the pages
-of control.db and the Raft log, and the collector's headroom.
+const customersMethod = `Three gateways replicate the control store with Raft, and share one machine with their clients. The API keys are imported from CSV.
+Startup time and memory are measured once, on one gateway. Memory is the increase over a gateway started before the import.
+Resident memory includes pages of control.db and the Raft log, and the garbage collector's headroom.
 
-Each gateway is then offered 500 requests a second, with all keys in turn. Each kind of change is measured 60 times, from sending it
-until a client sees it at all three gateways. Repeat with ` + "`make bench-customers`" + `.
+Each gateway then receives 500 requests per second, cycling through all keys. Each kind of change is measured 60 times, from when it is
+sent until a client sees it on all three gateways. Repeat with ` + "`make bench-customers`" + `.
 `

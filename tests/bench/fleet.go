@@ -96,10 +96,10 @@ type sharedScene struct {
 
 var sharedScenes = []sharedScene{
 	{"/quota", "proxied, far below three quotas", noErrors, 0},
-	{"/cold", "proxied, far below three buckets: nothing is told", noErrors, 0},
-	{"/hot", "proxied, three hot keys: each request spends what others left", noErrors, 3},
-	{"/short", "answered by the gateway itself, three hot keys", noErrors, 3},
-	{"/refused", "refused by a hot key", nearlyAllRefused, 1},
+	{"/cold", "proxied, far below three token buckets (no updates sent)", noErrors, 0},
+	{"/hot", "proxied, three hot keys (using the other gateways' unused shares)", noErrors, 3},
+	{"/short", "direct response, three hot keys", noErrors, 3},
+	{"/refused", "refused, one hot key", nearlyAllRefused, 1},
 }
 
 // sharedRow is a scene's figures.

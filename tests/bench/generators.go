@@ -70,9 +70,9 @@ func runGenerators(ctx context.Context, opt *options) error {
 		}
 	}
 	return publish(opt, heading(opt, "Load generators on one core")+generatorTable(all)+fmt.Sprintf(`
-Medians of %d rounds of %s, with the lowest and highest. Each generator sends as fast as it can on %s connections, pinned to one core.
-One nginx worker answers from another core. It can cap requests per second, so the table also gives requests per CPU-second.
-Both cover the generator's whole process, startup included. vegeta's separate report step is not counted.
+The figures are medians of %d rounds of %s, with the range in parentheses. Each generator sends as fast as it can on %s connections, pinned to one core.
+One nginx worker responds from another core. It can become the bottleneck, so the table also gives requests per CPU-second.
+Both figures cover the generator's whole process, including startup. vegeta's separate report step is not counted.
 
 - weir: %s
 - %s

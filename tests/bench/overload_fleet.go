@@ -25,28 +25,33 @@ const (
 
 // sideBySideTables says what was done for each table, in the order of the report.
 var sideBySideTables = []struct{ name, about string }{
-	{"What does not hold", "Assertions of the tests that failed in this run."},
-	{evenTable, "Each request goes to a random gateway. The steps follow each other. Each takes 12 s, and its last 8 s are measured."},
-	{unevenTable, "The same steps, but one gateway gets 80 % of the requests, and each of the others 5 %."},
-	{"Critical requests at a quiet gateway", "Four gateways get three times the capacity in requests of low priority. " +
-		"The fifth gets critical requests for 30 % of the capacity. weir has load shedding on."},
-	{"A tenant that uses all gateways, and one that doesn't", "Each tenant asks for 1.5 times the capacity. The figures are shares of the capacity."},
-	{"Slow and fast requests", "One tenant asks for three times the capacity in requests of 1 s, and the other for 1.5 times in requests of 100 ms. " +
-		"Then the slow tenant stops. Clients wait for 3 s. weir has `share: time`. " +
-		"HAProxy has no fair queue, so each tenant has a backend of its own with half of the `maxconn`. The figures are shares of the capacity."},
-	{"Traffic between the gateways under load", "What the five gateways together sent each other in the steps with even traffic, as `weir_cluster_bytes_total` counts it. " +
+	{"Failed assertions", "These test assertions failed in this run."},
+	{evenTable, "Each request goes to a random gateway. The load steps run back to back. Each lasts 12 s, and its last 8 s are measured."},
+	{unevenTable, "The steps are the same, but one gateway receives 80 % of the requests, and the others receive 5 % each."},
+	{"Critical requests at a quiet gateway", "Four gateways receive low-priority requests at three times the capacity. " +
+		"The fifth receives critical requests at 30 % of the capacity. " +
+		"Load shedding is enabled in weir."},
+	{"A tenant that uses all gateways, and one that doesn't", "Each tenant sends 1.5 times the capacity. The figures are shares of the capacity."},
+	{"Slow and fast requests", "One tenant sends 1 s requests at three times the capacity, and the other sends 100 ms requests at 1.5 times the capacity. " +
+		"Then the slow tenant stops. " +
+		"Clients wait up to 3 s. " +
+		"weir uses `share: time`. " +
+		"HAProxy has no fair queue, so each tenant has its own backend with half of the `maxconn`. The figures are shares of the capacity."},
+	{"Traffic between the gateways under load", "The table shows the total traffic between the five gateways during the even-traffic steps, as counted by `weir_cluster_bytes_total`. " +
 		"It includes membership and encryption, but no TCP or IP headers."},
-	{"Traffic between idle gateways", "Five gateways whose pools have `scope: cluster` and get no requests, counted in the same way. " +
-		"This is what a cluster sends anyway, as the row with `scope: local` above shows."},
+	{"Traffic between idle gateways", "Five gateways have pools with `scope: cluster` and receive no requests. " +
+		"Traffic is counted in the same way. " +
+		"It matches a cluster's background traffic, which the `scope: local` row above shows."},
 }
 
-const sideBySideMethod = `The server slows down when it is crowded, as a database does. It has 20 workers, and a request is 100 ms ± 20 % of work, so its capacity is 200 requests
-a second. It runs all requests at once. With 40 it loses a fifth of its speed, and with 100 half. It also works for clients that have left.
+const sideBySideMethod = `Like a database, the server slows down as concurrency rises. It has 20 workers, and each request takes 100 ms ± 20 % of work, for a capacity of
+200 requests per second. It runs all requests concurrently, and loses a fifth of its throughput at 40 requests in flight and half at 100.
+It keeps working on requests after their clients disconnect.
 
-Clients send at random times and leave after 1.5 s. *Goodput* is the work of the responses that came in time, as a share of the capacity.
-All setups run at the same time, each with a server of its own and the same requests. A constant load runs for 10 s before it is measured for 15 s.
+Clients send requests at random times and give up after 1.5 s. *Goodput* is the work spent on responses that arrived in time, as a share of the capacity.
+All setups run at the same time and receive the same requests, and each has its own server. A constant load runs for 10 s before it is measured for 15 s.
 
-| setup | knows the server's size | settings |
+| setup | tuned to the server's capacity | settings |
 |---|---|---|
 | weir, gradient | no | ` + "`concurrency: {algorithm: gradient, scope: cluster}`" + `, and a queue by tenant with the default wait of 500 ms |
 | weir, gradient, scope local | no | the same with ` + "`scope: local`" + `, so each gateway decides alone |
@@ -93,7 +98,7 @@ func renderSideBySide(opt *options, tables []*scenarioTable) string {
 		}
 	}
 	haproxy, _, _ := strings.Cut(machine.Version("haproxy", "-v"), " - ")
-	fmt.Fprintf(&b, "Repeat this part alone with `make bench-overload-fleet`. The peer is %s.\n", haproxy)
+	fmt.Fprintf(&b, "Repeat this part alone with `make bench-overload-fleet`. The comparison uses %s.\n", haproxy)
 	return b.String()
 }
 

@@ -17,23 +17,33 @@ const overloadTests = "^Test(Overload|Fair|Priorities|Bandwidth)"
 
 // overloadAbout says of each table of the tests what was done.
 var overloadAbout = map[string]string{
-	"Demand above capacity": "Steps of 12 s, each measured from its third second. A gate's last row starts two seconds after the overload ends. *None*: 4,096 connections and " +
-		"no queue, effectively no gate. *Fixed*: 22 connections, tuned by hand. *Gradient*: no tuning. *At the upstream* is the mean time there, 60 ms of it work.",
-	"An upstream in trouble, and retries": "One and a half times the capacity is offered. Two attempts on a fault, a time-out of 200 ms or a 503, with a budget of 20 %; no breaker, so that the budget is all " +
-		"that holds attempts back.",
-	"The upstream killed for 2 s at three times its capacity": "Every socket of the upstream is closed at once. The breaker opens at ten failures, half-opens after 300 ms, and doubles that once.",
-	"One tenant of ten at a hundred times its share":          "A share is a tenth of the capacity; nine tenants ask for 90 % of theirs.",
-	"Weights 4 : 2 : 1, each asks for the whole capacity":     "Shares of what was served.",
-	"Ten tenants, each asks for 1.5 to 4.5 times its share":   "All have the same weight. Jain's index is (Σx)² / (n·Σx²): 1 if all have the same.",
-	"Priorities at three times the capacity":                  "The queue alone, and with load shedding in front of it.",
-	"Bandwidth":                                               "The rates of one flow are measured beside each other, after the burst. The others are the mean over the run but its first second.",
-	"What does not hold":                                      "Assertions of the tests that failed in this run.",
+	"Demand above capacity": "Each step lasts 12 s, and its first two seconds are not measured. " +
+		"The last row for each concurrency limit starts two seconds after the overload ends. " +
+		"*None* allows 4,096 connections with no queue, which is effectively unlimited. " +
+		"*Fixed* is hand-tuned to 22 connections. " +
+		"*Gradient* is not tuned. " +
+		"*Upstream time* is the mean time that a request spends at the upstream, including 60 ms of work.",
+	"Retries against a failing upstream": "The offered load is 1.5 times the capacity. " +
+		"A request is retried once after a connection error, a 200 ms timeout or a 503, with a retry budget of 20 %. " +
+		"The circuit breaker is off, so only the budget limits retries.",
+	"A 2 s upstream outage at three times the capacity": "All of the upstream's sockets are closed at once. " +
+		"The circuit breaker opens after ten failures and becomes half-open after 300 ms. " +
+		"That delay doubles once.",
+	"One of ten tenants sends 100 times its share": "Each tenant's share is a tenth of the capacity. " +
+		"The other nine tenants send 90 % of their shares.",
+	"Weights 4 : 2 : 1, with each tenant demanding the full capacity": "The table shows each tenant's share of the requests served.",
+	"Ten tenants, each sending 1.5 to 4.5 times its share": "All tenants have the same weight. " +
+		"Jain's fairness index is (Σx)² / (n·Σx²), which is 1 if all tenants are served equally.",
+	"Priorities at three times the capacity": "The test runs with the queue alone, and with load shedding in front of the queue.",
+	"Bandwidth": "The single-flow rates are measured concurrently, after the initial burst. " +
+		"The other rates are averaged over the run, excluding the first second.",
+	"Failed assertions": "These test assertions failed in this run.",
 }
 
 // overloadOrder is the order of the tables; one that is not in it comes first.
-var overloadOrder = []string{"What does not hold", "Demand above capacity", "One tenant of ten at a hundred times its share", "Weights 4 : 2 : 1, each asks for the whole capacity",
-	"Ten tenants, each asks for 1.5 to 4.5 times its share", "Priorities at three times the capacity", "An upstream in trouble, and retries",
-	"The upstream killed for 2 s at three times its capacity", "Bandwidth"}
+var overloadOrder = []string{"Failed assertions", "Demand above capacity", "One of ten tenants sends 100 times its share", "Weights 4 : 2 : 1, with each tenant demanding the full capacity",
+	"Ten tenants, each sending 1.5 to 4.5 times its share", "Priorities at three times the capacity", "Retries against a failing upstream",
+	"A 2 s upstream outage at three times the capacity", "Bandwidth"}
 
 // runOverload has the tests of overload run at full length and writes what they measured to opt.out, whatever they find.
 func runOverload(ctx context.Context, opt *options) error {
@@ -68,15 +78,15 @@ func renderOverload(opt *options, tables []*scenarioTable) string {
 }
 
 const overloadMethod = `
-## How it is measured
+## Method
 
-- The upstream has 20 workers that take 60 ms ± 20 % for a request, which is a capacity of 333/s, and a queue without bound, first come first served. It works on requests whose client has
-  left as well. A worker that wakes up late is credited the time, so that the capacity holds.
-- Clients send at random times (Poisson) regardless of responses (open loop), each request on a free connection or a new one, and leave after 1.5 s, closing the connection. A run in which more
-  than 1 % of the requests was sent more than 50 ms late, or one more than 500 ms, is repeated.
-- *Goodput* counts 200 responses within that time, by arrival. The other figures count requests by when they were sent.
-- *503 queue_timeout*, *queue_full* and *shed* are the gateway's refusals by their Weir-Reason, each with Retry-After; *left* are clients that gave up.
-- The queue's longest wait is 500 ms.
+- The upstream has 20 workers that take 60 ms ± 20 % per request, for a capacity of 333/s. It has an unbounded FIFO queue, and keeps working on
+  requests after their clients disconnect. A worker that wakes up late makes up the time, so the capacity stays constant.
+- Clients send requests at random times (Poisson) without waiting for responses (open loop), on an idle connection or a new one. They give up
+  and close the connection after 1.5 s. A run is repeated if more than 1 % of its requests are sent over 50 ms late, or if any is over 500 ms late.
+- *Goodput* counts the 200 responses that arrive before the client gives up, by arrival time. The other figures count requests by the time they were sent.
+- *503 queue_timeout*, *queue_full* and *shed* are the Weir-Reason values of the gateway's refusals, which all include Retry-After. *left* means that the client gave up.
+- Requests wait in the queue for at most 500 ms.
 
 Repeat with ` + "`make bench-overload`" + ` (Linux, two cores or more).
 `

@@ -159,7 +159,7 @@ func TestFleetTable(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(tableHead)
 	for _, n := range []int{3, 10, 30} {
-		fmt.Fprintf(&b, "\n## %d nodes\n\n| scenario | excess %% | error %% | worst second over %% | fairness | 1 s accuracy %% | ms to follow | kB/s per node |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n", n)
+		fmt.Fprintf(&b, "\n## %d gateways\n\n| scenario | excess %% | error %% | worst 1 s excess %% | fairness | 1 s accuracy %% | ms to adapt | kB/s per gateway |\n| --- | --- | --- | --- | --- | --- | --- | --- |\n", n)
 		for _, name := range fleetsim.Names() {
 			p, seeds := simParams(n), 3
 			if name == "zipf" {
@@ -180,17 +180,18 @@ func row(b *strings.Builder, name string, m fleetsim.Metrics) {
 	fmt.Fprintf(b, "| %s | %.1f | %+.2f | %.1f | %.3f | %.2f | %.0f | %.1f |\n", name, m.Env, m.Err, m.Over1s, m.Jain, m.Acc1s, m.ConvMs, m.BytesPS/1000)
 }
 
-const tableHead = `# One limit, many nodes: figures from simulation
+const tableHead = `# Shared limits in simulation
 
-Written by ` + "`make fleet-table`" + `: the limiter itself in the simulator of tests/fleetsim, seeds 1 to 3 (zipf: 1), R = 1,000 per second, B = 100, frames
-every 100 ms, 0.5 ms of network one way. Excess is the worst of the seeds, and other figures are means. zipf: 10,000 keys of 50 per
-second, 20,000 requests per second.
+Written by ` + "`make fleet-table`" + `, which runs the real limiter in the simulator in tests/fleetsim. The rate R is 1,000 per second and
+the burst B is 100. Gateways exchange frames every 100 ms, with a one-way network delay of 0.5 ms. Each scenario runs with seeds 1 to 3.
+Excess is the worst result of those runs, and the other figures are means. The zipf scenarios use only seed 1, and send 20,000 requests
+per second to 10,000 keys that are each limited to 50 per second.
 
-- excess: the most admitted beyond B + R·T in any interval T, as a share of B + R
+- excess: the most requests admitted above B + R·T in any interval T, as a share of B + R
 - error: admissions compared with one limiter that sees every request
-- worst second over: the most admitted beyond B + R in one second, as a share of R
-- fairness: Jain's index of the nodes' admission ratios, second by second
-- ms to follow: time until a newly busy node has 80 % of its due; 0: no such scenario
+- worst 1 s excess: the most requests admitted above B + R in one second, as a share of R
+- fairness: Jain's index of the gateways' admission ratios, second by second
+- ms to adapt: time until a newly busy gateway gets 80 % of its fair share, or 0 if the scenario doesn't measure this
 `
 
 // TestFleetHeals: cuts cost no more than the table says, whatever chance has in store.

@@ -22,15 +22,16 @@ var (
 	postgresHours = flag.Int("postgres-hours", 24, "hours of each day that have traffic in PostgreSQL, up to 24")
 )
 
-const reportHead = `# The usage books: size and speed
+const reportHead = `# Usage stores: size and speed
 
 Written by ~make bench-books~ on %d cores (%s), load average %s at the start.
 
 The month has 31 days. In each hour with traffic, each of 1,000 tenants uses each of 20 routes, with no policy.
-Hours with traffic do not change the number of daily sums, which answer all queries except the one by hour.
+All queries except the hourly one read daily totals, so they don't depend on how many hours had traffic.
 ~BENCHFLAGS=-postgres-hours=1~ fills one hour a day in PostgreSQL, which is much quicker.
 
-Times are those of the store, without the API. A query's time is the median of five. A record's time is the mean, and includes merging.
+Times are measured at the store and exclude the API. Query times are the median of five runs. Write times are means, and include merging.
+*Folding* deletes the hourly totals and keeps the daily ones.
 PostgreSQL %s runs on the same machine, with 8 MB of shared buffers and without fsync.
 
 | | file | PostgreSQL |
@@ -106,7 +107,7 @@ func measure(t *testing.T, b usage.Books, hoursPerDay int, megabytes func() stri
 	for ; time.Since(start) < 3*time.Second; records++ {
 		take(720, rows[records%20*1000:][:1000])
 	}
-	note("taking a record of 1,000 rows", time.Since(start)/time.Duration(records))
+	note("writing a record of 1,000 rows", time.Since(start)/time.Duration(records))
 
 	start = time.Now()
 	must(t, b.Fold(t.Context(), m.start.AddDate(0, 2, 0)))

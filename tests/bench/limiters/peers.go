@@ -13,7 +13,7 @@ import (
 
 func peers() []*contender {
 	return []*contender{
-		{name: "nothing: the loop itself", open: nothing},
+		{name: "empty loop", open: nothing},
 		{name: "x/time/rate, one Limiter, no keys", single: true, open: rateAlone},
 		{name: "x/time/rate in a map under a mutex", open: rateInMap},
 		{name: "x/time/rate in a sync.Map", open: rateInSyncMap},

@@ -22,17 +22,16 @@ const (
 func render(opt *options, tables []*table) string {
 	var b strings.Builder
 	m := machine.This()
-	fmt.Fprintf(&b, "# One decision: weir's limiter beside others\n\n%s, commit %s. %s, %s, %s. %s. Load average before the run: %s (a quiet machine "+
-		"is below 0.5; on a busy one the figures scatter).\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS,
+	fmt.Fprintf(&b, "# weir's limiter compared with other Go limiters\n\n%s, commit %s. %s, %s, %s. %s. Load average before the run: %s (a quiet machine "+
+		"is below 0.5; results vary more on a busy one).\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS,
 		ownBuild(), opt.loadBefore)
-	fmt.Fprintf(&b, "## Nanoseconds of a decision\n\nMedian of %d rounds with the lowest and highest in brackets.\n\n%s\n", opt.rounds, comparison(tables))
+	fmt.Fprintf(&b, "## Nanoseconds per decision\n\nThe figures are medians of %d rounds, with the range in parentheses.\n\n%s\n", opt.rounds, comparison(tables))
 	for _, note := range failures(tables) {
 		fmt.Fprintf(&b, "%s\n\n", note)
 	}
 	fmt.Fprintf(&b, "## Budgets\n\n%s\n", budgets(tables))
 	b.WriteString(about)
-	fmt.Fprintf(&b, "The figures exclude reading the clock: weir's `mono.Now` %.0f ns, `time.Now` %.0f ns here. "+
-		"The gateway reads it once for all policies of a request.\n\n",
+	fmt.Fprintf(&b, "The figures exclude the time to read the clock (weir's `mono.Now` %.0f ns, `time.Now` %.0f ns). The gateway reads the clock once per request, for all policies.\n\n",
 		cost(func(int, int64) outcome { return outcomeOf(mono.Now() > 0) }), cost(func(int, int64) outcome { return outcomeOf(!time.Now().IsZero()) }))
 	fmt.Fprintf(&b, method, opt.slice, step)
 	b.WriteString("\nRepeat with `make bench-limiter` (Linux, two cores or more).\n")
@@ -66,7 +65,7 @@ func comparison(tables []*table) string {
 	for _, t := range tables {
 		head, rule = head+" "+t.scene.name+" |", rule+"---|"
 	}
-	fmt.Fprintf(&b, "%s allocations | bytes a key |\n%s---:|---:|\n", head, rule)
+	fmt.Fprintf(&b, "%s allocations | bytes per key |\n%s---:|---:|\n", head, rule)
 	for _, c := range contenders() {
 		fmt.Fprintf(&b, "| %s |", c.name)
 		bytes, allocs := "–", 0.0
@@ -101,7 +100,7 @@ func failures(tables []*table) (notes []string) {
 	for _, t := range tables {
 		for _, f := range t.rows {
 			if f.failed > 0 {
-				notes = append(notes, fmt.Sprintf("%s, %s: %.3f %% of the decisions ended in an error.", f.name, t.scene.name, 100*f.failed))
+				notes = append(notes, fmt.Sprintf("%s, %s: %.3f %% of decisions returned an error.", f.name, t.scene.name, 100*f.failed))
 			}
 		}
 	}
@@ -111,11 +110,11 @@ func failures(tables []*table) (notes []string) {
 // budgets is a table of what weir promises and what was found.
 func budgets(tables []*table) string {
 	var b strings.Builder
-	b.WriteString("| budget | weir's limiters within it | over it |\n|---|---|---|\n")
+	b.WriteString("| budget | weir's limiters within budget | over budget |\n|---|---|---|\n")
 	for _, t := range tables {
 		switch s := t.scene; {
 		case s.memory:
-			b.WriteString(held(t, fmt.Sprintf("≤ %d bytes a key, %s", memoryBudget, s.name), memoryBudget, func(f *figures) float64 { return f.bytes }))
+			b.WriteString(held(t, fmt.Sprintf("≤ %d bytes per key, %s", memoryBudget, s.name), memoryBudget, func(f *figures) float64 { return f.bytes }))
 		case s.keys > 1 || s.refuse:
 		case s.threads == 1:
 			b.WriteString(held(t, fmt.Sprintf("≤ %d ns, %s", aloneBudget, s.name), aloneBudget, (*figures).median))
@@ -127,7 +126,7 @@ func budgets(tables []*table) string {
 	for _, t := range tables {
 		all.rows = append(all.rows, t.rows...)
 	}
-	b.WriteString(held(&all, "0 allocations, each limiter in each scene", 0, func(f *figures) float64 {
+	b.WriteString(held(&all, "0 allocations, each limiter in each scenario", 0, func(f *figures) float64 {
 		if a := stats.Of(f.allocs).Median; a >= 0.001 {
 			return a
 		}
@@ -162,33 +161,34 @@ func held(t *table, what string, most float64, value func(f *figures) float64) s
 
 const about = `A Charge is three decisions plus settling, and has no budget. The concurrency figure includes the release.
 
-## What each does
+## What each limiter does
 
-- **weir** (Limiter.Take): looks up the bucket in a bounded table, decides exactly, and updates counters. It returns the remainder, retry time and reset time.
-  "Key hashed from text" includes SipHash, which a request's policies can share. The other rows are given the hash.
-  The sliding window normally stays in one of its 60 parts. "Each time another part" is its worst case, with a ring per key and a 1 GiB bound.
-  The leaky bucket also computes the wait. Adaptive excludes its controller.
-  The Charge is refused by its last level, and refunds the other two.
-- **weir's quotas and concurrency limits** (a settled Charge on a CountTable): the exact counts that gateways use, also for windows of a minute or more.
-  The window rows show the buckets that gateways use for shorter windows. In a fleet, one gateway spends within its allowance, and all keys are active there.
-  The figures are that gateway's memory and request path. They exclude reports to its peers, waits for them, and writes to disk.
-- **golang.org/x/time/rate** (AllowN): one floating-point bucket under a mutex, which answers only yes or no. It has no keys, so we add a map or sync.Map.
+- **weir** (Limiter.Take): looks up the bucket in a bounded table, decides exactly, and updates counters. It returns the remaining amount, retry time and reset time.
+  "Key hashed from text" includes SipHash, which a request's policies can share. The other rows use a precomputed hash.
+  The sliding window normally stays in one of its 60 slots. "New slot on every request" is its worst case, with a ring buffer per key and a 1 GiB memory limit.
+  The leaky bucket also computes the wait time. The adaptive row excludes the controller.
+  In the "refused" column, the Charge is refused by its last bucket and refunds the other two.
+- **weir's quotas and concurrency limits** (a settled Charge on a CountTable): these are exact counts, which gateways also use for windows of a minute or more.
+  The window rows show the buckets used for shorter windows. In the fleet rows, all keys are active on one gateway, which stays within its allowance.
+  The figures cover that gateway's memory and request path. They exclude reporting to peers, waiting for peers, and writing to disk.
+- **golang.org/x/time/rate** (AllowN): one floating-point bucket under a mutex, which returns only yes or no. It has no keys, so we add a map or sync.Map.
   That map is unbounded, and the cost of cleaning it up is not included.
-- **throttled** (GCRARateLimiterCtx over memstore): GCRA in whole nanoseconds, by compare-and-swap, up to 10 attempts and then an error; answers limit, rest, reset and retry.
-  Its map store is unbounded. Its LRU store forgets what evicted keys have spent, so it gets room for twice the keys.
+- **throttled** (GCRARateLimiterCtx over memstore): GCRA in whole nanoseconds, using compare-and-swap. It fails after 10 attempts.
+  It returns the limit, remaining amount, reset time and retry time.
+  Its map store is unbounded. Its LRU store loses the state of evicted keys, so it is sized for twice the number of keys.
 
 Limiters with text keys copy them, which accounts for 16 bytes per key.
 
-## How it is measured
+## Method
 
 `
 
-const method = `All limiters exist side by side and are loaded in turn, %v each in a round, so that they see the same machine state. A run must refuse either all requests or none.
+const method = `All limiters run in one process and take turns, for %v each per round, so that they see the same machine state. A run must refuse either all requests or none.
 Buckets are never full, and refill about as fast as they are used (every %d ns times the number of keys). Their rate doesn't divide a second evenly.
 Keys are used in a different order than they were added, and only the limiter's memory is accessed at random.
-At 1,000,000 keys, every lookup misses the CPU caches. All figures include the row "nothing".
+At 1,000,000 keys, every lookup misses the CPU caches. All figures include the cost of the empty loop.
 
-With one thread, the figure is CPU time per decision, including garbage collection. With two, it is elapsed time per decision of each thread.
-The threads are pinned to two processors, and the row "nothing" shows whether those were free.
+With one thread, the figure is CPU time per decision, including garbage collection. With two, it is elapsed time per decision on each thread.
+The threads are pinned to two processors, and the "empty loop" row shows whether those processors were otherwise idle.
 Bytes per key is heap growth after a collection, over 1,000,000 active keys. Nothing is built with -pgo.
 `

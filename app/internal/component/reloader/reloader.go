@@ -65,6 +65,7 @@ type Reloader struct {
 	untold   config.Faults     // counts that started anew in a reload that nobody waited for
 
 	included included
+	saved    *copyFile
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -85,6 +86,7 @@ type Active struct {
 func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
 	r.included.watcher = filewatch.New()
+	r.saved = newCopyFile(p.Conf.Node.DataDir, p.Log)
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
 	return r
@@ -195,6 +197,7 @@ func (r *Reloader) commit(change component.Change) error {
 const commitGrace = 50 * time.Millisecond
 
 // Shutdown waits for a commit that began before the shutdown did. No later one takes place.
+// It also gives a slow disk time to save the copy of the configuration files.
 func (r *Reloader) Shutdown() []component.Step {
 	return []component.Step{{In: component.Quiesce, Do: func(d component.Deadline) error {
 		select {
@@ -204,5 +207,8 @@ func (r *Reloader) Shutdown() []component.Step {
 		case <-time.After(max(time.Until(d.Time), commitGrace)):
 			return fmt.Errorf("a reload was in progress and %w", component.ErrStuck)
 		}
+	}}, {In: component.Save, Do: func(component.Deadline) error {
+		component.Within(component.DiskGrace, r.saved.flush)
+		return nil
 	}}}
 }

@@ -3,53 +3,33 @@ package reloader
 import (
 	"encoding/json"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/statefile"
 )
 
 // This file keeps a copy of the configuration files in node.data_dir, so that a restart detects lost guards as a reload does.
 
-// copyPath returns where the copy is, or "" for a gateway without a disk.
-func (r *Reloader) copyPath() string {
-	if dir := r.process.Conf.Node.DataDir; dir != "" {
-		return filepath.Join(dir, "included.json")
-	}
-	return ""
-}
-
 // saveIncludedLocked replaces the copy with a list of the baselines, followed by the active configuration.
 func (r *Reloader) saveIncludedLocked() {
-	path := r.copyPath()
-	if path == "" || r.included.copyFailed {
-		return
-	}
-	active := r.Active().Base.SaveFiles()
-	if active == nil && len(r.included.baselines) == 0 {
-		_ = os.Remove(path) // Most gateways never had one.
+	if r.saved.path == "" || r.included.copyFailed {
 		return
 	}
 	var versions []json.RawMessage
 	for _, baseline := range r.included.baselines {
 		versions = append(versions, baseline.SaveFiles())
 	}
-	data, _ := json.Marshal(append(versions, active)) // Each version is valid JSON, or nil.
-	if err := statefile.Replace(path, data); err != nil {
-		r.process.Log.Warn("cannot save the list of included files, so a missing file won't be detected after a restart", "error", err)
+	if active := r.Active().Base.SaveFiles(); active != nil || versions != nil {
+		versions = append(versions, active)
 	}
+	r.saved.save(versions)
 }
 
 // loadCopyLocked makes the saved versions the baselines, and returns the version that was active last.
 func (r *Reloader) loadCopyLocked(file *config.Config) (last []byte) {
-	if r.copyPath() == "" {
-		return nil
-	}
-	var versions []json.RawMessage
-	if err := statefile.Load(r.copyPath(), func(data []byte) error { return json.Unmarshal(data, &versions) }); err != nil {
+	versions, err := r.saved.load()
+	if err != nil {
 		r.copyFailedLocked(err)
 	}
 	for _, version := range versions {
@@ -64,7 +44,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (last []byte) {
 }
 
 func (r *Reloader) copyFailedLocked(err error) {
-	r.process.Log.Warn(copyProblem, "copy", r.copyPath(), "error", err)
+	r.process.Log.Warn(copyProblem, "copy", r.saved.path, "error", err)
 	r.included.copyFailed = true
 }
 
@@ -95,7 +75,7 @@ func (r *Reloader) activateLocked(file *config.Config) error {
 	file, suspect := r.repairLocked(file, saved)
 	if _, err := r.applyLocked(file); err != nil {
 		if len(suspect) > 0 {
-			return errors.Join(err, withAdvice(suspect, "restore the file, or remove "+r.copyPath()+" if this is intended"))
+			return errors.Join(err, withAdvice(suspect, "restore the file, or remove "+r.saved.path+" if this is intended"))
 		}
 		return err
 	}

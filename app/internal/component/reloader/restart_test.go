@@ -37,7 +37,10 @@ func (f *fixture) replaceIn(name, from, to string) {
 	must(f.t, os.WriteFile(f.path(name), []byte(strings.ReplaceAll(string(text), from, to)), 0o600))
 }
 
-func (f *fixture) restart() error { return f.boot(f.options.Source, f.options.Store) }
+func (f *fixture) restart() error {
+	f.saved.flush()
+	return f.boot(f.options.Source, f.options.Store)
+}
 
 // expectLastingWarning checks that a warning survives restarts and automatic reloads, and ends with a requested reload.
 func (f *fixture) expectLastingWarning(want string) {
@@ -103,7 +106,7 @@ func TestRestartRestoresOnlyDamagedFiles(t *testing.T) {
 	}
 
 	f.onPrepare = func() error { return errors.New("the port is taken") }
-	if err := f.restart(); err == nil || !strings.Contains(err.Error(), "or remove "+f.copyPath()) {
+	if err := f.restart(); err == nil || !strings.Contains(err.Error(), "or remove "+f.saved.path) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -114,7 +117,8 @@ func TestUnusableCopyIsKept(t *testing.T) {
 	f.replaceIn("weir.yaml", "staff:", "employees:")
 	f.expectLastingWarning(copyProblem)
 
-	must(t, os.WriteFile(f.copyPath(), []byte("[{"), 0o600))
+	f.saved.flush()
+	must(t, os.WriteFile(f.saved.path, []byte("[{"), 0o600))
 	f.expectLastingWarning(copyProblem)
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,6 +29,17 @@ func (w *weir) hasCredit(t *testing.T, key string, units int) {
 	t.Helper()
 	w.keyGets(t, 200, slices.Repeat([]string{key}, units)...)
 	w.keyGets(t, 402, key)
+}
+
+func (w *weir) awaitBalance(t *testing.T, limit, remaining int) {
+	t.Helper()
+	eventually(t, time.Minute, fmt.Sprintf("acme has %d of %d units left", remaining, limit), func() bool {
+		var c struct {
+			Left []struct{ Limit, Remaining int }
+		}
+		w.decodeAdmin("GET", "customers/acme", &c)
+		return c.Left[0].Limit == limit && c.Left[0].Remaining == remaining
+	})
 }
 
 func TestTopUpsGiveWhatWasBought(t *testing.T) {
@@ -238,13 +250,53 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 			buy()
 			release()
 			request.Wait()
-			eventually(t, time.Minute, "the old limit has covered the request", func() bool {
-				var c struct {
-					Left []struct{ Limit, Remaining int }
-				}
-				f.nodes[0].decodeAdmin("GET", "customers/acme", &c)
-				return c.Left[0].Limit == 3+row.cost && c.Left[0].Remaining == 3
+			f.nodes[0].awaitBalance(t, 3+row.cost, 3)
+		})
+	}
+}
+
+func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
+	t.Parallel()
+	for _, steps := range []string{"pause downgrade buy resume", "stop downgrade buy", "downgrade buy stop"} {
+		t.Run(steps, func(t *testing.T) {
+			t.Parallel()
+			var upstreamSaw lockedBuffer
+			slow := make(chan struct{})
+			release := sync.OnceFunc(func() { close(slow) })
+			defer release()
+			f, _ := startCreditFleet(t, "cluster", func(http.ResponseWriter, *http.Request) {
+				fmt.Fprint(&upstreamSaw, "slow")
+				<-slow
 			})
+			away := f.nodes[1]
+			f.write(1, "POST", "customers", `{"name": "acme"}`)
+			key := f.write(1, "POST", "api-keys", `{"customer": "acme"}`).Key
+			f.write(1, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
+			var request sync.WaitGroup
+			request.Go(func() { tryFetch(http.DefaultClient, "GET", away.url("/slow"), "", "X-Api-Key: "+key) })
+			eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
+			admin := 1
+			for step := range strings.FieldsSeq(steps) {
+				switch step {
+				case "pause":
+					away.signal(syscall.SIGSTOP)
+					release()
+					admin = 0
+				case "resume":
+					away.signal(syscall.SIGCONT)
+				case "stop":
+					away.signal(syscall.SIGTERM)
+					eventually(t, time.Minute, "the gateway drains", func() bool { return strings.Contains(away.log.String(), "msg=stopping") })
+					admin = 0
+				case "downgrade":
+					f.write(admin, "PATCH", "customers/acme", `{"limits": {"credit": {"limit": 0}}}`)
+				case "buy":
+					f.write(admin, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 2}`)
+				}
+			}
+			release()
+			request.Wait()
+			f.nodes[0].awaitBalance(t, 6, 5)
 		})
 	}
 }

@@ -336,7 +336,9 @@ func (b *Bill) DelayedBy() string {
 
 // Settle keeps what was spent and frees the seats. Only the first Settle or Refund counts.
 func (b *Bill) Settle(now mono.Time) {
-	if hasEnded := b.settled || b.refunded; b.correctable && !hasEnded && !b.gone && b.refusedBy == nil {
+	wasAdmitted := !b.gone && b.refusedBy == nil
+	isOpen := !b.settled && !b.refunded
+	if b.correctable && wasAdmitted && isOpen {
 		b.reportLateEstimates(now)
 	}
 	b.settled = !b.refunded

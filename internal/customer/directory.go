@@ -115,10 +115,14 @@ func (d *Directory) judge(secret string, now time.Time) (*key, Key, Result) {
 		return nil, Key{}, Unknown
 	case k.terms.revoked, found.Customer.Deleted:
 		return k, found, Revoked
-	case !k.terms.expires.IsZero() && !now.Before(k.terms.expires):
+	case k.hasExpired(now):
 		return k, found, Expired
 	}
 	return k, found, Valid
+}
+
+func (k *key) hasExpired(now time.Time) bool {
+	return !k.terms.expires.IsZero() && !now.Before(k.terms.expires)
 }
 
 // FirstID returns the id of the key that a chain of rotations began with, or id itself if no rotation made that key.
@@ -250,7 +254,7 @@ func (d *Directory) OwnerlessKeys(now time.Time) map[string][]string {
 			continue
 		}
 		for _, k := range a.keys {
-			if !k.terms.revoked && (k.terms.expires.IsZero() || now.Before(k.terms.expires)) {
+			if !k.terms.revoked && !k.hasExpired(now) {
 				ids[a.name] = append(ids[a.name], k.id)
 			}
 		}

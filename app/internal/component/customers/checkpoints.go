@@ -29,8 +29,8 @@ const (
 	maxCheckpointPause    = 2 * time.Second
 )
 
-var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable: try again in a minute",
-	api.ErrUnavailable)
+var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable, "+
+	"or a gateway is shutting down: try again in a minute", api.ErrUnavailable)
 
 // Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
@@ -107,13 +107,17 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 	for name, q := range k.allowances.quotas() {
 		now := mono.Now()
 		changed := slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !k.isDue(q, c, now) })
+		isLowered := func(c *customer.Customer) bool { return isLowered(q, c, now) }
+		isInDoubt := k.notices.lost.mayCorrect(q.Config())
+		if slices.ContainsFunc(changed, isLowered) {
+			isInDoubt = k.notices.lost.mayMissCheckpoint(ctx, q.Config())
+		}
 		if len(changed) > 0 {
 			q.Sync()
 		}
-		isInDoubt := k.notices.lost.mayCorrect(q.Config())
 		for batch := range slices.Chunk(changed, readAtOnce) {
 			for i, b := range k.balances(ctx, q, now, batch...) {
-				if credit, base := q.Credit(batch[i], now); isInDoubt && base < credit.Base { // A higher limit can't wait.
+				if isInDoubt && isLowered(batch[i]) { // A higher limit can't wait.
 					b.Spent = -1
 				}
 				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
@@ -141,6 +145,20 @@ func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mo
 	}
 	written, _ := k.written.Load(wallet{c.Name, q.Config().Name})
 	return base > credit.Base || written != base
+}
+
+// isLowered reports whether a customer's limit is below that of its checkpoint.
+func isLowered(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
+	credit, base := q.Credit(c, now)
+	return base < credit.Base
+}
+
+// forTopUp returns the checkpoint of a new top-up. A payment can't wait for a silent gateway, so it leaves a lower limit for later.
+func (k *Checkpoints) forTopUp(ctx context.Context, q policy.CustomerQuota, c *customer.Customer, b policy.Balance, now mono.Time) customer.Checkpoint {
+	if isLowered(q, c, now) && k.notices.lost.mayMissCheckpoint(ctx, q.Config()) {
+		return b.Credit.Next(b.Credit.Spent, b.Credit.Base)
+	}
+	return nextCheckpoint(q, c, b.Spent, now)
 }
 
 // nextCheckpoint returns a customer's checkpoint at a count, or the zero value if that is unknown.
@@ -266,6 +284,9 @@ func latestTopUp(state *control.State, name string, q policy.CustomerQuota, now 
 func (k *Checkpoints) noteLateCost(cost customer.LateCost) {
 	k.late.add(cost)
 	k.wake()
+	if k.late.process.Stopping.Err() != nil { // run has ended.
+		go k.late.handOver()
+	}
 }
 
 // coverLateCosts gives back to the top-ups what late costs have taken. After a failure, the next call tries again.

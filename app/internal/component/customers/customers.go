@@ -98,7 +98,7 @@ func New(p component.Process, from Sources) *Registry {
 		store:      r.store,
 		allowances: r.allowances,
 		notices:    r.notices,
-		late:       lateCosts{process: p},
+		late:       lateCosts{process: p, fleet: from.Fleet, shared: from.Store.Shared},
 		follow:     r.follow,
 		commit:     r.ownCommit,
 		changed:    make(chan struct{}, 1),
@@ -109,6 +109,8 @@ func New(p component.Process, from Sources) *Registry {
 	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {
 		return r.notices.reserved(q), nil
 	})
+	rpc.Serve(from.Fleet, stoppingMethod, func(context.Context, struct{}) (bool, error) { return p.Stopping.Err() != nil, nil })
+	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
 	return r
 }
 
@@ -176,7 +178,7 @@ func (r *Registry) Run(ctx context.Context) {
 	}
 }
 
-// Shutdown hands over and saves when the keys were last used, and saves the late costs.
+// Shutdown hands over or saves the late costs, and when the keys were last used.
 func (r *Registry) Shutdown() []component.Step {
 	return []component.Step{{In: component.Save, Do: r.uses.close}, {In: component.Save, Do: r.Checkpoints.late.close}}
 }

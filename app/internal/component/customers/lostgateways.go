@@ -1,12 +1,14 @@
 package customers
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/rpc"
 )
 
 const (
@@ -21,9 +23,35 @@ type lostGateways struct {
 	seenAt atomic.Int64 // This is the Unix time in milliseconds at which one was last found.
 }
 
-// mayCorrect reports whether that holds for a quota.
+// stoppingMethod reports whether a gateway is shutting down. Its control store is closed then, while its requests still run.
+var stoppingMethod = rpc.JSONMethod[struct{}, bool]("customers.stopping")
+
+func sharesEstimates(p *config.Policy) bool { return p.Settle != "" && p.Scope != "local" }
+
+// mayCorrect reports whether that holds for a quota, as far as gossip knows.
 func (l *lostGateways) mayCorrect(p *config.Policy) bool {
-	return p.Settle != "" && p.Scope != "local" && l.awaitsAny(l.fleet.View(nil).Members, time.Now())
+	return sharesEstimates(p) && l.awaitsAny(l.fleet.View(nil).Members, time.Now())
+}
+
+// mayMissCheckpoint reports whether a gateway could settle a request without knowing of a new checkpoint. It asks every gateway,
+// because gossip takes seconds to notice a pause.
+func (l *lostGateways) mayMissCheckpoint(ctx context.Context, p *config.Policy) bool {
+	if !sharesEstimates(p) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, l.fleet, stoppingMethod, struct{}{}) {
+		if isStopping := reply.Value; isStopping || isSilent(l.fleet, reply.Node, reply.Err) {
+			l.seenAt.Store(time.Now().UnixMilli())
+		}
+	}
+	return l.mayCorrect(p)
+}
+
+// isSilent reports whether a call failed at a gateway that should have answered.
+func isSilent(f *fleet.Fleet, name string, err error) bool {
+	return err != nil && !isOlder(err) && slices.Contains(f.Running(), name)
 }
 
 func (l *lostGateways) awaitsAny(members []fleet.MemberView, now time.Time) bool {

@@ -150,6 +150,10 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 		}
 		all = append(all, found...)
 	}
+	isTentative := func(n notice) bool { return n.tentative }
+	if slices.ContainsFunc(all, isTentative) && f.lost.mayMissCheckpoint(ctx, p) {
+		return slices.DeleteFunc(all, isTentative)
+	}
 	return all
 }
 
@@ -164,8 +168,9 @@ func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, rese
 		if !hasUsed(b, share) {
 			break
 		}
+		resetCount := resets.total(c.Name)
 		under := func(name string) notice {
-			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), limit, b.Credit.LoweredAt, b.Credit.Canceled, resets.total(c.Name), share)
+			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), limit, b.Credit.LoweredAt, b.Credit.Canceled, resetCount, share)
 		}
 		n := under(p.Name)
 		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {
@@ -238,7 +243,7 @@ func (f *noticeFinder) subtractReserved(ctx context.Context, name string, custom
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, reply := range rpc.CallAll(ctx, f.fleet, reservedMethod, query) {
-		if reply.Err != nil && !isOlder(reply.Err) && slices.Contains(f.fleet.Running(), reply.Node) {
+		if isSilent(f.fleet, reply.Node, reply.Err) {
 			return false
 		}
 		subtract(reply.Value)

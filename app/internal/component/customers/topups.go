@@ -107,7 +107,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
 		Until:      q.End(now.Wall()),
-		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
+		Checkpoint: r.Checkpoints.forTopUp(ctx, q, owner, b, now),
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }

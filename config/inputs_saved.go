@@ -19,6 +19,25 @@ type savedInputs struct {
 	Files   map[string][]byte   `json:"files"`
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
+	Guarded []savedRoute        `json:"guarded"`
+}
+
+// savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
+type savedRoute struct {
+	Name   string `json:"name"`
+	File   string `json:"file"`
+	Guards int    `json:"guards"`
+}
+
+// guardCount returns how many kinds of access control a route has.
+func (r *Route) guardCount() (n int) {
+	hasScopes := r.Auth != nil && len(r.Auth.Scopes) > 0
+	for _, has := range []bool{r.Auth != nil, hasScopes, r.Allow != nil, r.Deny != nil, r.Match.Listeners != nil, r.onlyRefuses()} {
+		if has {
+			n++
+		}
+	}
+	return n
 }
 
 // SaveFiles returns a JSON copy of c's files, or nil if c has no included files, address lists or shared settings.
@@ -43,6 +62,12 @@ func (c *Config) SaveFiles() []byte {
 			saved.Files[span.name] = f.text
 		}
 	}
+	for i := range c.Routes {
+		file, _ := s.fileOf("routes", i)
+		if n := c.Routes[i].guardCount(); n > 0 && saved.Files[file] != nil {
+			saved.Guarded = append(saved.Guarded, savedRoute{Name: c.Routes[i].Name, File: file, Guards: n})
+		}
+	}
 	data, _ := json.Marshal(saved) // Strings and bytes always encode.
 	return data
 }
@@ -65,11 +90,38 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	previous, err := c.buildFrom(saved.Text, inputs)
+	previous, err := c.rebuild(new(parser), saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
 	return previous, err
+}
+
+// GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.
+// It is less precise than [Config.OpenedSince], but also works if [Config.FromSaved] fails.
+func (c *Config) GuardsLostSince(data []byte) Faults {
+	var saved savedInputs
+	if json.Unmarshal(data, &saved) != nil {
+		return nil
+	}
+	o := &openings{damage: map[string]string{}}
+	inputs := c.Inputs().clone()
+	for path, text := range saved.Files {
+		if now := inputs.read(path); now.problem != "" {
+			o.damage[path] = fileGone
+		} else if isTruncated(text, now.text) {
+			o.damage[path] = fileCut
+		}
+	}
+	current := routeIndexes(c)
+	for _, was := range saved.Guarded {
+		i, exists := current[was.Name]
+		isKept := exists && (c.Routes[i].onlyRefuses() || c.Routes[i].guardCount() >= was.Guards)
+		if o.damage[was.File] != "" && !isKept {
+			o.add(&o.suspect, was.File, "requests for the route "+was.Name+" may pass without the original access controls")
+		}
+	}
+	return o.suspect
 }
 
 // Repaired builds c again, taking only the deleted and truncated files from a copy made by [Config.SaveFiles].
@@ -103,7 +155,7 @@ func (c *Config) Repaired(data []byte) (*Config, error) {
 		})
 		inputs.searches[pattern] = found
 	}
-	return c.buildFrom(c.source.text, inputs)
+	return c.rebuild(new(parser), c.source.text, inputs)
 }
 
 func (in *Inputs) hasText(text []byte) bool {
@@ -115,10 +167,12 @@ func (in *Inputs) hasText(text []byte) bool {
 	return false
 }
 
-// buildFrom builds a configuration from other files, with c's variables and overrides.
-func (c *Config) buildFrom(main []byte, inputs *Inputs) (*Config, error) {
+// rebuild uses p to build a configuration from the given files, with c's variables and overrides.
+func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error) {
 	s := c.source
-	p := &parser{path: s.dir, name: s.name, env: s.env}
+	p.path = s.dir
+	p.name = s.name
+	p.env = s.env
 	p.inputs = inputs
 	if err := p.read(main); err != nil {
 		return nil, err

@@ -13,7 +13,7 @@ import (
 // A file that has gone, or that ends early at a line's end, leaves a valid configuration. Only the previous one shows what is
 // missing from it.
 
-// maxOpenings bounds each list that [Config.OpenedSince] returns.
+// maxOpenings bounds each list that [Config.OpenedSince] returns. One more entry says if there are others.
 const maxOpenings = 20
 
 // OpenedSince returns the guards and limits that previous had from included files, address lists and shared settings, and that c
@@ -70,6 +70,8 @@ func (o *openings) add(list *Faults, file, message string) {
 	}
 	if len(*list) < maxOpenings {
 		*list = append(*list, Fault{Message: message})
+	} else if len(*list) == maxOpenings {
+		*list = append(*list, Fault{Message: fmt.Sprintf("more access controls are missing than the %d listed here", maxOpenings)})
 	}
 }
 

@@ -45,20 +45,11 @@ func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
 // The error is [Faults].
 func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
 	s := c.source
-	p := &parser{path: s.dir, name: s.name, env: s.env, secrets: maps.Clone(s.secrets), previous: s}
-	p.inputs = s.inputs.clone()
+	p := &parser{secrets: maps.Clone(s.secrets), previous: s}
 	for _, f := range files {
 		p.secrets[f.Key] = f
 	}
-	if err := p.read(s.text); err != nil {
-		return nil, err
-	}
-	next, faults := p.build(s.overrides)
-	if next == nil {
-		return nil, faults.err()
-	}
-	next.source.ignored = s.ignored
-	return next, nil
+	return c.rebuild(p, s.text, s.inputs.clone())
 }
 
 // secretFile returns the file of the secret at key. It reads path, unless the content is known already.

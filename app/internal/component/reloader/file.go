@@ -60,18 +60,26 @@ func (r *Reloader) fileChanged() {
 	defer r.loading.Unlock()
 	text, err := textfile.ReadFile(r.options.Source.Name, maxFile)
 	if err != nil || r.lastFile != sha256.Sum256(text) {
-		_, _ = r.reloadLocked(&api.Write{From: byWatcher}) // it has logged any error
+		_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // it has logged any error
 	}
 }
 
 // Reload loads the file and applies it. After an error, nothing has changed, and the error is logged.
+// It refuses to expose the routes of a deleted or truncated file.
 func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
 	r.loading.Lock() // or an older file could become active last
 	defer r.loading.Unlock()
-	return r.reloadLocked(w)
+	return r.reloadLocked(w, false)
 }
 
-func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
+// reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
+func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	return r.reloadLocked(w, true)
+}
+
+func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, error) {
 	source := r.options.Source
 	if text, err := textfile.ReadFile(source.Name, maxFile); err == nil {
 		r.lastFile = sha256.Sum256(text)
@@ -79,8 +87,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	previousFile := r.Active().Base
 	previousPolicies := r.options.Gateway.Snapshot().Policies
 	var deferred config.Faults
-	asked := w.From != byWatcher
-	file, err := r.included.load(source, previousFile, asked)
+	file, err := r.included.load(source, previousFile, confirms)
 	if err == nil {
 		deferred, err = r.applyLocked(file)
 	}
@@ -88,7 +95,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 		r.reloadFailed(w, err)
 		return nil, err
 	}
-	deferred = append(deferred, r.included.remember(file, previousFile, asked)...)
+	deferred = append(deferred, r.included.remember(file, previousFile, confirms)...)
 	r.saveIncludedLocked()
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
@@ -100,7 +107,7 @@ func (r *Reloader) reloadLocked(w *api.Write) (*api.Reloaded, error) {
 	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
 	r.logEach(deferred)
 	r.logEach(anew)
-	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, !asked)...)
+	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)
 	if source.Text != nil {
 		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})

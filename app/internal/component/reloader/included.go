@@ -12,6 +12,7 @@ import (
 
 const (
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
+	exposedAdvice = "this reload has exposed the route, so restore the file unless that is intended"
 	copyProblem   = "cannot use the copy of the configuration files from the previous run"
 
 	maxBaselines = 8
@@ -37,11 +38,11 @@ func (in *included) follow(inputs *config.Inputs) (differ bool) {
 	return !slices.Equal(before, in.paths)
 }
 
-// load reads the configuration. If nobody asked for the reload, it refuses to open a route whose file has gone or is cut short.
-func (in *included) load(source config.Source, previous *config.Config, asked bool) (*config.Config, error) {
+// load reads the configuration. Unless confirms is set, it refuses to open a route whose file has gone or is cut short.
+func (in *included) load(source config.Source, previous *config.Config, confirms bool) (*config.Config, error) {
 	file, inputs, err := source.LoadWithInputs()
 	in.follow(inputs)
-	if err != nil || asked {
+	if err != nil || confirms {
 		return file, err
 	}
 	if _, suspect := file.OpenedSince(previous); len(suspect) > 0 {
@@ -50,17 +51,26 @@ func (in *included) load(source config.Source, previous *config.Config, asked bo
 	return file, nil
 }
 
-// remember returns the guards that are lost after a reload. They stay in the status until they are back, or somebody asks
-// for a reload.
-func (in *included) remember(file, previous *config.Config, asked bool) config.Faults {
+// remember returns the guards that are lost after a reload. They stay in the status until they are back, or a reload confirms
+// the loss. If that reload itself exposes a damaged file's routes, they stay until the next one, so the file's owner sees them.
+func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
 	in.baselines = append(in.baselines, previous)
 	opened := in.compare(file)
-	if asked {
-		in.baselines = nil
-		in.copyFailed = false
-		in.opened.Store(nil)
+	if !confirms {
+		return opened
 	}
-	return opened
+	in.baselines = nil
+	in.copyFailed = false
+	var exposed config.Faults
+	if len(opened) > 0 {
+		_, exposed = file.OpenedSince(previous)
+	}
+	if len(exposed) > 0 {
+		in.baselines = []*config.Config{previous}
+	}
+	in.compare(file)
+	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
+	return append(withAdvice(exposed, exposedAdvice), others...)
 }
 
 // compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none.
@@ -110,7 +120,7 @@ func (r *Reloader) followIncluded(ctx context.Context) {
 			return // the watcher calls again when the new files have settled too
 		}
 		if r.included.inputs.Changed() {
-			_, _ = r.reloadLocked(&api.Write{From: byWatcher}) // it has logged any error
+			_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // it has logged any error
 		}
 	})
 }

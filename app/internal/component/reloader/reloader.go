@@ -137,7 +137,7 @@ func (r *Reloader) Routes() []api.Route {
 			return all
 		}),
 		api.Handle(api.Validate, r.validate),
-		api.Handle(api.Reload, func(c *api.Call, _ api.None) (*api.Reloaded, error) { return r.Reload(c.Write) }),
+		api.Handle(api.Reload, func(c *api.Call, _ api.None) (*api.Reloaded, error) { return r.reloadAndConfirm(c.Write) }),
 	}
 }
 

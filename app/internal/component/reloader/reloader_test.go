@@ -120,7 +120,7 @@ func (f *fixture) save(file string) {
 func (f *fixture) reload(file string) error {
 	f.t.Helper()
 	f.save(file)
-	_, err := f.Reload(&api.Write{Who: "ann"})
+	_, err := f.reloadAndConfirm(&api.Write{Who: "ann"})
 	return err
 }
 

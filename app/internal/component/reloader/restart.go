@@ -3,7 +3,6 @@ package reloader
 import (
 	"encoding/json"
 	"errors"
-	"slices"
 
 	"weir/config"
 	"weir/internal/api"
@@ -26,15 +25,22 @@ func (r *Reloader) saveIncludedLocked() {
 	r.saved.save(versions)
 }
 
+// savedVersion is one version of the files in the copy.
+type savedVersion struct {
+	data []byte
+	conf *config.Config // It is nil if the files can no longer be loaded.
+}
+
 // loadCopyLocked makes the saved versions the baselines, and returns the version that was active last.
-func (r *Reloader) loadCopyLocked(file *config.Config) (last []byte) {
+func (r *Reloader) loadCopyLocked(file *config.Config) (last savedVersion) {
 	versions, err := r.saved.load()
 	if err != nil {
 		r.copyFailedLocked(err)
 	}
 	for _, version := range versions {
-		last = version
-		if baseline, err := file.FromSaved(version); err != nil {
+		baseline, err := file.FromSaved(version)
+		last = savedVersion{data: version, conf: baseline}
+		if err != nil {
 			r.copyFailedLocked(err)
 		} else if baseline != file {
 			r.included.baselines = append(r.included.baselines, baseline)
@@ -49,33 +55,46 @@ func (r *Reloader) copyFailedLocked(err error) {
 }
 
 // repairLocked restores the deleted and truncated files if they would expose routes, and lists those routes.
-// Otherwise it returns file.
-func (r *Reloader) repairLocked(file *config.Config, saved []byte) (*config.Config, config.Faults) {
-	mayExpose := r.included.copyFailed || slices.ContainsFunc(r.included.baselines, func(baseline *config.Config) bool {
-		_, suspect := file.OpenedSince(baseline)
-		return len(suspect) > 0
-	})
-	if saved == nil || !mayExpose {
-		return file, nil
+// Otherwise it returns file. It fails if such files can't be restored.
+func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*config.Config, config.Faults, error) {
+	if saved.data == nil || saved.conf == file {
+		return file, nil, nil
 	}
-	repaired, err := file.Repaired(saved)
+	var exposed config.Faults
+	if saved.conf == nil {
+		exposed = file.GuardsLostSince(saved.data)
+	} else if _, exposed = file.OpenedSince(saved.conf); len(exposed) == 0 {
+		return file, nil, nil
+	}
+	repaired, err := file.Repaired(saved.data)
 	if err != nil {
 		r.copyFailedLocked(err)
-		return file, nil
+		if len(exposed) > 0 {
+			return nil, nil, r.startRefusal(exposed)
+		}
+		return file, nil, nil
 	}
 	if _, suspect := file.OpenedSince(repaired); len(suspect) > 0 {
-		return repaired, suspect
+		return repaired, suspect, nil
 	}
-	return file, nil
+	return file, nil, nil
+}
+
+// startRefusal returns the error for damaged files that keep the gateway from starting.
+func (r *Reloader) startRefusal(exposed config.Faults) error {
+	return withAdvice(exposed, "restore the file and the settings that it uses, or remove "+r.saved.path+" if this is intended")
 }
 
 // activateLocked applies the first file as an automatic reload would after the last run.
 func (r *Reloader) activateLocked(file *config.Config) error {
 	saved := r.loadCopyLocked(file)
-	file, suspect := r.repairLocked(file, saved)
+	file, suspect, err := r.repairLocked(file, saved)
+	if err != nil {
+		return err
+	}
 	if _, err := r.applyLocked(file); err != nil {
 		if len(suspect) > 0 {
-			return errors.Join(err, withAdvice(suspect, "restore the file, or remove "+r.saved.path+" if this is intended"))
+			return errors.Join(err, r.startRefusal(suspect))
 		}
 		return err
 	}

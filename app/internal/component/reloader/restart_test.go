@@ -2,6 +2,7 @@ package reloader
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,11 +46,15 @@ func (f *fixture) restart() error {
 // expectLastingWarning checks that a warning survives restarts and automatic reloads, and ends with a requested reload.
 func (f *fixture) expectLastingWarning(want string) {
 	f.t.Helper()
-	for _, from := range []string{byWatcher, byWatcher, "api"} {
+	for _, from := range []string{byWatcher, "SIGHUP", "api"} {
 		must(f.t, f.restart())
-		_, err := f.Reload(&api.Write{From: from})
+		reload := f.Reload
+		if from == "api" {
+			reload = f.reloadAndConfirm
+		}
+		_, err := reload(&api.Write{From: from})
 		must(f.t, err)
-		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, want) != (from == byWatcher) {
+		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, want) != (from != "api") {
 			f.t.Fatalf("looking for %q after a reload by %s, the warnings are %q", want, from, got)
 		}
 	}
@@ -111,12 +116,67 @@ func TestRestartRestoresOnlyDamagedFiles(t *testing.T) {
 	}
 }
 
-func TestUnusableCopyIsKept(t *testing.T) {
+func TestRestartWithoutRepair(t *testing.T) {
+	const (
+		open    = "routes:\n- name: law\n  match: {path: /law}\n  pool: app\n"
+		guarded = open + "  use: [staff]\n"
+		extra   = "- {name: extra, match: {path: '/${EXTRA}'}, pool: app, use: [slow]}\n"
+	)
+	for name, c := range map[string]struct{ text, movedText, want string }{
+		"deleted":            {want: "team-law.yaml is no longer included"},
+		"truncated":          {text: open, want: "team-law.yaml is truncated"},
+		"edited":             {text: "# This is public now.\n" + open},
+		"open route removed": {text: guarded},
+		"moved":              {movedText: guarded},
+	} {
+		for _, copyLoads := range []bool{true, false} {
+			t.Run(fmt.Sprint(name, "/", copyLoads), func(t *testing.T) {
+				t.Setenv("EXTRA", "extra")
+				f := startTeams(t, teamsMain)
+				must(t, os.WriteFile(f.path("team-law.yaml"), []byte(guarded+extra), 0o600))
+				must(t, f.reload(strings.Replace(teamsMain, "{staff:", "{slow: {timeout: 1m}, staff:", 1)))
+				f.save(teamsMain)
+				if !copyLoads {
+					must(t, os.Unsetenv("EXTRA"))
+				}
+				must(t, os.Remove(f.path("team-law.yaml")))
+				for file, text := range map[string]string{"team-law.yaml": c.text, "team-new.yaml": c.movedText} {
+					if text != "" {
+						must(t, os.WriteFile(f.path(file), []byte(text), 0o600))
+					}
+				}
+				if c.want != "" {
+					for range 2 {
+						if got := fmt.Sprint(f.restart()); !strings.Contains(got, c.want) || !strings.Contains(got, "remove "+f.saved.path) {
+							t.Fatalf("the error is %s", got)
+						}
+					}
+					must(t, os.Remove(f.saved.path))
+				}
+				must(t, f.restart())
+			})
+		}
+	}
+}
+
+func TestOnlyTheAPIConfirmsDamage(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	must(t, os.Remove(f.path("team-law.yaml")))
-	f.replaceIn("weir.yaml", "staff:", "employees:")
-	f.expectLastingWarning(copyProblem)
+	if _, err := f.Reload(&api.Write{From: "SIGHUP"}); err == nil {
+		t.Error("SIGHUP confirmed the deletion")
+	}
+	f.expect("law rest")
+	done, err := f.reloadAndConfirm(new(api.Write))
+	must(t, err)
+	if got := done.Warnings.Error(); strings.Count(got, "removed route law") != 1 || !strings.Contains(got, exposedAdvice) {
+		t.Errorf("the warnings are %q", got)
+	}
+	f.expectLastingWarning("removed route law")
+	f.expect("rest")
+}
 
+func TestUnusableCopyIsKept(t *testing.T) {
+	f := startTeams(t, teamsMain)
 	f.saved.flush()
 	must(t, os.WriteFile(f.saved.path, []byte("[{"), 0o600))
 	f.expectLastingWarning(copyProblem)

@@ -50,8 +50,8 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 			w.row("note", c.Note)
 		}
 	}
-	if len(e.DeniedBy) > 0 {
-		w.row("denied", "by listeners "+strings.Join(e.DeniedBy, ", "))
+	for _, name := range e.DeniedBy {
+		w.row("listener", name+" would reject this client address; this affects only requests sent to "+name)
 	}
 	if e.Block != nil {
 		w.row("block", blockLine(e.Block))

@@ -118,7 +118,9 @@ func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 
 // readJSON reads the body of an admitted request, and admits its calls.
 func (x *exchange) readJSON() verdict.Verdict {
-	r, rules, reader := &x.request, x.Route.body, x.snapshot.bodyReader
+	r := &x.request
+	rules := x.Route.body
+	reader := x.snapshot.bodyReader
 	if r.Caller.Proof == request.Preflight {
 		return verdict.Verdict{}
 	}

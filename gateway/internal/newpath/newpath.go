@@ -10,10 +10,9 @@ import (
 
 // Guard knows which paths of a route's endpoints belong to other routes. It is immutable.
 type Guard struct {
-	table     *route.Table
-	spellings *route.Spellings
-	closed    []bool // It says, by rule, that the other route has guards or limits which this one lacks.
-	method    string // It is empty unless the rewrite sets the method.
+	paths  request.PathSet
+	closed []bool // It says, by rule, that the other route has guards or limits which this one lacks.
+	method string // It is empty unless the rewrite sets the method.
 }
 
 var guardedElsewhere = verdict.Verdict{
@@ -42,10 +41,10 @@ func Compile(rewrite *config.Rewrite, neighbors []config.Neighbor, routes []conf
 		loose = append(loose, isClosed && !other.Match.ExactSpelling)
 	}
 	var err error
-	if g.table, err = route.Compile(own); err != nil {
+	if g.paths.Table, err = route.Compile(own); err != nil {
 		return nil, err
 	}
-	g.spellings = g.table.Spellings(func(rule int) bool { return loose[rule] })
+	g.paths.Spellings = g.paths.Table.Spellings(func(rule int) bool { return loose[rule] })
 	return g, nil
 }
 
@@ -55,14 +54,9 @@ func (g *Guard) Judge(r *request.Request, rewritten []byte) (*[2]string, verdict
 	if err != nil {
 		return nil, verdict.Bad("the route's rewrite produces an invalid path for this request")
 	}
-	normal, path := r.NormalPath, r.Path()
-	r.NormalPath = string(normalized)
-	n, _ := r.Match(g.table, g.method)
-	isClosed := n >= 0 && g.closed[n] || r.Lookalikes(g.spellings, n, g.method) != nil
-	paths := &[2]string{path, r.Path()}
-	r.NormalPath = normal
-	r.SetPath(path)
-	if isClosed {
+	m := g.paths.Match(r, string(normalized), g.method)
+	paths := &[2]string{r.Path(), m.Path}
+	if m.Rule >= 0 && g.closed[m.Rule] || m.Lookalikes != nil {
 		return paths, guardedElsewhere
 	}
 	return paths, verdict.Verdict{}

@@ -21,17 +21,11 @@ type Paths struct {
 	routes   []Route
 	table    *route.Table    // It has the rules of all routes, with their hosts.
 	byName   map[string]int  // The values are indexes of routes, as in tied.
-	tied     []int           // There is one for each rule of a pathSet.
+	tied     []int           // There is one for each rule of a request.PathSet.
 	servers  [][]string      // They are by route.
 	proxying map[string]bool // It holds the listeners that serve requests themselves.
 
-	sent, rewritten pathSet
-}
-
-// pathSet matches requests in any spelling.
-type pathSet struct {
-	table     *route.Table
-	spellings *route.Spellings
+	sent, rewritten request.PathSet
 }
 
 // Compile returns nil if no route is tied to listeners. routes, rules and table each have all routes of c, in order.
@@ -80,7 +74,7 @@ func Compile(c *config.Config, reader *request.Rules, routes []Route, rules []ro
 }
 
 // compileSet returns a set whose rules match only the requests that must be refused.
-func (p *Paths) compileSet(rules []route.Rule) (set pathSet, err error) {
+func (p *Paths) compileSet(rules []route.Rule) (set request.PathSet, err error) {
 	all, err := route.Compile(rules)
 	if err != nil {
 		return set, err
@@ -93,10 +87,10 @@ func (p *Paths) compileSet(rules []route.Rule) (set pathSet, err error) {
 		rule.When = func(h route.Head) bool { return p.closes(all, i, h.(*request.Request)) && (when == nil || when(h)) }
 		closed = append(closed, rule)
 	}
-	if set.table, err = route.Compile(closed); err != nil {
+	if set.Table, err = route.Compile(closed); err != nil {
 		return set, err
 	}
-	set.spellings = set.table.Spellings(func(n int) bool { return !p.routes[p.tied[n]].Conf.Match.ExactSpelling })
+	set.Spellings = set.Table.Spellings(func(n int) bool { return !p.routes[p.tied[n]].Conf.Match.ExactSpelling })
 	return set, nil
 }
 
@@ -123,34 +117,30 @@ func (p *Paths) closes(all *route.Table, tied int, r *request.Request) bool {
 
 // Owner returns the index of the tied route that keeps a request from the route in r.Route, or -1.
 func (p *Paths) Owner(r *request.Request) int {
-	normal, path := r.NormalPath, r.Path()
-	n := p.sent.find(r, "")
-	if i, hasRoute := p.byName[r.Route]; n < 0 && hasRoute {
-		taken := &p.routes[i]
-		if taken.NewPath != nil {
-			rewritten := taken.NewPath(normal)
-			if normalized, err := route.Normalize(nil, rewritten); err == nil {
-				rewritten = normalized
-			}
-			r.NormalPath = string(rewritten)
+	owner := p.ownerOf(p.sent.Match(r, r.NormalPath, ""))
+	i, hasRoute := p.byName[r.Route]
+	if owner >= 0 || !hasRoute {
+		return owner
+	}
+	taken := &p.routes[i]
+	path := r.NormalPath
+	if taken.NewPath != nil {
+		rewritten := taken.NewPath(path)
+		if normalized, err := route.Normalize(nil, rewritten); err == nil {
+			rewritten = normalized
 		}
-		n = p.rewritten.find(r, taken.Conf.Rewrite.Method)
+		path = string(rewritten)
 	}
-	r.NormalPath = normal
-	r.SetPath(path)
-	if n < 0 {
-		return -1
-	}
-	return p.tied[n]
+	return p.ownerOf(p.rewritten.Match(r, path, taken.Conf.Rewrite.Method))
 }
 
-// find returns a rule that matches r, or -1. A method that is not empty replaces the request's.
-func (s pathSet) find(r *request.Request, method string) int {
-	if n, _ := r.Match(s.table, method); n >= 0 {
-		return n
+// ownerOf returns the index of the tied route that matched in any spelling, or -1.
+func (p *Paths) ownerOf(m request.PathMatch) int {
+	if m.Rule >= 0 {
+		return p.tied[m.Rule]
 	}
-	if found := r.Lookalikes(s.spellings, -1, method); found != nil {
-		return found[0].Rule
+	if m.Lookalikes != nil {
+		return p.tied[m.Lookalikes[0].Rule]
 	}
 	return -1
 }

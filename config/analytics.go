@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"time"
+
+	"weir/internal/printable"
+)
 
 // Analytics says which series are watched, and what is worth an alarm.
 type Analytics struct {
@@ -15,6 +19,7 @@ type Analytics struct {
 
 func (k *checker) checkAnalytics() {
 	if d := k.c.Analytics.Interval; d > 0 && (d%time.Minute != 0 || time.Hour%d != 0) {
-		k.fault("analytics.interval", "%s must be a whole number of minutes that divides evenly into an hour: use 5m, 10m, 15m, 30m or 1h", formatDuration(d))
+		k.fault("analytics.interval", "%s must be a whole number of minutes that divides evenly into an hour: use 5m, 10m, 15m, 30m or 1h",
+			printable.ExactDuration(d))
 	}
 }

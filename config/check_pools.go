@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/internal/printable"
 	"weir/internal/socket"
 )
 
@@ -62,7 +63,7 @@ func (k *checker) checkPool(p *Pool, path string) {
 	}
 	if k.c.poolNeverAges(p) && !k.faults.paths["backpressure.queue.aging"] {
 		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase this timeout, lower `aging`, or remove `aging` to use the default",
-			formatDuration(*p.Connections.QueueTimeout), formatDuration(k.c.Aging(p)))
+			printable.ExactDuration(*p.Connections.QueueTimeout), printable.ExactDuration(k.c.Aging(p)))
 	}
 	k.checkRetryOn(p.Retry.On, path+".retry.on")
 	if at := path + ".connections.idle"; p.Connections.Idle > p.Connections.Max && k.given(at) {

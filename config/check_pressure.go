@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // usualLevels are the priority levels of a file that gives none.
@@ -146,7 +148,8 @@ func (k *checker) checkQueue(q *Queue, path string) {
 		k.fault(path+".by", "is missing; queue weights require a dimension, for example `by: tenant`")
 	}
 	if at := path + ".aging"; q.Aging != nil && neverAges(*q.Aging, q.MaxWait) && !k.faults.paths[path+".max_wait"] {
-		k.fault(at, "%s must be shorter than max_wait (%s), or aging never takes effect: %s", formatDuration(*q.Aging), formatDuration(q.MaxWait), agingAdvice)
+		k.fault(at, "%s must be shorter than max_wait (%s), or aging never takes effect: %s",
+			printable.ExactDuration(*q.Aging), printable.ExactDuration(q.MaxWait), agingAdvice)
 	}
 	if len(q.Weights) > maxQueueWeights {
 		k.fault(path+".weights", "there are %d weights, but at most %d are allowed: omit those that equal default_weight", len(q.Weights), maxQueueWeights)
@@ -222,7 +225,8 @@ func (b *Breaker) problem() string {
 	if b.MaxTimeout >= b.Timeout {
 		return ""
 	}
-	return fmt.Sprintf("%s is less than `timeout` (%s): increase `max_timeout`, or lower `timeout`", formatDuration(b.MaxTimeout), formatDuration(b.Timeout))
+	return fmt.Sprintf("%s is less than `timeout` (%s): increase `max_timeout`, or lower `timeout`",
+		printable.ExactDuration(b.MaxTimeout), printable.ExactDuration(b.Timeout))
 }
 
 var breakerLayout = layoutOf(reflect.TypeFor[Breaker]())

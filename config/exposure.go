@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"weir/internal/acmepath"
 )
 
 // This file works out which clients can reach a route through the listeners.
@@ -41,7 +43,7 @@ func (c *Config) isMoreExposed(r, other *Route) bool {
 
 // isForChallenges reports whether a route's path matches only ACME's HTTP-01 challenges.
 func (r *Route) isForChallenges() bool {
-	return strings.HasPrefix(r.Match.Path, "/.well-known/acme-challenge/")
+	return strings.HasPrefix(r.Match.Path, acmepath.Prefix)
 }
 
 // TakesChallenges reports whether a route gets HTTP-01 challenges in clear text, in spite of redirect_https.

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/internal/printable"
 )
 
 // maxExtra bounds a text that comes by the API.
@@ -211,7 +213,9 @@ func (k *checker) fitPools() {
 	for i := range k.c.Pools {
 		p := &k.c.Pools[i]
 		if k.c.poolNeverAges(p) {
-			k.fault("queue.aging", "%s must be shorter than the queue_timeout of the pool %s (%s), or aging never takes effect: %s", formatDuration(k.c.Aging(p)), quote(p.Name), formatDuration(*p.Connections.QueueTimeout), agingAdvice)
+			k.fault("queue.aging", "%s must be shorter than the queue_timeout of the pool %s (%s), or aging never takes effect: %s",
+				printable.ExactDuration(k.c.Aging(p)), quote(p.Name),
+				printable.ExactDuration(*p.Connections.QueueTimeout), agingAdvice)
 		}
 		if problem := p.Breaker.problem(); problem != "" {
 			k.fault("circuit_breaker", "%s", fmt.Sprintf("conflicts with the breaker settings of the pool %s, where breaker.max_timeout %s", quote(p.Name), problem))

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // object is keys and values in file order. It marshals as a JSON object and as a YAML mapping.
@@ -51,7 +53,7 @@ func (d dumper) dump(v reflect.Value) any {
 	case Secret:
 		return d.secret(x)
 	case time.Duration:
-		return formatDuration(x)
+		return printable.ExactDuration(x)
 	case Size:
 		return x.String()
 	case Percent:

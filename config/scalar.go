@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // Duration is a span of time, written 250ms, 5s, 1m or 24h.
@@ -149,7 +151,7 @@ func parseDuration(text string) (time.Duration, string) {
 		return 0, fmt.Sprintf("%s is not a valid duration (days are not supported): use %dh", quote(text), 24*days)
 	}
 	if meant := meantDuration(text); meant > 0 {
-		return 0, fmt.Sprintf("%s is not a valid duration: use %s", quote(text), formatDuration(meant))
+		return 0, fmt.Sprintf("%s is not a valid duration: use %s", quote(text), printable.ExactDuration(meant))
 	}
 	return 0, fmt.Sprintf("%s is not a valid duration: use a value such as 250ms, 5s, 1m or 24h", quote(text))
 }
@@ -270,18 +272,6 @@ func (p Percent) String() string {
 	return strconv.FormatFloat(math.Round(float64(p)*1e11)/1e9, 'f', -1, 64) + "%"
 }
 
-// formatDuration returns d as people write it: 5s, 1m30s, 24h.
-func formatDuration(d time.Duration) string {
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = s[:len(s)-2]
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = s[:len(s)-2]
-	}
-	return s
-}
-
 // calendar are the periods that a Window can be.
 var calendar = []string{"hour", "day", "week", "month", "year", "never"}
 
@@ -344,10 +334,10 @@ func parseWindow(text string) (Window, string) {
 func windowAdvice(d time.Duration) string {
 	for _, period := range calendar {
 		if meantDuration(period) == d {
-			return fmt.Sprintf("%s, or %s with algorithm: quota", formatDuration(d), period)
+			return fmt.Sprintf("%s, or %s with algorithm: quota", printable.ExactDuration(d), period)
 		}
 	}
-	return formatDuration(d)
+	return printable.ExactDuration(d)
 }
 
 // String returns the amount as people write it: 1000 or 5%.
@@ -372,5 +362,5 @@ func (w Window) String() string {
 	if w.Calendar != "" {
 		return w.Calendar
 	}
-	return formatDuration(w.Every)
+	return printable.ExactDuration(w.Every)
 }

@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"weir/internal/printable"
 	"weir/internal/spelling"
 )
 
@@ -14,8 +15,8 @@ func TestParseDuration(t *testing.T) {
 	f := func(text string, want time.Duration, shown string) {
 		t.Helper()
 		got, problem := parseDuration(text)
-		if problem != "" || got != want || formatDuration(got) != shown {
-			t.Errorf("%s: got %v (%s) %s", text, got, formatDuration(got), problem)
+		if problem != "" || got != want || printable.ExactDuration(got) != shown {
+			t.Errorf("%s: got %v (%s) %s", text, got, printable.ExactDuration(got), problem)
 		}
 	}
 	f("250ms", 250*time.Millisecond, "250ms")
@@ -72,7 +73,7 @@ func TestParsePercent(t *testing.T) {
 func TestScalarsReadBack(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := time.Duration(rapid.Int64Min(0).Draw(t, "duration"))
-		if got, problem := parseDuration(formatDuration(d)); got != d || problem != "" {
+		if got, problem := parseDuration(printable.ExactDuration(d)); got != d || problem != "" {
 			t.Fatalf("%v became %v %s", d, got, problem)
 		}
 		s := Size(rapid.Int64Min(0).Draw(t, "size"))

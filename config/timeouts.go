@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"slices"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // usualTimeout is the default of a route's timeout.
@@ -115,7 +117,8 @@ func (c *Config) warnOfTimeouts(warn func(path, format string, args ...any)) {
 			_, wait := c.Queue(p)
 			triesAgain := slices.Contains(p.Retry.On, "timeout") || r.Fallback.Pool != ""
 			if limit != 0 && limit+wait < r.Timeout && !triesAgain {
-				warn(path, "requests time out after %s because of timeout.%s in pool %s: increase or remove that timeout", formatDuration(limit), key, p.Name)
+				warn(path, "requests time out after %s because of timeout.%s in pool %s: increase or remove that timeout",
+					printable.ExactDuration(limit), key, p.Name)
 				break
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/internal/postgres"
+	"weir/internal/printable"
 )
 
 // Usage says who pays for requests, and where the books are kept.
@@ -74,7 +75,7 @@ func (k *checker) checkUsage() {
 		}
 	}
 	if u.Keep.Days != 0 && u.Keep.Days < u.Keep.Hours {
-		k.fault("usage.keep.days", "is less than keep.hours (%s): increase it, or lower keep.hours", formatDuration(u.Keep.Hours))
+		k.fault("usage.keep.days", "is less than keep.hours (%s): increase it, or lower keep.hours", printable.ExactDuration(u.Keep.Hours))
 	}
 }
 

@@ -3,10 +3,10 @@ package gateway
 import (
 	"fmt"
 	"net/http"
-	"regexp"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/acmepath"
 	"weir/internal/blocklist"
 	"weir/internal/iprange"
 )
@@ -47,11 +47,9 @@ func (s *Snapshot) AdmitAtListener(r *request.Request, listener string) verdict.
 	return verdict.Verdict{}
 }
 
-var challengePath = regexp.MustCompile(`^/\.well-known/acme-challenge/[\w-]+$`)
-
 // admitsChallenge reports whether a request is an endpoint's own HTTP-01 challenge, which redirect_https lets through.
 func (s *Snapshot) admitsChallenge(r *request.Request) bool {
-	if r.Method() != http.MethodGet || r.RawQuery != "" || !challengePath.MatchString(r.SentPath) {
+	if r.Method() != http.MethodGet || r.RawQuery != "" || !acmepath.IsChallenge(r.SentPath) {
 		return false
 	}
 	n, _ := r.Match(s.Table, "")

@@ -18,6 +18,7 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/acmepath"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/telemetry"
@@ -74,7 +75,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 
 	// A cleartext listener answers ACME challenges and redirects to HTTPS before any route is asked.
 	listener, cleartext := x.client.Listener, !req.Conn.Secure
-	if g.http01 != nil && cleartext && strings.HasPrefix(req.NormalPath, "/.well-known/acme-challenge/") {
+	if g.http01 != nil && cleartext && strings.HasPrefix(req.NormalPath, acmepath.Prefix) {
 		if proof, ok := g.http01(req.NormalPath, req.Host()); ok {
 			return x.reply(x.begin(http.StatusOK), proof)
 		}

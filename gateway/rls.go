@@ -19,6 +19,7 @@ import (
 	"weir/internal/credential"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/printable"
 	"weir/telemetry"
 )
 
@@ -214,11 +215,12 @@ func (x *exchange) planHits(domain *rlsDomain) (isBlocked bool, err error) {
 			ask.HasLimit, ask.Limit = true, int64(d.Limit)
 			ask.Policy = x.snapshot.Policies.PolicyForLimit(ask.Policy, d.Window)
 			if ask.Policy == "" {
-				return false, fmt.Errorf("no policy supports a descriptor limit per %v: add a policy like rls.1m with that window", d.Window)
+				return false, fmt.Errorf("no policy supports a descriptor limit per %v: add a policy like rls.1m with that window",
+					printable.ExactDuration(d.Window))
 			}
 			if ask.PaysAfter && ask.Policy != rule.Policy { // prices and usage.units would miss the cost
 				return false, fmt.Errorf("a descriptor limit per %v requires the same window in policy %s, "+
-					"because the descriptor's rule sets after_response", d.Window, rule.Policy)
+					"because the descriptor's rule sets after_response", printable.ExactDuration(d.Window), rule.Policy)
 			}
 			c.rules[i] = nil // the limit takes the rule's place
 		}

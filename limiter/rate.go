@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/bits"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // Never is the Retry of a request that is larger than the limit itself.
@@ -30,7 +32,7 @@ func (r Rate) Validate() error {
 	case r.N < 1:
 		return fmt.Errorf("the rate must be at least 1 unit, not %d", r.N)
 	case r.Per < 1:
-		return fmt.Errorf("the rate's period must be positive, not %v", r.Per)
+		return fmt.Errorf("the rate's period must be positive, not %v", printable.ExactDuration(r.Per))
 	case r.Burst < 1:
 		return fmt.Errorf("the burst must be at least 1 unit, not %d", r.Burst)
 	}
@@ -40,7 +42,8 @@ func (r Rate) Validate() error {
 			return nil
 		}
 	}
-	return fmt.Errorf("burst of %d units at %d per %v takes more than 73 years to refill", r.Burst, r.N, r.Per)
+	return fmt.Errorf("burst of %d units at %d per %v takes more than 73 years to refill",
+		r.Burst, r.N, printable.ExactDuration(r.Per))
 }
 
 // Decision is a limiter's answer.

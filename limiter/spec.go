@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"weir/internal/printable"
 )
 
 // Algorithm is how a policy counts. doc.go defines each and derives its bound.
@@ -54,7 +56,8 @@ func (s Spec) Validate() error {
 	switch s.Algorithm {
 	case TokenBucket, LeakyBucket, Adaptive:
 		if s.MaxWait < 0 || s.MaxWait > maxWait {
-			return fmt.Errorf("the maximum wait (%v) must be between 0 and %v", s.MaxWait, maxWait)
+			return fmt.Errorf("the maximum wait (%v) must be between 0 and %v",
+				printable.ExactDuration(s.MaxWait), printable.ExactDuration(maxWait))
 		}
 		return s.Rate.Validate()
 	case SlidingWindow:
@@ -62,12 +65,12 @@ func (s Spec) Validate() error {
 			return fmt.Errorf("the number of sub-windows (%d) must be between 1 and %d", s.Parts, MaxParts)
 		}
 		if s.Rate.Per < time.Duration(s.Parts) {
-			return fmt.Errorf("a window of %v is too short for %d sub-windows", s.Rate.Per, s.Parts)
+			return fmt.Errorf("a window of %v is too short for %d sub-windows", printable.ExactDuration(s.Rate.Per), s.Parts)
 		}
 		fallthrough
 	case FixedWindow:
 		if s.Rate.Per < 1 || s.Rate.Per > maxRefill/2 {
-			return fmt.Errorf("the window (%v) must be positive and under 36 years", s.Rate.Per)
+			return fmt.Errorf("the window (%v) must be positive and under 36 years", printable.ExactDuration(s.Rate.Per))
 		}
 	case Quota:
 		if err := s.Calendar.validate(); err != nil {

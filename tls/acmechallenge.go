@@ -4,12 +4,13 @@ import (
 	stdtls "crypto/tls"
 	"net"
 	"strings"
+
+	"weir/internal/acmepath"
 )
 
 const (
-	challengePath = "/.well-known/acme-challenge/"
-	tokenSuffix   = "+http-01" // follows the token in the name of an HTTP-01 response's file
-	alpnSuffix    = "+token"   // follows the domain in the name of a TLS-ALPN-01 certificate's file
+	tokenSuffix = "+http-01" // follows the token in the name of an HTTP-01 response's file
+	alpnSuffix  = "+token"   // follows the domain in the name of a TLS-ALPN-01 certificate's file
 )
 
 // files returns the proofs by file name, for gateways that share only their cache directory.
@@ -36,7 +37,7 @@ func (a *acmeClient) proofsFor(host string) []proofs {
 
 // http01 returns the response to an HTTP-01 challenge, if it belongs to a current order.
 func (a *acmeClient) http01(path, host string) ([]byte, bool) {
-	token, ok := strings.CutPrefix(path, challengePath)
+	token, ok := strings.CutPrefix(path, acmepath.Prefix)
 	if !ok || !isToken(token) {
 		return nil, false
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"weir/internal/acmepath"
 )
 
 const noAuthority = "https://127.0.0.1:1/dir"
@@ -196,7 +198,7 @@ func TestChallengesAreSharedThroughTheDirectory(t *testing.T) {
 		t.Helper()
 		cert, err := other.alpn01(&stdtls.ClientHelloInfo{ServerName: "a.example"})
 		must(t, err)
-		_, found := other.http01(challengePath+"token", "a.example")
+		_, found := other.http01(acmepath.Prefix+"token", "a.example")
 		if (cert != nil) != answered || found != answered {
 			t.Errorf("TLS-ALPN-01 is answered: %v, and HTTP-01: %v; want %v", cert != nil, found, answered)
 		}

@@ -31,6 +31,7 @@ var floors = map[string][]string{
 	"internal/http1":             {},
 	"internal/jsondoc":           {},
 	"internal/jsonpick":          {},
+	"internal/acmepath":          {},
 	"internal/iprange":           {},
 	"internal/expr":              {"internal/iprange", "internal/jsonpick", "internal/jsondoc", "cel.dev/cel-go"},
 	"internal/arch":              {},

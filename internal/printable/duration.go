@@ -2,6 +2,7 @@ package printable
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -23,4 +24,16 @@ func Duration(d time.Duration) string {
 		}
 	}
 	return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())
+}
+
+// ExactDuration returns d as people write it: 5s, 1m30s, 24h.
+func ExactDuration(d time.Duration) string {
+	s := d.String()
+	if strings.HasSuffix(s, "m0s") {
+		s = s[:len(s)-2]
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = s[:len(s)-2]
+	}
+	return s
 }

@@ -19,7 +19,7 @@ routes:
   - {name: judged, match: {path: "/v1/*"}, pool: app, rewrite: {strip_prefix: /v1, judge: new_path}}
   - {name: undecided, match: {path: "/v2/*"}, pool: app, rewrite: {strip_prefix: /v2}}
 `, app.addr), nil)
-	w.ctl(t, "block path=/api/a", 0, "new_path: undecided")
+	w.ctl(t, "block path=/api/a", 0, "`new_path`: undecided")
 	w.ctl(t, "block path=/v1/api/b", 0)
 	for path, want := range map[string]int{"/api/a": 403, "/v1/api/a": 403, "/v1/api/b": 403, "/v1/api/c": 200, "/v2/api/a": 200} {
 		if resp, _ := fetch(t, "GET", w.url(path), ""); resp.StatusCode != want {

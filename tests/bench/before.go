@@ -29,6 +29,14 @@ func comparedWithEarlier(name string, now, earlier []float64) string {
 	return fmt.Sprintf("%s: %.3f (%.3f–%.3f) × the CPU of the earlier build\n", name, r.Median, r.Min, r.Max)
 }
 
+// meetsGoal fails if a load costs more than goal times the CPU of the earlier build.
+func meetsGoal(name string, now, earlier []float64, goal float64) error {
+	if ratio := stats.Of(pairwise(now, earlier, over)).Median; ratio > goal {
+		return fmt.Errorf("%s costs %.3f of the earlier CPU, and the goal is %.2f", name, ratio, goal)
+	}
+	return nil
+}
+
 // earlierBinary returns the path of the binary that before stands for. A file is used as it is. A commit is built into the
 // repository's bin/, with its own profile and with the same compiler settings as `make build`.
 func earlierBinary(ctx context.Context, repo, before string) (string, error) {

@@ -17,7 +17,10 @@ import (
 	"weir/tests/bench/stats"
 )
 
-const decisionsInFlight = "32"
+const (
+	decisionsInFlight = "32"
+	decisionsGoal     = 0.35 // of the CPU of an earlier weir's check
+)
 
 // decisionsConfig has one policy for each way to ask. They are alike, and never refuse.
 const decisionsConfig = `
@@ -86,13 +89,14 @@ func runDecisions(ctx context.Context, opt *options) error {
 		}
 	}
 
-	if opt.before != "" {
-		fmt.Println("The earlier build serves `check` at the admin address.")
-		for _, a := range current {
-			fmt.Print(comparedWithEarlier(a.name, a.micros, earlier.micros))
-		}
+	if err := publish(opt, renderDecisions(opt, current)); err != nil || opt.before == "" {
+		return err
 	}
-	return publish(opt, renderDecisions(opt, current))
+	fmt.Println("The earlier build serves `check` at the admin address.")
+	for _, a := range current {
+		fmt.Print(comparedWithEarlier(a.name, a.micros, earlier.micros))
+	}
+	return meetsGoal(current[0].name, current[0].micros, earlier.micros, decisionsGoal)
 }
 
 // measureDecisions starts the gateways, and loads them at the same time for some rounds.

@@ -18,6 +18,8 @@ import (
 	"weir/tests/bench/stats"
 )
 
+const permitsGoal = 1.02 // of the CPU of an earlier weir
+
 // permitsConfig has the defaults, and one limit that never refuses.
 const permitsConfig = `
 node: {name: %s, data_dir: ""}
@@ -80,15 +82,17 @@ func runPermits(ctx context.Context, opt *options) error {
 			return err
 		}
 	}
+	errs := []error{publish(opt, renderPermits(opt, costs))}
 	if opt.before != "" {
 		fmt.Println("The earlier build uses local permits.")
 		for i, c := range permitsCases {
 			earlier := costs[2*len(permitsCases)+i].micros
 			fmt.Print(comparedWithEarlier(c.name+", local", costs[2*i].micros, earlier))
 			fmt.Print(comparedWithEarlier(c.name+", shared", costs[2*i+1].micros, earlier))
+			errs = append(errs, meetsGoal(c.name, costs[2*i+1].micros, earlier, permitsGoal))
 		}
 	}
-	return publish(opt, renderPermits(opt, costs))
+	return errors.Join(errs...)
 }
 
 // measurePermits starts all gateways, and adds some rounds to costs.

@@ -4,7 +4,7 @@ package config
 type Control struct {
 	Members  []string `yaml:"members" doc:"node.name of the three or five gateways that act as Raft members; other gateways follow them. Requires cluster.enabled"`
 	Etcd     []string `yaml:"etcd" doc:"client URLs of one etcd cluster, such as https://etcd-1:2379. Changing this setting requires a restart"`
-	Postgres Secret   `yaml:"postgres" doc:"connection string, such as postgres://weir@db-1,db-2/weir: ${VAR} or file:/path. Changing the host, database or user requires a restart"`
+	Postgres Secret   `yaml:"postgres" doc:"connection string (such as postgres://weir@db-1,db-2/weir), supplied as ${VAR} or file:/path. Changing the host, database or user requires a restart"`
 	Name     string   `yaml:"name" default:"weir" doc:"name that keeps this fleet's data separate from other fleets in the same etcd cluster or database. Changing this setting requires a restart"`
 	Username string   `yaml:"username" doc:"etcd user; default: none"`
 	Password Secret   `yaml:"password" doc:"the etcd user's password: ${VAR} or file:/path"`

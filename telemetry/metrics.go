@@ -65,7 +65,7 @@ var (
 
 	alertsFiring = desc("alerts_firing", "Alerts that are firing in the fleet, including silenced ones.", "kind")
 
-	usagePayers       = desc("usage_payers", "Recently active billing accounts in memory, up to `usage.payers`.")
+	usagePayers       = desc("usage_payers", "Recently active billing accounts held in memory, capped by `usage.payers`.")
 	usageOverflow     = desc("usage_overflow_total", "Requests counted as `weir:overflow` because there were too many billing accounts.")
 	usageGaps         = desc("usage_gaps", "Unaccepted gaps in the fleet's usage data for the current and previous month.")
 	usageJournalBytes = desc("usage_journal_bytes", "Size of the usage records waiting for delivery to a sink.")

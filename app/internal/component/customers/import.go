@@ -333,7 +333,7 @@ func (o *importOutcome) warnings() []string {
 			"so you must revoke both to disable a key: "+some(o.twins))
 	}
 	if o.successors != nil {
-		all = append(all, "the table disables or expires these rotated keys, but their replacements still work: "+some(o.successors))
+		all = append(all, "the imported file marks these rotated keys as disabled or expired, but their replacements still work: "+some(o.successors))
 	}
 	if o.prolonged != nil {
 		all = append(all, "these keys move from the configuration file to the control store, "+

@@ -215,7 +215,7 @@ func (x *exchange) planHits(domain *rlsDomain) (isBlocked bool, err error) {
 			ask.HasLimit, ask.Limit = true, int64(d.Limit)
 			ask.Policy = x.snapshot.Policies.PolicyForLimit(ask.Policy, d.Window)
 			if ask.Policy == "" {
-				return false, fmt.Errorf("no policy supports a descriptor limit per %v: add a policy like rls.1m with that window",
+				return false, fmt.Errorf("no policy has the %v window that the descriptor's limit requires: add one, using rls.1m as a template",
 					printable.ExactDuration(d.Window))
 			}
 			if ask.PaysAfter && ask.Policy != rule.Policy { // prices and usage.units would miss the cost

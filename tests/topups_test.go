@@ -157,6 +157,7 @@ pools: [{name: app, endpoints: [{address: %q}]}]
 policies:
   - {name: credit, dimensions: [customer], algorithm: quota, limit: 10, window: never, scope: %s,
      cost: 'request.path == "/slow" ? 9 : 1', settle: "response.status == 200 ? 1 : response.json.cost"}
+plans: [{name: trial}, {name: prepaid, limits: {credit: {limit: 0}}}]
 events: {quota_thresholds: [80%%], webhooks: [{name: shop, url: "http://%s", types: [quota.threshold, key.expired]}]}
 control: {postgres: %q}`, serve(t, upstream).addr, scope, hook.addr, servers.StartPostgres(t).DSN)
 	if scope == "strict" {
@@ -257,7 +258,7 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
-	for _, steps := range []string{"pause downgrade buy resume", "stop downgrade buy", "downgrade buy stop"} {
+	for _, steps := range []string{"buy pause downgrade buy resume", "stop downgrade buy buy", "buy downgrade buy stop"} {
 		t.Run(steps, func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
@@ -269,9 +270,8 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 				<-slow
 			})
 			away := f.nodes[1]
-			f.write(1, "POST", "customers", `{"name": "acme"}`)
+			f.write(1, "POST", "customers", `{"name": "acme", "plan": "trial"}`)
 			key := f.write(1, "POST", "api-keys", `{"customer": "acme"}`).Key
-			f.write(1, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`)
 			var request sync.WaitGroup
 			request.Go(func() { tryFetch(http.DefaultClient, "GET", away.url("/slow"), "", "X-Api-Key: "+key) })
 			eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
@@ -289,14 +289,14 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 					eventually(t, time.Minute, "the gateway drains", func() bool { return strings.Contains(away.log.String(), "msg=stopping") })
 					admin = 0
 				case "downgrade":
-					f.write(admin, "PATCH", "customers/acme", `{"limits": {"credit": {"limit": 0}}}`)
+					f.write(admin, "PATCH", "customers/acme", `{"plan": "prepaid"}`)
 				case "buy":
 					f.write(admin, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 2}`)
 				}
 			}
 			release()
 			request.Wait()
-			f.nodes[0].awaitBalance(t, 6, 5)
+			f.nodes[0].awaitBalance(t, 5, 4)
 		})
 	}
 }

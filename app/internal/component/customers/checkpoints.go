@@ -155,10 +155,26 @@ func isLowered(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool
 
 // forTopUp returns the checkpoint of a new top-up. A payment can't wait for a silent gateway, so it leaves a lower limit for later.
 func (k *Checkpoints) forTopUp(ctx context.Context, q policy.CustomerQuota, c *customer.Customer, b policy.Balance, now mono.Time) customer.Checkpoint {
-	if isLowered(q, c, now) && k.notices.lost.mayMissCheckpoint(ctx, q.Config()) {
-		return b.Credit.Next(b.Credit.Spent, b.Credit.Base)
+	next := nextCheckpoint(q, c, b.Spent, now)
+	held := b.Credit.Next(b.Credit.Spent, b.Credit.Base)
+	if isFirst := b.Credit.Number == 0; isFirst {
+		held.Base = recentLimit(q, c, now)
 	}
-	return nextCheckpoint(q, c, b.Spent, now)
+	if next.Base < held.Base && b.Spent <= b.Credit.Raise(held.Base) && k.notices.lost.mayMissCheckpoint(ctx, q.Config()) {
+		return held
+	}
+	return next
+}
+
+// recentLimit returns the highest limit of the plans that a silent gateway may still take for the customer's.
+func recentLimit(q policy.CustomerQuota, c *customer.Customer, now mono.Time) (highest int64) {
+	for _, period := range customer.During(c.Periods(), now.Wall().Add(-awaitLostFor), now.Wall()) {
+		earlier := *c
+		earlier.Plan = period.Plan
+		_, base := q.Credit(&earlier, now)
+		highest = max(highest, base)
+	}
+	return highest
 }
 
 // nextCheckpoint returns a customer's checkpoint at a count, or the zero value if that is unknown.

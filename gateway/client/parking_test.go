@@ -7,13 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/socket"
 	"weir/tls"
 )
 
 // startParking is start behind a Mux whose connections may be parked.
 func startParking(t *testing.T, limits string) (*testServer, *tls.Mux) {
 	s := start(t, limits, answer)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := socket.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

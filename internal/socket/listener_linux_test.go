@@ -1,0 +1,39 @@
+//go:build !portable
+
+package socket
+
+import (
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestAcceptIsDeferredOnlyWhileBusy(t *testing.T) {
+	ln, err := Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	l := ln.(*listener)
+	for _, lastHour := range []int{2 * 3600 * manyPerSecond, 0} { // The second client is accepted although it sends nothing.
+		l.rate.since = time.Now().Add(-time.Hour)
+		l.rate.count = lastHour
+		client, err := net.Dial("tcp", ln.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		server, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		client.Close()
+		server.Close()
+		var seconds int
+		control(l.file, func(fd uintptr) { seconds, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_DEFER_ACCEPT) })
+		if err != nil || (seconds > 0) != (lastHour > 0) {
+			t.Errorf("after %d connections, TCP_DEFER_ACCEPT is %d, %v", lastHour, seconds, err)
+		}
+	}
+}

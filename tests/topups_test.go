@@ -296,6 +296,9 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 			}
 			release()
 			request.Wait()
+			if strings.Contains(steps, "stop") {
+				away.wait(time.Minute)
+			}
 			f.nodes[0].awaitBalance(t, 5, 4)
 		})
 	}

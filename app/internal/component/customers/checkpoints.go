@@ -107,17 +107,13 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 	for name, q := range k.allowances.quotas() {
 		now := mono.Now()
 		changed := slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !k.isDue(q, c, now) })
-		isLowered := func(c *customer.Customer) bool { return isLowered(q, c, now) }
-		isInDoubt := k.notices.lost.mayCorrect(q.Config())
-		if slices.ContainsFunc(changed, isLowered) {
-			isInDoubt = k.notices.lost.mayMissCheckpoint(ctx, q.Config())
-		}
+		isInDoubt := k.mustPostpone(ctx, q, changed...)
 		if len(changed) > 0 {
 			q.Sync()
 		}
 		for batch := range slices.Chunk(changed, readAtOnce) {
 			for i, b := range k.balances(ctx, q, now, batch...) {
-				if isInDoubt && isLowered(batch[i]) { // A higher limit can't wait.
+				if isInDoubt && isLowered(q, batch[i], now) { // A higher limit can't wait.
 					b.Spent = -1
 				}
 				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
@@ -147,27 +143,33 @@ func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mo
 	return base > credit.Base || written != base
 }
 
-// isLowered reports whether a customer's limit is below that of its checkpoint.
+// mustPostpone reports whether the limit of any of the customers was lowered, and a gateway could miss that checkpoint.
+// Call it before reading the counts.
+func (k *Checkpoints) mustPostpone(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) bool {
+	isLost := k.notices.lost.mayCorrect(q.Config()) // Each call notes when a lost gateway was last seen.
+	now := mono.Now()
+	anyLowered := slices.ContainsFunc(customers, func(c *customer.Customer) bool { return isLowered(q, c, now) })
+	return anyLowered && (isLost || k.notices.lost.mayMissCheckpoint(ctx, q.Config()))
+}
+
 func isLowered(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
-	credit, base := q.Credit(c, now)
-	return base < credit.Base
+	_, base := q.Credit(c, now)
+	return base < formerLimit(q, c, now)
 }
 
-// forTopUp returns the checkpoint of a new top-up. A payment can't wait for a silent gateway, so it leaves a lower limit for later.
-func (k *Checkpoints) forTopUp(ctx context.Context, q policy.CustomerQuota, c *customer.Customer, b policy.Balance, now mono.Time) customer.Checkpoint {
-	next := nextCheckpoint(q, c, b.Spent, now)
-	held := b.Credit.Next(b.Credit.Spent, b.Credit.Base)
-	if isFirst := b.Credit.Number == 0; isFirst {
-		held.Base = recentLimit(q, c, now)
+// topUpCheckpoint returns the checkpoint of a new top-up. A payment can't wait, so a lower limit may be postponed instead.
+func topUpCheckpoint(q policy.CustomerQuota, c *customer.Customer, b policy.Balance, postpone bool, now mono.Time) customer.Checkpoint {
+	if former := formerLimit(q, c, now); postpone && b.Spent <= b.Credit.Raise(former) {
+		return b.Credit.Next(b.Credit.Spent, former)
 	}
-	if next.Base < held.Base && b.Spent <= b.Credit.Raise(held.Base) && k.notices.lost.mayMissCheckpoint(ctx, q.Config()) {
-		return held
-	}
-	return next
+	return nextCheckpoint(q, c, b.Spent, now)
 }
 
-// recentLimit returns the highest limit of the plans that a silent gateway may still take for the customer's.
-func recentLimit(q policy.CustomerQuota, c *customer.Customer, now mono.Time) (highest int64) {
+// formerLimit returns the limit of a customer's checkpoint. Without one, it is the highest limit of its recent plans.
+func formerLimit(q policy.CustomerQuota, c *customer.Customer, now mono.Time) (highest int64) {
+	if credit, _ := q.Credit(c, now); credit.Number > 0 {
+		return credit.Base
+	}
 	for _, period := range customer.During(c.Periods(), now.Wall().Add(-awaitLostFor), now.Wall()) {
 		earlier := *c
 		earlier.Plan = period.Plan

@@ -94,11 +94,17 @@ func New(p component.Process, from Sources) *Registry {
 		lost:       lostGateways{fleet: from.Fleet},
 		allowances: r.allowances,
 	}
+	send := func(costs []customer.LateCost, timeout time.Duration) (bool, error) {
+		if !from.Store.Shared() {
+			return false, nil
+		}
+		return sendLateCosts(from.Fleet, costs, timeout)
+	}
 	r.Checkpoints = &Checkpoints{
 		store:      r.store,
 		allowances: r.allowances,
 		notices:    r.notices,
-		late:       lateCosts{process: p, fleet: from.Fleet, shared: from.Store.Shared},
+		late:       lateCosts{process: p, send: send},
 		follow:     r.follow,
 		commit:     r.ownCommit,
 		changed:    make(chan struct{}, 1),

@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"weir/app/internal/component"
 	"weir/fleet"
@@ -19,8 +21,7 @@ import (
 // lateCosts are those that the store does not have yet. Only requests that ran during a change add to them.
 type lateCosts struct {
 	process component.Process
-	fleet   *fleet.Fleet
-	shared  func() bool // It reports whether other gateways have the same store.
+	send    func(costs []customer.LateCost, timeout time.Duration) (taken bool, err error)
 
 	handingOver sync.Mutex
 
@@ -55,31 +56,45 @@ func (l *lateCosts) takeOver(_ context.Context, costs []customer.LateCost) (bool
 }
 
 // handOver gives the costs to another gateway, because the control store closes before the last requests have ended.
+// If another call is at work, it leaves the costs to that one, or to close.
 func (l *lateCosts) handOver() {
-	l.handingOver.Lock()
+	if !l.handingOver.TryLock() {
+		return
+	}
 	defer l.handingOver.Unlock()
-	costs := l.take(math.MaxInt)
-	if len(costs) > 0 && !l.send(costs) {
-		l.add(costs...)
+	for more := true; more; {
+		more = l.handOverLocked(component.FleetGrace)
 	}
 }
 
-// send offers the costs only to a gateway that has just answered. A paused one would take every offer when it resumes.
-func (l *lateCosts) send(costs []customer.LateCost) (taken bool) {
-	if !l.shared() {
+// handOverLocked reports whether any costs have left this gateway.
+func (l *lateCosts) handOverLocked(timeout time.Duration) bool {
+	costs := l.take(math.MaxInt)
+	if len(costs) == 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
-	defer cancel()
-	probe, stop := context.WithTimeout(ctx, askTimeout/2)
-	defer stop()
-	for _, reply := range rpc.CallAll(probe, l.fleet, stoppingMethod, struct{}{}) {
-		if isStopping := reply.Value; reply.Err == nil && !isStopping {
-			taken, _ = rpc.Call(ctx, l.fleet, lateCostsMethod, reply.Node, costs) // After an error, the caller keeps the costs.
-			break
-		}
+	taken, err := l.send(costs, timeout)
+	if err != nil { // They may have arrived, and a second offer would cover them twice.
+		l.process.Log.Warn("another gateway did not confirm these top-up corrections; check the customers' balances",
+			"costs", fmt.Sprintf("%+v", costs), "error", err)
+	} else if !taken {
+		l.add(costs...)
 	}
 	return taken
+}
+
+// sendLateCosts offers costs to one gateway that has just answered, and is not stopping itself.
+func sendLateCosts(f *fleet.Fleet, costs []customer.LateCost, timeout time.Duration) (taken bool, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	probe, stop := context.WithTimeout(ctx, timeout/2)
+	defer stop()
+	for _, reply := range rpc.CallAll(probe, f, stoppingMethod, struct{}{}) {
+		if isStopping := reply.Value; reply.Err == nil && !isStopping {
+			return rpc.Call(ctx, f, lateCostsMethod, reply.Node, costs)
+		}
+	}
+	return false, nil
 }
 
 func (l *lateCosts) path() string {
@@ -104,8 +119,10 @@ func (l *lateCosts) save() {
 	}
 }
 
-func (l *lateCosts) close(component.Deadline) error {
-	l.handOver()
+func (l *lateCosts) close(d component.Deadline) error {
+	l.handingOver.Lock()
+	defer l.handingOver.Unlock()
+	l.handOverLocked(d.Left(component.FleetGrace, 2*askTimeout))
 	component.Within(component.DiskGrace, l.save)
 	return nil
 }

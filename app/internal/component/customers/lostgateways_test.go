@@ -21,3 +21,15 @@ func TestLostGatewayIsAwaitedForAMinute(t *testing.T) {
 		}
 	}
 }
+
+func TestSilentGatewayIsAwaitedForAMinute(t *testing.T) {
+	var lost lostGateways
+	for second := int64(0); second < 90; second += 5 {
+		if got := lost.awaitsSilent(time.Unix(1e9+second, 0)); got != (second < 60) {
+			t.Errorf("after %d s: got %v", second, got)
+		}
+	}
+	if !lost.awaitsSilent(time.Unix(1e9+200, 0)) {
+		t.Error("a new silence is not awaited")
+	}
+}

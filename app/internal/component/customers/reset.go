@@ -77,8 +77,9 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 			if !slices.Contains(wallets, wallet{c.Name, name}) {
 				continue
 			}
+			isInDoubt := k.notices.lost.mayMissCheckpoint(ctx, q.Config())
 			spent := k.balances(ctx, q, now, c)[0].Spent
-			if spent < 0 || k.notices.lost.mayCorrect(q.Config()) {
+			if spent < 0 || isInDoubt {
 				return nil, errCountUnknown
 			}
 			points[wallet{c.Name, name}] = nextCheckpoint(q, c, spent, now)

@@ -34,7 +34,10 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 	}
 	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
 	key := stored.TopUpKey(x.Name, id)
+	var postpone bool
 	if q, ok := r.allowances.quotaNamed(x.Body.Policy); ok {
+		owner := r.directory.Customer(x.Name)
+		postpone = owner != nil && r.Checkpoints.mustPostpone(c.Context(), q, owner)
 		q.Sync()
 	}
 	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
@@ -42,7 +45,7 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 			view, err = r.repeated(known, x.Body, now)
 			return nil, err
 		}
-		t, warnings, err := r.newTopUp(c.Context(), state, x)
+		t, warnings, err := r.newTopUp(c.Context(), state, x, postpone)
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +77,8 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 }
 
 // newTopUp checks that a top-up can take effect, and describes it.
-func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation) (t stored.TopUp, warnings []string, err error) {
+func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation, postpone bool,
+) (t stored.TopUp, warnings []string, err error) {
 	owner := r.directory.Customer(x.Name)
 	if owner == nil {
 		return t, nil, noCustomer(x.Name)
@@ -107,7 +111,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
 		Until:      q.End(now.Wall()),
-		Checkpoint: r.Checkpoints.forTopUp(ctx, q, owner, b, now),
+		Checkpoint: topUpCheckpoint(q, owner, b, postpone, now),
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }

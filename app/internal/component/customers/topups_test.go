@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -200,5 +201,21 @@ func TestLateCostsSurviveARestartOnce(t *testing.T) {
 	next.load()
 	if got := next.take(2); len(got) != 1 || got[0] != cost {
 		t.Errorf("the next run has %v, want %v", got, cost)
+	}
+}
+
+func TestLateCostsAreKeptOnlyIfNoPeerCanHaveThem(t *testing.T) {
+	process := start(t, t.TempDir()).process
+	for _, row := range []struct {
+		taken bool
+		err   error
+		kept  int
+	}{{taken: true}, {err: context.DeadlineExceeded}, {kept: 1}} {
+		late := lateCosts{process: process, send: func([]customer.LateCost, time.Duration) (bool, error) { return row.taken, row.err }}
+		late.add(customer.LateCost{Customer: "acme", Units: 7})
+		late.handOver()
+		if got := len(late.take(2)); got != row.kept {
+			t.Errorf("%+v: %d costs are kept", row, got)
+		}
 	}
 }

@@ -3,7 +3,6 @@
 package client
 
 import (
-	"net"
 	"testing"
 	"time"
 

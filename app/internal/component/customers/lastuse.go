@@ -26,7 +26,6 @@ const (
 
 	shareEvery   = 30 * time.Second
 	shareTimeout = 2 * time.Second
-	askTimeout   = time.Second
 )
 
 // usesMethod tells a gateway of some keys' last uses. It responds with those of which it knows a later one.

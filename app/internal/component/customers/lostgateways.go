@@ -26,9 +26,6 @@ type lostGateways struct {
 	silentSince, silentAt atomic.Int64 // These are the times of the first and the last call in a series without answers.
 }
 
-// stoppingMethod reports whether a gateway is shutting down. Its control store is closed then, while its requests still run.
-var stoppingMethod = rpc.JSONMethod[struct{}, bool]("customers.stopping")
-
 func sharesEstimates(p *config.Policy) bool { return p.Settle != "" && p.Scope != "local" }
 
 // mayCorrect reports whether a gateway that is known to be lost may still correct the estimates in a quota.
@@ -63,11 +60,6 @@ func (l *lostGateways) awaitsSilent(now time.Time) bool {
 		l.silentSince.Store(now.UnixMilli())
 	}
 	return now.Sub(time.UnixMilli(l.silentSince.Load())) < awaitLostFor
-}
-
-// isSilent reports whether a call failed at a gateway that should have answered.
-func isSilent(f *fleet.Fleet, name string, err error) bool {
-	return err != nil && !isOlder(err) && slices.Contains(f.Running(), name)
 }
 
 func (l *lostGateways) awaitsAny(members []fleet.MemberView, now time.Time) bool {

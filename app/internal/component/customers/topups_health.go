@@ -2,7 +2,6 @@ package customers
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -34,8 +33,6 @@ func hasTopUps(store *control.Store) bool {
 	}
 	return false
 }
-
-func isOlder(err error) bool { return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld) }
 
 // findOlder notes the gateways whose release has no top-ups. They are those that lack reservedMethod.
 func (h *topUpHealth) findOlder(ctx context.Context) {

@@ -157,10 +157,10 @@ export const reset = (key, spent, only) => ({
   label: 'Reset',
   title: `Reset ${key}`,
   stake: only
-    ? `This resets the key’s count for ${only}, making the full limit available again. Usage reports and invoices are not affected.`
-    : 'This resets the key’s counts for every policy that renews, including quotas. Usage reports and invoices are not affected.',
+    ? `This resets the key’s counter for ${only}, making the full limit available again. Usage reports and invoices are not affected.`
+    : 'This resets the key’s counters for every policy that renews, including quotas. Usage reports and invoices are not affected.',
   diff: [{ path: 'used', old: spent, new: 0 }],
   request: () => ['DELETE', only ? path`keys/${key}?policy=${only}` : path`keys/${key}`],
-  final: 'The current counts will be lost.',
+  final: 'The current counter values will be lost.',
   done: `${key} was reset.`,
 });

@@ -43,6 +43,22 @@ runCases('console', start, {
     }
   },
 
+  async 'buttons remain after the response cache fills up'() {
+    await page.evaluate(async () => {
+      for (let i = 0; i < 55; i++) {
+        location.hash = `#/customers?search=${i}`;
+        await new Promise(resolve => addEventListener('hashchange', resolve, { once: true }));
+      }
+    });
+    await click('.action', 'Add customer');
+    await page.fill('dialog [name=name]', 'acme');
+    await confirm('acme');
+    await see('.notice .action', 'Undo'); // This button is removed only after the next page has rendered.
+    await go('customers?search=acme');
+    await see('main a', 'acme');
+    await see('.action', 'Add customer');
+  },
+
   async 'a policy that is off, and one that queues'() {
     const gateway = await startGateway('modes', {
       routes: [{ name: 'all', respond: { body: 'ok' } }],

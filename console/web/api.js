@@ -94,6 +94,16 @@ export const send = async (method, path, body) => {
   return { value, revision: response.headers.get('weir-revision'), warning: response.headers.get('weir-warning') };
 };
 
+/**
+ * Drops the stalest responses that no component uses. It must not run during a render, when the old page has released
+ * its sources and the new page has not yet subscribed to them.
+ */
+function evict() {
+  const unused = [...sources.values()].filter(source => !source.readers);
+  unused.sort((a, b) => b.due - a.due);
+  for (const source of unused.slice(KEPT)) sources.delete(source.path);
+}
+
 /** @param {Source} source */
 async function load(source) {
   const pending = call('GET', source.path);
@@ -111,6 +121,7 @@ async function load(source) {
     else session.at = Date.now();
   }
   source.due = Date.now() + wait * 1000 - 500; // the nearest tick
+  evict();
   session.onChange();
 }
 
@@ -158,7 +169,6 @@ const useSource = (path, every = 5) => {
     poll();
     return () => {
       source.readers--;
-      if (!source.readers && sources.size > KEPT) sources.delete(source.path);
     };
   }, [source]);
   return source ?? {};

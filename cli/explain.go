@@ -239,6 +239,9 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 			if err != nil {
 				return err
 			}
+			if !cmd.Flags().Changed("admin") && e.Caller != nil && e.Caller.Proof == "key" {
+				e.Caller.Note = cmp.Or(e.Caller.Note, "revocations in the control store were not checked: use --admin to check them")
+			}
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), e)
 			}

@@ -118,3 +118,27 @@ func TestListenerThatLosesItsList(t *testing.T) {
 		t.Errorf("got %v", all)
 	}
 }
+
+func TestSharedAuthBecomesOptional(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const main = doorBase + "route_settings: {s: {auth: {require: [key]}}}\nroutes: [{name: a, pool: p, use: s}]"
+	before := folder{"main.yaml": main}.mustLoad(t)
+	all, suspect := folder{"main.yaml": strings.Replace(main, "[key]", "[key], optional: true", 1)}.mustLoad(t).OpenedSince(before)
+	if !strings.Contains(all.Error(), "auth.optional is now true") || suspect != nil {
+		t.Errorf("got %v and %v, want only a warning", all, suspect)
+	}
+}
+
+func TestGuardsLostInsideAList(t *testing.T) {
+	const start = "routes:\n- name: a\n  pool: p\n"
+	for kept, lost := range map[string]string{
+		"  deny:\n  - 10.0.0.1\n":                                "  - 10.0.0.2\n",
+		"  auth:\n    require: [key]\n    scopes:\n    - read\n": "    - write\n",
+	} {
+		loadGuardedTeam(t)
+		saved := folder{"teams/a.yaml": start + kept + lost}.mustLoad(t).SaveFiles()
+		if got := (folder{"teams/a.yaml": start + kept}).mustLoad(t).GuardsLostSince(saved); len(got) != 1 {
+			t.Errorf("without %q: got %v, want one route", lost, got)
+		}
+	}
+}

@@ -2,9 +2,15 @@ package config
 
 import (
 	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -14,6 +20,7 @@ import (
 // savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files.
 type savedInputs struct {
 	Main    string              `json:"main"`
+	AbsMain string              `json:"abs_main"`
 	Text    []byte              `json:"text"`
 	Matches map[string][]string `json:"matches"` // The keys are patterns.
 	Files   map[string][]byte   `json:"files"`
@@ -26,24 +33,73 @@ type savedInputs struct {
 type savedRoute struct {
 	Name   string `json:"name"`
 	File   string `json:"file"`
-	Guards int    `json:"guards"`
+	Guards string `json:"guard_hash"`
 }
 
-// guardCount returns how many kinds of access control a route has.
-func (r *Route) guardCount() (n int) {
-	hasScopes := r.Auth != nil && len(r.Auth.Scopes) > 0
-	for _, has := range []bool{r.Auth != nil, hasScopes, r.Allow != nil, r.Deny != nil, r.Match.Listeners != nil, r.onlyRefuses()} {
-		if has {
-			n++
+// guardHash identifies a route's access controls and match conditions, without secrets. It is empty for an unguarded route.
+func (c *Config) guardHash(r *Route) string {
+	if !r.isGuarded() && r.Match.Listeners == nil {
+		return ""
+	}
+	d := digester{written: c.source.written}
+	for _, guard := range []any{r.Auth, r.Allow, r.Deny, &r.Match, r.onlyRefuses()} {
+		d.add(reflect.ValueOf(guard))
+	}
+	sum := sha256.Sum256(d.open)
+	return hex.EncodeToString(sum[:])
+}
+
+// decodeSaved decodes a copy. If it belongs to the same main file as in, the result spells its paths as in does.
+func decodeSaved(data []byte, in *Inputs) (saved savedInputs, err error) {
+	if err := json.Unmarshal(data, &saved); err != nil {
+		return saved, err
+	}
+	was, _ := os.Stat(saved.AbsMain) // SameFile is false for a missing file.
+	now, _ := os.Stat(in.main)
+	if saved.Main != in.main && os.SameFile(was, now) {
+		saved.respell(in.clone())
+	}
+	return saved, nil
+}
+
+// respell rewrites the paths that depend on the working directory or on the spelling of the main file's path.
+func (s *savedInputs) respell(in *Inputs) {
+	oldDir, _ := filepath.Split(s.Main)
+	newDir, _ := filepath.Split(in.main)
+	newPaths := map[string]string{}
+	for pattern, files := range s.Matches {
+		if filepath.IsAbs(pattern) {
+			continue
+		}
+		for i, path := range files {
+			files[i] = newDir + strings.TrimPrefix(path, oldDir)
+			newPaths[path] = files[i]
 		}
 	}
-	return n
+	for written, path := range s.Lists {
+		s.Lists[written] = in.findList(written)
+		newPaths[path] = s.Lists[written]
+	}
+	for i, r := range s.Guarded {
+		s.Guarded[i].File = cmp.Or(newPaths[r.File], r.File)
+	}
+	s.Main = in.main
+	s.Files = withNewPaths(s.Files, newPaths)
+	s.Denies = withNewPaths(s.Denies, newPaths)
 }
 
-// SaveFiles returns a JSON copy of c's files, or nil if c has no included files, address lists or shared settings.
+func withNewPaths[V any](byPath map[string]V, newPaths map[string]string) map[string]V {
+	renamed := make(map[string]V, len(byPath))
+	for path, value := range byPath {
+		renamed[cmp.Or(newPaths[path], path)] = value
+	}
+	return renamed
+}
+
+// SaveFiles returns a JSON copy of c's files, or nil if c has no include patterns, address lists or shared settings.
 func (c *Config) SaveFiles() []byte {
 	s := c.source
-	if len(s.spans) == 0 && len(s.shared) == 0 {
+	if len(s.spans) == 0 && len(s.shared) == 0 && !s.inputs.HasIncludes() {
 		return nil
 	}
 	saved := savedInputs{
@@ -54,6 +110,7 @@ func (c *Config) SaveFiles() []byte {
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
 	}
+	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
 		saved.Matches[pattern] = found.Files
 	}
@@ -64,8 +121,8 @@ func (c *Config) SaveFiles() []byte {
 	}
 	for i := range c.Routes {
 		file, _ := s.fileOf("routes", i)
-		if n := c.Routes[i].guardCount(); n > 0 && saved.Files[file] != nil {
-			saved.Guarded = append(saved.Guarded, savedRoute{Name: c.Routes[i].Name, File: file, Guards: n})
+		if hash := c.guardHash(&c.Routes[i]); hash != "" && saved.Files[file] != nil {
+			saved.Guarded = append(saved.Guarded, savedRoute{Name: c.Routes[i].Name, File: file, Guards: hash})
 		}
 	}
 	data, _ := json.Marshal(saved) // Strings and bytes always encode.
@@ -75,8 +132,8 @@ func (c *Config) SaveFiles() []byte {
 // FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides.
 // It returns c if the files are unchanged, or if the copy belongs to another main file.
 func (c *Config) FromSaved(data []byte) (*Config, error) {
-	var saved savedInputs
-	if err := json.Unmarshal(data, &saved); err != nil {
+	saved, err := decodeSaved(data, c.Inputs())
+	if err != nil {
 		return nil, err
 	}
 	if saved.Main != c.Inputs().main || bytes.Equal(data, c.SaveFiles()) {
@@ -100,8 +157,8 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.
 // It is less precise than [Config.OpenedSince], but also works if [Config.FromSaved] fails.
 func (c *Config) GuardsLostSince(data []byte) Faults {
-	var saved savedInputs
-	if json.Unmarshal(data, &saved) != nil {
+	saved, err := decodeSaved(data, c.Inputs())
+	if err != nil {
 		return nil
 	}
 	o := &openings{damage: map[string]string{}}
@@ -116,7 +173,7 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 	current := routeIndexes(c)
 	for _, was := range saved.Guarded {
 		i, exists := current[was.Name]
-		isKept := exists && (c.Routes[i].onlyRefuses() || c.Routes[i].guardCount() >= was.Guards)
+		isKept := exists && (c.Routes[i].onlyRefuses() || c.guardHash(&c.Routes[i]) == was.Guards)
 		if o.damage[was.File] != "" && !isKept {
 			o.add(&o.suspect, was.File, "requests for the route "+was.Name+" may pass without the original access controls")
 		}
@@ -124,10 +181,31 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 	return o.suspect
 }
 
+// VanishedSince returns an opaque ID for each guarded route that c has lost through a deleted or truncated file.
+// Even if nothing serves such a route's requests now, a later configuration may expose them.
+func (c *Config) VanishedSince(previous *Config) (ids []string) {
+	damage := c.Inputs().damageSince(previous.Inputs())
+	if len(damage) == 0 {
+		return nil
+	}
+	current := routeIndexes(c)
+	for i := range previous.Routes {
+		was := &previous.Routes[i]
+		file, _ := previous.source.fileOf("routes", i)
+		if _, exists := current[was.Name]; exists || damage[file] == "" {
+			continue
+		}
+		if hash := previous.guardHash(was); hash != "" {
+			ids = append(ids, was.Name+" "+was.Pool+" "+hash)
+		}
+	}
+	return ids
+}
+
 // Repaired builds c again, taking only the deleted and truncated files from a copy made by [Config.SaveFiles].
 func (c *Config) Repaired(data []byte) (*Config, error) {
-	var saved savedInputs
-	if err := json.Unmarshal(data, &saved); err != nil {
+	saved, err := decodeSaved(data, c.Inputs())
+	if err != nil {
 		return nil, err
 	}
 	inputs := c.Inputs().clone()

@@ -121,6 +121,8 @@ func lostGuard(was, now *Route, isCut bool) string {
 	case now.onlyRefuses():
 	case was.Auth != nil && now.Auth == nil:
 		return "its auth"
+	case was.Auth != nil && !was.Auth.Optional && now.Auth.Optional:
+		return "its auth requirement, because auth.optional is now true"
 	case was.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
 		return "its scopes"
 	case was.Match.Listeners != nil && now.Match.Listeners == nil:

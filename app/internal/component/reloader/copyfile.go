@@ -2,7 +2,6 @@ package reloader
 
 import (
 	"encoding/json"
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -16,7 +15,7 @@ import (
 
 const copyReadTimeout = 2 * time.Second
 
-// copyFile stores versions of the configuration files in node.data_dir. If the disk hangs, load and save stop waiting for it.
+// copyFile stores versions of the configuration files in node.data_dir. If the disk hangs, save stops waiting for it.
 type copyFile struct {
 	path string // It is empty for a gateway without a disk.
 	log  *slog.Logger
@@ -32,16 +31,22 @@ func newCopyFile(dataDir string, log *slog.Logger) *copyFile {
 	return &copyFile{path: filepath.Join(dataDir, "included.json"), log: log}
 }
 
-// load returns the saved versions, or none if the file doesn't exist.
-func (c *copyFile) load() ([]json.RawMessage, error) {
+// load returns the saved versions, or none if the file doesn't exist. Unless mustWait is set, it also returns none
+// if the disk hangs.
+func (c *copyFile) load(mustWait bool) ([]json.RawMessage, error) {
 	if c.path == "" {
 		return nil, nil
 	}
 	var versions []json.RawMessage
 	var err error
 	decode := func(data []byte) error { return json.Unmarshal(data, &versions) }
-	if !component.Within(copyReadTimeout, func() { err = statefile.Load(c.path, decode) }) {
-		return nil, errors.New("the disk is not responding")
+	read := sync.OnceFunc(func() { err = statefile.Load(c.path, decode) })
+	if !component.Within(copyReadTimeout, read) {
+		c.log.Warn("the disk is slow to read the copy of the configuration files", "copy", c.path, "waiting", mustWait)
+		if !mustWait {
+			return nil, nil
+		}
+		read() // This waits for the first call.
 	}
 	return versions, err
 }

@@ -14,13 +14,13 @@ func TestCopyOnAHangingDisk(t *testing.T) {
 	c.save([]json.RawMessage{[]byte("3")})
 	c.writing.Unlock()
 	c.flush()
-	if got, err := c.load(); err != nil || len(got) != 1 || string(got[0]) != "3" {
+	if got, err := c.load(true); err != nil || len(got) != 1 || string(got[0]) != "3" {
 		t.Errorf("got %s, %v; want the last version", got, err)
 	}
 
 	c.save(nil)
 	c.flush()
-	if got, err := c.load(); err != nil || got != nil {
+	if got, err := c.load(true); err != nil || got != nil {
 		t.Errorf("got %s, %v; want no file", got, err)
 	}
 }

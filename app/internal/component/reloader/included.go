@@ -45,42 +45,84 @@ func (in *included) load(source config.Source, previous *config.Config, confirms
 	if err != nil || confirms {
 		return file, err
 	}
-	if _, suspect := file.OpenedSince(previous); len(suspect) > 0 {
+	if _, suspect := in.exposedBy(file, previous); len(suspect) > 0 {
 		return nil, withAdvice(suspect, restoreAdvice)
 	}
 	return file, nil
+}
+
+// exposedBy returns the routes of damaged files that file would newly expose, and the configurations that guarded them.
+func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*config.Config, exposed config.Faults) {
+	for _, baseline := range append(slices.Clone(in.baselines), previous) {
+		if baseline != previous && !awaitsFiles(previous, baseline) {
+			continue
+		}
+		_, suspect := file.OpenedSince(baseline)
+		suspect = slices.DeleteFunc(suspect, func(f config.Fault) bool { return slices.Contains(exposed, f) })
+		if len(suspect) > 0 {
+			guardedIn = append(guardedIn, baseline)
+			exposed = append(exposed, suspect...)
+		}
+	}
+	return guardedIn, exposed
+}
+
+// awaitsFiles reports whether guarded routes of baseline have vanished from active without being exposed yet.
+func awaitsFiles(active, baseline *config.Config) bool {
+	if len(active.VanishedSince(baseline)) == 0 {
+		return false
+	}
+	_, exposed := active.OpenedSince(baseline)
+	return len(exposed) == 0
+}
+
+// withVanishedRoutes returns up to maxBaselines baselines that cover the guarded routes that have most recently vanished from file.
+func withVanishedRoutes(baselines []*config.Config, file *config.Config) (needed []*config.Config) {
+	covered := map[string]bool{}
+	for _, baseline := range baselines {
+		if !awaitsFiles(file, baseline) {
+			continue
+		}
+		before := len(covered)
+		for _, id := range file.VanishedSince(baseline) {
+			covered[id] = true
+		}
+		if len(covered) > before {
+			needed = append(needed, baseline)
+		}
+	}
+	if len(needed) > maxBaselines {
+		return withVanishedRoutes(baselines[1:], file)
+	}
+	return needed
 }
 
 // remember returns the guards that are lost after a reload. They stay in the status until they are back, or a reload confirms
 // the loss. If that reload itself exposes a damaged file's routes, they stay until the next one, so the file's owner sees them.
 func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
 	in.baselines = append(in.baselines, previous)
-	opened := in.compare(file)
 	if !confirms {
-		return opened
+		return in.compare(file)
 	}
-	in.baselines = nil
+	guardedIn, exposed := in.exposedBy(file, previous)
+	opened := in.compare(file)
+	in.baselines = guardedIn
 	in.copyFailed = false
-	var exposed config.Faults
-	if len(opened) > 0 {
-		_, exposed = file.OpenedSince(previous)
-	}
-	if len(exposed) > 0 {
-		in.baselines = []*config.Config{previous}
-	}
 	in.compare(file)
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 	return append(withAdvice(exposed, exposedAdvice), others...)
 }
 
-// compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none.
+// compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none,
+// unless a later reload could expose their routes.
 func (in *included) compare(file *config.Config) (opened config.Faults) {
+	awaited := withVanishedRoutes(in.baselines, file)
 	var needed []*config.Config
 	for _, baseline := range in.baselines {
 		lost, _ := file.OpenedSince(baseline)
 		lost = slices.DeleteFunc(lost, func(f config.Fault) bool { return slices.Contains(opened, f) })
 		opened = append(opened, lost...)
-		if len(lost) > 0 && len(needed) < maxBaselines {
+		if slices.Contains(awaited, baseline) || len(lost) > 0 && len(needed) < maxBaselines+len(awaited) {
 			needed = append(needed, baseline)
 		}
 	}

@@ -3,6 +3,7 @@ package reloader
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 
 	"weir/config"
 	"weir/internal/api"
@@ -31,22 +32,22 @@ type savedVersion struct {
 	conf *config.Config // It is nil if the files can no longer be loaded.
 }
 
-// loadCopyLocked makes the saved versions the baselines, and returns the version that was active last.
-func (r *Reloader) loadCopyLocked(file *config.Config) (last savedVersion) {
-	versions, err := r.saved.load()
+// loadCopyLocked makes the saved versions the baselines, and returns them. The last one was active.
+func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
+	versions, err := r.saved.load(file.Inputs().HasIncludes())
 	if err != nil {
 		r.copyFailedLocked(err)
 	}
 	for _, version := range versions {
 		baseline, err := file.FromSaved(version)
-		last = savedVersion{data: version, conf: baseline}
+		saved = append(saved, savedVersion{data: version, conf: baseline})
 		if err != nil {
 			r.copyFailedLocked(err)
 		} else if baseline != file {
 			r.included.baselines = append(r.included.baselines, baseline)
 		}
 	}
-	return last
+	return saved
 }
 
 func (r *Reloader) copyFailedLocked(err error) {
@@ -57,7 +58,7 @@ func (r *Reloader) copyFailedLocked(err error) {
 // repairLocked restores the deleted and truncated files if they would expose routes, and lists those routes.
 // Otherwise it returns file. It fails if such files can't be restored.
 func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*config.Config, config.Faults, error) {
-	if saved.data == nil || saved.conf == file {
+	if saved.conf == file {
 		return file, nil, nil
 	}
 	var exposed config.Faults
@@ -80,6 +81,25 @@ func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*confi
 	return file, nil, nil
 }
 
+// repairFromAllLocked repairs file from the last active version, and then from those whose files had vanished before it.
+func (r *Reloader) repairFromAllLocked(file *config.Config, saved []savedVersion) (*config.Config, config.Faults, error) {
+	var exposed config.Faults
+	last := len(saved) - 1
+	for i, version := range slices.Backward(saved) {
+		isAwaited := version.conf != nil && saved[last].conf != nil && awaitsFiles(saved[last].conf, version.conf)
+		if i != last && !isAwaited {
+			continue
+		}
+		repaired, suspect, err := r.repairLocked(file, version)
+		if err != nil {
+			return nil, nil, err
+		}
+		file = repaired
+		exposed = append(exposed, suspect...)
+	}
+	return file, exposed, nil
+}
+
 // startRefusal returns the error for damaged files that keep the gateway from starting.
 func (r *Reloader) startRefusal(exposed config.Faults) error {
 	return withAdvice(exposed, "restore the file and the settings that it uses, or remove "+r.saved.path+" if this is intended")
@@ -88,7 +108,7 @@ func (r *Reloader) startRefusal(exposed config.Faults) error {
 // activateLocked applies the first file as an automatic reload would after the last run.
 func (r *Reloader) activateLocked(file *config.Config) error {
 	saved := r.loadCopyLocked(file)
-	file, suspect, err := r.repairLocked(file, saved)
+	file, suspect, err := r.repairFromAllLocked(file, saved)
 	if err != nil {
 		return err
 	}

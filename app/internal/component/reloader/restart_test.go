@@ -198,3 +198,47 @@ func TestReloadErrorHidesVariables(t *testing.T) {
 		}
 	}
 }
+
+func TestRestartWithAnotherSpelling(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	absolute := f.options.Source.Name
+	must(t, os.Remove(f.path("team-law.yaml")))
+	t.Chdir(filepath.Dir(absolute))
+	for _, name := range []string{"weir.yaml", "./weir.yaml", absolute} {
+		f.options.Source.Name = name
+		must(t, f.restart())
+		f.expect("law rest")
+	}
+}
+
+func TestInterruptedSync(t *testing.T) {
+	for _, then := range []string{"restart", "confirm", "confirm early"} {
+		t.Run(then, func(t *testing.T) {
+			const main = teamsMain + "routes: [{name: a, match: {path: /a}, respond: {}}]\n"
+			f := startTeams(t, main)
+			must(t, os.Remove(f.path("team-law.yaml")))
+			must(t, os.Remove(f.path("team-z.yaml")))
+			for range 2 {
+				_, err := f.Reload(&api.Write{From: byWatcher})
+				must(t, err)
+			}
+			if then == "confirm early" {
+				_, err := f.reloadAndConfirm(new(api.Write))
+				must(t, err)
+			}
+			must(t, os.WriteFile(f.path("team-z.yaml"), []byte(lastTeam+suspension), 0o600))
+			if _, err := f.Reload(&api.Write{From: byWatcher}); (err == nil) != (then == "confirm early") {
+				t.Fatalf("when only the catch-all route returns, the error is %v", err)
+			}
+			switch then {
+			case "restart":
+				must(t, f.restart())
+				f.expect("a law rest")
+			case "confirm":
+				_, err := f.reloadAndConfirm(new(api.Write))
+				must(t, err)
+				f.expectLastingWarning("removed route law")
+			}
+		})
+	}
+}

@@ -258,7 +258,7 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
-	for _, steps := range []string{"buy pause downgrade buy resume", "stop downgrade buy buy", "buy downgrade buy stop"} {
+	for _, steps := range []string{"stop downgrade retry", "buy pause downgrade buy resume", "buy stop downgrade buy", "buy downgrade buy stop"} {
 		t.Run(steps, func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
@@ -288,6 +288,18 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 					away.signal(syscall.SIGTERM)
 					eventually(t, time.Minute, "the gateway drains", func() bool { return strings.Contains(away.log.String(), "msg=stopping") })
 					admin = 0
+				case "retry":
+					pay := func() int {
+						resp, _, err := tryFetch(http.DefaultClient, "POST", f.nodes[0].adminURL("/api/v1/customers/acme/top-ups"),
+							`{"policy": "credit", "units": 4}`, "Content-Type: application/json")
+						noError(t, err)
+						return resp.StatusCode
+					}
+					if status := pay(); status != http.StatusServiceUnavailable {
+						t.Fatalf("a first top-up must wait for the request, but got %d", status)
+					}
+					release()
+					eventually(t, time.Minute, "the top-up is accepted", func() bool { return pay()/100 == 2 })
 				case "downgrade":
 					f.write(admin, "PATCH", "customers/acme", `{"plan": "prepaid"}`)
 				case "buy":

@@ -60,6 +60,16 @@ func (q CustomerQuota) Reserved(name string) int64 {
 	return q.set.registry.reservations.Of(cost.Account{Policy: q.policy.Name, Customer: name})
 }
 
+// MaySettle reports whether a request of the customer at this gateway may still correct its cost.
+func (q CustomerQuota) MaySettle(name string) bool {
+	p := q.policy
+	if p.Cost == "0" || q.Reserved(name) > 0 { // A request without an estimate leaves no trace.
+		return true
+	}
+	counter := p.table[0].counter
+	return counter != nil && counter.OpenUnits(escrow.Key(p.hash([]string{name}))) > 0
+}
+
 // Balances returns a balance for each customer.
 func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) []Balance {
 	s, p := q.set, q.policy

@@ -84,6 +84,9 @@ func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from 
 	}
 	if credit := e.credit(v.policy, now); credit.Added() > 0 {
 		n.Limit = credit.Raise(max(n.Limit, 0))
+		if credit.Base == customer.MaxLimit {
+			n.Limit = config.Unlimited
+		}
 		n.Burst = n.Limit
 	}
 	return n, from

@@ -107,13 +107,13 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 	for name, q := range k.allowances.quotas() {
 		now := mono.Now()
 		changed := slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !k.isDue(q, c, now) })
-		isInDoubt := k.mustPostpone(ctx, q, changed...)
+		postponed := k.postponed(ctx, q, changed...)
 		if len(changed) > 0 {
 			q.Sync()
 		}
 		for batch := range slices.Chunk(changed, readAtOnce) {
 			for i, b := range k.balances(ctx, q, now, batch...) {
-				if isInDoubt && isLowered(q, batch[i], now) { // A higher limit can't wait.
+				if postponed[batch[i].Name] {
 					b.Spent = -1
 				}
 				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
@@ -143,26 +143,25 @@ func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mo
 	return base > credit.Base || written != base
 }
 
-// mustPostpone reports whether the limit of any of the customers was lowered, and a gateway could miss that checkpoint.
-// Call it before reading the counts.
-func (k *Checkpoints) mustPostpone(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) bool {
-	isLost := k.notices.lost.mayCorrect(q.Config()) // Each call notes when a lost gateway was last seen.
+// postponed returns the customers whose lower limit must wait, because a gateway could miss its checkpoint. A higher limit can't wait.
+func (k *Checkpoints) postponed(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) map[string]bool {
 	now := mono.Now()
-	anyLowered := slices.ContainsFunc(customers, func(c *customer.Customer) bool { return isLowered(q, c, now) })
-	return anyLowered && (isLost || k.notices.lost.mayMissCheckpoint(ctx, q.Config()))
-}
-
-func isLowered(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
-	_, base := q.Credit(c, now)
-	return base < formerLimit(q, c, now)
-}
-
-// topUpCheckpoint returns the checkpoint of a new top-up. A payment can't wait, so a lower limit may be postponed instead.
-func topUpCheckpoint(q policy.CustomerQuota, c *customer.Customer, b policy.Balance, postpone bool, now mono.Time) customer.Checkpoint {
-	if former := formerLimit(q, c, now); postpone && b.Spent <= b.Credit.Raise(former) {
-		return b.Credit.Next(b.Credit.Spent, former)
+	var lowered []string
+	for _, c := range customers {
+		if _, base := q.Credit(c, now); base < formerLimit(q, c, now) {
+			lowered = append(lowered, c.Name)
+		}
 	}
-	return nextCheckpoint(q, c, b.Spent, now)
+	return k.notices.lost.inDoubt(ctx, q.Config(), lowered...)
+}
+
+// settling serves settlingMethod.
+func (k *Checkpoints) settling(_ context.Context, query settlingQuery) ([]string, error) {
+	if k.late.process.Stopping.Err() == nil || k.allowances.gateway.Snapshot() == nil {
+		return nil, nil
+	}
+	q, exists := k.allowances.quotaNamed(query.Policy)
+	return slices.DeleteFunc(query.Customers, func(name string) bool { return !exists || !q.MaySettle(name) }), nil
 }
 
 // formerLimit returns the limit of a customer's checkpoint. Without one, it is the highest limit of its recent plans.

@@ -116,6 +116,7 @@ func New(p component.Process, from Sources) *Registry {
 		return r.notices.reserved(q), nil
 	})
 	rpc.Serve(from.Fleet, stoppingMethod, func(context.Context, struct{}) (bool, error) { return p.Stopping.Err() != nil, nil })
+	rpc.Serve(from.Fleet, settlingMethod, r.Checkpoints.settling)
 	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
 	return r
 }

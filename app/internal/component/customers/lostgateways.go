@@ -33,25 +33,42 @@ func (l *lostGateways) mayCorrect(p *config.Policy) bool {
 	return sharesEstimates(p) && l.awaitsAny(l.fleet.View(nil).Members, time.Now())
 }
 
-// mayMissCheckpoint reports whether a gateway could settle a request without knowing of a new checkpoint. It asks every gateway,
-// because gossip takes seconds to notice a pause.
-func (l *lostGateways) mayMissCheckpoint(ctx context.Context, p *config.Policy) bool {
-	if !sharesEstimates(p) {
-		return false
+type settlingQuery struct {
+	Policy    string
+	Customers []string
+}
+
+// settlingMethod returns those of some customers that have running requests at a gateway, if that is shutting down.
+var settlingMethod = rpc.JSONMethod[settlingQuery, []string]("customers.settling")
+
+// inDoubt returns those of the customers whose requests a gateway could settle without knowing of a new checkpoint. It asks every
+// gateway, because gossip takes seconds to notice a pause. Call it before reading the counts.
+func (l *lostGateways) inDoubt(ctx context.Context, p *config.Policy, customers ...string) map[string]bool {
+	if l.mayCorrect(p) {
+		return setOf(customers)
 	}
-	if l.awaitsAny(l.fleet.View(nil).Members, time.Now()) {
-		return true
+	if len(customers) == 0 || !sharesEstimates(p) {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for _, reply := range rpc.CallAll(ctx, l.fleet, stoppingMethod, struct{}{}) {
-		isStopping := reply.Value
-		if isStopping || isSilent(l.fleet, reply.Node, reply.Err) && l.awaitsSilent(time.Now()) {
+	var settling []string
+	for _, reply := range rpc.CallAll(ctx, l.fleet, settlingMethod, settlingQuery{Policy: p.Name, Customers: customers}) {
+		if isSilent(l.fleet, reply.Node, reply.Err) && l.awaitsSilent(time.Now()) {
 			l.seenAt.Store(time.Now().UnixMilli()) // It needs rejoinTime to report its last costs.
-			return true
+			return setOf(customers)
 		}
+		settling = append(settling, reply.Value...)
 	}
-	return false
+	return setOf(settling)
+}
+
+func setOf(names []string) map[string]bool {
+	set := map[string]bool{}
+	for _, name := range names {
+		set[name] = true
+	}
+	return set
 }
 
 // awaitsSilent notes a call without an answer. It reports false once calls have kept failing for awaitLostFor.

@@ -150,11 +150,14 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 		}
 		all = append(all, found...)
 	}
-	isTentative := func(n notice) bool { return n.tentative }
-	if slices.ContainsFunc(all, isTentative) && f.lost.mayMissCheckpoint(ctx, p) {
-		return slices.DeleteFunc(all, isTentative)
+	var tentative []string
+	for _, n := range all {
+		if n.tentative {
+			tentative = append(tentative, n.event.Subject)
+		}
 	}
-	return all
+	inDoubt := f.lost.inDoubt(ctx, p, tentative...)
+	return slices.DeleteFunc(all, func(n notice) bool { return inDoubt[n.event.Subject] })
 }
 
 // thresholdsOf returns the unsent events of one balance.

@@ -77,7 +77,7 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 			if !slices.Contains(wallets, wallet{c.Name, name}) {
 				continue
 			}
-			isInDoubt := k.notices.lost.mayMissCheckpoint(ctx, q.Config())
+			isInDoubt := k.notices.lost.inDoubt(ctx, q.Config(), c.Name)[c.Name]
 			spent := k.balances(ctx, q, now, c)[0].Spent
 			if spent < 0 || isInDoubt {
 				return nil, errCountUnknown

@@ -37,7 +37,7 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 	var postpone bool
 	if q, ok := r.allowances.quotaNamed(x.Body.Policy); ok {
 		owner := r.directory.Customer(x.Name)
-		postpone = owner != nil && r.Checkpoints.mustPostpone(c.Context(), q, owner)
+		postpone = owner != nil && r.Checkpoints.postponed(c.Context(), q, owner)[x.Name]
 		q.Sync()
 	}
 	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
@@ -97,7 +97,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	case b.Overridden:
 		return t, nil, fmt.Errorf("%w: an override in %s sets this customer's limit, so a top-up would have no effect: "+
 			"move that limit to a plan or to the customer", api.ErrConflict, p.Name)
-	case b.Spent < 0:
+	case b.Spent < 0, postpone && b.Credit.Number == 0:
 		return t, nil, errCountUnknown
 	case b.Credit.Covered+b.Credit.Units+x.Body.Units >= customer.MaxLimit:
 		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
@@ -111,7 +111,10 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
 		Until:      q.End(now.Wall()),
-		Checkpoint: topUpCheckpoint(q, owner, b, postpone, now),
+		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
+	}
+	if postpone { // The lower limit gets its own checkpoint later.
+		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }

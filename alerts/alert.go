@@ -80,5 +80,6 @@ type Alert struct {
 	Gateways   []string  `json:"gateways" doc:"The gateways that most recently reported the condition."`
 	Began      time.Time `json:"began" doc:"When the alert began."`
 	Ended      time.Time `json:"ended,omitzero" doc:"When the alert was resolved. Omitted while it is firing."`
+	Resolving  bool      `json:"resolving,omitempty" doc:"Whether a firing alert's condition has cleared. The alert resolves after alerts.resolve_after."`
 	SilencedBy string    `json:"silenced_by,omitempty" doc:"The ID of the silence that matches this alert, if any."`
 }

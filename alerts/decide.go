@@ -103,8 +103,9 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 	for _, e := range firing {
 		if a := holding[e.key()]; a != nil {
 			delete(fresh, e.key())
-			if !slices.Equal(a.Gateways, e.Gateways) || now.Sub(e.Updated) >= updateEvery {
+			if e.Resolving || !slices.Equal(a.Gateways, e.Gateways) || now.Sub(e.Updated) >= updateEvery {
 				e.Summary, e.Gateways = a.Summary, a.Gateways
+				e.Resolving = false
 				e.touch(now)
 			}
 			continue
@@ -115,6 +116,9 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 		}
 		if n.options.AskAll != nil && !slices.ContainsFunc(e.Gateways, func(name string) bool { return heard[name] }) {
 			wait += awaitWitness
+		} else if !e.Resolving {
+			e.Resolving = true
+			e.touch(now)
 		}
 		for _, r := range reports {
 			if slices.Contains(e.Gateways, r.Name) { // a restarted gateway needs time to find the trouble again
@@ -123,6 +127,7 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 		}
 		if missed[e.ID] = since; now.Sub(since) >= wait {
 			e.State, e.Ended = Resolved, later(since.UTC(), e.Began)
+			e.Resolving = false
 			e.touch(now)
 			changed = append(changed, e.Alert)
 		}

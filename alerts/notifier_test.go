@@ -267,3 +267,23 @@ func TestTestMessageEndsAReceiversFailure(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAlertIsResolvingWhileItsConditionIsClear(t *testing.T) {
+	inWorld(t, func(w *world) {
+		a, b := w.start("a"), w.start("b")
+		check := func(want bool) {
+			w.Helper()
+			for _, n := range []*Notifier{a, b} {
+				if got := n.View().Alerts[0]; got.Resolving != want {
+					w.Errorf("got %+v", got)
+				}
+			}
+		}
+		w.expect("a firing api", 10, full("api"))
+		check(false)
+		w.expect("", 6)
+		check(true)
+		w.expect("", 6, full("api"))
+		check(false)
+	})
+}

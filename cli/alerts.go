@@ -52,7 +52,10 @@ func printAlerts(out io.Writer, v alerts.View) error {
 		w.row("BEGAN", "STATE", "SEVERITY", "KIND", "LABELS", "SUMMARY")
 	}
 	for _, a := range v.Alerts {
-		if a.State == alerts.Firing && a.SilencedBy != "" {
+		if a.Resolving {
+			a.State = "resolving"
+			a.Summary = "no longer detected (was: " + a.Summary + ")"
+		} else if a.State == alerts.Firing && a.SilencedBy != "" {
 			a.State = "silenced"
 		}
 		w.row(a.Began.Local().Format(time.DateTime), a.State, a.Severity, a.Kind, labelPairs(a.Labels), a.Summary)

@@ -48,12 +48,11 @@ func blockCommand() *cobra.Command {
 		Use: "block DIMENSION=VALUE", Short: "Block an IP range or a dimension value on all gateways", Args: args(cobra.ExactArgs(1)),
 		Long: `Block requests from an IP range, or with a given dimension value, on all gateways. Blocked requests get a 403 response.
 Paths and hosts can be patterns, as in a route's match. Path blocks ignore case, a trailing slash and ;parameters.
-For a secret dimension, pass the hash shown in the logs, or - to read the value from standard input.
+For a secret dimension, pass the hash shown in the logs, such as '#3fa2c81b09de', or - to read the value from standard input.
 Without --for or --until, the block lasts until you run weir unblock. Repeating a block replaces its expiry and note.`,
 		Example: `  weir block ip=203.0.113.0/24 --for 1h --note scraper
   weir block customer=globex --for 24h
-  weir block 'path=/export/*'
-  weir block 'api_key=#3fa2c81b09de'`,
+  weir block 'path=/export/*'`,
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			if request.Dimension, request.Value, err = blockTarget(cmd, a[0]); err != nil {
 				return err

@@ -51,7 +51,7 @@ func customersMoveCommand() *cobra.Command {
 			if w.asJSON {
 				return writeBody(cmd.OutOrStdout(), reply.Body)
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "customers moved from %s to %s: %d\n", oneLine(request.Name), request.Body.To, reply.Value.Moved)
+			fmt.Fprintln(cmd.OutOrStdout(), moveSummary(request, reply.Value.Moved))
 			return nil
 		},
 	}
@@ -60,4 +60,12 @@ func customersMoveCommand() *cobra.Command {
 	c.Flags().StringVar(&request.Body.To, "to", "", "plan to move customers to")
 	fromFlag(c, &request.Body.From)
 	return c
+}
+
+func moveSummary(request api.PlanMoveRequest, customers int) string {
+	verb := "moved"
+	if request.Body.From != "" {
+		verb = "scheduled to move"
+	}
+	return fmt.Sprintf("customers %s from %s to %s: %d", verb, oneLine(request.Name), request.Body.To, customers)
 }

@@ -34,8 +34,8 @@ func loadCommand() *cobra.Command {
 Latency is measured from each request's scheduled send time. Requests are not retried. Ctrl-C prints the results so far.
 The exit code is 1 if a URL never responded.`,
 		Example: `  weir load http://127.0.0.1:8000/ -H "X-Api-Key: $KEY"
-  weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ --rate 2000 --duration 30s --admin 127.0.0.1:8081
-  weir load http://127.0.0.1:8000/ --tenants acme=8,globex --keys 100 --distribution zipf`,
+  weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ -H "X-Api-Key: $KEY" --rate 2000 --duration 30s --admin 127.0.0.1:8081
+  weir load http://127.0.0.1:8000/ -H "X-Api-Key: $KEY" --tenants acme=8,globex --keys 100 --distribution zipf`,
 		RunE: f.run,
 	}
 	flags, o := c.Flags(), &f.options

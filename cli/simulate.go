@@ -154,7 +154,7 @@ func suggestCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "suggest --log FILE...", Short: "Suggest a limit that would not have affected the well-behaved clients in an access log",
 		Example: `  weir suggest --log 'access.log*'
-  weir suggest --log access.log --by api_key --share 1`,
+  weir suggest --log access.log --by customer --share 1`,
 		RunE: func(cmd *cobra.Command, logs []string) error {
 			if !(share > 0 && share <= 1) {
 				return usageError{errors.New("--share must be above 0 and at most 1, such as 0.99")}

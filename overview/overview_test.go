@@ -75,6 +75,14 @@ func TestHeadlines(t *testing.T) {
 		"2 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
 		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
 		"1 \\u001b[2J is over its limit":                   func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"1 Pool p is recovering": func(f *facts) {
+			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
+		},
+		"0 All is well [acme has some risk of using up its quota q]": func(f *facts) {
+			f.keys = usedUp("acme")
+			f.keys[0].Severity = Notable
+			f.keys[0].Limit = 100
+		},
 		"1 Pool p is full at b": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "pool_full", Labels: map[string]string{"pool": "p"}}, Since: f.now.Add(-time.Minute)}}
 		},

@@ -56,6 +56,8 @@ func (f *facts) addQuota(quotas []*Key) {
 	what := "is running out of its quota "
 	if k.Severity == Serious {
 		what = "has used up its quota "
+	} else if k.RunsOut == nil && k.Limit > 0 {
+		what = "has some risk of using up its quota "
 	}
 	more := count(len(quotas)-1, "more quota is running low", "more quotas are running low")
 	f.add(k.Severity, aboutKey(k), what+k.Policy, k.LimitedSince, k.Advice, more)

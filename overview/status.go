@@ -148,10 +148,14 @@ func (f *facts) held(node, kind, pool string) (since time.Time) {
 // judgePool adds the worst that can be said about a pool.
 func (f *facts) judgePool(p busyPool) {
 	out, drained, reason, since := 0, 0, "", f.held(f.node, "breaker_open", p.Name)
+	recovering := 0
 	for _, e := range p.Endpoints {
-		if e.State == "draining" {
+		switch {
+		case e.State == "draining":
 			drained++
-		} else if e.Reason != "" {
+		case e.State == "healthy" && e.Breaker == "half_open":
+			recovering++
+		case e.Reason != "":
 			out, reason = out+1, cmp.Or(reason, e.Name+": "+e.Reason)
 			if began, err := time.Parse(time.RFC3339, e.Since); err == nil && e.State != "healthy" {
 				since = earlier(since, began)
@@ -189,6 +193,9 @@ func (f *facts) judgePool(p busyPool) {
 	case len(queue.fullAt) > 0:
 		since := f.held(queue.fullAt[0], "pool_full", p.Name)
 		f.add(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has capacity")
+	case recovering > 0:
+		trials := count(recovering, "endpoint is", "endpoints are") + " accepting trial requests"
+		f.add(Notable, s, "is recovering", since, trials, "A half-open circuit breaker closes after enough requests succeed")
 	case len(openAt) > 0:
 		f.add(Notable, s, "has an open breaker at "+strings.Join(openAt, ", "), f.held(openAt[0], "breaker_open", p.Name), f.node+" has no open breakers for this pool")
 	}

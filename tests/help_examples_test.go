@@ -43,7 +43,6 @@ var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 	`\.csv|\.log|leaked\.txt|import ratelimit`, // the reader's own files
 	`//10\.|//gw-|psql|jq|--sink|alerts test`,  // other servers and programs
 	`control (accept|restore --note)`,          // a control store that has lost changes
-	`block .api_key=`,                          // a secret dimension
 }, "|"))
 
 // TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from.

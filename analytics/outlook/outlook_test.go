@@ -180,3 +180,18 @@ func TestRouteAfterAPause(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+func TestAnUpgradeEndsTheRisk(t *testing.T) {
+	c := newCustomer(december.AddDate(0, 0, 9), 5)
+	c.spend(5*time.Second, 5)
+	if q := c.ask(); len(c.AtRisk()) != 1 {
+		t.Fatalf("not at risk: %s", q.Summary)
+	}
+	c.reading.Limit = 100000
+	c.spend(5*time.Second, 0)
+	c.ask()
+	c.spend(5*time.Second, 15)
+	if q := c.ask(); len(c.AtRisk()) != 0 {
+		t.Errorf("still at risk: %s", q.Summary)
+	}
+}

@@ -69,7 +69,11 @@ func (t *track) observe(readings map[string]quota.Reading, now time.Time) {
 		}
 	}
 	open := t.Used < t.Last.Limit // a quota that has run out hides the demand
+	limit := t.Last.Limit
 	used := t.merge(readings)
+	if t.Last.Limit > limit { // the risk applied to the old limit
+		t.AtRisk = false
+	}
 	spent := flow{float64(used - t.Used), max(0, now.Sub(t.At).Hours())}
 	if open && used >= t.Used/2 { // a smaller drop is a refund, a larger one a reset
 		fade := math.Exp(-spent.Hours / paceMemory)

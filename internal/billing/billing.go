@@ -140,6 +140,9 @@ func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Stat
 	if err != nil {
 		return nil, err
 	}
+	if len(d.Invoices) == 0 {
+		d.By = m.schema.By
+	}
 	return d.Statement, nil
 }
 

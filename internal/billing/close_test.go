@@ -249,3 +249,18 @@ func TestDocumentsHaveNoClearValueOfAHashedPayer(t *testing.T) {
 		a.shows("2000-02", hash+"=3.00 (2000-01: 1 at 3) ?late")
 	})
 }
+
+func TestAnEmptyMonthKeepsItsAccountColumns(t *testing.T) {
+	inBubble(t, func(f *fleet) {
+		a := f.start("a", f.TempDir(), "prices: [{name: p, currency: EUR, price: 1}]")
+		draft := a.shows("2000-01", "").Table()[0]
+		time.Sleep(aMonth)
+		a.closes(january, "")
+		closed := a.shows("2000-01", "").Table()[0]
+		f.use("2000-02-01", "acme", "search", 1)
+		want := a.shows("2000-02", "acme=1.00").Table()[0][0]
+		if draft[0] != want || closed[0] != want {
+			f.Errorf("the headers %v and %v must start with %s", draft, closed, want)
+		}
+	})
+}

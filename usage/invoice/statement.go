@@ -24,6 +24,8 @@ type Statement struct {
 	Closing *Closing `json:"closing,omitempty" doc:"When and by whom the month was closed, and at what prices. Omitted while the invoices are drafts."`
 	Seller  string   `json:"seller,omitempty" doc:"The seller's details, as printed on each invoice."`
 	Footer  string   `json:"footer,omitempty" doc:"The text printed at the bottom of each invoice."`
+
+	By []string `json:"by,omitempty" doc:"The dimensions that identify a billing account. Present only if there are no invoices."`
 }
 
 // Notice is something that the sender of the invoices should know. Unlike a gap, it leaves the statement complete.
@@ -100,6 +102,9 @@ func (s *Statement) table(totals bool) report.Table {
 		anyLate = anyLate || slices.ContainsFunc(in.Lines, func(l *Line) bool { return l.Late != "" })
 	}
 	dimensions := slices.Sorted(maps.Keys(all))
+	if len(s.Invoices) == 0 {
+		dimensions = slices.Sorted(slices.Values(s.By))
+	}
 	var t report.Table
 	var extra extraColumns
 	if !totals {

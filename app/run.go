@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime/pprof"
 	"syscall"
 	"time"
@@ -114,8 +115,12 @@ func (a *app) announce(o Options) {
 	for _, l := range conf.Listeners {
 		log.Info("listening", "listener", l.Name, "address", a.listeners.Address(l), "tls", l.TLS)
 	}
+	dataDir := conf.Node.DataDir
+	if absolute, err := filepath.Abs(dataDir); err == nil && dataDir != "" {
+		dataDir = absolute
+	}
 	log.Info("ready", "version", o.Version, "admin", a.admin.Address(), "config", a.config.LastReload().Hash,
-		"routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies), "file", o.Source.Name)
+		"routes", len(conf.Routes), "pools", len(conf.Pools), "policies", len(conf.Policies), "file", o.Source.Name, "data_dir", dataDir)
 	if o.Ready != nil {
 		o.Ready(a.admin.Address())
 	}

@@ -315,3 +315,24 @@ func TestSavedFiles(t *testing.T) {
 		t.Error("half of a copy is accepted")
 	}
 }
+
+func TestAnotherReleaseDirectory(t *testing.T) {
+	saved := loadGuardedTeam(t).SaveFiles()
+	folder{
+		"next/main.yaml":    doorMain,
+		"next/l.txt":        "10.0.0.1\n",
+		"next/teams/z.yaml": "routes: [{name: rest, pool: p, deny: ['file:l.txt']}]",
+	}.mustLoad(t)
+	next, err := Source{Name: "next/main.yaml"}.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := next.GuardsLostSince(saved).Error(); !strings.Contains(got, "next/teams/a.yaml") {
+		t.Errorf("the missing file is not reported: %s", got)
+	}
+	for _, got := range []Faults{next.AccessWarnings(), next.Warnings(time.Time{})} {
+		if !strings.Contains(got.Error(), "and ignores next/l.txt") {
+			t.Errorf("the hidden list is not reported: %v", got)
+		}
+	}
+}

@@ -56,7 +56,8 @@ func decodeSaved(data []byte, in *Inputs) (saved savedInputs, err error) {
 	}
 	was, _ := os.Stat(saved.AbsMain) // SameFile is false for a missing file.
 	now, _ := os.Stat(in.main)
-	if saved.Main != in.main && os.SameFile(was, now) {
+	isAnotherRelease := filepath.Base(saved.Main) == filepath.Base(in.main)
+	if saved.Main != in.main && (isAnotherRelease || os.SameFile(was, now)) {
 		saved.respell(in.clone())
 	}
 	return saved, nil

@@ -42,6 +42,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfRoutes(warn)
 	c.warnOfAuth(warn)
 	c.warnOfAccess(warn)
+	c.warnOfShadowedFiles(warn)
 	c.warnOfPlans(warn)
 	c.warnOfTimeouts(warn)
 	c.warnOfBodies(warn)

@@ -14,7 +14,9 @@ import (
 
 // AccessWarnings returns those of [Config.Warnings] that say where more requests pass than the configuration suggests.
 func (c *Config) AccessWarnings() Faults {
-	c.source.hiddenGuardsOnce.Do(func() { c.source.hiddenGuards = c.collectWarnings(c.warnOfHiddenGuards) })
+	c.source.hiddenGuardsOnce.Do(func() {
+		c.source.hiddenGuards = append(c.collectWarnings(c.warnOfHiddenGuards), c.collectWarnings(c.warnOfShadowedFiles)...)
+	})
 	all := append(c.collectWarnings(c.warnOfAccess), c.source.hiddenGuards...)
 	for i, text := range c.idlePolicies() {
 		if p := &c.Policies[i]; p.api {

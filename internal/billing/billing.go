@@ -141,7 +141,7 @@ func (b *Biller) Invoices(ctx context.Context, params url.Values) (*invoice.Stat
 		return nil, err
 	}
 	if len(d.Invoices) == 0 {
-		d.By = m.schema.By
+		d.PayerColumns = m.schema.By
 	}
 	return d.Statement, nil
 }

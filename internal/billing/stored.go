@@ -39,7 +39,7 @@ func (b *Biller) stored(ctx context.Context, c *catalog, q usage.Query) (*invoic
 	s.Closed = !time.Now().Before(s.To)
 	s.Invoices = invoices
 	if len(invoices) == 0 {
-		s.By = h.By
+		s.PayerColumns = h.By
 	}
 	s.Unpriced = slices.DeleteFunc(s.Unpriced, func(u invoice.Unpriced) bool { return !selects(q, u.Payer) })
 	s.AddTotals()

@@ -25,7 +25,7 @@ type Statement struct {
 	Seller  string   `json:"seller,omitempty" doc:"The seller's details, as printed on each invoice."`
 	Footer  string   `json:"footer,omitempty" doc:"The text printed at the bottom of each invoice."`
 
-	By []string `json:"by,omitempty" doc:"The dimensions that identify a billing account. Present only if there are no invoices."`
+	PayerColumns []string `json:"by,omitempty" doc:"The dimensions that identify a billing account. Present only if there are no invoices."`
 }
 
 // Notice is something that the sender of the invoices should know. Unlike a gap, it leaves the statement complete.
@@ -103,7 +103,7 @@ func (s *Statement) table(totals bool) report.Table {
 	}
 	dimensions := slices.Sorted(maps.Keys(all))
 	if len(s.Invoices) == 0 {
-		dimensions = slices.Sorted(slices.Values(s.By))
+		dimensions = slices.Sorted(slices.Values(s.PayerColumns))
 	}
 	var t report.Table
 	var extra extraColumns

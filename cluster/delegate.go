@@ -125,7 +125,7 @@ func (d delegate) welcome(n *memberlist.Node) error {
 	}
 	c.count.refused.Add(1)
 	name := n.Name[:min(len(n.Name), maxName)]
-	c.log.once("refused "+name, slog.LevelWarn, "rejected a gateway", "node", name, "address", net.JoinHostPort(net.IP(n.Addr).String(), fmt.Sprint(n.Port)), "why", err)
+	c.log.once("refused "+name, slog.LevelWarn, "rejected a gateway", "node", name, "address", net.JoinHostPort(n.Addr.String(), fmt.Sprint(n.Port)), "why", err)
 	return fmt.Errorf("gateway %q: %w", name, err)
 }
 

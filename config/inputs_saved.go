@@ -160,7 +160,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 func (c *Config) GuardsLostSince(data []byte) Faults {
 	saved, err := decodeSaved(data, c.Inputs())
 	if err != nil {
-		return nil
+		return nil //nolint:nilerr // FromSaved reports a copy that can't be decoded.
 	}
 	o := &openings{damage: map[string]string{}}
 	inputs := c.Inputs().clone()

@@ -48,11 +48,11 @@ func (l *lateCosts) take(most int) []customer.LateCost {
 var lateCostsMethod = rpc.JSONMethod[[]customer.LateCost, bool]("customers.late-costs")
 
 func (l *lateCosts) takeOver(_ context.Context, costs []customer.LateCost) (bool, error) {
-	if l.process.Stopping.Err() != nil {
-		return false, nil
+	isRunning := l.process.Stopping.Err() == nil
+	if isRunning {
+		l.add(costs...)
 	}
-	l.add(costs...)
-	return true, nil
+	return isRunning, nil
 }
 
 // handOver gives the costs to another gateway, because the control store closes before the last requests have ended.

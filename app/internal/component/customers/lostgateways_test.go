@@ -11,12 +11,12 @@ func TestLostGatewayIsAwaitedForAMinute(t *testing.T) {
 	var lost lostGateways
 	began := time.Unix(1e9, 0)
 	for _, row := range []struct {
-		second time.Duration
+		second int
 		state  string
 		want   bool
 	}{{0, "left", false}, {1, "suspect", true}, {2, "alive", true}, {5, "alive", false}, {59, "dead", true}, {63, "dead", false}} {
 		members := []fleet.MemberView{{State: row.state, Since: began}}
-		if got := lost.awaitsAny(members, began.Add(row.second*time.Second)); got != row.want {
+		if got := lost.awaitsAny(members, began.Add(time.Duration(row.second)*time.Second)); got != row.want {
 			t.Errorf("%+v: got %v", row, got)
 		}
 	}

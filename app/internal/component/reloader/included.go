@@ -108,7 +108,7 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	opened := in.compare(file)
 	in.baselines = guardedIn
 	in.copyFailed = false
-	in.compare(file)
+	_ = in.compare(file) // The status shows these warnings.
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 	return append(withAdvice(exposed, exposedAdvice), others...)
 }

@@ -14,10 +14,9 @@ const slowAfter = time.Second
 // uploads is the request bodies that are still arriving. They share a part of the memory. When that is full, the sender that
 // holds the most gives way, so a client can't keep others out by sending most of a body and then stalling.
 type uploads struct {
-	mu       sync.Mutex
-	byAge    list.List // of *upload, the oldest first
-	bytes    int64
-	bySender map[string]int64 // It has the bytes of each sender that holds any.
+	mu    sync.Mutex
+	byAge list.List // of *upload, the oldest first
+	bytes int64
 }
 
 // upload is one of them. The mutex of uploads guards it.
@@ -41,7 +40,8 @@ func (all *uploads) grow(u *upload, n, room int64, now mono.Time) bool {
 		u.began = now
 		u.place = all.byAge.PushBack(u)
 	}
-	all.resizeLocked(u, n)
+	all.bytes += n - u.bytes
+	u.bytes = n
 	for all.bytes > room && all.byAge.Len() > 1 {
 		victim := all.victimLocked(u, now)
 		all.removeLocked(victim)
@@ -54,29 +54,21 @@ func (all *uploads) grow(u *upload, n, room int64, now mono.Time) bool {
 	return true
 }
 
-// resizeLocked sets the size of u, and updates the totals.
-func (all *uploads) resizeLocked(u *upload, n int64) {
-	if all.bySender == nil {
-		all.bySender = map[string]int64{}
-	}
-	all.bytes += n - u.bytes
-	all.bySender[u.sender] += n - u.bytes
-	u.bytes = n
-	if all.bySender[u.sender] == 0 {
-		delete(all.bySender, u.sender)
-	}
-}
-
 // victimLocked returns the upload that ends because u needs room. That may be u.
 func (all *uploads) victimLocked(u *upload, now mono.Time) *upload {
+	bySender := map[string]int64{}
+	for e := all.byAge.Front(); e != nil; e = e.Next() {
+		other := e.Value.(*upload)
+		bySender[other.sender] += other.bytes
+	}
 	oldest := all.byAge.Front().Value.(*upload)
 	victim := oldest
 	for e := all.byAge.Front(); e != nil; e = e.Next() {
-		if other := e.Value.(*upload); all.bySender[other.sender] > all.bySender[victim.sender] {
+		if other := e.Value.(*upload); bySender[other.sender] > bySender[victim.sender] {
 			victim = other
 		}
 	}
-	hasSeveral := all.bySender[victim.sender] > victim.bytes
+	hasSeveral := bySender[victim.sender] > victim.bytes
 	if !hasSeveral {
 		victim = oldest
 	}
@@ -97,7 +89,7 @@ func (all *uploads) end(u *upload) (evicted bool) {
 func (all *uploads) removeLocked(u *upload) {
 	if u.place != nil {
 		all.byAge.Remove(u.place)
-		all.resizeLocked(u, 0)
-		u.place = nil
+		all.bytes -= u.bytes
+		u.place, u.bytes = nil, 0
 	}
 }

@@ -28,9 +28,6 @@ func TestSlowUploadsGiveWay(t *testing.T) {
 	if !all.end(a) || all.end(b) || all.end(c) || all.bytes != 0 || all.byAge.Len() != 0 {
 		t.Errorf("%d bytes of %d uploads are left", all.bytes, all.byAge.Len())
 	}
-	if len(all.bySender) != 0 {
-		t.Errorf("senders are left: %v", all.bySender)
-	}
 }
 
 func TestOneSenderCannotEndTheUploadsOfOthers(t *testing.T) {

@@ -32,7 +32,7 @@ func ofPattern(d *request.Dimension, value string) (*Block, error) {
 		return nil, errors.New("not a valid host pattern: use one such as *.example.org, where * is the whole first label")
 	case d.IsPath() && route.ParsePath(route.Loosen(value)) != nil:
 		return nil, errors.New("not a valid path pattern: use one such as /export/* or /users/:id/*, where * is the whole last segment; " +
-			"use %2A and %3A for a literal * and :")
+			"use %2A and %3A for a literal asterisk and colon")
 	}
 	return &Block{Dimension: d.Name, Value: value}, nil
 }

@@ -203,7 +203,13 @@ func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 // Report records how the attempt ended. response must stay valid until Retry has returned. After a fault it is not used, and the
 // lease ends here.
 func (v *Visit) Report(r Result, response *http1.Head) {
-	v.Result, v.response, v.Sent, v.HeadAt = r, response, v.Sent || r.Sent, mono.Now()
+	v.HeadAt = mono.Now()
+	if r.Fault == FaultReset && v.TimeoutField == http1.GRPCTimeout && v.HeadAt >= v.Due {
+		r.Fault = FaultTimeout // A gRPC endpoint resets the stream at the deadline that it was given.
+	}
+	v.Result = r
+	v.response = response
+	v.Sent = v.Sent || r.Sent
 	if v.Request.Trace.Recording {
 		s := v.Request.Stage()
 		s.Status, s.Code, s.Fault, s.Error = r.Status, r.Code, faults[r.Fault].name, r.Error
@@ -245,7 +251,7 @@ func (v *Visit) outcome() balancer.Outcome {
 }
 
 // clientTimedOut reports whether the last attempt failed on the client's own, shorter deadline, which says nothing about the
-// endpoint. A gRPC endpoint knows that deadline, and may report it or reset the stream.
+// endpoint. A gRPC endpoint knows that deadline, and may report it.
 func (v *Visit) clientTimedOut() bool {
 	switch {
 	case !v.ByClient:
@@ -253,7 +259,7 @@ func (v *Visit) clientTimedOut() bool {
 	case v.Result.Fault == NoFault:
 		return v.Result.Code == grpc.DeadlineExceeded
 	}
-	return v.HeadAt >= v.Due && (v.Result.Fault == FaultTimeout || v.Result.Fault == FaultReset && v.TimeoutField == http1.GRPCTimeout)
+	return v.HeadAt >= v.Due && v.Result.Fault == FaultTimeout
 }
 
 // Retry decides whether to repeat the last attempt, waits out the backoff, and picks the next endpoint. method is the one that

@@ -14,6 +14,7 @@ import (
 	"weir/gateway/pace"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/shaping"
 )
@@ -243,5 +244,23 @@ func TestExplain(t *testing.T) {
 	}
 	if _, refusal := v.Explain(g.pool, false); refusal.Reason != verdict.NoEndpoint {
 		t.Errorf("drained: %+v", refusal)
+	}
+}
+
+func TestResetAtTheDeadlineOfACallIsATimeout(t *testing.T) {
+	g := newRig(t, poolYAML("", "127.0.0.1:1"))
+	for deadline, want := range map[Deadline]Fault{
+		{Due: 1, TimeoutField: http1.GRPCTimeout}:          FaultTimeout,
+		{Due: mono.Never, TimeoutField: http1.GRPCTimeout}: FaultReset,
+		{Due: 1}: FaultReset,
+	} {
+		v := g.visit()
+		v.Lease(false)
+		v.Deadline = deadline
+		v.Report(Result{Fault: FaultReset, Sent: true}, nil)
+		v.Leave(v.HeadAt)
+		if v.Result.Fault != want {
+			t.Errorf("%+v: got %v, want %v", deadline, v.Result.Fault, want)
+		}
 	}
 }

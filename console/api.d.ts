@@ -307,6 +307,7 @@ type Alert = {
   summary: string;
   began: string;
   ended?: string;
+  resolving?: boolean;
   silenced_by?: string;
 };
 type Silence = { id: string; match: Record<string, string>; until: string; who: string; note?: string };

@@ -9,10 +9,12 @@ export let page;
 export const see = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 export const click = (selector, hasText) => page.locator(selector, { hasText }).first().click();
 export const count = selector => page.locator(selector).count();
-export const go = place =>
-  page.evaluate(hash => {
+export async function go(place) {
+  await page.mouse.move(0, 0); // A list keeps its order while the pointer rests on it.
+  await page.evaluate(hash => {
     location.hash = hash;
   }, `#/${place}`);
+}
 
 export async function login(token) {
   await page.fill('[type=password]', token);

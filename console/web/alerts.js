@@ -88,7 +88,7 @@ function alertRow(a) {
       t('code', a.kind),
       a.ended
         ? [', from ', when(a.began), ' to ', when(a.ended)]
-        : [', since ', when(a.began), `, for ${age(a.began)}`],
+        : [', since ', when(a.began), `, for ${age(a.began)}`, a.resolving && ', now resolving'],
     ),
   );
 }

@@ -101,7 +101,7 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 				drained++
 			} else if e.BreakerState != "closed" {
 				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
-					"pool %s: the circuit breaker for %s is open", p.Name, e.Address)
+					"pool %s: the circuit breaker for %s has opened and not yet closed", p.Name, e.Address)
 			}
 		}
 		for _, l := range p.Lookups {

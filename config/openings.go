@@ -33,17 +33,28 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 }
 
 const (
-	fileGone = "is no longer included"
-	fileCut  = "is truncated"
+	fileGone        = "is no longer included"
+	fileCut         = "is truncated"
+	fileMovedAndCut = "was renamed and truncated"
 )
 
-// damageSince returns fileGone or fileCut for the files that they apply to.
+// damageSince says what has happened to each file that is gone or cut short.
 func (in *Inputs) damageSince(previous *Inputs) map[string]string {
+	var added [][]byte
+	for path, now := range in.files {
+		if _, existed := previous.files[path]; !existed && len(now.text) > 0 {
+			added = append(added, now.text)
+		}
+	}
 	damage := map[string]string{}
 	for path, was := range previous.files {
-		if now, exists := in.files[path]; !exists {
+		isRemainder := func(text []byte) bool { return isTruncated(was.text, text) }
+		switch now, exists := in.files[path]; {
+		case !exists && slices.ContainsFunc(added, isRemainder):
+			damage[path] = fileMovedAndCut
+		case !exists:
 			damage[path] = fileGone
-		} else if isTruncated(was.text, now.text) {
+		case isRemainder(now.text):
 			damage[path] = fileCut
 		}
 	}
@@ -60,6 +71,10 @@ type openings struct {
 	was, now     *Config
 	damage       map[string]string
 	all, suspect Faults
+}
+
+func (o *openings) isCut(file string) bool {
+	return o.damage[file] == fileCut || o.damage[file] == fileMovedAndCut
 }
 
 func (o *openings) add(list *Faults, file, message string) {
@@ -106,7 +121,7 @@ func (o *openings) findInRoutes() {
 			if was.isGuarded() || was.Match.Listeners != nil {
 				gone = append(gone, i)
 			}
-		} else if lost := lostGuard(was, &o.now.Routes[j], o.damage[file] == fileCut); lost != "" {
+		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
 		}
 	}
@@ -224,7 +239,7 @@ func (o *openings) findInPlans() {
 	for i, was := range o.was.Plans {
 		file, _ := o.was.source.fileOf("plans", i)
 		isUnrestricted := func(p Plan) bool { return p.Name == was.Name && len(p.Routes) == 0 }
-		if o.damage[file] == fileCut && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
+		if o.isCut(file) && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
 			o.add(&o.all, file, "the plan "+was.Name+" now allows all routes")
 		}
 	}
@@ -241,7 +256,7 @@ func (o *openings) findInKeys() {
 	lostExpiry := func(k CustomerKey) bool { return k.Expires != "" && isPermanent[k.SHA256] }
 	for i := range o.was.Customers {
 		was := &o.was.Customers[i]
-		if file, _ := o.was.source.fileOf("customers", i); o.damage[file] == fileCut && slices.ContainsFunc(was.Keys, lostExpiry) {
+		if file, _ := o.was.source.fileOf("customers", i); o.isCut(file) && slices.ContainsFunc(was.Keys, lostExpiry) {
 			o.add(&o.all, file, "an API key of the customer "+was.Name+" no longer expires")
 		}
 	}

@@ -35,8 +35,10 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 // unprovenWarning says on which routes a policy counts by a caller that nobody proves, or returns "".
 func (c *Config) unprovenWarning(p *Policy) string {
 	ofToken := c.issuerDimensions()
-	ofCaller := slices.Concat(c.CallerDimensions(), ofToken)
-	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return slices.Contains(ofCaller, name) })
+	isOfCaller := func(name string) bool { // The first test saves a search of all routes.
+		return slices.Contains(callerDimensions, name) && slices.Contains(c.CallerDimensions(), name)
+	}
+	by := slices.IndexFunc(p.Dimensions, func(name string) bool { return isOfCaller(name) || slices.Contains(ofToken, name) })
 	if by < 0 || p.Mode == "off" {
 		return ""
 	}

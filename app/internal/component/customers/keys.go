@@ -131,6 +131,10 @@ func (r *Registry) revokeKey(c *api.Call, x api.APIKeyRevocation) (view api.APIK
 		}
 		k.Revoked = cmp.Or(k.Revoked, now.Unix())
 		view = r.keyView(k, now)
+		if _, isListed := r.directory.FileKey(id); isListed {
+			view.Warnings = append(view.Warnings, "the key is revoked, but the configuration file still lists it: remove it there too, "+
+				"because a gateway that starts with an empty control store would accept it")
+		}
 		return values{stored.KeyPrefix + id: k.Encode()}, nil
 	})
 	return view, err

@@ -32,7 +32,18 @@ func (r *Reloader) Activate() error {
 	r.loading.Lock()
 	defer r.loading.Unlock()
 	r.included.follow(r.process.Conf.Inputs())
+	r.logEach(r.checkPathsLocked())
 	return r.activateLocked(r.process.Conf)
+}
+
+// checkPathsLocked returns warnings about relative paths that lead to the wrong place, and keeps them for the status.
+func (r *Reloader) checkPathsLocked() config.Faults {
+	warnings := r.workDir.swapWarnings(r.options.Source)
+	if conf := r.process.Conf; !conf.Cluster.Enabled { // The members of a cluster may share a file.
+		warnings = append(warnings, dataDirWarnings(r.options.Source, conf.Node.DataDir)...)
+	}
+	r.included.misplaced = warnings
+	return warnings
 }
 
 // applyLocked activates a file with the store's changes, as a transaction.
@@ -95,6 +106,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, err
 		r.reloadFailed(w, err)
 		return nil, err
 	}
+	deferred = append(deferred, r.checkPathsLocked()...)
 	deferred = append(deferred, r.included.remember(file, previousFile, confirms)...)
 	r.saveIncludedLocked()
 

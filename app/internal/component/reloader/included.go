@@ -2,6 +2,7 @@ package reloader
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -24,9 +25,10 @@ type included struct {
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has
 
-	baselines  []*config.Config              // earlier configurations with guards that are now lost, oldest first
-	copyFailed bool                          // The saved copy is unusable. It is kept until somebody asks for a reload.
-	opened     atomic.Pointer[config.Faults] // for the status
+	baselines []*config.Config              // earlier configurations with guards that are now lost, oldest first
+	copyErr   error                         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
+	misplaced config.Faults                 // These are warnings about relative paths.
+	opened    atomic.Pointer[config.Faults] // for the status
 }
 
 // follow watches the files of a load, and reports whether they are other files than before.
@@ -107,7 +109,7 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
 	in.baselines = guardedIn
-	in.copyFailed = false
+	in.copyErr = nil
 	_ = in.compare(file) // The status shows these warnings.
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 	return append(withAdvice(exposed, exposedAdvice), others...)
@@ -128,9 +130,12 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	}
 	in.baselines = needed
 	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
-	if in.copyFailed {
-		warnings = append(warnings, config.Fault{Message: copyProblem + ": check that no file is missing, and run weir reload to clear this warning"})
+	if in.copyErr != nil {
+		message := fmt.Sprintf("%s, because %v: check that no file is missing or truncated, and run weir reload to clear this warning",
+			copyProblem, in.copyErr)
+		warnings = append(warnings, config.Fault{Message: message})
 	}
+	warnings = append(warnings, in.misplaced...)
 	in.opened.Store(&warnings)
 	return opened
 }

@@ -66,6 +66,7 @@ type Reloader struct {
 
 	included included
 	saved    *copyFile
+	workDir  workDir
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -87,6 +88,7 @@ func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
 	r.included.watcher = filewatch.New()
 	r.saved = newCopyFile(p.Conf.Node.DataDir, p.Log)
+	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
 	return r

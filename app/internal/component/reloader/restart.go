@@ -11,9 +11,15 @@ import (
 
 // This file keeps a copy of the configuration files in node.data_dir, so that a restart detects lost guards as a reload does.
 
+// The status shows only these causes, because the details in the log may quote variables.
+var (
+	errCopyUnreadable = errors.New("included.json in node.data_dir is unreadable or damaged")
+	errCopyOutdated   = errors.New("a variable, file or setting that it uses has changed (see the log)")
+)
+
 // saveIncludedLocked replaces the copy with a list of the baselines, followed by the active configuration.
 func (r *Reloader) saveIncludedLocked() {
-	if r.saved.path == "" || r.included.copyFailed {
+	if r.saved.path == "" || r.included.copyErr != nil {
 		return
 	}
 	var versions []json.RawMessage
@@ -36,13 +42,13 @@ type savedVersion struct {
 func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	versions, err := r.saved.load(file.Inputs().HasIncludes())
 	if err != nil {
-		r.copyFailedLocked(err)
+		r.copyFailedLocked(errCopyUnreadable, err)
 	}
 	for _, version := range versions {
 		baseline, err := file.FromSaved(version)
 		saved = append(saved, savedVersion{data: version, conf: baseline})
 		if err != nil {
-			r.copyFailedLocked(err)
+			r.copyFailedLocked(errCopyOutdated, err)
 		} else if baseline != file {
 			r.included.baselines = append(r.included.baselines, baseline)
 		}
@@ -50,9 +56,9 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	return saved
 }
 
-func (r *Reloader) copyFailedLocked(err error) {
+func (r *Reloader) copyFailedLocked(kind, err error) {
 	r.process.Log.Warn(copyProblem, "copy", r.saved.path, "error", err)
-	r.included.copyFailed = true
+	r.included.copyErr = kind
 }
 
 // repairLocked restores the deleted and truncated files if they would expose routes, and lists those routes.
@@ -69,7 +75,7 @@ func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*confi
 	}
 	repaired, err := file.Repaired(saved.data)
 	if err != nil {
-		r.copyFailedLocked(err)
+		r.copyFailedLocked(errCopyOutdated, err)
 		if len(exposed) > 0 {
 			return nil, nil, r.startRefusal(exposed)
 		}

@@ -179,7 +179,26 @@ func TestUnusableCopyIsKept(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	f.saved.flush()
 	must(t, os.WriteFile(f.saved.path, []byte("[{"), 0o600))
-	f.expectLastingWarning(copyProblem)
+	f.expectLastingWarning(copyProblem + ", because included.json")
+}
+
+func TestFileThatIsRenamedAndTruncated(t *testing.T) {
+	const head = "routes:\n- name: law\n  match: {path: /law}\n  pool: app\n  deny:\n  - 192.0.2.1\n"
+	const whole = head + "  - 192.0.2.2\n"
+	f := startTeams(t, teamsMain)
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(whole), 0o600))
+	_, err := f.reloadAndConfirm(new(api.Write))
+	must(t, err)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	must(t, os.WriteFile(f.path("team-legal.yaml"), []byte(head), 0o600))
+	_, err = f.Reload(&api.Write{From: byWatcher})
+	for _, err := range []error{err, f.restart()} {
+		if !strings.Contains(fmt.Sprint(err), "team-law.yaml was renamed and truncated") {
+			t.Errorf("the error is %v", err)
+		}
+	}
+	must(t, os.WriteFile(f.path("team-legal.yaml"), []byte(whole), 0o600))
+	must(t, f.restart())
 }
 
 func TestReloadErrorHidesVariables(t *testing.T) {

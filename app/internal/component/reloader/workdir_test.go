@@ -1,0 +1,50 @@
+package reloader
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"weir/config"
+	"weir/internal/api"
+)
+
+func TestReloadWarnsOfASwappedWorkingDirectory(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	link := filepath.Join(t.TempDir(), "current")
+	must(t, os.Symlink(f.path(""), link))
+	t.Chdir(link)
+	f.options.Source.Name = "weir.yaml"
+	must(t, f.restart())
+	for _, isSwapped := range []bool{false, true} {
+		done, err := f.reloadAndConfirm(new(api.Write))
+		must(t, err)
+		for _, got := range []config.Faults{done.Warnings, f.Active().AccessWarnings()} {
+			if strings.Contains(got.Error(), "-c "+filepath.Join(link, "weir.yaml")) != isSwapped {
+				t.Errorf("swapped: %v; the warnings are %q", isSwapped, got)
+			}
+		}
+		must(t, os.Remove(link))
+		must(t, os.Symlink(t.TempDir(), link))
+	}
+}
+
+func TestDataDirInAnotherWorkingDirectory(t *testing.T) {
+	home := t.TempDir()
+	source := config.Source{Name: filepath.Join(home, "weir.yaml")}
+	expect := func(dataDir string, want int) {
+		t.Helper()
+		if got := dataDirWarnings(source, dataDir); len(got) != want {
+			t.Errorf("%q gets the warnings %v, want %d", dataDir, got, want)
+		}
+	}
+	t.Chdir(t.TempDir())
+	expect("data", 0)
+	must(t, os.Mkdir(filepath.Join(home, "data"), 0o700))
+	must(t, os.WriteFile(filepath.Join(home, "data", "control.db"), nil, 0o600))
+	expect("data", 1)
+	expect("/data", 0)
+	t.Chdir(home)
+	expect("data", 0)
+}

@@ -54,6 +54,10 @@ type Store struct {
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 
+	fileLife  context.Context // It may end before life.
+	fileTasks sync.WaitGroup
+	closeFile func() error
+
 	mu        sync.Mutex // serializes new states, and guards the rest
 	trouble   error      // of the last read
 	refusal   error      // of the last write or check
@@ -68,6 +72,13 @@ func Open(o Options) *Store {
 	s := &Store{options: o, log: o.Shared, file: OpenFile(o.Path), writing: make(chan struct{}, 1), trimDue: make(chan struct{}, 1), since: time.Now()}
 	s.saveDue = make(chan struct{}, 1)
 	s.life, s.stop = context.WithCancel(context.Background())
+	var stopFileTasks context.CancelFunc
+	s.fileLife, stopFileTasks = context.WithCancel(s.life)
+	s.closeFile = sync.OnceValue(func() error {
+		stopFileTasks()
+		s.fileTasks.Wait()
+		return s.file.Close()
+	})
 	s.state.Store(s.file.load())
 	if s.log == nil {
 		s.log = s.file
@@ -85,8 +96,8 @@ func (s *Store) Start() {
 	if log, ok := s.log.(WriteChecker); ok {
 		s.tasks.Go(func() { s.watchWrites(log) })
 	}
-	s.tasks.Go(s.save)
-	s.tasks.Go(s.watchFile)
+	s.fileTasks.Go(s.save)
+	s.fileTasks.Go(s.watchFile)
 	s.tasks.Go(s.trimWhenDue)
 }
 
@@ -95,10 +106,13 @@ func (s *Store) Close() error {
 	s.stop()
 	s.tasks.Wait()
 	if s.options.Shared == nil {
-		return s.file.Close()
+		return s.closeFile()
 	}
-	return errors.Join(s.file.Close(), s.log.Close())
+	return errors.Join(s.closeFile(), s.log.Close())
 }
+
+// CloseCopy saves and closes the copy of a shared log, so that another process can open it. The store works until Close.
+func (s *Store) CloseCopy() error { return s.closeFile() }
 
 // State returns what this gateway knows. It never waits.
 func (s *Store) State() *State { return s.state.Load() }
@@ -143,7 +157,7 @@ func (s *Store) Status() Status {
 func (s *Store) save() {
 	warned := false
 	for {
-		stopping := s.life.Err() != nil
+		stopping := s.fileLife.Err() != nil
 		state := s.State()
 		if s.options.Shared != nil {
 			s.setAsideIfDue()
@@ -164,7 +178,7 @@ func (s *Store) save() {
 		if warned = failing; stopping {
 			return
 		}
-		backoff.Sleep(s.life, 50*time.Millisecond) // a burst of changes shares one write
+		backoff.Sleep(s.fileLife, 50*time.Millisecond) // a burst of changes shares one write
 		var retry <-chan time.Time
 		if failing {
 			retry = time.After(5 * pollEvery)
@@ -173,7 +187,7 @@ func (s *Store) save() {
 		case <-state.replaced:
 		case <-retry:
 		case <-s.saveDue:
-		case <-s.life.Done():
+		case <-s.fileLife.Done():
 		}
 	}
 }

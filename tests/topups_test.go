@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -141,8 +142,8 @@ func TestTopUpsAndOwnLimitsFollowARename(t *testing.T) {
 }
 
 // startCreditFleet starts three gateways with a quota of 10, whose events are written to the returned buffer.
-// A request for /slow is estimated at 9 units, and costs 1. Only a 200 can be settled.
-func startCreditFleet(t *testing.T, scope string, upstream http.HandlerFunc) (*controlFleet, *lockedBuffer) {
+// A request for /slow is estimated at 9 units, and costs 1. Only a 200 can be settled. edits are pairs of old and new text.
+func startCreditFleet(t *testing.T, scope string, upstream http.HandlerFunc, edits ...string) (*controlFleet, *lockedBuffer) {
 	received := new(lockedBuffer)
 	hook := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		var e struct {
@@ -163,6 +164,7 @@ control: {postgres: %q}`, serve(t, upstream).addr, scope, hook.addr, servers.Sta
 	if scope == "strict" {
 		config += fmt.Sprintf("\nredis: {addresses: [%q], timeout: 5s}", startRedis(t).addr)
 	}
+	config = strings.NewReplacer(edits...).Replace(config)
 	config = strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", config).Replace(fleetConfig)
 	return &controlFleet{fleet: startFleetOf(t, nil, config, weirBin, weirBin, weirBin), t: t}, received
 }
@@ -219,15 +221,17 @@ func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		scope        string
+		scope, label string
+		edits        []string
 		buysFirst    bool
 		status, cost int
 	}{
 		{scope: "cluster", status: 200, cost: 1},
 		{scope: "strict", buysFirst: true, status: 200, cost: 1},
+		{scope: "strict", label: " no events", edits: []string{"\nevents:", "\n#"}, buysFirst: true, status: 200, cost: 1},
 		{scope: "cluster", buysFirst: true, status: 202, cost: 9},
 	} {
-		t.Run(fmt.Sprint(row.scope, row.status), func(t *testing.T) {
+		t.Run(fmt.Sprint(row.scope, row.status, row.label), func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
 			slow := make(chan struct{})
@@ -237,7 +241,7 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 				fmt.Fprint(&upstreamSaw, "slow")
 				<-slow
 				w.WriteHeader(row.status)
-			})
+			}, row.edits...)
 			f.write(0, "POST", "customers", `{"name": "acme"}`)
 			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
 			buy := sync.OnceFunc(func() { f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 3}`) })
@@ -258,7 +262,13 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
-	for _, steps := range []string{"stop downgrade retry", "buy pause downgrade buy resume", "buy stop downgrade buy", "buy downgrade buy stop"} {
+	for _, steps := range []string{
+		"stop downgrade retry",
+		"buy pause downgrade buy resume",
+		"buy stop downgrade buy",
+		"buy downgrade buy stop",
+		"buy downgrade buy alone stop replace",
+	} {
 		t.Run(steps, func(t *testing.T) {
 			t.Parallel()
 			var upstreamSaw lockedBuffer
@@ -288,6 +298,14 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 					away.signal(syscall.SIGTERM)
 					eventually(t, time.Minute, "the gateway drains", func() bool { return strings.Contains(away.log.String(), "msg=stopping") })
 					admin = 0
+				case "alone":
+					f.nodes[0].stop()
+					f.nodes[2].stop()
+				case "replace":
+					release()
+					away.wait(time.Minute)
+					noError(t, os.RemoveAll(f.nodes[0].dataFile("")))
+					f.nodes[0] = f.nodes[0].again()
 				case "retry":
 					pay := func() int {
 						resp, _, err := tryFetch(http.DefaultClient, "POST", f.nodes[0].adminURL("/api/v1/customers/acme/top-ups"),

@@ -55,19 +55,26 @@ func (q CustomerQuota) End(now time.Time) time.Time {
 	return end.UTC()
 }
 
-// Reserved returns the estimates that a customer's running requests at this gateway have been charged in Redis.
-func (q CustomerQuota) Reserved(name string) int64 {
+// Reserved sums up the requests of a customer that may still correct their costs.
+type Reserved = cost.Reserved
+
+// Reserved describes a customer's requests at this gateway.
+func (q CustomerQuota) Reserved(name string) Reserved {
 	return q.set.registry.reservations.Of(cost.Account{Policy: q.policy.Name, Customer: name})
 }
 
-// MaySettle reports whether a request of the customer at this gateway may still correct its cost.
-func (q CustomerQuota) MaySettle(name string) bool {
-	p := q.policy
-	if p.Cost == "0" || q.Reserved(name) > 0 { // A request without an estimate leaves no trace.
-		return true
+// LateEstimates returns the estimates of the running requests whose customer's limit has been lowered since they began.
+func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
+	for _, r := range s.registry.reservations.Running() {
+		p := s.byName[r.Policy]
+		if p == nil {
+			continue
+		}
+		if late, ok := lateCost(p, r, s.registry.Customers.Customer(r.Customer), now); ok {
+			all = append(all, late)
+		}
 	}
-	counter := p.table[0].counter
-	return counter != nil && counter.OpenUnits(escrow.Key(p.hash([]string{name}))) > 0
+	return all
 }
 
 // Balances returns a balance for each customer.

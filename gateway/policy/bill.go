@@ -54,6 +54,8 @@ type Bill struct {
 	paying sync.Mutex // guards paidAt, and the costs of a running stream
 	paidAt mono.Time
 
+	reserved []cost.Reservation // The registry points into it until the request ends.
+
 	summary []limiter.Decision // of the uses, after ChargeHits
 }
 
@@ -120,6 +122,10 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
 		return b.refusal(refused, ds[refused].Retry)
+	}
+
+	if b.correctable && r.Caller.Customer != nil {
+		b.reserve(r.Caller.Customer)
 	}
 
 	// Buckets admit ahead of time: wait for the turn they gave.
@@ -349,6 +355,7 @@ func (b *Bill) Settle(now mono.Time) {
 	if b.strict {
 		b.remote.end(false, now)
 	}
+	b.release()
 }
 
 // Refund gives back everything.
@@ -360,6 +367,7 @@ func (b *Bill) Refund(now mono.Time) {
 	if b.strict {
 		b.remote.end(true, now)
 	}
+	b.release()
 }
 
 // LeaveSeats settles early if the request holds seats, so that the client's next request finds them free.
@@ -375,6 +383,7 @@ func (b *Bill) Reset() {
 		b.remote.reset()
 	}
 	if b.correctable {
+		b.release()
 		b.dropBody()
 		b.resp = cost.Response{}
 		b.paidAt = 0

@@ -181,23 +181,61 @@ func (b *Bill) reportLateEstimates(now mono.Time) {
 	}
 }
 
+// reserve notes the estimates that quotas have charged a customer, until release.
+func (b *Bill) reserve(c *customer.Customer) {
+	for i := range b.uses {
+		if u := &b.uses[i]; u.p.settle != nil && u.p.Algorithm == "quota" {
+			r := u.reservation(c, b.req.Arrived())
+			r.InRedis = u.v.strict != nil && b.strict && b.remote.chargedBy == byStore
+			b.reserved = append(b.reserved, r)
+		}
+	}
+	for i := range b.reserved {
+		b.set.registry.reservations.Reserve(&b.reserved[i])
+	}
+}
+
+func (b *Bill) release() {
+	for i := range b.reserved {
+		b.set.registry.reservations.Release(&b.reserved[i])
+	}
+	b.reserved = b.reserved[:0]
+}
+
+// reservation describes u's present cost. then is the customer as it was when the request began.
+func (u *use) reservation(then *customer.Customer, now mono.Time) cost.Reservation {
+	was := entitlement{credits: then.Credits}.credit(u.p, now)
+	if was.Number == 0 { // The request's limit had no top-ups.
+		was.Base = min(u.v.spec.Rate.N, customer.MaxLimit)
+	}
+	account := cost.Account{Policy: u.p.Name, Customer: then.Name}
+	return cost.Reservation{Account: account, Units: u.n, Checkpoint: was.Number, Base: was.Base}
+}
+
 // reportIfLate reports a final cost if the customer's limit was lowered since the request began. then is the customer of that time.
 func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) {
-	if then == nil || u.p.settle.Needs().Messages { // Messages are paid for as they pass.
+	if then == nil || g.OnLateCost == nil {
 		return
 	}
 	current := g.Customers.Customer(then.Name)
-	if current == then || current == nil || u.n == 0 || g.OnLateCost == nil {
+	if current == then {
 		return
 	}
-	was := entitlement{credits: then.Credits}.credit(u.p, now)
-	is := entitlement{credits: current.Credits}.credit(u.p, now)
-	if was.Number == 0 { // The first top-up came meanwhile, so the request's limit had none.
-		was.Base = min(u.v.spec.Rate.N, customer.MaxLimit)
+	if late, ok := lateCost(u.p, u.reservation(then, now), current, now); ok {
+		g.OnLateCost(late)
 	}
-	if base := is.BaseSince(was.Checkpoint); is.Number > 0 && is.Base < base {
-		g.OnLateCost(customer.LateCost{Customer: then.Name, Policy: u.p.Name, Base: base, Units: u.n})
+}
+
+// lateCost returns a request's units if its customer's limit has been lowered since it began. current may be nil.
+func lateCost(p *policy, r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
+	paysAsItGoes := p.settle != nil && p.settle.Needs().Messages
+	if current == nil || r.Units == 0 || paysAsItGoes {
+		return late, false
 	}
+	is := entitlement{credits: current.Credits}.credit(p, now)
+	base := is.BaseSince(customer.Checkpoint{Number: r.Checkpoint, Base: r.Base})
+	late = customer.LateCost{Customer: r.Customer, Policy: p.Name, Until: is.Until, Base: base, Units: r.Units}
+	return late, is.Number > 0 && is.Base < base
 }
 
 func (p *policy) settleExpression() cost.Expression {

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/gateway/internal/cost"
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/outbound"
@@ -48,8 +47,7 @@ type remote struct {
 	fallback  limiter.Charge     // counts during an outage
 	decisions []limiter.Decision // of the whole bill
 	chargedBy ledger
-	closed    bool     // refused by on_outage: closed, so waiting won't help
-	releases  []func() // They end the reservations.
+	closed    bool // refused by on_outage: closed, so waiting won't help
 }
 
 type remoteStep struct {
@@ -115,20 +113,7 @@ func (r *remote) ask(b *Bill, now mono.Time) int {
 		return r.steps[refused].at
 	}
 	r.chargedBy = byStore
-	if b.correctable && len(b.set.conf.Events.QuotaThresholds) > 0 {
-		r.reserve(b)
-	}
 	return -1
-}
-
-// reserve notes the estimates that quotas have charged, so that they cause no quota.threshold event.
-func (r *remote) reserve(b *Bill) {
-	for _, st := range r.steps {
-		if st.p.settle != nil && st.p.Algorithm == "quota" && b.req.Caller.Customer != nil {
-			account := cost.Account{Policy: st.p.Name, Customer: b.req.Caller.Customer.Name}
-			r.releases = append(r.releases, b.set.registry.reservations.Reserve(account, st.n))
-		}
-	}
 }
 
 // outage is ask without the store: each policy follows its on_outage.
@@ -188,10 +173,6 @@ func (r *remote) credit(at int, n int64) {
 
 // end gives back the seats, and with refund the units too. Only the first call does anything.
 func (r *remote) end(refund bool, now mono.Time) {
-	for _, release := range r.releases {
-		release()
-	}
-	r.releases = nil
 	switch {
 	case r.chargedBy == byStore:
 		for i, st := range r.steps {

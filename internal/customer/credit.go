@@ -27,6 +27,8 @@ type Checkpoint struct {
 
 	LoweredAt   int64 `json:"lowered_at,omitempty"` // This is the number of the last checkpoint that lowered the limit.
 	LoweredFrom int64 `json:"lowered_from,omitempty"`
+
+	Late []LateTally `json:"late,omitempty"` // These are the latest tallies, oldest first. The slice is never changed in place.
 }
 
 // Plus returns c together with another credit of the same period.
@@ -95,24 +97,9 @@ func (c Credit) NextWithoutDebt(spent, base int64) Checkpoint {
 	return next
 }
 
-// LateCost is the cost of a request that began under a higher limit, and was settled after the checkpoint of a lower one.
-type LateCost struct {
-	Customer, Policy string
-	Base, Units      int64
-}
-
-// Cover returns the checkpoint as if a late cost had come before it.
-func (p Checkpoint) Cover(late LateCost) Checkpoint {
-	units := min(late.Units, max(late.Base-p.Covered, 0))
-	p.Number++
-	p.Spent += units
-	p.Covered += units
-	return p
-}
-
 // Reset returns the checkpoint for a count that was set to zero right after p. Spent top-ups stay spent.
 func (p Checkpoint) Reset() Checkpoint {
-	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0)}
+	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0), Late: p.Late}
 }
 
 // EndedBy reports whether the credit's period is over.

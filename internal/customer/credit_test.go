@@ -2,6 +2,7 @@ package customer
 
 import (
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 )
@@ -88,7 +89,7 @@ func TestRequestThroughAnUpgradeAndADowngrade(t *testing.T) {
 	if got := c.BaseSince(c.Checkpoint); got != 1000 {
 		t.Errorf("a later request is covered up to %d", got)
 	}
-	c.Checkpoint = c.Cover(LateCost{Base: c.BaseSince(began), Units: 900})
+	c.Checkpoint = c.Cover(LateTally{Updated: time.Unix(1, 0), Base: c.BaseSince(began), Settled: 900})
 	if left := c.Raise(1000) - 3900; left != 500 {
 		t.Errorf("%d units are left, want the whole top-up", left)
 	}

@@ -12,14 +12,3 @@ func (t *Table) Settled(r *Request) int64 {
 	b := e.balance(t.terms.Load(), r)
 	return max(0, b.used-add(e.open, b.openAtPeer))
 }
-
-// OpenUnits returns the units of a key that this node may still return.
-func (t *Table) OpenUnits(key Key) int64 {
-	s := t.shard(key)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.entries[key]; e != nil {
-		return e.open
-	}
-	return 0
-}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -168,13 +169,27 @@ func (s *Store) seedWhileEmpty(ctx context.Context) {
 	}
 }
 
-// Shutdown begins to close the store at once, which frees control.db for a successor process. It waits for that before the
+// OutlastsRequests reports whether the store takes changes until a shutdown's Save phase has ended. Only PostgreSQL and etcd do.
+func (s *Store) OutlastsRequests() bool { return s.backend.external != nil }
+
+// Shutdown begins to close the store's files at once, which frees them for a successor process. It waits for that before the
 // gateway leaves the cluster, because a Raft leader needs the fleet to hand over.
 func (s *Store) Shutdown() []component.Step {
+	if !s.OutlastsRequests() {
+		return s.closeBetween(component.Drain, component.Save, s.store.Close)
+	}
+	return slices.Concat(
+		s.closeBetween(component.Drain, component.Save, s.store.CloseCopy),
+		s.closeBetween(component.Leave, component.Disconnect, s.store.Close),
+	)
+}
+
+// closeBetween returns steps that begin to close something in one phase, and wait for that in a later one.
+func (s *Store) closeBetween(first, last component.Phase, closeIt func() error) []component.Step {
 	closed := make(chan error, 1)
 	begin := func(component.Deadline) error {
 		s.start.Do(func() {})
-		go func() { closed <- s.store.Close() }() // abandoned if the disk or the store hangs
+		go func() { closed <- closeIt() }() // abandoned if the disk or the store hangs
 		return nil
 	}
 	await := func(d component.Deadline) error {
@@ -189,7 +204,7 @@ func (s *Store) Shutdown() []component.Step {
 		return nil
 	}
 	return []component.Step{
-		{In: component.Drain, Do: begin},
-		{In: component.Save, Do: await},
+		{In: first, Do: begin},
+		{In: last, Do: await},
 	}
 }

@@ -41,7 +41,7 @@ type Checkpoints struct {
 	follow     func() // It brings the directory to the store's state.
 	commit     func(action string) control.Commit
 
-	late    lateCosts
+	late    *lateCosts
 	changed chan struct{}
 	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
 	failure atomic.Pointer[[]string]
@@ -55,6 +55,7 @@ type checkpoints = map[wallet]customer.Checkpoint
 
 // wake says that limits may have changed.
 func (k *Checkpoints) wake() {
+	k.late.wake()
 	select {
 	case k.changed <- struct{}{}:
 	default:
@@ -75,9 +76,10 @@ func (k *Checkpoints) run(ctx context.Context) {
 		case <-k.changed:
 		case <-time.After(checkpointEvery):
 		}
-		k.coverLateCosts(ctx)
 		began := time.Now()
-		due := k.due(ctx, k.toppedUp())
+		customers := k.toppedUp()
+		k.closeAbandoned(customers, began)
+		due := k.due(ctx, customers)
 		took, previous = time.Since(began), took
 		k.keepRaises(due, earlier)
 		earlier = due
@@ -125,9 +127,13 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 
 // balances returns the customers' balances without the estimates of running requests, as far as their gateways answer.
 func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
-	all := q.Balances(now, customers...)
+	var reserved map[string]policy.Reserved
 	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
-		k.notices.subtractReserved(ctx, p.Name, customers, all)
+		reserved, _ = k.notices.reservedInFleet(ctx, p.Name, customers) // A lower limit has already waited for silent gateways.
+	}
+	all := q.Balances(now, customers...)
+	for i, c := range customers {
+		all[i].Spent -= reserved[c.Name].Running
 	}
 	return all
 }
@@ -153,15 +159,6 @@ func (k *Checkpoints) postponed(ctx context.Context, q policy.CustomerQuota, cus
 		}
 	}
 	return k.notices.lost.inDoubt(ctx, q.Config(), lowered...)
-}
-
-// settling serves settlingMethod.
-func (k *Checkpoints) settling(_ context.Context, query settlingQuery) ([]string, error) {
-	if k.late.process.Stopping.Err() == nil || k.allowances.gateway.Snapshot() == nil {
-		return nil, nil
-	}
-	q, exists := k.allowances.quotaNamed(query.Policy)
-	return slices.DeleteFunc(query.Customers, func(name string) bool { return !exists || !q.MaySettle(name) }), nil
 }
 
 // formerLimit returns the limit of a customer's checkpoint. Without one, it is the highest limit of its recent plans.
@@ -250,9 +247,9 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 func (k *Checkpoints) write(ctx context.Context, due checkpoints) error {
 	for batch := range slices.Chunk(slices.Collect(maps.Keys(due)), checkpointsAtOnce) {
 		var written []wallet
-		next := func(w wallet, latest customer.Checkpoint) customer.Checkpoint {
+		next := func(w wallet, latest stored.TopUp) customer.Checkpoint {
 			if due[w].Number != latest.Number+1 {
-				return latest
+				return latest.Checkpoint
 			}
 			written = append(written, w)
 			return due[w]
@@ -268,7 +265,7 @@ func (k *Checkpoints) write(ctx context.Context, due checkpoints) error {
 }
 
 // update replaces the latest checkpoint of each wallet in one commit.
-func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wallet, customer.Checkpoint) customer.Checkpoint) error {
+func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wallet, stored.TopUp) customer.Checkpoint) error {
 	defer k.follow()
 	quotas := k.allowances.quotas()
 	_, err := k.store.Change(ctx, k.commit(stored.CheckpointAction), func(state *control.State) (values, error) {
@@ -279,7 +276,7 @@ func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wa
 				continue
 			}
 			if t, ok := latestTopUp(state, w.customer, q, mono.Now()); ok {
-				t.Checkpoint = next(w, t.Checkpoint)
+				t.Checkpoint = next(w, t)
 				changed[stored.TopUpKey(t.Customer, t.ID)] = t.Encode()
 			}
 		}
@@ -298,32 +295,54 @@ func latestTopUp(state *control.State, name string, q policy.CustomerQuota, now 
 	return latest, latest.Number > 0
 }
 
-func (k *Checkpoints) noteLateCost(cost customer.LateCost) {
-	k.late.add(cost)
-	k.wake()
-	if k.late.process.Stopping.Err() != nil { // run has ended.
-		go k.late.handOver()
+// lateEstimates returns the estimates of this gateway's requests that are running through a downgrade.
+func (k *Checkpoints) lateEstimates() []customer.LateCost {
+	snapshot := k.allowances.gateway.Snapshot()
+	if snapshot == nil || !hasTopUps(k.store) {
+		return nil
+	}
+	return policy.LateEstimates(snapshot.Policies, mono.Now())
+}
+
+// closeAbandoned reports the late costs that lost gateways can no longer report.
+func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Time) {
+	for _, c := range customers {
+		for _, credit := range c.Credits {
+			for _, tally := range credit.Abandoned(now) {
+				if k.isCurrent(c, credit) {
+					k.late.tallies.adopt(lateReport{Customer: c.Name, Policy: credit.Policy, Until: credit.Until, LateTally: tally})
+				}
+			}
+		}
 	}
 }
 
-// coverLateCosts gives back to the top-ups what late costs have taken. After a failure, the next call tries again.
-func (k *Checkpoints) coverLateCosts(ctx context.Context) {
-	costs := k.late.take(checkpointsAtOnce)
-	if len(costs) == 0 {
-		return
+// isCurrent reports whether a credit holds the latest checkpoint of an active quota.
+func (k *Checkpoints) isCurrent(c *customer.Customer, credit customer.Credit) bool {
+	q, exists := k.allowances.quotaNamed(credit.Policy)
+	if !exists {
+		return false
 	}
-	byWallet := map[wallet][]customer.LateCost{}
-	for _, cost := range costs {
-		w := wallet{cost.Customer, cost.Policy}
-		byWallet[w] = append(byWallet[w], cost)
-	}
-	cover := func(w wallet, latest customer.Checkpoint) customer.Checkpoint {
-		for _, cost := range byWallet[w] {
-			latest = latest.Cover(cost)
+	current, _ := q.Credit(c, mono.Now())
+	return current.Number == credit.Number && current.Until.Equal(credit.Until)
+}
+
+// cover gives back to the top-ups what late costs have taken.
+func (k *Checkpoints) cover(ctx context.Context, reports []lateReport) error {
+	byWallet := map[wallet][]lateReport{}
+	for _, r := range reports {
+		if q, exists := k.allowances.quotaNamed(r.Policy); exists {
+			w := wallet{r.Customer, q.Config().Name}
+			byWallet[w] = append(byWallet[w], r)
 		}
-		return latest
 	}
-	if k.update(ctx, slices.Collect(maps.Keys(byWallet)), cover) != nil {
-		k.late.add(costs...)
-	}
+	return k.update(ctx, slices.Collect(maps.Keys(byWallet)), func(w wallet, latest stored.TopUp) customer.Checkpoint {
+		point := latest.Checkpoint
+		for _, r := range byWallet[w] {
+			if r.Until.Equal(latest.Until) {
+				point = point.Cover(r.LateTally)
+			}
+		}
+		return point
+	})
 }

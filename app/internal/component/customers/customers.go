@@ -94,29 +94,29 @@ func New(p component.Process, from Sources) *Registry {
 		lost:       lostGateways{fleet: from.Fleet},
 		allowances: r.allowances,
 	}
-	send := func(costs []customer.LateCost, timeout time.Duration) (bool, error) {
-		if !from.Store.Shared() {
-			return false, nil
-		}
-		return sendLateCosts(from.Fleet, costs, timeout)
-	}
 	r.Checkpoints = &Checkpoints{
 		store:      r.store,
 		allowances: r.allowances,
 		notices:    r.notices,
-		late:       lateCosts{process: p, send: send},
 		follow:     r.follow,
 		commit:     r.ownCommit,
 		changed:    make(chan struct{}, 1),
 	}
-	from.Gateway.Policies.OnLateCost = r.Checkpoints.noteLateCost
+	r.Checkpoints.late = &lateCosts{
+		process: p,
+		fleet:   from.Fleet,
+		store:   from.Store,
+		running: r.Checkpoints.lateEstimates,
+		commit:  r.Checkpoints.cover,
+		tallies: newLateTallies(),
+		changed: make(chan struct{}, 1),
+	}
+	from.Gateway.Policies.OnLateCost = r.Checkpoints.late.settle
 	from.Config.OnStore(r.follow)
 	from.Config.OnInstall(r.Checkpoints.wake)
-	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (map[string]int64, error) {
-		return r.notices.reserved(q), nil
+	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (reservedReply, error) {
+		return reservedReply{Stopping: p.Stopping.Err() != nil, Customers: r.notices.reserved(q)}, nil
 	})
-	rpc.Serve(from.Fleet, stoppingMethod, func(context.Context, struct{}) (bool, error) { return p.Stopping.Err() != nil, nil })
-	rpc.Serve(from.Fleet, settlingMethod, r.Checkpoints.settling)
 	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
 	return r
 }
@@ -167,6 +167,7 @@ func (r *Registry) Start(ctx context.Context) error {
 func (r *Registry) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
+	r.process.Tasks.Go(func() { r.Checkpoints.late.run(r.process.Life) })
 	tasks.Go(func() { r.uses.run(ctx) })
 	tasks.Go(func() { r.watchStore(ctx) })
 	tasks.Go(func() { r.maintain(ctx) })

@@ -108,7 +108,7 @@ func (r *Registry) Warnings() (all []string) {
 	confirmed, err := r.store.Confirmed()
 	if why := r.Unready(); why != "" {
 		add("not ready: %s", why)
-	} else if err != nil && r.from.Store.Shared() && r.needsStore() {
+	} else if err != nil && r.from.Store.Shared() && r.needsStore() && r.process.Stopping.Err() == nil {
 		since := "startup"
 		if !confirmed.IsZero() {
 			since = confirmed.UTC().Format(time.RFC3339)

@@ -4,113 +4,137 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
-	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
 	"weir/app/internal/component"
+	"weir/app/internal/component/controlstore"
 	"weir/fleet"
 	"weir/internal/customer"
 	"weir/internal/rpc"
 	"weir/internal/statefile"
 )
 
-// lateCosts are those that the store does not have yet. Only requests that ran during a change add to them.
+const (
+	reportLateEvery   = time.Second
+	lateReportsAtOnce = 200
+)
+
+// lateCostsMethod gives reports to the other gateways. Each says whether it took them.
+var lateCostsMethod = rpc.JSONMethod[[]lateReport, bool]("customers.late-costs")
+
+// lateCosts takes the costs of requests that ran through a downgrade to the control store. If that closes first, it leaves them
+// to another gateway, or else to the next run.
 type lateCosts struct {
 	process component.Process
-	send    func(costs []customer.LateCost, timeout time.Duration) (taken bool, err error)
+	fleet   *fleet.Fleet
+	store   *controlstore.Store
+	running func() []customer.LateCost
+	commit  func(context.Context, []lateReport) error
 
-	handingOver sync.Mutex
-
-	mu  sync.Mutex
-	all []customer.LateCost
+	updating sync.Mutex // It keeps an older list of running requests from replacing a newer one.
+	tallies  *lateTallies
+	changed  chan struct{}
 }
 
-func (l *lateCosts) add(costs ...customer.LateCost) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.all = append(l.all, costs...)
-}
-
-func (l *lateCosts) take(most int) []customer.LateCost {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := min(len(l.all), most)
-	taken := l.all[:n:n]
-	l.all = l.all[n:]
-	return taken
-}
-
-// lateCostsMethod gives late costs to a gateway whose control store is still open. It reports whether that gateway took them.
-var lateCostsMethod = rpc.JSONMethod[[]customer.LateCost, bool]("customers.late-costs")
-
-func (l *lateCosts) takeOver(_ context.Context, costs []customer.LateCost) (bool, error) {
-	isRunning := l.process.Stopping.Err() == nil
-	if isRunning {
-		l.add(costs...)
-	}
-	return isRunning, nil
-}
-
-// handOver gives the costs to another gateway, because the control store closes before the last requests have ended.
-// If another call is at work, it leaves the costs to that one, or to close.
-func (l *lateCosts) handOver() {
-	if !l.handingOver.TryLock() {
-		return
-	}
-	defer l.handingOver.Unlock()
-	for more := true; more; {
-		more = l.handOverLocked(component.FleetGrace)
+// wake says that a tally may have changed.
+func (l *lateCosts) wake() {
+	select {
+	case l.changed <- struct{}{}:
+	default:
 	}
 }
 
-// handOverLocked reports whether any costs have left this gateway.
-func (l *lateCosts) handOverLocked(timeout time.Duration) bool {
-	costs := l.take(math.MaxInt)
-	if len(costs) == 0 {
-		return false
-	}
-	taken, err := l.send(costs, timeout)
-	if err != nil { // They may have arrived, and a second offer would cover them twice.
-		l.process.Log.Warn("another gateway did not confirm these top-up corrections; check the customers' balances",
-			"costs", fmt.Sprintf("%+v", costs), "error", err)
-	} else if !taken {
-		l.add(costs...)
-	}
-	return taken
+func (l *lateCosts) settle(cost customer.LateCost) {
+	l.tallies.settle(cost)
+	l.wake()
 }
 
-// sendLateCosts offers costs to one gateway that has just answered, and is not stopping itself.
-func sendLateCosts(f *fleet.Fleet, costs []customer.LateCost, timeout time.Duration) (taken bool, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	probe, stop := context.WithTimeout(ctx, timeout/2)
-	defer stop()
-	for _, reply := range rpc.CallAll(probe, f, stoppingMethod, struct{}{}) {
-		if isStopping := reply.Value; reply.Err == nil && !isStopping {
-			return rpc.Call(ctx, f, lateCostsMethod, reply.Node, costs)
+// run delivers reports until ctx ends, which must be after the last request.
+func (l *lateCosts) run(ctx context.Context) {
+	tick := time.Tick(reportLateEvery)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-l.changed:
+		case <-tick:
+		}
+		l.updateTallies()
+		l.commitQueued(ctx)
+		if l.isStopping() {
+			l.handOver(askTimeout)
 		}
 	}
-	return false, nil
+}
+
+func (l *lateCosts) isStopping() bool { return l.process.Stopping.Err() != nil }
+
+func (l *lateCosts) updateTallies() {
+	l.updating.Lock()
+	defer l.updating.Unlock()
+	l.tallies.update(l.running(), time.Now())
+}
+
+// commitQueued leaves the reports in the queue if the store fails or may have been closed.
+func (l *lateCosts) commitQueued(ctx context.Context) {
+	isClosed := func() bool { return l.isStopping() && !l.store.OutlastsRequests() }
+	for reports := range slices.Chunk(l.tallies.undelivered(), lateReportsAtOnce) {
+		if isClosed() || l.commit(ctx, reports) != nil || isClosed() {
+			return
+		}
+		l.tallies.delivered(reports)
+	}
+}
+
+// handOver offers the queued reports to the other gateways.
+func (l *lateCosts) handOver(timeout time.Duration) {
+	if !l.store.Shared() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	for reports := range slices.Chunk(l.tallies.undelivered(), lateReportsAtOnce) {
+		for _, reply := range rpc.CallAll(ctx, l.fleet, lateCostsMethod, reports) {
+			if tookThem := reply.Value; tookThem {
+				l.tallies.delivered(reports)
+			}
+		}
+	}
+}
+
+// takeOver serves lateCostsMethod.
+func (l *lateCosts) takeOver(_ context.Context, reports []lateReport) (bool, error) {
+	l.tallies.adopt(reports...)
+	l.wake()
+	return !l.isStopping(), nil
+}
+
+func (l *lateCosts) close(d component.Deadline) error {
+	l.updateTallies()
+	component.Within(d.Left(component.DiskGrace, 2*time.Second), func() { l.commitQueued(context.Background()) })
+	l.handOver(d.Left(component.FleetGrace, askTimeout))
+	component.Within(component.DiskGrace, l.save)
+	return nil
 }
 
 func (l *lateCosts) path() string {
 	return filepath.Join(l.process.Conf.Node.DataDir, "late-costs.json")
 }
 
-// save keeps the costs for the next start.
+// save keeps the queued reports for the next start.
 func (l *lateCosts) save() {
-	costs := l.take(math.MaxInt)
-	if len(costs) == 0 {
+	reports := l.tallies.undelivered()
+	if len(reports) == 0 {
 		return
 	}
-	content, _ := json.Marshal(costs) // Strings and numbers always marshal.
+	content, _ := json.Marshal(reports) // Strings, numbers and times always marshal.
 	log := l.process.Log
-	log.Warn("requests covered by an earlier limit may have been charged to top-ups; restart with the same node.data_dir "+
-		"to correct the balances, or check these customers by hand", "costs", string(content))
+	log.Warn("some requests that ran during a downgrade are not yet reflected in top-up balances; "+
+		"restart with the same node.data_dir to correct them", "costs", string(content))
 	if l.process.Conf.Node.DataDir == "" {
 		return
 	}
@@ -119,15 +143,7 @@ func (l *lateCosts) save() {
 	}
 }
 
-func (l *lateCosts) close(d component.Deadline) error {
-	l.handingOver.Lock()
-	defer l.handingOver.Unlock()
-	l.handOverLocked(d.Left(component.FleetGrace, 2*askTimeout))
-	component.Within(component.DiskGrace, l.save)
-	return nil
-}
-
-// load takes over the costs that the last run has saved. It removes their file first, so that none is covered twice.
+// load takes over the reports that the last run has saved.
 func (l *lateCosts) load() {
 	if l.process.Conf.Node.DataDir == "" {
 		return
@@ -136,10 +152,11 @@ func (l *lateCosts) load() {
 	if err != nil {
 		return // Usually there is no file, and other components report a bad disk.
 	}
-	var costs []customer.LateCost
-	if err := errors.Join(json.Unmarshal(content, &costs), os.Remove(l.path())); err != nil {
+	var reports []lateReport
+	if err := errors.Join(json.Unmarshal(content, &reports), os.Remove(l.path())); err != nil {
 		l.process.Log.Error("some top-ups cannot be corrected: see the previous run's log for the amounts", "file", l.path(), "error", err)
 		return
 	}
-	l.add(costs...)
+	l.tallies.adopt(reports...)
+	l.wake()
 }

@@ -33,14 +33,6 @@ func (l *lostGateways) mayCorrect(p *config.Policy) bool {
 	return sharesEstimates(p) && l.awaitsAny(l.fleet.View(nil).Members, time.Now())
 }
 
-type settlingQuery struct {
-	Policy    string
-	Customers []string
-}
-
-// settlingMethod returns those of some customers that have running requests at a gateway, if that is shutting down.
-var settlingMethod = rpc.JSONMethod[settlingQuery, []string]("customers.settling")
-
 // inDoubt returns those of the customers whose requests a gateway could settle without knowing of a new checkpoint. It asks every
 // gateway, because gossip takes seconds to notice a pause. Call it before reading the counts.
 func (l *lostGateways) inDoubt(ctx context.Context, p *config.Policy, customers ...string) map[string]bool {
@@ -53,12 +45,16 @@ func (l *lostGateways) inDoubt(ctx context.Context, p *config.Policy, customers 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var settling []string
-	for _, reply := range rpc.CallAll(ctx, l.fleet, settlingMethod, settlingQuery{Policy: p.Name, Customers: customers}) {
+	for _, reply := range rpc.CallAll(ctx, l.fleet, reservedMethod, reservedQuery{Policy: p.Name, Customers: customers}) {
 		if isSilent(l.fleet, reply.Node, reply.Err) && l.awaitsSilent(time.Now()) {
 			l.seenAt.Store(time.Now().UnixMilli()) // It needs rejoinTime to report its last costs.
 			return setOf(customers)
 		}
-		settling = append(settling, reply.Value...)
+		for name, reserved := range reply.Value.Customers {
+			if reply.Value.Stopping && reserved.Requests > 0 {
+				settling = append(settling, name)
+			}
+		}
 	}
 	return setOf(settling)
 }

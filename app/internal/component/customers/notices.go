@@ -143,8 +143,12 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 		}
 		found := find()
 		if len(found) > 0 && p.Scope == "strict" && p.Settle != "" {
-			if !f.subtractReserved(ctx, p.Name, batch, balances) {
+			reserved, isComplete := f.reservedInFleet(ctx, p.Name, batch)
+			if !isComplete {
 				break
+			}
+			for i, c := range batch {
+				balances[i].Spent -= reserved[c.Name].Running + reserved[c.Name].Ended
 			}
 			found = find()
 		}
@@ -210,46 +214,34 @@ func hasUsed(b policy.Balance, share config.Percent) bool {
 	return float64(b.Spent-before)/float64(b.Limit-before) >= float64(share)-rounding
 }
 
-type reservedQuery struct {
-	Policy    string
-	Customers []string
-}
-
-// reservedMethod returns policy.CustomerQuota.Reserved for some customers, by name.
-var reservedMethod = rpc.JSONMethod[reservedQuery, map[string]int64]("customers.reserved")
-
-func (f *noticeFinder) reserved(query reservedQuery) map[string]int64 {
-	units := map[string]int64{}
+// reserved returns this gateway's reservations by customer.
+func (f *noticeFinder) reserved(query reservedQuery) map[string]policy.Reserved {
+	sums := map[string]policy.Reserved{}
 	if f.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
-		return units
+		return sums
 	}
 	if q, ok := f.allowances.quotaNamed(query.Policy); ok {
 		for _, name := range query.Customers {
-			units[name] = q.Reserved(name)
+			if sum := q.Reserved(name); sum != (policy.Reserved{}) {
+				sums[name] = sum
+			}
 		}
 	}
-	return units
+	return sums
 }
 
-// subtractReserved takes the fleet's reservations out of balances from Redis. It reports false if a running gateway is silent.
-func (f *noticeFinder) subtractReserved(ctx context.Context, name string, customers []*customer.Customer, balances []policy.Balance) bool {
-	query := reservedQuery{Policy: name}
-	for _, c := range customers {
-		query.Customers = append(query.Customers, c.Name)
-	}
-	subtract := func(units map[string]int64) {
-		for i, c := range customers {
-			balances[i].Spent -= units[c.Name]
-		}
-	}
-	subtract(f.reserved(query))
+// reservedInFleet adds up the reservations of all gateways by customer. It reports false if a running gateway is silent.
+func (f *noticeFinder) reservedInFleet(ctx context.Context, quota string, customers []*customer.Customer) (map[string]policy.Reserved, bool) {
+	query := reservedQuery{Policy: quota, Customers: namesOf(customers)}
+	sums := f.reserved(query)
+	isComplete := true
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, reply := range rpc.CallAll(ctx, f.fleet, reservedMethod, query) {
-		if isSilent(f.fleet, reply.Node, reply.Err) {
-			return false
+		isComplete = isComplete && !isSilent(f.fleet, reply.Node, reply.Err)
+		for name, reserved := range reply.Value.Customers {
+			sums[name] = sums[name].Plus(reserved)
 		}
-		subtract(reply.Value)
 	}
-	return true
+	return sums, isComplete
 }

@@ -6,14 +6,33 @@ import (
 	"time"
 
 	"weir/fleet"
+	"weir/gateway/policy"
+	"weir/internal/customer"
 	"weir/internal/rpc"
 )
 
 // askTimeout bounds a call to the other gateways.
 const askTimeout = time.Second
 
-// stoppingMethod reports whether a gateway is shutting down. Its control store is closed then, while its requests still run.
-var stoppingMethod = rpc.JSONMethod[struct{}, bool]("customers.stopping")
+type reservedQuery struct {
+	Policy    string
+	Customers []string
+}
+
+type reservedReply struct {
+	Stopping  bool // The gateway no longer follows the control store, but its requests still run.
+	Customers map[string]policy.Reserved
+}
+
+// reservedMethod describes the requests of some customers that may still correct their costs at a gateway.
+var reservedMethod = rpc.JSONMethod[reservedQuery, reservedReply]("customers.reserved")
+
+func namesOf(customers []*customer.Customer) (names []string) {
+	for _, c := range customers {
+		names = append(names, c.Name)
+	}
+	return names
+}
 
 // isOlder reports whether a call failed because the gateway's release doesn't have the method.
 func isOlder(err error) bool { return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld) }

@@ -42,7 +42,7 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 	}
 	ctx = context.WithoutCancel(ctx)
 	if len(before) > 0 {
-		retire := func(_ wallet, latest customer.Checkpoint) customer.Checkpoint { return latest.Reset() }
+		retire := func(_ wallet, latest stored.TopUp) customer.Checkpoint { return latest.Reset() }
 		if err := k.update(ctx, cleared, retire); err != nil {
 			done.Warnings = append(done.Warnings, fmt.Sprintf("the customer can spend its top-ups again until you repeat the reset: %v", err))
 		}
@@ -73,16 +73,18 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 	points := checkpoints{}
 	now := mono.Now()
 	for name, q := range k.allowances.quotas() {
-		for _, c := range k.toppedUp() {
-			if !slices.Contains(wallets, wallet{c.Name, name}) {
-				continue
-			}
-			isInDoubt := k.notices.lost.inDoubt(ctx, q.Config(), c.Name)[c.Name]
-			spent := k.balances(ctx, q, now, c)[0].Spent
-			if spent < 0 || isInDoubt {
+		isOther := func(c *customer.Customer) bool { return !slices.Contains(wallets, wallet{c.Name, name}) }
+		owners := slices.DeleteFunc(k.toppedUp(), isOther)
+		for batch := range slices.Chunk(owners, readAtOnce) {
+			if len(k.notices.lost.inDoubt(ctx, q.Config(), namesOf(batch)...)) > 0 {
 				return nil, errCountUnknown
 			}
-			points[wallet{c.Name, name}] = nextCheckpoint(q, c, spent, now)
+			for i, b := range k.balances(ctx, q, now, batch...) {
+				if b.Spent < 0 {
+					return nil, errCountUnknown
+				}
+				points[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
+			}
 		}
 	}
 	return points, nil

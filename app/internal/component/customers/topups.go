@@ -36,8 +36,9 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 	key := stored.TopUpKey(x.Name, id)
 	var postpone bool
 	if q, ok := r.allowances.quotaNamed(x.Body.Policy); ok {
-		owner := r.directory.Customer(x.Name)
-		postpone = owner != nil && r.Checkpoints.postponed(c.Context(), q, owner)[x.Name]
+		if owner := r.directory.Customer(x.Name); owner != nil {
+			postpone = r.Checkpoints.postponed(c.Context(), q, owner)[x.Name]
+		}
 		q.Sync()
 	}
 	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {

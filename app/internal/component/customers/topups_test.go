@@ -1,7 +1,6 @@
 package customers
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,7 +8,6 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
 	"weir/internal/mono"
@@ -187,35 +185,5 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	f.expectLimit("acme", "credit", 0, 46)
 	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
 		t.Errorf("a restore keeps %v, want the later checkpoint", kept)
-	}
-}
-
-func TestLateCostsSurviveARestartOnce(t *testing.T) {
-	process := start(t, t.TempDir()).process
-	cost := customer.LateCost{Customer: "acme", Policy: "credit", Base: 100, Units: 7}
-	stopping := lateCosts{process: process}
-	stopping.add(cost)
-	stopping.save()
-	next := lateCosts{process: process}
-	next.load()
-	next.load()
-	if got := next.take(2); len(got) != 1 || got[0] != cost {
-		t.Errorf("the next run has %v, want %v", got, cost)
-	}
-}
-
-func TestLateCostsAreKeptOnlyIfNoPeerCanHaveThem(t *testing.T) {
-	process := start(t, t.TempDir()).process
-	for _, row := range []struct {
-		taken bool
-		err   error
-		kept  int
-	}{{taken: true}, {err: context.DeadlineExceeded}, {kept: 1}} {
-		late := lateCosts{process: process, send: func([]customer.LateCost, time.Duration) (bool, error) { return row.taken, row.err }}
-		late.add(customer.LateCost{Customer: "acme", Units: 7})
-		late.handOver()
-		if got := len(late.take(2)); got != row.kept {
-			t.Errorf("%+v: %d costs are kept", row, got)
-		}
 	}
 }

@@ -1,0 +1,84 @@
+package customers
+
+import (
+	"testing"
+	"time"
+
+	"weir/internal/customer"
+)
+
+func lateCost(units int64) customer.LateCost {
+	return customer.LateCost{Customer: "acme", Policy: "credit", Base: 100, Units: units}
+}
+
+// withPrepaid returns a gateway where acme has only a top-up of 6 units.
+func withPrepaid(t *testing.T) *fixture {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
+	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
+	return f
+}
+
+func TestTallyFollowsItsRequests(t *testing.T) {
+	tallies := newLateTallies()
+	expect := func(settled, open int64) []lateReport {
+		t.Helper()
+		got := tallies.undelivered()
+		if len(got) != 1 || got[0].Settled != settled || got[0].Open != open {
+			t.Fatalf("the queue has %+v, want %d settled and %d open", got, settled, open)
+		}
+		return got
+	}
+	now := time.Unix(1000, 0)
+	running := []customer.LateCost{lateCost(9), lateCost(9)}
+	tallies.update(running, now)
+	tallies.delivered(expect(0, 18))
+	tallies.update(running, now.Add(time.Second))
+	if got := tallies.undelivered(); len(got) > 0 {
+		t.Fatalf("an unchanged tally is reported again: %+v", got)
+	}
+	tallies.update(running, now.Add(renewTallyEvery))
+	renewal := expect(0, 18)
+
+	tallies.settle(lateCost(2))
+	tallies.update(running[1:], now) // The clock was set back.
+	tallies.delivered(renewal)
+	tallies.adopt(renewal...)
+	expect(2, 9)
+
+	tallies.settle(lateCost(3))
+	tallies.update(nil, now)
+	tallies.delivered(expect(5, 0))
+	if len(tallies.open)+len(tallies.queued) > 0 {
+		t.Errorf("a finished tally takes memory: %v %v", tallies.open, tallies.queued)
+	}
+}
+
+func TestLateCostsSurviveARestartOnce(t *testing.T) {
+	f := withPrepaid(t)
+	stopping := start(t, t.TempDir()).Checkpoints.late
+	stopping.settle(lateCost(7))
+	stopping.updateTallies()
+	next := f.Checkpoints.late
+	next.process = stopping.process
+	for range 2 {
+		stopping.save()
+		next.load()
+		next.commitQueued(t.Context())
+		f.expectLimit("acme", "credit", 0, 6+7)
+	}
+}
+
+func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
+	f := withPrepaid(t)
+	k := f.Checkpoints
+	crash := time.Unix(1000, 0)
+	lost := newLateTallies()
+	lost.update([]customer.LateCost{lateCost(9)}, crash)
+	must(t, k.cover(t.Context(), lost.undelivered()))
+	for i, want := range []int64{6, 6 + 9, 6 + 9} {
+		k.closeAbandoned(k.toppedUp(), crash.Add(time.Duration(i)*customer.AbandonAfter))
+		k.late.commitQueued(t.Context())
+		f.expectLimit("acme", "credit", 0, want)
+	}
+}

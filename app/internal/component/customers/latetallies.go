@@ -1,0 +1,110 @@
+package customers
+
+import (
+	"crypto/rand"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"weir/internal/customer"
+)
+
+// renewTallyEvery keeps an open tally from looking abandoned.
+const renewTallyEvery = customer.AbandonAfter / 3
+
+// lateReport is a version of a tally on its way to the control store.
+type lateReport struct {
+	Customer string    `json:"customer"`
+	Policy   string    `json:"policy"`
+	Until    time.Time `json:"until,omitzero"`
+	customer.LateTally
+}
+
+// lateTallies adds up this gateway's late costs, and queues the reports that the store lacks. It is safe for concurrent use.
+type lateTallies struct {
+	mu      sync.Mutex
+	settled []customer.LateCost              // These came after the last update.
+	open    map[customer.LateCost]lateReport // The keys have no Units.
+	queued  map[string]lateReport            // The keys are IDs.
+}
+
+func newLateTallies() *lateTallies {
+	return &lateTallies{open: map[customer.LateCost]lateReport{}, queued: map[string]lateReport{}}
+}
+
+func (l *lateTallies) settle(cost customer.LateCost) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.settled = append(l.settled, cost)
+}
+
+// update queues a report of each tally that has changed or must be renewed. running has the estimates of the late requests.
+func (l *lateTallies) update(running []customer.LateCost, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	estimated := l.sumLocked(running)
+	settled := l.sumLocked(l.settled)
+	l.settled = nil
+	for key, r := range l.open {
+		if settled[key] == 0 && estimated[key] == r.Open && now.Sub(r.Updated) < renewTallyEvery {
+			continue
+		}
+		r.Settled += settled[key]
+		r.Open = estimated[key]
+		r.Updated = laterThan(r.Updated, now)
+		l.queued[r.ID] = r
+		l.open[key] = r
+		if r.Open == 0 {
+			delete(l.open, key)
+		}
+	}
+}
+
+// laterThan returns now, unless the clock has been set back.
+func laterThan(previous, now time.Time) time.Time {
+	return slices.MaxFunc([]time.Time{previous.Add(time.Millisecond), now.UTC()}, time.Time.Compare)
+}
+
+// sumLocked adds up costs by tally, and opens the tallies that are new.
+func (l *lateTallies) sumLocked(costs []customer.LateCost) map[customer.LateCost]int64 {
+	sums := map[customer.LateCost]int64{}
+	for _, cost := range costs {
+		key := cost
+		key.Units = 0
+		sums[key] += min(cost.Units, customer.MaxLimit)
+		if _, isOpen := l.open[key]; !isOpen {
+			tally := customer.LateTally{ID: rand.Text(), Base: cost.Base}
+			l.open[key] = lateReport{Customer: cost.Customer, Policy: cost.Policy, Until: cost.Until, LateTally: tally}
+		}
+	}
+	return sums
+}
+
+// adopt queues reports from another gateway or an earlier run.
+func (l *lateTallies) adopt(reports ...lateReport) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range reports {
+		if r.Updated.After(l.queued[r.ID].Updated) {
+			l.queued[r.ID] = r
+		}
+	}
+}
+
+func (l *lateTallies) undelivered() []lateReport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Values(l.queued))
+}
+
+// delivered removes reports from the queue, unless it has a later version.
+func (l *lateTallies) delivered(reports []lateReport) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, r := range reports {
+		if l.queued[r.ID].Updated.Equal(r.Updated) {
+			delete(l.queued, r.ID)
+		}
+	}
+}

@@ -1,0 +1,33 @@
+package cost
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestReservations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all Reservations
+		acme := Account{Policy: "credit", Customer: "acme"}
+		expect := func(want Reserved) {
+			t.Helper()
+			if got := all.Of(acme); got != want || len(all.Running()) != want.Requests {
+				t.Fatalf("got %+v and %v, want %+v", got, all.Running(), want)
+			}
+		}
+		strict := &Reservation{Account: acme, Units: 9, InRedis: true}
+		unestimated := &Reservation{Account: acme}
+		all.Reserve(strict)
+		all.Reserve(unestimated)
+		expect(Reserved{Requests: 2, Running: 9})
+		all.Release(strict)
+		expect(Reserved{Requests: 1, Ended: 9})
+		all.Release(unestimated)
+		time.Sleep(2 * correctionLag)
+		expect(Reserved{})
+		if len(all.sums) != 0 {
+			t.Errorf("an idle account takes memory: %v", all.sums)
+		}
+	})
+}

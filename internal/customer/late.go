@@ -1,0 +1,72 @@
+package customer
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	// AbandonAfter is the age at which a tally with open estimates counts as that of a lost gateway.
+	AbandonAfter = time.Minute
+	// maxTallies is how many tallies a checkpoint keeps to recognize repeats. It keeps more only while they are open.
+	maxTallies = 32
+)
+
+// LateCost is the cost of a request that began under a higher limit, and was still running at the checkpoint of a lower one.
+type LateCost struct {
+	Customer, Policy string
+	Until            time.Time // This is the end of the credit's period.
+	Base, Units      int64
+}
+
+// LateTally adds up a customer's late costs at one gateway. It holds totals, so its versions may arrive twice and in any order.
+type LateTally struct {
+	ID      string    `json:"id"`
+	Updated time.Time `json:"updated"`
+	Base    int64     `json:"base"`              // This is the higher limit.
+	Settled int64     `json:"settled,omitempty"` // This is the cost of the requests that have ended.
+	Open    int64     `json:"open,omitempty"`    // These are the estimates of those that are still running.
+	Covered int64     `json:"covered,omitempty"` // The higher limit had room for this part of Settled. Cover sets it.
+}
+
+// Cover returns the checkpoint as if a tally's settled costs had come before it.
+func (p Checkpoint) Cover(tally LateTally) Checkpoint {
+	isSame := func(t LateTally) bool { return t.ID == tally.ID }
+	var known LateTally
+	if i := slices.IndexFunc(p.Late, isSame); i >= 0 {
+		known = p.Late[i]
+	}
+	if !tally.Updated.After(known.Updated) {
+		return p
+	}
+	room := max(tally.Base-p.Covered, 0)
+	units := min(tally.Settled-known.Covered, room) // It is negative if a gateway that seemed lost has corrected its estimates.
+	units = max(units, -p.Covered)
+	tally.Covered = known.Covered + units
+
+	p.Number++
+	p.Spent += units
+	p.Covered += units
+	p.Late = slices.DeleteFunc(slices.Clone(p.Late), isSame)
+	if oldest := slices.IndexFunc(p.Late, LateTally.isClosed); oldest >= 0 && len(p.Late) >= maxTallies {
+		p.Late = slices.Delete(p.Late, oldest, oldest+1)
+	}
+	p.Late = append(p.Late, tally)
+	return p
+}
+
+func (t LateTally) isClosed() bool { return t.Open == 0 }
+
+// Abandoned returns a final version of each tally that a lost gateway has left open. Its requests cost their estimates.
+func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
+	for _, t := range p.Late {
+		if t.isClosed() || now.Sub(t.Updated) < AbandonAfter {
+			continue
+		}
+		t.Settled += t.Open
+		t.Open = 0
+		t.Updated = t.Updated.Add(time.Nanosecond) // Any later version from the gateway itself still wins.
+		closed = append(closed, t)
+	}
+	return closed
+}

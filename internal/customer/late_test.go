@@ -1,0 +1,48 @@
+package customer
+
+import (
+	"strconv"
+	"testing"
+	"time"
+)
+
+func TestTalliesAreCoveredOnceInAnyOrder(t *testing.T) {
+	first := LateTally{ID: "a", Updated: time.Unix(1, 0), Base: 100, Settled: 5, Open: 50}
+	second := LateTally{ID: "a", Updated: time.Unix(2, 0), Base: 100, Settled: 12}
+	other := LateTally{ID: "b", Updated: time.Unix(1, 0), Base: 100, Settled: 3}
+	for _, order := range [][]LateTally{{first, second, other}, {second, other, first}, {other, first, first, second, other, second}} {
+		p := Checkpoint{Number: 2, Spent: 20, Covered: 20}
+		for _, tally := range order {
+			p = p.Cover(tally)
+		}
+		if p.Covered != 35 || p.Spent != 35 || p.Abandoned(time.Unix(1000, 0)) != nil {
+			t.Errorf("%+v gives %+v", order, p)
+		}
+	}
+}
+
+func TestEstimatesOfALostGateway(t *testing.T) {
+	began := time.Unix(1, 0)
+	p := Checkpoint{Number: 2, Spent: 70, Covered: 70}.Cover(LateTally{ID: "a", Updated: began, Base: 100, Settled: 5, Open: 50})
+	if early := p.Abandoned(began.Add(AbandonAfter / 2)); early != nil || p.Covered != 75 {
+		t.Fatalf("while the request runs, %d units are covered and %v is abandoned", p.Covered, early)
+	}
+	p = p.Cover(p.Abandoned(began.Add(AbandonAfter))[0])
+	if p.Covered != 100 {
+		t.Errorf("%d units are covered, want the whole higher limit", p.Covered)
+	}
+	p = p.Cover(LateTally{ID: "a", Updated: began.Add(time.Second), Base: 100, Settled: 12})
+	if p.Covered != 82 || p.Spent != 82 {
+		t.Errorf("after the gateway has returned, the checkpoint is %+v", p)
+	}
+}
+
+func TestOnlyClosedTalliesAreForgotten(t *testing.T) {
+	p := Checkpoint{}.Cover(LateTally{ID: "open", Updated: time.Unix(1, 0), Open: 1})
+	for i := range 2 * maxTallies {
+		p = p.Cover(LateTally{ID: strconv.Itoa(i), Updated: time.Unix(2, 0)})
+	}
+	if len(p.Late) != maxTallies || p.Late[0].ID != "open" {
+		t.Errorf("the checkpoint has %+v", p.Late)
+	}
+}

@@ -12,7 +12,7 @@ import (
 
 // joinedLists are the lists of a route that add up, so that a route can't drop a shared item by adding its own.
 var joinedLists = []string{
-	"deny", "refusals", "match.headers", "match.query",
+	"deny", "auth.scopes", "auth.jwt.claims", "refusals", "match.headers", "match.query",
 	"request.set", "request.add", "request.remove", "request.json.remove",
 	"response.set", "response.add", "response.remove", "response.json.remove",
 }

@@ -142,3 +142,39 @@ func TestGuardsLostInsideAList(t *testing.T) {
 		}
 	}
 }
+
+func TestGuardsThatGoWithAnotherChange(t *testing.T) {
+	const main = `listeners: [{name: web, address: ':8000'}]
+pools: [{name: blue, endpoints: [{address: 'blue.test:80'}]}]
+include: [teams/*.yaml]
+auth: {issuers: [{name: id, issuer: 'https://id.test', audience: weir}]}
+route_settings:
+  login: {auth: {require: [jwt]}}
+  hr: {auth: {jwt: {claims: [{name: role, values: [hr]}]}}}
+  audited:
+    auth:
+      scopes:
+      - read
+`
+	const scope, ownRoute = "      - audit\n", "routes: [{name: own, match: {path: /own}, pool: blue, allow: [10.0.0.1]}]\n"
+	const pay, rest = "routes: [{name: pay, match: {path: /pay}, pool: blue, use: [login, hr, audited]}]", "routes: [{name: rest, pool: blue}]"
+	green := strings.NewReplacer("blue", "green").Replace
+	for _, c := range []struct {
+		change  folder
+		want    string
+		suspect bool
+	}{
+		{change: folder{"main.yaml": main + scope}, want: "main.yaml is truncated, so requests for the removed route own"},
+		{change: folder{"main.yaml": main}, want: "pay has lost some of its shared access controls"},
+		{change: folder{"teams/a.yaml": strings.Replace(pay, "hr, ", "", 1)}, want: "pay has lost a required claim"},
+		{change: folder{"teams/a.yaml": strings.Replace(pay, "use:", "auth: {jwt: {claims: [{name: sub, values: [ann]}]}}, use:", 1)}},
+		{folder{"main.yaml": green(main + scope + ownRoute), "teams/a.yaml": "-", "teams/z.yaml": green(rest)}, "removed route pay", true},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": main + scope + ownRoute, "teams/a.yaml": pay, "teams/z.yaml": rest}.mustLoad(t)
+		all, suspect := c.change.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
+			t.Errorf("got %v and %v, want %q", all, suspect, c.want)
+		}
+	}
+}

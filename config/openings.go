@@ -23,6 +23,9 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 		return nil, nil
 	}
 	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs())}
+	if isTruncated(previous.source.text, c.source.text) {
+		o.damage[previous.source.name] = fileCut
+	}
 	o.findInListeners()
 	o.findInRoutes()
 	o.findInLimits()
@@ -42,7 +45,9 @@ const (
 func (in *Inputs) damageSince(previous *Inputs) map[string]string {
 	var added [][]byte
 	for path, now := range in.files {
-		if _, existed := previous.files[path]; !existed && len(now.text) > 0 {
+		_, existed := previous.files[path]
+		definesSomething := bytes.Contains(now.text, []byte("name")) // A new file may have only the usual header.
+		if !existed && definesSomething {
 			added = append(added, now.text)
 		}
 	}
@@ -94,7 +99,7 @@ func (o *openings) add(list *Faults, file, message string) {
 func (o *openings) addRoute(i int, format string, args ...any) {
 	file, _ := o.was.source.fileOf("routes", i)
 	o.add(&o.all, file, fmt.Sprintf(format, args...))
-	if o.damage[file] != "" {
+	if o.damage[file] != "" && file != o.was.source.name { // An edit of the main file is never refused.
 		o.add(&o.suspect, file, fmt.Sprintf(format, args...))
 	}
 }
@@ -114,7 +119,7 @@ func (o *openings) findInRoutes() {
 		was := &o.was.Routes[i]
 		file, _ := o.was.source.fileOf("routes", i)
 		isComposed := file != "" && file != o.was.source.name || o.was.source.shared[i] != nil
-		if !isComposed {
+		if !isComposed && !o.isCut(file) {
 			continue
 		}
 		if j, exists := current[was.Name]; !exists {
@@ -123,6 +128,8 @@ func (o *openings) findInRoutes() {
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
+		} else if main := o.was.source.name; o.isCut(main) && o.was.source.shared[i] != nil && !o.now.Routes[j].hasGuardsOf(was) {
+			o.add(&o.all, main, "the route "+was.Name+" has lost some of its shared access controls")
 		}
 	}
 	if len(gone) > 0 {
@@ -140,6 +147,8 @@ func lostGuard(was, now *Route, isCut bool) string {
 		return "its auth requirement, because auth.optional is now true"
 	case was.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
 		return "its scopes"
+	case was.Auth != nil && now.Auth.Accepts("jwt") && dropsAClaim(was.Auth.JWT.Claims, now.Auth.JWT.Claims):
+		return "a required claim"
 	case was.Match.Listeners != nil && now.Match.Listeners == nil:
 		return "its listeners"
 	case was.Allow != nil && now.Allow == nil:
@@ -152,6 +161,11 @@ func lostGuard(was, now *Route, isCut bool) string {
 		return "some of its match conditions"
 	}
 	return ""
+}
+
+func dropsAClaim(was, now []Claim) bool {
+	required := namesOf(now, func(c *Claim) string { return c.Name })
+	return slices.ContainsFunc(was, func(c Claim) bool { return !required.has(c.Name) })
 }
 
 // findFallThroughs reports the guarded routes that have gone, if another route now takes their requests to the same servers.
@@ -190,7 +204,8 @@ func (o *openings) findFallThroughs(gone []int) {
 				continue
 			}
 			isClosed := next.onlyRefuses() || !was.onlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
-			reaches := decides || was.onlyRefuses() && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
+			sharedServers := existed && intersect(oldTargets[i], oldTargets[at]) // The application may have moved in the same release.
+			reaches := decides || (was.onlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {
 				how := "without the original access controls"
 				if !was.isGuarded() {

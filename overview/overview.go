@@ -53,6 +53,7 @@ type Health struct {
 	ConfigAge    time.Duration // since the last reload or change
 	ReloadFailed time.Time     // zero if the last one succeeded
 	ReloadError  string        // Older releases don't send it.
+	WouldExpose  bool          // The reload failed because it would have exposed routes.
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
 }

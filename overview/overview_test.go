@@ -75,6 +75,10 @@ func TestHeadlines(t *testing.T) {
 		"2 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
 		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
 		"1 \\u001b[2J is over its limit":                   func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"2 Gateway b may be exposing protected routes": func(f *facts) {
+			f.health[f.node].WouldExpose = true
+			f.health["b"].Config = "new"
+		},
 		"1 Pool p is recovering": func(f *facts) {
 			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
 		},

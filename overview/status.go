@@ -243,10 +243,23 @@ func (f *facts) judgeGateways() {
 				cause = "Cause: " + h.ReloadError
 			}
 			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "The gateway is still using the previous configuration", cause)
+		case f.refuserBeside(h) != "":
+			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
+			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file, or run weir reload on every gateway")
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
 			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
 	}
+}
+
+// refuserBeside returns a gateway that keeps another configuration than h's, because a reload would have exposed routes.
+func (f *facts) refuserBeside(h *Health) string {
+	for _, node := range slices.Sorted(maps.Keys(f.health)) {
+		if other := f.health[node]; other.WouldExpose && other.Config != h.Config {
+			return node
+		}
+	}
+	return ""
 }
 
 // judgeConditions adds the conditions of package alerts, each once for all gateways that see it.

@@ -103,6 +103,7 @@ type ConfigInfo struct {
 	ReloadedAt time.Time
 
 	ReloadError string // It says why the last reload failed.
+	WouldExpose bool   // The last reload failed because it would have exposed routes.
 }
 
 // ClusterStats is this gateway's view of the cluster.

@@ -75,6 +75,7 @@ func (d *Dashboard) health() overview.Health {
 	if last := d.from.Config.LastReload(); !last.ReloadOK {
 		h.ReloadFailed = last.ReloadedAt
 		h.ReloadError = last.ReloadError
+		h.WouldExpose = last.WouldExpose
 	}
 	return h
 }

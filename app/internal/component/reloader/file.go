@@ -132,8 +132,12 @@ func (r *Reloader) reloadFailed(w *api.Write, err error) {
 	firstLine, _, _ := strings.Cut(err.Error(), "\n")
 	forViewers := r.Active().Base.HideVariables(firstLine, r.included.inputs)
 	r.Record(w, overlay.Change{Action: "reload"}, errors.New(forViewers))
-	cause := printable.Cut(forViewers, maxCause)
-	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.LastReload().Hash, ReloadError: cause, ReloadedAt: time.Now()})
+	r.lastReload.Store(&telemetry.ConfigInfo{
+		Hash:        r.LastReload().Hash,
+		ReloadError: printable.Cut(forViewers, maxCause),
+		WouldExpose: strings.HasSuffix(firstLine, restoreAdvice),
+		ReloadedAt:  time.Now(),
+	})
 }
 
 // withUntoldLocked returns the counts that started anew, for a reload's caller. Saving the file reloads it before

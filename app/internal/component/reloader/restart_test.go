@@ -162,8 +162,8 @@ func TestRestartWithoutRepair(t *testing.T) {
 func TestOnlyTheAPIConfirmsDamage(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	must(t, os.Remove(f.path("team-law.yaml")))
-	if _, err := f.Reload(&api.Write{From: "SIGHUP"}); err == nil {
-		t.Error("SIGHUP confirmed the deletion")
+	if _, err := f.Reload(&api.Write{From: "SIGHUP"}); err == nil || !f.LastReload().WouldExpose {
+		t.Errorf("SIGHUP must refuse the deletion, but got %+v", f.LastReload())
 	}
 	f.expect("law rest")
 	done, err := f.reloadAndConfirm(new(api.Write))

@@ -60,18 +60,27 @@ type Reserved = cost.Reserved
 
 // Reserved describes a customer's requests at this gateway.
 func (q CustomerQuota) Reserved(name string) Reserved {
-	return q.set.registry.reservations.Of(cost.Account{Policy: q.policy.Name, Customer: name})
+	var sum Reserved
+	for _, policy := range append([]string{q.policy.Name}, q.policy.FormerNames...) {
+		sum = sum.Plus(q.set.registry.reservations.Of(cost.Account{Policy: policy, Customer: name}))
+	}
+	return sum
 }
 
 // LateEstimates returns the estimates of the running requests whose customer's limit has been lowered since they began.
 func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
-	for _, r := range s.registry.reservations.Running() {
-		p := s.byName[r.Policy]
-		if p == nil {
+	running := s.registry.reservations.Running()
+	for _, p := range s.policies {
+		if p.settle == nil {
 			continue
 		}
-		if late, ok := lateCost(p, r, s.registry.Customers.Customer(r.Customer), now); ok {
-			all = append(all, late)
+		for _, r := range running {
+			if !p.AnswersTo(r.Policy) {
+				continue
+			}
+			if late, ok := lateCost(p, r, s.registry.Customers.Customer(r.Customer), now); ok {
+				all = append(all, late)
+			}
 		}
 	}
 	return all

@@ -168,6 +168,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.n = n
 		u.repriced = true
 		b.correctStep(i, n, now)
+		b.releaseOf(u.p)
 		u.reportIfLate(b.set.registry, b.req.Caller.Customer, now)
 	}
 }
@@ -200,6 +201,15 @@ func (b *Bill) release() {
 		b.set.registry.reservations.Release(&b.reserved[i])
 	}
 	b.reserved = b.reserved[:0]
+}
+
+// releaseOf ends the reservation for a cost that has been corrected. Sending the response may take much longer.
+func (b *Bill) releaseOf(p *policy) {
+	for i := range b.reserved {
+		if r := &b.reserved[i]; r.Policy == p.Name {
+			b.set.registry.reservations.Release(r)
+		}
+	}
 }
 
 // reservation describes u's present cost. then is the customer as it was when the request began.

@@ -99,7 +99,7 @@ func (c Credit) NextWithoutDebt(spent, base int64) Checkpoint {
 
 // Reset returns the checkpoint for a count that was set to zero right after p. Spent top-ups stay spent.
 func (p Checkpoint) Reset() Checkpoint {
-	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0), Late: p.Late}
+	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0), Late: writtenOff(p.Late)}
 }
 
 // EndedBy reports whether the credit's period is over.

@@ -8,8 +8,8 @@ import (
 const (
 	// AbandonAfter is the age at which a tally with open estimates counts as that of a lost gateway.
 	AbandonAfter = time.Minute
-	// maxTallies is how many tallies a checkpoint keeps to recognize repeats. It keeps more only while they are open.
-	maxTallies = 32
+	// keepTallies is how long a checkpoint keeps a closed tally to recognize repeats.
+	keepTallies = 7 * 24 * time.Hour
 )
 
 // LateCost is the cost of a request that began under a higher limit, and was still running at the checkpoint of a lower one.
@@ -47,20 +47,31 @@ func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	p.Number++
 	p.Spent += units
 	p.Covered += units
-	p.Late = slices.DeleteFunc(slices.Clone(p.Late), isSame)
-	if oldest := slices.IndexFunc(p.Late, LateTally.isClosed); oldest >= 0 && len(p.Late) >= maxTallies {
-		p.Late = slices.Delete(p.Late, oldest, oldest+1)
-	}
+	p.Late = slices.DeleteFunc(slices.Clone(p.Late), func(t LateTally) bool {
+		return isSame(t) || !t.isOpen() && tally.Updated.Sub(t.Updated) > keepTallies
+	})
 	p.Late = append(p.Late, tally)
 	return p
 }
 
-func (t LateTally) isClosed() bool { return t.Open == 0 }
+func (t LateTally) isOpen() bool { return t.Open > 0 }
+
+// AwaitsLateCosts reports whether requests that began under a higher limit are still running, or were lost with their gateway.
+func (p Checkpoint) AwaitsLateCosts() bool { return slices.ContainsFunc(p.Late, LateTally.isOpen) }
+
+// writtenOff returns tallies for a count that was reset, and so no longer has their settled costs.
+func writtenOff(tallies []LateTally) []LateTally {
+	tallies = slices.Clone(tallies)
+	for i := range tallies {
+		tallies[i].Covered = tallies[i].Settled
+	}
+	return tallies
+}
 
 // Abandoned returns a final version of each tally that a lost gateway has left open. Its requests cost their estimates.
 func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
 	for _, t := range p.Late {
-		if t.isClosed() || now.Sub(t.Updated) < AbandonAfter {
+		if !t.isOpen() || now.Sub(t.Updated) < AbandonAfter {
 			continue
 		}
 		t.Settled += t.Open

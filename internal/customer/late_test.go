@@ -39,10 +39,18 @@ func TestEstimatesOfALostGateway(t *testing.T) {
 
 func TestOnlyClosedTalliesAreForgotten(t *testing.T) {
 	p := Checkpoint{}.Cover(LateTally{ID: "open", Updated: time.Unix(1, 0), Open: 1})
-	for i := range 2 * maxTallies {
-		p = p.Cover(LateTally{ID: strconv.Itoa(i), Updated: time.Unix(2, 0)})
+	for i := range 10 {
+		p = p.Cover(LateTally{ID: strconv.Itoa(i), Updated: time.Unix(2, 0).Add(time.Duration(i) * keepTallies)})
 	}
-	if len(p.Late) != maxTallies || p.Late[0].ID != "open" {
+	if len(p.Late) != 3 || p.Late[0].ID != "open" {
 		t.Errorf("the checkpoint has %+v", p.Late)
+	}
+}
+
+func TestResetDoesNotReviveLateCosts(t *testing.T) {
+	p := Checkpoint{Spent: 90, Covered: 90}.Cover(LateTally{ID: "a", Updated: time.Unix(1, 0), Base: 100, Settled: 50, Open: 9})
+	p = p.Reset().Cover(LateTally{ID: "a", Updated: time.Unix(2, 0), Base: 100, Settled: 50, Open: 9})
+	if p.Covered != 0 {
+		t.Errorf("%d units of the old count are covered", p.Covered)
 	}
 }

@@ -56,10 +56,13 @@ func (all *Reservations) Reserve(r *Reservation) {
 	all.addLocked(r.Account, Reserved{Requests: 1, Running: r.unitsInRedis()})
 }
 
-// Release removes the estimate of a request that has ended.
+// Release removes the estimate of a request whose cost is final. A second call does nothing.
 func (all *Reservations) Release(r *Reservation) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
+	if _, isRunning := all.running[r]; !isRunning {
+		return
+	}
 	delete(all.running, r)
 	account, units := r.Account, r.unitsInRedis()
 	all.addLocked(account, Reserved{Requests: -1, Running: -units, Ended: units})

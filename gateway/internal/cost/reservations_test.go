@@ -22,6 +22,7 @@ func TestReservations(t *testing.T) {
 		all.Reserve(unestimated)
 		expect(Reserved{Requests: 2, Running: 9})
 		all.Release(strict)
+		all.Release(strict)
 		expect(Reserved{Requests: 1, Ended: 9})
 		all.Release(unestimated)
 		time.Sleep(2 * correctionLag)

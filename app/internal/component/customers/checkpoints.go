@@ -27,6 +27,7 @@ const (
 	// checkpointPauseFactor is pauseFactor for the search of changed limits.
 	checkpointPauseFactor = 20
 	maxCheckpointPause    = 2 * time.Second
+	warnOfBlindRaiseFor   = time.Hour
 )
 
 var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable, "+
@@ -45,6 +46,8 @@ type Checkpoints struct {
 	changed chan struct{}
 	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
 	failure atomic.Pointer[[]string]
+
+	raisedBlind recentNames
 }
 
 // wallet names a customer's top-ups for one quota.
@@ -129,13 +132,34 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
 	var reserved map[string]policy.Reserved
 	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
-		reserved, _ = k.notices.reservedInFleet(ctx, p.Name, customers) // A lower limit has already waited for silent gateways.
+		var isComplete bool
+		if reserved, isComplete = k.notices.reservedInFleet(ctx, p.Name, customers); !isComplete {
+			k.noteBlindRaises(q, now, customers)
+		}
 	}
 	all := q.Balances(now, customers...)
 	for i, c := range customers {
 		all[i].Spent -= reserved[c.Name].Running
 	}
 	return all
+}
+
+// noteBlindRaises remembers the customers whose limit rises while Redis may hold a silent gateway's estimates.
+// Unlike a lower limit, a higher one can't wait for that gateway.
+func (k *Checkpoints) noteBlindRaises(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) {
+	for _, c := range customers {
+		if credit, base := q.Credit(c, now); credit.Number > 0 && base > credit.Base {
+			k.raisedBlind.add(c.Name, now.Wall())
+		}
+	}
+}
+
+func blindRaiseWarnings(names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("the limits for %s were raised while a gateway was unreachable, so any requests that were already "+
+		"running there may be charged to top-ups at their estimated cost: check the balances with weir customers show", some(names))}
 }
 
 // isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
@@ -210,7 +234,7 @@ func (k *Checkpoints) keepRaises(due, earlier checkpoints) {
 
 // record commits checkpoints, and returns a warning unless all of them are known and the store takes them.
 func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []string) {
-	err := k.write(ctx, due)
+	_, err := k.write(ctx, due) // The next search finds those that were overtaken.
 	names := map[string]bool{}
 	for w, point := range due {
 		if err != nil || point.Number == 0 {
@@ -225,10 +249,11 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 }
 
 func (k *Checkpoints) warnings() []string {
-	if all := k.failure.Load(); all != nil {
-		return *all
+	all := blindRaiseWarnings(k.raisedBlind.since(time.Now().Add(-warnOfBlindRaiseFor)))
+	if failures := k.failure.Load(); failures != nil {
+		all = append(all, *failures...)
 	}
-	return nil
+	return all
 }
 
 // recordFor records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
@@ -243,25 +268,26 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	return k.record(call.Context(), k.due(call.Context(), []*customer.Customer{c}))
 }
 
-// write commits those checkpoints that no other has overtaken.
-func (k *Checkpoints) write(ctx context.Context, due checkpoints) error {
+// write commits those checkpoints that no other has overtaken, and reports whether any was.
+func (k *Checkpoints) write(ctx context.Context, due checkpoints) (overtaken bool, err error) {
 	for batch := range slices.Chunk(slices.Collect(maps.Keys(due)), checkpointsAtOnce) {
 		var written []wallet
 		next := func(w wallet, latest stored.TopUp) customer.Checkpoint {
 			if due[w].Number != latest.Number+1 {
+				overtaken = true
 				return latest.Checkpoint
 			}
 			written = append(written, w)
 			return due[w]
 		}
 		if err := k.update(ctx, batch, next); err != nil {
-			return err
+			return overtaken, err
 		}
 		for _, w := range written {
 			k.written.Store(w, due[w].Base)
 		}
 	}
-	return nil
+	return overtaken, nil
 }
 
 // update replaces the latest checkpoint of each wallet in one commit.

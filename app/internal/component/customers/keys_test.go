@@ -129,3 +129,9 @@ func TestRotationKeepsTheEnd(t *testing.T) {
 		}
 	})
 }
+
+func TestRevokingAKeyOfTheFileSaysToRemoveIt(t *testing.T) {
+	f := start(t, "")
+	id := call[api.APIKeyPage](f, "GET "+keysPath, "", 200).Keys[0].ID
+	expectWarning(t, call[api.APIKey](f, "POST "+keysPath+"/"+id+"/revoke", "", 200).Warnings, "remove it there too")
+}

@@ -3,11 +3,11 @@ package customers
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/app/internal/component"
@@ -38,6 +38,9 @@ type lateCosts struct {
 	updating sync.Mutex // It keeps an older list of running requests from replacing a newer one.
 	tallies  *lateTallies
 	changed  chan struct{}
+
+	saving  sync.Mutex
+	hasFile atomic.Bool
 }
 
 // wake says that a tally may have changed.
@@ -67,6 +70,8 @@ func (l *lateCosts) run(ctx context.Context) {
 		l.commitQueued(ctx)
 		if l.isStopping() {
 			l.handOver(askTimeout)
+		} else if len(l.tallies.undelivered()) == 0 {
+			l.save() // This removes the file of the last run.
 		}
 	}
 }
@@ -79,11 +84,15 @@ func (l *lateCosts) updateTallies() {
 	l.tallies.update(l.running(), time.Now())
 }
 
-// commitQueued leaves the reports in the queue if the store fails or may have been closed.
+// commitQueued leaves the reports in the queue if the store fails or is closed.
 func (l *lateCosts) commitQueued(ctx context.Context) {
 	isClosed := func() bool { return l.isStopping() && !l.store.OutlastsRequests() }
 	for reports := range slices.Chunk(l.tallies.undelivered(), lateReportsAtOnce) {
-		if isClosed() || l.commit(ctx, reports) != nil || isClosed() {
+		if isClosed() {
+			return
+		}
+		err := l.commit(ctx, reports)
+		if err != nil || isClosed() { // A store that closed meanwhile may have the commit only in memory.
 			return
 		}
 		l.tallies.delivered(reports)
@@ -108,38 +117,59 @@ func (l *lateCosts) handOver(timeout time.Duration) {
 
 // takeOver serves lateCostsMethod.
 func (l *lateCosts) takeOver(_ context.Context, reports []lateReport) (bool, error) {
+	if l.isStopping() {
+		return false, nil
+	}
 	l.tallies.adopt(reports...)
 	l.wake()
-	return !l.isStopping(), nil
+	return !l.isStopping(), nil // A shutdown that began meanwhile may have missed them.
 }
 
+// close tries the disk, the store and the other gateways at once, because little time may be left and repeats are harmless.
 func (l *lateCosts) close(d component.Deadline) error {
 	l.updateTallies()
-	component.Within(d.Left(component.DiskGrace, 2*time.Second), func() { l.commitQueued(context.Background()) })
-	l.handOver(d.Left(component.FleetGrace, askTimeout))
-	component.Within(component.DiskGrace, l.save)
+	timeout := d.Left(component.FleetGrace, 2*askTimeout)
+	component.Within(timeout, func() {
+		var attempts sync.WaitGroup
+		attempts.Go(func() { l.commitQueued(context.Background()) })
+		attempts.Go(func() { l.handOver(timeout / 2) })
+		l.save()
+		attempts.Wait()
+		l.save()
+	})
+	if left := l.tallies.undelivered(); len(left) > 0 {
+		l.process.Log.Warn("some requests that ran during a downgrade are not yet reflected in top-up balances; "+
+			"restart with the same node.data_dir to correct them", "costs", string(encodeReports(left)))
+	}
 	return nil
+}
+
+func encodeReports(reports []lateReport) []byte {
+	content, _ := json.Marshal(reports) // Strings, numbers and times always marshal.
+	return content
 }
 
 func (l *lateCosts) path() string {
 	return filepath.Join(l.process.Conf.Node.DataDir, "late-costs.json")
 }
 
-// save keeps the queued reports for the next start.
+// save keeps the queued reports for the next start. If there are none, it removes the file.
 func (l *lateCosts) save() {
-	reports := l.tallies.undelivered()
-	if len(reports) == 0 {
-		return
-	}
-	content, _ := json.Marshal(reports) // Strings, numbers and times always marshal.
-	log := l.process.Log
-	log.Warn("some requests that ran during a downgrade are not yet reflected in top-up balances; "+
-		"restart with the same node.data_dir to correct them", "costs", string(content))
 	if l.process.Conf.Node.DataDir == "" {
 		return
 	}
-	if err := statefile.Replace(l.path(), content); err != nil {
-		log.Error("cannot save the pending top-up corrections", "error", err)
+	l.saving.Lock()
+	defer l.saving.Unlock()
+	reports := l.tallies.undelivered()
+	hadFile := l.hasFile.Swap(len(reports) > 0)
+	if len(reports) == 0 {
+		if hadFile {
+			_ = os.Remove(l.path()) // The store recognizes repeats.
+		}
+		return
+	}
+	if err := statefile.Replace(l.path(), encodeReports(reports)); err != nil {
+		l.process.Log.Error("cannot save the pending top-up corrections", "error", err)
 	}
 }
 
@@ -153,10 +183,11 @@ func (l *lateCosts) load() {
 		return // Usually there is no file, and other components report a bad disk.
 	}
 	var reports []lateReport
-	if err := errors.Join(json.Unmarshal(content, &reports), os.Remove(l.path())); err != nil {
+	if err := json.Unmarshal(content, &reports); err != nil {
 		l.process.Log.Error("some top-ups cannot be corrected: see the previous run's log for the amounts", "file", l.path(), "error", err)
 		return
 	}
 	l.tallies.adopt(reports...)
+	l.hasFile.Store(true)
 	l.wake()
 }

@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -49,8 +50,12 @@ func TestTallyFollowsItsRequests(t *testing.T) {
 	tallies.settle(lateCost(3))
 	tallies.update(nil, now)
 	tallies.delivered(expect(5, 0))
-	if len(tallies.open)+len(tallies.queued) > 0 {
-		t.Errorf("a finished tally takes memory: %v %v", tallies.open, tallies.queued)
+	tallies.settle(lateCost(1))
+	tallies.update(nil, now)
+	tallies.delivered(expect(6, 0))
+	tallies.update(nil, now.Add(2*reuseTallyFor))
+	if len(tallies.own)+len(tallies.queued) > 0 {
+		t.Errorf("a finished tally takes memory: %v %v", tallies.own, tallies.queued)
 	}
 }
 
@@ -80,5 +85,20 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 		k.closeAbandoned(k.toppedUp(), crash.Add(time.Duration(i)*customer.AbandonAfter))
 		k.late.commitQueued(t.Context())
 		f.expectLimit("acme", "credit", 0, want)
+	}
+}
+
+func TestOnlyARunningGatewayTakesOverReports(t *testing.T) {
+	late := withPrepaid(t).Checkpoints.late
+	stopping, stop := context.WithCancel(t.Context())
+	defer stop()
+	late.process.Stopping = stopping
+	for _, id := range []string{"running", "stopping"} {
+		report := lateReport{LateTally: customer.LateTally{ID: id, Updated: time.Unix(1, 0)}}
+		took, _ := late.takeOver(t.Context(), []lateReport{report})
+		if queued := late.tallies.undelivered(); took != (id == "running") || len(queued) != 1 {
+			t.Errorf("a %s gateway answers %v, and has queued %v", id, took, queued)
+		}
+		stop()
 	}
 }

@@ -10,8 +10,10 @@ import (
 	"weir/internal/customer"
 )
 
-// renewTallyEvery keeps an open tally from looking abandoned.
-const renewTallyEvery = customer.AbandonAfter / 3
+const (
+	renewTallyEvery = customer.AbandonAfter / 3 // This keeps an open tally from looking abandoned.
+	reuseTallyFor   = time.Hour                 // Otherwise each request without an estimate would get a tally of its own.
+)
 
 // lateReport is a version of a tally on its way to the control store.
 type lateReport struct {
@@ -25,12 +27,12 @@ type lateReport struct {
 type lateTallies struct {
 	mu      sync.Mutex
 	settled []customer.LateCost              // These came after the last update.
-	open    map[customer.LateCost]lateReport // The keys have no Units.
+	own     map[customer.LateCost]lateReport // The keys have no Units.
 	queued  map[string]lateReport            // The keys are IDs.
 }
 
 func newLateTallies() *lateTallies {
-	return &lateTallies{open: map[customer.LateCost]lateReport{}, queued: map[string]lateReport{}}
+	return &lateTallies{own: map[customer.LateCost]lateReport{}, queued: map[string]lateReport{}}
 }
 
 func (l *lateTallies) settle(cost customer.LateCost) {
@@ -46,17 +48,18 @@ func (l *lateTallies) update(running []customer.LateCost, now time.Time) {
 	estimated := l.sumLocked(running)
 	settled := l.sumLocked(l.settled)
 	l.settled = nil
-	for key, r := range l.open {
-		if settled[key] == 0 && estimated[key] == r.Open && now.Sub(r.Updated) < renewTallyEvery {
-			continue
-		}
-		r.Settled += settled[key]
-		r.Open = estimated[key]
-		r.Updated = laterThan(r.Updated, now)
-		l.queued[r.ID] = r
-		l.open[key] = r
-		if r.Open == 0 {
-			delete(l.open, key)
+	for key, r := range l.own {
+		age := now.Sub(r.Updated)
+		hasChanged := settled[key] > 0 || estimated[key] != r.Open
+		switch {
+		case hasChanged, r.Open > 0 && age >= renewTallyEvery:
+			r.Settled += settled[key]
+			r.Open = estimated[key]
+			r.Updated = laterThan(r.Updated, now)
+			l.own[key] = r
+			l.queued[r.ID] = r
+		case age >= reuseTallyFor:
+			delete(l.own, key)
 		}
 	}
 }
@@ -66,16 +69,16 @@ func laterThan(previous, now time.Time) time.Time {
 	return slices.MaxFunc([]time.Time{previous.Add(time.Millisecond), now.UTC()}, time.Time.Compare)
 }
 
-// sumLocked adds up costs by tally, and opens the tallies that are new.
+// sumLocked adds up costs by tally, and creates the tallies that are new.
 func (l *lateTallies) sumLocked(costs []customer.LateCost) map[customer.LateCost]int64 {
 	sums := map[customer.LateCost]int64{}
 	for _, cost := range costs {
 		key := cost
 		key.Units = 0
 		sums[key] += min(cost.Units, customer.MaxLimit)
-		if _, isOpen := l.open[key]; !isOpen {
+		if _, exists := l.own[key]; !exists {
 			tally := customer.LateTally{ID: rand.Text(), Base: cost.Base}
-			l.open[key] = lateReport{Customer: cost.Customer, Policy: cost.Policy, Until: cost.Until, LateTally: tally}
+			l.own[key] = lateReport{Customer: cost.Customer, Policy: cost.Policy, Until: cost.Until, LateTally: tally}
 		}
 	}
 	return sums

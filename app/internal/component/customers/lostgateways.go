@@ -8,6 +8,7 @@ import (
 
 	"weir/config"
 	"weir/fleet"
+	"weir/gateway/policy"
 	"weir/internal/rpc"
 )
 
@@ -50,13 +51,21 @@ func (l *lostGateways) inDoubt(ctx context.Context, p *config.Policy, customers 
 			l.seenAt.Store(time.Now().UnixMilli()) // It needs rejoinTime to report its last costs.
 			return setOf(customers)
 		}
-		for name, reserved := range reply.Value.Customers {
-			if reply.Value.Stopping && reserved.Requests > 0 {
-				settling = append(settling, name)
-			}
+		settling = append(settling, reply.Value.Settling...)
+	}
+	isAsked := setOf(customers)
+	return setOf(slices.DeleteFunc(settling, func(name string) bool { return !isAsked[name] }))
+}
+
+// stillSettling returns the customers that have requests at a stopping gateway. It adds those in seen, until the other gateways
+// have had time to learn their final counts.
+func stillSettling(seen *recentNames, reserved map[string]policy.Reserved, now time.Time) []string {
+	for name, sum := range reserved {
+		if sum.Requests > 0 {
+			seen.add(name, now)
 		}
 	}
-	return setOf(settling)
+	return seen.since(now.Add(-rejoinTime))
 }
 
 func setOf(names []string) map[string]bool {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/fleet"
+	"weir/gateway/policy"
 )
 
 func TestLostGatewayIsAwaitedForAMinute(t *testing.T) {
@@ -31,5 +32,17 @@ func TestSilentGatewayIsAwaitedForAMinute(t *testing.T) {
 	}
 	if !lost.awaitsSilent(time.Unix(1e9+200, 0)) {
 		t.Error("a new silence is not awaited")
+	}
+}
+
+func TestCustomerIsSettlingUntilItsCountHasSpread(t *testing.T) {
+	var seen recentNames
+	ended := time.Unix(1000, 0)
+	stillSettling(&seen, map[string]policy.Reserved{"acme": {Requests: 1}, "idle": {Ended: 9}}, ended)
+	if got := stillSettling(&seen, nil, ended.Add(rejoinTime)); len(got) != 1 || got[0] != "acme" {
+		t.Errorf("right after the request, %v are settling", got)
+	}
+	if got := stillSettling(&seen, nil, ended.Add(2*rejoinTime)); len(got) > 0 {
+		t.Errorf("long after the request, %v are settling", got)
 	}
 }

@@ -20,8 +20,8 @@ type reservedQuery struct {
 }
 
 type reservedReply struct {
-	Stopping  bool // The gateway no longer follows the control store, but its requests still run.
 	Customers map[string]policy.Reserved
+	Settling  []string // The gateway is shutting down, so it would miss a new checkpoint for the requests of these customers.
 }
 
 // reservedMethod describes the requests of some customers that may still correct their costs at a gateway.

@@ -24,13 +24,8 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {
 		cleared = k.walletsOf(refs)
-		if before, err = k.checkpointsOf(ctx, cleared); err != nil {
-			return err
-		}
-		if err := k.write(ctx, before); err != nil {
-			return fmt.Errorf("%w: the count was not reset, because the customer's top-ups cannot be updated: %w", api.ErrUnavailable, err)
-		}
-		return nil
+		before, err = k.recordCounts(ctx, cleared)
+		return err
 	}
 	done, err := apply(reset)
 	if errors.Is(err, policy.ErrStoreDown) { // Only the counts in Redis are still there.
@@ -51,6 +46,25 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 		done.Warnings = append(done.Warnings, fmt.Sprintf("quota.threshold events are not sent again until you repeat the reset: %v", err))
 	}
 	return done, err
+}
+
+// recordCounts commits checkpoints with the wallets' present counts, and returns them.
+func (k *Checkpoints) recordCounts(ctx context.Context, wallets []wallet) (checkpoints, error) {
+	const attempts = 5
+	for range attempts {
+		points, err := k.checkpointsOf(ctx, wallets)
+		if err != nil {
+			return nil, err
+		}
+		overtaken, err := k.write(ctx, points)
+		if err != nil {
+			return nil, fmt.Errorf("%w: the count was not reset, because the customer's top-ups cannot be updated: %w", api.ErrUnavailable, err)
+		}
+		if !overtaken {
+			return points, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: the count was not reset, because the customer's top-ups keep changing: try again", api.ErrUnavailable)
 }
 
 // walletsOf returns the wallets whose counts are among refs, including those without top-ups.

@@ -114,7 +114,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Until:      q.End(now.Wall()),
 		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
 	}
-	if postpone { // The lower limit gets its own checkpoint later.
+	if postpone || b.Credit.AwaitsLateCosts() { // The count is not final. A changed limit gets its own checkpoint later.
 		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil

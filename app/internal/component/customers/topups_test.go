@@ -8,6 +8,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
 	"weir/internal/mono"
@@ -186,4 +187,13 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
 		t.Errorf("a restore keeps %v, want the later checkpoint", kept)
 	}
+}
+
+func TestRaiseBesideASilentGatewayIsReported(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
+	raised := *f.directory.Customer("acme")
+	raised.Plan = "pro"
+	f.Checkpoints.noteBlindRaises(f.allowances.quotas()["credit"], mono.Now(), []*customer.Customer{&raised, f.directory.Customer("listed")})
+	expectWarning(t, f.Checkpoints.warnings(), "the limits for acme were raised")
 }

@@ -172,15 +172,20 @@ func (r *Registry) Start(ctx context.Context) error {
 func (r *Registry) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
-	r.process.Tasks.Go(func() { r.Checkpoints.late.run(r.process.Life) })
 	tasks.Go(func() { r.uses.run(ctx) })
 	tasks.Go(func() { r.watchStore(ctx) })
-	tasks.Go(func() { r.maintain(ctx) })
-	tasks.Go(func() { r.announce(ctx) })
-	tasks.Go(func() { r.Checkpoints.run(ctx) })
+	tasks.Go(func() { r.Checkpoints.late.run(ctx) })
 	tasks.Go(func() { r.topUps.watchOlder(ctx) })
 	tasks.Go(func() { r.applySchedule(ctx) })
-	tasks.Go(func() { r.commitSchedule(ctx) })
+
+	// A stopping gateway leaves the work that any gateway can do to the others.
+	untilStop, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(r.process.Stopping, stop)
+	tasks.Go(func() { r.maintain(untilStop) })
+	tasks.Go(func() { r.announce(untilStop) })
+	tasks.Go(func() { r.Checkpoints.run(untilStop) })
+	tasks.Go(func() { r.commitSchedule(untilStop) })
 	for {
 		select {
 		case <-ctx.Done():

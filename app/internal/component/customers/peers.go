@@ -21,7 +21,7 @@ type reservedQuery struct {
 
 type reservedReply struct {
 	Customers map[string]policy.Reserved
-	Settling  []string // The gateway is shutting down, so it would miss a new checkpoint for the requests of these customers.
+	Settling  []string // The gateway is shutting down, so it may miss a new checkpoint for the requests of these customers.
 }
 
 // reservedMethod describes the requests of some customers that may still correct their costs at a gateway.

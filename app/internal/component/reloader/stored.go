@@ -63,10 +63,10 @@ func (r *Reloader) installLocked(l *overlay.Layer) error {
 	return r.commit(r.installing(l, c))
 }
 
-// followStore applies the changes of other gateways until ctx ends.
+// followStore applies the changes of other gateways until ctx ends or the gateway begins to stop.
 func (r *Reloader) followStore(ctx context.Context) {
 	quiet := retryEvery
-	for {
+	for !r.stopping() {
 		select {
 		case <-ctx.Done():
 			return

@@ -346,6 +346,34 @@ func (w *world) edit(g *gateway) {
 	w.poll(g)
 }
 
+func TestHeirFollowsARequestThatRunsThroughTheEdit(t *testing.T) {
+	for _, size := range []int{1, 3} {
+		w := startWorld(t, size, Use{Shared: size > 1, Limit: 1000})
+		first, last := w.gateways[0], w.gateways[size-1]
+		expectCounts := func(when string, used, settled int64) {
+			t.Helper()
+			w.run(time.Second)
+			expect(t, "used "+when, w.used(last, keyOf(1)), used)
+			expect(t, "settled "+when, last.table.Settled(w.ask(last, keyOf(1), 0)), settled)
+		}
+		old := first.table
+		estimate := w.ask(first, keyOf(1), 50)
+		estimate.Open = true
+		var out Result
+		old.Take(estimate, &out)
+		for _, g := range w.gateways {
+			w.edit(g)
+		}
+		expectCounts("while it runs", 50, 0)
+		old.Give(&out.Hold, 40, false)
+		w.poll(first)
+		expectCounts("after a refund", 10, 10)
+		old.Debit(w.ask(first, keyOf(1), 290))
+		w.poll(first)
+		expectCounts("after a higher cost", 300, 300)
+	}
+}
+
 func TestHeirGetsWhatWasUnreportedAtTheEdit(t *testing.T) {
 	w := startWorld(t, 3, Use{Shared: true, Limit: 1000})
 	for i, g := range w.gateways {

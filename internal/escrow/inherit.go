@@ -8,7 +8,7 @@ const PeriodBits = 25
 func familyOf(table uint64) uint64 { return table >> PeriodBits }
 
 // setFamilies makes t the heir of the other tables of its family and of its formers, and gives it their counts.
-func (n *Node) setFamilies(t *Table, families []uint64) {
+func (n *Node) setFamilies(t *Table, families []uint64, now Time) {
 	was := t.families
 	if slices.Equal(was, families) {
 		return
@@ -23,11 +23,32 @@ func (n *Node) setFamilies(t *Table, families []uint64) {
 	for _, f := range families {
 		n.heirs[f] = append(n.heirs[f], t)
 	}
+	var formers []*Table
 	for _, from := range n.tables {
-		if f := familyOf(from.id); from != t && slices.Contains(families, f) && !slices.Contains(was, f) {
+		f := familyOf(from.id)
+		if from == t || !slices.Contains(families, f) {
+			continue
+		}
+		formers = append(formers, from)
+		from.inheritedAt.Store(int64(now))
+		if !slices.Contains(was, f) {
 			from.each(func(s *shard, e *entry) { n.bequests = append(n.bequests, bequest{from: from, to: t, key: e.key}) })
 		}
 	}
+	t.formers.Store(&formers)
+}
+
+// passOn gives a corrected count to the table's heirs. A shared table does that when it publishes. The caller holds no lock.
+func (t *Table) passOn(k Key) {
+	since := Time(t.inheritedAt.Load())
+	if since == 0 || t.terms.Load().Shared {
+		return
+	}
+	n := t.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.noteBequests(t, k)
+	n.settleBequests(since)
 }
 
 // bequest is a key whose lines are to be copied to another table.

@@ -2,13 +2,24 @@ package escrow
 
 // Settled returns the count of r.Key that this node knows, without the open units of any node. It may exceed every limit.
 func (t *Table) Settled(r *Request) int64 {
+	used, open := t.usedAndOpen(r)
+	if formers := t.formers.Load(); formers != nil {
+		for _, former := range *formers {
+			_, openThere := former.usedAndOpen(r)
+			open = add(open, openThere)
+		}
+	}
+	return max(0, used-open)
+}
+
+func (t *Table) usedAndOpen(r *Request) (used, open int64) {
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.entries[r.Key]
 	if e == nil {
-		return 0
+		return 0, 0
 	}
 	b := e.balance(t.terms.Load(), r)
-	return max(0, b.used-add(e.open, b.openAtPeer))
+	return b.used, add(e.open, b.openAtPeer)
 }

@@ -36,6 +36,9 @@ func (t *Table) Install(u Use, now Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	was := t.terms.Load().Use
+	if !t.inUse {
+		t.inheritedAt.Store(0)
+	}
 	t.inUse = true
 	n.renewTerms(t, u)
 	if u.Shared && !was.Shared {
@@ -45,7 +48,7 @@ func (t *Table) Install(u Use, now Time) {
 	for _, id := range u.Formers {
 		families = append(families, familyOf(id))
 	}
-	n.setFamilies(t, families)
+	n.setFamilies(t, families, now)
 	n.settleBequests(now)
 	n.flush()
 }
@@ -58,7 +61,7 @@ func (t *Table) Retire() {
 	u := t.terms.Load().Use
 	u.Limit = 0
 	t.inUse = false
-	n.setFamilies(t, nil)
+	n.setFamilies(t, nil, 0)
 	n.renewTerms(t, u)
 	n.flush()
 }

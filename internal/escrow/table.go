@@ -43,6 +43,10 @@ type Table struct {
 	unsaved  atomic.Bool // some shard has unsaved entries
 	shards   [1 << shardBits]shard
 
+	// Requests that began before an edit still correct their costs in the table of that time.
+	formers     atomic.Pointer[[]*Table] // those that it has inherited from
+	inheritedAt atomic.Int64             // the Time at which an heir took its counts; 0: it has no heir
+
 	// Guarded by the node's lock.
 	inUse           bool
 	families        []uint64 // that it inherits from, its own first

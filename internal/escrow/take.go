@@ -228,6 +228,7 @@ func (t *Table) Peek(r *Request) (out Result) {
 
 // Debit spends r.Units even beyond the limit. The peers hear at once of what exceeds this node's room.
 func (t *Table) Debit(r *Request) Hold {
+	defer t.passOn(r.Key)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,6 +243,7 @@ func (t *Table) Debit(r *Request) Hold {
 
 // Give returns units of a hold, and closes it. undo says that the request is not to count as allowed.
 func (t *Table) Give(h *Hold, units int64, undo bool) {
+	defer t.passOn(h.key)
 	s := t.shard(h.key)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -229,6 +229,7 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 		{scope: "cluster", status: 200, cost: 1},
 		{scope: "strict", buysFirst: true, status: 200, cost: 1},
 		{scope: "strict", label: " no events", edits: []string{"\nevents:", "\n#"}, buysFirst: true, status: 200, cost: 1},
+		{scope: "cluster", label: " yearly", edits: []string{"window: never", "window: year"}, buysFirst: true, status: 200, cost: 1},
 		{scope: "cluster", buysFirst: true, status: 202, cost: 9},
 	} {
 		t.Run(fmt.Sprint(row.scope, row.status, row.label), func(t *testing.T) {

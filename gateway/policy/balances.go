@@ -69,18 +69,9 @@ func (q CustomerQuota) Reserved(name string) Reserved {
 
 // LateEstimates returns the estimates of the running requests whose customer's limit has been lowered since they began.
 func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
-	running := s.registry.reservations.Running()
-	for _, p := range s.policies {
-		if p.settle == nil {
-			continue
-		}
-		for _, r := range running {
-			if !p.AnswersTo(r.Policy) {
-				continue
-			}
-			if late, ok := lateCost(p, r, s.registry.Customers.Customer(r.Customer), now); ok {
-				all = append(all, late)
-			}
+	for _, r := range s.registry.reservations.Running() {
+		if late, ok := lateCost(s, r, s.registry.Customers.Customer(r.Customer), now); ok {
+			all = append(all, late)
 		}
 	}
 	return all

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"slices"
 	"time"
 
 	"weir/gateway/internal/cost"
@@ -231,15 +232,22 @@ func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) 
 	if current == then {
 		return
 	}
-	if late, ok := lateCost(u.p, u.reservation(then, now), current, now); ok {
+	if late, ok := lateCost(g.current.Load(), u.reservation(then, now), current, now); ok {
 		g.OnLateCost(late)
 	}
 }
 
 // lateCost returns a request's units if its customer's limit has been lowered since it began. current may be nil.
-func lateCost(p *policy, r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
-	paysAsItGoes := p.settle != nil && p.settle.Needs().Messages
-	if current == nil || r.Units == 0 || paysAsItGoes {
+func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
+	if current == nil || len(current.Credits) == 0 || r.Units == 0 {
+		return late, false
+	}
+	i := slices.IndexFunc(s.policies, func(p *policy) bool { return p.AnswersTo(r.Policy) }) // It may have been renamed.
+	if i < 0 {
+		return late, false
+	}
+	p := s.policies[i]
+	if p.settle != nil && p.settle.Needs().Messages { // Messages are paid for as they pass.
 		return late, false
 	}
 	is := entitlement{credits: current.Credits}.credit(p, now)

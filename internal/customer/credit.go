@@ -37,6 +37,7 @@ func (c Credit) Plus(other Credit) Credit {
 	c.Canceled = min(c.Canceled+other.Canceled, MaxLimit)
 	if other.Number > c.Number {
 		c.Checkpoint = other.Checkpoint
+		c.Until = other.Until
 	}
 	return c
 }

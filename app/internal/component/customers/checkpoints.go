@@ -265,7 +265,10 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	for quota := range k.allowances.quotas() {
 		k.written.Delete(wallet{name, quota})
 	}
-	return k.record(call.Context(), k.due(call.Context(), []*customer.Customer{c}))
+	ctx := call.Context()
+	warnings = k.record(ctx, k.due(ctx, []*customer.Customer{c}))
+	k.late.report(ctx)
+	return warnings
 }
 
 // write commits those checkpoints that no other has overtaken, and reports whether any was.

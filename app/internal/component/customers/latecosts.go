@@ -66,14 +66,19 @@ func (l *lateCosts) run(ctx context.Context) {
 		case <-l.changed:
 		case <-tick:
 		}
-		l.updateTallies()
-		l.commitQueued(ctx)
+		l.report(ctx)
 		if l.isStopping() {
 			l.handOver(askTimeout)
 		} else if len(l.tallies.undelivered()) == 0 {
 			l.save() // This removes the file of the last run.
 		}
 	}
+}
+
+// report brings the store up to date with this gateway's late requests, if it can.
+func (l *lateCosts) report(ctx context.Context) {
+	l.updateTallies()
+	l.commitQueued(ctx)
 }
 
 func (l *lateCosts) isStopping() bool { return l.process.Stopping.Err() != nil }

@@ -85,6 +85,9 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 		k.closeAbandoned(k.toppedUp(), crash.Add(time.Duration(i)*customer.AbandonAfter))
 		k.late.commitQueued(t.Context())
 		f.expectLimit("acme", "credit", 0, want)
+		if _, err := k.checkpointsOf(t.Context(), []wallet{{"acme", "credit"}}); (err != nil) != (i == 0) {
+			t.Errorf("a reset must wait only for the open estimate, but gets %v after %d minutes", err, i)
+		}
 	}
 }
 

@@ -97,6 +97,10 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 				if b.Spent < 0 {
 					return nil, errCountUnknown
 				}
+				if b.Credit.AwaitsLateCosts() {
+					return nil, fmt.Errorf("%w: the count was not reset, because requests from before the customer's downgrade "+
+						"have no final cost yet: try again when they have ended, or a minute after a crash", api.ErrUnavailable)
+				}
 				points[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
 			}
 		}

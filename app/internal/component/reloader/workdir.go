@@ -31,7 +31,7 @@ func dataDirWarnings(source config.Source, dataDir string) config.Faults {
 		return nil
 	}
 	other := filepath.Join(filepath.Dir(source.Name), dataDir)
-	if _, err := os.Stat(filepath.Join(other, "control.db")); err != nil || !existsApartFrom(other, dataDir) {
+	if !existsApartFrom(filepath.Join(other, "control.db"), filepath.Join(dataDir, "control.db")) {
 		return nil
 	}
 	return config.Faults{{Message: "node.data_dir is relative to the working directory, so this gateway doesn't have the customers, " +

@@ -134,7 +134,9 @@ func (q CustomerQuota) Sync() {
 // Counts reports whether ref is the count from which a customer's top-ups are spent.
 func (q CustomerQuota) Counts(name string, ref KeyRef) bool {
 	p := q.policy
-	return ref.Policy == p.Name && ref.Count == p.table[0].count && ref.Hash == p.hash([]string{name})
+	isOwn := ref.Policy == p.Name && ref.Count == p.table[0].count
+	isFormer := slices.Contains(p.FormerNames, ref.Policy) // A gateway that lacks the rename has found it.
+	return (isOwn || isFormer) && ref.Hash == p.hash([]string{name})
 }
 
 // planOf returns the plan under which a customer's requests are counted.

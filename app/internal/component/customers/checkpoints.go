@@ -302,6 +302,9 @@ func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wa
 		for _, w := range wallets {
 			q, exists := quotas[w.quota]
 			if !exists {
+				q, exists = k.allowances.quotaNamed(w.quota) // A reload may have renamed it meanwhile.
+			}
+			if !exists {
 				continue
 			}
 			if t, ok := latestTopUp(state, w.customer, q, mono.Now()); ok {

@@ -70,7 +70,7 @@ func (k *Checkpoints) recordCounts(ctx context.Context, wallets []wallet) (check
 // walletsOf returns the wallets whose counts are among refs, including those without top-ups.
 func (k *Checkpoints) walletsOf(refs []policy.KeyRef) (all []wallet) {
 	for name, q := range k.allowances.quotas() {
-		if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return ref.Policy == name }) {
+		if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Config().AnswersTo(ref.Policy) }) {
 			continue
 		}
 		for c := range k.allowances.directory.Billable() {

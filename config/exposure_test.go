@@ -168,6 +168,7 @@ route_settings:
 		{change: folder{"main.yaml": main}, want: "pay has lost some of its shared access controls"},
 		{change: folder{"teams/a.yaml": strings.Replace(pay, "hr, ", "", 1)}, want: "pay has lost a required claim"},
 		{change: folder{"teams/a.yaml": strings.Replace(pay, "use:", "auth: {jwt: {claims: [{name: sub, values: [ann]}]}}, use:", 1)}},
+		{change: folder{"main.yaml": strings.Replace(main, ", values: [hr]", "", 1) + scope + ownRoute}, want: "pay has lost a required claim"},
 		{folder{"main.yaml": green(main + scope + ownRoute), "teams/a.yaml": "-", "teams/z.yaml": green(rest)}, "removed route pay", true},
 	} {
 		t.Chdir(t.TempDir())
@@ -175,6 +176,31 @@ route_settings:
 		all, suspect := c.change.mustLoad(t).OpenedSince(before)
 		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
 			t.Errorf("got %v and %v, want %q", all, suspect, c.want)
+		}
+	}
+}
+
+func TestMoveToAnotherPoolFileByFile(t *testing.T) {
+	main := strings.Replace(withListener("address: '127.0.0.1:1'"), "pools: [", "pools: [{name: green, endpoints: [{address: 'green.test:80'}]}, ", 1)
+	for keys, want := range map[string]string{
+		"match: {path: /a, listeners: [other]}":                      "requests for a can pass through rest on other listeners",
+		"match: {path: /a}, allow: [10.0.0.1]":                       "spelled differently",
+		"match: {path: /a, exact_spelling: true}, allow: [10.0.0.1]": "",
+		"match: {path: /a}":                                          "",
+	} {
+		t.Chdir(t.TempDir())
+		on := func(own, rest string) *Config {
+			return folder{
+				"main.yaml":    main,
+				"teams/a.yaml": "routes: [{name: a, pool: " + own + ", " + keys + "}]",
+				"teams/z.yaml": "routes: [{name: rest, pool: " + rest + "}]",
+			}.mustLoad(t)
+		}
+		before := on("p", "p")
+		for after, want := range map[*Config]string{on("green", "p"): want, on("p", "green"): want, on("green", "green"): ""} {
+			if all, _ := after.OpenedSince(before); !strings.Contains(all.Error(), want) || want == "" && all != nil {
+				t.Errorf("%s: got %v, want %q", keys, all, want)
+			}
 		}
 	}
 }

@@ -28,6 +28,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	}
 	o.findInListeners()
 	o.findInRoutes()
+	o.findPartedRoutes()
 	o.findInLimits()
 	o.findInPlans()
 	o.findInKeys()
@@ -163,9 +164,17 @@ func lostGuard(was, now *Route, isCut bool) string {
 	return ""
 }
 
+// dropsAClaim reports whether there are now fewer rules for some claim, or fewer that list its values.
 func dropsAClaim(was, now []Claim) bool {
-	required := namesOf(now, func(c *Claim) string { return c.Name })
-	return slices.ContainsFunc(was, func(c Claim) bool { return !required.has(c.Name) })
+	strictness := func(claims []Claim, name string) (n int) {
+		for _, c := range claims {
+			if c.Name == name {
+				n += 1 + min(len(c.Values), 1)
+			}
+		}
+		return n
+	}
+	return slices.ContainsFunc(was, func(c Claim) bool { return strictness(now, c.Name) < strictness(was, c.Name) })
 }
 
 // findFallThroughs reports the guarded routes that have gone, if another route now takes their requests to the same servers.

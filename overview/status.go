@@ -245,7 +245,7 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "The gateway is still using the previous configuration", cause)
 		case f.refuserBeside(h) != "":
 			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
-			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file, or run weir reload on every gateway")
+			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
 			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
@@ -255,7 +255,9 @@ func (f *facts) judgeGateways() {
 // refuserBeside returns a gateway that keeps another configuration than h's, because a reload would have exposed routes.
 func (f *facts) refuserBeside(h *Health) string {
 	for _, node := range slices.Sorted(maps.Keys(f.health)) {
-		if other := f.health[node]; other.WouldExpose && other.Config != h.Config {
+		other := f.health[node]
+		areBothCurrent := min(h.ConfigAge, f.now.Sub(other.ReloadFailed)) > usableFor // Reports of a reload take a moment to arrive.
+		if other.WouldExpose && other.Config != h.Config && areBothCurrent {
 			return node
 		}
 	}

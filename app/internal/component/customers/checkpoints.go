@@ -31,7 +31,7 @@ const (
 )
 
 var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable, "+
-	"or a gateway is shutting down: try again in a minute", api.ErrUnavailable)
+	"or a gateway is shutting down or still has the quota's former name: try again in a minute", api.ErrUnavailable)
 
 // Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
@@ -48,6 +48,7 @@ type Checkpoints struct {
 	failure atomic.Pointer[[]string]
 
 	raisedBlind recentNames
+	settling    recentNames
 }
 
 // wallet names a customer's top-ups for one quota.
@@ -267,8 +268,50 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	}
 	ctx := call.Context()
 	warnings = k.record(ctx, k.due(ctx, []*customer.Customer{c}))
-	k.late.report(ctx)
+	k.spread(ctx)
 	return warnings
+}
+
+// spread waits until the gateways know the latest checkpoints, so that a request which ends after a change has returned is covered.
+func (k *Checkpoints) spread(ctx context.Context) {
+	k.late.report(ctx)
+	for _, q := range k.allowances.quotas() {
+		if sharesEstimates(q.Config()) {
+			k.late.askPeersToCatchUp(ctx)
+			return
+		}
+	}
+}
+
+// catchUp serves catchUpMethod.
+func (k *Checkpoints) catchUp(ctx context.Context, none struct{}) (struct{}, error) {
+	select {
+	case <-k.late.process.Started:
+	default:
+		return none, nil
+	}
+	_, err := k.store.Sync(ctx)
+	k.follow()
+	k.late.report(ctx)
+	return none, err
+}
+
+// describeReserved serves reservedMethod.
+func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (reply reservedReply, err error) {
+	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
+		return reply, nil
+	}
+	knows := func(name string) bool {
+		_, exists := k.allowances.quotaNamed(name)
+		return exists
+	}
+	reply.Customers = k.notices.reserved(query)
+	if !knows(query.Policy) && slices.ContainsFunc(query.FormerNames, knows) {
+		reply.Settling = query.Customers
+	} else if k.late.isStopping() {
+		reply.Settling = stillSettling(&k.settling, reply.Customers, time.Now())
+	}
+	return reply, nil
 }
 
 // write commits those checkpoints that no other has overtaken, and reports whether any was.

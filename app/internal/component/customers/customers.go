@@ -114,14 +114,8 @@ func New(p component.Process, from Sources) *Registry {
 	from.Gateway.Policies.OnLateCost = r.Checkpoints.late.settle
 	from.Config.OnStore(r.follow)
 	from.Config.OnInstall(r.Checkpoints.wake)
-	var settling recentNames
-	rpc.Serve(from.Fleet, reservedMethod, func(_ context.Context, q reservedQuery) (reservedReply, error) {
-		reply := reservedReply{Customers: r.notices.reserved(q)}
-		if p.Stopping.Err() != nil {
-			reply.Settling = stillSettling(&settling, reply.Customers, time.Now())
-		}
-		return reply, nil
-	})
+	rpc.Serve(from.Fleet, reservedMethod, r.Checkpoints.describeReserved)
+	rpc.Serve(from.Fleet, catchUpMethod, r.Checkpoints.catchUp)
 	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
 	return r
 }

@@ -120,6 +120,13 @@ func (l *lateCosts) handOver(timeout time.Duration) {
 	}
 }
 
+// askPeersToCatchUp waits briefly for the other gateways' reports. One that doesn't answer catches up by itself.
+func (l *lateCosts) askPeersToCatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	rpc.CallAll(ctx, l.fleet, catchUpMethod, struct{}{})
+}
+
 // takeOver serves lateCostsMethod.
 func (l *lateCosts) takeOver(_ context.Context, reports []lateReport) (bool, error) {
 	if l.isStopping() {

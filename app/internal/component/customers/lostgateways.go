@@ -46,7 +46,8 @@ func (l *lostGateways) inDoubt(ctx context.Context, p *config.Policy, customers 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var settling []string
-	for _, reply := range rpc.CallAll(ctx, l.fleet, reservedMethod, reservedQuery{Policy: p.Name, Customers: customers}) {
+	query := reservedQuery{Policy: p.Name, FormerNames: p.FormerNames, Customers: customers}
+	for _, reply := range rpc.CallAll(ctx, l.fleet, reservedMethod, query) {
 		if isSilent(l.fleet, reply.Node, reply.Err) && l.awaitsSilent(time.Now()) {
 			l.seenAt.Store(time.Now().UnixMilli()) // It needs rejoinTime to report its last costs.
 			return setOf(customers)

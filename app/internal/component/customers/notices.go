@@ -217,9 +217,6 @@ func hasUsed(b policy.Balance, share config.Percent) bool {
 // reserved returns this gateway's reservations by customer.
 func (f *noticeFinder) reserved(query reservedQuery) map[string]policy.Reserved {
 	sums := map[string]policy.Reserved{}
-	if f.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
-		return sums
-	}
 	if q, ok := f.allowances.quotaNamed(query.Policy); ok {
 		for _, name := range query.Customers {
 			if sum := q.Reserved(name); sum != (policy.Reserved{}) {

@@ -15,17 +15,21 @@ import (
 const askTimeout = time.Second
 
 type reservedQuery struct {
-	Policy    string
-	Customers []string
+	Policy      string
+	FormerNames []string
+	Customers   []string
 }
 
 type reservedReply struct {
 	Customers map[string]policy.Reserved
-	Settling  []string // The gateway is shutting down, so it may miss a new checkpoint for the requests of these customers.
+	Settling  []string // The gateway may miss a new checkpoint of these customers, because it is stopping or lacks a rename.
 }
 
 // reservedMethod describes the requests of some customers that may still correct their costs at a gateway.
 var reservedMethod = rpc.JSONMethod[reservedQuery, reservedReply]("customers.reserved")
+
+// catchUpMethod makes a gateway read the latest checkpoints, and report its requests that are running through them.
+var catchUpMethod = rpc.JSONMethod[struct{}, struct{}]("customers.catch-up")
 
 func namesOf(customers []*customer.Customer) (names []string) {
 	for _, c := range customers {

@@ -197,3 +197,13 @@ func TestRaiseBesideASilentGatewayIsReported(t *testing.T) {
 	f.Checkpoints.noteBlindRaises(f.allowances.quotas()["credit"], mono.Now(), []*customer.Customer{&raised, f.directory.Customer("listed")})
 	expectWarning(t, f.Checkpoints.warnings(), "the limits for acme were raised")
 }
+
+func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {
+	f := withQuotas(t)
+	for names, want := range map[[2]string]int{{"wallet", "credit"}: 1, {"credit", "wallet"}: 0, {"wallet", "purse"}: 0} {
+		query := reservedQuery{Policy: names[0], FormerNames: names[1:], Customers: []string{"acme"}}
+		if reply, _ := f.Checkpoints.describeReserved(t.Context(), query); len(reply.Settling) != want {
+			t.Errorf("%+v gets %+v", query, reply)
+		}
+	}
+}

@@ -251,6 +251,9 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 
 func (k *Checkpoints) warnings() []string {
 	all := blindRaiseWarnings(k.raisedBlind.since(time.Now().Add(-warnOfBlindRaiseFor)))
+	if customers := k.toppedUp(); len(customers) > 0 && k.allowances.gateway.Snapshot() != nil {
+		all = append(all, misalignedTopUps(customers, k.allowances.quotas(), time.Now())...)
+	}
 	if failures := k.failure.Load(); failures != nil {
 		all = append(all, *failures...)
 	}

@@ -11,6 +11,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/fleet"
+	"weir/gateway/policy"
 	"weir/internal/backoff"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
@@ -84,6 +85,29 @@ func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
 		slices.Sort(names[quota])
 		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: restore the quota, "+
 			"list its old name under former_names, or run weir customers cancel-top-up", quota, some(names[quota])))
+	}
+	return warnings
+}
+
+// misalignedTopUps names the customers whose top-ups don't end with their quota's period, because its time zone has changed.
+func misalignedTopUps(customers []*customer.Customer, quotas map[string]policy.CustomerQuota, now time.Time) (warnings []string) {
+	for _, name := range slices.Sorted(maps.Keys(quotas)) {
+		q := quotas[name]
+		end := q.End(now)
+		isMisaligned := func(c customer.Credit) bool {
+			return isFor(q.Config(), c) && c.Units > 0 && !c.EndedBy(now) && !c.Until.Equal(end)
+		}
+		var owners []string
+		for _, c := range customers {
+			if !c.Deleted && slices.ContainsFunc(c.Credits, isMisaligned) {
+				owners = append(owners, c.Name)
+			}
+		}
+		if len(owners) > 0 {
+			slices.Sort(owners)
+			warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so the top-ups of %s will end too early or "+
+				"count again in the next period: restore the timezone until they have ended", name, some(owners)))
+		}
 	}
 	return warnings
 }

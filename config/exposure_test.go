@@ -204,3 +204,25 @@ func TestMoveToAnotherPoolFileByFile(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveToAnotherPoolWithOtherEdits(t *testing.T) {
+	main := strings.Replace(doorMain, "pools: [", "pools: [{name: green, endpoints: [{address: 'green.test:80'}]}, ", 1)
+	const guarded = "routes: [{name: a, match: {path: /a}, pool: p, auth: {require: [key]}}]"
+	for rest, warns := range map[string]bool{
+		"routes: [{name: rest2, pool: green}]": true,
+		"routes: [{name: beta, match: {headers: [{name: X-Beta}]}, pool: green}, {name: rest, pool: p}]":     true,
+		"routes: [{name: no, match: {path: /a}, respond: {status: 404}}, {name: rest, pool: green}]":         false,
+		"routes: [{name: rest, pool: green, auth: {require: [key]}}]":                                        false,
+		"routes: [{name: rest, pool: green, auth: {require: [key]}}]\nplans: [{name: free, routes: [rest]}]": true,
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": main, "teams/a.yaml": guarded, "teams/z.yaml": "routes: [{name: rest, pool: p}]"}.mustLoad(t)
+		after := folder{"teams/z.yaml": rest}.mustLoad(t)
+		if all, _ := after.OpenedSince(before); (all != nil) != warns {
+			t.Errorf("%s: got %v", rest, all)
+		}
+		if got := after.AccessWarnings().Error(); strings.Contains(got, "no request reaches") {
+			t.Errorf("%s: got %s", rest, got)
+		}
+	}
+}

@@ -189,6 +189,10 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		if r.EncodedSlash && !first.EncodedSlash {
 			continue // some of its requests are refused by the other, not taken
 		}
+		backsUpAGuard := r.onlyRefuses() && first.isGuarded() && !first.onlyRefuses() && table.Covers(i, by)
+		if backsUpAGuard && r.Match.Path != "" && i < len(c.Routes)-1 {
+			continue // It keeps other spellings of the path from later routes to other pools.
+		}
 		unreachable[r.Name] = true
 		line := (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", by)).line)
 		why := fmt.Sprintf("matches all of its requests first; move %s above it", r.Name)

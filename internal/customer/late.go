@@ -59,7 +59,7 @@ func (t LateTally) isOpen() bool { return t.Open > 0 }
 // AwaitsLateCosts reports whether requests that began under a higher limit are still running, or were lost with their gateway.
 func (p Checkpoint) AwaitsLateCosts() bool { return slices.ContainsFunc(p.Late, LateTally.isOpen) }
 
-// writtenOff returns tallies for a count that was reset, and so no longer has their settled costs.
+// writtenOff returns a copy of the tallies with all settled costs marked as covered, because a reset clears those costs.
 func writtenOff(tallies []LateTally) []LateTally {
 	tallies = slices.Clone(tallies)
 	for i := range tallies {

@@ -84,7 +84,7 @@ func (l *lateTallies) sumLocked(costs []customer.LateCost) map[customer.LateCost
 	return sums
 }
 
-// adopt queues reports from another gateway or an earlier run.
+// adopt queues reports that this process did not create. It keeps the newest version of each.
 func (l *lateTallies) adopt(reports ...lateReport) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

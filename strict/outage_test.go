@@ -20,7 +20,7 @@ type load struct {
 	ok      atomic.Int64
 	away    atomic.Int64
 	longest atomic.Int64 // ns
-	slow    atomic.Int64 // those of more than a fifth of the timeout that failed
+	slow    atomic.Int64 // The failed calls that waited for the server for more than a fifth of the timeout.
 }
 
 func (l *load) run(t *testing.T, s *Store, p *Policy, goroutines int) {
@@ -40,7 +40,7 @@ func (l *load) run(t *testing.T, s *Store, p *Policy, goroutines int) {
 					l.ok.Add(1)
 				case errors.Is(err, ErrAway):
 					l.away.Add(1)
-					if d > s.config.Timeout/5 {
+					if d > s.config.Timeout/5 && !errors.Is(err, errOpen) { // Only the scheduler can delay the breaker's answer.
 						l.slow.Add(1)
 					}
 					time.Sleep(100 * time.Microsecond)

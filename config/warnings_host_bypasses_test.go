@@ -28,3 +28,15 @@ func TestHostBypassWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestHostBypassWarningBehindAnotherProxy(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const file = "listeners: [{name: asked, address: '127.0.0.1:8000', decide: nginx}]\ntrusted_proxies: [127.0.0.1/32]\n" +
+		"routes: [{name: staff, match: {hosts: [a.test], path: '/staff/*'}, allow: [10.0.0.1]}, "
+	for last, warns := range map[string]bool{"{name: site}": true, "{name: rest, respond: {status: 404}}": false} {
+		got := folder{"main.yaml": file + last + "]"}.mustLoad(t).AccessWarnings()
+		if strings.Contains(got.Error(), "remove `hosts` from staff") != warns {
+			t.Errorf("%s: the warnings are %v", last, got)
+		}
+	}
+}

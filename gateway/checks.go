@@ -60,7 +60,7 @@ func (c *check) findRoute(r *request.Request) {
 		return
 	}
 	if c.Route == nil {
-		s.respell(&c.Match, r.Lookalikes(s.spellings, -1, ""))
+		s.respell(&c.Match, r.Lookalikes(s.spellings, -1, ""), false)
 	}
 	if c.unrouted.Reason == verdict.NoRoute && c.Route != nil {
 		r.Route = c.Route.Conf.Name

@@ -33,12 +33,12 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 	slashed := false
 	if r.Method() == http.MethodOptions && !by.NoPreflights && r.Next("origin", 0) >= 0 {
 		if announced, _ := r.Header("access-control-request-method"); announced != "" {
-			slashed = s.findRoute(r, announced, m)
+			slashed = s.findRoute(r, by, announced, m)
 			m.Preflight = m.Route != nil && m.Route.Transform.CORS != nil && (!by.Decides || !m.Route.turnsAway())
 		}
 	}
 	if !m.Preflight {
-		slashed = s.findRoute(r, "", m)
+		slashed = s.findRoute(r, by, "", m)
 	}
 	if m.Route != nil {
 		r.Route = m.Route.Conf.Name
@@ -83,7 +83,7 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verd
 }
 
 // findRoute sets m's route, and reports whether the path has an encoded slash. For announced, see [request.Request.Match].
-func (s *Snapshot) findRoute(r *request.Request, announced string, m *Match) (slashed bool) {
+func (s *Snapshot) findRoute(r *request.Request, by auth.Entrance, announced string, m *Match) (slashed bool) {
 	*m = Match{}
 	n, slashed := r.Match(s.Table, announced)
 	if n < 0 {
@@ -91,9 +91,17 @@ func (s *Snapshot) findRoute(r *request.Request, announced string, m *Match) (sl
 	}
 	m.Route = s.Routes[n]
 	if found := r.Lookalikes(s.spellings, n, announced); found != nil {
-		s.respell(m, found)
+		s.respell(m, found, s.choosesPool(r, by))
 	}
 	return slashed
+}
+
+// choosesPool reports whether the route's pool says where a request ends up. It doesn't if weir only decides for another proxy.
+func (s *Snapshot) choosesPool(r *request.Request, by auth.Entrance) bool {
+	if l := s.listeners[r.Listener]; l != nil {
+		return l.Decide == ""
+	}
+	return !by.Decides
 }
 
 // admitPaths is AdmitCaller for each path that is judged. It leaves the request with the one that limits go by.

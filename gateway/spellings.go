@@ -92,15 +92,17 @@ func (m *Match) others() []*Route {
 }
 
 // respell gives a request the first guarded or limited route that its endpoint could take it for. One that refuses comes first.
-// The guards of the others still apply, or a spelling could lead to a weaker route.
-func (s *Snapshot) respell(m *Match, found []route.Lookalike) {
+// The guards of the others still apply, or a spelling could lead to a weaker route. With byPool, routes to other pools don't count.
+func (s *Snapshot) respell(m *Match, found []route.Lookalike, byPool bool) {
 	own := m.Route
 	if own != nil && own.turnsAway() { // nothing is served
 		return
 	}
-	found = slices.DeleteFunc(found, func(l route.Lookalike) bool {
-		return own != nil && !s.Routes[l.Rule].onlyRefuses() && !own.sharesEndpoints(s.Routes[l.Rule])
-	})
+	if own != nil && byPool {
+		found = slices.DeleteFunc(found, func(l route.Lookalike) bool {
+			return !s.Routes[l.Rule].onlyRefuses() && !own.sharesEndpoints(s.Routes[l.Rule])
+		})
+	}
 	if len(found) == 0 {
 		return
 	}

@@ -37,15 +37,23 @@ routes:
 			"Content-Type: application/json")
 		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"allowed":true`)
 	}
+	ask := func(path string) int {
+		resp, _ := fetch(t, "GET", "http://"+w.addr("asked"), "",
+			"X-Forwarded-Method: GET", "X-Forwarded-Uri: "+path, "X-Forwarded-Host: a.test", "X-Forwarded-For: 127.0.0.1")
+		return resp.StatusCode
+	}
+	// Another pool serves /stats here, but weir can't know where another proxy sends it.
+	if direct, _ := fetch(t, "GET", w.url("/stats"), ""); direct.StatusCode != 200 || ask("/stats") != 404 || allows("admin", "/stats") {
+		t.Errorf("/stats: %d at the listener, and %d by forward auth", direct.StatusCode, ask("/stats"))
+	}
 	for path, want := range map[string]int{
-		"/": 200, "/ops/health": 200, "/stats": 200, "/api/x": 200, "/v1/x": 200,
+		"/": 200, "/ops/health": 200, "/api/x": 200, "/v1/x": 200,
 		"/ops": 404, "/ops/x": 404, "/OPS/x/": 404, "/ops;a/x": 404, "/v1/ops/x": 404, "/v1/Ops/x": 404, "/ops%2Fx": 400,
 	} {
 		direct, _ := fetch(t, "GET", w.url(path), "")
-		asked, _ := fetch(t, "GET", "http://"+w.addr("asked"), "",
-			"X-Forwarded-Method: GET", "X-Forwarded-Uri: "+path, "X-Forwarded-Host: a.test", "X-Forwarded-For: 127.0.0.1")
-		if direct.StatusCode != want || asked.StatusCode/100 != want/100 || allows("admin", path) != (want == 200) {
-			t.Errorf("%s: listener %d, forward auth %d, check %v; want %d", path, direct.StatusCode, asked.StatusCode, allows("admin", path), want)
+		asked := ask(path)
+		if direct.StatusCode != want || asked/100 != want/100 || allows("admin", path) != (want == 200) {
+			t.Errorf("%s: listener %d, forward auth %d, check %v; want %d", path, direct.StatusCode, asked, allows("admin", path), want)
 		}
 	}
 	if resp, _ := fetch(t, "GET", "http://"+w.addr("inner")+"/ops/x", ""); resp.StatusCode != 200 || !allows("checks", "/ops/x") {

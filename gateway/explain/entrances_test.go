@@ -42,19 +42,25 @@ func TestEntrancesAgreeWithTheModel(t *testing.T) {
 		defer e.close()
 		for range 20 {
 			q := drawRequest(t, w)
-			want := w.status(q)
-			seen[want]++
-			got := map[string]int{"the listener": e.listener(q), "forward auth": e.forwardAuth(q), "explain": e.explain(q), "a check with headers": e.check(q, false)}
+			expect := func(got map[string]int) {
+				want := w.status(q)
+				seen[want]++
+				for entrance, status := range got {
+					if status != want {
+						t.Fatalf("%s answers %d to %+v, want %d", entrance, status, q, want)
+					}
+				}
+			}
+			q.isProxied = true
+			expect(map[string]int{"the listener": e.listener(q), "explain": e.explain(q, "web"), "a check for the listener": e.check(q, false)})
 
+			q.isProxied = false
+			got := map[string]int{"forward auth": e.forwardAuth(q), "explain": e.explain(q, "traefik"), "a check with headers": e.check(q, false)}
 			// Unlike a listener, a check proves its api_key also where no route asks for one.
 			if slices.ContainsFunc(w.routesOf(q), func(r modelRoute) bool { return r.require != nil }) {
 				got["a check with api_key"] = e.check(q, true)
 			}
-			for entrance, status := range got {
-				if status != want {
-					t.Fatalf("%s answers %d to %+v, want %d", entrance, status, q, want)
-				}
-			}
+			expect(got)
 			if want := q.address != w.blockedAddr && w.standing(q.customer, nil) == 200; e.envoy(q) != want {
 				t.Fatalf("Envoy's service does not answer %v to %+v", want, q)
 			}
@@ -231,8 +237,8 @@ func (e *entrances) forwardAuth(q modelRequest) int {
 	return status
 }
 
-func (e *entrances) explain(q modelRequest) int {
-	x, err := Request(e.g, e.g.Snapshot(), Question{URL: q.path, Header: q.header(), Remote: q.address})
+func (e *entrances) explain(q modelRequest, listener string) int {
+	x, err := Request(e.g, e.g.Snapshot(), Question{URL: q.path, Header: q.header(), Remote: q.address, Listener: listener})
 	e.must(err)
 	if x.Verdict == "pass" && x.Answer == "respond 404" {
 		return 404
@@ -243,6 +249,9 @@ func (e *entrances) explain(q modelRequest) int {
 // check sends the key in its own field, or among the headers.
 func (e *entrances) check(q modelRequest, inField bool) int {
 	question := policy.CheckQuestion{ByCost: true, Metadata: map[string]string{"endpoint": q.path, "ip": q.address}, Headers: map[string]string{}}
+	if q.isProxied {
+		question.Listener = "web"
+	}
 	if inField {
 		question.APIKey, question.EmptyCredential = q.apiKey(), q.key == ""
 		q.key = ""

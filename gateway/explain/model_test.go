@@ -38,6 +38,7 @@ type modelCustomer struct {
 type modelRequest struct {
 	meant, path string
 	isRespelled bool
+	isProxied   bool // Otherwise another proxy chooses the server.
 	address     string
 	customer    string
 	key         string // "", good, unscoped, revoked or made-up
@@ -62,7 +63,7 @@ func (w world) routesOf(q modelRequest) []modelRoute {
 		return []modelRoute{site}
 	case meant.pool == "":
 		return []modelRoute{meant}
-	case meant.pool == site.pool:
+	case meant.pool == site.pool || !q.isProxied:
 		return []modelRoute{site, meant}
 	}
 	return []modelRoute{site}

@@ -109,8 +109,8 @@ func (p *Paths) closes(all *route.Table, tied int, r *request.Request) bool {
 	if p.routes[taken].TurnsAway || hasCondition && hasHosts && all.Covers(tied, taken) {
 		return false
 	}
-	if p.servers[tied] == nil || p.servers[taken] == nil { // Another proxy may send both to the same place.
-		return !p.proxying[r.Listener]
+	if !p.proxying[r.Listener] { // Another proxy may send both to the same place.
+		return true
 	}
 	return slices.ContainsFunc(p.servers[tied], func(server string) bool { return slices.Contains(p.servers[taken], server) })
 }

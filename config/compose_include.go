@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -53,16 +54,18 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 	return root
 }
 
-// noteOtherExtensions warns of a file that is left out only because it ends in .yml and not .yaml, or the reverse.
+var yamlExtension = regexp.MustCompile(`(?i)\.ya?ml(\.txt)?$`)
+
+// noteOtherExtensions warns of a YAML file that is left out only because of its extension, such as .yml, .YAML or .yaml.txt.
 func (c *composer) noteOtherExtensions(included map[string]bool) {
-	other := map[string]string{".yaml": ".yml", ".yml": ".yaml"}
 	for _, pattern := range slices.Sorted(maps.Keys(c.inputs.searches)) {
 		extension := filepath.Ext(pattern)
-		if other[extension] == "" || !strings.Contains(pattern, "*") {
+		if extension != ".yaml" && extension != ".yml" || !strings.Contains(pattern, "*") {
 			continue
 		}
-		for _, file := range c.inputs.search(strings.TrimSuffix(pattern, extension) + other[extension]).Files {
-			if !included[filepath.Clean(file)] {
+		similar := strings.TrimSuffix(pattern, extension) + ".[yY]*[lL]"
+		for _, file := range slices.Concat(c.inputs.search(similar).Files, c.inputs.search(similar+".txt").Files) {
+			if !included[filepath.Clean(file)] && yamlExtension.MatchString(file) {
 				c.emptyFiles[includeKey] = file + " is not included, because the pattern matches only " + extension + ": rename it"
 			}
 		}

@@ -281,8 +281,12 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", keys, got, want)
 		}
 	}
-	if got := (folder{"teams/c.yml": orders}).mustLoad(t).AccessWarnings(); !strings.Contains(got.Error(), "teams/c.yml is not included") {
-		t.Errorf("the warnings are %v", got)
+	for file, warns := range map[string]bool{"teams/c.yml": true, "teams/c.YAML": true, "teams/c.yaml.txt": true, "teams/c.yaml.tmpl": false} {
+		t.Chdir(t.TempDir())
+		got := folder{"main.yaml": doorMain, "teams/a.yaml": routeA, file: orders}.mustLoad(t).AccessWarnings()
+		if strings.Contains(got.Error(), file+" is not included") != warns {
+			t.Errorf("%s: the warnings are %v", file, got)
+		}
 	}
 }
 

@@ -59,6 +59,8 @@ type document struct {
 	overlaps         []overlap
 	detoursOnce      sync.Once
 	detours          []detour
+	shortcutsOnce    sync.Once
+	shortcuts        []detour
 }
 
 // override is a value from a flag or a variable.

@@ -59,7 +59,33 @@ func (c *Config) ServersByRoute() [][]string {
 			all[i] = slices.Concat(all[i], []string{"pool " + c.Pools[pool].Name}, c.Pools[pool].servers())
 		}
 	}
+	for canary, usual := range c.UsualRoutes() {
+		if all[canary] != nil {
+			all[canary] = slices.Concat(all[canary], all[usual])
+		}
+	}
 	return all
+}
+
+// UsualRoutes maps each canary route to the later route that takes the same paths otherwise. Both are indexes. A canary route
+// matches by a header, a query parameter or a condition. As in a split, its pool is assumed to run the same application.
+func (c *Config) UsualRoutes() map[int]int {
+	type place struct{ hosts, path string }
+	usual := map[int]int{}
+	waiting := map[place][]int{}
+	for i := range c.Routes {
+		m := &c.Routes[i].Match
+		at := place{strings.Join(m.Hosts, " "), cmp.Or(m.Path, "/*")}
+		if len(m.Headers) > 0 || len(m.Query) > 0 || m.When != "" {
+			waiting[at] = append(waiting[at], i)
+			continue
+		}
+		for _, canary := range waiting[at] {
+			usual[canary] = i
+		}
+		delete(waiting, at)
+	}
+	return usual
 }
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.

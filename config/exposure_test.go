@@ -210,7 +210,7 @@ func TestMoveToAnotherPoolWithOtherEdits(t *testing.T) {
 	const guarded = "routes: [{name: a, match: {path: /a}, pool: p, auth: {require: [key]}}]"
 	for rest, warns := range map[string]bool{
 		"routes: [{name: rest2, pool: green}]": true,
-		"routes: [{name: beta, match: {headers: [{name: X-Beta}]}, pool: green}, {name: rest, pool: p}]":     true,
+		"routes: [{name: beta, match: {headers: [{name: X-Beta}]}, pool: green}, {name: rest, pool: p}]":     false, // A canary route keeps the guards.
 		"routes: [{name: no, match: {path: /a}, respond: {status: 404}}, {name: rest, pool: green}]":         false,
 		"routes: [{name: rest, pool: green, auth: {require: [key]}}]":                                        false,
 		"routes: [{name: rest, pool: green, auth: {require: [key]}}]\nplans: [{name: free, routes: [rest]}]": true,

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 )
@@ -9,26 +10,48 @@ import (
 // maxOverlapTrials bounds the pairs of routes that are compared.
 const maxOverlapTrials = 1_000_000
 
-// overlap is a route that takes some requests of a later file's route, and is no exception within it. Both are indexes.
-type overlap struct{ broad, hidden int }
+// overlap is a route that takes some requests of later routes, and is no exception within them. All are indexes.
+type overlap struct {
+	broad   int
+	exposed []int // These routes lose their access controls.
+	hidden  []int // These are other routes, of other files.
+}
 
-// warnOfOverlaps finds the routes that hide a part of another file's route. A team can't see that in its own file.
+// warnOfOverlaps finds the routes that expose a part of a protected route, or hide a part of another file's route.
 func (c *Config) warnOfOverlaps(warn warnFunc) {
 	c.source.overlapsOnce.Do(func() { c.source.overlaps = c.findOverlaps() })
 	for _, o := range c.source.overlaps {
-		file, _ := c.source.fileOf("routes", o.hidden)
-		warn(fmt.Sprintf("routes[%d].match", o.broad), "the route %s matches some requests meant for the route %s in "+
-			"%s, bypassing the second route's access controls and limits: narrow one of the routes, or move %[1]s to a file that is "+
-			"included later", c.Routes[o.broad].Name, c.Routes[o.hidden].Name, file)
+		path := fmt.Sprintf("routes[%d].match", o.broad)
+		name := c.Routes[o.broad].Name
+		if len(o.exposed) > 0 {
+			warn(path, "the route %s matches some requests meant for %s, and lacks the same access controls: narrow %[1]s, "+
+				"or move it later, because the first matching route wins", name, c.listRoutes(o.exposed))
+		} else {
+			warn(path, "the route %s matches some requests meant for %s: narrow %[1]s, or move it to a file that is included later",
+				name, c.listRoutes(o.hidden))
+		}
 	}
 }
 
-// findOverlaps returns at most one overlap for each broad route.
-func (c *Config) findOverlaps() (all []overlap) {
-	if len(c.source.spans) == 0 {
-		return nil
+// listRoutes names the first of some routes, with their files.
+func (c *Config) listRoutes(routes []int) string {
+	var names []string
+	for _, i := range routes {
+		name := c.Routes[i].Name
+		if file, _ := c.source.fileOf("routes", i); file != "" {
+			name += " in " + file
+		}
+		names = append(names, name)
 	}
-	pairs := c.broaderRoutesOfEarlierFiles()
+	if len(names) == 1 {
+		return "the route " + names[0]
+	}
+	return "the routes " + firstFew(names)
+}
+
+// findOverlaps returns one overlap for each broad route, in order.
+func (c *Config) findOverlaps() (all []overlap) {
+	pairs := c.broaderEarlierRoutes()
 	if pairs == nil {
 		return nil
 	}
@@ -37,42 +60,64 @@ func (c *Config) findOverlaps() (all []overlap) {
 		return nil
 	}
 	overlaps, servers, unreachable := table.Overlap(), c.ServersByRoute(), c.hiddenRoutes(table)
-	reported := map[int]bool{}
-	for _, o := range pairs {
-		_, isWhollyHidden := unreachable[o.hidden] // That has its own warning.
-		if isWhollyHidden || reported[o.broad] || !overlaps(o.broad, o.hidden) || table.Covers(o.hidden, o.broad) {
+	hasForwardAuth := c.hasForwardAuth()
+	found := map[int]overlap{}
+	for _, p := range pairs {
+		_, isWhollyHidden := unreachable[p.later] // That has its own warning.
+		if isWhollyHidden || !overlaps(p.earlier, p.later) || table.Covers(p.later, p.earlier) {
 			continue
 		}
-		broad, hidden := &c.Routes[o.broad], &c.Routes[o.hidden]
-		sharesListener := len(broad.Match.Listeners) == 0 || slices.ContainsFunc(broad.Match.Listeners, hidden.isServedAt)
-		opens := lackedGuard(broad, hidden) != "" && (hidden.onlyRefuses() || intersect(servers[o.broad], servers[o.hidden]))
-		isOwnSite := len(broad.Match.Hosts) > 0 && len(hidden.Match.Hosts) == 0
-		isCatchAll := (broad.Match.Path == "" || broad.Match.Path == "/*") && !isOwnSite
-		if sharesListener && (opens || isCatchAll) {
-			all = append(all, o)
-			reported[o.broad] = true
+		broad, later := &c.Routes[p.earlier], &c.Routes[p.later]
+		if len(broad.Match.Listeners) > 0 && !slices.ContainsFunc(broad.Match.Listeners, later.isServedAt) {
+			continue
 		}
+		mayShareServers := hasForwardAuth || later.onlyRefuses() || intersect(servers[p.earlier], servers[p.later])
+		isOwnSite := len(broad.Match.Hosts) > 0 && len(later.Match.Hosts) == 0
+		isCatchAll := (broad.Match.Path == "" || broad.Match.Path == "/*") && !isOwnSite
+		o := found[p.earlier]
+		o.broad = p.earlier
+		switch {
+		case mayShareServers && lackedGuard(broad, later) != "":
+			o.exposed = append(o.exposed, p.later)
+		case isCatchAll && p.inOtherFiles:
+			o.hidden = append(o.hidden, p.later)
+		default:
+			continue
+		}
+		found[p.earlier] = o
+	}
+	for _, i := range slices.Sorted(maps.Keys(found)) {
+		all = append(all, found[i])
 	}
 	return all
 }
 
-// broaderRoutesOfEarlierFiles pairs each route with the proxying routes of earlier files whose paths begin as its own do.
-func (c *Config) broaderRoutesOfEarlierFiles() (pairs []overlap) {
+// routePair has the indexes of two routes.
+type routePair struct {
+	earlier, later int
+	inOtherFiles   bool
+}
+
+// broaderEarlierRoutes pairs each route with the earlier ones that let requests through, and whose paths begin as its own do.
+// Within one file, only protected routes are paired.
+func (c *Config) broaderEarlierRoutes() (pairs []routePair) {
 	byStart := map[string][]int{}
 	files := make([]string, len(c.Routes))
-	for i := 0; i < len(c.Routes) && len(pairs) < maxOverlapTrials; i++ {
+	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
 		r := &c.Routes[i]
 		files[i], _ = c.source.fileOf("routes", i)
 		start := fixedStart(r.Match.Path)
-		for end := range len(start) + 1 {
+		isProtected := r.isGuarded() && !r.onlyRefuses() // A route that refuses is meant to have exceptions.
+		for end := 0; end <= len(start) && (isProtected || files[i] != ""); end++ {
 			for _, j := range byStart[start[:end]] {
-				if files[j] != files[i] {
-					pairs = append(pairs, overlap{broad: j, hidden: i})
+				trials++
+				if inOtherFiles := files[j] != files[i]; inOtherFiles || isProtected {
+					pairs = append(pairs, routePair{j, i, inOtherFiles})
 				}
 			}
 		}
 		onlyPreflights := slices.Equal(r.Match.Methods, []string{http.MethodOptions})
-		if (r.Pool != "" || len(r.Split) > 0) && !onlyPreflights {
+		if (r.Pool != "" || len(r.Split) > 0 || r.OnlyDecides()) && !onlyPreflights {
 			byStart[start] = append(byStart[start], i)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 // maxDetourTrials bounds the pairs of routes that are compared.
 const maxDetourTrials = 1_000_000
 
-// detour is a way by which a rewriting route may reach a neighbor's paths without its guards or limits.
+// detour is a way by which a route may reach a neighbor's paths without its guards or limits. One of the two rewrites paths.
 type detour struct {
-	open int // This is the index of the rewriting route.
+	open int // This is the index of that route.
 	Neighbor
 }
 
@@ -30,6 +30,56 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 			"is intended",
 			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
+	c.source.shortcutsOnce.Do(func() { c.source.shortcuts = c.findShortcuts() })
+	for _, s := range c.source.shortcuts {
+		warn(fmt.Sprintf("routes[%d].rewrite", s.Route), "the route %s rewrites paths to %s, which the route %s forwards to the same "+
+			"servers without the same %s: add an earlier route that protects or rejects that path, or set `judge: client_path` in "+
+			"the `rewrite` section if that is intended", c.Routes[s.Route].Name, s.Path, c.Routes[s.open].Name, s.Lacks)
+	}
+}
+
+// findShortcuts finds the protected routes whose rewritten paths a client can send directly, through a weaker route that rewrites
+// nothing. It returns the first such route for each.
+func (c *Config) findShortcuts() (all []detour) {
+	var rewriting []int
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if r.Rewrite.ChangesPath() && r.isGuarded() && r.Rewrite.Host == "" && r.Rewrite.Judge != "client_path" {
+			rewriting = append(rewriting, i)
+		}
+	}
+	if rewriting == nil || c.routeTable() == nil {
+		return nil
+	}
+	paths := c.EndpointPaths()
+	trials := 0
+	for _, i := range rewriting {
+		for _, server := range paths.servers[i] {
+			trials += len(paths.byServer[server])
+			if trials > maxDetourTrials {
+				return all
+			}
+			takes := func(j int) bool { return c.takesPathOf(j, &c.Routes[i], paths.Pattern(i)) }
+			if at := slices.IndexFunc(paths.byServer[server], takes); at >= 0 {
+				open := paths.byServer[server][at]
+				all = append(all, detour{open, Neighbor{i, paths.Pattern(i), lackedGuard(&c.Routes[open], &c.Routes[i])}})
+				break
+			}
+		}
+	}
+	return all
+}
+
+// takesPathOf reports whether route i forwards a pattern's paths unchanged, although it lacks a guard of the route that rewrites
+// paths to them.
+func (c *Config) takesPathOf(i int, guarded *Route, pattern string) bool {
+	r := &c.Routes[i]
+	isUnknown := !strings.HasPrefix(pattern, "/") || pattern == "/*" && guarded.Rewrite.Regex != ""
+	isOtherSite := r.Match.Hosts != nil && guarded.Match.Hosts != nil && !intersect(r.Match.Hosts, guarded.Match.Hosts)
+	if isUnknown || isOtherSite || r.Rewrite.ChangesPath() || r.Rewrite.Host != "" || lackedGuard(r, guarded) == "" {
+		return false
+	}
+	return c.routeTable().Match(sampleRequest{&r.Match, cmp.Or(guarded.Match.Methods...), pattern}) == i
 }
 
 // warnOfOldPaths finds the policies that name a path as clients send it, on a route that judges the rewritten one.

@@ -2,9 +2,12 @@ package config
 
 import (
 	"fmt"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
+
+	"weir/internal/socket"
 )
 
 // A route's guards extend to other spellings of its paths only where those would reach the same pool. This file finds where
@@ -119,6 +122,11 @@ func (p *Pool) servers() (all []string) {
 		address := strings.ToLower(e.Address)
 		if port, ok := strings.CutPrefix(address, "localhost:"); ok {
 			address = "127.0.0.1:" + port
+		}
+		if path, ok := socket.UnixPath(e.Address); ok {
+			if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil { // For example, /var/run leads to /run.
+				address = "unix:" + filepath.Join(dir, filepath.Base(path))
+			}
 		}
 		all = append(all, address)
 	}

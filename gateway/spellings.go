@@ -17,6 +17,9 @@ import (
 
 // compileSpellings finds the routes that are guarded or limited.
 func (s *Snapshot) compileSpellings() {
+	for canary, usual := range s.Conf.UsualRoutes() {
+		s.Routes[canary].usual = s.Routes[usual]
+	}
 	limited := limitedRoutes(s.Conf)
 	s.spellings = s.Table.Spellings(func(n int) bool {
 		r := s.Routes[n]
@@ -145,6 +148,9 @@ func (r *Route) onlyRefuses() bool {
 // sharesEndpoints reports whether the requests of two routes may end at the same place. Where another proxy sends them is unknown.
 func (r *Route) sharesEndpoints(other *Route) bool {
 	if r.onlyDecides || other.onlyDecides || r.Targets == nil && other.Targets == nil {
+		return true
+	}
+	if r.usual != nil && r.Targets != nil && r.usual.sharesEndpoints(other) {
 		return true
 	}
 	for _, part := range r.Conf.Split {

@@ -1,0 +1,52 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+const twoPools = "pools: [{name: app, endpoints: [{address: '127.0.0.1:1'}]}, {name: other, endpoints: [{address: '127.0.0.1:2'}]}]\nroutes:\n"
+
+func TestWarningOfARouteThatExposesPartOfALaterOne(t *testing.T) {
+	const secrets = "  - {name: secret, match: {path: '/docs/{id}/secret'}, pool: app, allow: [10.0.0.1]}\n" +
+		"  - {name: drafts, match: {path: '/docs/drafts/*'}, pool: app, allow: [10.0.0.1]}\n"
+	const usual = "  - {name: docs, match: {path: '/docs/*'}, pool: app}\n"
+	first := func(match, rest string) string {
+		return twoPools + "  - {name: first, match: {" + match + "}, " + rest + "}\n"
+	}
+	const exposesBoth = "first matches some requests meant for the routes secret, drafts"
+	warnsUntil(t, first("path: '/docs/*', methods: [GET]", "pool: app")+secrets, exposesBoth)
+	warnsUntil(t, first("path: '/docs/*', headers: [{name: X-Canary}]", "pool: other")+secrets+usual, exposesBoth)
+	warnsUntil(t, first("path: '/docs/{id}'", "pool: app")+secrets, "first matches some requests meant for the route drafts")
+	warnsNot(t, first("path: '/docs/*', methods: [GET]", "pool: other")+secrets)
+	warnsNot(t, first("path: '/docs/*', methods: [GET]", "pool: app, allow: [10.0.0.1]")+secrets)
+	warnsNot(t, first("path: /docs/drafts/about", "pool: app")+secrets)
+}
+
+func TestWarningOfARewrittenPathThatClientsCanSend(t *testing.T) {
+	const admin = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki, @}}\n"
+	const site = "  - {name: site, pool: app}\n"
+	const want = "rewrites paths to /admin/*, which the route site forwards"
+	warnsUntil(t, admin+site, want, "judge: client_path")
+	warnsUntil(t, admin+"  - {name: site, match: {hosts: [wiki.test]}, pool: app}\n", want, "judge: client_path")
+
+	const plain = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki, judge: new_path}}\n"
+	warnsNot(t, plain+"  - {name: closed, match: {path: '/admin/*'}, respond: {status: 404}}\n"+site)
+	warnsNot(t, plain+"  - {name: site, pool: other}\n")
+	warnsNot(t, plain+"  - {name: health, match: {path: /health}, pool: app}\n")
+}
+
+func TestTwoPathsToOneSocketAreOneServer(t *testing.T) {
+	dir := t.TempDir()
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(dir, link); err != nil {
+		t.Fatal(err)
+	}
+	at := func(dir string) []string {
+		return (&Pool{Endpoints: []Endpoint{{Address: "unix:" + dir + "/app.sock"}}}).servers()
+	}
+	if !intersect(at(dir), at(link)) {
+		t.Errorf("the servers are %q and %q", at(dir), at(link))
+	}
+}

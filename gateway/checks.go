@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"cmp"
+	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -11,6 +13,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/mono"
 )
 
 // This file takes a check through the steps of admit.go.
@@ -36,6 +39,7 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 	}
 	c.by = auth.Entrance{APIKey: q.APIKey, Customer: q.Customer, Decides: true, NoPreflights: true, Looks: !q.ByCost && q.Tokens == 0}
 	if c.by.NamesCaller() || c.isEmpty || q.Headers != nil {
+		q.Metadata = s.routeChoices.normalize(q.Metadata)
 		q.Admit = c.identify
 		q.Screen = c.authorize
 	} else {
@@ -54,7 +58,6 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 func (c *check) findRoute(r *request.Request) {
 	s := c.snapshot
 	dots := refuseDots(r, c.question.Metadata["endpoint"])
-	r.Listener = c.question.Listener
 	c.unrouted = s.match(r, c.by, &c.Match)
 	if c.Internal != nil {
 		return
@@ -161,7 +164,132 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 	if !v.Refuses() && c.Route != nil {
 		v = c.Route.RequirePool(r)
 	}
+	if !v.Refuses() {
+		v = c.admitOmissions(r)
+	}
 	return v
+}
+
+// routeChoices holds what a check must say about its request, so that it gets the route that a listener would choose.
+type routeChoices struct {
+	matter  bool     // Some route has an access control, a limit or a price of its own.
+	methods []string // These are tried for a check without a method. It is nil if no route depends on the method.
+	hosts   []string // These are tried for a check without a host. Each matches a host pattern of a guarded route.
+}
+
+func newRouteChoices(c *config.Config) (choices routeChoices) {
+	limited := limitedRoutes(c)
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		choices.matter = choices.matter || isGuarded(r) || limited(r.Name)
+		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
+			choices.methods = append(choices.methods, r.Match.Methods...)
+			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
+				http.MethodDelete, http.MethodOptions)
+		}
+		if !isGuarded(r) {
+			continue
+		}
+		for _, pattern := range r.Match.Hosts {
+			choices.hosts = append(choices.hosts, strings.ToLower(strings.Replace(pattern, "*", "any-host", 1)))
+		}
+	}
+	slices.Sort(choices.methods)
+	slices.Sort(choices.hosts)
+	choices.methods = slices.Compact(choices.methods)
+	choices.hosts = slices.Compact(choices.hosts)
+	return choices
+}
+
+// isGuarded reports whether a route has an access control, or rejects all requests.
+func isGuarded(r *config.Route) bool {
+	rejectsAll := r.Respond != nil && r.Respond.Status >= http.StatusBadRequest
+	hasRanges := r.Allow != nil || r.Deny != nil
+	return r.Auth != nil || hasRanges || rejectsAll
+}
+
+// normalize returns a check's metadata with the method in upper case, and with the path in place of a missing endpoint.
+// It does not change its argument.
+func (choices *routeChoices) normalize(metadata map[string]string) map[string]string {
+	sent := metadata["method"]
+	method := strings.ToUpper(strings.TrimSpace(sent))
+	if method != sent && !slices.Contains(choices.methods, sent) { // A route may name a custom method in lower case.
+		metadata = maps.Clone(metadata)
+		metadata["method"] = method
+	}
+	if path, hasPath := metadata["path"]; hasPath && metadata["endpoint"] == "" && choices.matter {
+		metadata = maps.Clone(metadata)
+		metadata["endpoint"] = path
+	}
+	return metadata
+}
+
+// admitOmissions refuses a check that might pass only because its endpoint is empty, or because it has no method or host.
+func (c *check) admitOmissions(r *request.Request) verdict.Verdict {
+	s, q := c.snapshot, c.question
+	if _, isSent := q.Metadata["endpoint"]; !isSent || !s.routeChoices.matter {
+		return verdict.Verdict{}
+	}
+	if r.NormalPath == "" {
+		return verdict.Bad("the check's `endpoint` or `path` is empty or invalid: set `endpoint` to the request path")
+	}
+	methods := []string{r.Method()}
+	if q.Metadata["method"] == "" && s.routeChoices.methods != nil {
+		methods = s.routeChoices.methods
+		if c.failsElsewhere(methods, []string{r.Host()}) {
+			return verdict.Verdict{Reason: verdict.Blocked, Detail: "access to the endpoint depends on the method, but the check's metadata has no `method` field"}
+		}
+	}
+	if r.Host() == "" && s.routeChoices.hosts != nil && c.failsElsewhere(methods, s.routeChoices.hosts) {
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "access to the endpoint depends on the host, but the check's metadata has no valid `host` field"}
+	}
+	return verdict.Verdict{}
+}
+
+// failsElsewhere reports whether one of the methods and hosts leads to another guarded route that would refuse the caller.
+// With strict_checks, any other guarded route counts.
+func (c *check) failsElsewhere(methods, hosts []string) bool {
+	s := c.snapshot
+	probe := c.requestWith(methods[0], hosts[0])
+	judged := []*Route{c.Route}
+	for _, host := range hosts {
+		probe.Assume(s.Rules.Index("host"), host)
+		for _, method := range methods {
+			var m Match
+			s.findRoute(probe, c.by, method, &m)
+			if m.Route == nil || slices.Contains(judged, m.Route) {
+				continue
+			}
+			if !isGuarded(m.Route.Conf) && len(m.others()) == 0 {
+				continue
+			}
+			judged = append(judged, m.Route)
+			if s.Conf.AuthSettings().StrictChecks || !c.wouldPass(c.requestWith(method, host), m.Route) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// requestWith returns the check's request with another method and host.
+func (c *check) requestWith(method, host string) *request.Request {
+	q := *c.question
+	q.Metadata = maps.Clone(q.Metadata)
+	q.Metadata["method"] = method
+	q.Metadata["host"] = host
+	r, _ := q.Request(c.snapshot.Rules, mono.Now())
+	return r
+}
+
+// wouldPass reports whether a request is sure to be admitted at its route. It calls no service and counts no failure.
+func (c *check) wouldPass(r *request.Request, route *Route) bool {
+	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") {
+		return false
+	}
+	by := c.by
+	by.Explains = true
+	return !c.snapshot.Admit(r, by, new(Admission)).Refuses()
 }
 
 // turnedAway is the refusal of a route that answers with a redirect or an error. As at a listener, it follows the limits.

@@ -187,3 +187,51 @@ policies: [{name: each, routes: [files, old], dimensions: [path], algorithm: quo
 		}
 	}
 }
+
+func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
+	const routes = `routes:
+  - {name: write, match: {path: "/catalog/*", methods: [POST]}, respond: {}, auth: {require: [key]}}
+  - {name: read, match: {path: "/docs/*", methods: [GET]}, respond: {}}
+  - {name: edit, match: {path: "/docs/*"}, respond: {}, auth: {require: [key], scopes: [edit]}}
+  - {name: staff, match: {path: "/staff/*", hosts: ["*.corp.test"]}, respond: {}, auth: {require: [key]}}
+  - {name: both, match: {path: /both, hosts: [a.test], methods: [PUT]}, respond: {status: 403}}
+  - {name: site, respond: {}}
+`
+	lenient := newGateway(t, withAcme+routes)
+	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
+	for _, c := range []struct {
+		key          string
+		metadata     fields
+		want, strict string
+	}{
+		{"", fields{"endpoint": "/catalog/1"}, "403", "403"},
+		{"", fields{"endpoint": "/Catalog/1", "method": ""}, "403", "403"},
+		{"", fields{"endpoint": "/catalog/1", "method": "post"}, "401", "401"},
+		{"", fields{"endpoint": "/catalog/1", "method": "get"}, "allowed ", "allowed "},
+		{acmesKey, fields{"endpoint": "/catalog/1"}, "allowed acme", "403"},
+		{acmesKey, fields{"endpoint": "/docs/1"}, "403", "403"},
+		{"", fields{"endpoint": "/staff/1"}, "403", "403"},
+		{"", fields{"endpoint": "/staff/1", "host": "not a host"}, "403", "403"},
+		{"", fields{"endpoint": "/staff/1", "host": "A.corp.test:443"}, "401", "401"},
+		{"", fields{"endpoint": "/staff/1", "host": "www.test"}, "allowed ", "allowed "},
+		{"", fields{"endpoint": "/both"}, "403", "403"},
+		{"", fields{"endpoint": "/both", "method": "GET"}, "allowed ", "allowed "},
+		{"", fields{"endpoint": "/other"}, "allowed ", "allowed "},
+		{acmesKey, fields{"endpoint": ""}, "400", "400"},
+		{acmesKey, fields{"path": "docs"}, "400", "400"},
+		{acmesKey, fields{"path": "/docs/1", "method": "PUT"}, "403", "403"},
+		{acmesKey, fields{"path": "/other"}, "allowed acme", "allowed acme"},
+		{acmesKey, nil, "allowed acme", "allowed acme"},
+	} {
+		q := policy.CheckQuestion{APIKey: c.key, EmptyCredential: c.key == "", Metadata: c.metadata}
+		if got := checked(lenient, q); got != c.want {
+			t.Errorf("%q with %v: got %q, want %q", c.key, c.metadata, got, c.want)
+		}
+		if got := checked(strict, q); got != c.strict {
+			t.Errorf("%q with %v, strictly: got %q, want %q", c.key, c.metadata, got, c.strict)
+		}
+		if got := checked(lenient, policy.CheckQuestion{Metadata: c.metadata}); got != "allowed " {
+			t.Errorf("%v without a credential field: got %q", c.metadata, got)
+		}
+	}
+}

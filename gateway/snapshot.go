@@ -41,6 +41,7 @@ type Snapshot struct {
 
 	spellings      *route.Spellings           // of the routes that are guarded or limited; nil: none is
 	internal       *tied.Paths                // nil: no route is tied to listeners
+	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
 	rls        map[string]*rlsDomain // by name

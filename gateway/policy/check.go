@@ -79,11 +79,10 @@ type CheckDecision struct {
 // default. Seats are checked but not taken, since nothing would free them. If the endpoint is valid, Check calls findRoute, which
 // sets the request's Route if one matches.
 func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnswer {
-	a, now := CheckAnswer{Decisions: []CheckDecision{}}, mono.Now()
-	r := request.Blank(s.rules, cmp.Or(q.Metadata["method"], "GET"), now)
-	r.AssumeHeaders(q.Headers)
-	a.Unknown = q.describe(r)
-	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil && r.SetTarget([]byte(e)) == nil {
+	now := mono.Now()
+	r, unknown := q.Request(s.rules, now)
+	a := CheckAnswer{Decisions: []CheckDecision{}, Unknown: unknown}
+	if r.NormalPath != "" {
 		findRoute(r)
 	}
 	if q.Admit != nil {
@@ -156,6 +155,19 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	a.Fields = b.fields(ds)
 	return a
+}
+
+// Request returns the request that q describes, and the names in the metadata that mean nothing. The method defaults to GET.
+// The request has no path unless the endpoint is valid.
+func (q *CheckQuestion) Request(rules *request.Rules, now mono.Time) (r *request.Request, unknown []string) {
+	r = request.Blank(rules, cmp.Or(q.Metadata["method"], "GET"), now)
+	r.AssumeHeaders(q.Headers)
+	unknown = q.describe(r)
+	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil {
+		r.Listener = q.Listener
+		_ = r.SetTarget([]byte(e)) // CheckEndpoint has found no error.
+	}
+	return r, unknown
 }
 
 // describe gives r the key and the metadata, and returns the names that mean nothing. The metadata wins over header fields and

@@ -107,6 +107,11 @@ func (l *List) OfValues(r *request.Request) *Block {
 func (t *table) find(r *request.Request, addresses bool) *Block {
 	for _, d := range t.dimensions {
 		i, ok := r.Rules.Lookup(d.name)
+		if ok && !addresses && !r.Rules.IsCallerDimension(i) {
+			if b := d.findCaller(r); b != nil {
+				return b
+			}
+		}
 		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses || r.AwaitsBody(i) {
 			continue
 		}
@@ -126,6 +131,24 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 		}
 	}
 	return nil
+}
+
+// findCaller returns the block of the authenticated caller, or nil. A configuration may define its own customer, plan or key_id,
+// but a block of that name must still stop the caller.
+func (d *dimension) findCaller(r *request.Request) *Block {
+	var value string
+	switch d.name {
+	case "customer":
+		value = r.Caller.Name
+	case "plan":
+		value = r.Caller.Plan
+	case "key_id":
+		value = r.Caller.KeyID
+	}
+	if value == "" {
+		return nil
+	}
+	return d.find(r, value)
 }
 
 func (d *dimension) find(r *request.Request, value string) *Block {

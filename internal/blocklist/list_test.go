@@ -133,3 +133,41 @@ func TestLookupAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations", n)
 	}
 }
+
+func TestBlocksMatchTheCallerDespiteCustomDimensions(t *testing.T) {
+	c, err := config.Parse("test.yaml", []byte(`
+listeners: [{name: web, address: "127.0.0.1:0"}]
+routes: [{name: all, respond: {}, auth: {require: [key]}}]
+dimensions:
+  - {name: customer, from: "header:x-customer"}
+  - {name: plan, from: "header:x-plan"}
+  - {name: key_id, from: "header:x-id"}
+`), func(string) (string, bool) { return "", false })
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules, err := request.NewRules(c, limiter.NewHasher([16]byte{}), telemetry.NewHub().ExpressionErrors())
+	if err != nil {
+		t.Fatal(err)
+	}
+	rules.AppendHash = usage.NewScheme(nil, nil, "k").AppendHash
+	byPassword := request.Caller{Name: "acme", Plan: "pro", Proof: request.ByPassword}
+	for _, c := range []struct {
+		block  string
+		caller request.Caller
+		want   bool
+	}{
+		{"customer=acme", byPassword, true},
+		{"customer=sent", byPassword, true},
+		{"customer=other", byPassword, false},
+		{"plan=pro", byPassword, true},
+		{"plan=acme", byPassword, false},
+		{"key_id=0123456789ab", request.Caller{Name: "acme", KeyID: "0123456789ab", Proof: request.ByKey}, true},
+	} {
+		r := requestFrom(rules, "192.0.2.1", "X-Customer: sent")
+		r.SetCaller(c.caller)
+		if got := listOf(t, rules, c.block).refuses(r); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.block, got, c.want)
+		}
+	}
+}

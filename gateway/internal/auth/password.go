@@ -148,6 +148,7 @@ func (f *passwordFile) stats() telemetry.AuthSourceStats {
 	stats := telemetry.AuthSourceStats{Kind: "htpasswd", Name: f.path, Failures: f.failures.Load()}
 	if p := f.problem.Load(); p != nil {
 		stats.Error, stats.Outcome = p.cause, p.outcome
+		stats.Refuses = len(f.users.Get().byName) == 0
 	}
 	return stats
 }
@@ -158,6 +159,9 @@ func (a *attempt) provePassword(encoded string) verdict.Verdict {
 	name, password, found := strings.Cut(string(login), ":")
 	if err != nil || !found || len(encoded) > maxLogin {
 		return a.guessedWrong("the credential is not a base64-encoded user:password, or is too long")
+	}
+	if password == "" { // This is a missing credential, even if the file has a hash of it.
+		return a.invalid("the password is empty")
 	}
 	all := a.passwords.users.Get()
 	u, hash := all.byName[name], all.decoy

@@ -14,7 +14,7 @@ func TestPasswords(t *testing.T) {
 	for _, c := range []struct{ field, want string }{
 		{login("ann", "right"), "pass ann/"},
 		{login("ann", "wrong"), wrong}, // although the user's login is remembered by now
-		{login("ann", ""), wrong},
+		{login("ann", ""), "401 the password is empty"},
 		{login("eve", "right"), wrong}, // although it matches the decoy
 		{login("ann", strings.Repeat("a", maxLogin)), malformed},
 		{"Authorization: Basic !", malformed},
@@ -50,11 +50,18 @@ func TestPasswordFileIsFollowed(t *testing.T) {
 
 		f.writeUsers("next")
 		follow(true)
+		if !f.set.Sources()[0].Refuses {
+			t.Error("a file without users is not reported as refusing requests")
+		}
 		f.expect(f.get(login("ann", "next")), "401")
 
 		f.writeUsers("last", "bob")
 		follow(false)
 		f.expect(f.get(login("bob", "last")), "pass bob/")
+
+		f.writeUsers("", "blank")
+		follow(false)
+		f.expect(f.get(login("blank", "")), "401 the password is empty")
 	})
 }
 

@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/gateway/request"
+	"weir/gateway/tunnel"
 )
 
 // events is an endpoint: two events and a half, and then nothing until the client leaves.
@@ -141,6 +144,36 @@ func TestFeedOnChangingRoute(t *testing.T) {
 			resp, b := p.ask(t, sent{method: "GET", path: "/", fields: []string{"Accept-Encoding: gzip"}})
 			if got := plain(t, resp, b); got != want || <-drained != 0 {
 				t.Errorf("drained: %q", got)
+			}
+		})
+	}
+}
+
+func TestRevocationEndsEventStreamsOfKnownLength(t *testing.T) {
+	for typ, wantEnded := range map[string]bool{"text/event-stream": true, "application/zip": false} {
+		t.Run(typ, func(t *testing.T) {
+			up := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Length", "100000")
+				events(typ)(w, r.WithContext(t.Context())) // The response ends with the test.
+			})
+			g := newGateway(t, poolYAML("", up)+"routes: [{name: all, pool: api}]\n")
+			p := pair{&http.Client{Transport: &http.Transport{}}, "http://" + front(t, g)}
+			t.Cleanup(p.client.CloseIdleConnections)
+			resp := p.do(t, t.Context(), "GET", "/", nil)
+			defer resp.Body.Close()
+			ended := false
+			g.tunnels.Review(g.Snapshot().Rules, func(*request.Request, string) tunnel.Ending {
+				ended = true
+				return tunnel.Revoked
+			})
+			if ended != wantEnded {
+				t.Fatalf("the response was rechecked: %v, want %v", ended, wantEnded)
+			}
+			if !ended {
+				return
+			}
+			if _, err := io.ReadAll(resp.Body); err == nil {
+				t.Error("the revoked stream looks complete")
 			}
 		})
 	}

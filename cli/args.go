@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"weir/config"
 	"weir/internal/system"
@@ -100,6 +101,38 @@ func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 		}
 		return nil
 	}
+}
+
+// neverEmpty lists the flags whose absence means forever, now or everything, and what each one takes. An unset shell variable
+// must not have that effect.
+var neverEmpty = map[string]string{
+	"for":       "a duration such as 1h",
+	"from":      "a date",
+	"until":     "a date or a duration",
+	"expires":   "a date, a duration or never",
+	"overlap":   "a duration such as 24h",
+	"month":     "a month such as 2026-12",
+	"customer":  "a customer's name",
+	"api-key":   "an API key",
+	"endpoint":  "a request path",
+	"listener":  "a listener's name",
+	"route":     "a route's name",
+	"tenant":    "a tenant's name",
+	"sink":      "a sink's name",
+	"share":     "a percentage",
+	"off-above": "a load such as 0.8, or never",
+	"fail-on":   "problem or notice",
+}
+
+// refuseEmptyFlags runs before every command. Flags with a parser of their own reject empty values there.
+func refuseEmptyFlags(cmd *cobra.Command, _ []string) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		wanted, listed := neverEmpty[f.Name]
+		if listed && f.Value.Type() == "string" && f.Value.String() == "" {
+			err = usageError{fmt.Errorf("--%s is empty: specify %s, or omit the flag", f.Name, wanted)}
+		}
+	})
+	return err
 }
 
 func isLoopback(host string) bool {

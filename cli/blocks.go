@@ -57,9 +57,6 @@ Without --for or --until, the block lasts until you run weir unblock. Repeating 
 			if request.Dimension, request.Value, err = blockTarget(cmd, a[0]); err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("for") && request.For == "" {
-				return usageError{errors.New("--for is empty: specify a duration such as 1h, or omit the flag")}
-			}
 			reply, err := send(cmd.Context(), &gw, api.CreateBlock, api.NewBlock{Body: request})
 			if err != nil {
 				return err

@@ -37,9 +37,6 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 			if key+customer+apiKey == "" && len(headers) == 0 {
 				return usageError{errors.New("check: the key is missing: pass --key, for example --key user:12345")}
 			}
-			if customer+apiKey == "" && (cmd.Flags().Changed("customer") || cmd.Flags().Changed("api-key")) {
-				return usageError{errors.New("check: --customer or --api-key is empty: specify a value or omit the flag")}
-			}
 			values, err := parseMetadata(metadata, endpoint)
 			if err != nil {
 				return err

@@ -60,6 +60,8 @@ The examples in this help use the gateway from the tutorial "Sell an API with th
   weir run -c config.yaml
   weir validate -c config.yaml
   weir explain -c config.yaml GET http://localhost:8000/orders`,
+		PersistentPreRunE: refuseEmptyFlags,
+
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       version,

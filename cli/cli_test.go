@@ -159,3 +159,24 @@ func TestVersionNamesTheCommit(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestEmptyFlagsAreRefused(t *testing.T) {
+	for _, line := range []string{
+		"api-keys create --customer acme --expires",
+		"api-keys rotate 0123456789ab --overlap",
+		"api-keys rotate 0123456789ab --expires",
+		"api-keys list --customer",
+		"customers set acme --limit m=unlimited --until",
+		"customers set acme --plan pro --from",
+		"block customer=acme --for",
+		"check --customer acme --endpoint",
+		"status --fail-on",
+	} {
+		words := strings.Fields(line)
+		want := words[len(words)-1] + " is empty"
+		_, err := weir(append(words, "", "--admin", "127.0.0.1:0")...)
+		if !errors.As(err, new(usageError)) || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", line, err, want)
+		}
+	}
+}

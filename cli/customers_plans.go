@@ -10,16 +10,10 @@ import (
 	"weir/internal/api"
 )
 
-// fromFlag dates a change of plan ahead. It refuses an empty value, which would make the change at once.
+// fromFlag dates a change of plan ahead.
 func fromFlag(c *cobra.Command, from *string) {
 	c.Flags().StringVar(from, "from", "",
 		"when the plan takes effect: a date (00:00 in usage.timezone), a timestamp, or a duration such as 14d (default now)")
-	c.PreRunE = func(cmd *cobra.Command, _ []string) error {
-		if cmd.Flags().Changed("from") && *from == "" {
-			return usageError{errors.New("--from is empty: specify a date, or omit the flag to change the plan now")}
-		}
-		return nil
-	}
 }
 
 // nextPlan describes a customer's scheduled change, to follow its plan.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +16,8 @@ import (
 	"weir/gateway/request"
 	"weir/internal/api"
 	"weir/internal/blocklist"
+	"weir/internal/customer"
+	"weir/telemetry"
 )
 
 var noon = time.Date(2030, 1, 1, 12, 0, 0, 0, time.UTC)
@@ -77,4 +80,21 @@ func TestMaximum(t *testing.T) {
 	f(most, 0, "lasting0", 1, nil)                 // it replaces one
 	f(most-1, most, "another", 1, nil)             // ended ones don't count
 	f(most-1, most+1, "another", 1+maxPruned, nil) // but too many of them are removed
+}
+
+func TestOnlyAnExactIDNamesAKey(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	store := control.Open(control.Options{Log: log})
+	defer store.Close()
+	gw := gateway.New(gateway.Options{Hub: telemetry.NewHub(), Log: log})
+	defer gw.Close()
+	hash := customer.HashOf("the-key-of-acme")
+	gw.Customers.SetFile([]*customer.Customer{{Name: "acme"}}, []customer.KeySpec{{Customer: "acme", Hash: hash}})
+	b := &Blocks{gateway: gw, store: store}
+	id := hash.ID()
+	for text, want := range map[string]bool{id: true, id[:8]: false, strings.ToUpper(id): false, "000000000000": false} {
+		if got := b.hasKey(text); got != want {
+			t.Errorf("%s: got %v, want %v", text, got, want)
+		}
+	}
 }

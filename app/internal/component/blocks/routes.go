@@ -14,6 +14,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/customer/stored"
 	"weir/internal/printable"
 )
 
@@ -133,11 +134,20 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 		w.Warn("there is no such customer: the block applies only if a token, a certificate or a future customer uses that name")
 	case builtIn && block.Dimension == "plan" && !b.gateway.Snapshot().Policies.HasPlan(block.Value):
 		w.Warn("this gateway's configuration file has no such plan")
+	case builtIn && block.Dimension == "key_id" && !b.hasKey(block.Value):
+		w.Warn("no API key has this ID, so the block has no effect: use the full, lowercase ID from weir api-keys list")
 	case block.Dimension == "route" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == block.Value }):
 		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
 	case block.Dimension == "key" && !rules.DefinesKey():
 		w.Warn("the `key` dimension exists only in the check API: to block an API key, use key_id")
 	}
+}
+
+// hasKey reports whether an API key has exactly this ID.
+func (b *Blocks) hasKey(id string) bool {
+	_, inFile := b.gateway.Customers.FileKey(id)
+	_, inStore := stored.KeyIn(b.store.State(), id)
+	return (inFile || inStore) && id == strings.ToLower(id)
 }
 
 func (b *Blocks) deleteByID(c *api.Call, p api.IDPath) (blocklist.View, error) {

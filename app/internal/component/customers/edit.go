@@ -24,6 +24,9 @@ const revokedAtOnce = 1000
 // inheritedKeys begins the warning for a new customer whose name still has stored keys. That lets a customer move out of the file.
 const inheritedKeys = "this reactivates the API keys of a customer with the same name that was removed from the configuration file: "
 
+// withoutPlan is the warning for a customer that is left without a plan although the configuration has plans.
+const withoutPlan = "the customer has no plan, so only the policies' default limits apply and no fee is billed"
+
 // values are the entries that an edit writes.
 type values = map[string]string
 
@@ -77,7 +80,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		}
 		view = r.customerView(current.Named(name), now)
 		if current.Plan() == "" && len(r.conf().Plans) > 0 {
-			view.Warnings = append(view.Warnings, "the customer has no plan, so only the policies' default limits apply and no fee is billed")
+			view.Warnings = append(view.Warnings, withoutPlan)
 		}
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
@@ -106,6 +109,10 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		if r.directory.InFile(x.Name) {
 			return nil, inFile(x.Name)
 		}
+		if !current.Exists() && action == "suspend customer" {
+			return nil, fmt.Errorf("%w: there is no customer %s: to stop a client that uses this name, "+
+				"run weir block customer=NAME, or create the customer and then suspend it", api.ErrNotFound, api.Quote(x.Name))
+		}
 		if !current.Exists() {
 			return nil, noCustomer(x.Name)
 		}
@@ -114,6 +121,13 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 			return nil, err
 		}
 		view = r.customerView(current.Named(x.Name), now)
+		if plan := x.Body.Plan; plan != nil && *plan == "" && len(r.conf().Plans) > 0 {
+			warning := withoutPlan
+			if current.Plan() != "" {
+				warning = "after the scheduled change, " + warning
+			}
+			view.Warnings = append(view.Warnings, warning)
+		}
 		view.Warnings = append(view.Warnings, r.cancelledChange(stored.CustomerIn(state, x.Name).At(now), current)...)
 		view.Warnings = append(view.Warnings, r.allowances.limitWarnings(current.Named(x.Name), x.Body, now)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil

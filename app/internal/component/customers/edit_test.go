@@ -30,6 +30,7 @@ func TestRefusedEditsOfCustomers(t *testing.T) {
 		{create, `{"name":""}`, 422, "name:"},
 		{create, `{"name":"new","plan":"gold"}`, 422, "use one of free, pro"},
 		{"PATCH " + customersPath + "/nobody", `{}`, 404, "no customer"},
+		{"PATCH " + customersPath + "/nobody", `{"suspended":true}`, 404, "weir block customer="},
 		{"PATCH " + customersPath + "/listed", `{"suspended":true}`, 409, "configuration file"},
 		{"DELETE " + customersPath + "/nobody", "", 404, "no customer"},
 		{"DELETE " + customersPath + "/listed", "", 409, "configuration file"},
@@ -100,5 +101,17 @@ func TestDeletionThatFailsHalfWayCanBeRepeated(t *testing.T) {
 	}
 	if done := call[api.DeletedCustomer](f, deleteAcme, "", 200); done.RevokedKeys != 1 {
 		t.Errorf("the repetition: %+v", done)
+	}
+}
+
+func TestRemovingAPlanWarns(t *testing.T) {
+	f := withAcme(t)
+	for _, c := range []struct {
+		body  string
+		warns bool
+	}{{`{"plan":"pro"}`, false}, {`{"plan":""}`, true}, {`{"suspended":true}`, false}} {
+		if got := f.send(changeAcme, c.body, 200); strings.Contains(got, "has no plan") != c.warns {
+			t.Errorf("%s: got %s", c.body, got)
+		}
 	}
 }

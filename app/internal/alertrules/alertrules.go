@@ -152,7 +152,7 @@ func (r *Rules) authSources(after time.Duration) {
 		}
 		if s.Error != "" {
 			r.add("auth_failing", severity, after, alerts.Labels{"source": s.Name},
-				"%s %s is failing, so %s: %s", kinds[s.Kind], s.Name, s.Outcome, s.Error)
+				"%s because of an error in %s %s: %s", s.Outcome, kinds[s.Kind], s.Name, s.Error)
 		}
 	}
 }

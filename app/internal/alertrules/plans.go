@@ -13,7 +13,7 @@ func (r *Rules) plans(after time.Duration) {
 	policies := r.from.Gateway.Snapshot().Policies
 	missing := policies.MissingPlans()
 	for _, plan := range slices.Sorted(maps.Keys(missing)) {
-		r.add("plan_missing", alerts.Warning, after, alerts.Labels{"plan": plan},
+		r.add("plan_missing", alerts.Critical, after, alerts.Labels{"plan": plan},
 			"plan %s is not in the configuration file, so its customers (%d) get 403: "+
 				"add the plan under `plans`, or find the customers with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
 	}

@@ -111,21 +111,19 @@ var neverEmpty = map[string]string{
 	"until":     "a date or a duration",
 	"expires":   "a date, a duration or never",
 	"overlap":   "a duration such as 24h",
-	"month":     "a month such as 2026-12",
 	"customer":  "a customer's name",
 	"api-key":   "an API key",
 	"endpoint":  "a request path",
-	"listener":  "a listener's name",
-	"route":     "a route's name",
-	"tenant":    "a tenant's name",
-	"sink":      "a sink's name",
 	"share":     "a percentage",
 	"off-above": "a load such as 0.8, or never",
-	"fail-on":   "problem or notice",
 }
 
-// refuseEmptyFlags runs before every command. Flags with a parser of their own reject empty values there.
+// refuseEmptyFlags runs before every command. An empty filter of a report is harmless, so only writes and checks are refused.
 func refuseEmptyFlags(cmd *cobra.Command, _ []string) (err error) {
+	writes := cmd.Flags().Lookup("note") != nil
+	if !writes && cmd.Name() != "check" {
+		return nil
+	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		wanted, listed := neverEmpty[f.Name]
 		if listed && f.Value.Type() == "string" && f.Value.String() == "" {

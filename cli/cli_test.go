@@ -165,12 +165,10 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 		"api-keys create --customer acme --expires",
 		"api-keys rotate 0123456789ab --overlap",
 		"api-keys rotate 0123456789ab --expires",
-		"api-keys list --customer",
 		"customers set acme --limit m=unlimited --until",
 		"customers set acme --plan pro --from",
 		"block customer=acme --for",
 		"check --customer acme --endpoint",
-		"status --fail-on",
 	} {
 		words := strings.Fields(line)
 		want := words[len(words)-1] + " is empty"
@@ -178,5 +176,8 @@ func TestEmptyFlagsAreRefused(t *testing.T) {
 		if !errors.As(err, new(usageError)) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", line, err, want)
 		}
+	}
+	if _, err := weir("api-keys", "list", "--customer", "", "--admin", "127.0.0.1:0"); errors.As(err, new(usageError)) {
+		t.Errorf("an empty filter is refused: %v", err)
 	}
 }

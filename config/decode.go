@@ -168,8 +168,9 @@ func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[str
 
 // unknownKey records a key that the schema does not have. The key that was meant counts as given.
 func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
-	meant := nearest(key.Value, slices.Concat(l.keys, composingKeys[l.defaults.Type()]))
-	known := "valid keys are " + strings.Join(l.keys, ", ")
+	valid := slices.Concat(l.keys, composingKeys[l.defaults.Type()])
+	meant := nearest(key.Value, valid)
+	known := "valid keys are " + strings.Join(valid, ", ")
 	if meant != "" {
 		known = "did you mean " + meant + "?"
 		given[meant] = true

@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -168,60 +167,6 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 		v = c.admitOmissions(r)
 	}
 	return v
-}
-
-// routeChoices holds what a check must say about its request, so that it gets the route that a listener would choose.
-type routeChoices struct {
-	matter  bool     // Some route has an access control, a limit or a price of its own.
-	methods []string // These are tried for a check without a method. It is nil if no route depends on the method.
-	hosts   []string // These are tried for a check without a host. Each matches a host pattern of a guarded route.
-}
-
-func newRouteChoices(c *config.Config) (choices routeChoices) {
-	limited := limitedRoutes(c)
-	for i := range c.Routes {
-		r := &c.Routes[i]
-		choices.matter = choices.matter || isGuarded(r) || limited(r.Name)
-		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
-			choices.methods = append(choices.methods, r.Match.Methods...)
-			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
-				http.MethodDelete, http.MethodOptions)
-		}
-		if !isGuarded(r) {
-			continue
-		}
-		for _, pattern := range r.Match.Hosts {
-			choices.hosts = append(choices.hosts, strings.ToLower(strings.Replace(pattern, "*", "any-host", 1)))
-		}
-	}
-	slices.Sort(choices.methods)
-	slices.Sort(choices.hosts)
-	choices.methods = slices.Compact(choices.methods)
-	choices.hosts = slices.Compact(choices.hosts)
-	return choices
-}
-
-// isGuarded reports whether a route has an access control, or rejects all requests.
-func isGuarded(r *config.Route) bool {
-	rejectsAll := r.Respond != nil && r.Respond.Status >= http.StatusBadRequest
-	hasRanges := r.Allow != nil || r.Deny != nil
-	return r.Auth != nil || hasRanges || rejectsAll
-}
-
-// normalize returns a check's metadata with the method in upper case, and with the path in place of a missing endpoint.
-// It does not change its argument.
-func (choices *routeChoices) normalize(metadata map[string]string) map[string]string {
-	sent := metadata["method"]
-	method := strings.ToUpper(strings.TrimSpace(sent))
-	if method != sent && !slices.Contains(choices.methods, sent) { // A route may name a custom method in lower case.
-		metadata = maps.Clone(metadata)
-		metadata["method"] = method
-	}
-	if path, hasPath := metadata["path"]; hasPath && metadata["endpoint"] == "" && choices.matter {
-		metadata = maps.Clone(metadata)
-		metadata["endpoint"] = path
-	}
-	return metadata
 }
 
 // admitOmissions refuses a check that might pass only because its endpoint is empty, or because it has no method or host.

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 
 	"weir/config"
 	"weir/gateway/request"
@@ -26,49 +25,8 @@ func (s *Snapshot) compileSpellings() {
 		if r.Conf.Match.ExactSpelling || r.Conf.Redirect != nil { // a redirect may be what mends the spelling
 			return false
 		}
-		return r.Auth != nil || r.ranges != nil || r.onlyRefuses() || limited(r.Conf.Name)
+		return isGuarded(r.Conf) || limited(r.Conf.Name)
 	})
-}
-
-// limitedRoutes returns whether a route has a limit, a bucket or a price that others lack.
-func limitedRoutes(c *config.Config) func(route string) bool {
-	named := map[string]bool{}
-	add := func(routes []string) {
-		for _, name := range routes {
-			named[name] = true
-		}
-	}
-	isQuote := func(c rune) bool { return c == '"' || c == '\'' }
-	addQuoted := func(expression string) {
-		if strings.Contains(expression, "route") {
-			add(strings.FieldsFunc(expression, isQuote))
-		}
-	}
-	byRoute := false
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		if p.Mode == "off" {
-			continue
-		}
-		byRoute = byRoute || slices.Contains(p.Dimensions, "route")
-		add(p.Routes)
-		addQuoted(p.When)
-		addQuoted(p.Cost)
-		for _, o := range p.Overrides {
-			addQuoted(o.When)
-		}
-	}
-	for i := range c.Shaping {
-		add(c.Shaping[i].Routes)
-	}
-	prices := slices.Clone(c.Prices)
-	for i := range c.Plans {
-		prices = append(prices, c.Plans[i].Prices...)
-	}
-	for i := range prices {
-		add(prices[i].Routes)
-	}
-	return func(route string) bool { return byRoute || named[route] }
 }
 
 // respelling says that a request has another route than the one that its path matches as it is spelled.

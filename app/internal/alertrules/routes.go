@@ -27,7 +27,7 @@ const (
 // failureAdvice explains each telemetry.Failure.
 var failureAdvice = [len(telemetry.Failures{})]string{
 	telemetry.ErrorResponse: "the route's endpoints are returning server errors: see the application's log",
-	telemetry.NoResponse:    "the route's endpoints are unreachable, too slow or dropping connections: see weir status and the access log",
+	telemetry.NoResponse:    "the route's endpoints are unreachable, too slow or dropping connections: check the pool's endpoints and the access log",
 	telemetry.GatewayError:  "the gateway itself cannot serve the requests: see the reason in the access log",
 }
 

@@ -51,6 +51,8 @@ type document struct {
 
 	tableOnce        sync.Once
 	table            *route.Table
+	serversOnce      sync.Once
+	servers          [][]string
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses         []bypass
 	hiddenGuardsOnce sync.Once

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -181,7 +182,7 @@ route_settings:
 }
 
 func TestMoveToAnotherPoolFileByFile(t *testing.T) {
-	main := strings.Replace(withListener("address: '127.0.0.1:1'"), "pools: [", "pools: [{name: green, endpoints: [{address: 'green.test:80'}]}, ", 1)
+	main := withGreenPool(withListener("address: '127.0.0.1:1'"))
 	for keys, want := range map[string]string{
 		"match: {path: /a, listeners: [other]}":                      "requests for a can pass through rest on other listeners",
 		"match: {path: /a}, allow: [10.0.0.1]":                       "spelled differently",
@@ -206,7 +207,7 @@ func TestMoveToAnotherPoolFileByFile(t *testing.T) {
 }
 
 func TestMoveToAnotherPoolWithOtherEdits(t *testing.T) {
-	main := strings.Replace(doorMain, "pools: [", "pools: [{name: green, endpoints: [{address: 'green.test:80'}]}, ", 1)
+	main := withGreenPool(doorMain)
 	const guarded = "routes: [{name: a, match: {path: /a}, pool: p, auth: {require: [key]}}]"
 	for rest, warns := range map[string]bool{
 		"routes: [{name: rest2, pool: green}]": true,
@@ -224,5 +225,58 @@ func TestMoveToAnotherPoolWithOtherEdits(t *testing.T) {
 		if got := after.AccessWarnings().Error(); strings.Contains(got, "no request reaches") {
 			t.Errorf("%s: got %s", rest, got)
 		}
+	}
+}
+
+// withGreenPool adds a second pool to a main file.
+func withGreenPool(main string) string {
+	return strings.Replace(main, "pools: [", "pools: [{name: green, endpoints: [{address: 'green.test:80'}]}, ", 1)
+}
+
+func TestRenamingRoutesIsNoMoveToAnotherPool(t *testing.T) {
+	const routes = `routes:
+- {name: %s, match: {path: /a, methods: [GET]}, pool: green, allow: [10.0.0.1]}
+- {name: %s, match: {path: /a}, pool: p, allow: [10.0.0.1]}
+- {name: %s, pool: p}
+`
+	t.Chdir(t.TempDir())
+	before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": fmt.Sprintf(routes, "r1", "r2", "r3")}.mustLoad(t)
+	for _, names := range [][]any{{"read", "write", "rest"}, {"r2", "r1", "r3"}} {
+		after := folder{"teams/a.yaml": fmt.Sprintf(routes, names...)}.mustLoad(t)
+		if all, _ := after.OpenedSince(before); all != nil {
+			t.Errorf("with the names %v: got %v", names, all)
+		}
+	}
+}
+
+func TestMoveToAnotherPoolBehindForwardAuth(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const routes = "routes: [{name: a, match: {path: /a}, pool: p, auth: {require: [key]}}, {name: rest, pool: %s}]"
+	main := withGreenPool(strings.Replace(doorMain, "name: web,", "name: web, decide: nginx,", 1)) + "trusted_proxies: [10.0.0.0/8]"
+	before := folder{"main.yaml": main, "teams/a.yaml": fmt.Sprintf(routes, "p")}.mustLoad(t)
+	if all, _ := (folder{"teams/a.yaml": fmt.Sprintf(routes, "green")}).mustLoad(t).OpenedSince(before); all != nil {
+		t.Errorf("got %v", all)
+	}
+}
+
+func TestMoveOfManyRoutesToAnotherPool(t *testing.T) {
+	t.Chdir(t.TempDir())
+	on := func(guarded, open string) *Config {
+		var text strings.Builder
+		text.WriteString("routes:\n")
+		for i := range 1001 {
+			fmt.Fprintf(&text, "- {name: a%d, match: {path: /a/%[1]d}, pool: %s, allow: [10.0.0.1]}\n", i, guarded)
+		}
+		for i := range 1001 {
+			fmt.Fprintf(&text, "- {name: b%d, match: {path: /b/%[1]d}, pool: %s}\n", i, open)
+		}
+		return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": text.String()}.mustLoad(t)
+	}
+	before := on("p", "p")
+	if all, _ := on("p", "green").OpenedSince(before); !strings.Contains(all.Error(), "too many routes") {
+		t.Errorf("halfway through the move: got %v", all)
+	}
+	if all, _ := on("green", "green").OpenedSince(before); all != nil {
+		t.Errorf("after the move: got %v", all)
 	}
 }

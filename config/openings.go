@@ -192,7 +192,7 @@ func (o *openings) findFallThroughs(gone []int) {
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)
-	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
+	oldTargets, newTargets := o.was.routeServers(), o.now.routeServers()
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	for rule, i := range gone {
 		was := &o.was.Routes[i]

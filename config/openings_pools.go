@@ -3,98 +3,154 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"slices"
-
-	"weir/gateway/route"
 )
 
-// keptRoute is a route of both configurations. It may have a new name.
-type keptRoute struct {
-	*Route
-	oldServers, newServers []string
+// This file finds the routes that no longer share servers with a broader one, as happens halfway through a move to a new pool.
+// A route guards its path at other listeners, and in other spellings, only against routes to the same servers.
+
+// move is a group of routes that had the same servers as each other, and still do.
+type move struct {
+	from, to []string
+	differs  bool  // It is false if the routes have kept their servers.
+	routes   []int // These are ascending indexes in the new configuration.
 }
 
-func (r keptRoute) hasMoved() bool { return !slices.Equal(r.oldServers, r.newServers) }
-
-func (o *openings) keptRoutes() (kept []keptRoute) {
-	previous := routeIndexes(o.was)
-	byAddress := map[string]int{}
-	for i := range o.was.Routes {
-		byAddress[addressedAs(&o.was.Routes[i])] = i
-	}
-	oldServers, newServers := o.was.ServersByRoute(), o.now.ServersByRoute()
-	for i := range o.now.Routes {
-		r := &o.now.Routes[i]
-		at, existed := previous[r.Name]
-		if !existed { // It has been renamed, or it is a canary that takes some of another route's requests.
-			at, existed = byAddress[addressedAs(r)]
+// moves groups the routes that have a predecessor in the previous configuration.
+func (o *openings) moves() (all []*move) {
+	predecessorOf := o.predecessors()
+	oldServers, newServers := o.was.routeServers(), o.now.routeServers()
+	byServers := map[string]*move{}
+	for i, to := range newServers {
+		at, existed := predecessorOf(&o.now.Routes[i])
+		if !existed || len(to) == 0 {
+			continue
 		}
-		if existed && len(newServers[i]) > 0 {
-			kept = append(kept, keptRoute{Route: r, oldServers: oldServers[at], newServers: newServers[i]})
+		from := oldServers[at]
+		key := fmt.Sprint(from, to)
+		if byServers[key] == nil {
+			byServers[key] = &move{from: from, to: to, differs: !slices.Equal(from, to)}
+			all = append(all, byServers[key])
+		}
+		byServers[key].routes = append(byServers[key].routes, i)
+	}
+	return all
+}
+
+// predecessors returns a function that finds the previous route which took a route's requests.
+// The match counts before the name, because a name may have passed to another route.
+func (o *openings) predecessors() func(*Route) (int, bool) {
+	byName := routeIndexes(o.was)
+	byMatch := map[string]int{}
+	for i := range slices.Backward(o.was.Routes) { // The first of two equal routes gets the requests.
+		byMatch[o.was.Routes[i].Match.key()] = i
+	}
+	return func(r *Route) (int, bool) {
+		if i, ok := byMatch[r.Match.key()]; ok {
+			return i, true
+		}
+		if i, ok := byName[r.Name]; ok {
+			return i, true
+		}
+		// A new canary takes some requests of the route without its conditions.
+		i, ok := byMatch[Match{Listeners: r.Match.Listeners, Hosts: r.Match.Hosts, Path: r.Match.Path}.key()]
+		return i, ok
+	}
+}
+
+// key returns a text that is equal for matches with the same conditions.
+func (m Match) key() string {
+	return fmt.Sprint(m.Listeners, m.Hosts, cmp.Or(m.Path, "/*"), m.Methods, m.Headers, m.Query, m.When)
+}
+
+// partedRoutes yields the pairs of routes that shared servers and no longer do. The earlier route of a pair comes first.
+func (o *openings) partedRoutes(yield func(earlier, later int) bool) {
+	moves := o.moves()
+	for _, b := range slices.Backward(moves) {
+		for _, a := range moves {
+			haveParted := (a.differs || b.differs) && intersect(a.from, b.from) && !intersect(a.to, b.to)
+			if !haveParted {
+				continue
+			}
+			for _, j := range slices.Backward(b.routes) { // Catch-all routes come last.
+				earlier, _ := slices.BinarySearch(a.routes, j)
+				for _, i := range a.routes[:earlier] {
+					if !yield(i, j) {
+						return
+					}
+				}
+			}
 		}
 	}
-	return kept
 }
 
-func addressedAs(r *Route) string {
-	return fmt.Sprint(r.Match.Listeners, r.Match.Hosts, cmp.Or(r.Match.Path, "/*"))
-}
-
-// findPartedRoutes reports the routes that no longer share servers with a broader one, as happens halfway through a move to a new
-// pool. A route guards its path at other listeners, and in other spellings, only against routes to the same servers.
+// findPartedRoutes reports the protected routes whose requests can now pass through a broader route to other servers.
 func (o *openings) findPartedRoutes() {
-	kept := o.keptRoutes()
-	if !slices.ContainsFunc(kept, keptRoute.hasMoved) {
+	table := o.now.routeTable()
+	if table == nil {
 		return
-	}
-	var rules []route.Rule
-	for _, r := range kept {
-		rules = append(rules, r.Match.rule())
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return // The gateway says why when it compiles the same.
 	}
 	overlap := table.Overlap()
 	trials := 0
-	for j, broad := range slices.Backward(kept) { // Catch-all routes come last.
-		for i, r := range kept[:j] {
-			if trials++; trials > maxOverlapTrials || len(o.all) > maxOpenings {
-				return
-			}
-			haveParted := intersect(r.oldServers, broad.oldServers) && !intersect(r.newServers, broad.newServers)
-			if !haveParted || !overlap(i, j) || table.Covers(i, j) {
-				continue
-			}
-			if how := o.now.wayAround(r.Route, broad.Route); how != "" {
-				o.add(&o.all, "", fmt.Sprintf("the routes %s and %s no longer use the same servers, so requests for %[1]s can pass "+
-					"through %[2]s %s, until both use the same pool", r.Name, broad.Name, how))
-			}
+	for i, j := range o.partedRoutes {
+		if len(o.all) > maxOpenings {
+			return
+		}
+		trials++
+		if trials > maxOverlapTrials {
+			o.add(&o.all, "", "too many routes no longer use the same servers to check them all, so requests for a protected route "+
+				"may pass through a broader one, until both use the same pool")
+			return
+		}
+		if !overlap(i, j) || table.Covers(i, j) {
+			continue
+		}
+		r, broad := &o.now.Routes[i], &o.now.Routes[j]
+		if how := o.now.wayAround(r, broad); how != "" && !o.now.isBackedUpBefore(i, j) {
+			o.add(&o.all, "", fmt.Sprintf("the routes %s and %s no longer use the same servers, so requests for %[1]s can pass "+
+				"through %[2]s %s, until both use the same pool", r.Name, broad.Name, how))
 		}
 	}
 }
 
 // wayAround says how requests for r can reach a broader route to other servers without r's guards, or returns "".
 func (c *Config) wayAround(r, broad *Route) string {
-	hasSpellings := r.Match.Path != "" && r.Match.Path != "/*" && !r.Match.ExactSpelling
-	isStricter := !broad.hasGuardsOf(r) || c.planWithout(r) != "" && c.planWithout(r) != c.planWithout(broad)
-	switch {
-	case c.refusesBefore(r, broad):
-	case c.isMoreExposed(broad, r):
+	if c.isMoreExposed(broad, r) {
 		return "on other listeners"
-	case r.isGuarded() && hasSpellings && isStricter:
+	}
+	// A listener that only decides gives all spellings to the guarded route, whatever the pools are.
+	isProxied := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Decide == "" && broad.isServedAt(l.Name) })
+	hasSpellings := r.Match.Path != "" && r.Match.Path != "/*" && !r.Match.ExactSpelling
+	if !isProxied || !hasSpellings || !r.isGuarded() {
+		return ""
+	}
+	plan := c.planWithout(r)
+	if !broad.hasGuardsOf(r) || plan != "" && plan != c.planWithout(broad) {
 		return "if their path is spelled differently"
 	}
 	return ""
 }
 
-// refusesBefore reports whether a route before broad rejects all requests for r's path.
-func (c *Config) refusesBefore(r, broad *Route) bool {
-	for i := 0; &c.Routes[i] != broad; i++ {
-		if other := &c.Routes[i]; other.onlyRefuses() && reflect.DeepEqual(other.Match, Match{Path: r.Match.Path}) {
+// isBackedUpBefore reports whether a route before the route broad backs up the route guarded.
+func (c *Config) isBackedUpBefore(guarded, broad int) bool {
+	for i := range broad {
+		if c.backsUp(i, guarded) {
 			return true
 		}
 	}
 	return false
+}
+
+// backsUp reports whether the route refusal rejects all requests of the route guarded, at every listener and in every spelling.
+// The routes must compile.
+func (c *Config) backsUp(refusal, guarded int) bool {
+	r := &c.Routes[refusal]
+	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0 && !r.Match.ExactSpelling
+	return r.onlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
+}
+
+// routeServers is [Config.ServersByRoute], kept for the next reload's comparison. c must have no stored changes.
+func (c *Config) routeServers() [][]string {
+	c.source.serversOnce.Do(func() { c.source.servers = c.ServersByRoute() })
+	return c.source.servers
 }

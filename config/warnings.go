@@ -189,8 +189,8 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		if r.EncodedSlash && !first.EncodedSlash {
 			continue // some of its requests are refused by the other, not taken
 		}
-		backsUpAGuard := r.onlyRefuses() && first.isGuarded() && !first.onlyRefuses() && table.Covers(i, by)
-		if backsUpAGuard && r.Match.Path != "" && i < len(c.Routes)-1 {
+		needsBackup := first.isGuarded() && !first.onlyRefuses() && i < len(c.Routes)-1
+		if needsBackup && r.Match.Path != "" && c.backsUp(i, by) {
 			continue // It keeps other spellings of the path from later routes to other pools.
 		}
 		unreachable[r.Name] = true

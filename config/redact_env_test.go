@@ -64,3 +64,27 @@ routes:
 		}
 	}
 }
+
+func TestHideVariablesKeepsPositions(t *testing.T) {
+	const text = `
+listeners: [{name: web, address: ":8000"}]
+routes: [{name: all, respond: {body: "${ONE} ${ODD} pin[${PIN}]"}}]
+`
+	env := map[string]string{"ONE": "1", "ODD": "line 77 x:88:99: \n[66]", "PIN": "4321"}
+	c, err := Parse("c.yaml", []byte(text), func(name string) (string, bool) { return env[name], true })
+	if err != nil {
+		t.Fatal(err)
+	}
+	for message, want := range map[string]string{
+		`c.yaml:1:1: routes[1].pool: no pool "1"`: `c.yaml:1:1: routes[1].pool: no pool "${ONE}"`,
+		`it is used on line 1 of a.yaml`:          `it is used on line 1 of a.yaml`,
+		`found "pin[4321]"`:                       `found "pin[${PIN}]"`,
+		`found "line 77"`:                         `found "${ODD} ${ODD}"`,
+		`x:88:99: failed`:                         `${ODD}:${ODD}:${ODD}: failed`,
+		`found "\n[66]"`:                          `found "\${ODD}[${ODD}]"`,
+	} {
+		if got := c.HideVariables(message, c.Inputs()); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -30,6 +30,28 @@ func TestReloadWarnsOfASwappedWorkingDirectory(t *testing.T) {
 	}
 }
 
+func TestRelativePathUnderSystemd(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	t.Chdir(f.path(""))
+	absolute := f.options.Source.Name
+	t.Setenv("PWD", "")
+	for _, c := range []struct {
+		name, invocation string
+		warns            bool
+	}{
+		{name: "weir.yaml", invocation: "1", warns: true},
+		{name: absolute, invocation: "1"},
+		{name: "weir.yaml"},
+	} {
+		t.Setenv("INVOCATION_ID", c.invocation)
+		f.options.Source.Name = c.name
+		must(t, f.restart())
+		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "ExecStart") != c.warns {
+			t.Errorf("%+v: the warnings are %q", c, got)
+		}
+	}
+}
+
 func TestDataDirInAnotherWorkingDirectory(t *testing.T) {
 	home := t.TempDir()
 	source := config.Source{Name: filepath.Join(home, "weir.yaml")}

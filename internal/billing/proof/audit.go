@@ -21,7 +21,9 @@ const (
 	freshFor = 3*heartbeatEvery + clockSkew
 	// A patient audit looks in the database for the next heartbeat of such a run.
 	heartbeatWait = heartbeatEvery + 2*time.Second
-	heartbeatPoll = 250 * time.Millisecond
+	// If that heartbeat is older than the audit, because it was delayed or its clock is behind, the audit waits for one more.
+	secondHeartbeatWait = heartbeatWait + heartbeatEvery
+	heartbeatPoll       = 250 * time.Millisecond
 	// A patient audit first tries the addresses that are no members. One that doesn't answer in this time is no stranger.
 	rejoinWait = 500 * time.Millisecond
 	// A run serves a moment before all peers list it as a member. A patient audit waits for one that is younger than this.
@@ -169,9 +171,11 @@ func (k *Keeper) awaitDisk(ctx context.Context) error {
 	return k.unread
 }
 
-// awaitHeartbeats finds the live runs that share the database but not the cluster. Each delivers before its heartbeat, so the next
-// heartbeat proves all that it has served until now. An audit that isn't patient takes a recent one instead.
+// awaitHeartbeats finds the live runs that share the database but not the cluster. A heartbeat proves what its run had
+// served when it took the counts, which may be long before it arrives. So only counts from after this call prove all usage until now.
+// An audit that isn't patient takes a recent heartbeat instead.
 func (k *Keeper) awaitHeartbeats(ctx context.Context, patient bool, e *evidence) {
+	began := time.Now()
 	known := k.ledger.all()
 	awaited := map[string]int64{} // versions by run
 	for name, x := range known {
@@ -187,12 +191,16 @@ func (k *Keeper) awaitHeartbeats(ctx context.Context, patient bool, e *evidence)
 	if !patient {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, heartbeatWait)
+	ctx, cancel := context.WithTimeout(ctx, secondHeartbeatWait)
 	defer cancel()
 	for len(awaited) > 0 && backoff.Sleep(ctx, heartbeatPoll) && k.shared.sync(ctx) == nil {
 		for name, x := range k.ledger.pick(slices.Collect(maps.Keys(awaited))...) {
-			if x.Version > awaited[name] {
+			hasNews := x.Version > awaited[name]
+			switch {
+			case hasNews && (x.Run.Ended || x.Run.Seen.After(began)):
 				e.alive[name] = true
+				delete(awaited, name)
+			case !hasNews && time.Since(began) >= heartbeatWait:
 				delete(awaited, name)
 			}
 		}

@@ -19,7 +19,11 @@ import (
 
 const (
 	heartbeatEvery = 5 * time.Second        // a run tells the ledger its count
-	announceWithin = 500 * time.Millisecond // the longest that a start waits for the disk, the peers and the database
+	announceWithin = 500 * time.Millisecond // A start waits this long for the disk, and again for the peers and the database.
+
+	// registerWithin is how long a start waits for the database if there are no peers. Other gateways know of the run only from
+	// the database, so until then they would call an invoice complete without its usage.
+	registerWithin = 4 * time.Second
 )
 
 // Peers is the cluster.
@@ -118,18 +122,25 @@ func (k *Keeper) Configure(s Settings) {
 func (k *Keeper) Start(ctx, life context.Context) {
 	k.started.Store(true)
 	k.own.update(func(r *run) { r.Address = k.Peers.Address() })
-	ctx, cancel := context.WithTimeout(ctx, announceWithin)
-	defer cancel()
+	saved := make(chan struct{})
 	if k.disk == nil {
 		k.markLoaded(nil)
+		close(saved)
 	} else {
-		saved := make(chan struct{})
 		go k.keepDisk(life, saved) // abandoned if the disk hangs
-		select {
-		case <-saved:
-		case <-ctx.Done():
-		}
 	}
+	k.announce(ctx, saved)
+}
+
+// announce publishes the run once the disk has saved it. A slow disk takes no time from the peers and the database.
+func (k *Keeper) announce(ctx context.Context, saved <-chan struct{}) {
+	backoff.SleepOrWake(ctx, announceWithin, saved)
+	timeout := announceWithin
+	if k.shared != nil && len(k.others()) == 0 {
+		timeout = registerWithin
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	k.publish(ctx, entries{k.name: k.own.entry()})
 }
 

@@ -1,12 +1,17 @@
 package cost
 
 import (
+	"hash/maphash"
 	"sync"
 	"time"
 )
 
-// correctionLag is the time that a correction gets to reach Redis.
-const correctionLag = time.Second
+const (
+	correctionLag     = time.Second // This is the time that a correction gets to reach Redis.
+	reservationShards = 64
+)
+
+var shardSeed = maphash.MakeSeed()
 
 // Account names a customer's count in one quota.
 type Account struct{ Policy, Customer string }
@@ -37,44 +42,55 @@ func (r Reserved) Plus(other Reserved) Reserved {
 }
 
 // Reservations tracks the requests that may still correct a customer's count. The zero value is empty. It is safe for
-// concurrent use.
+// concurrent use, and requests of different customers seldom share a lock.
 type Reservations struct {
+	shards [reservationShards]reservationShard
+}
+
+type reservationShard struct {
 	mu      sync.Mutex
 	running map[*Reservation]struct{}
 	sums    map[Account]Reserved
+	_       [64]byte // This keeps the locks in different cache lines.
+}
+
+func (all *Reservations) shardOf(a Account) *reservationShard {
+	return &all.shards[maphash.String(shardSeed, a.Customer)%reservationShards]
 }
 
 // Reserve adds a request's estimate. The caller must not change it before Release.
 func (all *Reservations) Reserve(r *Reservation) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if all.running == nil {
-		all.running = map[*Reservation]struct{}{}
-		all.sums = map[Account]Reserved{}
+	s := all.shardOf(r.Account)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.running == nil {
+		s.running = map[*Reservation]struct{}{}
+		s.sums = map[Account]Reserved{}
 	}
-	all.running[r] = struct{}{}
-	all.addLocked(r.Account, Reserved{Requests: 1, Running: r.unitsInRedis()})
+	s.running[r] = struct{}{}
+	s.addLocked(r.Account, Reserved{Requests: 1, Running: r.unitsInRedis()})
 }
 
 // Release removes the estimate of a request whose cost is final. A second call does nothing.
 func (all *Reservations) Release(r *Reservation) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if _, isRunning := all.running[r]; !isRunning {
+	s := all.shardOf(r.Account)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, isRunning := s.running[r]; !isRunning {
 		return
 	}
-	delete(all.running, r)
+	delete(s.running, r)
 	account, units := r.Account, r.unitsInRedis()
-	all.addLocked(account, Reserved{Requests: -1, Running: -units, Ended: units})
+	s.addLocked(account, Reserved{Requests: -1, Running: -units, Ended: units})
 	if units > 0 {
-		time.AfterFunc(correctionLag, func() { all.forgetEnded(account, units) })
+		time.AfterFunc(correctionLag, func() { s.forgetEnded(account, units) })
 	}
 }
 
-func (all *Reservations) forgetEnded(a Account, units int64) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.addLocked(a, Reserved{Ended: -units})
+func (s *reservationShard) forgetEnded(a Account, units int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.addLocked(a, Reserved{Ended: -units})
 }
 
 func (r *Reservation) unitsInRedis() int64 {
@@ -84,28 +100,31 @@ func (r *Reservation) unitsInRedis() int64 {
 	return 0
 }
 
-func (all *Reservations) addLocked(a Account, change Reserved) {
-	if sum := all.sums[a].Plus(change); sum == (Reserved{}) {
-		delete(all.sums, a)
+func (s *reservationShard) addLocked(a Account, change Reserved) {
+	if sum := s.sums[a].Plus(change); sum == (Reserved{}) {
+		delete(s.sums, a)
 	} else {
-		all.sums[a] = sum
+		s.sums[a] = sum
 	}
 }
 
 // Of returns the sums of an account.
 func (all *Reservations) Of(a Account) Reserved {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	return all.sums[a]
+	s := all.shardOf(a)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sums[a]
 }
 
-// Running returns the reservations of all running requests.
-func (all *Reservations) Running() []Reservation {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	copies := make([]Reservation, 0, len(all.running))
-	for r := range all.running {
-		copies = append(copies, *r)
+// Running returns the reservations of all running requests. Those of one customer are of one moment.
+func (all *Reservations) Running() (copies []Reservation) {
+	for i := range all.shards {
+		s := &all.shards[i]
+		s.mu.Lock()
+		for r := range s.running {
+			copies = append(copies, *r)
+		}
+		s.mu.Unlock()
 	}
 	return copies
 }

@@ -1,6 +1,7 @@
 package cost
 
 import (
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -27,8 +28,24 @@ func TestReservations(t *testing.T) {
 		all.Release(unestimated)
 		time.Sleep(2 * correctionLag)
 		expect(Reserved{})
-		if len(all.sums) != 0 {
-			t.Errorf("an idle account takes memory: %v", all.sums)
+		if sums := all.shardOf(acme).sums; len(sums) != 0 {
+			t.Errorf("an idle account takes memory: %v", sums)
 		}
 	})
+}
+
+func TestCustomersSeldomShareALock(t *testing.T) {
+	const customers = 1000
+	var all Reservations
+	for i := range customers {
+		all.Reserve(&Reservation{Account: Account{Policy: "credit", Customer: strconv.Itoa(i)}})
+	}
+	for i := range all.shards {
+		if n := len(all.shards[i].running); n > customers/10 {
+			t.Errorf("%d of %d customers share a lock", n, customers)
+		}
+	}
+	if got := len(all.Running()); got != customers {
+		t.Errorf("%d requests are running, want %d", got, customers)
+	}
 }

@@ -14,6 +14,9 @@ type Ask struct {
 	N      int64 // units, ≥ 0; 0 only reads the bucket
 	Soft   bool  // shadow: decided, and spent if it fits, but never refuses
 
+	// Estimate says that N may be corrected until [Store.Release]. It has an effect only with [Policy.TrackEstimates].
+	Estimate bool
+
 	// Group selects the cluster slot; the zero value means Key. A chain within one group takes one round trip. It must follow from
 	// Policy and Key, because the same key in two groups is two buckets.
 	Group limiter.Key
@@ -52,10 +55,15 @@ func (p *Policy) decide(raw *[stride]int64, n, now int64) limiter.Decision {
 	case 't':
 		return p.decideBucket(span{raw[0], uint64(raw[1])}, n, now)
 	case 'w':
-		if !p.spec.Calendar.Renews() {
-			return decideWindow(p.spec.Rate.N, raw[2], n, limiter.Never)
+		rest := limiter.Never
+		if p.spec.Calendar.Renews() {
+			rest = time.Duration(raw[1]-now) * time.Microsecond
 		}
-		return decideWindow(p.spec.Rate.N, raw[2], n, time.Duration(raw[1]-now)*time.Microsecond)
+		d := decideWindow(p.spec.Rate.N, raw[2], n, rest)
+		if !d.OK && p.fitsWithoutEstimates(raw, n) {
+			d.Retry = limiter.Soon
+		}
+		return d
 	case 's':
 		return p.decideSliding(raw, n, now)
 	}
@@ -84,7 +92,7 @@ func (p *Policy) mark(raw *[stride]int64, n, now int64, seat uint64) Mark {
 	case 'c':
 		return Mark{seat: seat, n: n}
 	}
-	return Mark{at: raw[0], n: n}
+	return Mark{at: raw[0], n: n, seat: seat}
 }
 
 // left is how many units there are: none if more is owed than the burst, or if the next request would wait too long.

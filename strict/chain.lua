@@ -1,8 +1,10 @@
 -- One chain of strict limits, or one correction: doc.go of the package derives what is done here.
 --
---   KEYS  for each step its key, the keys under its former ids, and then, for windows that have former ids, the base of each
+--   KEYS  for each step its key, the keys under its former ids, and then, for windows that have former ids, the base of each,
+--         and last the key of a quota's estimates
 --   ARGV  mode, now in microseconds ('' is the server's own), then the steps one after another: kind, flags, n, and what the kind reads
---   flags 1: soft, 2: never fits, 32: the first former key is created if it is missing, plus 4 for each former id
+--   flags 1: soft, 2: never fits, 32: the first former key is created if it is missing, 64: there is a key of estimates,
+--         plus 4 for each former id
 --   mode  take | peek | give | charge | renew
 --   gives now, the step that refused (-1: none; -2: now is in no period that was passed), and five numbers a step: see raw
 --
@@ -137,6 +139,7 @@ local window, skewed = {}, false
 
 function window.args(s)
   s.limit, s.per, s.from, s.mid, s.till = num(), num(), num(), num(), num()
+  if s.estimates then s.estimate, s.lease, s.id = num() == 1, num(), arg() end
   if mode == 'give' then s.at = num() end
 end
 
@@ -173,7 +176,14 @@ function window.save(key, b)
   if b.stop == ENDLESS then return redis.call('SET', key, text(b.start, b.stop, b.used)) end
   redis.call('SET', key, text(b.start, b.stop, b.used), 'PX', ttl(b.stop - now))
 end
-function window.raw(b, s, ok, first) return b.start, b.stop, first and b.used0 or b.used, 0, 0 end
+
+local seats = {} -- A quota holds the estimates of running requests as seats, which are defined below.
+
+function window.raw(b, s, ok, first)
+  local estimated = 0
+  if s.estimates and not ok then estimated = seats.load(s.estimates, s).used end
+  return b.start, b.stop, first and b.used0 or b.used, estimated, 0
+end
 
 -- Sliding windows: a hash of the counters of sub-windows, with n the newest, t the total and v the numbers of the window.
 
@@ -297,8 +307,6 @@ function sliding.raw(b, s, ok, first)
 end
 
 -- Seats: a sorted set of holders by when they expire, and '#', whose score is -(seats in use). A holder is id:seats.
-
-local seats = {}
 
 function seats.args(s) s.limit, s.lease, s.id = num(), num(), arg() end
 
@@ -472,12 +480,14 @@ while taken < #KEYS do
   local kind = kinds[arg()]
   local flags, n = num(), num()
   local s = {kind = kind, key = KEYS[taken], soft = flags % 2 == 1, never = flags % 4 >= 2, n = n}
-  s.mirror = flags >= 32
+  local hasEstimates = flags >= 64
+  s.mirror = flags % 64 >= 32
   flags = flags % 32
   if flags >= 4 then
     s.formers = keys(math.floor(flags / 4))
     if kind == window or kind == sliding then s.bases = keys(#s.formers + 1) end
   end
+  if hasEstimates then s.estimates = keys(1)[1] end
   kind.args(s)
   if not buckets[s.key] then buckets[s.key] = kind.load(s.key, s) end
   steps[#steps + 1] = s
@@ -502,6 +512,7 @@ if mode == 'give' or mode == 'charge' then
 end
 
 local out, refused = {now, -1}, -1
+local estimated = {} -- These steps have spent an estimate.
 local function put(i, ...)
   for j = 1, 5 do out[2 + 5 * (i - 1) + j] = select(j, ...) end
 end
@@ -513,6 +524,7 @@ for i = 1, #steps do
   if ok and s.n > 0 then
     s.kind.spend(b, s)
     b.by = s
+    if s.estimate then estimated[#estimated + 1] = s end
   elseif not ok and not s.soft then
     refused = i
     break
@@ -535,6 +547,11 @@ if refused > 0 then -- the others say how they stand with nothing spent
     end
   end
 elseif mode == 'take' then
+  for _, s in ipairs(estimated) do -- They come first, so that an error here charges nothing.
+    local b = seats.load(s.estimates, s)
+    seats.spend(b, s)
+    seats.save(s.estimates, b, s)
+  end
   for _, b in pairs(buckets) do
     if b.by then save(b, b.by) end
   end

@@ -46,6 +46,9 @@
 // one lease. Renewals restore seats that Redis has lost. After an outage longer than a lease, occupied seats may look free until
 // the next renewal.
 //
+// A quota can also hold the estimates of running requests as seats, in a second key ([Policy.TrackEstimates]). The count includes
+// them either way. They only decide whether a rejected request should retry soon.
+//
 // Counts stay below 2^52. A key expires a second after its bucket is full, its window is over, or its lease ends.
 // The keys of a quota that never renews have no expiry.
 //

@@ -86,7 +86,7 @@ func (c *call) dropInherited(err error) (dropped bool) {
 		return false
 	}
 	for i := range c.steps {
-		dropped = dropped || len(c.steps[i].inherited()) > 0
+		dropped = dropped || len(c.steps[i].inherited()) > 0 || c.steps[i].readsEstimates()
 		c.steps[i].alone = true
 	}
 	return dropped

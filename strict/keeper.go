@@ -332,6 +332,9 @@ func (s *Store) Expect(policies []*Policy) {
 		if !slices.Contains(kinds, p.kind) {
 			kinds = append(kinds, p.kind)
 		}
+		if p.estimates != nil && !slices.Contains(kinds, p.estimates.kind) {
+			kinds = append(kinds, p.estimates.kind)
+		}
 	}
 	if kinds == nil {
 		kinds = []byte{'t'}

@@ -24,6 +24,8 @@ type Policy struct {
 	spec   limiter.Spec
 	kind   byte // of the script: t, w, s, c
 
+	estimates *Policy // It holds a quota's estimates as seats. See TrackEstimates.
+
 	// token and leaky buckets
 	unitCost
 	full   span
@@ -66,6 +68,7 @@ func (p *Policy) With(spec limiter.Spec) (*Policy, error) {
 	}
 	other.former = p.former
 	other.mirror = p.mirror
+	other.estimates = p.estimates
 	return other, nil
 }
 

@@ -40,6 +40,8 @@ type step struct {
 	key   string
 	mark  Mark // modeGive: of what is given back; else only the seat's id
 	alone bool // the policy's former ids are left out
+
+	estimatesKey string // It is set if the policy tracks estimates, except in corrections.
 }
 
 // appendArgs appends what the script reads of a step. now is about the server's, in microseconds.
@@ -50,6 +52,9 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 	}
 	if p.mirror && mode != modePeek {
 		flags += 32
+	}
+	if s.readsEstimates() {
+		flags += 64
 	}
 	switch p.kind {
 	case 't':
@@ -78,6 +83,9 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 		} else {
 			args = append(args, p.middle...)
 		}
+		if s.readsEstimates() {
+			args = append(args, s.Estimate, lease, seatID(s.mark.seat))
+		}
 	case 's':
 		args = append(args, "s", flags, n)
 		args = append(args, p.middle...)
@@ -95,6 +103,9 @@ func command(args []any, mode string, at any, steps []step, now, lease int64) []
 	for i := range steps {
 		s := &steps[i]
 		args = s.Policy.appendKeys(args, s.key, s.inherited())
+		if s.readsEstimates() {
+			args = append(args, s.estimatesKey)
+		}
 	}
 	args[first-1] = len(args) - first
 	args = append(args, mode, at)

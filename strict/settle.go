@@ -31,14 +31,13 @@ func (s *Store) Correct(a *Ask, m *Mark, delta int64) {
 	s.later(mode, st)
 }
 
-// Release frees a step's seats, once. It never blocks. If it is dropped, the seats expire with their lease.
+// Release frees a step's seats, or makes its estimate final, once. Call it after Correct. It never blocks. If it is dropped, the
+// seats or the estimate expire with their lease.
 func (s *Store) Release(a *Ask, m *Mark) {
-	if a.Policy.kind != 'c' || m.n == 0 || !s.held.remove(m.seat) {
+	if a.seatPolicy() == nil || m.n == 0 || !s.held.remove(m.seat) {
 		return
 	}
-	st := step{Ask: *a, key: a.Policy.key(s.config.Prefix, a.Key, a.Group), mark: *m}
-	st.N = m.n
-	s.later(modeGive, st)
+	s.later(modeGive, s.seatStep(*a, *m))
 }
 
 // later queues a correction.

@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -102,7 +103,10 @@ func (t *chainCall) split(asks []Ask) []*call {
 			panic("BUG: strict: negative number of units")
 		}
 		st := step{Ask: *a, key: a.Policy.key(t.s.config.Prefix, a.Key, a.Group)}
-		if a.Policy.kind == 'c' && t.mode == modeTake {
+		if estimates := a.Policy.estimates; estimates != nil {
+			st.estimatesKey = estimates.key(t.s.config.Prefix, a.Key, a.Group)
+		}
+		if a.seatPolicy() != nil && t.mode == modeTake {
 			st.mark.seat = seatCount.Add(1)
 		}
 		var c *call
@@ -183,8 +187,8 @@ func (t *chainCall) fill(c *call, refused int) {
 		a.Decision = st.Policy.decide(raw, st.N, c.reply.now)
 		if a.OK && (st.N > 0 || st.Policy.kind != 'c') && c.mode == modeTake && refused < 0 {
 			a.Mark = st.Policy.mark(raw, st.N, c.reply.now, st.mark.seat)
-			if st.Policy.kind == 'c' {
-				t.s.held.add(st.mark.seat, st.key, st.N)
+			if st.seatPolicy() != nil && st.N > 0 {
+				t.s.held.add(st.mark.seat, cmp.Or(st.estimatesKey, st.key), st.N)
 			}
 		}
 	}
@@ -199,7 +203,7 @@ func (t *chainCall) undo(before, behind []*call) {
 	var list []pending
 	if t.mode == modeTake {
 		for _, c := range before {
-			u := back(c)
+			u := t.back(c)
 			if len(u.steps) == 0 {
 				releaseCall(u)
 				continue
@@ -242,7 +246,7 @@ func (t *chainCall) undo(before, behind []*call) {
 }
 
 // back is the call that gives back what c spent.
-func back(c *call) *call {
+func (t *chainCall) back(c *call) *call {
 	u := acquireCall(modeGive)
 	for i := range c.steps {
 		st := c.steps[i]
@@ -250,7 +254,13 @@ func back(c *call) *call {
 			continue
 		}
 		st.mark = st.Policy.mark(&c.reply.raw[i], st.N, c.reply.now, st.mark.seat)
+		holdsEstimate := st.Estimate && st.readsEstimates()
+		st.estimatesKey = ""
 		u.steps, u.index = append(u.steps, st), append(u.index, i)
+		if holdsEstimate {
+			u.steps = append(u.steps, t.s.seatStep(st.Ask, st.mark))
+			u.index = append(u.index, i)
+		}
 	}
 	return u
 }
@@ -259,7 +269,7 @@ func back(c *call) *call {
 func (t *chainCall) abandon(before, behind []*call) {
 	for _, c := range before {
 		if t.mode == modeTake {
-			u := back(c)
+			u := t.back(c)
 			for _, st := range u.steps {
 				t.s.later(modeGive, st)
 			}

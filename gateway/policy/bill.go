@@ -99,6 +99,9 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		b.seated = b.seated || u.p.seats
 		if s := u.p.settle; s != nil {
 			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
+			if u.v.inStore() {
+				b.remote.estimate()
+			}
 		}
 	}
 	b.resp.Counting = b.wantsMessages && r.IsGRPC()
@@ -191,6 +194,11 @@ func (p *policy) refusalStatus(retry time.Duration) int {
 		return p.Status
 	}
 	return 0
+}
+
+// rejectsForGood reports whether p tells a client that has run out not to retry.
+func (p *policy) rejectsForGood() bool {
+	return p.Status == http.StatusPaymentRequired || !p.Window.Renews()
 }
 
 // add plans the next step. If the store decides it, an empty local step keeps its place.

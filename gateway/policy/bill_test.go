@@ -2,8 +2,6 @@ package policy
 
 import (
 	"context"
-	"net"
-	"os/exec"
 	"strings"
 	"sync"
 	"testing"
@@ -152,17 +150,7 @@ func TestOutage(t *testing.T) {
 }
 
 func TestStore(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	mustDo(t, err)
-	_, port, _ := net.SplitHostPort(l.Addr().String())
-	l.Close()
-	redis := exec.CommandContext(t.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())
-	if err := redis.Start(); err != nil {
-		t.Skip(err)
-	}
-	t.Cleanup(func() { _ = redis.Wait() })
-	yaml := oneRoute + "redis: {addresses: ['127.0.0.1:" + port + `'], timeout: 1s}
-policies:
+	yaml := oneRoute + startRedis(t) + `policies:
   - {name: units, limit: 1000, window: 1000h, scope: strict, on_outage: closed, settle: response.status}
   - {name: local, limit: 9, window: 1h}
   - {name: seats, algorithm: concurrency, limit: 1, scope: strict, on_outage: closed}

@@ -109,6 +109,9 @@ func (s *Set) compileStrict(p *policy, old *Set) (err error) {
 		if v.strict, err = strict.NewPolicy(idOf(v, current), v.spec); err != nil {
 			return fmt.Errorf("scope: strict: %w", err)
 		}
+		if p.settle != nil && p.rejectsForGood() {
+			v.strict.TrackEstimates()
+		}
 		zoned := idOf(v, naming{counts: current.counts}) // where older versions count
 		v.strict.Mirror(zoned)
 		v.strictIDs = []uint64{idOf(v, current), zoned}

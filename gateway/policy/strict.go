@@ -64,6 +64,9 @@ const (
 	byFallback
 )
 
+// estimate says that the cost of the step that was added last will be corrected.
+func (r *remote) estimate() { r.asks[len(r.asks)-1].Estimate = true }
+
 // take follows b.local.Take, whose result is refused, and returns the result for the whole bill. The store comes last because it is
 // slowest. If it refuses, the local limiters get their units back.
 func (r *remote) take(b *Bill, refused int, now mono.Time) int {
@@ -156,6 +159,9 @@ func (r *remote) correct(at int, n int64, now mono.Time) {
 		case r.chargedBy == byStore && r.answers[i].OK:
 			r.store.Correct(&r.asks[i], &r.answers[i].Mark, n-st.n)
 			st.n = n
+			if r.asks[i].Estimate {
+				r.store.Release(&r.asks[i], &r.answers[i].Mark)
+			}
 		case r.chargedBy == byFallback && st.fallback >= 0:
 			r.fallback.Correct(st.fallback, n, now)
 		}
@@ -176,11 +182,14 @@ func (r *remote) end(refund bool, now mono.Time) {
 	switch {
 	case r.chargedBy == byStore:
 		for i, st := range r.steps {
-			if a := &r.answers[i]; a.OK && st.p.seats {
-				r.store.Release(&r.asks[i], &a.Mark)
-			} else if a.OK && refund {
+			a := &r.answers[i]
+			if !a.OK {
+				continue
+			}
+			if refund && !st.p.seats {
 				r.store.Correct(&r.asks[i], &a.Mark, -st.n)
 			}
+			r.store.Release(&r.asks[i], &a.Mark)
 		}
 	case r.chargedBy == byFallback && refund:
 		r.fallback.Refund(now)

@@ -1,0 +1,40 @@
+package strict
+
+import "weir/limiter"
+
+// TrackEstimates makes a quota tell estimates from final costs. A request that would fit without the estimates of running requests
+// is rejected with limiter.Soon. See [Ask.Estimate]. Call it before p is first used. It does nothing for other algorithms.
+func (p *Policy) TrackEstimates() {
+	if p.spec.Algorithm == limiter.Quota {
+		spec := limiter.Spec{Algorithm: limiter.Concurrency, Rate: limiter.Rate{N: maxUnits}}
+		p.estimates = &Policy{id: p.id, spec: spec, kind: 'c'}
+	}
+}
+
+// seatPolicy returns the policy in which a successful ask holds seats, or nil if it holds none.
+func (a *Ask) seatPolicy() *Policy {
+	switch {
+	case a.Policy.kind == 'c':
+		return a.Policy
+	case a.Estimate:
+		return a.Policy.estimates
+	}
+	return nil
+}
+
+// seatStep returns the step that gives back the seats of a mark. The ask must have a seatPolicy.
+func (s *Store) seatStep(a Ask, m Mark) step {
+	a.Policy = a.seatPolicy()
+	a.N = m.n
+	return step{Ask: a, key: a.Policy.key(s.config.Prefix, a.Key, a.Group), mark: m}
+}
+
+// readsEstimates reports whether the script gets the key of the step's estimates. Like former keys, that key is often missing,
+// so it is left out while a cluster moves the slot.
+func (s *step) readsEstimates() bool { return s.estimatesKey != "" && !s.alone }
+
+// fitsWithoutEstimates reports whether a quota that the script found as raw has n units beside the final costs.
+func (p *Policy) fitsWithoutEstimates(raw *[stride]int64, n int64) bool {
+	used, estimated := raw[2], raw[3]
+	return n <= p.spec.Rate.N-max(used-estimated, 0)
+}

@@ -1,0 +1,68 @@
+package strict
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/limiter"
+)
+
+// creditOf returns a quota that never renews, and tracks estimates.
+func creditOf(t *testing.T, id uint64, limit int64) *Policy {
+	p := policy(t, id, limiter.Spec{Algorithm: limiter.Quota, Rate: limiter.Rate{N: limit}, Calendar: limiter.Calendar{Period: "never"}})
+	p.TrackEstimates()
+	return p
+}
+
+// estimateOverSlots checks that a rejection in a later slot leaves no estimate behind.
+func estimateOverSlots(t *testing.T, s *Store) {
+	p := creditOf(t, 31, 10)
+	take(t, s, Ask{Policy: p, Key: key(1), N: 5})
+	asks := []Ask{{Policy: p, Key: key(1), N: 5, Estimate: true}, {Policy: p, Key: key(2), N: 11}}
+	refused, err := s.Take(t.Context(), asks, make([]Answer, len(asks)))
+	must(t, err)
+	if got := take(t, s, Ask{Policy: p, Key: key(1), N: 6}); refused != 1 || got.Left != 5 || got.Retry != limiter.Never {
+		t.Errorf("step %d has rejected, and the next request gets %+v", refused, got.Decision)
+	}
+}
+
+func TestEstimatesRejectOnlyForNow(t *testing.T) {
+	r := newServer(t)
+	var clock atomic.Int64
+	clock.Store(time.Now().UnixMicro())
+	c := Config{Addresses: []string{r.addr()}, Lease: time.Hour} // Only the test renews leases.
+	one, two := opened(t, c, clock.Load), opened(t, c, clock.Load)
+	p := creditOf(t, 1, 10)
+	p.Inherit(2)
+	p, err := p.With(p.spec)
+	must(t, err)
+	expect := func(when string, n int64, want time.Duration) {
+		t.Helper()
+		if got := take(t, two, Ask{Policy: p, Key: key(1), N: n}); got.OK || got.Retry != want {
+			t.Fatalf("%s, %d units get %+v, want a retry after %v", when, n, got.Decision, want)
+		}
+	}
+	take(t, one, Ask{Policy: p, Key: key(1), N: 2})
+	expect("after a final cost", 9, limiter.Never)
+
+	ask := Ask{Policy: p, Key: key(1), N: 4, Estimate: true}
+	first := take(t, one, ask)
+	take(t, one, ask)
+	expect("beside two estimates", 8, limiter.Soon)
+	expect("beside two estimates", 9, limiter.Never)
+
+	settled(t, one, 2, func() {
+		one.Correct(&ask, &first.Mark, 2)
+		one.Release(&ask, &first.Mark)
+	})
+	expect("after a cost of 6", 2, limiter.Soon)
+	expect("after a cost of 6", 3, limiter.Never)
+
+	clock.Add(c.Lease.Microseconds() / 2)
+	one.view.Load().nodes[0].renew()
+	clock.Add(c.Lease.Microseconds() / 2)
+	expect("during a long request", 2, limiter.Soon)
+	clock.Add(c.Lease.Microseconds())
+	expect("after a crash", 2, limiter.Never)
+}

@@ -251,9 +251,6 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 
 func (k *Checkpoints) warnings() []string {
 	all := blindRaiseWarnings(k.raisedBlind.since(time.Now().Add(-warnOfBlindRaiseFor)))
-	if customers := k.toppedUp(); len(customers) > 0 && k.allowances.gateway.Snapshot() != nil {
-		all = append(all, misalignedTopUps(customers, k.allowances.quotas(), time.Now())...)
-	}
 	if failures := k.failure.Load(); failures != nil {
 		all = append(all, *failures...)
 	}
@@ -261,7 +258,8 @@ func (k *Checkpoints) warnings() []string {
 }
 
 // recordFor records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
-func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string) {
+// before is the customer as it was before the change, or nil.
+func (k *Checkpoints) recordFor(call *api.Call, name string, before *customer.Customer) (warnings []string) {
 	c := k.allowances.directory.Customer(name)
 	if c == nil || len(c.Credits) == 0 || call.Write.DryRun {
 		return nil
@@ -271,50 +269,15 @@ func (k *Checkpoints) recordFor(call *api.Call, name string) (warnings []string)
 	}
 	ctx := call.Context()
 	warnings = k.record(ctx, k.due(ctx, []*customer.Customer{c}))
-	k.spread(ctx)
+	if !sameCheckpoints(before, k.allowances.directory.Customer(name)) { // Another gateway or the search may have recorded it.
+		k.spread(ctx)
+	}
 	return warnings
 }
 
-// spread waits until the gateways know the latest checkpoints, so that a request which ends after a change has returned is covered.
-func (k *Checkpoints) spread(ctx context.Context) {
-	k.late.report(ctx)
-	for _, q := range k.allowances.quotas() {
-		if sharesEstimates(q.Config()) {
-			k.late.askPeersToCatchUp(ctx)
-			return
-		}
-	}
-}
-
-// catchUp serves catchUpMethod.
-func (k *Checkpoints) catchUp(ctx context.Context, none struct{}) (struct{}, error) {
-	select {
-	case <-k.late.process.Started:
-	default:
-		return none, nil
-	}
-	_, err := k.store.Sync(ctx)
-	k.follow()
-	k.late.report(ctx)
-	return none, err
-}
-
-// describeReserved serves reservedMethod.
-func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (reply reservedReply, err error) {
-	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
-		return reply, nil
-	}
-	knows := func(name string) bool {
-		_, exists := k.allowances.quotaNamed(name)
-		return exists
-	}
-	reply.Customers = k.notices.reserved(query)
-	if !knows(query.Policy) && slices.ContainsFunc(query.FormerNames, knows) {
-		reply.Settling = query.Customers
-	} else if k.late.isStopping() {
-		reply.Settling = stillSettling(&k.settling, reply.Customers, time.Now())
-	}
-	return reply, nil
+func sameCheckpoints(a, b *customer.Customer) bool {
+	sameNumber := func(x, y customer.Credit) bool { return x.Number == y.Number }
+	return a != nil && b != nil && slices.EqualFunc(a.Credits, b.Credits, sameNumber)
 }
 
 // write commits those checkpoints that no other has overtaken, and reports whether any was.
@@ -371,56 +334,4 @@ func latestTopUp(state *control.State, name string, q policy.CustomerQuota, now 
 		}
 	}
 	return latest, latest.Number > 0
-}
-
-// lateEstimates returns the estimates of this gateway's requests that are running through a downgrade.
-func (k *Checkpoints) lateEstimates() []customer.LateCost {
-	snapshot := k.allowances.gateway.Snapshot()
-	if snapshot == nil || !hasTopUps(k.store) {
-		return nil
-	}
-	return policy.LateEstimates(snapshot.Policies, mono.Now())
-}
-
-// closeAbandoned reports the late costs that lost gateways can no longer report.
-func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Time) {
-	for _, c := range customers {
-		for _, credit := range c.Credits {
-			for _, tally := range credit.Abandoned(now) {
-				if k.isCurrent(c, credit) {
-					k.late.tallies.adopt(lateReport{Customer: c.Name, Policy: credit.Policy, Until: credit.Until, LateTally: tally})
-				}
-			}
-		}
-	}
-}
-
-// isCurrent reports whether a credit holds the latest checkpoint of an active quota.
-func (k *Checkpoints) isCurrent(c *customer.Customer, credit customer.Credit) bool {
-	q, exists := k.allowances.quotaNamed(credit.Policy)
-	if !exists {
-		return false
-	}
-	current, _ := q.Credit(c, mono.Now())
-	return current.Number == credit.Number && current.Until.Equal(credit.Until)
-}
-
-// cover gives back to the top-ups what late costs have taken.
-func (k *Checkpoints) cover(ctx context.Context, reports []lateReport) error {
-	byWallet := map[wallet][]lateReport{}
-	for _, r := range reports {
-		if q, exists := k.allowances.quotaNamed(r.Policy); exists {
-			w := wallet{r.Customer, q.Config().Name}
-			byWallet[w] = append(byWallet[w], r)
-		}
-	}
-	return k.update(ctx, slices.Collect(maps.Keys(byWallet)), func(w wallet, latest stored.TopUp) customer.Checkpoint {
-		point := latest.Checkpoint
-		for _, r := range byWallet[w] {
-			if r.Until.Equal(latest.Until) {
-				point = point.Cover(r.LateTally)
-			}
-		}
-		return point
-	})
 }

@@ -85,7 +85,7 @@ func New(p component.Process, from Sources) *Registry {
 	r.rewind.process = p
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory}
-	r.topUps = &topUpHealth{store: r.store, directory: r.directory, fleet: from.Fleet}
+	r.topUps = &topUpHealth{store: r.store, allowances: r.allowances, fleet: from.Fleet}
 	r.notices = &noticeFinder{
 		store:      r.store,
 		shared:     from.Store.Shared,

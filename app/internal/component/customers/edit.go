@@ -90,7 +90,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 	})
 	if err == nil {
 		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, name)...)
+		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, name, nil)...)
 	}
 	return view, err
 }
@@ -104,6 +104,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 			action = "suspend customer"
 		}
 	}
+	before := r.directory.Customer(x.Name)
 	err = r.commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, x.Name)
 		if r.directory.InFile(x.Name) {
@@ -133,7 +134,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	if err == nil {
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, x.Name)...)
+		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, x.Name, before)...)
 	}
 	return view, err
 }

@@ -133,7 +133,7 @@ func (r *Registry) Warnings() (all []string) {
 	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
-	all = append(all, r.topUps.idleTopUps(r.conf().Policies)...)
+	all = append(all, r.topUps.strayTopUps(r.conf().Policies)...)
 	all = append(all, r.topUps.olderWarnings()...)
 	all = append(all, r.Checkpoints.warnings()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {

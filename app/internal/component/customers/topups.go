@@ -56,7 +56,9 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 		return values{key: t.Encode()}, nil
 	})
 	if err == nil && !c.Write.DryRun {
-		r.Checkpoints.spread(c.Context())
+		if !view.Repeated {
+			r.Checkpoints.spread(c.Context())
+		}
 		r.topUps.findOlder(c.Context())
 		view.Warnings = append(view.Warnings, r.topUps.olderWarnings()...)
 	}

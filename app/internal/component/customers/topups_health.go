@@ -22,10 +22,10 @@ const findOlderEvery = 5 * time.Second
 
 // topUpHealth finds the reasons why stored top-ups may have no effect.
 type topUpHealth struct {
-	store     *control.Store
-	directory *customer.Directory
-	fleet     *fleet.Fleet
-	older     atomic.Pointer[[]string] // These gateways ignore top-ups.
+	store      *control.Store
+	allowances *allowances
+	fleet      *fleet.Fleet
+	older      atomic.Pointer[[]string] // These gateways ignore top-ups.
 }
 
 func hasTopUps(store *control.Store) bool {
@@ -65,49 +65,43 @@ func (h *topUpHealth) olderWarnings() []string {
 	return []string{"gateways running an older release ignore top-ups and may refuse customers who have paid: upgrade " + some(*names)}
 }
 
-// idleTopUps names the customers whose top-ups are for a quota that is not among the policies.
-func (h *topUpHealth) idleTopUps(policies []config.Policy) (warnings []string) {
+// strayTopUps names the customers whose top-ups don't fit the policies. Either their quota is missing, or they don't end with
+// its period because its time zone has changed.
+func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) {
 	if !hasTopUps(h.store) {
 		return nil
 	}
+	var quotas map[string]policy.CustomerQuota
+	if h.allowances.gateway.Snapshot() != nil {
+		quotas = h.allowances.quotas()
+	}
 	now := time.Now()
-	names := map[string][]string{} // The keys describe the quotas.
-	for c := range h.directory.Billable() {
+	idle := map[string][]string{}       // The keys describe the quotas.
+	misaligned := map[string][]string{} // The keys are the quotas' names.
+	for c := range h.allowances.directory.Billable() {
 		for _, credit := range c.Credits {
-			isActive := !c.Deleted && credit.Units > 0 && !credit.EndedBy(now)
-			if isActive && !hasQuotaFor(policies, credit) {
+			if c.Deleted || credit.Units == 0 || credit.EndedBy(now) {
+				continue
+			}
+			if !hasQuotaFor(policies, credit) {
 				quota := credit.Policy + " with window: " + credit.Window
-				names[quota] = append(names[quota], c.Name)
+				idle[quota] = append(idle[quota], c.Name)
+			}
+			for name, q := range quotas {
+				if isFor(q.Config(), credit) && !credit.Until.Equal(q.End(now)) {
+					misaligned[name] = append(misaligned[name], c.Name)
+				}
 			}
 		}
 	}
-	for _, quota := range slices.Sorted(maps.Keys(names)) {
-		slices.Sort(names[quota])
+	owners := func(names []string) string { return some(slices.Compact(slices.Sorted(slices.Values(names)))) }
+	for _, quota := range slices.Sorted(maps.Keys(idle)) {
 		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: restore the quota, "+
-			"list its old name under former_names, or run weir customers cancel-top-up", quota, some(names[quota])))
+			"list its old name under former_names, or run weir customers cancel-top-up", quota, owners(idle[quota])))
 	}
-	return warnings
-}
-
-// misalignedTopUps names the customers whose top-ups don't end with their quota's period, because its time zone has changed.
-func misalignedTopUps(customers []*customer.Customer, quotas map[string]policy.CustomerQuota, now time.Time) (warnings []string) {
-	for _, name := range slices.Sorted(maps.Keys(quotas)) {
-		q := quotas[name]
-		end := q.End(now)
-		isMisaligned := func(c customer.Credit) bool {
-			return isFor(q.Config(), c) && c.Units > 0 && !c.EndedBy(now) && !c.Until.Equal(end)
-		}
-		var owners []string
-		for _, c := range customers {
-			if !c.Deleted && slices.ContainsFunc(c.Credits, isMisaligned) {
-				owners = append(owners, c.Name)
-			}
-		}
-		if len(owners) > 0 {
-			slices.Sort(owners)
-			warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so the top-ups of %s will end too early or "+
-				"count again in the next period: restore the timezone until they have ended", name, some(owners)))
-		}
+	for _, quota := range slices.Sorted(maps.Keys(misaligned)) {
+		warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so the top-ups of %s will end too early or "+
+			"count again in the next period: restore the timezone until they have ended", quota, owners(misaligned[quota])))
 	}
 	return warnings
 }

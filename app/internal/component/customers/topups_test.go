@@ -211,11 +211,11 @@ func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {
 func TestTopUpFromAnotherTimeZoneIsReported(t *testing.T) {
 	f := withQuotas(t)
 	f.send(topUpAcme, `{"policy":"yearly","units":6}`, 200)
-	if got := f.Checkpoints.warnings(); len(got) > 0 {
+	if got := f.topUps.strayTopUps(f.conf().Policies); len(got) > 0 {
 		t.Errorf("an ordinary top-up gets %q", got)
 	}
 	credit := f.directory.Customer("acme").Credits[0]
 	credit.Until = credit.Until.Add(time.Hour)
 	f.directory.SetCredits("acme", []customer.Credit{credit})
-	expectWarning(t, f.Checkpoints.warnings(), "the timezone of yearly has changed, so the top-ups of acme")
+	expectWarning(t, f.Warnings(), "the timezone of yearly has changed, so the top-ups of acme")
 }

@@ -77,6 +77,22 @@ func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
 	return all
 }
 
+// Estimates adds up the estimates of this gateway's running requests by customer, except those that LateEstimates returns.
+// It is empty if the quota counts messages, which are paid for as they pass.
+func (q CustomerQuota) Estimates(now mono.Time) map[string]int64 {
+	if settle := q.policy.settle; settle == nil || settle.Needs().Messages {
+		return nil
+	}
+	g := q.set.registry
+	sums := map[string]int64{}
+	for _, r := range g.reservations.Running() {
+		if _, isLate := lateCost(q.set, r, g.Customers.Customer(r.Customer), now); !isLate && q.policy.AnswersTo(r.Policy) {
+			sums[r.Customer] += min(r.Units, customer.MaxLimit)
+		}
+	}
+	return sums
+}
+
 // Balances returns a balance for each customer.
 func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) []Balance {
 	s, p := q.set, q.policy

@@ -353,7 +353,7 @@ func (b *Bill) Settle(now mono.Time) {
 	wasAdmitted := !b.gone && b.refusedBy == nil
 	isOpen := !b.settled && !b.refunded
 	if b.correctable && wasAdmitted && isOpen {
-		b.reportLateEstimates(now)
+		b.reportEstimates(now)
 	}
 	b.settled = !b.refunded
 	if b.seated || b.correctable {

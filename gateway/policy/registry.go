@@ -43,6 +43,9 @@ type Registry struct {
 	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
 	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.
 
+	// OnFinalCost gets the settled costs of customers with top-ups that OnLateCost doesn't get. It must not wait, and needs OnLateCost.
+	OnFinalCost func(FinalCost)
+
 	hub     *telemetry.Hub
 	log     *slog.Logger
 	fleet   *limiter.Fleet

@@ -170,15 +170,15 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.repriced = true
 		b.correctStep(i, n, now)
 		b.releaseOf(u.p)
-		u.reportIfLate(b.set.registry, b.req.Caller.Customer, now)
+		u.reportCost(b.set.registry, b.req, now)
 	}
 }
 
-// reportLateEstimates is for the estimates that become final because nothing has corrected them.
-func (b *Bill) reportLateEstimates(now mono.Time) {
+// reportEstimates is for the estimates that become final because nothing has corrected them.
+func (b *Bill) reportEstimates(now mono.Time) {
 	for i := range b.uses {
 		if u := &b.uses[i]; u.p.settle != nil && !u.repriced {
-			u.reportIfLate(b.set.registry, b.req.Caller.Customer, now)
+			u.reportCost(b.set.registry, b.req, now)
 		}
 	}
 }
@@ -223,17 +223,32 @@ func (u *use) reservation(then *customer.Customer, now mono.Time) cost.Reservati
 	return cost.Reservation{Account: account, Units: u.n, Checkpoint: was.Number, Base: was.Base}
 }
 
-// reportIfLate reports a final cost if the customer's limit was lowered since the request began. then is the customer of that time.
-func (u *use) reportIfLate(g *Registry, then *customer.Customer, now mono.Time) {
+// FinalCost is what a request has cost a customer in one quota.
+type FinalCost struct {
+	Customer *customer.Customer // This is the customer as it is at the request's end.
+	Policy   string
+	Arrived  mono.Time
+	Units    int64
+}
+
+// reportCost reports the final cost of a customer with top-ups. It is late if the limit was lowered since the request began.
+func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
+	then := r.Caller.Customer
 	if then == nil || g.OnLateCost == nil {
 		return
 	}
 	current := g.Customers.Customer(then.Name)
-	if current == then {
+	if current == nil || len(current.Credits) == 0 {
 		return
 	}
-	if late, ok := lateCost(g.current.Load(), u.reservation(then, now), current, now); ok {
-		g.OnLateCost(late)
+	if current != then {
+		if late, ok := lateCost(g.current.Load(), u.reservation(then, now), current, now); ok {
+			g.OnLateCost(late)
+			return
+		}
+	}
+	if g.OnFinalCost != nil {
+		g.OnFinalCost(FinalCost{Customer: current, Policy: u.p.Name, Arrived: r.Arrived(), Units: u.n})
 	}
 }
 

@@ -54,6 +54,20 @@ func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	return p
 }
 
+// Including returns a checkpoint that has lowered the limit, with tallies whose settled costs are part of its count. Cover then adds
+// only what they settle later. The zero value stays as it is.
+func (p Checkpoint) Including(tallies []LateTally) Checkpoint {
+	if p.Number == 0 {
+		return p
+	}
+	for _, t := range tallies {
+		t.Base = p.LoweredFrom
+		t.Covered = t.Settled
+		p.Late = append(slices.Clip(p.Late), t)
+	}
+	return p
+}
+
 func (t LateTally) isOpen() bool { return t.Open > 0 }
 
 // AwaitsLateCosts reports whether requests that began under a higher limit are still running, or were lost with their gateway.

@@ -21,6 +21,7 @@ import (
 
 const (
 	checkpointsAtOnce = 1000
+	maxCountReads     = 5
 	checkpointEvery   = 250 * time.Millisecond
 	// insistAfter keeps gateways whose files differ from overwriting each other's checkpoints without a pause.
 	insistAfter = time.Minute
@@ -114,19 +115,38 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 		now := mono.Now()
 		changed := slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !k.isDue(q, c, now) })
 		postponed := k.postponed(ctx, q, changed...)
-		if len(changed) > 0 {
-			q.Sync()
+		for _, c := range changed {
+			due[wallet{c.Name, name}] = customer.Checkpoint{}
 		}
-		for batch := range slices.Chunk(changed, readAtOnce) {
-			for i, b := range k.balances(ctx, q, now, batch...) {
-				if postponed[batch[i].Name] {
-					b.Spent = -1
-				}
-				due[wallet{batch[i].Name, name}] = nextCheckpoint(q, batch[i], b.Spent, now)
-			}
+		ready := slices.DeleteFunc(changed, func(c *customer.Customer) bool { return postponed[c.Name] })
+		for owner, point := range k.nextCheckpoints(ctx, q, now, ready) {
+			due[wallet{owner, name}] = point
 		}
 	}
 	return due
+}
+
+// nextCheckpoints reads the customers' counts, and returns their checkpoints by name. Those of lower limits have the tallies of
+// the [watches]. If a watched request ends during the read, the count may or may not include it, so the count is read again.
+// After the last read such a request is covered in any case, which can only favor the customer.
+func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
+) map[string]customer.Checkpoint {
+	points := map[string]customer.Checkpoint{}
+	query := watchQuery{Policy: q.Config().Name, Customers: loweredAmong(q, now, customers), Begin: true}
+	before := k.watchesInFleet(ctx, q, query)
+	for reads := 0; reads < maxCountReads && len(customers) > 0; reads++ {
+		q.Sync()
+		for batch := range slices.Chunk(customers, readAtOnce) {
+			for i, b := range k.balances(ctx, q, now, batch...) {
+				c := batch[i]
+				points[c.Name] = nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
+			}
+		}
+		after := k.watchesInFleet(ctx, q, watchQuery{Policy: query.Policy, Customers: slices.Collect(maps.Keys(before))})
+		uncertain := before.advance(after)
+		customers = slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !uncertain[c.Name] })
+	}
+	return points
 }
 
 // balances returns the customers' balances without the estimates of running requests, as far as their gateways answer.
@@ -176,14 +196,17 @@ func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mo
 
 // postponed returns the customers whose lower limit must wait, because a gateway could miss its checkpoint. A higher limit can't wait.
 func (k *Checkpoints) postponed(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) map[string]bool {
-	now := mono.Now()
-	var lowered []string
+	return k.notices.lost.inDoubt(ctx, q.Config(), loweredAmong(q, mono.Now(), customers)...)
+}
+
+// loweredAmong returns the names of the customers whose limit has been lowered.
+func loweredAmong(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) (lowered []string) {
 	for _, c := range customers {
 		if _, base := q.Credit(c, now); base < formerLimit(q, c, now) {
 			lowered = append(lowered, c.Name)
 		}
 	}
-	return k.notices.lost.inDoubt(ctx, q.Config(), lowered...)
+	return lowered
 }
 
 // formerLimit returns the limit of a customer's checkpoint. Without one, it is the highest limit of its recent plans.

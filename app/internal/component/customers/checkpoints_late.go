@@ -10,6 +10,7 @@ import (
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/mono"
+	"weir/internal/rpc"
 )
 
 // This file has the part of [Checkpoints] that deals with running requests: the calls between gateways, and the late costs.
@@ -54,6 +55,58 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 		reply.Settling = stillSettling(&k.settling, reply.Customers, time.Now())
 	}
 	return reply, nil
+}
+
+// describeWatches serves watchMethod.
+func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[string]customer.LateTally, error) {
+	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
+		return nil, nil
+	}
+	q, exists := k.allowances.quotaNamed(query.Policy)
+	if !exists {
+		return nil, nil
+	}
+	now := mono.Now()
+	estimates := q.Estimates(now)
+	tallies := map[string]customer.LateTally{}
+	for _, name := range query.Customers {
+		c := k.allowances.directory.Customer(name)
+		if c == nil {
+			continue
+		}
+		open, isRunning := estimates[name]
+		if query.Begin && isRunning {
+			k.late.watches.begin(c, q.Config(), now)
+		}
+		if w := k.late.watches.pending(c, q.Config().Name); w != nil {
+			tallies[name] = customer.LateTally{ID: w.id, Updated: now.Wall().UTC(), Settled: w.settled.Load(), Open: open}
+		}
+	}
+	return tallies, nil
+}
+
+// watchesInFleet asks the gateways that share the quota's counts and the control store, as far as they answer.
+func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
+	if len(query.Customers) == 0 || q.Config().Settle == "" {
+		return nil
+	}
+	all := watchTallies{}
+	add := func(tallies map[string]customer.LateTally) {
+		for name, t := range tallies {
+			all[name] = append(all[name], t)
+		}
+	}
+	own, _ := k.describeWatches(ctx, query) // It never fails.
+	add(own)
+	if !sharesEstimates(q.Config()) || !k.late.store.Shared() {
+		return all
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, k.late.fleet, watchMethod, query) {
+		add(reply.Value)
+	}
+	return all
 }
 
 // lateEstimates returns the estimates of this gateway's requests that are running through a downgrade.

@@ -103,18 +103,21 @@ func New(p component.Process, from Sources) *Registry {
 		changed:    make(chan struct{}, 1),
 	}
 	r.Checkpoints.late = &lateCosts{
-		process: p,
-		fleet:   from.Fleet,
-		store:   from.Store,
-		running: r.Checkpoints.lateEstimates,
-		commit:  r.Checkpoints.cover,
-		tallies: newLateTallies(),
-		changed: make(chan struct{}, 1),
+		process:   p,
+		fleet:     from.Fleet,
+		store:     from.Store,
+		running:   r.Checkpoints.lateEstimates,
+		commit:    r.Checkpoints.cover,
+		tallies:   newLateTallies(),
+		directory: r.directory,
+		changed:   make(chan struct{}, 1),
 	}
 	from.Gateway.Policies.OnLateCost = r.Checkpoints.late.settle
+	from.Gateway.Policies.OnFinalCost = r.Checkpoints.late.watches.settle
 	from.Config.OnStore(r.follow)
 	from.Config.OnInstall(r.Checkpoints.wake)
 	rpc.Serve(from.Fleet, reservedMethod, r.Checkpoints.describeReserved)
+	rpc.Serve(from.Fleet, watchMethod, r.Checkpoints.describeWatches)
 	rpc.Serve(from.Fleet, catchUpMethod, r.Checkpoints.catchUp)
 	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
 	return r

@@ -14,6 +14,7 @@ import (
 	"weir/app/internal/component/controlstore"
 	"weir/fleet"
 	"weir/internal/customer"
+	"weir/internal/mono"
 	"weir/internal/rpc"
 	"weir/internal/statefile"
 )
@@ -29,14 +30,16 @@ var lateCostsMethod = rpc.JSONMethod[[]lateReport, bool]("customers.late-costs")
 // lateCosts takes the costs of requests that ran through a downgrade to the control store. If that closes first, it leaves them
 // to another gateway, or else to the next run.
 type lateCosts struct {
-	process component.Process
-	fleet   *fleet.Fleet
-	store   *controlstore.Store
-	running func() []customer.LateCost
-	commit  func(context.Context, []lateReport) error
+	process   component.Process
+	fleet     *fleet.Fleet
+	store     *controlstore.Store
+	directory *customer.Directory
+	running   func() []customer.LateCost
+	commit    func(context.Context, []lateReport) error
 
 	updating sync.Mutex // It keeps an older list of running requests from replacing a newer one.
 	tallies  *lateTallies
+	watches  watches
 	changed  chan struct{}
 
 	saving  sync.Mutex
@@ -86,7 +89,9 @@ func (l *lateCosts) isStopping() bool { return l.process.Stopping.Err() != nil }
 func (l *lateCosts) updateTallies() {
 	l.updating.Lock()
 	defer l.updating.Unlock()
+	closed := l.watches.reports(l.directory, mono.Now()) // This comes first, so that no running request is left without a tally.
 	l.tallies.update(l.running(), time.Now())
+	l.tallies.adopt(closed...)
 }
 
 // commitQueued leaves the reports in the queue if the store fails or is closed.

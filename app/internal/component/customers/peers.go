@@ -31,6 +31,15 @@ var reservedMethod = rpc.JSONMethod[reservedQuery, reservedReply]("customers.res
 // catchUpMethod makes a gateway read the latest checkpoints, and report its requests that are running through them.
 var catchUpMethod = rpc.JSONMethod[struct{}, struct{}]("customers.catch-up")
 
+type watchQuery struct {
+	Policy    string
+	Customers []string
+	Begin     bool // The gateway first watches the requests that are running now.
+}
+
+// watchMethod returns the tallies of a gateway's [watches] by customer.
+var watchMethod = rpc.JSONMethod[watchQuery, map[string]customer.LateTally]("customers.watch")
+
 func namesOf(customers []*customer.Customer) (names []string) {
 	for _, c := range customers {
 		names = append(names, c.Name)

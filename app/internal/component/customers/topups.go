@@ -117,7 +117,8 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Until:      q.End(now.Wall()),
 		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
 	}
-	if postpone || b.Credit.AwaitsLateCosts() { // The count is not final. A changed limit gets its own checkpoint later.
+	needsWatches := p.Settle != "" && t.Base < b.Credit.Base
+	if postpone || needsWatches || b.Credit.AwaitsLateCosts() { // The count is not final. A changed limit gets its own checkpoint later.
 		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil

@@ -104,3 +104,11 @@ func TestCountIsReadAgainIfAWatchedRequestHasEnded(t *testing.T) {
 		t.Errorf("%v have changed, and the tallies are %+v", changed, before)
 	}
 }
+
+func TestTopUpLeavesAPendingDowngradeToItsOwnCheckpoint(t *testing.T) {
+	f := withSettledCredit(t)
+	f.startRequest()
+	f.beginDowngrade()
+	f.send(topUpAcme, `{"policy":"credit","units":1}`, 200)
+	f.expectLimit("acme", "credit", 0, 100+6+1)
+}

@@ -109,9 +109,9 @@ func (a *allowances) limitWarnings(c *customer.Customer, change api.CustomerChan
 }
 
 // withLowerLimits returns those of the named customers that an own limit keeps below the plan to which they move.
-func (a *allowances) withLowerLimits(names []string, m move) (found []string) {
+func (a *allowances) withLowerLimits(names []string, plan string, from time.Time) (found []string) {
 	for _, name := range names {
-		if c := a.directory.Customer(name); c != nil && a.lowerLimits(c.Limits, m.to, cmp.Or(m.from, time.Now())) != nil {
+		if c := a.directory.Customer(name); c != nil && a.lowerLimits(c.Limits, plan, cmp.Or(from, time.Now())) != nil {
 			found = append(found, name)
 		}
 	}

@@ -27,9 +27,6 @@ const inheritedKeys = "this reactivates the API keys of a customer with the same
 // withoutPlan is the warning for a customer that is left without a plan although the configuration has plans.
 const withoutPlan = "the customer has no plan, so only the policies' default limits apply and no fee is billed"
 
-// values are the entries that an edit writes.
-type values = map[string]string
-
 // commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
 func (r *Registry) commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
 	if err := r.store.Missing(); err != nil { // a commit would end that state, and a sign-up must not decide to drop all other keys
@@ -167,8 +164,6 @@ func withDetails(details, change map[string]string) (map[string]string, error) {
 	maps.DeleteFunc(merged, func(_, value string) bool { return value == "" })
 	return merged, customer.CheckDetails(merged)
 }
-
-func hasEnded(until, now time.Time) bool { return !until.IsZero() && !now.Before(until) }
 
 // checkPlan returns an error unless this gateway's file has the plan. "" is no plan.
 func (r *Registry) checkPlan(plan string) error {

@@ -4,11 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"time"
 
-	"weir/config"
 	"weir/internal/api"
 	"weir/internal/customer"
 )
@@ -61,12 +59,4 @@ func (r *Registry) limitViews(limits []customer.Limit, now time.Time) map[string
 		views[l.Policy] = view
 	}
 	return views
-}
-
-// finite returns a limit as a number that can be compared with others.
-func finite(limit int64) int64 {
-	if limit == config.Unlimited {
-		return math.MaxInt64
-	}
-	return limit
 }

@@ -96,7 +96,7 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 	if skipped != nil {
 		done.Warnings = append(done.Warnings, "these customers keep their previously scheduled plan change: "+some(skipped))
 	}
-	if names := r.allowances.withLowerLimits(inStore, m); names != nil {
+	if names := r.allowances.withLowerLimits(inStore, m.to, m.from); names != nil {
 		done.Warnings = append(done.Warnings, "these customers keep a custom limit that is lower than the plan's limit: "+some(names))
 	}
 	if inFile != nil {

@@ -2,6 +2,7 @@ package tests
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"syscall"
 	"testing"
@@ -43,7 +44,9 @@ func startBilling(t *testing.T, usage string) (a, b *weir) {
 
 func (w *weir) asTenant(t *testing.T, tenant, path string, status int) string {
 	t.Helper()
-	r := dial(t, w.addr("web")).ask("GET " + path + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Tenant: " + tenant + "\r\n\r\n")
+	c := dial(t, w.addr("web"))
+	r := c.ask("GET " + path + " HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Tenant: " + tenant + "\r\n\r\n")
+	_, _ = c.br.WriteTo(io.Discard) // The gateway records the usage after the response, and then closes the connection.
 	if r.status != status {
 		t.Fatalf("%s as %q: %d %s", path, tenant, r.status, r.body)
 	}

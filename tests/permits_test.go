@@ -361,7 +361,7 @@ func TestPermitsSplit(t *testing.T) {
 
 // TestPermitsIdlePools checks that a thousand idle pools cause no more traffic between the gateways than one.
 func TestPermitsIdlePools(t *testing.T) {
-	t.Parallel()
+	// It runs alone, because starting 3,000 pools would starve the other tests.
 	gateways, seconds := either(3, 5), either(4, 15)
 	db := newDatabase(t, nil, fewWorkers)
 	pools := []int{1, 1000}

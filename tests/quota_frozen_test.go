@@ -89,7 +89,7 @@ func (w *weir) endsWithin(d time.Duration) {
 
 // TestQuotaFrozenDisk freezes the disk: traffic goes on, the API answers, what it shows is in force, and SIGTERM ends the gateway.
 func TestQuotaFrozenDisk(t *testing.T) {
-	t.Parallel()
+	// It runs alone, because it tells a blocked call from a free one by its duration.
 	d := newDisk(t)
 	w := startWeir(t, quotaConfig(d.dir, 1000)+"shutdown_timeout: 2s\n", nil)
 	t.Cleanup(d.thaw) // before weir is waited for

@@ -112,7 +112,7 @@ func TestLargeConfigurationLoads(t *testing.T) {
 }
 
 func TestLargeStoreLoads(t *testing.T) {
-	t.Parallel()
+	// It runs alone, because the restore keeps a core busy for seconds.
 	w := startWeirAs(t, sizeConfig, nil, capped(t, 1024, 15)...)
 	entries := numberedText(10_000, `{"key": "policy/p#", "value": "{\"limit\":5,\"mode\":\"off\"}", "revision": 1, "created": 1},`) +
 		numberedText(90_000, `{"key": "later-kind/#", "value": "x", "revision": 1, "created": 1},`) +

@@ -63,7 +63,8 @@ func (p Checkpoint) Including(tallies []LateTally) Checkpoint {
 	for _, t := range tallies {
 		t.Base = p.LoweredFrom
 		t.Covered = t.Settled
-		p.Late = append(slices.Clip(p.Late), t)
+		others := slices.DeleteFunc(slices.Clone(p.Late), func(known LateTally) bool { return known.ID == t.ID })
+		p.Late = append(others, t)
 	}
 	return p
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -16,6 +17,9 @@ import (
 )
 
 // This file takes a check through the steps of admit.go.
+
+// maxProbes bounds the methods and hosts that are tried for one check which names neither.
+const maxProbes = 64
 
 // check is one check on its way.
 type check struct {
@@ -132,7 +136,8 @@ func (c *check) passesListener(r *request.Request) bool {
 	return !c.snapshot.AdmitAtListener(r, l.Name).Refuses()
 }
 
-// admitAddress applies ranges and blocks. A check without an address passes no list of allowed ones.
+// admitAddress applies ranges and blocks. A check without an address passes no list of allowed ones. One with an invalid address
+// passes no list at all.
 func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	if !c.passesListener(r) {
 		v := deniedAtListener
@@ -144,9 +149,16 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	if r.Client.IsValid() {
 		return c.snapshot.admitAddress(r, &c.Admission)
 	}
-	needsAddress := func(route *Route) bool { return route != nil && !route.ranges.Admits(r.Client) }
+	_, isSent := c.question.Metadata["ip"]
+	isStrict := c.snapshot.Conf.AuthSettings().StrictChecks
+	if isSent && isStrict {
+		return verdict.Bad("the check's `ip` is empty or invalid: set it to the client's address, or omit it")
+	}
+	needsAddress := func(route *Route) bool {
+		return route != nil && route.ranges != nil && (isSent || isStrict || !route.ranges.Admits(r.Client))
+	}
 	if needsAddress(c.Route) || slices.ContainsFunc(c.others(), needsAddress) {
-		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no `ip` field"}
+		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no valid `ip` field"}
 	}
 	return verdict.Verdict{}
 }
@@ -154,6 +166,9 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 // authorize applies blocks, the token and the plan.
 func (c *check) authorize(r *request.Request) verdict.Verdict {
 	v := c.snapshot.authorize(r, &c.Admission)
+	if !v.Refuses() {
+		v = c.admitEndpoint(r)
+	}
 	if !v.Refuses() && c.Route == nil && c.snapshot.Policies.ForRoute("").WantsToken {
 		v = r.Authenticate()
 	}
@@ -169,14 +184,30 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 	return v
 }
 
-// admitOmissions refuses a check that might pass only because its endpoint is empty, or because it has no method or host.
+// admitEndpoint applies the blocks of paths to the endpoint, if the metadata gives the dimension path another value.
+func (c *check) admitEndpoint(r *request.Request) (v verdict.Verdict) {
+	path := c.question.Metadata["path"]
+	if path == "" || r.NormalPath == "" {
+		return v
+	}
+	dimension := r.Rules.Index("path")
+	own, _ := r.Dimension(dimension)
+	r.SetDimension(dimension, r.NormalPath)
+	v, c.Block = c.snapshot.AdmitCaller(r)
+	r.SetDimension(dimension, own)
+	return v
+}
+
+// admitOmissions refuses a check that might pass only because its endpoint is empty or missing, or because it has no method or host.
 func (c *check) admitOmissions(r *request.Request) verdict.Verdict {
 	s, q := c.snapshot, c.question
-	if _, isSent := q.Metadata["endpoint"]; !isSent || !s.routeChoices.matter {
+	_, isSent := q.Metadata["endpoint"]
+	isRequired := s.Conf.AuthSettings().StrictChecks && len(q.Policies) == 0
+	if !isSent && !isRequired || !s.routeChoices.matter {
 		return verdict.Verdict{}
 	}
 	if r.NormalPath == "" {
-		return verdict.Bad("the check's `endpoint` or `path` is empty or invalid: set `endpoint` to the request path")
+		return verdict.Bad("the check's `endpoint` is missing or invalid: set it to the request path")
 	}
 	methods := []string{r.Method()}
 	if q.Metadata["method"] == "" && s.routeChoices.methods != nil {
@@ -192,29 +223,45 @@ func (c *check) admitOmissions(r *request.Request) verdict.Verdict {
 }
 
 // failsElsewhere reports whether one of the methods and hosts leads to another guarded route that would refuse the caller.
-// With strict_checks, any other guarded route counts.
+// With strict_checks, any other guarded route counts. It also reports true if there are too many to try.
 func (c *check) failsElsewhere(methods, hosts []string) bool {
+	if len(methods)*len(hosts) > maxProbes {
+		return true
+	}
 	s := c.snapshot
-	probe := c.requestWith(methods[0], hosts[0])
+	isStrict := s.Conf.AuthSettings().StrictChecks
 	judged := []*Route{c.Route}
 	for _, host := range hosts {
-		probe.Assume(s.Rules.Index("host"), host)
 		for _, method := range methods {
 			var m Match
-			s.findRoute(probe, c.by, method, &m)
-			if m.Route == nil || slices.Contains(judged, m.Route) {
-				continue
+			v := s.match(c.requestWith(method, host), c.by, &m)
+			if m.Internal != nil || v.Refuses() && v.HTTPStatus() == http.StatusForbidden {
+				return true
 			}
-			if !isGuarded(m.Route.Conf) && len(m.others()) == 0 {
+			if m.Route == nil || slices.Contains(judged, m.Route) || !m.guardsEndpoint(isStrict) {
 				continue
 			}
 			judged = append(judged, m.Route)
-			if s.Conf.AuthSettings().StrictChecks || !c.wouldPass(c.requestWith(method, host), m.Route) {
+			if isStrict || !c.wouldPass(c.requestWith(method, host), m.Route) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// guardsEndpoint reports whether a match has a guard that is meant for its path. A last route that rejects everything else has none.
+// A route for a whole host is usually another site, so it counts only with strict_checks.
+func (m *Match) guardsEndpoint(isStrict bool) bool {
+	match := &m.Route.Conf.Match
+	takesEveryPath := match.Path == "" || match.Path == "/*"
+	switch {
+	case takesEveryPath && len(match.Hosts) > 0 && !isStrict:
+		return false
+	case takesEveryPath && len(match.Hosts)+len(match.Methods) == 0 && m.Route.onlyRefuses():
+		return false
+	}
+	return isGuarded(m.Route.Conf) || len(m.others()) > 0
 }
 
 // requestWith returns the check's request with another method and host.
@@ -227,9 +274,10 @@ func (c *check) requestWith(method, host string) *request.Request {
 	return r
 }
 
-// wouldPass reports whether a request is sure to be admitted at its route. It calls no service and counts no failure.
+// wouldPass reports whether a request is sure to be admitted at its route. It counts no failure, so it neither calls
+// a service nor tries a password.
 func (c *check) wouldPass(r *request.Request, route *Route) bool {
-	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") {
+	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") || route.Conf.Auth.Accepts("basic") {
 		return false
 	}
 	by := c.by

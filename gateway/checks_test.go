@@ -3,8 +3,10 @@ package gateway
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/blocklist"
 	"weir/internal/customer"
 )
 
@@ -188,6 +190,29 @@ policies: [{name: each, routes: [files, old], dimensions: [path], algorithm: quo
 	}
 }
 
+func TestOmittedMethodOrHostRefusesOnlyWhereItMatters(t *testing.T) {
+	const routes = `pools: [{name: api, endpoints: [{address: "127.0.0.1:3"}]}]
+routes:
+  - {name: admin, match: {hosts: [admin.test]}, pool: api, allow: [10.0.0.1]}
+  - {name: ops, match: {path: /ops, methods: [POST], listeners: [web]}, pool: api}
+  - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}
+  - {name: read, match: {methods: [GET]}, pool: api, auth: {require: [key]}}
+  - {name: rest, respond: {status: 404}}
+`
+	lenient := newGateway(t, withAcme+routes)
+	for endpoint, want := range map[string]string{"/a": "allowed acme", "/ops": "403", "/wiki": "403"} {
+		if got := checked(lenient, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": endpoint}}); got != want {
+			t.Errorf("%s: got %q, want %q", endpoint, got, want)
+		}
+	}
+	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
+	for host, want := range map[string]string{"": "403", "api.test": "allowed acme"} {
+		if got := checked(strict, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": "/a", "host": host}}); got != want {
+			t.Errorf("host %q, strictly: got %q, want %q", host, got, want)
+		}
+	}
+}
+
 func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
 	const routes = `routes:
   - {name: write, match: {path: "/catalog/*", methods: [POST]}, respond: {}, auth: {require: [key]}}
@@ -221,7 +246,7 @@ func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
 		{acmesKey, fields{"path": "docs"}, "400", "400"},
 		{acmesKey, fields{"path": "/docs/1", "method": "PUT"}, "403", "403"},
 		{acmesKey, fields{"path": "/other"}, "allowed acme", "allowed acme"},
-		{acmesKey, nil, "allowed acme", "allowed acme"},
+		{acmesKey, nil, "allowed acme", "400"},
 	} {
 		q := policy.CheckQuestion{APIKey: c.key, EmptyCredential: c.key == "", Metadata: c.metadata}
 		if got := checked(lenient, q); got != c.want {
@@ -233,5 +258,63 @@ func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
 		if got := checked(lenient, policy.CheckQuestion{Metadata: c.metadata}); got != "allowed " {
 			t.Errorf("%v without a credential field: got %q", c.metadata, got)
 		}
+	}
+}
+
+func TestCheckWithAnInvalidAddress(t *testing.T) {
+	const routes = "routes: [{name: a, match: {path: /a}, respond: {}, deny: [192.0.2.0/24]}, {name: b, respond: {}}]\n"
+	lenient := newGateway(t, withAcme+routes)
+	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
+	for _, c := range []struct {
+		metadata     fields
+		want, strict string
+	}{
+		{fields{"endpoint": "/a", "ip": "198.51.100.1"}, "allowed acme", "allowed acme"},
+		{fields{"endpoint": "/a", "ip": "192.0.2.1, 10.0.0.1"}, "403", "400"},
+		{fields{"endpoint": "/a", "ip": ""}, "403", "400"},
+		{fields{"endpoint": "/a"}, "allowed acme", "403"},
+		{fields{"endpoint": "/b", "ip": "unknown"}, "allowed acme", "400"},
+		{fields{"endpoint": "/b"}, "allowed acme", "allowed acme"},
+	} {
+		q := policy.CheckQuestion{APIKey: acmesKey, Metadata: c.metadata}
+		if got, strictly := checked(lenient, q), checked(strict, q); got != c.want || strictly != c.strict {
+			t.Errorf("%v: got %q, and strictly %q; want %q and %q", c.metadata, got, strictly, c.want, c.strict)
+		}
+	}
+}
+
+func TestKnownKeyInHeadersOverrulesACheckedCustomer(t *testing.T) {
+	g := newGateway(t, withAcme+"routes: [{name: api, respond: {}, auth: {require: [key]}}]")
+	const revoked = "a-key-that-has-been-revoked"
+	g.Customers.PutCustomer(&customer.Customer{Name: "other"})
+	g.Customers.PutKey(customer.KeySpec{Customer: "other", Hash: customer.HashOf(revoked), Revoked: true})
+	for key, want := range map[string]string{revoked: "401", acmesKey: "allowed acme", "the-application's-own": "allowed other"} {
+		q := policy.CheckQuestion{Customer: "other", Metadata: fields{"endpoint": "/"}, Headers: fields{"X-Api-Key": key}}
+		if got := checked(g, q); got != want {
+			t.Errorf("%s: got %q, want %q", key, got, want)
+		}
+	}
+}
+
+func TestPathInMetadataHidesNoBlockedEndpoint(t *testing.T) {
+	g := newGateway(t, withAcme+"routes: [{name: api, respond: {}, auth: {require: [key]}}]")
+	block, err := blocklist.New(g.Snapshot().Rules, "path", "/v1/secret")
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.Blocks.Set([]*blocklist.Block{block})
+	for endpoint, want := range map[string]string{"/v1/secret": "403", "/v1/open": "allowed acme"} {
+		if got := checked(g, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": endpoint, "path": "/:name"}}); got != want {
+			t.Errorf("%s: got %q, want %q", endpoint, got, want)
+		}
+	}
+}
+
+func TestBlockOfAMissingRouteIsReported(t *testing.T) {
+	g := newGateway(t, "routes: [{name: writes, respond: {}}]")
+	g.Blocks.Set([]*blocklist.Block{{Dimension: "route", Value: "writes"}, {Dimension: "route", Value: "write"}})
+	got := g.Blocks.Problems(g.Snapshot().Rules, time.Now())
+	if len(got) != 1 || got["the configuration has no route write"] != 1 {
+		t.Errorf("the problems are %v", got)
 	}
 }

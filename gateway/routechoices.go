@@ -22,13 +22,14 @@ func newRouteChoices(c *config.Config) (choices routeChoices) {
 	limited := limitedRoutes(c)
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		choices.matter = choices.matter || isGuarded(r) || limited(r.Name)
+		isClosed := isGuarded(r) || len(r.Match.Listeners) > 0
+		choices.matter = choices.matter || isClosed || limited(r.Name)
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
 			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
 				http.MethodDelete, http.MethodOptions)
 		}
-		if !isGuarded(r) {
+		if !isClosed {
 			continue
 		}
 		for _, pattern := range r.Match.Hosts {

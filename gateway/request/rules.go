@@ -39,6 +39,7 @@ type Rules struct {
 	ofCaller    uint64         // a bit for each dimension that the proof can change
 	ofBody      uint64         // a bit for each dimension that depends on the body
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
+	routes      []config.Route
 	trusted     []netip.Prefix
 	tokenField  string
 	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
@@ -114,6 +115,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		Dimensions: []Dimension{{Name: "ip", from: fromIP}, {Name: "host", from: fromHost}, {Name: "path", from: fromPath},
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	s.clusterHasher = ClusterHasher(c.Cluster.Name)
+	s.routes = c.Routes
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
 	}
@@ -339,4 +341,14 @@ func comparesEscapes(c *config.Config) (found bool) {
 		}
 	}
 	return found
+}
+
+// HasRoute reports whether the configuration has a route of that name.
+func (s *Rules) HasRoute(name string) bool {
+	for i := range s.routes {
+		if s.routes[i].Name == name {
+			return true
+		}
+	}
+	return false
 }

@@ -33,7 +33,7 @@ func (x *Checks) parseBody(body []byte) error {
 	return nil
 }
 
-// sentCheck is a check as it is sent. null means absent, except in the fields that name a caller or a path.
+// sentCheck is a check as it is sent. null means absent, except in the fields that name a caller, a path or an address.
 type sentCheck struct {
 	Key      *string            `json:"key"`
 	Tokens   *int64             `json:"tokens"`
@@ -165,7 +165,7 @@ func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault)
 	for name, value := range b.Metadata {
 		if value != nil {
 			c.Metadata[name] = string(*value)
-		} else if name == "endpoint" || name == "path" { // A null path must not pass for a check that has no route.
+		} else if name == "endpoint" || name == "path" || name == "ip" { // A null must not pass for a check without a route or client.
 			c.Metadata[name] = ""
 		}
 	}

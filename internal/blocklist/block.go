@@ -107,6 +107,9 @@ func (b *Block) Problem(rules *request.Rules) string {
 	if _, ok := rules.Lookup(b.Dimension); !ok {
 		return "the configuration has no dimension " + b.Dimension
 	}
+	if b.Dimension == "route" && !rules.HasRoute(b.Value) {
+		return "the configuration has no route " + b.Value
+	}
 	if b.HashKey != "" && b.HashKey != hashKeyOf(rules) {
 		return "the block's hash was computed with a different key: block the hash that weir shows now, and set usage.hash_key to keep hashes stable"
 	}

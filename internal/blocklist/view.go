@@ -42,7 +42,7 @@ func (l *List) Problems(rules *request.Rules, now time.Time) map[string]int {
 	reasons, counts := map[kind]string{}, map[string]int{}
 	for _, b := range l.All() {
 		k := kind{b.Dimension, b.HashKey}
-		if _, known := reasons[k]; !known {
+		if _, known := reasons[k]; !known || b.Dimension == "route" { // That depends on the value too.
 			reasons[k] = b.Problem(rules)
 		}
 		if reasons[k] != "" && !b.Ended(now) {

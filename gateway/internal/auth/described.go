@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -44,10 +45,22 @@ func (a *attempt) proveNamed() (v verdict.Verdict, named bool) {
 	switch {
 	case a.by.APIKey != "" && a.conf.Accepts("key"):
 		return a.proveGivenKey(), true
-	case a.by.APIKey == "" && a.by.Customer != "":
+	case a.by.APIKey != "" || a.by.Customer == "":
+	case !a.by.Decides || !a.carriesKnownKey():
 		return a.assume(a.by.Customer), true
 	}
 	return verdict.Verdict{}, false
+}
+
+// carriesKnownKey reports whether the request has a key that weir has issued, even a revoked one. Such a key decides who calls.
+// Any other value may be a credential of the asker's own.
+func (a *attempt) carriesKnownKey() bool {
+	key := cmp.Or(a.placedKey(), a.authorizationKey(a.authorization()))
+	if key == "" {
+		return false
+	}
+	_, result := a.lookUp(key)
+	return result != customer.Unknown
 }
 
 // proveGivenKey counts a wrong key only if a check names its client. Otherwise all of an application's users would share a count.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"weir/config"
 	"weir/control"
 	"weir/gateway/request"
+	"weir/gateway/route"
 	"weir/internal/api"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
@@ -136,8 +136,10 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 		w.Warn("this gateway's configuration file has no such plan")
 	case builtIn && block.Dimension == "key_id" && !b.hasKey(block.Value):
 		w.Warn("no API key has this ID, so the block has no effect: use the full, lowercase ID from weir api-keys list")
-	case block.Dimension == "route" && !slices.ContainsFunc(conf.Routes, func(r config.Route) bool { return r.Name == block.Value }):
+	case block.Dimension == "route" && !rules.HasRoute(block.Value):
 		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
+	case block.Dimension == "host" && route.ParseHost(block.Value) != nil:
+		w.Warn("this is not a valid host name, so the block has no effect: use one such as api.example.org, without a scheme or path")
 	case block.Dimension == "key" && !rules.DefinesKey():
 		w.Warn("the `key` dimension exists only in the check API: to block an API key, use key_id")
 	}

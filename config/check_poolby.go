@@ -18,7 +18,7 @@ func (k *checker) checkPoolBy(r *Route, path string) {
 		k.fault(path+".pool_by", "no pool in `split` specifies which values of %s it serves; set `split: [{pool: a, for: [VALUE]}, {pool: b}]`", r.PoolBy)
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.PoolBy) {
-		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s: add `auth`", r.PoolBy)
+		k.fault(path+".pool_by", "the route has no authentication, so its requests have no %s: add `auth`, with `optional: true` if the route is public", r.PoolBy)
 	}
 
 	entries := map[string]int{}

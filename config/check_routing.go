@@ -33,7 +33,7 @@ func (k *checker) checkSticky(r *Route, path string) {
 		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set hash_on in the pool")
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
-		k.fault(path, "the route has no authentication, so its requests have no %s: add `auth`", r.Sticky)
+		k.fault(path, "the route has no authentication, so its requests have no %s: add `auth`, with `optional: true` if the route is public", r.Sticky)
 	}
 }
 

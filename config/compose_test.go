@@ -281,6 +281,11 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", keys, got, want)
 		}
 	}
+	reads := "routes: [{name: a, pool: green, match: {path: '/orders/*', methods: [GET]}}]"
+	hidden := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": reads, "teams/b.yaml": strings.Replace(orders, "/*", "/admin", 1)}
+	if got := hidden.mustLoad(t).AccessWarnings(); !strings.Contains(got.Error(), takesSome) {
+		t.Errorf("with a pool of its own, the warnings are %v", got)
+	}
 	for file, warns := range map[string]bool{"teams/c.yml": true, "teams/c.YAML": true, "teams/c.yaml.txt": true, "teams/c.yaml.tmpl": false} {
 		t.Chdir(t.TempDir())
 		got := folder{"main.yaml": doorMain, "teams/a.yaml": routeA, file: orders}.mustLoad(t).AccessWarnings()

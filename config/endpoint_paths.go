@@ -53,39 +53,19 @@ func (e *EndpointPaths) Pattern(i int) string { return e.patterns[i] }
 // ServersByRoute returns texts for each route's pools and servers. Routes that share a text may reach the same application.
 func (c *Config) ServersByRoute() [][]string {
 	byName := c.poolIndexes()
+	applications := c.Applications()
+	byPool := make([][]string, len(c.Pools))
+	for i := range c.Pools {
+		name := c.Pools[i].Name
+		byPool[i] = append([]string{"pool " + cmp.Or(applications[name], name)}, c.Pools[i].servers()...)
+	}
 	all := make([][]string, len(c.Routes))
 	for i := range c.Routes {
 		for _, pool := range c.Routes[i].answeringPools(byName) {
-			all[i] = slices.Concat(all[i], []string{"pool " + c.Pools[pool].Name}, c.Pools[pool].servers())
-		}
-	}
-	for canary, usual := range c.UsualRoutes() {
-		if all[canary] != nil {
-			all[canary] = slices.Concat(all[canary], all[usual])
+			all[i] = slices.Concat(all[i], byPool[pool])
 		}
 	}
 	return all
-}
-
-// UsualRoutes maps each canary route to the later route that takes the same paths otherwise. Both are indexes. A canary route
-// matches by a header, a query parameter or a condition. As in a split, its pool is assumed to run the same application.
-func (c *Config) UsualRoutes() map[int]int {
-	type place struct{ hosts, path string }
-	usual := map[int]int{}
-	waiting := map[place][]int{}
-	for i := range c.Routes {
-		m := &c.Routes[i].Match
-		at := place{strings.Join(m.Hosts, " "), cmp.Or(m.Path, "/*")}
-		if len(m.Headers) > 0 || len(m.Query) > 0 || m.When != "" {
-			waiting[at] = append(waiting[at], i)
-			continue
-		}
-		for _, canary := range waiting[at] {
-			usual[canary] = i
-		}
-		delete(waiting, at)
-	}
-	return usual
 }
 
 // Neighbors returns, in order, the routes whose paths a route's rewrite may lead to.
@@ -195,6 +175,10 @@ func (a *RouteAuth) demandsAllOf(other *RouteAuth) bool {
 	if !slices.ContainsFunc(a.Require, func(proof string) bool { return !other.Accepts(proof) }) {
 		eased.Require = other.Require
 	}
+	if other.Optional && !a.Optional {
+		eased.Optional = true
+		eased.AnonymousPlan = other.AnonymousPlan
+	}
 	if other.DefaultPlan == "" {
 		eased.DefaultPlan = ""
 	}
@@ -252,6 +236,11 @@ func (r *Route) endpointPattern() string {
 		return "/*"
 	}
 	return pattern
+}
+
+// rewritesOnto reports whether r's rewrite may lead to the paths that a narrower route sends to its endpoints.
+func (r *Route) rewritesOnto(other *Route) bool {
+	return r.Rewrite.ChangesPath() && other.endpointPattern() != "/*" && mayInclude(r.endpointPattern(), other.endpointPattern())
 }
 
 // replacesPrefix reports whether r only replaces whole first segments. Then each new path comes from exactly one.

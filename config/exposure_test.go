@@ -280,3 +280,25 @@ func TestMoveOfManyRoutesToAnotherPool(t *testing.T) {
 		t.Errorf("after the move: got %v", all)
 	}
 }
+
+func TestInternalPathBehindARewrite(t *testing.T) {
+	const ops = "routes: [{name: metrics, match: {path: /metrics, listeners: [other]}, pool: p}]"
+	const api = "routes: [{name: api, match: {path: '/v1/*'}, rewrite: {strip_prefix: /v1}, %s}]"
+	canary := fmt.Sprintf(api, "split: [{pool: p, weight: 9}, {pool: green, weight: 1}]")
+	for _, opsFile := range []string{"teams/a.yaml", "teams/z.yaml"} {
+		t.Chdir(t.TempDir())
+		main := withGreenPool(withListener("address: '127.0.0.1:1'"))
+		before := folder{"main.yaml": main, opsFile: ops, "teams/m.yaml": canary}.mustLoad(t)
+		all, _ := folder{"teams/m.yaml": fmt.Sprintf(api, "pool: green")}.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), "requests for metrics can pass through api by its rewrite") {
+			t.Errorf("%s, after the rollout: got %v", opsFile, all)
+		}
+		_, suspect := folder{"teams/m.yaml": canary, opsFile: "-"}.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(suspect.Error(), "removed route metrics can be reached through the rewrite of the route api") {
+			t.Errorf("%s, after its deletion: got %v", opsFile, suspect)
+		}
+		if all, _ = (folder{opsFile: strings.Replace(ops, "name: metrics", "name: ops", 1)}).mustLoad(t).OpenedSince(before); all != nil {
+			t.Errorf("%s, after a rename: got %v", opsFile, all)
+		}
+	}
+}

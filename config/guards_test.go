@@ -102,7 +102,7 @@ func TestEmptyVariableInsideACondition(t *testing.T) {
 	f(open+`{path: "~^/${UNSET:-a}/${EMPTY}"}`, "", "match.path"+empty)
 	f(open+`{headers: [{name: x-s, regex: "^${EMPTY}"}]}`, "regex"+empty, "")
 	f(open+`{query: [{name: s, value: "key-${EMPTY}"}]}`, "value"+empty, "")
-	f(`respond: {status: 403}, match: {when: 'request.headers["x-s"] != "${EMPTY}"'}`, "", "match.when"+empty)
+	f(`respond: {status: 403}, match: {when: 'request.headers[?"x-s"].orValue("") != "${EMPTY}"'}`, "", "match.when"+empty)
 
 	f(open+`{headers: [{name: x-s, regex: "^${EMPTY:-}"}]}`, "", "")
 	f(open+`{headers: [{name: x-s, value: "$${EMPTY}"}]}`, "", "")

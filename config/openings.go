@@ -135,6 +135,7 @@ func (o *openings) findInRoutes() {
 	}
 	if len(gone) > 0 {
 		o.findFallThroughs(gone)
+		o.findRewritesOnto(gone)
 	}
 }
 
@@ -227,6 +228,35 @@ func (o *openings) findFallThroughs(gone []int) {
 			if isClosed && takesAll || reflect.DeepEqual(was.Match, next.Match) {
 				break // No later route gets its requests.
 			}
+		}
+	}
+}
+
+// findRewritesOnto reports the routes that have gone without a successor, if they kept another route's rewrite from their paths.
+func (o *openings) findRewritesOnto(gone []int) {
+	var rewriting []int
+	isStillClosed := map[string]bool{} // The keys are patterns of the paths that endpoints get.
+	for j := range o.now.Routes {
+		r := &o.now.Routes[j]
+		if r.isGuarded() || r.Match.Listeners != nil {
+			isStillClosed[r.endpointPattern()] = true
+		}
+		if r.Rewrite.ChangesPath() {
+			rewriting = append(rewriting, j)
+		}
+	}
+	oldTargets, newTargets := o.was.routeServers(), o.now.routeServers()
+	for _, i := range gone {
+		was := &o.was.Routes[i]
+		if isStillClosed[was.endpointPattern()] {
+			continue
+		}
+		reaches := func(j int) bool {
+			return intersect(oldTargets[i], newTargets[j]) && o.now.bypassesByRewrite(&o.now.Routes[j], was)
+		}
+		if at := slices.IndexFunc(rewriting, reaches); at >= 0 {
+			o.addRoute(i, "the path of the removed route %s can be reached through the rewrite of the route %s",
+				was.Name, o.now.Routes[rewriting[at]].Name)
 		}
 	}
 }

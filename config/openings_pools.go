@@ -63,15 +63,34 @@ func (m Match) key() string {
 	return fmt.Sprint(m.Listeners, m.Hosts, cmp.Or(m.Path, "/*"), m.Methods, m.Headers, m.Query, m.When)
 }
 
+// partedFrom returns the groups that shared a server with m, and no longer do.
+func (m *move) partedFrom(byFormerServer map[string][]*move) (parted []*move) {
+	seen := map[*move]bool{}
+	for _, server := range m.from {
+		for _, other := range byFormerServer[server] {
+			if (m.differs || other.differs) && !seen[other] && !intersect(m.to, other.to) {
+				seen[other] = true
+				parted = append(parted, other)
+			}
+		}
+	}
+	return parted
+}
+
 // partedRoutes yields the pairs of routes that shared servers and no longer do. The earlier route of a pair comes first.
 func (o *openings) partedRoutes(yield func(earlier, later int) bool) {
 	moves := o.moves()
+	if !slices.ContainsFunc(moves, func(m *move) bool { return m.differs }) {
+		return
+	}
+	byFormerServer := map[string][]*move{}
+	for _, m := range moves {
+		for _, server := range m.from {
+			byFormerServer[server] = append(byFormerServer[server], m)
+		}
+	}
 	for _, b := range slices.Backward(moves) {
-		for _, a := range moves {
-			haveParted := (a.differs || b.differs) && intersect(a.from, b.from) && !intersect(a.to, b.to)
-			if !haveParted {
-				continue
-			}
+		for _, a := range b.partedFrom(byFormerServer) {
 			for _, j := range slices.Backward(b.routes) { // Catch-all routes come last.
 				earlier, _ := slices.BinarySearch(a.routes, j)
 				for _, i := range a.routes[:earlier] {
@@ -102,15 +121,32 @@ func (o *openings) findPartedRoutes() {
 				"may pass through a broader one, until both use the same pool")
 			return
 		}
-		if !overlap(i, j) || table.Covers(i, j) {
-			continue
-		}
 		r, broad := &o.now.Routes[i], &o.now.Routes[j]
-		if how := o.now.wayAround(r, broad); how != "" && !o.now.isBackedUpBefore(i, j) {
+		how := ""
+		switch {
+		case o.now.bypassesByRewrite(broad, r):
+			how = "by its rewrite"
+		case o.now.bypassesByRewrite(r, broad):
+			r, broad = broad, r
+			how = "by its rewrite"
+		case overlap(i, j) && !table.Covers(i, j):
+			how = o.now.wayAround(r, broad)
+			if how != "" && o.now.isBackedUpBefore(i, j) {
+				continue
+			}
+		}
+		if how != "" {
 			o.add(&o.all, "", fmt.Sprintf("the routes %s and %s no longer use the same servers, so requests for %[1]s can pass "+
 				"through %[2]s %s, until both use the same pool", r.Name, broad.Name, how))
 		}
 	}
+}
+
+// bypassesByRewrite reports whether r rewrites paths to those of a route that keeps them closed while both use the same servers.
+func (c *Config) bypassesByRewrite(r, closed *Route) bool {
+	isInternal := closed.Match.Listeners != nil && c.isMoreExposed(r, closed)
+	isJudged := r.Rewrite.Judge == "new_path" && lackedGuard(r, closed) != ""
+	return (isInternal || isJudged) && r.rewritesOnto(closed)
 }
 
 // wayAround says how requests for r can reach a broader route to other servers without r's guards, or returns "".

@@ -200,3 +200,14 @@ func TestWarningsOfSpellingsThroughAnotherPool(t *testing.T) {
 	silent(file(address, address, key, "split: [{pool: one, weight: 1}, {pool: two, weight: 1}]"))
 	silent(file(address, address, key, "pool: one, match: {path: /public/*}"))
 }
+
+func TestWarningOfAGuardThatAMissingHeaderSkips(t *testing.T) {
+	route := func(when string) string {
+		return "routes: [{name: no, match: {when: '" + when + "'}, respond: {status: 403}}, {name: api, respond: {}}]\n"
+	}
+	warnsUntil(t, route(`request.headers["x-client"] != "ours"`), "a request without this header or parameter skips the route no")
+	warnsUntil(t, route(`!request.query["v"].startsWith("2")`), "skips the route no")
+	warnsNot(t, route(`request.headers[?"x-client"].orValue("") != "ours"`))
+	warnsNot(t, route(`!("x-client" in request.headers) || request.headers["x-client"] != "ours"`))
+	warnsNot(t, route(`request.headers["x-client"] == "theirs"`))
+}

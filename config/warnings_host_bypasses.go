@@ -27,15 +27,13 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 	table := c.routeTable()
 	overlaps := table.Overlap()
 	servers := c.ServersByRoute()
-	hasForwardAuth := c.hasForwardAuth()
 	for _, i := range guarded {
 		for _, j := range anyHost {
 			if j < i || !overlaps(i, j) { // An earlier route is an exception on every host.
 				continue
 			}
 			r, open := &c.Routes[i], &c.Routes[j]
-			leftToProxy := hasForwardAuth && open.Redirect == nil && !open.onlyRefuses() // That proxy chooses the servers.
-			if (leftToProxy || intersect(servers[i], servers[j])) && open.skipsGuardsOf(r) {
+			if (c.leavesToAProxy(open) || intersect(servers[i], servers[j])) && open.skipsGuardsOf(r) {
 				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+
 					"controls of the route %s through the route %s, which may reach the same servers: remove `hosts` from %[1]s, "+
 					"or set `hosts` on %[2]s if the application serves each host separately", r.Name, open.Name)

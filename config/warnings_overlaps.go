@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 // maxOverlapTrials bounds the pairs of routes that are compared.
@@ -60,7 +61,6 @@ func (c *Config) findOverlaps() (all []overlap) {
 		return nil
 	}
 	overlaps, servers, unreachable := table.Overlap(), c.ServersByRoute(), c.hiddenRoutes(table)
-	hasForwardAuth := c.hasForwardAuth()
 	found := map[int]overlap{}
 	for _, p := range pairs {
 		_, isWhollyHidden := unreachable[p.later] // That has its own warning.
@@ -71,15 +71,14 @@ func (c *Config) findOverlaps() (all []overlap) {
 		if len(broad.Match.Listeners) > 0 && !slices.ContainsFunc(broad.Match.Listeners, later.isServedAt) {
 			continue
 		}
-		mayShareServers := hasForwardAuth || later.onlyRefuses() || intersect(servers[p.earlier], servers[p.later])
+		mayShareServers := c.leavesToAProxy(broad) || later.onlyRefuses() || intersect(servers[p.earlier], servers[p.later])
 		isOwnSite := len(broad.Match.Hosts) > 0 && len(later.Match.Hosts) == 0
-		isCatchAll := (broad.Match.Path == "" || broad.Match.Path == "/*") && !isOwnSite
 		o := found[p.earlier]
 		o.broad = p.earlier
 		switch {
-		case mayShareServers && lackedGuard(broad, later) != "":
+		case mayShareServers && !later.admitsAnyone() && lackedGuard(broad, later) != "":
 			o.exposed = append(o.exposed, p.later)
-		case isCatchAll && p.inOtherFiles:
+		case p.inOtherFiles && !isOwnSite:
 			o.hidden = append(o.hidden, p.later)
 		default:
 			continue
@@ -101,7 +100,7 @@ type routePair struct {
 // broaderEarlierRoutes pairs each route with the earlier ones that let requests through, and whose paths begin as its own do.
 // Within one file, only protected routes are paired.
 func (c *Config) broaderEarlierRoutes() (pairs []routePair) {
-	byStart := map[string][]int{}
+	earlier := routeIndex{}
 	files := make([]string, len(c.Routes))
 	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
 		r := &c.Routes[i]
@@ -109,7 +108,7 @@ func (c *Config) broaderEarlierRoutes() (pairs []routePair) {
 		start := fixedStart(r.Match.Path)
 		isProtected := r.isGuarded() && !r.onlyRefuses() // A route that refuses is meant to have exceptions.
 		for end := 0; end <= len(start) && (isProtected || files[i] != ""); end++ {
-			for _, j := range byStart[start[:end]] {
+			for _, j := range earlier.mayMatchHostsOf(r, start[:end]) {
 				trials++
 				if inOtherFiles := files[j] != files[i]; inOtherFiles || isProtected {
 					pairs = append(pairs, routePair{j, i, inOtherFiles})
@@ -118,8 +117,51 @@ func (c *Config) broaderEarlierRoutes() (pairs []routePair) {
 		}
 		onlyPreflights := slices.Equal(r.Match.Methods, []string{http.MethodOptions})
 		if (r.Pool != "" || len(r.Split) > 0 || r.OnlyDecides()) && !onlyPreflights {
-			byStart[start] = append(byStart[start], i)
+			earlier.add(r, start, i)
 		}
 	}
 	return pairs
+}
+
+// routeIndex holds the indexes of routes by the start of their path, and by their host if they have exactly one.
+type routeIndex map[routePlace][]int
+
+type routePlace struct{ start, host string }
+
+// everyHost is the host under which a routeIndex has all routes. Under "", it has those without a single literal host.
+const everyHost = "*"
+
+func (x routeIndex) add(r *Route, start string, i int) {
+	for _, host := range []string{everyHost, r.onlyHost()} {
+		x[routePlace{start, host}] = append(x[routePlace{start, host}], i)
+	}
+}
+
+// mayMatchHostsOf returns the routes with a given start, except those that certainly serve another host than r.
+func (x routeIndex) mayMatchHostsOf(r *Route, start string) []int {
+	if host := r.onlyHost(); host != "" {
+		return slices.Concat(x[routePlace{start, ""}], x[routePlace{start, host}])
+	}
+	return x[routePlace{start, everyHost}]
+}
+
+// onlyHost returns the route's host if it has exactly one, without a wildcard. Otherwise it returns "".
+func (r *Route) onlyHost() string {
+	if len(r.Match.Hosts) != 1 || strings.Contains(r.Match.Hosts[0], "*") {
+		return ""
+	}
+	return strings.ToLower(r.Match.Hosts[0])
+}
+
+// admitsAnyone reports whether a client gets in from any address, and without a credential.
+func (r *Route) admitsAnyone() bool {
+	hasRanges := r.Allow != nil || r.Deny != nil
+	return (r.Auth == nil || r.Auth.Optional) && !hasRanges && !r.onlyRefuses()
+}
+
+// leavesToAProxy reports whether another proxy chooses the servers for the requests that r lets through.
+// Beside a listener that proxies, only a route without a pool is assumed to be meant for forward auth.
+func (c *Config) leavesToAProxy(r *Route) bool {
+	letsThrough := r.Redirect == nil && !r.onlyRefuses()
+	return r.OnlyDecides() || letsThrough && c.hasForwardAuth() && !c.decides("")
 }

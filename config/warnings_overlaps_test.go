@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -21,6 +23,8 @@ func TestWarningOfARouteThatExposesPartOfALaterOne(t *testing.T) {
 	warnsUntil(t, first("path: '/docs/{id}'", "pool: app")+secrets, "first matches some requests meant for the route drafts")
 	warnsNot(t, first("path: '/docs/*', methods: [GET]", "pool: other")+secrets)
 	warnsNot(t, first("path: '/docs/*', methods: [GET]", "pool: app, allow: [10.0.0.1]")+secrets)
+	warnsNot(t, first("path: '/docs/*', methods: [GET]", "pool: app")+
+		strings.ReplaceAll(secrets, "allow: [10.0.0.1]", "auth: {require: [key], optional: true}"))
 	warnsNot(t, first("path: /docs/drafts/about", "pool: app")+secrets)
 }
 
@@ -48,5 +52,17 @@ func TestTwoPathsToOneSocketAreOneServer(t *testing.T) {
 	}
 	if !intersect(at(dir), at(link)) {
 		t.Errorf("the servers are %q and %q", at(dir), at(link))
+	}
+}
+
+func TestManyProtectedHostsLeaveTimeForLaterRoutes(t *testing.T) {
+	var text strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&text, "  - {name: t%d, match: {hosts: [t%[1]d.test], path: '/app/*'}, pool: app, allow: [10.0.0.1]}\n", i)
+	}
+	text.WriteString("  - {name: read, match: {path: '/docs/*', methods: [GET]}, pool: other}\n" +
+		"  - {name: drafts, match: {path: '/docs/drafts/*'}, pool: other, allow: [10.0.0.1]}\n")
+	if got := mustParse(t, twoPools+text.String()).AccessWarnings().Error(); !strings.Contains(got, "meant for the route drafts") {
+		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -44,7 +44,7 @@ func (c *Config) findShortcuts() (all []detour) {
 	var rewriting []int
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		if r.Rewrite.ChangesPath() && r.isGuarded() && r.Rewrite.Host == "" && r.Rewrite.Judge != "client_path" {
+		if r.Rewrite.ChangesPath() && !r.admitsAnyone() && r.Rewrite.Host == "" && r.Rewrite.Judge != "client_path" {
 			rewriting = append(rewriting, i)
 		}
 	}

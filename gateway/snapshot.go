@@ -76,7 +76,7 @@ type Route struct {
 	FallsBack  [verdict.Reasons]bool
 
 	onlyDecides      bool            // it has no target
-	usual            *Route          // It is nil unless this is a canary route. See [config.Config.UsualRoutes].
+	applications     []string        // Its pools run these.
 	ranges           *iprange.Filter // nil: every address
 	newPathGuard     *newpath.Guard  // nil: only the client's path is judged
 	policies         *policy.Route

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 	"reflect"
 	"slices"
@@ -16,8 +17,9 @@ import (
 
 // compileSpellings finds the routes that are guarded or limited.
 func (s *Snapshot) compileSpellings() {
-	for canary, usual := range s.Conf.UsualRoutes() {
-		s.Routes[canary].usual = s.Routes[usual]
+	applications := s.Conf.Applications()
+	for _, r := range s.Routes {
+		r.applications = applicationsOf(r.Conf, applications)
 	}
 	limited := limitedRoutes(s.Conf)
 	s.spellings = s.Table.Spellings(func(n int) bool {
@@ -108,24 +110,22 @@ func (r *Route) sharesEndpoints(other *Route) bool {
 	if r.onlyDecides || other.onlyDecides || r.Targets == nil && other.Targets == nil {
 		return true
 	}
-	if r.usual != nil && r.Targets != nil && r.usual.sharesEndpoints(other) {
-		return true
-	}
-	for _, part := range r.Conf.Split {
-		if other.namesPool(part.Pool) {
-			return true
-		}
-	}
-	return other.namesPool(r.Conf.Pool) || other.namesPool(r.Conf.Fallback.Pool)
+	reaches := func(application string) bool { return slices.Contains(r.applications, application) }
+	return slices.ContainsFunc(other.applications, reaches)
 }
 
-// namesPool also counts a pool with a weight of 0, because the other pools of its split run the same application.
-func (r *Route) namesPool(pool string) bool {
-	if pool == "" {
-		return false
+// applicationsOf names the applications of a route's pools. See [config.Config.Applications].
+func applicationsOf(r *config.Route, byPool map[string]string) (names []string) {
+	pools := []string{r.Pool, r.Fallback.Pool}
+	for _, part := range r.Split {
+		pools = append(pools, part.Pool)
 	}
-	inSplit := slices.ContainsFunc(r.Conf.Split, func(part config.Split) bool { return part.Pool == pool })
-	return inSplit || r.Conf.Pool == pool || r.Conf.Fallback.Pool == pool
+	for _, pool := range pools {
+		if pool != "" {
+			names = append(names, cmp.Or(byPool[pool], pool))
+		}
+	}
+	return names
 }
 
 // sameAuth reports whether two routes ask for the same proof.

@@ -43,12 +43,13 @@ func TestDrainedPoolStillGuardsSpellings(t *testing.T) {
 }
 
 func TestCanaryRouteExposesNoGuardedOrInternalPath(t *testing.T) {
-	g := newGateway(t, poolYAML("", endpoint(t, 200))+"  - {name: canary, endpoints: [{address: '"+endpoint(t, 200)+`'}]}
-listeners: [{name: web, address: '127.0.0.1:8000'}, {name: inner, address: '127.0.0.1:8001'}]
+	const listeners = "listeners: [{name: web, address: '127.0.0.1:8000'}, {name: inner, address: '127.0.0.1:8001'}]\n"
+	g := newGateway(t, listeners+poolYAML("", endpoint(t, 200))+"  - {name: canary, endpoints: [{address: '"+endpoint(t, 200)+`'}]}
 routes:
   - {name: stock, match: {path: '/shop/stock/*', listeners: [inner]}, pool: api}
   - {name: pay, match: {path: '/shop/pay/*'}, pool: api, allow: [10.0.0.1]}
   - {name: beta, match: {path: '/shop/*', query: [{name: beta}]}, pool: canary}
+  - {name: options, match: {path: '/shop/*', methods: [OPTIONS]}, respond: {}}
   - {name: shop, match: {path: '/shop/*'}, pool: api}`)
 	for url, want := range map[string]int{"/shop/stock/a?beta=1": 404, "/shop/PAY/a?beta=1": 403, "/shop/a?beta=1": 0} {
 		if e, err := Request(g, g.Snapshot(), Question{URL: url, Listener: "web"}); err != nil || e.Status != want {

@@ -1,0 +1,28 @@
+package config
+
+import (
+	"fmt"
+	"testing"
+)
+
+func TestApplications(t *testing.T) {
+	const pools = "pools: [{name: a, demo: {}}, {name: b, demo: {}}, {name: c, demo: {}}]\nroutes: "
+	const beta = "{name: beta, match: {path: '/v1/users/*', headers: [{name: X-Beta}]}, pool: c}, "
+	split := func(name, first, second string) string {
+		return fmt.Sprintf("{name: %s, match: {path: /%[1]s}, split: [{pool: %s, weight: 1}, {pool: %s, weight: 0}]}", name, first, second)
+	}
+	for routes, want := range map[string]string{
+		split("x", "c", "b") + ", " + split("y", "b", "a"):           "map[a:a b:a c:a]",
+		beta + "{name: x, match: {path: '/v1/users/*'}, pool: a}":    "map[a:a c:a]",
+		beta + "{name: x, match: {path: '/v1/*'}, pool: b}":          "map[b:b c:b]",
+		beta + "{name: x, match: {path: '/v2/*'}, pool: b}":          "map[]",
+		beta + "{name: x, pool: a}":                                  "map[]",
+		"{name: x, pool: a, fallback: {on: [no_endpoint], pool: b}}": "map[]",
+
+		beta + "{name: x, match: {path: '/v1/*', methods: [PUT]}, pool: a}, {name: y, match: {path: '/v1/*'}, pool: b}": "map[a:a b:a c:a]",
+	} {
+		if got := fmt.Sprint(mustParse(t, pools+"["+routes+"]").Applications()); got != want {
+			t.Errorf("%s: got %s, want %s", routes, got, want)
+		}
+	}
+}

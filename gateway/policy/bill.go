@@ -234,6 +234,9 @@ func (b *Bill) take(now mono.Time) int {
 	if b.probes && refused < 0 {
 		b.returnProbes(now)
 	}
+	if refused >= 0 && b.uses[refused].awaitsLateCosts(b.req, now) {
+		b.decisions()[refused].Retry = limiter.Soon
+	}
 	return refused
 }
 

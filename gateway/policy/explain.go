@@ -71,6 +71,9 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		}
 		x.Cost = uses[i].n
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
+		if !d.OK && uses[i].awaitsLateCosts(r, r.Start) {
+			d.Retry = limiter.Soon
+		}
 		x.Allowed = d.OK
 		x.Remaining = v.shown(s.peek(uses[i], 0, r.Start).Left)
 		x.WaitMS = Millis(d.Wait)

@@ -271,6 +271,14 @@ func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.T
 	return late, is.Number > 0 && is.Base < base
 }
 
+// awaitsLateCosts reports whether late costs may still raise the limit of r's customer, so that a refusal is not final. r may be nil.
+func (u *use) awaitsLateCosts(r *request.Request, now mono.Time) bool {
+	if u.p.settle == nil || r == nil || r.Caller.Customer == nil {
+		return false
+	}
+	return u.v.row == 0 && entitlement{credits: r.Caller.Customer.Credits}.credit(u.p, now).AwaitsLateCosts()
+}
+
 func (p *policy) settleExpression() cost.Expression {
 	return cost.Expression{Text: p.Settle, Program: p.settle}
 }

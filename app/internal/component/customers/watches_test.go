@@ -13,12 +13,13 @@ import (
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/mono"
+	"weir/limiter"
 )
 
 // withSettledCredit returns a gateway where acme has a limit of 100 and a top-up of 6 units.
 func withSettledCredit(t *testing.T) *fixture {
 	const credit = "  - {name: credit, dimensions: [customer], algorithm: quota, limit: 100, window: never, cost: 9, " +
-		"settle: response.status - 200}\n"
+		"status: 402, settle: response.status - 200}\n"
 	f := startWith(t, strings.Replace(file(""), "policies:\n", "policies:\n"+credit, 1))
 	f.create("acme", "free")
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
@@ -37,14 +38,18 @@ func (f *fixture) beginDowngrade() {
 	f.follow()
 }
 
+func (f *fixture) requestOfAcme() *request.Request {
+	r := request.Blank(f.allowances.gateway.Snapshot().Rules, "GET", mono.Now())
+	r.Route = "api"
+	r.Caller = request.Caller{Name: "acme", Customer: f.directory.Customer("acme")}
+	return r
+}
+
 // startRequest charges an estimate of 9 units. The function that it returns ends the request.
 func (f *fixture) startRequest() (end func(cost int)) {
 	s := f.allowances.gateway.Snapshot()
-	r := request.Blank(s.Rules, "GET", mono.Now())
-	r.Route = "api"
-	r.Caller = request.Caller{Name: "acme", Customer: f.directory.Customer("acme")}
 	bill := new(policy.Bill)
-	if v := bill.Charge(s.Policies.ForRoute("api"), r, nil); v.Refuses() {
+	if v := bill.Charge(s.Policies.ForRoute("api"), f.requestOfAcme(), nil); v.Refuses() {
 		f.t.Fatalf("the request is rejected: %+v", v)
 	}
 	return func(cost int) {
@@ -111,4 +116,30 @@ func TestTopUpLeavesAPendingDowngradeToItsOwnCheckpoint(t *testing.T) {
 	f.beginDowngrade()
 	f.send(topUpAcme, `{"policy":"credit","units":1}`, 200)
 	f.expectLimit("acme", "credit", 0, 100+6+1)
+}
+
+func TestRefusalIsNotFinalWhileALateCostIsAwaited(t *testing.T) {
+	f := withSettledCredit(t)
+	k := f.Checkpoints
+	expect := func(when string, status int, retry time.Duration) {
+		t.Helper()
+		policies := f.allowances.gateway.Snapshot().Policies
+		charged := new(policy.Bill).Charge(policies.ForRoute("api"), f.requestOfAcme(), nil)
+		if charged.Status != status || charged.Retry != retry {
+			t.Errorf("%s, the verdict is %+v", when, charged)
+		}
+		if explained := policies.Explain(f.requestOfAcme()).Verdict; explained.Status != status || explained.Retry != retry {
+			t.Errorf("%s, the explained verdict is %+v", when, explained)
+		}
+	}
+	end := f.startRequest()
+	f.beginDowngrade()
+	k.record(t.Context(), k.due(t.Context(), k.toppedUp()))
+	stale := f.directory.Customer("acme").Credits
+	end(20)
+	k.late.report(t.Context())
+	expect("with less credit than the estimate", 402, limiter.Never)
+
+	f.directory.SetCredits("acme", stale) // Another gateway has the count, but not yet the report.
+	expect("before the report arrives", 0, limiter.Soon)
 }

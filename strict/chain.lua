@@ -5,7 +5,7 @@
 --   ARGV  mode, now in microseconds ('' is the server's own), then the steps one after another: kind, flags, n, and what the kind reads
 --   flags 1: soft, 2: never fits, 32: the first former key is created if it is missing, 64: there is a key of estimates,
 --         plus 4 for each former id
---   mode  take | peek | give | charge | renew
+--   mode  take | peek | give | charge | renew | forget
 --   gives now, the step that refused (-1: none; -2: now is in no period that was passed), and five numbers a step: see raw
 --
 -- Numbers of Lua are exact up to 2^53. Whatever is added here stays below that.
@@ -356,6 +356,18 @@ if mode == 'renew' then -- now, lease, then id and seats of each holder
     seats.spend(b, s)
   end
   seats.save(KEYS[1], b, s)
+  return {now, -1}
+end
+
+-- This resets a quota to the estimates of its running requests, because their corrections are still to come.
+if mode == 'forget' then -- now, then how many of the last KEYS hold estimates; the others are deleted, and the first is the count
+  local last, estimated = #KEYS - num(), 0
+  for i = last + 1, #KEYS do estimated = estimated + seats.load(KEYS[i]).used end
+  local start, stop, used = string.match(redis.call('GET', KEYS[1]) or '', '^(%d+) (%d+) (%d+)$')
+  redis.call('DEL', unpack(KEYS, 1, last))
+  if estimated > 0 and start and tonumber(stop) > now then
+    window.save(KEYS[1], {start = tonumber(start), stop = tonumber(stop), used = math.min(estimated, tonumber(used))})
+  end
   return {now, -1}
 end
 

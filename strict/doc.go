@@ -47,7 +47,7 @@
 // the next renewal.
 //
 // A quota can also hold the estimates of running requests as seats, in a second key ([Policy.TrackEstimates]). The count includes
-// them either way. They only decide whether a rejected request should retry soon.
+// them either way. They decide whether a rejected request should retry soon, and what stays charged after [Store.Forget].
 //
 // Counts stay below 2^52. A key expires a second after its bucket is full, its window is over, or its lease ends.
 // The keys of a quota that never renews have no expiry.

@@ -1,6 +1,10 @@
 package strict
 
-import "weir/limiter"
+import (
+	"slices"
+
+	"weir/limiter"
+)
 
 // TrackEstimates makes a quota tell estimates from final costs. A request that would fit without the estimates of running requests
 // is rejected with limiter.Soon. See [Ask.Estimate]. Call it before p is first used. It does nothing for other algorithms.
@@ -37,4 +41,13 @@ func (s *step) readsEstimates() bool { return s.estimatesKey != "" && !s.alone }
 func (p *Policy) fitsWithoutEstimates(raw *[stride]int64, n int64) bool {
 	used, estimated := raw[2], raw[3]
 	return n <= p.spec.Rate.N-max(used-estimated, 0)
+}
+
+// keepingEstimates turns p's forgetCommand into a call of the script, which leaves the estimates of running requests in the count.
+// That includes the requests at gateways that still use a former id.
+func (s *Store) keepingEstimates(forget []any, p *Policy, k, group limiter.Key) []any {
+	deleted := forget[1:]
+	estimates := p.estimates.appendKeys(nil, p.estimates.key(s.config.Prefix, k, group), p.former)
+	call := []any{"evalsha", scriptSHA, len(deleted) + len(estimates)}
+	return slices.Concat(call, deleted, estimates, []any{modeForget, s.at(), len(estimates)})
 }

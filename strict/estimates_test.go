@@ -66,3 +66,32 @@ func TestEstimatesRejectOnlyForNow(t *testing.T) {
 	clock.Add(c.Lease.Microseconds())
 	expect("after a crash", 2, limiter.Never)
 }
+
+func TestForgetKeepsTheEstimatesOfRunningRequests(t *testing.T) {
+	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, func() int64 { return time.Now().UnixMicro() })
+	plain := creditOf(t, 1, 20)
+	former := creditOf(t, 2, 20)
+	renamed := creditOf(t, 3, 20)
+	renamed.Mirror(2)
+	for i, c := range []struct {
+		charged, reset *Policy
+		cost           int64
+	}{{plain, plain, 12}, {plain, plain, 1}, {renamed, renamed, 12}, {renamed, renamed, 1}, {former, renamed, 12}} {
+		look := Ask{Policy: c.reset, Key: key(uint64(i + 1))}
+		take(t, s, Ask{Policy: c.reset, Key: look.Key, N: 9})
+		ask := Ask{Policy: c.charged, Key: look.Key, N: 5, Estimate: true}
+		running := take(t, s, ask)
+		must(t, s.Forget(t.Context(), c.reset, look.Key, limiter.Key{}))
+		settled(t, s, 2, func() {
+			s.Correct(&ask, &running.Mark, c.cost-ask.N)
+			s.Release(&ask, &running.Mark)
+		})
+		if left := take(t, s, look).Left; left != 20-c.cost {
+			t.Errorf("case %d: a cost of %d leaves %d of 20 units", i, c.cost, left)
+		}
+		must(t, s.Forget(t.Context(), c.reset, look.Key, limiter.Key{}))
+		if left := take(t, s, look).Left; left != 20 {
+			t.Errorf("case %d: a reset without running requests leaves %d of 20 units", i, left)
+		}
+	}
+}

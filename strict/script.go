@@ -32,6 +32,7 @@ const (
 	modeGive   = "give"
 	modeCharge = "charge"
 	modeRenew  = "renew"
+	modeForget = "forget"
 )
 
 // step is an Ask as it goes to the script.

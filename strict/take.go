@@ -282,8 +282,8 @@ func (t *chainCall) abandon(before, behind []*call) {
 	}
 }
 
-// Forget deletes k's bucket for p, and those under the ids that p inherits. Seats in use reappear at their next renewal. It blocks
-// until Redis replies or ctx ends.
+// Forget deletes k's bucket for p, and those under the ids that p inherits. Seats in use reappear at their next renewal. With
+// [Policy.TrackEstimates], the estimates of running requests stay charged. It blocks until Redis replies or ctx ends.
 func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) error {
 	v := s.view.Load()
 	if v == nil {
@@ -294,7 +294,14 @@ func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) err
 	if n == nil || n.down.Load() {
 		return errOpen
 	}
-	if err := n.client.Do(ctx, p.forgetCommand(key)...).Err(); err != nil {
+	args := p.forgetCommand(key)
+	if p.estimates != nil {
+		if err := n.client.Do(ctx, "script", "load", script).Err(); err != nil { // The documented ACL does not allow EVAL.
+			return answered(err)
+		}
+		args = s.keepingEstimates(args, p, k, group)
+	}
+	if err := n.client.Do(ctx, args...).Err(); err != nil {
 		return answered(err)
 	}
 	return nil

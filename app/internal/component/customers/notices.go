@@ -135,22 +135,19 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 		if !slices.ContainsFunc(balances, func(b policy.Balance) bool { return b.Spent >= 0 }) || ctx.Err() != nil {
 			break // Redis is down, and each further batch would wait for it.
 		}
-		find := func() (found []notice) {
-			for i, b := range balances {
-				found = append(found, f.thresholdsOf(batch[i], b, resets, shares)...)
+		find := func(reserved map[string]policy.Reserved) (found []notice) {
+			for i, c := range batch {
+				found = append(found, f.thresholdsOf(c, balances[i], reserved[c.Name], resets, shares)...)
 			}
 			return found
 		}
-		found := find()
+		found := find(nil)
 		if len(found) > 0 && p.Scope == "strict" && p.Settle != "" {
 			reserved, isComplete := f.reservedInFleet(ctx, p.Name, batch)
 			if !isComplete {
 				break
 			}
-			for i, c := range batch {
-				balances[i].Spent -= reserved[c.Name].Running + reserved[c.Name].Ended
-			}
-			found = find()
+			found = find(reserved)
 		}
 		all = append(all, found...)
 	}
@@ -164,15 +161,21 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 	return slices.DeleteFunc(all, func(n notice) bool { return inDoubt[n.event.Subject] })
 }
 
-// thresholdsOf returns the unsent events of one balance.
-func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, resets resetLog, shares []config.Percent) (all []notice) {
+// thresholdsOf returns the unsent events of one balance. A threshold must be reached even without the estimates of requests that
+// have just ended. The event's numbers don't subtract those, because Redis has almost always replaced them with the final costs.
+func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, reserved policy.Reserved, resets resetLog,
+	shares []config.Percent,
+) (all []notice) {
 	p, end := resets.policy, resets.end
+	b.Spent -= reserved.Running
+	atLeast := b
+	atLeast.Spent -= reserved.Ended
 	limit := b.Limit
 	if b.Credit.Covered > b.Credit.Base { // Late costs still change what is covered.
 		limit = b.Credit.Base + b.Credit.Added()
 	}
 	for _, share := range shares {
-		if !hasUsed(b, share) {
+		if !hasUsed(atLeast, share) {
 			break
 		}
 		resetCount := resets.total(c.Name)

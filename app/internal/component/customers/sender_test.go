@@ -92,3 +92,17 @@ func TestTentativeNoticeNeedsTwoSearchesInARow(t *testing.T) {
 		}
 	}
 }
+
+func TestThresholdEventHasTheFinalCostsOfEndedRequests(t *testing.T) {
+	f := withSettledCredit(t)
+	resets := resetLog{state: f.state(), policy: f.allowances.quotas()["credit"].Config()}
+	balance := policy.Balance{Limit: 20, Spent: 12 + 12 + 5}
+	reserved := policy.Reserved{Running: 5, Ended: 5}
+	due := f.notices.thresholdsOf(f.directory.Customer("acme"), balance, reserved, resets, []config.Percent{0.8, 1})
+	if len(due) != 1 {
+		t.Fatalf("%d events are due, but only 80%% is certain", len(due))
+	}
+	if data := due[0].data; data["used"] != int64(24) || data["remaining"] != int64(0) {
+		t.Errorf("the event has %v, want 24 used and 0 remaining", data)
+	}
+}

@@ -44,9 +44,9 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 	} else if owed > 0 {
 		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which is deducted from the top-up", p.Name, owed))
 	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
-		all = append(all, fmt.Sprintf("the customer has used %d units more than its current limit, which is normal after a downgrade, "+
-			"and they are not deducted from the top-up; if they are an overdraft or came from lost top-ups, "+
-			"cancel this top-up and add only the difference", beyond))
+		all = append(all, fmt.Sprintf("the customer has used %d units more than its current limit, "+
+			"which is normal after a downgrade or an overdrawn trial, and they are not deducted from the top-up; "+
+			"to charge for them, or if they came from lost top-ups, cancel this top-up and add only the difference", beyond))
 	}
 	if owner.Suspended {
 		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")

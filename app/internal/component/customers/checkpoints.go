@@ -3,6 +3,7 @@ package customers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,8 +32,11 @@ const (
 	warnOfBlindRaiseFor   = time.Hour
 )
 
-var errCountUnknown = fmt.Errorf("%w: the customer's balance is unknown because Redis or a gateway is unreachable, "+
-	"or a gateway is shutting down or still has the quota's former name: try again in a minute", api.ErrUnavailable)
+var (
+	errUnreadableCount = errors.New("the customer's balance is unknown because Redis or a gateway is unreachable, " +
+		"or a gateway is shutting down or still has the quota's former name")
+	errCountUnknown = fmt.Errorf("%w: %w: try again in a minute", api.ErrUnavailable, errUnreadableCount)
+)
 
 // Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
@@ -269,7 +273,8 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 		return nil
 	}
 	return []string{fmt.Sprintf("the limits for %s changed, but weir cannot record their remaining top-up balance, "+
-		"so the higher limit applies for now: %v", some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errCountUnknown))}
+		"so the higher limit applies for now and the change will complete automatically: %v",
+		some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errUnreadableCount))}
 }
 
 func (k *Checkpoints) warnings() []string {

@@ -70,7 +70,8 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 	q, exists := r.allowances.quotaNamed(known.Policy)
 	samePolicy := wanted.Policy == known.Policy || exists && q.Config().AnswersTo(wanted.Policy)
 	if !samePolicy || wanted.Units != known.Units {
-		return api.TopUp{}, fmt.Errorf("%w: this ID is already used by the top-up %s: use a new ID for a different top-up", api.ErrConflict, known)
+		return api.TopUp{}, fmt.Errorf("%w: this ID is already used by the top-up %s: if this is the same payment, "+
+			"it is already recorded, even if the quota's name differs; use a new ID only for a different payment", api.ErrConflict, known)
 	}
 	view := r.topUpView(known, now)
 	view.Repeated = true

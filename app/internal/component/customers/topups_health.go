@@ -96,8 +96,8 @@ func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) 
 	}
 	owners := func(names []string) string { return some(slices.Compact(slices.Sorted(slices.Values(names)))) }
 	for _, quota := range slices.Sorted(maps.Keys(idle)) {
-		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect: restore the quota, "+
-			"list its old name under former_names, or run weir customers cancel-top-up", quota, owners(idle[quota])))
+		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect on this gateway: "+
+			"if the quota was renamed, list its old name under former_names and reload every gateway; otherwise, restore the quota", quota, owners(idle[quota])))
 	}
 	for _, quota := range slices.Sorted(maps.Keys(misaligned)) {
 		warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so the top-ups of %s will end too early or "+

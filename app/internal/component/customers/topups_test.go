@@ -182,7 +182,11 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
 	backup := f.state()
 	due := checkpoints{{"acme", "credit"}: {Number: 2, Base: 10, Spent: 40, Covered: 40}, {"listed", "credit"}: {}}
-	expectWarning(t, f.Checkpoints.record(t.Context(), due), "the limits for listed changed")
+	warnings := f.Checkpoints.record(t.Context(), due)
+	expectWarning(t, warnings, "the limits for listed changed")
+	if strings.Contains(warnings[0], "try again") {
+		t.Errorf("the warning asks to repeat a change that completes automatically: %s", warnings[0])
+	}
 	f.expectLimit("acme", "credit", 0, 46)
 	if kept := stored.LostTopUps(f.state(), backup); len(kept) != 1 {
 		t.Errorf("a restore keeps %v, want the later checkpoint", kept)
@@ -218,4 +222,15 @@ func TestTopUpFromAnotherTimeZoneIsReported(t *testing.T) {
 	credit.Until = credit.Until.Add(time.Hour)
 	f.directory.SetCredits("acme", []customer.Credit{credit})
 	expectWarning(t, f.Warnings(), "the timezone of yearly has changed, so the top-ups of acme")
+}
+
+func TestAdviceIsSafeAtAGatewayThatLacksARename(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
+	f.refuses(topUpAcme, `{"policy":"wallet","units":6,"id":"a"}`, 409, "if this is the same payment, it is already recorded")
+	warnings := f.topUps.strayTopUps(nil)
+	expectWarning(t, warnings, "reload every gateway")
+	if strings.Contains(warnings[0], "cancel") {
+		t.Errorf("the warning suggests taking away paid units: %s", warnings[0])
+	}
 }

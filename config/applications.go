@@ -8,35 +8,15 @@ import (
 
 // Applications finds the pools that run the same application, because they share a split, or because a canary route sends some of a
 // later route's requests to one of them. It maps each such pool to one pool of its group. Other pools are not in the map.
-//
-// A canary route is one that matches by a header, a query parameter or a condition.
 func (c *Config) Applications() map[string]string {
-	type place struct{ hosts, path string }
 	groups := poolGroups{}
-	usual := map[place][]string{} // It has a pool of each later route that may take the requests for a place.
-	for i := range slices.Backward(c.Routes) {
-		r := &c.Routes[i]
-		pool := r.Pool
-		for _, part := range r.Split {
-			pool = cmp.Or(pool, part.Pool)
-			groups.join(pool, part.Pool)
+	for i := range c.Routes {
+		for _, part := range c.Routes[i].Split {
+			groups.join(c.Routes[i].firstPool(), part.Pool)
 		}
-		m := &r.Match
-		at := place{strings.Join(m.Hosts, " "), cmp.Or(m.Path, "/*")}
-		switch {
-		case pool == "":
-		case len(m.Headers) > 0 || len(m.Query) > 0 || m.When != "":
-			for usual[at] == nil && widen(at.path) != "" {
-				at.path = widen(at.path)
-			}
-			for _, other := range usual[at] {
-				groups.join(pool, other)
-			}
-		case len(m.Methods) > 0 || len(m.Listeners) > 0: // Later routes take the remaining requests.
-			usual[at] = append(usual[at], pool)
-		default:
-			usual[at] = []string{pool}
-		}
+	}
+	for _, pair := range c.canaries() {
+		groups.join(c.Routes[pair.earlier].firstPool(), c.Routes[pair.later].firstPool())
 	}
 	for pool := range groups {
 		groups[pool] = groups.leader(pool)
@@ -44,15 +24,66 @@ func (c *Config) Applications() map[string]string {
 	return groups
 }
 
-// widen returns the pattern for the parent of a pattern's paths, such as /v1/* for /v1/users/*. It returns "" instead of /*,
-// because a catch-all route usually leads to another application.
-func widen(pattern string) string {
-	path := strings.TrimSuffix(pattern, "/*")
-	end := strings.LastIndexByte(path, '/')
+// firstPool returns the route's pool, the first one of its split, or "".
+func (r *Route) firstPool() string {
+	if len(r.Split) > 0 {
+		return r.Split[0].Pool
+	}
+	return r.Pool
+}
+
+// canaries pairs each route that matches by a header, a query parameter or a condition with the later routes that take its
+// requests otherwise. All of them have pools.
+func (c *Config) canaries() (pairs []routePair) {
+	later := map[string][]int{} // It holds routes by the start of their paths, the last one first.
+	for i := range slices.Backward(c.Routes) {
+		r := &c.Routes[i]
+		m := &r.Match
+		if r.firstPool() == "" {
+			continue
+		}
+		start := fixedStart(m.Path)
+		if len(m.Headers) == 0 && len(m.Query) == 0 && m.When == "" {
+			later[start] = append(later[start], i)
+			continue
+		}
+		for later[start] == nil && parentOf(start) != "" {
+			start = parentOf(start)
+		}
+		for _, j := range slices.Backward(later[start]) {
+			other := &c.Routes[j].Match
+			if !m.mayYieldTo(other, start) {
+				continue
+			}
+			pairs = append(pairs, routePair{earlier: i, later: j})
+			takesTheRest := len(other.Methods)+len(other.Listeners) == 0 && strings.EqualFold(cmp.Or(other.Path, "/*"), start+"*")
+			if takesTheRest {
+				break
+			}
+		}
+	}
+	return pairs
+}
+
+// mayYieldTo reports whether a later match, whose paths begin with start, may take a canary's requests. At the root it must be
+// for the same paths and site, because many applications live there.
+func (m *Match) mayYieldTo(later *Match, start string) bool {
+	sharesHost := later.Hosts == nil || intersect(m.Hosts, later.Hosts)
+	if start == "/" {
+		return sharesHost && m.hasPathOf(later)
+	}
+	return sharesHost || m.Hosts == nil
+}
+
+func (m *Match) hasPathOf(other *Match) bool { return cmp.Or(m.Path, "/*") == cmp.Or(other.Path, "/*") }
+
+// parentOf returns /v1/ for /v1/users/. It returns "" instead of /, because a catch-all route usually leads to another application.
+func parentOf(start string) string {
+	end := strings.LastIndexByte(strings.TrimSuffix(start, "/"), '/')
 	if end <= 0 {
 		return ""
 	}
-	return path[:end] + "/*"
+	return start[:end+1]
 }
 
 // poolGroups is a disjoint-set forest of pool names. Each pool points to another one of its group, and the leader to itself.

@@ -61,6 +61,8 @@ type document struct {
 	overlaps         []overlap
 	detoursOnce      sync.Once
 	detours          []detour
+	canariesOnce     sync.Once
+	canaries         []detour
 	shortcutsOnce    sync.Once
 	shortcuts        []detour
 }

@@ -49,6 +49,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfMissingWeights(warn)
 	c.warnOfLiteralParameters(warn)
 	c.warnOfOverlaps(warn)
+	c.warnOfCanaries(warn)
 	c.warnOfNegatedFields(warn)
 	c.warnOfPlansAcrossFiles(warn)
 	c.warnOfPathsClosedAtOtherHosts(warn)

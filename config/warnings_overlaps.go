@@ -68,7 +68,9 @@ func (c *Config) findOverlaps() (all []overlap) {
 			continue
 		}
 		broad, later := &c.Routes[p.earlier], &c.Routes[p.later]
-		if len(broad.Match.Listeners) > 0 && !slices.ContainsFunc(broad.Match.Listeners, later.isServedAt) {
+		sharesListener := len(broad.Match.Listeners) == 0 || slices.ContainsFunc(broad.Match.Listeners, later.isServedAt)
+		isBelow := strings.EqualFold(later.Match.Path, fixedStart(broad.Match.Path)+"*") && !broad.Match.hasPathOf(&later.Match)
+		if !sharesListener || isBelow {
 			continue
 		}
 		mayShareServers := c.leavesToAProxy(broad) || later.onlyRefuses() || intersect(servers[p.earlier], servers[p.later])

@@ -66,3 +66,19 @@ func TestManyProtectedHostsLeaveTimeForLaterRoutes(t *testing.T) {
 		t.Errorf("the warnings are %q", got)
 	}
 }
+
+func TestWarningOfACanaryThatSkipsGuardsOrLimits(t *testing.T) {
+	const keyed = ", auth: {require: [key]}"
+	file := func(field, beta, usual string) string {
+		return twoPools + "  - {name: beta, match: {path: '/v1/*', headers: [{" + field + "}]}, " + beta + "}\n" +
+			"  - {name: api, match: {path: '/v1/*'}, pool: app" + usual + "}\n"
+	}
+	warnsUntil(t, file("name: X-Beta", "pool: other", keyed), "choose the route beta instead of api, which skips the auth")
+	warnsUntil(t, file("name: X-Beta", "pool: app", keyed), "skips the auth")
+	warnsUntil(t, file("name: X-Beta", "pool: other", "")+"policies: [{name: few, routes: [api], limit: 1}]", "skips the policy few")
+	warnsNot(t, file("name: X-Beta", "pool: other"+keyed, keyed))
+	warnsNot(t, file("name: X-Token, value: secret", "pool: app", keyed))
+
+	const audit = "routes:\n  - {name: audit, match: {path: '/v1/{id}/audit'}, pool: app, allow: [10.0.0.1]}\n"
+	warnsNot(t, strings.Replace(file("name: X-Beta", "pool: other"+keyed, keyed), "routes:\n", audit, 1))
+}

@@ -16,7 +16,7 @@ import (
 // maxDetourTrials bounds the pairs of routes that are compared.
 const maxDetourTrials = 1_000_000
 
-// detour is a way by which a route may reach a neighbor's paths without its guards or limits. One of the two rewrites paths.
+// detour is a way by which a route may reach a neighbor's paths without its guards or limits.
 type detour struct {
 	open int // This is the index of that route.
 	Neighbor

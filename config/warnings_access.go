@@ -34,6 +34,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 		if r := &c.Routes[i]; r.Auth != nil {
 			path := fmt.Sprintf("routes[%d].auth", i)
 			warnOfScopes(r, path, warn)
+			warnOfKeysBesideClaims(r, path, warn)
 			c.warnOfRouteIssuers(r, path, warn)
 			c.warnOfCallersWithoutPlan(r, path, warn)
 		}
@@ -93,6 +94,16 @@ func warnOfScopes(r *Route, path string, warn warnFunc) {
 	if len(r.Auth.Scopes) > 0 && len(unscoped) > 0 && r.Auth.WithoutScopes == "" {
 		warn(path+".scopes", "only API keys and JWTs have scopes, so clients using %s bypass the scope check on the "+
 			"route %s; set `without_scopes: deny`, or `without_scopes: allow` if that is intended", strings.Join(unscoped, " or "), r.Name)
+	}
+}
+
+// warnOfKeysBesideClaims finds a route that admits only some JWTs, but every API key.
+func warnOfKeysBesideClaims(r *Route, path string, warn warnFunc) {
+	a := r.Auth
+	restrictsTokens := a.Accepts("jwt") && slices.ContainsFunc(a.JWT.Claims, func(c Claim) bool { return len(c.Values) > 0 })
+	if restrictsTokens && a.Accepts("key") && len(a.Scopes) == 0 {
+		warn(path+".require", "only JWTs have claims, so any API key bypasses the claims of the route %s; require `scopes` too, "+
+			"or give API keys a route of their own", r.Name)
 	}
 }
 
@@ -168,11 +179,12 @@ func (c *Config) warnOfCallersWithoutPlan(r *Route, path string, warn warnFunc) 
 	}
 	if r.Auth.admitsUnknown() && r.Auth.DefaultPlan == "" {
 		warn(path, "users who are not customers have no plan, so they may use the route %s, which the plan %s "+
-			"excludes; set `default_plan: %s`, or `unknown_customer: deny`", r.Name, plan, plan)
+			"excludes; set `default_plan: %s`, or `unknown_customer: deny`, to refuse them, or set `default_plan` to a plan that "+
+			"lists the route to admit them", r.Name, plan, plan)
 	}
 	if r.Auth.admitsAnonymous() && r.Auth.AnonymousPlan == "" {
 		warn(path, "anonymous clients have no plan, so they may use the route %s, which the plan %s excludes; set "+
-			"`anonymous_plan: %s`", r.Name, plan, plan)
+			"`anonymous_plan: %s` to refuse them, or set it to a plan that lists the route to admit them", r.Name, plan, plan)
 	}
 }
 

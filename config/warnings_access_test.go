@@ -211,3 +211,11 @@ func TestWarningOfAGuardThatAMissingHeaderSkips(t *testing.T) {
 	warnsNot(t, route(`!("x-client" in request.headers) || request.headers["x-client"] != "ours"`))
 	warnsNot(t, route(`request.headers["x-client"] == "theirs"`))
 }
+
+func TestWarningOfKeysThatSkipClaims(t *testing.T) {
+	const role = ", jwt: {claims: [{name: role, values: [ops]}]}"
+	warnsUntil(t, loginIssuer+routeWith("require: [jwt, key]"+role), "any API key bypasses the claims of the route api")
+	warnsNot(t, loginIssuer+routeWith("require: [jwt, key], scopes: [admin]"+role))
+	warnsNot(t, loginIssuer+routeWith("require: [jwt]"+role))
+	warnsNot(t, loginIssuer+routeWith("require: [jwt, key], jwt: {claims: [{name: exp}]}"))
+}

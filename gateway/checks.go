@@ -152,7 +152,7 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	_, isSent := c.question.Metadata["ip"]
 	isStrict := c.snapshot.Conf.AuthSettings().StrictChecks
 	if isSent && isStrict {
-		return verdict.Bad("the check's `ip` is empty or invalid: set it to the client's address, or omit it")
+		return verdict.Bad("the check's `ip` is empty or invalid: set it to the client's address")
 	}
 	needsAddress := func(route *Route) bool {
 		return route != nil && route.ranges != nil && (isSent || isStrict || !route.ranges.Admits(r.Client))

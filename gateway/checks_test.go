@@ -310,11 +310,14 @@ func TestPathInMetadataHidesNoBlockedEndpoint(t *testing.T) {
 	}
 }
 
-func TestBlockOfAMissingRouteIsReported(t *testing.T) {
-	g := newGateway(t, "routes: [{name: writes, respond: {}}]")
-	g.Blocks.Set([]*blocklist.Block{{Dimension: "route", Value: "writes"}, {Dimension: "route", Value: "write"}})
+func TestBlockOfAMissingRouteOrPlanIsReported(t *testing.T) {
+	g := newGateway(t, "routes: [{name: writes, respond: {}, auth: {require: [key]}}]\nplans: [{name: basic}]")
+	g.Blocks.Set([]*blocklist.Block{
+		{Dimension: "route", Value: "writes"}, {Dimension: "route", Value: "write"},
+		{Dimension: "plan", Value: "basic"}, {Dimension: "plan", Value: "free"},
+	})
 	got := g.Blocks.Problems(g.Snapshot().Rules, time.Now())
-	if len(got) != 1 || got["the configuration has no route write"] != 1 {
+	if len(got) != 2 || got["the configuration has no route write"] != 1 || got["the configuration has no plan free"] != 1 {
 		t.Errorf("the problems are %v", got)
 	}
 }

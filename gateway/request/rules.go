@@ -40,6 +40,7 @@ type Rules struct {
 	ofBody      uint64         // a bit for each dimension that depends on the body
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
 	routes      []config.Route
+	plans       []config.Plan
 	trusted     []netip.Prefix
 	tokenField  string
 	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
@@ -116,6 +117,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	s.clusterHasher = ClusterHasher(c.Cluster.Name)
 	s.routes = c.Routes
+	s.plans = c.Plans
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
 	}
@@ -351,4 +353,9 @@ func (s *Rules) HasRoute(name string) bool {
 		}
 	}
 	return false
+}
+
+// HasPlan reports whether the configuration has a plan of that name.
+func (s *Rules) HasPlan(name string) bool {
+	return slices.ContainsFunc(s.plans, func(p config.Plan) bool { return p.Name == name })
 }

@@ -104,11 +104,13 @@ func (b *Block) Shown(rules *request.Rules) string {
 
 // Problem says why a block has no effect under these rules, or returns "".
 func (b *Block) Problem(rules *request.Rules) string {
-	if _, ok := rules.Lookup(b.Dimension); !ok {
+	switch i, ok := rules.Lookup(b.Dimension); {
+	case !ok:
 		return "the configuration has no dimension " + b.Dimension
-	}
-	if b.Dimension == "route" && !rules.HasRoute(b.Value) {
+	case b.Dimension == "route" && !rules.HasRoute(b.Value):
 		return "the configuration has no route " + b.Value
+	case b.Dimension == "plan" && rules.IsCallerDimension(i) && !rules.HasPlan(b.Value):
+		return "the configuration has no plan " + b.Value
 	}
 	if b.HashKey != "" && b.HashKey != hashKeyOf(rules) {
 		return "the block's hash was computed with a different key: block the hash that weir shows now, and set usage.hash_key to keep hashes stable"

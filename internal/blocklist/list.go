@@ -96,6 +96,11 @@ func (l *List) OfAddress(r *request.Request) *Block {
 	return t.find(r, true)
 }
 
+// BlocksKey reports whether the API key with that ID is blocked.
+func (l *List) BlocksKey(id string) bool {
+	return slices.ContainsFunc(l.All(), func(b *Block) bool { return b.Dimension == "key_id" && b.Value == id && lasts(b) })
+}
+
 // OfValues returns the block of one of r's other dimensions, or nil.
 func (l *List) OfValues(r *request.Request) *Block {
 	if t := l.table.Load(); t != nil {

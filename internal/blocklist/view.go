@@ -42,7 +42,8 @@ func (l *List) Problems(rules *request.Rules, now time.Time) map[string]int {
 	reasons, counts := map[kind]string{}, map[string]int{}
 	for _, b := range l.All() {
 		k := kind{b.Dimension, b.HashKey}
-		if _, known := reasons[k]; !known || b.Dimension == "route" { // That depends on the value too.
+		dependsOnValue := b.Dimension == "route" || b.Dimension == "plan"
+		if _, known := reasons[k]; !known || dependsOnValue {
 			reasons[k] = b.Problem(rules)
 		}
 		if reasons[k] != "" && !b.Ended(now) {

@@ -154,6 +154,9 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 		if err := cmp.Or(checkRotation(old), r.checkOwner(state, old.Customer)); err != nil {
 			return nil, err
 		}
+		if r.allowances.gateway.Blocks.BlocksKey(id) { // The new key would get past the block.
+			return nil, fmt.Errorf("%w: the key %s is blocked: unblock it first, or revoke it and create a new key", api.ErrConflict, id)
+		}
 		next, err := r.successor(old, how.Expires, now)
 		if err != nil {
 			return nil, invalid("expires", err)
@@ -181,7 +184,7 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 func checkRotation(old stored.Key) error {
 	switch {
 	case old.ReplacedBy != "":
-		return fmt.Errorf("%w: the key %s was already replaced by %s: rotate that key instead", api.ErrConflict, old.ID(), old.ReplacedBy)
+		return fmt.Errorf("%w: the key %s was already replaced by %s: rotate that key instead, or revoke this one", api.ErrConflict, old.ID(), old.ReplacedBy)
 	case old.Revoked != 0:
 		return fmt.Errorf("%w: the key %s is revoked: create a new one with weir api-keys create", api.ErrConflict, old.ID())
 	case old.Origin == stored.FromFile:

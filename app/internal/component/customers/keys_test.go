@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/internal/api"
+	"weir/internal/blocklist"
 	"weir/internal/customer"
 	"weir/internal/event"
 )
@@ -107,6 +108,17 @@ func TestRotation(t *testing.T) {
 			f.expectKey(old.Key, c.oldLasts, customer.Expired)
 		})
 	}
+}
+
+func TestBlockedKeyIsNotRotated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := withAcme(t)
+		key := f.issueKey("acme", "")
+		f.allowances.gateway.Blocks.Set([]*blocklist.Block{{Dimension: "key_id", Value: key.ID}})
+		f.refuses(rotate(key.ID), "", 409, "is blocked")
+		f.allowances.gateway.Blocks.Set(nil)
+		call[api.IssuedKey](f, rotate(key.ID), "", 201)
+	})
 }
 
 func TestRotationKeepsTheEnd(t *testing.T) {

@@ -6,6 +6,9 @@ import (
 	"strings"
 )
 
+// maxCanaryTrials bounds the pairs of routes that are compared.
+const maxCanaryTrials = 100_000
+
 // Applications finds the pools that run the same application, because they share a split, or because a canary route sends some of a
 // later route's requests to one of them. It maps each such pool to one pool of its group. Other pools are not in the map.
 func (c *Config) Applications() map[string]string {
@@ -35,29 +38,31 @@ func (r *Route) firstPool() string {
 // canaries pairs each route that matches by a header, a query parameter or a condition with the later routes that take its
 // requests otherwise. All of them have pools.
 func (c *Config) canaries() (pairs []routePair) {
-	later := map[string][]int{} // It holds routes by the start of their paths, the last one first.
-	for i := range slices.Backward(c.Routes) {
+	later := routeIndex{}
+	trials := 0
+	for i := len(c.Routes) - 1; i >= 0 && trials < maxCanaryTrials; i-- {
 		r := &c.Routes[i]
 		m := &r.Match
 		if r.firstPool() == "" {
 			continue
 		}
-		start := fixedStart(m.Path)
 		if len(m.Headers) == 0 && len(m.Query) == 0 && m.When == "" {
-			later[start] = append(later[start], i)
+			later.add(r, fixedStart(m.Path), i)
 			continue
 		}
-		for later[start] == nil && parentOf(start) != "" {
-			start = parentOf(start)
+		var candidates []int
+		for start := fixedStart(m.Path); start != ""; start = parentOf(start) {
+			candidates = append(candidates, later.mayMatchHostsOf(r, start)...)
 		}
-		for _, j := range slices.Backward(later[start]) {
+		slices.Sort(candidates)
+		for _, j := range candidates {
+			trials++
 			other := &c.Routes[j].Match
-			if !m.mayYieldTo(other, start) {
+			if !m.mayYieldTo(other) {
 				continue
 			}
 			pairs = append(pairs, routePair{earlier: i, later: j})
-			takesTheRest := len(other.Methods)+len(other.Listeners) == 0 && strings.EqualFold(cmp.Or(other.Path, "/*"), start+"*")
-			if takesTheRest {
+			if other.takesTheRestOf(m) {
 				break
 			}
 		}
@@ -65,14 +70,38 @@ func (c *Config) canaries() (pairs []routePair) {
 	return pairs
 }
 
-// mayYieldTo reports whether a later match, whose paths begin with start, may take a canary's requests. At the root it must be
-// for the same paths and site, because many applications live there.
-func (m *Match) mayYieldTo(later *Match, start string) bool {
+// mayYieldTo reports whether a later match may take a canary's requests. At the root it must be for the same paths and site,
+// because many applications live there.
+func (m *Match) mayYieldTo(later *Match) bool {
 	sharesHost := later.Hosts == nil || intersect(m.Hosts, later.Hosts)
-	if start == "/" {
+	if fixedStart(later.Path) == "/" {
 		return sharesHost && m.hasPathOf(later)
 	}
-	return sharesHost || m.Hosts == nil
+	return (sharesHost || m.Hosts == nil) && !differInASegment(m.Path, later.Path)
+}
+
+// takesTheRestOf reports whether m takes all requests that an earlier canary, which may yield to it, leaves.
+func (m *Match) takesTheRestOf(canary *Match) bool {
+	hasPaths := m.hasPathOf(canary) || strings.EqualFold(m.Path, fixedStart(m.Path)+"*")
+	hasHosts := m.Hosts == nil || slices.Equal(m.Hosts, canary.Hosts)
+	return hasPaths && hasHosts && len(m.Methods)+len(m.Listeners) == 0
+}
+
+// differInASegment reports whether no path can match two patterns, as far as their segments show.
+func differInASegment(a, b string) bool {
+	if strings.HasPrefix(a, "~") || strings.HasPrefix(b, "~") {
+		return false
+	}
+	as, bs := strings.Split(a, "/"), strings.Split(b, "/")
+	for i := range min(len(as), len(bs)) {
+		if !strings.ContainsAny(as[i]+bs[i], "*:{") && !strings.EqualFold(as[i], bs[i]) {
+			return true
+		}
+	}
+	isLonger := func(long, short []string) bool {
+		return len(long) > len(short) && long[len(short)] != "*" && short[len(short)-1] != "*"
+	}
+	return isLonger(as, bs) || isLonger(bs, as)
 }
 
 func (m *Match) hasPathOf(other *Match) bool { return cmp.Or(m.Path, "/*") == cmp.Or(other.Path, "/*") }

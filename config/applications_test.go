@@ -12,14 +12,17 @@ func TestApplications(t *testing.T) {
 		return fmt.Sprintf("{name: %s, match: {path: /%[1]s}, split: [{pool: %s, weight: 1}, {pool: %s, weight: 0}]}", name, first, second)
 	}
 	for routes, want := range map[string]string{
-		split("x", "c", "b") + ", " + split("y", "b", "a"):                                                    "map[a:a b:a c:a]",
-		beta + "{name: x, match: {path: '/v1/users/*'}, pool: a}":                                             "map[a:a c:a]",
-		beta + "{name: x, match: {path: '/v1/*'}, pool: b}":                                                   "map[b:b c:b]",
-		beta + "{name: x, match: {path: '/v2/*'}, pool: b}":                                                   "map[]",
-		beta + "{name: x, match: {path: '/v1/users/{id}/*', hosts: [a.test]}, pool: a}":                       "map[a:a c:a]",
-		"{name: grpc, match: {headers: [{name: te}]}, pool: c}, {name: x, match: {hosts: [a.test]}, pool: a}": "map[]",
-		beta + "{name: x, pool: a}":                                                                           "map[]",
-		"{name: x, pool: a, fallback: {on: [no_endpoint], pool: b}}":                                          "map[]",
+		split("x", "c", "b") + ", " + split("y", "b", "a"):                                                                   "map[a:a b:a c:a]",
+		beta + "{name: x, match: {path: '/v1/users/*'}, pool: a}":                                                            "map[a:a c:a]",
+		beta + "{name: x, match: {path: '/v1/*'}, pool: b}":                                                                  "map[b:b c:b]",
+		beta + "{name: x, match: {path: '/v2/*'}, pool: b}":                                                                  "map[]",
+		beta + "{name: x, match: {path: '/v1/users/{id}/*', hosts: [a.test]}, pool: a}":                                      "map[a:a c:a]",
+		"{name: grpc, match: {headers: [{name: te}]}, pool: c}, {name: x, match: {hosts: [a.test]}, pool: a}":                "map[]",
+		beta + "{name: x, match: {path: '/v1/*', hosts: [a.test]}, pool: a}, {name: y, match: {path: '/v1/*'}, pool: b}":     "map[a:a b:a c:a]",
+		beta + "{name: x, match: {path: '/v1/{t}/a'}, pool: a}":                                                              "map[a:a c:a]",
+		"{name: x, match: {path: '/v1/{t}/a', query: [{name: b}]}, pool: c}, {name: y, match: {path: '/v1/{t}/b'}, pool: a}": "map[]",
+		beta + "{name: x, pool: a}":                                  "map[]",
+		"{name: x, pool: a, fallback: {on: [no_endpoint], pool: b}}": "map[]",
 
 		beta + "{name: x, match: {path: '/v1/*', methods: [PUT]}, pool: a}, {name: y, match: {path: '/v1/*'}, pool: b}": "map[a:a b:a c:a]",
 	} {

@@ -99,6 +99,9 @@ func (e *EndpointPaths) mayMeet(i, j int) bool {
 		if r.Match.Hosts == nil && (i < j || other.Rewrite.ChangesPath()) { // It takes requests for that site too.
 			isOtherSite = false
 		}
+		if other.Rewrite.StripPrefix != "" && other.Match.Path != "" && other.Match.Path != "/*" { // It is an application, not a site.
+			isOtherSite = false
+		}
 		return e.patterns[i] == "/*" && other.Rewrite.Regex == "" && !isSibling && !isOtherSite
 	}
 	if other.onlyRefuses() {

@@ -235,20 +235,21 @@ func (o *openings) findFallThroughs(gone []int) {
 // findRewritesOnto reports the routes that have gone without a successor, if they kept another route's rewrite from their paths.
 func (o *openings) findRewritesOnto(gone []int) {
 	var rewriting []int
-	isStillClosed := map[string]bool{} // The keys are patterns of the paths that endpoints get.
+	closing := map[string][]int{} // The keys are patterns of the paths that endpoints get.
 	for j := range o.now.Routes {
 		r := &o.now.Routes[j]
 		if r.isGuarded() || r.Match.Listeners != nil {
-			isStillClosed[r.endpointPattern()] = true
+			closing[r.endpointPattern()] = append(closing[r.endpointPattern()], j)
 		}
 		if r.Rewrite.ChangesPath() {
 			rewriting = append(rewriting, j)
 		}
 	}
 	oldTargets, newTargets := o.was.routeServers(), o.now.routeServers()
-	for _, i := range gone {
+	for _, i := range gone[:min(len(gone), maxOverlapTrials/max(1, len(rewriting)))] {
 		was := &o.was.Routes[i]
-		if isStillClosed[was.endpointPattern()] {
+		succeeds := func(j int) bool { return o.now.Routes[j].onlyRefuses() || intersect(oldTargets[i], newTargets[j]) }
+		if slices.ContainsFunc(closing[was.endpointPattern()], succeeds) {
 			continue
 		}
 		reaches := func(j int) bool {

@@ -25,14 +25,17 @@ func (c *Config) findWeakCanaries() (all []detour) {
 	for _, pair := range pairs {
 		canary, usual := &c.Routes[pair.earlier], &c.Routes[pair.later]
 		fields := slices.Concat(canary.Match.Headers, canary.Match.Query)
-		isException := canary.firstPool() == usual.firstPool() && slices.ContainsFunc(fields, asksForAValue)
+		isException := canary.Pool == usual.firstPool() && slices.ContainsFunc(fields, asksForAValue)
 		isChosenByClients := len(fields) > 0 && canary.Match.When == "" && canary.Allow == nil
 		isTwin := canary.Match.hasPathOf(&usual.Match) && c.routeTable().Covers(pair.later, pair.earlier)
 		if isException || !isChosenByClients || !isTwin {
 			continue
 		}
-		lacks := paths.lacks(canary, usual)
-		if lacks != "" && (lacks != "auth" || !usual.admitsAnyone()) {
+		compared := *usual
+		if usual.admitsAnyone() {
+			compared.Auth = nil
+		}
+		if lacks := paths.lacks(canary, &compared); lacks != "" {
 			all = append(all, detour{pair.earlier, Neighbor{Route: pair.later, Lacks: lacks}})
 		}
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -8,31 +9,42 @@ import (
 
 // warnOfHostBypasses finds paths that are guarded on some hosts, while other hosts reach them on the same servers.
 func (c *Config) warnOfHostBypasses(warn warnFunc) {
-	var guarded, anyHost []int
+	var guarded, manyHosts []int
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		hasPath := r.Match.Path != "" && r.Match.Path != "/*"
-		switch {
-		case slices.Equal(r.Match.Methods, []string{http.MethodOptions}): // Preflights carry no credential.
-		case len(r.Match.Hosts) == 0:
-			anyHost = append(anyHost, i)
-		case hasPath && r.isGuarded():
+		if slices.Equal(r.Match.Methods, []string{http.MethodOptions}) { // Preflights carry no credential.
+			continue
+		}
+		if len(r.Match.Hosts) != 1 {
+			manyHosts = append(manyHosts, i)
+		}
+		if len(r.Match.Hosts) > 0 && hasPath && r.isGuarded() {
 			guarded = append(guarded, i)
 		}
 	}
-	if guarded == nil || anyHost == nil || c.routeTable() == nil {
+	if guarded == nil || manyHosts == nil || c.routeTable() == nil {
 		return
 	}
-	anyHost = anyHost[max(0, len(anyHost)-maxBypassRoutes):]
+	manyHosts = manyHosts[max(0, len(manyHosts)-maxBypassRoutes):]
 	table := c.routeTable()
 	overlaps := table.Overlap()
 	servers := c.ServersByRoute()
 	for _, i := range guarded {
-		for _, j := range anyHost {
-			if j < i || !overlaps(i, j) { // An earlier route is an exception on every host.
+		for _, j := range manyHosts {
+			if j <= i || !overlaps(i, j) { // An earlier route is an exception on every host.
 				continue
 			}
 			r, open := &c.Routes[i], &c.Routes[j]
+			if open.Match.Hosts != nil {
+				host := c.unguardedHost(i, j)
+				if host != "" && intersect(servers[i], servers[j]) && open.skipsGuardsOf(r) {
+					warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s serves the same application on %s, where it "+
+						"bypasses the access controls of the route %s: add that host to %[3]s", open.Name, host, r.Name)
+					break
+				}
+				continue
+			}
 			if (c.leavesToAProxy(open) || intersect(servers[i], servers[j])) && open.skipsGuardsOf(r) {
 				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+
 					"controls of the route %s through the route %s, which may reach the same servers: remove `hosts` from %[1]s, "+
@@ -44,6 +56,18 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 			}
 		}
 	}
+}
+
+// unguardedHost returns a host of the route open on which no earlier route has the path of the route guarded, or "".
+func (c *Config) unguardedHost(guarded, open int) string {
+	m := &c.Routes[guarded].Match
+	for _, host := range c.Routes[open].Match.Hosts {
+		sample := sampleRequest{match: &Match{Hosts: []string{host}}, method: cmp.Or(m.Methods...), path: m.Path}
+		if !slices.Contains(m.Hosts, host) && c.routeTable().Match(sample) == open {
+			return host
+		}
+	}
+	return ""
 }
 
 // skipsGuardsOf reports whether r forwards paths as another route does, on one of its listeners, with weaker guards.

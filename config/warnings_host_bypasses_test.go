@@ -40,3 +40,20 @@ func TestHostBypassWarningBehindAnotherProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningOfASecondHostOfTheSameSite(t *testing.T) {
+	staff := func(name, hosts string) string {
+		return "  - {name: " + name + ", match: {hosts: [" + hosts + "], path: '/staff/*'}, pool: app, allow: [10.0.0.1]}\n"
+	}
+	const site = "  - {name: site, match: {hosts: [www.test, m.test]}, pool: app}\n"
+	warnsUntil(t, twoPools+staff("staff", "www.test")+site, "serves the same application on m.test")
+	warnsNot(t, twoPools+staff("staff", "www.test, m.test")+site)
+	warnsNot(t, twoPools+staff("staff", "www.test")+staff("mobile", "m.test")+site)
+	warnsNot(t, twoPools+staff("staff", "other.test")+site)
+}
+
+func TestWarningOfARewriteIntoAnotherHostsApplication(t *testing.T) {
+	const cms = "  - {name: cms, match: {hosts: [edit.test], path: '/cms/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /cms}}\n"
+	const media = "  - {name: media, match: {hosts: [www.test], path: '/media/*'}, pool: app, rewrite: {strip_prefix: /media, @}}\n"
+	warnsUntil(t, twoPools+cms+media, "skips the allow list of the route cms", "judge: new_path", "judge: client_path")
+}

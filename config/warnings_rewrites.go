@@ -26,8 +26,8 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours(c.skippedAt) })
 	for _, d := range c.source.detours {
 		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s may rewrite a path to %s, which skips the %s of "+
-			"the route %s; set `judge: new_path` in the `rewrite` section to refuse such requests, or `judge: client_path` if that "+
-			"is intended",
+			"the route %s; set `judge: new_path` in the `rewrite` section to refuse such requests, or `judge: client_path` to "+
+			"allow them",
 			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
 	c.source.shortcutsOnce.Do(func() { c.source.shortcuts = c.findShortcuts() })

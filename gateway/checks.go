@@ -93,6 +93,9 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 		v, c.Block = c.snapshot.admitPaths(r, &c.Match)
 	}
 	if !v.Refuses() {
+		v = c.admitEndpoint(r)
+	}
+	if !v.Refuses() {
 		v = c.admitBody(r)
 	}
 	return v
@@ -277,7 +280,8 @@ func (c *check) requestWith(method, host string) *request.Request {
 // wouldPass reports whether a request is sure to be admitted at its route. It counts no failure, so it neither calls
 // a service nor tries a password.
 func (c *check) wouldPass(r *request.Request, route *Route) bool {
-	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") || route.Conf.Auth.Accepts("basic") {
+	mayTryPassword := route.Conf.Auth.Accepts("basic") && r.Next("authorization", 0) >= 0
+	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") || mayTryPassword {
 		return false
 	}
 	by := c.by

@@ -194,6 +194,7 @@ func TestOmittedMethodOrHostRefusesOnlyWhereItMatters(t *testing.T) {
 	const routes = `pools: [{name: api, endpoints: [{address: "127.0.0.1:3"}]}]
 routes:
   - {name: admin, match: {hosts: [admin.test]}, pool: api, allow: [10.0.0.1]}
+  - {name: tools, match: {hosts: [tools.test], listeners: [web]}, pool: api}
   - {name: ops, match: {path: /ops, methods: [POST], listeners: [web]}, pool: api}
   - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}
   - {name: read, match: {methods: [GET]}, pool: api, auth: {require: [key]}}

@@ -29,7 +29,8 @@ func newRouteChoices(c *config.Config) (choices routeChoices) {
 			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
 				http.MethodDelete, http.MethodOptions)
 		}
-		if !isClosed {
+		isOtherSite := r.Match.Path == "" || r.Match.Path == "/*"
+		if !isClosed || isOtherSite && !c.AuthSettings().StrictChecks {
 			continue
 		}
 		for _, pattern := range r.Match.Hosts {

@@ -39,7 +39,7 @@ type Rules struct {
 	ofCaller    uint64         // a bit for each dimension that the proof can change
 	ofBody      uint64         // a bit for each dimension that depends on the body
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
-	routes      []config.Route
+	routes      map[string]bool
 	plans       []config.Plan
 	trusted     []netip.Prefix
 	tokenField  string
@@ -116,7 +116,10 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		Dimensions: []Dimension{{Name: "ip", from: fromIP}, {Name: "host", from: fromHost}, {Name: "path", from: fromPath},
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	s.clusterHasher = ClusterHasher(c.Cluster.Name)
-	s.routes = c.Routes
+	s.routes = make(map[string]bool, len(c.Routes))
+	for i := range c.Routes {
+		s.routes[c.Routes[i].Name] = true
+	}
 	s.plans = c.Plans
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
 		s.Dimensions = append(s.Dimensions, Dimension{Name: "key", from: fromKey})
@@ -345,15 +348,8 @@ func comparesEscapes(c *config.Config) (found bool) {
 	return found
 }
 
-// HasRoute reports whether the configuration has a route of that name.
-func (s *Rules) HasRoute(name string) bool {
-	for i := range s.routes {
-		if s.routes[i].Name == name {
-			return true
-		}
-	}
-	return false
-}
+// HasRoute reports whether the configuration has a route of that name. Envoy's calls have the route rls:DOMAIN.
+func (s *Rules) HasRoute(name string) bool { return s.routes[name] || strings.HasPrefix(name, "rls:") }
 
 // HasPlan reports whether the configuration has a plan of that name.
 func (s *Rules) HasPlan(name string) bool {

@@ -40,6 +40,9 @@ func idOf(cmd *cobra.Command, text string) (string, error) {
 		if text, err = textfile.Secret(string(input)); err != nil {
 			return "", fmt.Errorf("standard input: %w", err)
 		}
+		if strings.Contains(text, "\n") {
+			return "", usageError{errors.New("standard input has several lines: pass one API key at a time")}
+		}
 	}
 	if text == "" {
 		return "", usageError{errors.New("specify a key ID or the API key itself")}

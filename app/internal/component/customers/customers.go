@@ -195,7 +195,15 @@ func (r *Registry) Run(ctx context.Context) {
 
 // Shutdown hands over or saves the late costs, and when the keys were last used.
 func (r *Registry) Shutdown() []component.Step {
-	return []component.Step{{In: component.Save, Do: r.uses.close}, {In: component.Save, Do: r.Checkpoints.late.close}}
+	savePosition := func(d component.Deadline) error {
+		component.Within(d.Left(component.DiskGrace, time.Second), r.savePosition)
+		return nil
+	}
+	return []component.Step{
+		{In: component.Save, Do: r.uses.close},
+		{In: component.Save, Do: savePosition},
+		{In: component.Save, Do: r.Checkpoints.late.close},
+	}
 }
 
 // state returns the state that the directory has.

@@ -119,7 +119,9 @@ func startWith(t *testing.T, text string) *fixture {
 	must(t, store.Start(t.Context()))
 	must(t, f.Start(t.Context()))
 	f.stop = sync.OnceFunc(func() {
-		must(t, f.Shutdown()[0].Do(component.Deadline{Time: time.Now().Add(time.Minute)}))
+		for _, step := range f.Shutdown()[:2] {
+			must(t, step.Do(component.Deadline{Time: time.Now().Add(time.Minute)}))
+		}
 		must(t, f.store.Close())
 		must(t, gw.Policies.Quotas.Close(context.Background()))
 		gw.Close()

@@ -74,7 +74,6 @@ func TestOlderCopyOfTheStoreIsNoticed(t *testing.T) {
 
 		f = start(t, dir)
 		f.send(revoke(key.ID), "", 200)
-		f.runFor(time.Second)
 		f.stop()
 		must(t, os.WriteFile(path, older, 0o600))
 

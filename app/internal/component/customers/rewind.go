@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 
 	"weir/app/internal/component"
@@ -19,7 +20,7 @@ type rewindGuard struct {
 	process component.Process
 	warning atomic.Pointer[string]
 
-	// Owned by the caller of follow.
+	mu     sync.Mutex
 	loaded bool
 	saved  control.Position
 }
@@ -30,6 +31,8 @@ func (g *rewindGuard) follow(now control.Position) {
 	if dir == "" {
 		return
 	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	path := filepath.Join(dir, positionFile)
 	if !g.loaded {
 		g.loaded = true

@@ -52,6 +52,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfOverlaps(warn)
 	c.warnOfCanaries(warn)
 	c.warnOfNegatedFields(warn)
+	c.warnOfDirectoryPaths(warn)
+	c.warnOfTrustingEveryone(warn)
 	c.warnOfPlansAcrossFiles(warn)
 	c.warnOfPathsClosedAtOtherHosts(warn)
 	c.warnOfQuotasByPath(warn)

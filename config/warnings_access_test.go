@@ -219,3 +219,18 @@ func TestWarningOfKeysThatSkipClaims(t *testing.T) {
 	warnsNot(t, loginIssuer+routeWith("require: [jwt]"+role))
 	warnsNot(t, loginIssuer+routeWith("require: [jwt, key], jwt: {claims: [{name: exp}]}"))
 }
+
+func TestWarningOfAProtectedPathThatLooksLikeAPrefix(t *testing.T) {
+	file := func(path, last string) string {
+		return "routes: [{name: staff, match: {path: '" + path + "'}, respond: {}, allow: [10.0.0.1]}, {name: rest, respond: {" + last + "}}]\n"
+	}
+	warnsUntil(t, file("/staff/", ""), "write /staff/* to protect those too")
+	warnsNot(t, file("/staff/*", ""))
+	warnsNot(t, file("/staff", ""))
+	warnsNot(t, file("/staff/", "status: 404"))
+}
+
+func TestWarningOfTrustingEveryAddress(t *testing.T) {
+	warnsUntil(t, openRoute+"trusted_proxies: [10.0.0.0/8, 0.0.0.0/0]", "0.0.0.0/0 trusts every client")
+	warnsNot(t, openRoute+"trusted_proxies: [10.0.0.0/8]")
+}

@@ -11,7 +11,6 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/mono"
 )
 
 // allowances works out what the active policies allow a customer, and what a change does to that. It writes nothing.
@@ -42,7 +41,7 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 	if b.Limit == config.Unlimited {
 		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
 	} else if owed > 0 {
-		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which is deducted from the top-up", p.Name, owed))
+		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which its top-ups pay off first", p.Name, owed))
 	} else if beyond := next.Spent - next.Base; next.Number == 1 && beyond > 0 {
 		all = append(all, fmt.Sprintf("the customer has used %d units more than its current limit, "+
 			"which is normal after a downgrade or an overdrawn trial, and they are not deducted from the top-up; "+
@@ -58,13 +57,7 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 }
 
 // debtWarnings says how many units a customer has spent beyond its limit and its top-ups.
-func (a *allowances) debtWarnings(name, quota string) []string {
-	c := a.directory.Customer(name)
-	q, ok := a.quotaNamed(quota)
-	if c == nil || !ok {
-		return nil
-	}
-	b := q.Balances(mono.Now(), c)[0]
+func debtWarnings(b policy.Balance) []string {
 	b.Credit.Checkpoint = b.Credit.Next(b.Spent, b.Credit.Base)
 	if owed := b.Credit.Owed(); owed > 0 {
 		return []string{fmt.Sprintf("the customer had already spent %d of these units, "+

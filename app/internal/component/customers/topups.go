@@ -138,10 +138,14 @@ func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, er
 		view = r.topUpView(t, now)
 		return values{key: t.Encode()}, nil
 	})
-	if err == nil {
-		view.Warnings = r.allowances.debtWarnings(x.Name, view.Policy)
+	if err != nil {
+		return view, err
 	}
-	return view, err
+	owner := r.directory.Customer(x.Name)
+	if q, exists := r.allowances.quotaNamed(view.Policy); exists && owner != nil {
+		view.Warnings = debtWarnings(r.Checkpoints.balances(c.Context(), q, mono.Now(), owner)[0]) // Running requests don't count.
+	}
+	return view, nil
 }
 
 func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {

@@ -171,7 +171,7 @@ func (f *shapedFleet) downloadView(i int, rule string) pace.View {
 }
 
 func TestFleetBandwidth(t *testing.T) {
-	t.Parallel()
+	// It runs alone, because it measures rates.
 	f := startShapedFleet(t)
 	rates := []wantedRate{
 		{"one connection at one gateway and seven at the others", f.download("/each", "spread", 0, 1, 1, 1, 1, 2, 2, 2), mib},

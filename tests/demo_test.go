@@ -52,8 +52,8 @@ func (d *demoRun) expectEnd(t *testing.T, code int) {
 }
 
 func TestLongDemos(t *testing.T) {
-	t.Parallel()
-	var all sync.WaitGroup // they mostly wait, so they share one of the suite's parallel slots
+	// It runs alone, because the demonstrations check rates that they miss on a busy machine.
+	var all sync.WaitGroup // They mostly wait, so they run at the same time.
 	for _, each := range demo.All {
 		if each.Name == "performance" {
 			continue

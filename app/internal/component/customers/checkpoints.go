@@ -158,7 +158,7 @@ func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now 
 	var reserved map[string]policy.Reserved
 	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
 		var isComplete bool
-		if reserved, isComplete = k.notices.reservedInFleet(ctx, p.Name, customers); !isComplete {
+		if reserved, isComplete = k.notices.reservedInFleet(ctx, p, customers); !isComplete {
 			k.noteBlindRaises(q, now, customers)
 		}
 	}

@@ -40,6 +40,8 @@ type notice struct {
 	local bool      // Only this gateway can find it.
 	muted bool      // Another gateway sends it, so this one only records it.
 
+	formerKeys []string // A gateway that lacks a rename records the same event under one of these.
+
 	tentative bool // A late cost may be about to raise the limit, so the notice is due only if the next search finds it too.
 }
 
@@ -50,6 +52,13 @@ func newNotice(eventType, name string, identity ...any) notice {
 }
 
 func (n notice) key() string { return stored.SentPrefix + n.event.ID }
+
+// keys returns all keys under which the store may say that the notice was sent.
+func (n notice) keys() []string { return append([]string{n.key()}, n.formerKeys...) }
+
+func (n notice) isSentIn(state *control.State) bool {
+	return slices.ContainsFunc(n.keys(), func(key string) bool { return state.Get(key).Value != "" })
+}
 
 // noticeFinder finds the notices that are due.
 type noticeFinder struct {
@@ -63,7 +72,7 @@ type noticeFinder struct {
 	unconfirmed map[string]bool // These are the IDs of the tentative notices that the last search found.
 }
 
-func (f *noticeFinder) wasSent(n notice) bool { return f.store.State().Get(n.key()).Value != "" }
+func (f *noticeFinder) wasSent(n notice) bool { return n.isSentIn(f.store.State()) }
 
 // dueNotices returns the events that are due and that no gateway has sent.
 func (f *noticeFinder) dueNotices(ctx context.Context, now time.Time) []notice {
@@ -143,7 +152,7 @@ func (f *noticeFinder) crossedThresholds(ctx context.Context, q policy.CustomerQ
 		}
 		found := find(nil)
 		if len(found) > 0 && p.Scope == "strict" && p.Settle != "" {
-			reserved, isComplete := f.reservedInFleet(ctx, p.Name, batch)
+			reserved, isComplete := f.reservedInFleet(ctx, p, batch)
 			if !isComplete {
 				break
 			}
@@ -183,7 +192,10 @@ func (f *noticeFinder) thresholdsOf(c *customer.Customer, b policy.Balance, rese
 			return newNotice(event.QuotaThreshold, c.Name, name, end.Unix(), limit, b.Credit.LoweredAt, b.Credit.Canceled, resetCount, share)
 		}
 		n := under(p.Name)
-		if f.wasSent(n) || slices.ContainsFunc(p.FormerNames, func(name string) bool { return f.wasSent(under(name)) }) {
+		for _, name := range p.FormerNames {
+			n.formerKeys = append(n.formerKeys, under(name).key())
+		}
+		if f.wasSent(n) {
 			continue
 		}
 		n.until = end
@@ -220,19 +232,24 @@ func hasUsed(b policy.Balance, share config.Percent) bool {
 // reserved returns this gateway's reservations by customer.
 func (f *noticeFinder) reserved(query reservedQuery) map[string]policy.Reserved {
 	sums := map[string]policy.Reserved{}
-	if q, ok := f.allowances.quotaNamed(query.Policy); ok {
+	for _, quota := range append([]string{query.Policy}, query.FormerNames...) { // This gateway may lack a rename.
+		q, ok := f.allowances.quotaNamed(quota)
+		if !ok {
+			continue
+		}
 		for _, name := range query.Customers {
 			if sum := q.Reserved(name); sum != (policy.Reserved{}) {
 				sums[name] = sum
 			}
 		}
+		break
 	}
 	return sums
 }
 
 // reservedInFleet adds up the reservations of all gateways by customer. It reports false if a running gateway is silent.
-func (f *noticeFinder) reservedInFleet(ctx context.Context, quota string, customers []*customer.Customer) (map[string]policy.Reserved, bool) {
-	query := reservedQuery{Policy: quota, Customers: namesOf(customers)}
+func (f *noticeFinder) reservedInFleet(ctx context.Context, p *config.Policy, customers []*customer.Customer) (map[string]policy.Reserved, bool) {
+	query := reservedQuery{Policy: p.Name, FormerNames: p.FormerNames, Customers: namesOf(customers)}
 	sums := f.reserved(query)
 	isComplete := true
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

@@ -84,7 +84,9 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 		s.unrecorded = values{}
 		s.emit(ctx, func(yield func(event.Event, events.Data) bool) {
 			for _, n := range batch {
-				s.unrecorded[n.key()] = stored.SentValue(n.until)
+				for _, key := range n.keys() {
+					s.unrecorded[key] = stored.SentValue(n.until)
+				}
 				if !n.muted && !yield(n.event, n.data) {
 					return
 				}
@@ -99,7 +101,7 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 // claim returns the notices that this gateway may send now.
 func (s *sender) claim(ctx context.Context, due []notice, now time.Time) (unsent []notice) {
 	done, err := s.store.Change(ctx, s.commit(stored.SendAction), func(state *control.State) (values, error) {
-		unsent = slices.DeleteFunc(slices.Clone(due), func(n notice) bool { return state.Get(n.key()).Value != "" })
+		unsent = slices.DeleteFunc(slices.Clone(due), func(n notice) bool { return n.isSentIn(state) })
 		if len(unsent) == 0 || s.mustWait(state.Get(stored.SenderKey).Value, now) {
 			return nil, nil
 		}

@@ -106,3 +106,24 @@ func TestThresholdEventHasTheFinalCostsOfEndedRequests(t *testing.T) {
 		t.Errorf("the event has %v, want 24 used and 0 remaining", data)
 	}
 }
+
+func TestNoticeIsSentOnceUnderBothNamesOfAQuota(t *testing.T) {
+	former := newNotice(event.QuotaThreshold, "acme", "credit")
+	renamed := newNotice(event.QuotaThreshold, "acme", "wallet")
+	renamed.formerKeys = []string{former.key()}
+	for _, order := range [][]notice{{former, renamed}, {renamed, former}} {
+		f := withAcme(t)
+		sent := 0
+		f.from.EmitAll = func(_ context.Context, all iter.Seq2[event.Event, events.Data]) {
+			for range all {
+				sent++
+			}
+		}
+		for _, n := range order {
+			f.newSender().send(t.Context(), []notice{n}, time.Now())
+		}
+		if sent != 1 {
+			t.Errorf("%d events were sent", sent)
+		}
+	}
+}

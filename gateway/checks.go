@@ -40,7 +40,18 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 		q.Customer = cmp.Or(q.Customer, name)
 		c.isEmpty = c.isEmpty || isSent
 	}
-	c.by = auth.Entrance{APIKey: q.APIKey, Customer: q.Customer, Decides: true, NoPreflights: true, Looks: !q.ByCost && q.Tokens == 0}
+	isStrict := s.Conf.AuthSettings().StrictChecks
+	if isStrict && q.EmptyCredential { // A customer's name doesn't make up for an empty key.
+		q.Customer = ""
+	}
+	c.by = auth.Entrance{
+		APIKey:       q.APIKey,
+		Customer:     q.Customer,
+		Decides:      true,
+		NoPreflights: true,
+		Looks:        !q.ByCost && q.Tokens == 0,
+		KeyDecides:   isStrict,
+	}
 	if c.by.NamesCaller() || c.isEmpty || q.Headers != nil {
 		q.Metadata = s.routeChoices.normalize(q.Metadata)
 		q.Admit = c.identify

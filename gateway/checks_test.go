@@ -195,13 +195,14 @@ func TestOmittedMethodOrHostRefusesOnlyWhereItMatters(t *testing.T) {
 routes:
   - {name: admin, match: {hosts: [admin.test]}, pool: api, allow: [10.0.0.1]}
   - {name: tools, match: {hosts: [tools.test], listeners: [web]}, pool: api}
-  - {name: ops, match: {path: /ops, methods: [POST], listeners: [web]}, pool: api}
+  - {name: ops, match: {path: /ops/restart, methods: [POST], listeners: [web]}, pool: api}
+  - {name: status, match: {path: "/ops/*"}, pool: api}
   - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}
   - {name: read, match: {methods: [GET]}, pool: api, auth: {require: [key]}}
   - {name: rest, respond: {status: 404}}
 `
 	lenient := newGateway(t, withAcme+routes)
-	for endpoint, want := range map[string]string{"/a": "allowed acme", "/ops": "403", "/wiki": "403"} {
+	for endpoint, want := range map[string]string{"/a": "allowed acme", "/ops/up": "allowed acme", "/ops/restart": "403", "/wiki": "403"} {
 		if got := checked(lenient, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": endpoint}}); got != want {
 			t.Errorf("%s: got %q, want %q", endpoint, got, want)
 		}
@@ -320,5 +321,18 @@ func TestBlockOfAMissingRouteOrPlanIsReported(t *testing.T) {
 	got := g.Blocks.Problems(g.Snapshot().Rules, time.Now())
 	if len(got) != 2 || got["the configuration has no route write"] != 1 || got["the configuration has no plan free"] != 1 {
 		t.Errorf("the problems are %v", got)
+	}
+}
+
+func TestStrictCheckTakesNoCustomerInPlaceOfABadKey(t *testing.T) {
+	const routes = "routes: [{name: api, respond: {}, auth: {require: [key]}}]\n"
+	lenient := newGateway(t, withAcme+routes)
+	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
+	for _, q := range []policy.CheckQuestion{{EmptyCredential: true}, {Headers: fields{"X-Api-Key": ""}}, {Headers: fields{"X-Api-Key": "made-up"}}} {
+		q.Customer = "acme"
+		q.Metadata = fields{"endpoint": "/"}
+		if got, strictly := checked(lenient, q), checked(strict, q); got != "allowed acme" || strictly != "401" {
+			t.Errorf("%+v: got %q, and strictly %q", q, got, strictly)
+		}
 	}
 }

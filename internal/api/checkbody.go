@@ -135,7 +135,7 @@ func listOf(list []byte) ([]sentCheck, error) {
 // request returns b as Limits takes it, and its faults with path before each field.
 func (b *sentCheck) request(path string) (c CheckRequest, faults []config.Fault) {
 	c.Customer, c.APIKey = b.Customer.value, b.APIKey.value
-	c.EmptyCredential = c.Customer+c.APIKey == "" && (b.Customer.present || b.APIKey.present)
+	c.EmptyCredential = c.APIKey == "" && (b.APIKey.present || b.Customer.present && c.Customer == "")
 	if c.Customer != "" && c.APIKey != "" {
 		faults = append(faults, config.Fault{Path: path + "customer", Message: "cannot be combined with api_key, which already identifies the customer"})
 	}

@@ -83,6 +83,8 @@ func New(p component.Process, from Sources) *Registry {
 	r := &Registry{process: p, from: from, store: from.Store.Control(), directory: from.Gateway.Customers, zone: p.Conf.Usage.Location()}
 	r.follower.Directory = r.directory
 	r.rewind.process = p
+	r.rewind.store = r.store
+	r.rewind.applies = func() bool { return r.needsStore() && !from.Store.Shared() }
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory}
 	r.topUps = &topUpHealth{store: r.store, allowances: r.allowances, fleet: from.Fleet}
@@ -195,13 +197,9 @@ func (r *Registry) Run(ctx context.Context) {
 
 // Shutdown hands over or saves the late costs, and when the keys were last used.
 func (r *Registry) Shutdown() []component.Step {
-	savePosition := func(d component.Deadline) error {
-		component.Within(d.Left(component.DiskGrace, time.Second), r.savePosition)
-		return nil
-	}
 	return []component.Step{
 		{In: component.Save, Do: r.uses.close},
-		{In: component.Save, Do: savePosition},
+		{In: component.Save, Do: r.rewind.close},
 		{In: component.Save, Do: r.Checkpoints.late.close},
 	}
 }

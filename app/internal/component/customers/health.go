@@ -50,14 +50,7 @@ func (r *Registry) watchStore(ctx context.Context) {
 			r.from.Store.LearnFromPeers(ctx)
 		}
 		r.directory.SetIncomplete(r.lacksState() != "")
-		r.savePosition()
-	}
-}
-
-// savePosition remembers how far the gateway's own store has come.
-func (r *Registry) savePosition() {
-	if r.needsStore() && !r.from.Store.Shared() {
-		r.rewind.follow(r.store.State().Position)
+		r.rewind.follow()
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"weir/app/internal/component"
 	"weir/control"
@@ -18,6 +19,8 @@ const positionFile = "control-position"
 // customers. It keeps the store's last position in another file. A shared store notices that by itself.
 type rewindGuard struct {
 	process component.Process
+	store   *control.Store
+	applies func() bool // It reports whether requests depend on a store that only this gateway has.
 	warning atomic.Pointer[string]
 
 	mu     sync.Mutex
@@ -25,14 +28,15 @@ type rewindGuard struct {
 	saved  control.Position
 }
 
-// follow takes the store's position. The first call compares it with the saved one.
-func (g *rewindGuard) follow(now control.Position) {
+// follow saves the store's position. The first call compares it with the saved one.
+func (g *rewindGuard) follow() {
 	dir := g.process.Conf.Node.DataDir
-	if dir == "" {
+	if dir == "" || !g.applies() {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	now := g.store.State().Position
 	path := filepath.Join(dir, positionFile)
 	if !g.loaded {
 		g.loaded = true
@@ -48,6 +52,12 @@ func (g *rewindGuard) follow(now control.Position) {
 	if statefile.Replace(path, content) == nil { // control.db reports a disk that fails
 		g.saved = now
 	}
+}
+
+// close saves the last position, unless the disk hangs.
+func (g *rewindGuard) close(d component.Deadline) error {
+	component.Within(d.Left(component.DiskGrace, time.Second), g.follow)
+	return nil
 }
 
 func (g *rewindGuard) warn(revision uint64) {

@@ -50,7 +50,7 @@ func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
 		Decides:      true,
 		NoPreflights: true,
 		Looks:        !q.ByCost && q.Tokens == 0,
-		KeyDecides:   isStrict,
+		ProofDecides: isStrict,
 	}
 	if c.by.NamesCaller() || c.isEmpty || q.Headers != nil {
 		q.Metadata = s.routeChoices.normalize(q.Metadata)

@@ -328,7 +328,12 @@ func TestStrictCheckTakesNoCustomerInPlaceOfABadKey(t *testing.T) {
 	const routes = "routes: [{name: api, respond: {}, auth: {require: [key]}}]\n"
 	lenient := newGateway(t, withAcme+routes)
 	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
-	for _, q := range []policy.CheckQuestion{{EmptyCredential: true}, {Headers: fields{"X-Api-Key": ""}}, {Headers: fields{"X-Api-Key": "made-up"}}} {
+	for _, q := range []policy.CheckQuestion{
+		{EmptyCredential: true},
+		{Headers: fields{"X-Api-Key": ""}},
+		{Headers: fields{"X-Api-Key": "made-up"}},
+		{Headers: fields{"Authorization": "Bearer made-up"}},
+	} {
 		q.Customer = "acme"
 		q.Metadata = fields{"endpoint": "/"}
 		if got, strictly := checked(lenient, q), checked(strict, q); got != "allowed acme" || strictly != "401" {

@@ -22,7 +22,7 @@ type Entrance struct {
 
 	Decides      bool // the asker sends the request on as it is, so nothing can be removed from it
 	NoPreflights bool // a CORS preflight is a request like any other
-	KeyDecides   bool // A key header overrules Customer, even if its value is empty or unknown.
+	ProofDecides bool // A field for a credential overrules Customer, even if its value is empty or unknown.
 	Looks        bool // the use of a key is not noted
 	Explains     bool // besides, no service is called, and no failure counted
 }
@@ -47,7 +47,7 @@ func (a *attempt) proveNamed() (v verdict.Verdict, named bool) {
 	case a.by.APIKey != "" && a.conf.Accepts("key"):
 		return a.proveGivenKey(), true
 	case a.by.APIKey != "" || a.by.Customer == "":
-	case a.by.KeyDecides && a.keyHeader != "" && a.req.Next(a.keyHeader, 0) >= 0:
+	case a.by.ProofDecides && a.hasCredentialField():
 	case !a.by.Decides || !a.carriesKnownKey():
 		return a.assume(a.by.Customer), true
 	}

@@ -188,8 +188,8 @@ func (r *Registry) idleLimits() (warnings []string) {
 	for _, policy := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[policy])
 		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the custom limits of %s have no effect: "+
-			"set the limits under the policy's new name, and remove the old ones with weir customers set "+
-			"NAME --limit %[1]s=plan", policy, some(names[policy])))
+			"if a rename is under way, reload this gateway, and otherwise list %[1]s under the policy's `former_names`; "+
+			"if the policy is gone for good, run weir customers set NAME --limit %[1]s=plan", policy, some(slices.Compact(names[policy]))))
 	}
 	return warnings
 }

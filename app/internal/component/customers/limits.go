@@ -20,15 +20,22 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 		_, given := changes[l.Policy]
 		return given && hasEnded(l.Until, now) || hasEnded(l.Until, now.Add(-announceEndsFor))
 	})
+
+	// The limits for a renamed policy keep the name that they were stored under, because some gateways may not know the new one yet.
+	storedNames := map[string]string{}
 	for i, l := range limits {
 		if !hasEnded(l.Until, now) { // The name of one that has ended is a part of its event's ID.
-			limits[i].Policy = r.allowances.presentName(l.Policy)
+			present := r.allowances.presentName(l.Policy)
+			storedNames[present] = cmp.Or(storedNames[present], l.Policy)
+			limits[i].Policy = storedNames[present]
 		}
 	}
 	slices.SortStableFunc(limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	for _, given := range slices.Sorted(maps.Keys(changes)) {
-		name := r.allowances.presentName(given)
-		l, err := r.limitOf(name, changes[given], now)
+		present := r.allowances.presentName(given)
+		name := cmp.Or(storedNames[present], present)
+		l, err := r.limitOf(present, changes[given], now)
+		l.Policy = name
 		isSame := func(l customer.Limit) bool { return l.Policy == name }
 		if changes[given] == nil && (err == nil || slices.ContainsFunc(had, isSame)) { // It can be removed after its policy was.
 			limits = slices.DeleteFunc(limits, isSame)
@@ -53,10 +60,11 @@ func (r *Registry) limitViews(limits []customer.Limit, now time.Time) map[string
 			continue
 		}
 		view := api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.local(l.Until)}
-		if later, ok := views[l.Policy]; ok {
+		name := r.allowances.presentName(l.Policy)
+		if later, ok := views[name]; ok {
 			view.Then = &later
 		}
-		views[l.Policy] = view
+		views[name] = view
 	}
 	return views
 }

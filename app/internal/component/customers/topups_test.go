@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -232,5 +233,21 @@ func TestAdviceIsSafeAtAGatewayThatLacksARename(t *testing.T) {
 	expectWarning(t, warnings, "reload every gateway")
 	if strings.Contains(warnings[0], "cancel") {
 		t.Errorf("the warning suggests taking away paid units: %s", warnings[0])
+	}
+}
+
+func TestLimitKeepsTheNameThatAllGatewaysKnow(t *testing.T) {
+	f := startWith(t, strings.Replace(file(""), "name: daily,", "name: daily, former_names: [calls],", 1))
+	had := []customer.Limit{{Policy: "calls", Limit: 40}}
+	var raise map[string]*api.LimitChange
+	must(t, json.Unmarshal([]byte(`{"daily": {"limit": 60}}`), &raise))
+	for want, changes := range map[int64]map[string]*api.LimitChange{40: nil, 60: raise} {
+		got, err := f.withLimits(had, changes, time.Now())
+		if err != nil || len(got) != 1 || got[0].Policy != "calls" || got[0].Limit != want {
+			t.Errorf("got %v and %v, want calls=%d", got, err, want)
+		}
+	}
+	if got, err := f.withLimits(had, map[string]*api.LimitChange{"daily": nil}, time.Now()); err != nil || len(got) > 0 {
+		t.Errorf("after its removal, got %v and %v", got, err)
 	}
 }

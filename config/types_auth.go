@@ -11,7 +11,7 @@ type Auth struct {
 	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work"`
 	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"how long it takes for an address's allowance of failures to refill completely"`
 
-	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a request to the check API that omits the credential field is treated as having an empty credential, and a check is rejected if it omits an endpoint, method, host or address that an access control depends on"`
+	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a request to the check API that omits the credential field is treated as having an empty credential, and a check is rejected if it omits an endpoint, method, host or address that the access controls of its route depend on"`
 }
 
 // Issuer is an identity provider that signs tokens.

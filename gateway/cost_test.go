@@ -90,7 +90,11 @@ func TestCostOfCallByTrailers(t *testing.T) {
 func TestCostOfOwnFailure(t *testing.T) {
 	f := func(route, order string, want int64) {
 		t.Helper()
-		pool := poolYAML("    timeout: {response_header: 200ms}\n    retry: {attempts: 1}\n", obeying(t, "a"))
+		settings := "    retry: {attempts: 1}\n"
+		if order == "hang" {
+			settings += "    timeout: {response_header: 200ms}\n"
+		}
+		pool := poolYAML(settings, obeying(t, "a"))
 		g := newGateway(t, pool+"routes: [{name: all, pool: api"+route+"}]\n"+settlesBy("response.status"))
 		newTrip("GET", "/", "X-A: "+order).run(g)
 		if got := 1_000_000 - must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; got != want {

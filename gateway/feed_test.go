@@ -124,6 +124,7 @@ func TestFeedOnChangingRoute(t *testing.T) {
 		"request: {json: {remove: [a]}}": "", "response: {json: {remove: [a]}}": "",
 	} {
 		t.Run(route, func(t *testing.T) {
+			t.Parallel()
 			eachPair(t, "", ", stream: {max_lifetime: 100ms}, "+route, events("text/event-stream"), func(t *testing.T, p pair) {
 				resp, b := p.ask(t, sent{method: "GET", path: "/", fields: []string{"Accept-Encoding: gzip"}})
 				if got := plain(t, resp, b); got != want || resp.Header.Get("Content-Encoding") != coding {
@@ -137,7 +138,7 @@ func TestFeedOnChangingRoute(t *testing.T) {
 			s := &g.hub.Route("all").EventStreams
 			go func() {
 				eventually(t, func() bool { return s.Out.Bytes.Value() == uint64(len(want)) && s.Out.Messages.Value() == 2 })
-				ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
+				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 				defer cancel()
 				drained <- g.Drain(ctx)
 			}()

@@ -136,8 +136,9 @@ func TestTunnelEndsUnheard(t *testing.T) {
 	t.Parallel()
 	closed := make(chan string, 1)
 	g := newGateway(t, poolYAML("", endpoint(t, "http1", echoSocket(closed)))+"routes: [{name: all, match: {path: /*}, pool: api, stream: {max_lifetime: 100ms}}]\n")
-	c, r := upgraded(t, front(t, g), "/", "websocket")
+	address := front(t, g)
 	begin := time.Now()
+	c, r := upgraded(t, address, "/", "websocket")
 	if b, err := io.ReadAll(r); err != nil || string(b) != "\x88\x1a\x03\xe9maximum lifetime reached" {
 		t.Errorf("%q %v", b, err)
 	}

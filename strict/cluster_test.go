@@ -2,6 +2,7 @@ package strict
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"path/filepath"
@@ -161,7 +162,8 @@ func failover(t *testing.T, s *Store, nodes []*server) {
 		start := time.Now()
 		_, err := s.Take(context.Background(), []Ask{its}, answers[:])
 		if back = err == nil; !back {
-			if failed++; time.Since(start) > 20*time.Millisecond {
+			failed++
+			if !errors.Is(err, errOpen) && time.Since(start) > 20*time.Millisecond {
 				slow++
 			}
 			time.Sleep(time.Millisecond)

@@ -143,17 +143,16 @@ func TestRaisedQuotaLeavesEveryStatus(t *testing.T) {
 	f := startFleet(t, 2, nil, quota)
 	says := func(want string) {
 		t.Helper()
-		time.Sleep(time.Second)
 		for i, w := range f.nodes {
-			var status struct {
-				Headline string
-				Problems []struct{ Text string }
-			}
-			w.decodeAdmin("GET", "status", &status)
-			if got := fmt.Sprint(status); got != want {
-				_, keys := w.admin("GET", "/api/v1/keys", "")
-				t.Errorf("gateway %d says %q, want %q; keys: %s", i, got, want, keys)
-			}
+			eventually(t, 5*time.Second, fmt.Sprintf("gateway %d says %q", i, want), func() bool {
+				var status struct {
+					Headline string
+					Problems []struct{ Text string }
+				}
+				w.decodeAdmin("GET", "status", &status)
+				t.Logf("gateway %d says %v", i, status)
+				return fmt.Sprint(status) == want
+			})
 		}
 	}
 	eventually(t, 10*time.Second, "the quota is used up", func() bool { return f.nodes[1].passes("q", "acme", 5) == 0 })

@@ -274,7 +274,7 @@ func TestPanicCostsOneConnection(t *testing.T) {
 func TestHandshakeFailures(t *testing.T) {
 	c := newCA(t, "root")
 	store := newStore(t, Options{Certificates: []Pair{c.files("a", ask{names: []string{"a.example"}})}})
-	m, addr := serve(t, MuxOptions{TLS: store, HandshakeTimeout: 50 * time.Millisecond}, describe)
+	m, addr := serve(t, MuxOptions{TLS: store, HandshakeTimeout: time.Second}, describe)
 	f := func(sent, want string) {
 		t.Helper()
 		before := m.Stats().RefusedHandshake

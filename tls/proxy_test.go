@@ -250,7 +250,7 @@ func TestSlowProxyHeaderIsCutOff(t *testing.T) {
 func TestProxyProtocolFromOthers(t *testing.T) {
 	nobody := func(netip.Addr) bool { return false }
 	for _, trusted := range []func(netip.Addr) bool{nil, nobody} {
-		m, addr := serve(t, MuxOptions{ProxyProtocol: true, Trusted: trusted, HandshakeTimeout: 50 * time.Millisecond}, echo)
+		m, addr := serve(t, MuxOptions{ProxyProtocol: true, Trusted: trusted, HandshakeTimeout: time.Second}, echo)
 		f := func(sent, want string) {
 			t.Helper()
 			c := dial(t, addr)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"weir/gateway/quota"
 	"weir/internal/mono"
@@ -102,7 +103,8 @@ func TestEditsOfPeriodsAndNames(t *testing.T) {
 			p, rest, _ := strings.Cut(p, "\n")
 			configs = append(configs, tenants+"policies: [{dimensions: [tenant], limit: 20, "+p+"}]\n"+rest)
 		}
-		expectEdits(t, configs, wantLeft, wantWarning)
+		// The bubble's date is 1 January, so the month has not ended in a zone to the east.
+		synctest.Test(t, func(t *testing.T) { expectEdits(t, configs, wantLeft, wantWarning) })
 	}
 	const month, sliding = "name: p, algorithm: quota, window: month", "name: p, algorithm: sliding_window, window: "
 	f(16, "", month, month+", timezone: Pacific/Auckland")
@@ -169,12 +171,16 @@ func TestQuotaSettlesWhenAway(t *testing.T) {
 func TestCountSurvivesRestartWithEdits(t *testing.T) {
 	dir := t.TempDir()
 	const first = tenants + "policies: [{name: p, algorithm: quota, window: month, dimensions: [tenant], limit: 100"
-	for i, rest := range []string{"}]", ", scope: cluster}]", ", timezone: Asia/Tokyo}]", "}]", "}]\ncluster: {name: other}", `, overrides: [{when: tenant == "acme", limit: 100}]}]`} {
-		g, stop := keeping(t, dir, first+rest)
-		expect(t, rest, left(t, g, "p", acmeGold), int64(100-4*i))
-		spend(g, 4, acmeGold.fields)
-		stop()
-	}
+	edits := []string{"}]", ", scope: cluster}]", ", timezone: Asia/Tokyo}]", "}]", "}]\ncluster: {name: other}",
+		`, overrides: [{when: tenant == "acme", limit: 100}]}]`}
+	synctest.Test(t, func(t *testing.T) { // On the last day of a month, Tokyo may be in the next one.
+		for i, rest := range edits {
+			g, stop := keeping(t, dir, first+rest)
+			expect(t, rest, left(t, g, "p", acmeGold), int64(100-4*i))
+			spend(g, 4, acmeGold.fields)
+			stop()
+		}
+	})
 }
 
 func TestStrictOverrideThatCountsApartAgainInheritsNothingOfTheBase(t *testing.T) {

@@ -86,10 +86,12 @@ func TestTenantsAreShown(t *testing.T) {
 		for range 3 {
 			visits = append(visits, r.visit("X-Tenant: acme", "Authorization: secret"))
 		}
+		begun := mono.Now()
 		for _, v := range visits {
+			v.Begun = begun
 			v.TakeSeat()
 		}
-		r.Load.Tick(mono.Now().Add(time.Hour))
+		r.Load.Tick(begun.Add(time.Hour))
 		got := ""
 		for _, tenant := range r.pool.queueView().Tenants {
 			got += fmt.Sprintf("[%s %v] ", tenant.Name, tenant.Share)

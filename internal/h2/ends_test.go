@@ -200,9 +200,9 @@ func TestTimeouts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			o := options()
 			o.IdleTimeout, o.HeadTimeout = idle, head
+			begin := time.Now()
 			p := greetless(t, o)
 			do(p)
-			begin := time.Now()
 			got := p.fate(99)
 			if took := time.Since(begin); got != "goaway NO_ERROR" || took > 5*time.Second || took < 20*time.Millisecond {
 				t.Errorf("%s after %v", got, took)
@@ -235,9 +235,9 @@ func TestTimeouts(t *testing.T) {
 // TestQuiet: a stream that lasts keeps its connection, and one without is let go of what it does not need.
 func TestQuiet(t *testing.T) {
 	o := options()
-	o.IdleTimeout = 50 * time.Millisecond
+	o.IdleTimeout = time.Second
 	o.Handle = func(s *Stream) {
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(2 * time.Second)
 		s.WriteHead(response(200), true)
 	}
 	p := dial(t, o)

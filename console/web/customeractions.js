@@ -72,7 +72,9 @@ export const raiseLimit = (c, l, zone) => {
       ...(l.window === 'never' ? [] : [untilField(zone, end)]),
     ],
     request: ({ limit, burst, until }) =>
-      patch(c, { limits: { [l.policy]: { limit: Number(limit), burst: Number(burst ?? 0), until } } }),
+      patch(c, {
+        limits: { [l.policy]: { limit: Number(limit), burst: Number(burst ?? 0), until: until || undefined } },
+      }),
     done: `${c.name} now has a custom limit for ${l.policy}.`,
   };
 };
@@ -100,7 +102,7 @@ export const createKey = c => ({
   request: ({ name, expires, scopes }) => [
     'POST',
     'api-keys',
-    { customer: c.name, name, expires, scopes: scopes.match(/[^\s,]+/g) ?? [] },
+    { customer: c.name, name, expires: expires || undefined, scopes: scopes.match(/[^\s,]+/g) ?? [] },
   ],
   done: `API key created for ${c.name}.`,
 });

@@ -76,7 +76,11 @@ const exemptCustomer = (customer, policy, zone) => ({
   stake:
     'This policy won’t limit the customer unless an override matches. Requests are still billed. When the exemption expires, the previous limit applies again.',
   fields: [untilField(zone, dayAfter(today(zone), 7))],
-  request: ({ until }) => ['PATCH', path`customers/${customer}`, { limits: { [policy]: { limit: -1, until } } }],
+  request: ({ until }) => [
+    'PATCH',
+    path`customers/${customer}`,
+    { limits: { [policy]: { limit: -1, until: until || undefined } } },
+  ],
   done: `${customer} is exempt from ${policy}.`,
 });
 
@@ -128,7 +132,7 @@ export const block = (dimension, value) => ({
   title: `Block ${dimension} ${value}`,
   stake: 'All requests from this client will be refused with 403, and its open streams will be closed.',
   fields: [LENGTH],
-  request: ({ length }) => ['POST', 'blocks', { dimension, value, for: length }],
+  request: ({ length }) => ['POST', 'blocks', { dimension, value, for: length || undefined }],
   done: `${value} is blocked.`,
 });
 
@@ -141,7 +145,7 @@ export const blockAny = dimensions => ({
     { name: 'value', label: 'Value or address range', required: true },
     LENGTH,
   ],
-  request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length }],
+  request: ({ dimension, value, length }) => ['POST', 'blocks', { dimension, value, for: length || undefined }],
   done: 'Block added.',
 });
 

@@ -140,7 +140,7 @@ jwt:                            # JWT verification for jwt: dimensions; requires
 #auth:                          # settings shared by all routes with auth (docs/authentication.md)
 #  failures: 30                 # failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work
 #  failure_window: 1m
-#  strict_checks: false         # if true, checks must include the credential field and all that access controls depend on
+#  strict_checks: false         # if true, checks must include a credential field and the endpoint, method, host and ip
 #  issuers:                     # JWT issuers accepted by routes with require: [jwt], in addition to the top-level jwt section
 #    - name: login
 #      issuer: https://login.example.com # required value of the iss claim; keys are fetched with OpenID discovery

@@ -40,7 +40,7 @@ func (g emptyGuard) message() string {
 func (k *checker) checkGuards() {
 	lastGuarded := -1
 	for i := range k.c.Routes {
-		if k.c.Routes[i].isGuarded() {
+		if k.c.Routes[i].IsGuarded() {
 			lastGuarded = i
 		}
 	}
@@ -128,6 +128,8 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 		return !enforcesTLS || !owner.TLS && c.TLS.ClientAuth.Mode == "require"
 	case *TLS, *ClientAuth:
 		return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.TLS })
+	case *Issuer:
+		return g.key != "secret" || owner.JWKSURL+owner.JWKSFile == ""
 	case *JWT:
 		return owner.hasKeys()
 	case *Route:
@@ -177,7 +179,9 @@ func (c *Config) hasRanges() bool {
 // onlyRefuses reports whether the route answers every request with an error.
 func (r *Route) onlyRefuses() bool { return r.Respond != nil && r.Respond.Status >= 400 }
 
-// isGuarded reports whether the route keeps some clients out.
-func (r *Route) isGuarded() bool {
+// IsGuarded reports whether the route has an access control, or rejects all requests.
+func (r *Route) IsGuarded() bool {
 	return r.Auth != nil || r.Allow != nil || r.Deny != nil || r.onlyRefuses()
 }
+
+func (r *Route) isGuarded() bool { return r.IsGuarded() }

@@ -11,7 +11,7 @@ type Auth struct {
 	Failures      int      `yaml:"failures" default:"30" min:"1" max:"1000000" doc:"failed authentication attempts allowed per address in each failure_window. Further failures get 429 instead of 401; valid credentials still work"`
 	FailureWindow Duration `yaml:"failure_window" default:"1m" min:"1s" max:"24h" doc:"how long it takes for an address's allowance of failures to refill completely"`
 
-	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a request to the check API that omits the credential field is treated as having an empty credential, and a check is rejected if it omits an endpoint, method, host or address that the access controls of its route depend on"`
+	StrictChecks bool `yaml:"strict_checks" sparse:"view" opens:"checks need no credential" doc:"if true, a request to the check API that omits the credential field is treated as having an empty credential, and a check is rejected if it omits the request's endpoint, method, host or address, unless it only names policies"`
 }
 
 // Issuer is an identity provider that signs tokens.
@@ -28,7 +28,7 @@ type Issuer struct {
 
 	JWKSURL  string           `yaml:"jwks_url" doc:"URL of the JSON Web Key Set; must use https, or http on loopback"`
 	JWKSFile string           `yaml:"jwks_file" doc:"JSON Web Key Set file that contains the public keys"`
-	Secret   Secret           `yaml:"secret" untrimmed:"true" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
+	Secret   Secret           `yaml:"secret" untrimmed:"true" opens:"the signing keys are fetched from the issuer's URL" empty:"warn" doc:"shared secret for HS256, HS384 and HS512 tokens, at least 32 characters: ${VAR} or file:/path"`
 	Refresh  Duration         `yaml:"refresh" default:"5m" min:"10s" max:"24h" doc:"how often keys are reloaded; a shorter interval drops revoked keys sooner but fetches more often"`
 	Headers  []OutboundHeader `yaml:"headers" doc:"headers sent with every request for the issuer's signing keys; at most 32"`
 

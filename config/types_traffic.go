@@ -177,7 +177,7 @@ type Match struct {
 
 	Listeners []string `yaml:"listeners" sparse:"view" opens:"the route is served on every listener" doc:"names of the listeners that serve the route. On other listeners, broader routes cannot send this route's paths to the same servers"`
 
-	ExactSpelling bool `yaml:"exact_spelling" sparse:"view" doc:"if true, the route's access controls and limits don't extend to paths that differ by letter case, a trailing slash or ;parameters"`
+	ExactSpelling bool `yaml:"exact_spelling" sparse:"view" doc:"if true, the route's access controls and limits don't extend to paths that differ by letter case, a trailing slash or ;parameters, or to requests that override their method"`
 }
 
 // FieldMatch is a header field or query parameter that must be there. At most one of Value and Regex is given.

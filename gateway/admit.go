@@ -43,7 +43,7 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 
 // admitAddress applies the routes' ranges, and the blocks of addresses.
 func (s *Snapshot) admitAddress(r *request.Request, a *Admission) (v verdict.Verdict) {
-	for _, other := range a.others() {
+	for _, other := range a.others {
 		if !other.ranges.Admits(r.Client) {
 			return deniedAtRoute
 		}
@@ -62,13 +62,13 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 		a.Identified = true
 		return v
 	}
-	for _, other := range a.others() {
+	for _, other := range a.others {
 		if other.Auth == nil || other.sameAuth(route) {
 			continue
 		}
 		if v = other.Auth.ProveAt(r, by); v.Refuses() {
 			if route.Auth != nil {
-				v.Detail += ". The path can be interpreted as matching two routes, so it requires credentials for both"
+				v.Detail += ". The request can be interpreted as matching two routes, so it requires credentials for both"
 			}
 			return v
 		}
@@ -102,7 +102,7 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 		}
 		r.Priority = route.Priority(r)
 	}
-	for _, other := range a.others() {
+	for _, other := range a.others {
 		if v = s.applyPlan(r, other); v.Refuses() {
 			return v
 		}

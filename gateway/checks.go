@@ -99,6 +99,8 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 	}
 	if r.Client.IsValid() {
 		v = c.snapshot.admitAddress(r, &c.Admission)
+	} else {
+		c.snapshot.Blocks.NoteMissingAddress(r.Start)
 	}
 	if !v.Refuses() {
 		v, c.Block = c.snapshot.admitPaths(r, &c.Match)
@@ -163,15 +165,15 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	if r.Client.IsValid() {
 		return c.snapshot.admitAddress(r, &c.Admission)
 	}
+	c.snapshot.Blocks.NoteMissingAddress(r.Start)
 	_, isSent := c.question.Metadata["ip"]
-	isStrict := c.snapshot.Conf.AuthSettings().StrictChecks
-	if isSent && isStrict {
+	if isSent && c.snapshot.Conf.AuthSettings().StrictChecks {
 		return verdict.Bad("the check's `ip` is empty or invalid: set it to the client's address")
 	}
 	needsAddress := func(route *Route) bool {
-		return route != nil && route.ranges != nil && (isSent || isStrict || !route.ranges.Admits(r.Client))
+		return route != nil && route.ranges != nil && (isSent || !route.ranges.Admits(r.Client))
 	}
-	if needsAddress(c.Route) || slices.ContainsFunc(c.others(), needsAddress) {
+	if needsAddress(c.Route) || slices.ContainsFunc(c.others, needsAddress) {
 		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no valid `ip` field"}
 	}
 	return verdict.Verdict{}
@@ -179,7 +181,10 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 
 // authorize applies blocks, the token and the plan.
 func (c *check) authorize(r *request.Request) verdict.Verdict {
-	v := c.snapshot.authorize(r, &c.Admission)
+	v := c.requireWholeRequest(r)
+	if !v.Refuses() {
+		v = c.snapshot.authorize(r, &c.Admission)
+	}
 	if !v.Refuses() {
 		v = c.admitEndpoint(r)
 	}
@@ -196,6 +201,31 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 		v = c.admitOmissions(r)
 	}
 	return v
+}
+
+// requireWholeRequest applies strict_checks. Any fact that a check omits may be the one that a route or a later block needs.
+// A check that names policies and has no endpoint describes no request.
+func (c *check) requireWholeRequest(r *request.Request) verdict.Verdict {
+	q := c.question
+	_, hasEndpoint := q.Metadata["endpoint"]
+	if !c.snapshot.Conf.AuthSettings().StrictChecks || len(q.Policies) > 0 && !hasEndpoint {
+		return verdict.Verdict{}
+	}
+	var missing []string
+	require := func(field string, isValid bool) {
+		if !isValid {
+			missing = append(missing, field)
+		}
+	}
+	require("`endpoint`", r.NormalPath != "")
+	require("`method`", q.Metadata["method"] != "")
+	require("`host`", r.Host() != "")
+	require("`ip`", r.Client.IsValid())
+	if missing == nil {
+		return verdict.Verdict{}
+	}
+	return verdict.Bad("auth.strict_checks requires these fields in the check's metadata, but they are missing or invalid: " +
+		strings.Join(missing, ", "))
 }
 
 // admitEndpoint applies the blocks of paths to the endpoint, if the metadata gives the dimension path another value.
@@ -215,9 +245,7 @@ func (c *check) admitEndpoint(r *request.Request) (v verdict.Verdict) {
 // admitOmissions refuses a check that might pass only because its endpoint is empty or missing, or because it has no method or host.
 func (c *check) admitOmissions(r *request.Request) verdict.Verdict {
 	s, q := c.snapshot, c.question
-	_, isSent := q.Metadata["endpoint"]
-	isRequired := s.Conf.AuthSettings().StrictChecks && len(q.Policies) == 0
-	if !isSent && !isRequired || !s.routeChoices.matter {
+	if _, isSent := q.Metadata["endpoint"]; !isSent || !s.routeChoices.matter {
 		return verdict.Verdict{}
 	}
 	if r.NormalPath == "" {
@@ -237,13 +265,12 @@ func (c *check) admitOmissions(r *request.Request) verdict.Verdict {
 }
 
 // failsElsewhere reports whether one of the methods and hosts leads to another guarded route that would refuse the caller.
-// With strict_checks, any other guarded route counts. It also reports true if there are too many to try.
+// It also reports true if there are too many to try.
 func (c *check) failsElsewhere(methods, hosts []string) bool {
 	if len(methods)*len(hosts) > maxProbes {
 		return true
 	}
 	s := c.snapshot
-	isStrict := s.Conf.AuthSettings().StrictChecks
 	judged := []*Route{c.Route}
 	for _, host := range hosts {
 		for _, method := range methods {
@@ -252,11 +279,11 @@ func (c *check) failsElsewhere(methods, hosts []string) bool {
 			if m.Internal != nil || v.Refuses() && v.HTTPStatus() == http.StatusForbidden {
 				return true
 			}
-			if m.Route == nil || slices.Contains(judged, m.Route) || !m.guardsEndpoint(isStrict) {
+			if m.Route == nil || slices.Contains(judged, m.Route) || !m.guardsEndpoint() {
 				continue
 			}
 			judged = append(judged, m.Route)
-			if isStrict || !c.wouldPass(c.requestWith(method, host), m.Route) {
+			if !c.wouldPass(c.requestWith(method, host), m.Route) {
 				return true
 			}
 		}
@@ -265,17 +292,15 @@ func (c *check) failsElsewhere(methods, hosts []string) bool {
 }
 
 // guardsEndpoint reports whether a match has a guard that is meant for its path. A last route that rejects everything else has none.
-// A route for a whole host is usually another site, so it counts only with strict_checks.
-func (m *Match) guardsEndpoint(isStrict bool) bool {
+func (m *Match) guardsEndpoint() bool {
 	match := &m.Route.Conf.Match
-	takesEveryPath := match.Path == "" || match.Path == "/*"
 	switch {
-	case takesEveryPath && len(match.Hosts) > 0 && !isStrict:
+	case m.Route.isOtherSite():
 		return false
-	case takesEveryPath && len(match.Hosts)+len(match.Methods) == 0 && m.Route.onlyRefuses():
+	case m.Route.takesEveryPath() && len(match.Hosts)+len(match.Methods) == 0 && m.Route.onlyRefuses():
 		return false
 	}
-	return isGuarded(m.Route.Conf) || len(m.others()) > 0
+	return m.Route.Conf.IsGuarded() || len(m.others) > 0
 }
 
 // requestWith returns the check's request with another method and host.

@@ -2,12 +2,15 @@ package gateway
 
 import (
 	"fmt"
+	"maps"
+	"strings"
 	"testing"
 	"time"
 
 	"weir/gateway/policy"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/mono"
 )
 
 const acmesKey = "the-key-of-acme-for-checks"
@@ -207,12 +210,6 @@ routes:
 			t.Errorf("%s: got %q, want %q", endpoint, got, want)
 		}
 	}
-	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
-	for host, want := range map[string]string{"": "403", "api.test": "allowed acme"} {
-		if got := checked(strict, policy.CheckQuestion{APIKey: acmesKey, Metadata: fields{"endpoint": "/a", "host": host}}); got != want {
-			t.Errorf("host %q, strictly: got %q, want %q", host, got, want)
-		}
-	}
 }
 
 func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
@@ -227,35 +224,35 @@ func TestChecksThatOmitWhatChoosesTheRoute(t *testing.T) {
 	lenient := newGateway(t, withAcme+routes)
 	strict := newGateway(t, withAcme+routes+"auth: {strict_checks: true}\n")
 	for _, c := range []struct {
-		key          string
-		metadata     fields
-		want, strict string
+		key      string
+		metadata fields
+		want     string
 	}{
-		{"", fields{"endpoint": "/catalog/1"}, "403", "403"},
-		{"", fields{"endpoint": "/Catalog/1", "method": ""}, "403", "403"},
-		{"", fields{"endpoint": "/catalog/1", "method": "post"}, "401", "401"},
-		{"", fields{"endpoint": "/catalog/1", "method": "get"}, "allowed ", "allowed "},
-		{acmesKey, fields{"endpoint": "/catalog/1"}, "allowed acme", "403"},
-		{acmesKey, fields{"endpoint": "/docs/1"}, "403", "403"},
-		{"", fields{"endpoint": "/staff/1"}, "403", "403"},
-		{"", fields{"endpoint": "/staff/1", "host": "not a host"}, "403", "403"},
-		{"", fields{"endpoint": "/staff/1", "host": "A.corp.test:443"}, "401", "401"},
-		{"", fields{"endpoint": "/staff/1", "host": "www.test"}, "allowed ", "allowed "},
-		{"", fields{"endpoint": "/both"}, "403", "403"},
-		{"", fields{"endpoint": "/both", "method": "GET"}, "allowed ", "allowed "},
-		{"", fields{"endpoint": "/other"}, "allowed ", "allowed "},
-		{acmesKey, fields{"endpoint": ""}, "400", "400"},
-		{acmesKey, fields{"path": "docs"}, "400", "400"},
-		{acmesKey, fields{"path": "/docs/1", "method": "PUT"}, "403", "403"},
-		{acmesKey, fields{"path": "/other"}, "allowed acme", "allowed acme"},
-		{acmesKey, nil, "allowed acme", "400"},
+		{"", fields{"endpoint": "/catalog/1"}, "403"},
+		{"", fields{"endpoint": "/Catalog/1", "method": ""}, "403"},
+		{"", fields{"endpoint": "/catalog/1", "method": "post"}, "401"},
+		{"", fields{"endpoint": "/catalog/1", "method": "get"}, "allowed "},
+		{acmesKey, fields{"endpoint": "/catalog/1"}, "allowed acme"},
+		{acmesKey, fields{"endpoint": "/docs/1"}, "403"},
+		{"", fields{"endpoint": "/staff/1"}, "403"},
+		{"", fields{"endpoint": "/staff/1", "host": "not a host"}, "403"},
+		{"", fields{"endpoint": "/staff/1", "host": "A.corp.test:443"}, "401"},
+		{"", fields{"endpoint": "/staff/1", "host": "www.test"}, "allowed "},
+		{"", fields{"endpoint": "/both"}, "403"},
+		{"", fields{"endpoint": "/both", "method": "GET"}, "allowed "},
+		{"", fields{"endpoint": "/other"}, "allowed "},
+		{acmesKey, fields{"endpoint": ""}, "400"},
+		{acmesKey, fields{"path": "docs"}, "400"},
+		{acmesKey, fields{"path": "/docs/1", "method": "PUT"}, "403"},
+		{acmesKey, fields{"path": "/other"}, "allowed acme"},
+		{acmesKey, nil, "allowed acme"},
 	} {
 		q := policy.CheckQuestion{APIKey: c.key, EmptyCredential: c.key == "", Metadata: c.metadata}
 		if got := checked(lenient, q); got != c.want {
 			t.Errorf("%q with %v: got %q, want %q", c.key, c.metadata, got, c.want)
 		}
-		if got := checked(strict, q); got != c.strict {
-			t.Errorf("%q with %v, strictly: got %q, want %q", c.key, c.metadata, got, c.strict)
+		if got := checked(strict, q); strings.HasPrefix(got, "allowed") {
+			t.Errorf("%q with %v, strictly: got %q, want a refusal", c.key, c.metadata, got)
 		}
 		if got := checked(lenient, policy.CheckQuestion{Metadata: c.metadata}); got != "allowed " {
 			t.Errorf("%v without a credential field: got %q", c.metadata, got)
@@ -271,12 +268,12 @@ func TestCheckWithAnInvalidAddress(t *testing.T) {
 		metadata     fields
 		want, strict string
 	}{
-		{fields{"endpoint": "/a", "ip": "198.51.100.1"}, "allowed acme", "allowed acme"},
+		{fields{"endpoint": "/a", "ip": "198.51.100.1", "method": "GET", "host": "a.test"}, "allowed acme", "allowed acme"},
 		{fields{"endpoint": "/a", "ip": "192.0.2.1, 10.0.0.1"}, "403", "400"},
 		{fields{"endpoint": "/a", "ip": ""}, "403", "400"},
-		{fields{"endpoint": "/a"}, "allowed acme", "403"},
+		{fields{"endpoint": "/a"}, "allowed acme", "400"},
 		{fields{"endpoint": "/b", "ip": "unknown"}, "allowed acme", "400"},
-		{fields{"endpoint": "/b"}, "allowed acme", "allowed acme"},
+		{fields{"endpoint": "/b"}, "allowed acme", "400"},
 	} {
 		q := policy.CheckQuestion{APIKey: acmesKey, Metadata: c.metadata}
 		if got, strictly := checked(lenient, q), checked(strict, q); got != c.want || strictly != c.strict {
@@ -339,5 +336,42 @@ func TestStrictCheckTakesNoCustomerInPlaceOfABadKey(t *testing.T) {
 		if got, strictly := checked(lenient, q), checked(strict, q); got != "allowed acme" || strictly != "401" {
 			t.Errorf("%+v: got %q, and strictly %q", q, got, strictly)
 		}
+	}
+}
+
+func TestStrictCheckCannotOmitWhatABlockNeeds(t *testing.T) {
+	g := newGateway(t, withAcme+`auth: {strict_checks: true}
+routes: [{name: api, respond: {}}]
+policies: [{name: sms, dimensions: [customer], limit: 100}]
+`)
+	whole := fields{"endpoint": "/a", "method": "GET", "host": "a.test", "ip": "192.0.2.1"}
+	if got := checked(g, policy.CheckQuestion{APIKey: acmesKey, Metadata: whole}); got != "allowed acme" {
+		t.Errorf("a whole request: got %q", got)
+	}
+	for field := range whole {
+		partial := maps.Clone(whole)
+		delete(partial, field)
+		refusal := g.Snapshot().Check(policy.CheckQuestion{APIKey: acmesKey, Metadata: partial}).Refusal
+		if !strings.HasSuffix(refusal.Detail, ": `"+field+"`") || refusal.HTTPStatus() != 400 {
+			t.Errorf("without %s: got %+v", field, refusal)
+		}
+	}
+	if got := checked(g, policy.CheckQuestion{APIKey: acmesKey, Policies: []string{"sms"}}); got != "allowed acme" {
+		t.Errorf("a named policy without a request: got %q", got)
+	}
+}
+
+func TestCheckWithoutAnAddressIsNoted(t *testing.T) {
+	g := newGateway(t, "routes: [{name: api, respond: {}}]")
+	checked(g, policy.CheckQuestion{Metadata: fields{"endpoint": "/", "ip": "192.0.2.1"}})
+	if g.Blocks.MissesAddresses(mono.Now()) {
+		t.Error("a check with an address was noted")
+	}
+	checked(g, policy.CheckQuestion{Metadata: fields{"endpoint": "/"}})
+	if !g.Blocks.MissesAddresses(mono.Now()) {
+		t.Error("a check without an address was not noted")
+	}
+	if g.Blocks.MissesAddresses(mono.Now().Add(2 * time.Hour)) {
+		t.Error("the check is never forgotten")
 	}
 }

@@ -80,7 +80,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	s.compileSpellings()
-	s.routeChoices = newRouteChoices(s.Conf)
+	s.routeChoices = newRouteChoices(s.Routes)
 	if err = s.compileInternalPaths(rules); err != nil {
 		return nil, err
 	}

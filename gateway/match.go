@@ -19,6 +19,7 @@ type Match struct {
 	Internal *Route
 
 	respelling *respelling // nil: Route matches the path as it is spelled
+	others     []*Route    // The guards of these routes apply besides Route's.
 	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
 }
 
@@ -28,7 +29,23 @@ func (s *Snapshot) Match(r *request.Request) (m Match, v verdict.Verdict) {
 	return m, v
 }
 
-func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) (v verdict.Verdict) {
+func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) verdict.Verdict {
+	if s.routeChoices.methods == nil {
+		return s.matchMethod(r, by, m)
+	}
+	overridden := r.Overridden(s.routeChoices.methods) // This comes first, because matching changes the request.
+	v := s.matchMethod(r, by, m)
+	for _, other := range overridden {
+		if v.Refuses() || m.Preflight || m.Route.turnsAway() {
+			break
+		}
+		v = s.guardOverride(other, by, m)
+	}
+	return v
+}
+
+// matchMethod finds the route for the request's own method.
+func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (v verdict.Verdict) {
 	// A preflight goes by the route of the request that it announces, so a route that matches on methods needs no twin for OPTIONS.
 	slashed := false
 	if r.Method() == http.MethodOptions && !by.NoPreflights && r.Next("origin", 0) >= 0 {

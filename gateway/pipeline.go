@@ -138,7 +138,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// Is the response stored? A hit counts at the limits, and takes no seat. (package caching)
-	if route.Cache != nil && x.respelling == nil { // another route's proof may have named a caller that the cache's key lacks
+	if route.Cache != nil && !x.HasOtherRoutes() {
 		var found bool
 		if found, v = x.cache.Find(route.Cache, &relay.Outgoing); found {
 			return g.serveStored(x)

@@ -18,19 +18,17 @@ type routeChoices struct {
 	hosts   []string // These are tried for a check without a host. Each matches a host pattern of a guarded route.
 }
 
-func newRouteChoices(c *config.Config) (choices routeChoices) {
-	limited := limitedRoutes(c)
-	for i := range c.Routes {
-		r := &c.Routes[i]
-		isClosed := isGuarded(r) || len(r.Match.Listeners) > 0
-		choices.matter = choices.matter || isClosed || limited(r.Name)
+func newRouteChoices(routes []*Route) (choices routeChoices) {
+	for _, route := range routes {
+		r := route.Conf
+		isClosed := r.IsGuarded() || len(r.Match.Listeners) > 0
+		choices.matter = choices.matter || isClosed || route.isLimited
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
 			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
 				http.MethodDelete, http.MethodOptions)
 		}
-		isOtherSite := r.Match.Path == "" || r.Match.Path == "/*"
-		if !isClosed || isOtherSite && !c.AuthSettings().StrictChecks {
+		if !isClosed || route.isOtherSite() {
 			continue
 		}
 		for _, pattern := range r.Match.Hosts {
@@ -44,12 +42,11 @@ func newRouteChoices(c *config.Config) (choices routeChoices) {
 	return choices
 }
 
-// isGuarded reports whether a route has an access control, or rejects all requests.
-func isGuarded(r *config.Route) bool {
-	rejectsAll := r.Respond != nil && r.Respond.Status >= http.StatusBadRequest
-	hasRanges := r.Allow != nil || r.Deny != nil
-	return r.Auth != nil || hasRanges || rejectsAll
-}
+// takesEveryPath reports whether the route has no condition on the path.
+func (r *Route) takesEveryPath() bool { return r.Conf.Match.Path == "" || r.Conf.Match.Path == "/*" }
+
+// isOtherSite reports whether the route is for a whole host. That is usually another site than the one that sends a check.
+func (r *Route) isOtherSite() bool { return r.takesEveryPath() && len(r.Conf.Match.Hosts) > 0 }
 
 // normalize returns a check's metadata with the method in upper case, and with the path in place of a missing endpoint.
 // It does not change its argument.

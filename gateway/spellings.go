@@ -18,24 +18,28 @@ import (
 // compileSpellings finds the routes that are guarded or limited.
 func (s *Snapshot) compileSpellings() {
 	applications := s.Conf.Applications()
+	limited := limitedRoutes(s.Conf)
 	for _, r := range s.Routes {
 		r.applications = applicationsOf(r.Conf, applications)
+		r.isLimited = limited(r.Conf.Name)
 	}
-	limited := limitedRoutes(s.Conf)
 	s.spellings = s.Table.Spellings(func(n int) bool {
 		r := s.Routes[n]
 		if r.Conf.Match.ExactSpelling || r.Conf.Redirect != nil { // a redirect may be what mends the spelling
 			return false
 		}
-		return isGuarded(r.Conf) || limited(r.Conf.Name)
+		return r.Conf.IsGuarded() || r.isLimited
 	})
 }
 
+// HasOtherRoutes reports whether the endpoint may take the request for one of another route. Its response is not cached then,
+// because the other route's proof may name a caller that the cache's key lacks.
+func (m *Match) HasOtherRoutes() bool { return m.respelling != nil || m.others != nil }
+
 // respelling says that a request has another route than the one that its path matches as it is spelled.
 type respelling struct {
-	path    string   // as the route spells it
-	inexact bool     // its regular expression misses even that
-	others  []*Route // whose guards apply as well
+	path    string // as the route spells it
+	inexact bool   // its regular expression misses even that
 }
 
 // Respelled returns the path as the route spells it, if the request has the route only by that spelling.
@@ -44,14 +48,6 @@ func (m *Match) Respelled() (path string, ok bool) {
 		return "", false
 	}
 	return m.respelling.path, true
-}
-
-// others returns the routes whose guards apply besides Route's.
-func (m *Match) others() []*Route {
-	if m.respelling == nil {
-		return nil
-	}
-	return m.respelling.others
 }
 
 // respell gives a request the first guarded or limited route that its endpoint could take it for. One that refuses comes first.
@@ -75,10 +71,10 @@ func (s *Snapshot) respell(m *Match, found []route.Lookalike, byPool bool) {
 		return
 	}
 	if own != nil {
-		m.respelling.others = []*Route{own}
+		m.others = []*Route{own}
 	}
 	for _, l := range found[1:] {
-		m.respelling.others = append(m.respelling.others, s.Routes[l.Rule])
+		m.others = append(m.others, s.Routes[l.Rule])
 	}
 }
 

@@ -280,7 +280,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		e.Switches = s.Switches.Explain(r)
 	}
 	out := &transform.Outgoing{Route: rt.Transform, Request: r, Visit: visit, Bill: new(policy.Bill), WantsJSON: limits.WantsJSON}
-	if _, respelled := m.Respelled(); rt.Cache != nil && respelled {
+	if rt.Cache != nil && m.HasOtherRoutes() {
 		e.Cache = "pass"
 	} else if rt.Cache != nil && !v.Refuses() {
 		e.Cache = rt.Cache.Explain(out)

@@ -219,28 +219,6 @@ func (r *Request) Lookalikes(s *route.Spellings, taken int, announced string) []
 // SetPath changes what Path returns. It implements route.Respellable.
 func (r *Request) SetPath(path string) { r.path = path }
 
-// OverridesMethod reports whether the request has a field or parameter that makes some endpoints take it for another method.
-func (r *Request) OverridesMethod() bool {
-	for piece := range strings.SplitSeq(r.RawQuery, "&") {
-		if NamesParam(piece, methodParams) {
-			return true
-		}
-	}
-	for i := range r.Head.Fields {
-		for _, name := range methodFields {
-			if mistakable(r.Head.Name(i), name) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
-var (
-	methodFields = []string{"x-http-method-override", "x-http-method", "x-method-override"}
-	methodParams = []string{"_method"}
-)
-
 // AnnouncedFields returns the names, in lower case, of the header fields that a preflight asks to send.
 func (r *Request) AnnouncedFields() []string {
 	list, _ := r.Header("access-control-request-headers")

@@ -76,6 +76,7 @@ type Facts struct {
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""
 	announced  string // the method of the request to come, while the route of a preflight is looked for
+	override   string // This method replaces the real one in the copies that Overridden returns.
 	id         [40]byte
 	idLen      int
 	known, has uint64 // of values, a bit each
@@ -129,6 +130,9 @@ func (r *Request) Detach() {
 func (r *Request) Method() string {
 	if r.announced != "" {
 		return r.announced
+	}
+	if r.override != "" {
+		return r.override
 	}
 	return http1.View(r.Head.Method())
 }

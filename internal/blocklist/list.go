@@ -10,13 +10,25 @@ import (
 	"weir/gateway/request"
 	"weir/internal/credential"
 	"weir/internal/iprange"
+	"weir/internal/mono"
 )
 
 // List is a gateway's blocks. A look-up allocates nothing, and its cost does not grow with their number. The zero value is empty.
 // It is safe for concurrent use.
 type List struct {
 	table atomic.Pointer[table] // nil: there are none
+
+	missingUntil atomic.Int64 // It is the mono.Time until which a request without an address is remembered.
 }
+
+// missingMemory is how long a list remembers a request without an address.
+const missingMemory = time.Hour
+
+// NoteMissingAddress records that a request had no client address, so that no block of an address could apply to it.
+func (l *List) NoteMissingAddress(now mono.Time) { l.missingUntil.Store(int64(now.Add(missingMemory))) }
+
+// MissesAddresses reports whether a recent request had no client address.
+func (l *List) MissesAddresses(now mono.Time) bool { return int64(now) < l.missingUntil.Load() }
 
 type table struct {
 	all        []*Block

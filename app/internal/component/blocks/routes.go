@@ -15,6 +15,7 @@ import (
 	"weir/internal/blocklist"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
+	"weir/internal/mono"
 	"weir/internal/printable"
 )
 
@@ -119,6 +120,10 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	conf := b.config.Conf()
 	builtIn := slices.Contains(conf.CallerDimensions(), block.Dimension)
 	p, isRange := block.Range()
+	if rules.Dimensions[i].IsAddress() && !conf.AuthSettings().StrictChecks && b.gateway.Blocks.MissesAddresses(mono.Now()) {
+		w.Warn("some recent checks had no `ip` in their metadata, and the block does not apply to such checks: " +
+			"send `ip` with every check, and set auth.strict_checks to require it")
+	}
 	switch {
 	case strings.Contains(text, "*") && !blocklist.IsPattern(&rules.Dimensions[i], text):
 		w.Warn("patterns work only for paths and hosts, so this block matches the * literally")
@@ -132,7 +137,7 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 		w.Warn("the range includes trusted proxies: requests that those proxies forward are matched by the client's address instead")
 	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:
 		w.Warn("there is no such customer: the block applies only if a token, a certificate or a future customer uses that name")
-	case builtIn && block.Dimension == "plan" && !b.gateway.Snapshot().Policies.HasPlan(block.Value):
+	case builtIn && block.Dimension == "plan" && !rules.HasPlan(block.Value):
 		w.Warn("this gateway's configuration file has no such plan")
 	case builtIn && block.Dimension == "key_id" && !b.hasKey(block.Value):
 		w.Warn("no API key has this ID, so the block has no effect: use the full, lowercase ID from weir api-keys list")

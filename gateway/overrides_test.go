@@ -1,0 +1,66 @@
+package gateway
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+
+	"weir/gateway/internal/auth"
+	"weir/gateway/request"
+	"weir/tls"
+)
+
+func TestMethodOverrideBypassesNoRoute(t *testing.T) {
+	g := newGateway(t, withAcme+`pools:
+  - {name: api, endpoints: [{address: "127.0.0.1:1"}]}
+  - {name: other, endpoints: [{address: "127.0.0.1:2"}]}
+routes:
+  - {name: remove, match: {path: "/items/*", methods: [DELETE]}, pool: api, auth: {require: [key]}}
+  - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}
+  - {name: frozen, match: {path: /archive, methods: [PATCH]}, respond: {status: 405}}
+  - {name: resend, match: {path: /mail, methods: [PUT]}, pool: api}
+  - {name: exact, match: {path: /exact, methods: [DELETE], exact_spelling: true}, pool: api, auth: {require: [key]}}
+  - {name: apart, match: {path: /apart, methods: [DELETE]}, pool: other, auth: {require: [key]}}
+  - {name: read, match: {path: /feed, methods: [GET]}, pool: api}
+  - {name: post, match: {path: /feed}, pool: api, auth: {require: [key]}}
+  - {name: v1, match: {path: "/v1/*"}, pool: api, rewrite: {strip_prefix: /v1, judge: new_path}}
+  - {name: site, pool: api}
+policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
+`)
+	f := func(want, line string, fields ...string) {
+		t.Helper()
+		s := g.Snapshot()
+		head := line + " HTTP/1.1\r\n" + strings.Join(append(fields, "Host: a\r\n\r\n"), "\r\n")
+		r, v := request.Parse(s.Rules, new(tls.Conn), head)
+		if v.Refuses() {
+			t.Fatal(v)
+		}
+		var a Admission
+		v = s.Admit(r, auth.Entrance{}, &a)
+		got := r.Route
+		if v.Refuses() {
+			got = strconv.Itoa(v.HTTPStatus())
+		}
+		if got != want {
+			t.Errorf("%s %q: got %s, want %s", line, fields, got, want)
+		}
+	}
+	const key = "X-Api-Key: " + acmesKey
+	f("site", "POST /items/1")
+	f("401", "POST /items/1", "X-HTTP-Method-Override: DELETE")
+	f("401", "POST /Items/1", "x_http_method: delete")
+	f("401", "POST /items/1", "X-Method-Override: GET", "X-HTTP-Method-Override: PUT, DELETE")
+	f("401", "POST /items/1?a=b&_method=%64elete")
+	f("401", "POST /items/1?a=%zz;_method=DELETE")
+	f("site", "POST /items/1", "X-HTTP-Method-Override: DELETE", key)
+	f("site", "POST /items/1", "X-HTTP-Method-Override: GET")
+	f("site", "POST /items/1?_method=delete_draft")
+	f("403", "POST /wiki?_method=PUT")
+	f("403", "POST /archive?_method=PATCH")
+	f("403", "POST /mail?_method=PUT")
+	f("403", "POST /v1/items/1?_method=DELETE")
+	f("site", "POST /exact?_method=DELETE")
+	f("site", "POST /apart?_method=DELETE")
+	f("401", "GET /feed?_method=POST")
+	f("401", "POST /feed?_method=GET")
+}

@@ -41,7 +41,7 @@ func (s *Snapshot) compileListenerRanges() error {
 
 // AdmitAtListener applies a listener's allow and deny ranges to the client's address.
 func (s *Snapshot) AdmitAtListener(r *request.Request, listener string) verdict.Verdict {
-	if !s.listenerRanges[listener].Admits(r.Client) {
+	if !r.Passes(s.listenerRanges[listener]) {
 		return deniedAtListener
 	}
 	return verdict.Verdict{}
@@ -58,7 +58,7 @@ func (s *Snapshot) admitsChallenge(r *request.Request) bool {
 
 // AdmitAddress applies the route's ranges and the blocks of addresses. route may be nil. The block is nil unless one refuses.
 func (s *Snapshot) AdmitAddress(r *request.Request, route *Route) (verdict.Verdict, *blocklist.Block) {
-	if route != nil && !route.ranges.Admits(r.Client) {
+	if route != nil && !r.Passes(route.ranges) {
 		return deniedAtRoute, nil
 	}
 	return verdictOf(s.Blocks.OfAddress(r))

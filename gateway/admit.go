@@ -44,7 +44,7 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 // admitAddress applies the routes' ranges, and the blocks of addresses.
 func (s *Snapshot) admitAddress(r *request.Request, a *Admission) (v verdict.Verdict) {
 	for _, other := range a.others {
-		if !other.ranges.Admits(r.Client) {
+		if !r.Passes(other.ranges) {
 			return deniedAtRoute
 		}
 	}

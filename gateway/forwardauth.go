@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -182,7 +183,7 @@ func (x *exchange) refuseDeception(target string) verdict.Verdict {
 	}
 	for i := range r.Head.Fields {
 		if r.Deceives(i) {
-			return verdict.Bad("a header used for rate limiting is repeated or has an ambiguous name")
+			return verdict.Bad(fmt.Sprintf("the header %.64q is repeated, or the endpoint could mistake it for one that weir relies on", r.Head.Name(i)))
 		}
 	}
 	for _, name := range x.snapshot.serviceFields {

@@ -33,7 +33,10 @@ func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) verdict
 	if s.routeChoices.methods == nil {
 		return s.matchMethod(r, by, m)
 	}
-	overridden := r.Overridden(s.routeChoices.methods) // This comes first, because matching changes the request.
+	var overridden []*request.Request // The copies are made first, because matching changes the request.
+	for _, method := range r.OverridingMethods(s.routeChoices.methods) {
+		overridden = append(overridden, r.WithMethod(method))
+	}
 	v := s.matchMethod(r, by, m)
 	for _, other := range overridden {
 		if v.Refuses() || m.Preflight || m.Route.turnsAway() {

@@ -20,8 +20,11 @@ func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match)
 	if overridden.Internal != nil || v.Refuses() && v.HTTPStatus() == http.StatusForbidden {
 		return overrideRejected
 	}
-	if overridden.Route == nil {
+	if overridden.Route == nil && m.Route.Conf.Match.ExactSpelling {
 		return verdict.Verdict{}
+	}
+	if overridden.Route == nil {
+		return overrideRejected
 	}
 	for _, other := range append(overridden.others, overridden.Route) {
 		switch {

@@ -24,7 +24,9 @@ routes:
   - {name: read, match: {path: /feed, methods: [GET]}, pool: api}
   - {name: post, match: {path: /feed}, pool: api, auth: {require: [key]}}
   - {name: v1, match: {path: "/v1/*"}, pool: api, rewrite: {strip_prefix: /v1, judge: new_path}}
-  - {name: site, pool: api}
+  - {name: form, match: {path: /form, methods: [POST]}, pool: api}
+  - {name: tunnel, match: {path: /tunnel, methods: [POST], exact_spelling: true}, pool: api}
+  - {name: site, match: {when: '!(request.path in ["/form", "/tunnel"])'}, pool: api}
 policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 `)
 	f := func(want, line string, fields ...string) {
@@ -59,6 +61,8 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 	f("403", "POST /archive?_method=PATCH")
 	f("403", "POST /mail?_method=PUT")
 	f("403", "POST /v1/items/1?_method=DELETE")
+	f("403", "POST /form?_method=DELETE")
+	f("tunnel", "POST /tunnel?_method=DELETE")
 	f("site", "POST /exact?_method=DELETE")
 	f("site", "POST /apart?_method=DELETE")
 	f("401", "GET /feed?_method=POST")

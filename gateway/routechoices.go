@@ -2,11 +2,11 @@ package gateway
 
 import (
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
 	"weir/config"
+	"weir/gateway/request"
 )
 
 // This file finds where the choice of a route matters, because the route has an access control or a limit that others lack.
@@ -25,8 +25,7 @@ func newRouteChoices(routes []*Route) (choices routeChoices) {
 		choices.matter = choices.matter || isClosed || route.isLimited
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
-			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
-				http.MethodDelete, http.MethodOptions)
+			choices.methods = append(choices.methods, request.CommonMethods...)
 		}
 		if !isClosed || route.isOtherSite() {
 			continue

@@ -1,6 +1,7 @@
 package request
 
 import (
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -11,6 +12,11 @@ import (
 
 // This file reads the header fields and the query parameter that make some applications treat a request as another method.
 
+// CommonMethods are the methods that applications usually accept in an override.
+var CommonMethods = []string{
+	http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions,
+}
+
 var (
 	methodFields = []string{"x-http-method-override", "x-http-method", "x-method-override"}
 	methodParams = []string{"_method"}
@@ -19,9 +25,8 @@ var (
 // OverridesMethod reports whether the request has a field or parameter that makes some endpoints take it for another method.
 func (r *Request) OverridesMethod() bool { return r.methodOverrides() != nil }
 
-// Overridden returns a copy of the request for each of the methods that it asks for in an override. The copies are good
-// only for finding a route.
-func (r *Request) Overridden(methods []string) (copies []*Request) {
+// OverridingMethods returns those of the methods that the request asks for in an override, except its own.
+func (r *Request) OverridingMethods(methods []string) (found []string) {
 	overrides := r.methodOverrides()
 	if overrides == nil {
 		return nil
@@ -30,10 +35,10 @@ func (r *Request) Overridden(methods []string) (copies []*Request) {
 	asked := strings.FieldsFunc(strings.ToUpper(strings.Join(overrides, ",")), isSeparator)
 	for _, method := range methods {
 		if method != r.Method() && slices.Contains(asked, strings.ToUpper(method)) {
-			copies = append(copies, r.withMethod(method))
+			found = append(found, method)
 		}
 	}
-	return copies
+	return found
 }
 
 // methodOverrides returns the text of each override. Applications disagree on which one counts if there are several.
@@ -57,7 +62,8 @@ func (r *Request) methodOverrides() (overrides []string) {
 	return overrides
 }
 
-func (r *Request) withMethod(method string) *Request {
+// WithMethod returns a copy of the request that has another method. The copy is good only for finding a route.
+func (r *Request) WithMethod(method string) *Request {
 	other := &Request{Facts: r.Facts, values: r.values}
 	other.override = method
 	for i := range r.Rules.Dimensions {

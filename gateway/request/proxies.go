@@ -4,11 +4,13 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"weir/internal/iprange"
 )
 
 // forwardedClient is clientAddr for Forwarded (RFC 7239), and also returns the scheme by which that client came. It parses from
 // the right, so that a client's unclosed quote can't swallow what the proxy appended.
-func (s *Rules) forwardedClient(peer netip.Addr, fields []string) (addr netip.Addr, proto string) {
+func (s *Rules) forwardedClient(peer netip.Addr, fields []string) (addr netip.Addr, proto string, isHidden bool) {
 	addr = peer
 	for _, list := range slices.Backward(fields) {
 		for list != "" {
@@ -24,14 +26,14 @@ func (s *Rules) forwardedClient(peer netip.Addr, fields []string) (addr netip.Ad
 			}
 			a, ok := ParseAddr(node)
 			if !ok {
-				return addr, proto
+				return addr, proto, node != ""
 			}
 			if addr = a; !s.isTrusted(a) {
-				return addr, proto
+				return addr, proto, false
 			}
 		}
 	}
-	return addr, proto
+	return addr, proto, false
 }
 
 // cutLastUnquoted cuts s at the last sep outside of quotes. Without one, all of s is last.
@@ -49,9 +51,9 @@ func cutLastUnquoted(s string, sep byte) (before, last string) {
 }
 
 // clientAddr walks the addresses that proxies reported from right to left and returns the first that is not trusted.
-// The peer must be a trusted proxy.
-func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) netip.Addr {
-	addr := peer
+// The peer must be a trusted proxy. If an entry is not an address, the client is hidden, and addr is the proxy that reported it.
+func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) (addr netip.Addr, isHidden bool) {
+	addr = peer
 	for _, list := range slices.Backward(forwardedFor) {
 		for list != "" {
 			var last string
@@ -62,15 +64,21 @@ func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) netip.Addr {
 			}
 			a, ok := ParseAddr(strings.TrimSpace(last))
 			if !ok {
-				return addr // entries left of a malformed one can't be trusted
+				return addr, true // entries left of a malformed one can't be trusted
 			}
 			addr = a
 			if !s.isTrusted(a) {
-				return addr
+				return addr, false
 			}
 		}
 	}
-	return addr
+	return addr, false
+}
+
+// Passes reports whether the client passes an allow and deny list, which may be nil. A hidden client doesn't get the rights of
+// its proxy.
+func (r *Request) Passes(ranges *iprange.Filter) bool {
+	return ranges.Admits(r.Client) && (!r.isHidden || ranges.Admits(netip.IPv4Unspecified()))
 }
 
 // ParseAddr reads an address as proxies write it: with or without port, IPv6 in brackets or not.

@@ -49,7 +49,7 @@ func TestClientAddr(t *testing.T) {
 	const peer = "10.0.0.1" // a trusted proxy: what it reports last is what it saw itself
 	f := func(want string, fields ...string) {
 		t.Helper()
-		if got := s.clientAddr(netip.MustParseAddr(peer), fields).String(); got != want {
+		if got, _ := s.clientAddr(netip.MustParseAddr(peer), fields); got.String() != want {
 			t.Errorf("%q: client is %s, want %s", fields, got, want)
 		}
 	}
@@ -87,7 +87,7 @@ func TestClientAddrModel(t *testing.T) {
 				break
 			}
 		}
-		if got := s.clientAddr(netip.MustParseAddr("10.0.0.1"), fields).String(); got != want {
+		if got, _ := s.clientAddr(netip.MustParseAddr("10.0.0.1"), fields); got.String() != want {
 			t.Fatalf("client of %q is %s, want %s", fields, got, want)
 		}
 	})
@@ -135,7 +135,7 @@ func TestForwardedClient(t *testing.T) {
 	s := trusting("10.0.0.0/8")
 	f := func(want string, fields ...string) {
 		t.Helper()
-		if addr, proto := s.forwardedClient(netip.MustParseAddr("10.0.0.1"), fields); addr.String()+" "+proto != want {
+		if addr, proto, _ := s.forwardedClient(netip.MustParseAddr("10.0.0.1"), fields); addr.String()+" "+proto != want {
 			t.Errorf("%q: %v by %q, want %s", fields, addr, proto, want)
 		}
 	}

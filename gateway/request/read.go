@@ -24,11 +24,11 @@ func (r *Request) Identify() {
 	if r.Trusted = r.Rules.isTrusted(r.Client); r.Trusted {
 		// X-Forwarded-For and X-Forwarded-Proto count, and Forwarded where they are missing.
 		var room [4]string
-		client, proto := r.Rules.forwardedClient(r.Client, r.appendValues(room[:0], http1.Forwarded))
+		client, proto, isHidden := r.Rules.forwardedClient(r.Client, r.appendValues(room[:0], http1.Forwarded))
 		if list := r.appendValues(room[:0], http1.XForwardedFor); len(list) > 0 {
-			client = r.Rules.clientAddr(r.Client, list)
+			client, isHidden = r.Rules.clientAddr(r.Client, list)
 		}
-		r.Client = client
+		r.Client, r.isHidden = client, isHidden
 		if v, ok := r.Known(http1.XForwardedProto); ok {
 			proto, _, _ = strings.Cut(v, ",")
 		}

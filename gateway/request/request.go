@@ -76,11 +76,12 @@ type Facts struct {
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""
 	announced  string // the method of the request to come, while the route of a preflight is looked for
-	override   string // This method replaces the real one in the copies that Overridden returns.
+	override   string // This method replaces the real one in a copy from WithMethod.
 	id         [40]byte
 	idLen      int
 	known, has uint64 // of values, a bit each
 	token      bearer
+	isHidden   bool // A trusted proxy reported something other than an address, so Client is that proxy.
 }
 
 // Priority is how much a request matters. The zero value is Normal.

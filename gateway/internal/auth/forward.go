@@ -88,7 +88,21 @@ func (a *attempt) askService() verdict.Verdict {
 		a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
 		return verdict.Verdict{}
 	}
-	call, credentials := a.service.describe(a.req)
+	// The endpoint may honor a method override or ignore it, so the service must allow both methods.
+	unproven := a.caller
+	for _, method := range a.req.OverridingMethods(request.CommonMethods) {
+		if v := a.askAbout(method); v.Refuses() {
+			return v
+		}
+		a.caller = unproven
+		a.req.Credentials.Service = nil
+	}
+	return a.askAbout(a.req.Method())
+}
+
+// askAbout asks the service about the request with one method.
+func (a *attempt) askAbout(method string) verdict.Verdict {
+	call, credentials := a.service.describe(a.req, method)
 	sum := digestOf(call)
 	a.req.Credentials.Call = sum
 	if grant := a.service.grants.get(sum, mono.Now()); grant != nil {
@@ -155,7 +169,7 @@ func (a *attempt) admitGranted(grant *request.ServiceResponse) verdict.Verdict {
 
 // describe returns the fields of the call about a request, and the credentials among them as one text, or "". Cookies don't
 // count, since browsers also have some that prove nothing.
-func (s *service) describe(r *request.Request) (call []request.Field, credentials string) {
+func (s *service) describe(r *request.Request, method string) (call []request.Field, credentials string) {
 	uri, scheme := r.SentPath, "http"
 	if r.HasQuery {
 		uri += "?" + r.RawQuery
@@ -164,7 +178,7 @@ func (s *service) describe(r *request.Request) (call []request.Field, credential
 		scheme = "https"
 	}
 	call = []request.Field{
-		{Name: "X-Forwarded-Method", Value: r.Method()},
+		{Name: "X-Forwarded-Method", Value: method},
 		{Name: "X-Forwarded-Proto", Value: scheme},
 		{Name: "X-Forwarded-Host", Value: r.Authority},
 		{Name: "X-Forwarded-Uri", Value: uri},

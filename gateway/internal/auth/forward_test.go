@@ -127,3 +127,17 @@ func TestExplainCallsNoService(t *testing.T) {
 		t.Errorf("%+v after %d calls", v, s.calls.Load())
 	}
 }
+
+func TestServiceMustAllowAMethodOverride(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Forwarded-Method") == http.MethodDelete {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	t.Cleanup(server.Close)
+	f := fixtureWith(t, (&authService{url: server.URL}).auth(""))
+	f.expect(f.request("192.0.2.1", "POST /1", "X-HTTP-Method-Override: PUT"), "pass /")
+	f.expect(f.request("192.0.2.1", "POST /1", "X-HTTP-Method-Override: DELETE"), "403")
+	f.expect(f.request("192.0.2.1", "POST /1?_method=delete"), "403")
+	f.expect(f.request("192.0.2.1", "DELETE /1", "X-HTTP-Method-Override: GET"), "403")
+}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/memberlist"
 )
 
 func TestAlone(t *testing.T) {
@@ -198,6 +200,26 @@ func TestQuickRestartInPlace(t *testing.T) {
 		c2.Broadcast(KindSpending, []byte("new self"))
 		return a.got("new self") && b.got("new self")
 	})
+}
+
+// A node that restarts in place may have no seed that leads back to this one. Only its answers to pings give it away.
+func TestPingFindsAnotherInstance(t *testing.T) {
+	t.Parallel()
+	a := start(t, "a", nil)
+	b := start(t, "b", nil, a.addr())
+	eventually(t, "two members", func() bool { return a.sees("a", "b") && b.sees("a", "b") })
+	pinged := &memberlist.Node{Name: "b", Addr: b.Address().Addr().AsSlice(), Port: b.Address().Port()}
+	rejoinsAfter := func(payload []byte) uint64 {
+		delegate{a.Cluster}.NotifyPingComplete(pinged, time.Millisecond, payload)
+		a.Rejoin(t.Context())
+		return a.Stats().Rejoins
+	}
+	if n := rejoinsAfter(nil) + rejoinsAfter(delegate{b.Cluster}.AckPayload()); n != 0 {
+		t.Errorf("%d rejoins after answers of an older release and of the known instance", n)
+	}
+	if n := rejoinsAfter(delegate{start(t, "b", nil).Cluster}.AckPayload()); n != 1 {
+		t.Errorf("%d rejoins after an answer of another instance, want 1", n)
+	}
 }
 
 func TestSplitHeals(t *testing.T) {

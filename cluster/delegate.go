@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -182,8 +183,15 @@ func (d delegate) NotifyLeave(n *memberlist.Node) {
 	d.c.change()
 }
 
-func (d delegate) AckPayload() []byte { return nil }
+// AckPayload tells the pinging node which instance answers.
+func (d delegate) AckPayload() []byte { return binary.BigEndian.AppendUint64(nil, d.c.instance) }
 
-func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
+// NotifyPingComplete finds a node that has restarted in place and has no seed that leads back to this one. Older releases send
+// no payload.
+func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, payload []byte) {
 	d.c.table.pinged(n.Name, rtt, mono.Now())
+	if len(payload) >= 8 && !d.c.table.knows(binary.BigEndian.Uint64(payload)) {
+		d.c.table.planAt(addrPort(n.Addr, n.Port))
+		d.c.rejoinSoon()
+	}
 }

@@ -155,7 +155,16 @@ func (t *table) plan(self uint64, name string) bool {
 	return true
 }
 
-// planned returns the addresses that plan noted since the last call.
+// planAt notes an address for an exchange of states.
+func (t *table) planAt(a netip.AddrPort) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.meet) < maxMembers {
+		t.meet = append(t.meet, a)
+	}
+}
+
+// planned returns the addresses that plan and planAt noted since the last call.
 func (t *table) planned() []netip.AddrPort {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -93,11 +93,16 @@ func (s *Store) ownCopy(ctx context.Context, peers []api.ControlGateway, force b
 			"restore on a gateway that has one, or from a backup", api.ErrConflict)
 	}
 	for _, g := range peers {
-		if knowsMore(g, b.Position) && !force {
-			return nil, fmt.Errorf("%w: %s (revision %d) has changes that are missing from this gateway (revision %d): "+
-				"run the restore there, or discard them with --force",
-				api.ErrConflict, g.Name, g.Revision, b.Revision)
+		if force || !knowsMore(g, b.Position) {
+			continue
 		}
+		advice := "run the restore there, or discard them with --force"
+		if g.Log != b.Log {
+			advice = "each has changes that the other lacks, so compare `weir changes` on both, run the restore with --force " +
+				"on the one whose state you want to keep, and repeat the other's changes"
+		}
+		return nil, fmt.Errorf("%w: %s (revision %d) has changes that are missing from this gateway (revision %d): %s",
+			api.ErrConflict, g.Name, g.Revision, b.Revision, advice)
 	}
 	return b, nil
 }

@@ -210,6 +210,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Store:      store.Control(),
 	}, allSinks)
 	overview := dashboard.New(p, dashboard.Sources{
+		Store:      store.Self,
 		Gateway:    gw,
 		Fleet:      cluster,
 		Hub:        hub,

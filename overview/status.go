@@ -237,6 +237,9 @@ func (f *facts) judgeGateways() {
 		case slices.Contains(f.unreachable, m.Name):
 			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow, unreachable or running an older version", "The gateway's traffic is not included in these numbers")
 		case h == nil:
+		case h.ControlStore != own.ControlStore && h.ControlStore != "":
+			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
+				"API keys, suspensions and blocks differ between the gateways", "Give all gateways the same `control` section")
 		case !h.ReloadFailed.IsZero():
 			cause := "See the gateway's log for the error"
 			if h.ReloadError != "" {

@@ -32,6 +32,7 @@ type Sources struct {
 	Config     *reloader.Reloader
 	Forecasts  *outlook.Outlook
 	TopUps     *customers.Checkpoints
+	Store      func() api.ControlGateway
 	Conditions func() []alerts.Held // that hold at this gateway
 	Warnings   []func() []string    // none may use the disk or the network
 }
@@ -68,6 +69,7 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}
+	h.ControlStore = d.from.Store().Store
 	for _, warnings := range d.from.Warnings {
 		h.Warnings = append(h.Warnings, warnings()...)
 	}

@@ -54,6 +54,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfNegatedFields(warn)
 	c.warnOfDirectoryPaths(warn)
 	c.warnOfTrustingEveryone(warn)
+	c.warnOfForeignSyntax(warn)
+	c.warnOfUnspecifiedAddresses(warn)
 	c.warnOfPlansAcrossFiles(warn)
 	c.warnOfPathsClosedAtOtherHosts(warn)
 	c.warnOfQuotasByPath(warn)
@@ -112,7 +114,8 @@ func warnOfKeysBesideClaims(r *Route, path string, warn warnFunc) {
 // warnOfRouteIssuers finds a route whose claims or scopes any of several issuers can grant.
 func (c *Config) warnOfRouteIssuers(r *Route, path string, warn warnFunc) {
 	a := r.Auth
-	if !a.Accepts("jwt") || len(a.JWT.Issuers) > 0 || len(a.JWT.Claims)+len(a.Scopes) == 0 {
+	needsClaims := slices.ContainsFunc(a.JWT.Claims, func(claim Claim) bool { return claim.Name != "exp" }) // An expiry grants nothing.
+	if !a.Accepts("jwt") || len(a.JWT.Issuers) > 0 || !needsClaims && len(a.Scopes) == 0 {
 		return
 	}
 	issuers := c.tokenIssuers()
@@ -120,7 +123,7 @@ func (c *Config) warnOfRouteIssuers(r *Route, path string, warn warnFunc) {
 		return
 	}
 	granted := "claims"
-	if len(a.JWT.Claims) == 0 {
+	if !needsClaims {
 		granted = "scopes"
 	}
 	names := namesOf(issuers, func(s *Issuer) string { return s.Name })

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -52,5 +53,49 @@ func (c *Config) warnOfTrustingEveryone(warn warnFunc) {
 			warn(fmt.Sprintf("trusted_proxies[%d]", i), "%s trusts every client to state its own address, which defeats "+
 				"address lists, blocks and limits by address: list only your proxies' addresses", p)
 		}
+	}
+}
+
+var (
+	// wildcardMethod finds what other routers read as several methods.
+	wildcardMethod = regexp.MustCompile(`^(?i:any|all)$|[*|]`)
+
+	// foreignPath finds /[id], /x(.:format), /x$ and a regular expression that does not start with a slash, such as ~^x.
+	foreignPath = regexp.MustCompile(`^/.*(\(\.:|\$$)|^(/.*)?/\[.*\]|^~\^[A-Za-z0-9]([^?*|]|$)[^|]*$`)
+)
+
+// warnOfForeignSyntax finds the routes that match nothing, because they are written in the syntax of another router.
+func (c *Config) warnOfForeignSyntax(warn warnFunc) {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		for j, method := range r.Match.Methods {
+			if wildcardMethod.MatchString(method) {
+				warn(fmt.Sprintf("routes[%d].match.methods[%d]", i, j), "the route %s matches only a method that is literally named %s: "+
+					"list each method, or remove `methods` to match all", r.Name, method)
+			}
+		}
+		if r.IsGuarded() && foreignPath.MatchString(r.Match.Path) {
+			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s probably protects nothing, because weir does not read its path "+
+				"as other routers do: use a form such as /users/{id}, /users/* or ~^/users$", r.Name)
+		}
+	}
+}
+
+// warnOfUnspecifiedAddresses finds 0.0.0.0 and :: in address lists, where they are usually meant as "everyone".
+func (c *Config) warnOfUnspecifiedAddresses(warn warnFunc) {
+	isUnspecified := func(text string) bool { return text == "0.0.0.0" || text == "::" }
+	check := func(path string, list *[]string) {
+		// A long list of bad addresses may well contain them.
+		if list != nil && len(*list) <= 2 && slices.ContainsFunc(*list, isUnspecified) {
+			warn(path, `no client has the address 0.0.0.0 or "::": to match all addresses, write 0.0.0.0/0 and "::/0"`)
+		}
+	}
+	for i := range c.Listeners {
+		check(fmt.Sprintf("listeners[%d].allow", i), c.Listeners[i].Allow)
+		check(fmt.Sprintf("listeners[%d].deny", i), c.Listeners[i].Deny)
+	}
+	for i := range c.Routes {
+		check(fmt.Sprintf("routes[%d].allow", i), c.Routes[i].Allow)
+		check(fmt.Sprintf("routes[%d].deny", i), c.Routes[i].Deny)
 	}
 }

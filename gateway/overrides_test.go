@@ -7,6 +7,7 @@ import (
 
 	"weir/gateway/internal/auth"
 	"weir/gateway/request"
+	"weir/internal/blocklist"
 	"weir/tls"
 )
 
@@ -21,6 +22,7 @@ routes:
   - {name: resend, match: {path: /mail, methods: [PUT]}, pool: api}
   - {name: exact, match: {path: /exact, methods: [DELETE], exact_spelling: true}, pool: api, auth: {require: [key]}}
   - {name: apart, match: {path: /apart, methods: [DELETE]}, pool: other, auth: {require: [key]}}
+  - {name: report, match: {path: /report, methods: [GET]}, pool: api, auth: {require: [key]}}
   - {name: read, match: {path: /feed, methods: [GET]}, pool: api}
   - {name: post, match: {path: /feed}, pool: api, auth: {require: [key]}}
   - {name: v1, match: {path: "/v1/*"}, pool: api, rewrite: {strip_prefix: /v1, judge: new_path}}
@@ -67,4 +69,11 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 	f("site", "POST /apart?_method=DELETE")
 	f("401", "GET /feed?_method=POST")
 	f("401", "POST /feed?_method=GET")
+	f("401", "POST /report?_method=HEAD")
+
+	for dimension, value := range map[string]string{"route": "remove", "method": "DELETE"} {
+		g.Blocks.Set([]*blocklist.Block{must(blocklist.New(g.Snapshot().Rules, dimension, value))})
+		f("403", "POST /items/1?_method=DELETE", key)
+		f("site", "POST /items/1?_method=PUT", key)
+	}
 }

@@ -13,6 +13,9 @@ func (d *Dimension) IsAddress() bool { return d.from == fromIP || d.from == from
 // IsPath reports whether d is the request's path.
 func (d *Dimension) IsPath() bool { return d.from == fromPath }
 
+// IsMethod reports whether d is the request's method.
+func (d *Dimension) IsMethod() bool { return d.from == fromMethod }
+
 // IsHost reports whether d is the request's host.
 func (d *Dimension) IsHost() bool { return d.from == fromHost }
 

@@ -14,7 +14,7 @@ import (
 
 // CommonMethods are the methods that applications usually accept in an override.
 var CommonMethods = []string{
-	http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions,
+	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions,
 }
 
 var (
@@ -67,7 +67,7 @@ func (r *Request) WithMethod(method string) *Request {
 	other := &Request{Facts: r.Facts, values: r.values}
 	other.override = method
 	for i := range r.Rules.Dimensions {
-		if r.Rules.Dimensions[i].from == fromMethod {
+		if r.Rules.Dimensions[i].IsMethod() {
 			other.SetDimension(i, method)
 		}
 	}

@@ -87,6 +87,14 @@ type APIKeyPath struct {
 	ID string `path:"key" doc:"The API key's ID, not the secret key itself."`
 }
 
+// validate refuses an empty customer, which would list every customer's keys.
+func (q *APIKeysQuery) validate(c *Call) error {
+	if q.Customer == "" && c.r.URL.Query().Has("customer") {
+		return BadRequest("The customer parameter is empty. Set a name, or omit the parameter to list the keys of all customers.")
+	}
+	return nil
+}
+
 // APIKeyCreation asks for a key.
 type APIKeyCreation struct {
 	Body NewAPIKey `body:"json"`

@@ -113,6 +113,12 @@ func (l *List) BlocksKey(id string) bool {
 	return slices.ContainsFunc(l.All(), func(b *Block) bool { return b.Dimension == "key_id" && b.Value == id && lasts(b) })
 }
 
+// BlocksRoute reports whether the route of that name is blocked.
+func (l *List) BlocksRoute(name string) bool {
+	t := l.table.Load()
+	return t != nil && slices.ContainsFunc(t.dimensions, func(d *dimension) bool { return d.name == "route" && lasts(d.values[name]) })
+}
+
 // OfValues returns the block of one of r's other dimensions, or nil.
 func (l *List) OfValues(r *request.Request) *Block {
 	if t := l.table.Load(); t != nil {
@@ -142,8 +148,20 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 			b = d.findPath(r, value)
 		case b == nil && kind.IsHost():
 			b = d.findHost(value)
+		case b == nil && kind.IsMethod():
+			b = d.findOverride(r)
 		}
 		if b != nil {
+			return b
+		}
+	}
+	return nil
+}
+
+// findOverride returns the block of a method that the request asks for in an override, or nil.
+func (d *dimension) findOverride(r *request.Request) *Block {
+	for _, method := range r.OverridingMethods(request.CommonMethods) {
+		if b := d.find(r, method); b != nil {
 			return b
 		}
 	}

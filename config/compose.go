@@ -54,39 +54,42 @@ func (spans fileSpans) resolve(main string, line int) (string, int) {
 
 // composition is what a Config remembers of how its tree was put together.
 type composition struct {
-	inputs     *Inputs
-	spans      fileSpans
-	emptyFiles map[string]string   // warnings, by the path of the key
-	denyFiles  map[string]bool     // the address lists that some deny names
-	variables  []Substitution      // in the names of files and of shared settings
-	itemLines  map[string][]int    // the line of each item, by section; nil without include
-	shared     map[int][]SharedUse // by the index of the route
+	inputs    *Inputs
+	spans     fileSpans
+	warnings  map[string]string   // by the path of the key
+	denyFiles map[string]bool     // the address lists that some deny names
+	variables []Substitution      // in the names of files and of shared settings
+	itemLines map[string][]int    // the line of each item, by section; nil without include
+	shared    map[int][]SharedUse // by the index of the route
 }
 
 // composer builds the tree. It copies the nodes that it changes, because aliases may share them.
 type composer struct {
 	composition
-	env    func(string) (string, bool)
-	faults *faultList
-	main   []byte
-	bytes  int // read so far
-	values int // added so far
+	env      func(string) (string, bool)
+	faults   *faultList
+	main     []byte
+	patterns []string // of include, with their variables expanded
+	bytes    int      // read so far
+	values   int      // added so far
 }
 
 func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), faults *faultList) *composer {
 	c := &composer{env: env, faults: faults, main: main}
 	c.composition = composition{
-		inputs:     inputs,
-		emptyFiles: map[string]string{},
-		denyFiles:  map[string]bool{},
-		shared:     map[int][]SharedUse{},
+		inputs:    inputs,
+		warnings:  map[string]string{},
+		denyFiles: map[string]bool{},
+		shared:    map[int][]SharedUse{},
 	}
 	return c
 }
 
 // compose returns the whole tree for the root of the main file.
 func (c *composer) compose(root *yaml.Node) *yaml.Node {
-	return c.readAddressLists(c.shareSettings(c.includeFiles(root)))
+	root = c.readAddressLists(c.shareSettings(c.includeFiles(root)))
+	c.noteMissedFiles()
+	return root
 }
 
 func (c *composer) fault(n *yaml.Node, path, format string, args ...any) {

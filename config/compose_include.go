@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,7 +35,6 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 			}
 		}
 	}
-	c.noteOtherExtensions(seen)
 	c.itemLines = map[string][]int{}
 	for _, section := range includedSections {
 		list := valueAt(root, section)
@@ -56,20 +54,52 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 
 var yamlExtension = regexp.MustCompile(`(?i)\.ya?ml(\.txt)?$`)
 
-// noteOtherExtensions warns of a YAML file that is left out only because of its extension, such as .yml, .YAML or .yaml.txt.
-func (c *composer) noteOtherExtensions(included map[string]bool) {
-	for _, pattern := range slices.Sorted(maps.Keys(c.inputs.searches)) {
-		extension := filepath.Ext(pattern)
-		if extension != ".yaml" && extension != ".yml" || !strings.Contains(pattern, "*") {
+// noteMissedFiles warns of the YAML files that a pattern misses only because they are up to two directories deeper, or have
+// another extension, such as .yml, .YAML or .yaml.txt.
+func (c *composer) noteMissedFiles() {
+	var similar []string
+	for _, pattern := range c.patterns {
+		if !yamlExtension.MatchString(pattern) || !strings.ContainsAny(pattern, "*?[") {
 			continue
 		}
-		similar := strings.TrimSuffix(pattern, extension) + ".[yY]*[lL]"
-		for _, file := range slices.Concat(c.inputs.search(similar).Files, c.inputs.search(similar+".txt").Files) {
-			if !included[filepath.Clean(file)] && yamlExtension.MatchString(file) {
-				c.emptyFiles[includeKey] = file + " is not included, because the pattern matches only " + extension + ": rename it"
-			}
+		dir, name := filepath.Split(yamlExtension.ReplaceAllString(pattern, ".[yY]*"))
+		for _, deeper := range []string{"", "*/", "*/*/"} {
+			similar = append(similar, c.inputs.search(dir+deeper+name).Files...)
 		}
 	}
+	isRead := map[string]bool{}
+	for _, span := range c.spans {
+		isRead[span.name] = true
+	}
+	similar = slices.DeleteFunc(similar, func(file string) bool { return isRead[file] || !yamlExtension.MatchString(file) })
+	if len(similar) == 0 {
+		return
+	}
+	for _, span := range c.spans {
+		isRead[realPath(span.name)] = true
+	}
+	slices.Sort(similar)
+	missed := slices.DeleteFunc(slices.Compact(similar), func(file string) bool { return isRead[realPath(file)] })
+	if len(missed) == 0 {
+		return
+	}
+	verb := "is"
+	if len(missed) > 1 {
+		verb = "are"
+	}
+	c.warnings[includeKey] = fmt.Sprintf("%s %s not included, because no pattern matches that directory and extension: "+
+		"move or rename the file, add a pattern, or start the file's name with a dot if that is intended", firstFew(missed), verb)
+}
+
+// realPath returns the absolute path of a file, without symbolic links. After an error, it returns what it has found so far.
+func realPath(file string) string {
+	if absolute, err := filepath.Abs(file); err == nil {
+		file = absolute
+	}
+	if target, err := filepath.EvalSymlinks(file); err == nil {
+		return target
+	}
+	return file
 }
 
 // matches returns the files that the pattern in node n names.
@@ -78,11 +108,12 @@ func (c *composer) matches(n *yaml.Node, path string) []string {
 	if !ok {
 		return nil
 	}
+	c.patterns = append(c.patterns, pattern)
 	found := c.inputs.search(pattern)
 	if found.Err != nil {
 		c.fault(n, path, "%v", found.Err)
 	} else if len(found.Files) == 0 {
-		c.emptyFiles[path] = "no file matches " + n.Value + ", so routes and limits may be missing: add a file, or remove the pattern"
+		c.warnings[path] = "no file matches " + n.Value + ", so routes and limits may be missing: add a file, or remove the pattern"
 	}
 	return found.Files
 }
@@ -143,4 +174,10 @@ func (s *document) fileOf(section string, i int) (file string, line int) {
 		return "", 0
 	}
 	return s.spans.resolve(s.name, s.itemLines[section][i])
+}
+
+// routeFile returns the file of route i, or "" if the configuration has no include.
+func (c *Config) routeFile(i int) string {
+	file, _ := c.source.fileOf("routes", i)
+	return file
 }

@@ -62,7 +62,7 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 		case !denies:
 			r.fault(n, path, "the file %s contains no addresses: add one, or remove the file from the list", file)
 		default:
-			r.emptyFiles[path] = "the file " + file + " contains no addresses, so no client is denied: check that the file is complete"
+			r.warnings[path] = "the file " + file + " contains no addresses, so no client is denied: check that the file is complete"
 		}
 	}
 	return withContent(list, items)

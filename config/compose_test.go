@@ -1,7 +1,9 @@
 package config
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -343,5 +345,84 @@ func TestAnotherReleaseDirectory(t *testing.T) {
 		if !strings.Contains(got.Error(), "and ignores next/l.txt") {
 			t.Errorf("the hidden list is not reported: %v", got)
 		}
+	}
+}
+
+// expectWarning loads the files in a new directory. They must have one warning that contains want, or none if want is empty.
+func (f folder) expectWarning(t *testing.T, want string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	got := f.mustLoad(t).AccessWarnings()
+	if !strings.Contains(got.Error(), want) || len(got) != min(len(want), 1) {
+		t.Errorf("%v\n got %v\nwant %q", f, got, want)
+	}
+}
+
+func TestMergeKeyThatLosesAGuard(t *testing.T) {
+	const main = doorBase + `route_settings:
+  keyed: {auth: {require: [key]}}
+  admin: {auth: {require: [key], scopes: [admin]}}
+  reader: {auth: {require: [key], scopes: [read]}}
+  office: {allow: [10.0.0.1]}
+  anywhere: {allow: [10.0.0.1, 0.0.0.0/0]}
+  slow: {timeout: 1m}
+x-keyed: &keyed {use: [keyed]}
+x-admin: &admin {use: admin}
+x-office: &office {use: [office]}
+x-slow: &slow {use: [slow]}
+x-nested: &nested {<<: *keyed, use: [slow]}
+x-scoped: &scoped {auth: {require: [key], scopes: [admin]}}
+x-tied: &tied {match: {listeners: [web]}}
+`
+	for keys, want := range map[string]string{
+		"<<: *keyed, use: [slow]":             "the route a loses the auth of the shared setting keyed",
+		"<<: [*slow, *keyed]":                 "loses the auth of the shared setting keyed",
+		"<<: *nested":                         "loses the auth of the shared setting keyed",
+		"<<: *admin, use: [reader]":           "loses the auth.scopes of the shared setting admin",
+		"<<: *office, use: [anywhere]":        "loses the allow of the shared setting office",
+		"<<: *scoped, auth: {require: [key]}": "loses the auth.scopes on line 15",
+		"<<: *tied, match: {path: /a}":        "loses the match.listeners on line 16",
+
+		"<<: *keyed":                                           "",
+		"<<: *keyed, use: [keyed, slow]":                       "",
+		"<<: *keyed, use: [admin]":                             "",
+		"<<: *slow, use: [keyed]":                              "",
+		"<<: *office, use: [slow], allow: [10.0.0.2]":          "",
+		"<<: *scoped, auth: {require: [key], scopes: [write]}": "",
+	} {
+		folder{"main.yaml": main + "routes: [{name: a, pool: p, " + keys + "}]"}.expectWarning(t, want)
+	}
+}
+
+func TestFilesThatAPatternMisses(t *testing.T) {
+	const none = "routes: []"
+	for _, c := range []struct {
+		files folder
+		want  string
+	}{
+		{folder{"teams/b/routes.yaml": none}, "teams/b/routes.yaml is not included"},
+		{folder{"teams/b/prod/routes.yml": none}, "teams/b/prod/routes.yml is not included"},
+		{folder{"teams/b.yml": none, "teams/c.yml": none}, "teams/b.yml, teams/c.yml are not included"},
+		{files: folder{"teams/..data/a.yaml": none, "teams/b/.old.yaml": none, "teams/b/notes.txt": none}},
+		{files: folder{"teams/b/routes.yaml": none, "main.yaml": doorBase + "include: [teams/*.yaml, teams/*/*.yaml]"}},
+		{files: folder{
+			"teams/b.yml":       "10.0.0.1",
+			"teams/b/deny.yaml": "10.0.0.2",
+			"teams/b.yaml":      "routes: [{name: b, match: {path: /b}, pool: p, allow: ['file:teams/b.yml'], deny: ['file:./teams/b/deny.yaml']}]",
+		}},
+	} {
+		f := folder{"main.yaml": doorMain, "teams/a.yaml": routeA}
+		maps.Copy(f, c.files)
+		f.expectWarning(t, c.want)
+	}
+
+	// A broken link must not end the search, and the target of an included link counts as included.
+	t.Chdir(t.TempDir())
+	folder{"main.yaml": doorMain, "teams/b/own.yaml": routeA, "teams/c/routes.yaml": none}.mustLoad(t)
+	if err := errors.Join(os.Symlink("missing", "teams/a"), os.Symlink("b/own.yaml", "teams/b.yaml")); err != nil {
+		t.Fatal(err)
+	}
+	if got := (folder{}).mustLoad(t).AccessWarnings().Error(); !strings.Contains(got, "include: teams/c/routes.yaml is not included") {
+		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -95,7 +95,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
 	}
-	maps.Copy(c.source.emptyGuards, p.emptyFiles)
+	maps.Copy(c.source.emptyGuards, p.warnings)
 	return &c, faults
 }
 

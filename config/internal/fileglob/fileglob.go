@@ -5,6 +5,7 @@
 package fileglob
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -52,6 +53,7 @@ func (r *Result) search(dir, pattern string) error {
 	if err != nil {
 		return err
 	}
+	var firstErr error
 	first, rest, descends := strings.Cut(pattern, "/")
 	for _, entry := range entries {
 		matches, err := filepath.Match(first, entry.Name())
@@ -63,11 +65,9 @@ func (r *Result) search(dir, pattern string) error {
 		case !isFile(path):
 			err = r.search(path+"/", rest)
 		}
-		if err != nil {
-			return err
-		}
+		firstErr = cmp.Or(firstErr, err) // The other entries are still searched.
 	}
-	return nil
+	return firstErr
 }
 
 func isFile(path string) bool {

@@ -319,7 +319,7 @@ routes:                         # the first match wins; weir explain shows which
       strip_prefix: ""          # prefix to remove from the path, such as /v1
       #forward_prefix: true     # send the stripped prefix in X-Forwarded-Prefix
       #fix_location: true       # restore the prefix in the Location header of responses
-      #judge: new_path          # new_path applies policies, blocks and other routes' access controls to the rewritten path; client_path does not
+      #judge: new_path          # new_path applies policies, blocks and other routes' access controls to the rewritten path; client_path lets this route reach paths that others protect
       prefix: ""                # prefix to add to the path, such as /api
       regex: ""                 # RE2 expression to match against the path, such as ^/u/([0-9]+)
       to: ""                    # replacement for the match, such as /users/$1

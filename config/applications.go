@@ -6,20 +6,23 @@ import (
 	"strings"
 )
 
-// maxCanaryTrials bounds the pairs of routes that are compared.
-const maxCanaryTrials = 100_000
-
 // Applications finds the pools that run the same application, because they share a split, or because a canary route sends some of a
 // later route's requests to one of them. It maps each such pool to one pool of its group. Other pools are not in the map.
+// The caller must not change the result.
 func (c *Config) Applications() map[string]string {
+	c.source.applicationsOnce.Do(func() { c.source.applications = c.findApplications() })
+	return c.source.applications
+}
+
+func (c *Config) findApplications() map[string]string {
 	groups := poolGroups{}
 	for i := range c.Routes {
 		for _, part := range c.Routes[i].Split {
 			groups.join(c.Routes[i].firstPool(), part.Pool)
 		}
 	}
-	for _, pair := range c.canaries() {
-		groups.join(c.Routes[pair.earlier].firstPool(), c.Routes[pair.later].firstPool())
+	for canary, usual := range c.canaries {
+		groups.join(c.Routes[canary].firstPool(), c.Routes[usual].firstPool())
 	}
 	for pool := range groups {
 		groups[pool] = groups.leader(pool)
@@ -35,85 +38,71 @@ func (r *Route) firstPool() string {
 	return r.Pool
 }
 
-// canaries pairs each route that matches by a header, a query parameter or a condition with the later routes that take its
+// canaries yields each route that matches by a header, a query parameter or a condition, with each later route that takes its
 // requests otherwise. All of them have pools.
-func (c *Config) canaries() (pairs []routePair) {
-	later := routeIndex{}
-	trials := 0
-	for i := len(c.Routes) - 1; i >= 0 && trials < maxCanaryTrials; i-- {
+func (c *Config) canaries(yield func(canary, usual int) bool) {
+	if !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Match.isConditional() }) || c.routeTable() == nil {
+		return
+	}
+	overlap := c.routeTable().Overlap()
+	starts := c.fixedStarts()
+
+	// Many applications live at the root, so a route there is paired only with canaries for the same path.
+	var belowRoot routeIndex
+	atRoot := map[string]*routeIndex{} // The keys are paths, so each index has only one path.
+	for i := range slices.Backward(c.Routes) {
 		r := &c.Routes[i]
-		m := &r.Match
 		if r.firstPool() == "" {
 			continue
 		}
-		if len(m.Headers) == 0 && len(m.Query) == 0 && m.When == "" {
-			later.add(r, fixedStart(m.Path), i)
+		later, pattern := &belowRoot, r.Match.Path
+		if starts[i] == "/" {
+			path := cmp.Or(pattern, "/*")
+			if atRoot[path] == nil {
+				atRoot[path] = new(routeIndex)
+			}
+			later = atRoot[path]
+		}
+		if !r.Match.isConditional() {
+			later.add(pattern, r.Match.selector(), i)
 			continue
 		}
-		var candidates []int
-		for start := fixedStart(m.Path); start != ""; start = parentOf(start) {
-			candidates = append(candidates, later.mayMatchHostsOf(r, start)...)
-		}
-		slices.Sort(candidates)
-		for _, j := range candidates {
-			trials++
-			other := &c.Routes[j].Match
-			if !m.mayYieldTo(other) {
+		for _, j := range later.find(pattern, r.Match.selector()) {
+			usual := &c.Routes[j].Match
+			isOtherSite := starts[j] == "/" && r.Match.Hosts == nil && usual.Hosts != nil
+			if isOtherSite || !strings.HasPrefix(starts[i], starts[j]) || !overlap(i, j) {
 				continue
 			}
-			pairs = append(pairs, routePair{earlier: i, later: j})
-			if other.takesTheRestOf(m) {
+			if !yield(i, j) {
+				return
+			}
+			if usual.takesTheRestOf(&r.Match) {
 				break
 			}
 		}
 	}
-	return pairs
 }
 
-// mayYieldTo reports whether a later match may take a canary's requests. At the root it must be for the same paths and site,
-// because many applications live there.
-func (m *Match) mayYieldTo(later *Match) bool {
-	sharesHost := later.Hosts == nil || intersect(m.Hosts, later.Hosts)
-	if fixedStart(later.Path) == "/" {
-		return sharesHost && m.hasPathOf(later)
+// isConditional reports whether m depends on a header, a query parameter or an expression.
+func (m *Match) isConditional() bool { return len(m.Headers) > 0 || len(m.Query) > 0 || m.When != "" }
+
+// fixedStarts returns the fixedStart of each route's path.
+func (c *Config) fixedStarts() []string {
+	starts := make([]string, len(c.Routes))
+	for i := range c.Routes {
+		starts[i] = fixedStart(c.Routes[i].Match.Path)
 	}
-	return (sharesHost || m.Hosts == nil) && !differInASegment(m.Path, later.Path)
+	return starts
 }
 
-// takesTheRestOf reports whether m takes all requests that an earlier canary, which may yield to it, leaves.
+// takesTheRestOf reports whether m takes all requests that an earlier canary, which overlaps it, leaves.
 func (m *Match) takesTheRestOf(canary *Match) bool {
 	hasPaths := m.hasPathOf(canary) || strings.EqualFold(m.Path, fixedStart(m.Path)+"*")
 	hasHosts := m.Hosts == nil || slices.Equal(m.Hosts, canary.Hosts)
 	return hasPaths && hasHosts && len(m.Methods)+len(m.Listeners) == 0
 }
 
-// differInASegment reports whether no path can match two patterns, as far as their segments show.
-func differInASegment(a, b string) bool {
-	if strings.HasPrefix(a, "~") || strings.HasPrefix(b, "~") {
-		return false
-	}
-	as, bs := strings.Split(a, "/"), strings.Split(b, "/")
-	for i := range min(len(as), len(bs)) {
-		if !strings.ContainsAny(as[i]+bs[i], "*:{") && !strings.EqualFold(as[i], bs[i]) {
-			return true
-		}
-	}
-	isLonger := func(long, short []string) bool {
-		return len(long) > len(short) && long[len(short)] != "*" && short[len(short)-1] != "*"
-	}
-	return isLonger(as, bs) || isLonger(bs, as)
-}
-
 func (m *Match) hasPathOf(other *Match) bool { return cmp.Or(m.Path, "/*") == cmp.Or(other.Path, "/*") }
-
-// parentOf returns /v1/ for /v1/users/. It returns "" instead of /, because a catch-all route usually leads to another application.
-func parentOf(start string) string {
-	end := strings.LastIndexByte(strings.TrimSuffix(start, "/"), '/')
-	if end <= 0 {
-		return ""
-	}
-	return start[:end+1]
-}
 
 // poolGroups is a disjoint-set forest of pool names. Each pool points to another one of its group, and the leader to itself.
 type poolGroups map[string]string

@@ -31,3 +31,20 @@ func TestApplications(t *testing.T) {
 		}
 	}
 }
+
+func TestApplicationsAmongManyCanaries(t *testing.T) {
+	routes := "  - {name: beta, match: {path: '/first/*', headers: [{name: X-Beta}]}, pool: other}\n" +
+		"  - {name: first, match: {path: '/first/*'}, pool: app}\n" +
+		numberedRoutes(400, "{name: c#, match: {path: '/v1/{t}/r#', headers: [{name: X-Beta}]}, pool: app}") +
+		numberedRoutes(400, "{name: r#, match: {path: '/v1/{t}/s#'}, pool: app}")
+	if got := mustParse(t, twoPools+routes).Applications(); got["other"] != "app" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestApplicationsAreFoundOnce(t *testing.T) {
+	c := mustParse(t, twoPools+"  - {name: a, split: [{pool: app, weight: 1}, {pool: other, weight: 1}]}")
+	if n := testing.AllocsPerRun(1, func() { _, _ = c.Applications(), c.ServersByRoute() }); n > 0 {
+		t.Errorf("a second call allocates %v times", n)
+	}
+}

@@ -272,7 +272,7 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 		"match: {methods: [GET]}":       takesSome,
 		"match: {hosts: [a.test]}":      takesSome,
 		"match: {path: '/{t}/users'}":   takesSome,
-		"match: {path: /orders/public}": "",
+		"match: {path: /orders/public}": "move a into teams/b.yaml",
 		"match: {methods: [OPTIONS]}":   "",
 
 		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not expanded",
@@ -355,6 +355,50 @@ func (f folder) expectWarning(t *testing.T, want string) {
 	got := f.mustLoad(t).AccessWarnings()
 	if !strings.Contains(got.Error(), want) || len(got) != min(len(want), 1) {
 		t.Errorf("%v\n got %v\nwant %q", f, got, want)
+	}
+}
+
+func TestExceptionInAnotherFile(t *testing.T) {
+	const (
+		office   = ", allow: [10.0.0.1]"
+		orders   = "- {name: orders, match: {path: '/orders/*'}, pool: p" + office + "}\n"
+		export   = "- {name: export, match: {path: '/orders/export/*'}, pool: p}\n"
+		internal = "- {name: orders, match: {path: '/orders/*', listeners: [other]}, pool: p}\n"
+		rest     = "- {name: rest, pool: p" + office + "}\n"
+		health   = "- {name: health, match: {path: /health}, pool: p}\n"
+		api      = "- {name: api, match: {path: '/api/*'}, rewrite: {strip_prefix: /api}, pool: p" + office + "}\n"
+		public   = "- {name: pub, match: {path: '/pub/*'}, rewrite: {strip_prefix: /pub, prefix: /orders}, pool: p}\n"
+		want     = "the route export serves some paths of the route orders in teams/1.yaml without the same "
+	)
+	edit := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
+	for _, c := range []struct {
+		files []string
+		want  string
+	}{
+		{[]string{export, orders}, want + "allow list"},
+		{[]string{export, edit(orders, "'}", "', methods: [POST]}")}, want + "allow list"},
+		{[]string{edit(export, "'}", "', hosts: [a.test]}"), orders}, want + "allow list"},
+		{[]string{export, orders, rest}, want + "allow list"},
+		{[]string{export + "- {name: put, match: {path: '/orders/{kind}/new', methods: [PUT]}, pool: p" + office + "}", orders}, want},
+		{[]string{export + "- {name: no, match: {path: '/orders/{kind}/*'}, respond: {status: 404}}", orders}, want},
+		{[]string{export, internal}, want + "listeners"},
+		{[]string{health, internal, edit(export, "'}", "', listeners: [web]}")}, want + "listeners"},
+		{[]string{health, api}, "rewrites paths to /health, which the route health forwards"},
+		{[]string{public, api}, "rewrites paths to /orders/*, which the route pub forwards"},
+		{files: []string{export + orders}},
+		{files: []string{export + internal}},
+		{files: []string{export + orders, rest}},
+		{files: []string{edit(export, "pool: p", "pool: p"+office), orders}},
+		{files: []string{edit(export, "pool: p", "pool: green"), orders}},
+		{files: []string{export, "- {name: closed, respond: {status: 404}}"}},
+		{files: []string{health + api}},
+		{files: []string{public + api}},
+	} {
+		f := folder{"main.yaml": withGreenPool(withListener("address: '127.0.0.1:1'"))}
+		for i, routes := range c.files {
+			f[fmt.Sprintf("teams/%d.yaml", i)] = "routes:\n" + routes
+		}
+		f.expectWarning(t, c.want)
 	}
 }
 

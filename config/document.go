@@ -51,6 +51,8 @@ type document struct {
 
 	tableOnce        sync.Once
 	table            *route.Table
+	applicationsOnce sync.Once
+	applications     map[string]string
 	serversOnce      sync.Once
 	servers          [][]string
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
@@ -58,13 +60,15 @@ type document struct {
 	hiddenGuardsOnce sync.Once
 	hiddenGuards     Faults
 	overlapsOnce     sync.Once
-	overlaps         []overlap
+	overlaps         overlaps
 	detoursOnce      sync.Once
-	detours          []detour
+	detours          detours
 	canariesOnce     sync.Once
 	canaries         []detour
 	shortcutsOnce    sync.Once
-	shortcuts        []detour
+	shortcuts        detours
+	closedOnce       sync.Once
+	closed           []detour
 }
 
 // override is a value from a flag or a variable.

@@ -18,8 +18,8 @@ type EndpointPaths struct {
 	routes   []Route
 	patterns []string // They are by route, as are servers.
 	servers  [][]string
-	byServer map[string][]int // The values are indexes of routes, as in refusing.
-	refusing []int
+	byServer serverIndex // It is built on first use, as is refusing.
+	refusing routeIndex
 	limits   map[string][]string // See limitsByRoute.
 	compared int                 // Neighbors has looked at this many pairs.
 }
@@ -29,29 +29,40 @@ type Neighbor struct {
 	Route int
 	Path  string // This is the pattern of those paths.
 	Lacks string // It names what the rewriting route lacks of this one's guards and limits, and may be empty.
+
+	AnyHost bool // The endpoints may serve those paths for any host, so the route's hosts don't limit its guards.
 }
 
 // EndpointPaths returns the comparison for c.
 func (c *Config) EndpointPaths() *EndpointPaths {
-	e := &EndpointPaths{routes: c.Routes, servers: c.ServersByRoute(), byServer: map[string][]int{}, limits: c.limitsByRoute()}
+	e := &EndpointPaths{routes: c.Routes, servers: c.ServersByRoute(), limits: c.limitsByRoute()}
 	for i := range c.Routes {
-		r := &c.Routes[i]
-		e.patterns = append(e.patterns, r.endpointPattern())
-		for _, server := range e.servers[i] {
-			e.byServer[server] = append(e.byServer[server], i)
-		}
-		if r.onlyRefuses() && e.patterns[i] != "/*" { // A last route that refuses is meant to have exceptions.
-			e.refusing = append(e.refusing, i)
-		}
+		e.patterns = append(e.patterns, c.Routes[i].endpointPattern())
 	}
 	return e
+}
+
+func (e *EndpointPaths) buildIndexes() {
+	e.byServer = serverIndex{}
+	for i, pattern := range e.patterns {
+		e.byServer.add(e.servers[i], enclosingPrefix(pattern), selector{}, i)
+		if e.routes[i].onlyRefuses() && pattern != "/*" { // A last route that refuses is meant to have exceptions.
+			e.refusing.add(enclosingPrefix(pattern), selector{}, i)
+		}
+	}
 }
 
 // Pattern returns a pattern that matches at least the paths which a route sends to its endpoints.
 func (e *EndpointPaths) Pattern(i int) string { return e.patterns[i] }
 
 // ServersByRoute returns texts for each route's pools and servers. Routes that share a text may reach the same application.
+// The caller must not change the result.
 func (c *Config) ServersByRoute() [][]string {
+	c.source.serversOnce.Do(func() { c.source.servers = c.findServers() })
+	return c.source.servers
+}
+
+func (c *Config) findServers() [][]string {
 	byName := c.poolIndexes()
 	applications := c.Applications()
 	byPool := make([][]string, len(c.Pools))
@@ -73,18 +84,28 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 	if e.servers[i] == nil {
 		return nil
 	}
-	others := slices.Clone(e.refusing)
-	for _, server := range e.servers[i] {
-		others = append(others, e.byServer[server]...)
+	if e.byServer == nil {
+		e.buildIndexes()
 	}
+	r := &e.routes[i]
+	prefix := enclosingPrefix(e.patterns[i]) // An encoded slash may turn one parameter into several segments.
+	others := append(e.byServer.find(e.servers[i], prefix, selector{}), e.refusing.find(prefix, selector{})...)
 	slices.Sort(others)
 	e.compared += len(others)
 	for _, j := range slices.Compact(others) {
-		if j != i && e.mayMeet(i, j) {
-			all = append(all, Neighbor{Route: j, Path: e.patterns[j], Lacks: e.lacks(&e.routes[i], &e.routes[j])})
+		if j == i || !e.mayMeet(i, j) {
+			continue
 		}
+		other := &e.routes[j]
+		isWholeSite := e.patterns[j] == "/*" && r.Rewrite.Host == "" && !other.mountsAnApplication()
+		all = append(all, Neighbor{Route: j, Path: e.patterns[j], Lacks: e.lacks(r, other), AnyHost: !isWholeSite})
 	}
 	return all
+}
+
+// mountsAnApplication reports whether r serves an application below a prefix that it strips, and not a whole site.
+func (r *Route) mountsAnApplication() bool {
+	return r.Rewrite.StripPrefix != "" && r.Match.Path != "" && r.Match.Path != "/*"
 }
 
 // mayMeet reports whether the route i may send a path that the route j has a say in.
@@ -99,7 +120,7 @@ func (e *EndpointPaths) mayMeet(i, j int) bool {
 		if r.Match.Hosts == nil && (i < j || other.Rewrite.ChangesPath()) { // It takes requests for that site too.
 			isOtherSite = false
 		}
-		if other.Rewrite.StripPrefix != "" && other.Match.Path != "" && other.Match.Path != "/*" { // It is an application, not a site.
+		if other.mountsAnApplication() {
 			isOtherSite = false
 		}
 		return e.patterns[i] == "/*" && other.Rewrite.Regex == "" && !isSibling && !isOtherSite

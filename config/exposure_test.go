@@ -302,3 +302,19 @@ func TestInternalPathBehindARewrite(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const internal = "{name: i#, match: {path: '/i#/*', listeners: [other]}, pool: p}"
+	const rewriting = "{name: r#, match: {path: '/v1/r#/*'}, rewrite: {strip_prefix: /v1}, pool: p}"
+	before := folder{
+		"main.yaml":    withListener("address: '127.0.0.1:1'"),
+		"teams/a.yaml": "routes:\n" + numberedRoutes(1001, internal),
+		"teams/b.yaml": "routes:\n" + numberedRoutes(1000, rewriting),
+		"teams/c.yaml": "routes: [{name: last, match: {path: '/v2/i1000/*'}, rewrite: {strip_prefix: /v2}, pool: p}]",
+	}.mustLoad(t)
+	_, suspect := folder{"teams/a.yaml": "-"}.mustLoad(t).OpenedSince(before)
+	if !strings.Contains(suspect.Error(), "removed route i1000 can be reached through the rewrite of the route last") {
+		t.Errorf("got %v", suspect)
+	}
+}

@@ -193,7 +193,7 @@ func (o *openings) findFallThroughs(gone []int) {
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)
-	oldTargets, newTargets := o.was.routeServers(), o.now.routeServers()
+	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	for rule, i := range gone {
 		was := &o.was.Routes[i]
@@ -234,30 +234,31 @@ func (o *openings) findFallThroughs(gone []int) {
 
 // findRewritesOnto reports the routes that have gone without a successor, if they kept another route's rewrite from their paths.
 func (o *openings) findRewritesOnto(gone []int) {
-	var rewriting []int
+	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
+	rewriting := serverIndex{}
 	closing := map[string][]int{} // The keys are patterns of the paths that endpoints get.
 	for j := range o.now.Routes {
 		r := &o.now.Routes[j]
+		pattern := r.endpointPattern()
 		if r.isGuarded() || r.Match.Listeners != nil {
-			closing[r.endpointPattern()] = append(closing[r.endpointPattern()], j)
+			closing[pattern] = append(closing[pattern], j)
 		}
 		if r.Rewrite.ChangesPath() {
-			rewriting = append(rewriting, j)
+			rewriting.add(newTargets[j], enclosingPrefix(pattern), selector{}, j)
 		}
 	}
-	oldTargets, newTargets := o.was.routeServers(), o.now.routeServers()
-	for _, i := range gone[:min(len(gone), maxOverlapTrials/max(1, len(rewriting)))] {
+	for _, i := range gone {
 		was := &o.was.Routes[i]
+		pattern := was.endpointPattern()
 		succeeds := func(j int) bool { return o.now.Routes[j].onlyRefuses() || intersect(oldTargets[i], newTargets[j]) }
-		if slices.ContainsFunc(closing[was.endpointPattern()], succeeds) {
+		if pattern == "/*" || slices.ContainsFunc(closing[pattern], succeeds) {
 			continue
 		}
-		reaches := func(j int) bool {
-			return intersect(oldTargets[i], newTargets[j]) && o.now.bypassesByRewrite(&o.now.Routes[j], was)
-		}
-		if at := slices.IndexFunc(rewriting, reaches); at >= 0 {
-			o.addRoute(i, "the path of the removed route %s can be reached through the rewrite of the route %s",
-				was.Name, o.now.Routes[rewriting[at]].Name)
+		for _, j := range rewriting.find(oldTargets[i], enclosingPrefix(pattern), selector{}) {
+			if r := &o.now.Routes[j]; o.now.bypassesByRewrite(r, was) {
+				o.addRoute(i, "the path of the removed route %s can be reached through the rewrite of the route %s", was.Name, r.Name)
+				break
+			}
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 // This file finds the routes that no longer share servers with a broader one, as happens halfway through a move to a new pool.
 // A route guards its path at other listeners, and in other spellings, only against routes to the same servers.
 
+// maxOverlapTrials bounds the pairs of routes that are compared.
+const maxOverlapTrials = 1_000_000
+
 // move is a group of routes that had the same servers as each other, and still do.
 type move struct {
 	from, to []string
@@ -19,7 +22,7 @@ type move struct {
 // moves groups the routes that have a predecessor in the previous configuration.
 func (o *openings) moves() (all []*move) {
 	predecessorOf := o.predecessors()
-	oldServers, newServers := o.was.routeServers(), o.now.routeServers()
+	oldServers, newServers := o.was.ServersByRoute(), o.now.ServersByRoute()
 	byServers := map[string]*move{}
 	for i, to := range newServers {
 		at, existed := predecessorOf(&o.now.Routes[i])
@@ -183,10 +186,4 @@ func (c *Config) backsUp(refusal, guarded int) bool {
 	r := &c.Routes[refusal]
 	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0 && !r.Match.ExactSpelling
 	return r.onlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
-}
-
-// routeServers is [Config.ServersByRoute], kept for the next reload's comparison. c must have no stored changes.
-func (c *Config) routeServers() [][]string {
-	c.source.serversOnce.Do(func() { c.source.servers = c.ServersByRoute() })
-	return c.source.servers
 }

@@ -44,6 +44,8 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfBypasses(warn)
 	c.warnOfHostBypasses(warn)
 	c.warnOfDetours(warn)
+	c.warnOfClosedRoutes(warn)
+	c.warnOfShortcuts(warn)
 	c.warnOfOldPaths(warn)
 	c.warnOfUnlistedValues(warn)
 	c.warnOfPublishedPools(warn)

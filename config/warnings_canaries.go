@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"sync"
 )
 
 // warnOfCanaries finds the routes by which a client can avoid the guards or limits of a later route for the same paths.
@@ -16,18 +17,14 @@ func (c *Config) warnOfCanaries(warn warnFunc) {
 }
 
 func (c *Config) findWeakCanaries() (all []detour) {
-	pairs := c.canaries()
-	if pairs == nil || c.routeTable() == nil {
-		return nil
-	}
-	paths := c.EndpointPaths()
+	paths := sync.OnceValue(c.EndpointPaths)
 	asksForAValue := func(f FieldMatch) bool { return f.Value != "" || f.Regex != "" }
-	for _, pair := range pairs {
-		canary, usual := &c.Routes[pair.earlier], &c.Routes[pair.later]
+	for i, j := range c.canaries {
+		canary, usual := &c.Routes[i], &c.Routes[j]
 		fields := slices.Concat(canary.Match.Headers, canary.Match.Query)
 		isException := canary.Pool == usual.firstPool() && slices.ContainsFunc(fields, asksForAValue)
 		isChosenByClients := len(fields) > 0 && canary.Match.When == "" && canary.Allow == nil
-		isTwin := canary.Match.hasPathOf(&usual.Match) && c.routeTable().Covers(pair.later, pair.earlier)
+		isTwin := canary.Match.hasPathOf(&usual.Match) && c.routeTable().Covers(j, i)
 		if isException || !isChosenByClients || !isTwin {
 			continue
 		}
@@ -35,8 +32,8 @@ func (c *Config) findWeakCanaries() (all []detour) {
 		if usual.admitsAnyone() {
 			compared.Auth = nil
 		}
-		if lacks := paths.lacks(canary, &compared); lacks != "" {
-			all = append(all, detour{pair.earlier, Neighbor{Route: pair.later, Lacks: lacks}})
+		if lacks := paths().lacks(canary, &compared); lacks != "" {
+			all = append(all, detour{open: i, Neighbor: Neighbor{Route: j, Lacks: lacks}})
 		}
 	}
 	return all

@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"net/http"
 	"slices"
 )
 
@@ -13,7 +12,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		hasPath := r.Match.Path != "" && r.Match.Path != "/*"
-		if slices.Equal(r.Match.Methods, []string{http.MethodOptions}) { // Preflights carry no credential.
+		if r.takesOnlyPreflights() {
 			continue
 		}
 		if len(r.Match.Hosts) != 1 {

@@ -6,24 +6,38 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 )
-
-// maxOverlapTrials bounds the pairs of routes that are compared.
-const maxOverlapTrials = 1_000_000
 
 // overlap is a route that takes some requests of later routes, and is no exception within them. All are indexes.
 type overlap struct {
-	broad   int
 	exposed []int // These routes lose their access controls.
 	hidden  []int // These are other routes, of other files.
+}
+
+// overlaps has the routes that take requests of other routes. The keys are their indexes.
+type overlaps struct {
+	broad map[int]overlap
+
+	// An exception is a narrower route. The value is the route within which it lies, and Lacks is empty if that is harmless.
+	exceptions map[int]Neighbor
 }
 
 // warnOfOverlaps finds the routes that expose a part of a protected route, or hide a part of another file's route.
 func (c *Config) warnOfOverlaps(warn warnFunc) {
 	c.source.overlapsOnce.Do(func() { c.source.overlaps = c.findOverlaps() })
-	for _, o := range c.source.overlaps {
-		path := fmt.Sprintf("routes[%d].match", o.broad)
-		name := c.Routes[o.broad].Name
+	found := c.source.overlaps
+	for _, i := range slices.Sorted(maps.Keys(found.exceptions)) {
+		if n := found.exceptions[i]; n.Lacks != "" {
+			warn(fmt.Sprintf("routes[%d].match", i), "the route %s serves some paths of the route %s in %s without the same %s: "+
+				"give both routes the same access controls, or move %[1]s into %[3]s, before %[2]s, if the exception is intended",
+				c.Routes[i].Name, c.Routes[n.Route].Name, c.routeFile(n.Route), n.Lacks)
+		}
+	}
+	for _, i := range slices.Sorted(maps.Keys(found.broad)) {
+		o := found.broad[i]
+		path := fmt.Sprintf("routes[%d].match", i)
+		name := c.Routes[i].Name
 		if len(o.exposed) > 0 {
 			warn(path, "the route %s matches some requests meant for %s, and lacks the same access controls: narrow %[1]s, "+
 				"or move it later, because the first matching route wins", name, c.listRoutes(o.exposed))
@@ -39,7 +53,7 @@ func (c *Config) listRoutes(routes []int) string {
 	var names []string
 	for _, i := range routes {
 		name := c.Routes[i].Name
-		if file, _ := c.source.fileOf("routes", i); file != "" {
+		if file := c.routeFile(i); file != "" {
 			name += " in " + file
 		}
 		names = append(names, name)
@@ -50,109 +64,117 @@ func (c *Config) listRoutes(routes []int) string {
 	return "the routes " + firstFew(names)
 }
 
-// findOverlaps returns one overlap for each broad route, in order.
-func (c *Config) findOverlaps() (all []overlap) {
-	pairs := c.broaderEarlierRoutes()
-	if pairs == nil {
-		return nil
-	}
+// findOverlaps compares each route with the earlier ones that let some of its requests through. Within one file, it compares
+// only protected routes.
+func (c *Config) findOverlaps() overlaps {
 	table := c.routeTable()
-	if table == nil {
-		return nil
+	if table == nil || c.source.itemLines == nil && !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.isProtected() }) {
+		return overlaps{}
 	}
-	overlaps, servers, unreachable := table.Overlap(), c.ServersByRoute(), c.hiddenRoutes(table)
-	found := map[int]overlap{}
-	for _, p := range pairs {
-		_, isWhollyHidden := unreachable[p.later] // That has its own warning.
-		if isWhollyHidden || !overlaps(p.earlier, p.later) || table.Covers(p.later, p.earlier) {
-			continue
-		}
-		broad, later := &c.Routes[p.earlier], &c.Routes[p.later]
-		sharesListener := len(broad.Match.Listeners) == 0 || slices.ContainsFunc(broad.Match.Listeners, later.isServedAt)
-		isBelow := strings.EqualFold(later.Match.Path, fixedStart(broad.Match.Path)+"*") && !broad.Match.hasPathOf(&later.Match)
-		if !sharesListener || isBelow {
-			continue
-		}
-		mayShareServers := c.leavesToAProxy(broad) || later.onlyRefuses() || intersect(servers[p.earlier], servers[p.later])
-		isOwnSite := len(broad.Match.Hosts) > 0 && len(later.Match.Hosts) == 0
-		o := found[p.earlier]
-		o.broad = p.earlier
-		switch {
-		case mayShareServers && !later.admitsAnyone() && lackedGuard(broad, later) != "":
-			o.exposed = append(o.exposed, p.later)
-		case p.inOtherFiles && !isOwnSite:
-			o.hidden = append(o.hidden, p.later)
-		default:
-			continue
-		}
-		found[p.earlier] = o
+	s := overlapSearch{
+		Config:   c,
+		overlaps: overlaps{broad: map[int]overlap{}, exceptions: map[int]Neighbor{}},
+		starts:   c.fixedStarts(),
+		files:    make([]string, len(c.Routes)),
 	}
-	for _, i := range slices.Sorted(maps.Keys(found)) {
-		all = append(all, found[i])
-	}
-	return all
-}
-
-// routePair has the indexes of two routes.
-type routePair struct {
-	earlier, later int
-	inOtherFiles   bool
-}
-
-// broaderEarlierRoutes pairs each route with the earlier ones that let requests through, and whose paths begin as its own do.
-// Within one file, only protected routes are paired.
-func (c *Config) broaderEarlierRoutes() (pairs []routePair) {
-	earlier := routeIndex{}
-	files := make([]string, len(c.Routes))
-	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
-		r := &c.Routes[i]
-		files[i], _ = c.source.fileOf("routes", i)
-		start := fixedStart(r.Match.Path)
-		isProtected := r.isGuarded() && !r.onlyRefuses() // A route that refuses is meant to have exceptions.
-		for end := 0; end <= len(start) && (isProtected || files[i] != ""); end++ {
-			for _, j := range earlier.mayMatchHostsOf(r, start[:end]) {
-				trials++
-				if inOtherFiles := files[j] != files[i]; inOtherFiles || isProtected {
-					pairs = append(pairs, routePair{j, i, inOtherFiles})
+	overlap := table.Overlap()
+	unreachable := sync.OnceValue(func() map[int]int { return c.hiddenRoutes(table) })
+	var earlier routeIndex
+	for j := range c.Routes {
+		r := &c.Routes[j]
+		s.files[j] = c.routeFile(j)
+		if r.isProtected() || s.files[j] != "" {
+			for _, i := range earlier.find(r.Match.Path, r.Match.selector()) {
+				if !overlap(i, j) {
+					continue
 				}
+				if _, isWhollyHidden := unreachable()[j]; isWhollyHidden { // That has its own warning.
+					break
+				}
+				s.compare(i, j)
 			}
 		}
-		onlyPreflights := slices.Equal(r.Match.Methods, []string{http.MethodOptions})
-		if (r.Pool != "" || len(r.Split) > 0 || r.OnlyDecides()) && !onlyPreflights {
-			earlier.add(r, start, i)
+		if (r.firstPool() != "" || r.OnlyDecides()) && !r.takesOnlyPreflights() {
+			earlier.add(r.Match.Path, r.Match.selector(), j)
 		}
 	}
-	return pairs
+	return s.overlaps
 }
 
-// routeIndex holds the indexes of routes by the start of their path, and by their host if they have exactly one.
-type routeIndex map[routePlace][]int
+// overlapSearch is the state of findOverlaps.
+type overlapSearch struct {
+	*Config
+	overlaps
+	starts, files []string // They are by route.
+}
 
-type routePlace struct{ start, host string }
+// compare records how route i affects the later route j, which it overlaps.
+func (s *overlapSearch) compare(i, j int) {
+	first, later := &s.Routes[i], &s.Routes[j]
+	servers := s.ServersByRoute()
+	mayShareServers := s.leavesToAProxy(first) || later.onlyRefuses() || intersect(servers[i], servers[j])
+	if mayShareServers && s.files[j] != "" {
+		s.notePublished(i, j)
+		s.notePublished(j, i)
+	}
+	if len(first.Match.Listeners) > 0 && !slices.ContainsFunc(first.Match.Listeners, later.isServedAt) {
+		return
+	}
+	lacks := ""
+	if mayShareServers && !later.admitsAnyone() {
+		lacks = lackedGuard(first, later)
+	}
+	inOtherFiles := s.files[i] != s.files[j]
+	isCovered := s.routeTable().Covers(j, i)
+	isBelow := strings.EqualFold(later.Match.Path, s.starts[i]+"*") && !first.Match.hasPathOf(&later.Match)
+	if isCovered || isBelow || !strings.HasPrefix(s.starts[j], s.starts[i]) {
+		takesTheRest := isCovered && later.Match.When == "" && later.Match.Listeners == nil
+		if lacks != "" && later.isProtected() && inOtherFiles {
+			s.noteException(i, j, lacks)
+		} else if mayShareServers && takesTheRest && !later.onlyRefuses() {
+			s.noteException(i, j, "")
+		}
+		return
+	}
+	isOwnSite := len(first.Match.Hosts) > 0 && len(later.Match.Hosts) == 0
+	o := s.broad[i]
+	switch {
+	case lacks != "" && (inOtherFiles || later.isProtected()):
+		o.exposed = append(o.exposed, j)
+	case inOtherFiles && !isOwnSite:
+		o.hidden = append(o.hidden, j)
+	default:
+		return
+	}
+	s.broad[i] = o
+}
 
-// everyHost is the host under which a routeIndex has all routes. Under "", it has those without a single literal host.
-const everyHost = "*"
-
-func (x routeIndex) add(r *Route, start string, i int) {
-	for _, host := range []string{everyHost, r.onlyHost()} {
-		x[routePlace{start, host}] = append(x[routePlace{start, host}], i)
+// notePublished records an open route i that serves paths of the internal route j on other listeners. Their order doesn't matter.
+func (s *overlapSearch) notePublished(i, j int) {
+	open, tied := &s.Routes[i], &s.Routes[j]
+	isInternalPath := tied.Match.Listeners != nil && s.starts[j] != "/" && !tied.onlyRefuses()
+	if isInternalPath && open.admitsAnyone() && s.routeTable().Covers(j, i) && s.isMoreExposed(open, tied) {
+		s.noteException(i, j, "listeners")
 	}
 }
 
-// mayMatchHostsOf returns the routes with a given start, except those that certainly serve another host than r.
-func (x routeIndex) mayMatchHostsOf(r *Route, start string) []int {
-	if host := r.onlyHost(); host != "" {
-		return slices.Concat(x[routePlace{start, ""}], x[routePlace{start, host}])
+// noteException records that route i is an exception to route j. Only the first such route counts, because an exception can be
+// in only one file. It is deliberate if it is in that route's file.
+func (s *overlapSearch) noteException(i, j int, lacks string) {
+	if s.files[i] == s.files[j] {
+		lacks = ""
 	}
-	return x[routePlace{start, everyHost}]
+	if _, isKnown := s.exceptions[i]; !isKnown && s.files[i] != "" {
+		s.exceptions[i] = Neighbor{Route: j, Lacks: lacks}
+	}
 }
 
-// onlyHost returns the route's host if it has exactly one, without a wildcard. Otherwise it returns "".
-func (r *Route) onlyHost() string {
-	if len(r.Match.Hosts) != 1 || strings.Contains(r.Match.Hosts[0], "*") {
-		return ""
-	}
-	return strings.ToLower(r.Match.Hosts[0])
+// isProtected reports whether r admits some clients and keeps others out. A route that only refuses is meant to have exceptions.
+func (r *Route) isProtected() bool { return r.isGuarded() && !r.onlyRefuses() }
+
+// takesOnlyPreflights reports whether r is for CORS preflights, which carry no credential.
+func (r *Route) takesOnlyPreflights() bool {
+	return slices.Equal(r.Match.Methods, []string{http.MethodOptions})
 }
 
 // admitsAnyone reports whether a client gets in from any address, and without a credential.

@@ -29,14 +29,39 @@ func TestWarningOfARouteThatExposesPartOfALaterOne(t *testing.T) {
 }
 
 func TestWarningOfARewrittenPathThatClientsCanSend(t *testing.T) {
-	const admin = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki, @}}\n"
+	const admin = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki}}\n"
 	const site = "  - {name: site, pool: app}\n"
 	const want = "rewrites paths to /admin/*, which the route site forwards"
-	warnsUntil(t, admin+site, want, "judge: client_path")
-	warnsUntil(t, admin+"  - {name: site, match: {hosts: [wiki.test]}, pool: app}\n", want, "judge: client_path")
+	public := func(match string) string {
+		return "  - {name: site, match: {" + match + "}, pool: app, rewrite: {@}}\n"
+	}
+	warnsUntil(t, admin+public(""), want, "judge: client_path")
+	warnsUntil(t, admin+public("hosts: [wiki.test]"), want, "judge: client_path")
+	allowed := strings.Replace(admin, "/wiki}", "/wiki, judge: client_path}", 1)
+	warnsUntil(t, allowed+site, want)
+
+	for match, shared := range map[string]string{
+		"path: '/admin/users/*'": "/admin/users/*",
+		"path: /admin/export":    "/admin/export",
+		"path: '/{page}/edit'":   "/admin/edit",
+		"path: '~^/admin/u/.+'":  "/admin/u/*",
+		"methods: [POST]":        "/admin/*",
+	} {
+		warnsUntil(t, admin+public(match), "rewrites paths to "+shared+", which the route site forwards", "judge: client_path")
+		closed := "  - {name: closed, match: {path: '" + shared + "'}, respond: {status: 404}}\n"
+		if got := mustParse(t, allowed+closed+strings.Replace(public(match), "@", "", 1)).AccessWarnings(); len(got) > 0 {
+			t.Errorf("%s, behind a route that rejects %s: got %v", match, shared, got)
+		}
+	}
+	warnsUntil(t, allowed+"  - {name: closed, match: {path: '/admin/*', methods: [GET]}, respond: {status: 404}}\n"+site, want)
+	warnsUntil(t, allowed+"  - {name: closed, match: {path: '/admin/{id}'}, respond: {status: 404}}\n"+site, want)
+	whole := strings.Replace(admin, "/wiki/admin/*", "/wiki/*", 1)
+	warnsUntil(t, whole+public("path: '/pages/*'"), "rewrites paths to /pages/*", "judge: client_path")
+	warnsNot(t, whole+"  - {name: health, match: {path: /health}, pool: app}\n")
+	warnsNot(t, strings.Replace(whole, "routes:\n", "routes:\n  - {name: logo, match: {path: '/wiki/logo/*'}, pool: app}\n", 1))
 
 	const plain = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki, judge: new_path}}\n"
-	warnsNot(t, plain+"  - {name: closed, match: {path: '/admin/*'}, respond: {status: 404}}\n"+site)
+	warnsUntil(t, plain+"  - {name: closed, match: {path: '/admin/*'}, respond: {status: 404}}\n"+site, "admin answers every request with 403")
 	warnsNot(t, plain+"  - {name: site, pool: other}\n")
 	warnsNot(t, plain+"  - {name: health, match: {path: /health}, pool: app}\n")
 }
@@ -81,4 +106,34 @@ func TestWarningOfACanaryThatSkipsGuardsOrLimits(t *testing.T) {
 
 	const audit = "routes:\n  - {name: audit, match: {path: '/v1/{id}/audit'}, pool: app, allow: [10.0.0.1]}\n"
 	warnsNot(t, strings.Replace(file("name: X-Beta", "pool: other"+keyed, keyed), "routes:\n", audit, 1))
+}
+
+// numberedRoutes repeats a route, with a number in the place of each #.
+func numberedRoutes(n int, route string) string {
+	var text strings.Builder
+	for i := range n {
+		text.WriteString("  - " + strings.ReplaceAll(route, "#", fmt.Sprint(i)) + "\n")
+	}
+	return text.String()
+}
+
+func TestManyRoutesHideNoWarning(t *testing.T) {
+	const office = "allow: [10.0.0.1]"
+	rewriting := numberedRoutes(1100, "{name: r#, match: {path: '/v1/r#/*'}, pool: app, "+office+", rewrite: {strip_prefix: /v1}}")
+	toRoot := numberedRoutes(1100, "{name: r#, match: {path: '/r#/*'}, pool: app, "+office+", rewrite: {strip_prefix: /r#}}")
+	plain := numberedRoutes(1100, "{name: p#, match: {path: '/{tenant}/p#/*'}, pool: app, "+office+"}")
+	for want, routes := range map[string]string{
+		"rewrites paths to /r1099/*": rewriting + "  - {name: open, match: {path: '/r1099/*'}, pool: app}\n",
+		"rewrites all its paths to /r7/*": rewriting +
+			"  - {name: open, match: {path: '/open/*'}, pool: app, rewrite: {strip_prefix: /open, prefix: /r7}}\n",
+		"meant for the route drafts": plain + strings.NewReplacer("name: p", "name: q", "}/p", "}/q").Replace(plain) +
+			"  - {name: read, match: {path: '/docs/*', methods: [GET]}, pool: other}\n" +
+			"  - {name: drafts, match: {path: '/docs/drafts/*'}, pool: other, " + office + "}\n",
+		"has not checked what the rewrites":         toRoot,
+		"has not checked which other routes expose": toRoot + plain,
+	} {
+		if got := mustParse(t, twoPools+routes).AccessWarnings().Error(); !strings.Contains(got, want) {
+			t.Errorf("got %.500q, want %q", got, want)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"weir/gateway/route"
 	"weir/internal/expr"
@@ -13,73 +14,121 @@ import (
 
 // This file finds the rewrites that may lead to a path which another route guards, and that don't say whether they are meant to.
 
-// maxDetourTrials bounds the pairs of routes that are compared.
+// maxDetourTrials bounds the pairs of routes that one search compares. Only routes with the same servers and paths count.
 const maxDetourTrials = 1_000_000
+
+const tooManyPairs = "over a million pairs of routes send the same paths to the same servers"
 
 // detour is a way by which a route may reach a neighbor's paths without its guards or limits.
 type detour struct {
 	open int // This is the index of that route.
 	Neighbor
+	isWhole bool     // All requests of the route take this way, apart from those in except.
+	except  []string // These are single paths that earlier routes leave open.
+}
+
+// detours is the result of a search.
+type detours struct {
+	found     []detour
+	stoppedAt string // If the search has reached maxDetourTrials, this names the first route that it has left out.
 }
 
 func (c *Config) warnOfDetours(warn warnFunc) {
 	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours(c.skippedAt) })
-	for _, d := range c.source.detours {
-		warn(fmt.Sprintf("routes[%d].rewrite", d.open), "the route %s may rewrite a path to %s, which skips the %s of "+
-			"the route %s; set `judge: new_path` in the `rewrite` section to refuse such requests, or `judge: client_path` to "+
-			"allow them",
-			c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
+	for _, d := range c.source.detours.found {
+		format := "the route %s may rewrite a path to %s, which skips the %s of the route %s; set `judge: new_path` in the " +
+			"`rewrite` section to refuse such requests, or `judge: client_path` to allow them"
+		if d.isWhole { // new_path would refuse every request.
+			format = "the route %s rewrites all its paths to %s, which skips the %s of the route %s: " + d.adviceIfWhole()
+		}
+		warn(fmt.Sprintf("routes[%d].rewrite", d.open), format, c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
-	c.source.shortcutsOnce.Do(func() { c.source.shortcuts = c.findShortcuts() })
-	for _, s := range c.source.shortcuts {
-		warn(fmt.Sprintf("routes[%d].rewrite", s.Route), "the route %s rewrites paths to %s, which the route %s forwards to the same "+
-			"servers without the same %s: add an earlier route that protects or rejects that path, or set `judge: client_path` in "+
-			"the `rewrite` section if that is intended", c.Routes[s.Route].Name, s.Path, c.Routes[s.open].Name, s.Lacks)
+	if name := c.source.detours.stoppedAt; name != "" {
+		warn("routes", "%s, so weir has not checked what the rewrites of %s and later routes reach: set `judge: new_path` or "+
+			"`judge: client_path` in their `rewrite` sections", tooManyPairs, name)
 	}
 }
 
-// findShortcuts finds the protected routes whose rewritten paths a client can send directly, through a weaker route that rewrites
-// nothing. It returns the first such route for each.
-func (c *Config) findShortcuts() (all []detour) {
-	var rewriting []int
-	for i := range c.Routes {
-		r := &c.Routes[i]
-		if r.Rewrite.ChangesPath() && !r.admitsAnyone() && r.Rewrite.Host == "" && r.Rewrite.Judge != "client_path" {
-			rewriting = append(rewriting, i)
-		}
+// adviceIfWhole says what to do about a detour that all requests of a route take.
+func (d detour) adviceIfWhole() string {
+	const advice = "change the route's path or rewrite, or set `judge: client_path` in the `rewrite` section to allow these requests"
+	if d.Lacks == "refusal" {
+		return advice
 	}
-	if rewriting == nil || c.routeTable() == nil {
-		return nil
-	}
-	paths := c.EndpointPaths()
-	trials := 0
-	for _, i := range rewriting {
-		for _, server := range paths.servers[i] {
-			trials += len(paths.byServer[server])
-			if trials > maxDetourTrials {
-				return all
-			}
-			takes := func(j int) bool { return c.takesPathOf(j, &c.Routes[i], paths.Pattern(i)) }
-			if at := slices.IndexFunc(paths.byServer[server], takes); at >= 0 {
-				open := paths.byServer[server][at]
-				all = append(all, detour{open, Neighbor{i, paths.Pattern(i), lackedGuard(&c.Routes[open], &c.Routes[i])}})
-				break
-			}
-		}
-	}
-	return all
+	return "give both routes the same access controls and limits, " + advice
 }
 
-// takesPathOf reports whether route i forwards a pattern's paths unchanged, although it lacks a guard of the route that rewrites
-// paths to them.
-func (c *Config) takesPathOf(i int, guarded *Route, pattern string) bool {
-	r := &c.Routes[i]
-	isUnknown := !strings.HasPrefix(pattern, "/") || pattern == "/*" && guarded.Rewrite.Regex != ""
-	isOtherSite := r.Match.Hosts != nil && guarded.Match.Hosts != nil && !intersect(r.Match.Hosts, guarded.Match.Hosts)
-	if isUnknown || isOtherSite || r.Rewrite.ChangesPath() || r.Rewrite.Host != "" || lackedGuard(r, guarded) == "" {
-		return false
+// warnOfClosedRoutes finds the routes on which judge: new_path refuses every request.
+func (c *Config) warnOfClosedRoutes(warn warnFunc) {
+	c.source.closedOnce.Do(func() {
+		paths := sync.OnceValue(c.EndpointPaths)
+		for i := range c.Routes {
+			if w := &c.Routes[i].Rewrite; w.Judge != "new_path" || !w.ChangesPath() {
+				continue
+			}
+			if d, ok := paths().wholeDetour(i, paths().Neighbors(i)); ok {
+				c.source.closed = append(c.source.closed, d)
+			}
+		}
+	})
+	for _, d := range c.source.closed {
+		unless := ""
+		if len(d.except) > 0 {
+			unless = " (unless the new path is " + firstFew(d.except) + ")"
+		}
+		warn(fmt.Sprintf("routes[%d].rewrite.judge", d.open), "the route %s answers every request with 403%s, because it rewrites all "+
+			"its paths to %s, which would skip the %s of the route %s: %s",
+			c.Routes[d.open].Name, unless, d.Path, d.Lacks, c.Routes[d.Route].Name, d.adviceIfWhole())
 	}
-	return c.routeTable().Match(sampleRequest{&r.Match, cmp.Or(guarded.Match.Methods...), pattern}) == i
+}
+
+// wholeDetour finds the neighbor for whose sake judge: new_path refuses all requests of route i. As in the gateway, the first
+// neighbor that matches a request decides. A few open paths, such as /health, don't make the route useful.
+func (e *EndpointPaths) wholeDetour(i int, neighbors []Neighbor) (_ detour, ok bool) {
+	r := &e.routes[i]
+	own := r.Match.rule()
+	own.Path = e.patterns[i]
+	if r.Rewrite.Method != "" {
+		own.Methods = []string{r.Rewrite.Method}
+	}
+	// compare reports whether a neighbor matches some of the rewritten requests, and whether it matches all of them.
+	compare := func(n Neighbor) (some, all bool) {
+		rule := e.routes[n.Route].Match.rule()
+		rule.Path = n.Path
+		if n.Lacks != "" && n.AnyHost {
+			rule.Hosts = nil
+		}
+		pair, err := route.Compile([]route.Rule{rule, own})
+		if err != nil {
+			return false, false // The gateway says why when it compiles the same.
+		}
+		return pair.Overlap()(0, 1), pair.Covers(0, 1)
+	}
+	for at, n := range neighbors {
+		other := &e.routes[n.Route]
+		alwaysApplies := other.Match.When == "" && r.keepsListenersOf(other)
+		if n.Lacks == "" || !alwaysApplies || !mayInclude(n.Path, own.Path) {
+			continue
+		}
+		if _, all := compare(n); !all {
+			continue
+		}
+		d := detour{open: i, Neighbor: n, isWhole: true}
+		for _, open := range neighbors[:at] {
+			if open.Lacks != "" || e.routes[open.Route].Rewrite.ChangesPath() {
+				continue
+			}
+			some, all := compare(open)
+			if all || some && !isOnePath(open.Path) {
+				return detour{}, false
+			}
+			if some {
+				d.except = append(d.except, open.Path)
+			}
+		}
+		return d, true
+	}
+	return detour{}, false
 }
 
 // warnOfOldPaths finds the policies that name a path as clients send it, on a route that judges the rewritten one.
@@ -148,36 +197,42 @@ func (c *Config) RoutesRewritingOnto(path string) (names []string) {
 		}
 		return "block"
 	}
-	for _, d := range c.findDetours(skipped) {
+	for _, d := range c.findDetours(skipped).found {
 		names = append(names, c.Routes[d.open].Name)
 	}
 	return names
 }
 
 // findDetours returns the first detour of each rewriting route. skipped names what is skipped at a neighbor, or returns "".
-func (c *Config) findDetours(skipped func(Neighbor) string) (all []detour) {
+func (c *Config) findDetours(skipped func(Neighbor) string) (result detours) {
 	isUndecided := func(r Route) bool { return r.Rewrite.ChangesPath() && r.Rewrite.Judge == "" }
-	if !slices.ContainsFunc(c.Routes, isUndecided) {
-		return nil
-	}
-	table := c.routeTable()
-	if table == nil {
-		return nil
+	if !slices.ContainsFunc(c.Routes, isUndecided) || c.routeTable() == nil {
+		return result
 	}
 	paths := c.EndpointPaths()
-	for i := 0; i < len(c.Routes) && paths.compared < maxDetourTrials; i++ {
+	for i := range c.Routes {
 		if !isUndecided(c.Routes[i]) {
 			continue
 		}
-		for _, n := range paths.Neighbors(i) {
+		if paths.compared > maxDetourTrials {
+			result.stoppedAt = c.Routes[i].Name
+			break
+		}
+		neighbors := paths.Neighbors(i)
+		for _, n := range neighbors {
 			n.Lacks = skipped(n)
-			if n.Lacks != "" && !c.isTakenEarlier(table, i, n) {
-				all = append(all, detour{i, n})
-				break
+			if n.Lacks == "" || c.isTakenEarlier(c.routeTable(), i, n) {
+				continue
 			}
+			d, isWhole := paths.wholeDetour(i, neighbors)
+			if !isWhole {
+				d = detour{open: i, Neighbor: n}
+			}
+			result.found = append(result.found, d)
+			break
 		}
 	}
-	return all
+	return result
 }
 
 // isTakenEarlier reports whether earlier routes certainly take all the paths that a route would rewrite to a neighbor's.
@@ -196,11 +251,16 @@ func (c *Config) isTakenEarlier(table *route.Table, i int, n Neighbor) bool {
 	if !isBelow || !table.Matches(i, sampleRequest{match: &r.Match, path: sent}) {
 		return false
 	}
-	methods := other.Match.Methods
-	if len(methods) == 0 {
-		methods = []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
+	isTaken := func(method string) bool { return table.Match(sampleRequest{&r.Match, method, sent}) == i }
+	return !slices.ContainsFunc(other.Match.sampleMethods(), isTaken)
+}
+
+// sampleMethods returns the methods of m, or the usual ones if it accepts any.
+func (m *Match) sampleMethods() []string {
+	if len(m.Methods) > 0 {
+		return m.Methods
 	}
-	return !slices.ContainsFunc(methods, func(method string) bool { return table.Match(sampleRequest{&r.Match, method, sent}) == i })
+	return []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
 }
 
 // sampleRequest is a request with the host, method and fields that a route asks for.

@@ -17,7 +17,6 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 		for _, route := range []string{
 			open("/v1/*", "strip_prefix: /v1, @"),
 			open("/*", "strip_prefix: /v1, @"),
-			open("/v1/*", "strip_prefix: /v1, prefix: /admin, @"),
 			open("~^/v1/", "regex: '^/v1/(.*)', to: '/$1', @"),
 			open(`~^/v1/.*\.pdf$`, "strip_prefix: /v1, @"),
 			open("/files/*", `regex: '^/files/(\d+)$', to: '/Admin/$1.pdf', @`),
@@ -25,6 +24,15 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 		} {
 			warnsUntil(t, pools+guard+route, "may rewrite a path to /admin/*", "judge: new_path", "judge: client_path")
 		}
+		onlyOntoIt := pools + guard + open("/v1/*", "strip_prefix: /v1, prefix: /admin, @")
+		warnsUntil(t, onlyOntoIt, "rewrites all its paths to /admin/*", "judge: client_path")
+		judged := strings.Replace(onlyOntoIt, "@", "judge: new_path", 1)
+		warnsUntil(t, judged, "the route open answers every request with 403")
+		warnsNot(t, strings.Replace(judged, "'/admin/*'", "'/admin/*', methods: [POST]", 1))
+		withHelp := strings.Replace(judged, "routes:\n", "routes:\n  - {name: help, match: {path: /admin/help}, pool: app}\n", 1)
+		warnsUntil(t, withHelp, "every request with 403 (unless the new path is /admin/help)")
+		warnsNot(t, strings.Replace(withHelp, "/v1/*", "/v1/help", 1))
+		warnsNot(t, strings.Replace(withHelp, "/admin/help", "'/admin/help/*'", 1))
 	}
 	stripping := open("/v1/*", "strip_prefix: /v1")
 	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)

@@ -27,3 +27,20 @@ routes:
 		}
 	}
 }
+
+func TestRewriteIntoAnotherHostsApplication(t *testing.T) {
+	t.Parallel()
+	app := serve(t, func(http.ResponseWriter, *http.Request) {})
+	w := startWeir(t, fmt.Sprintf(`
+node: {data_dir: data}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: app, endpoints: [{address: %q}]}]
+routes:
+  - {name: cms, match: {hosts: [edit.test], path: "/cms/*"}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /cms}}
+  - {name: media, match: {path: "/media/*"}, pool: app, rewrite: {strip_prefix: /media, judge: new_path}}
+`, app.addr), nil)
+	if resp, _ := fetch(t, "GET", w.url("/media/drafts"), ""); resp.StatusCode != 403 {
+		t.Errorf("got %d, want 403", resp.StatusCode)
+	}
+}

@@ -31,8 +31,7 @@ func Compile(rewrite *config.Rewrite, neighbors []config.Neighbor, routes []conf
 		if !isClosed && other.Rewrite.ChangesPath() { // Its pattern may be too wide for an exception.
 			continue
 		}
-		isWholeSite := n.Path == "/*" && rewrite.Host == ""
-		if isClosed && !isWholeSite { // The endpoint may serve the path for any host.
+		if isClosed && n.AnyHost {
 			rule.Hosts = nil
 		}
 		rule.Path = n.Path

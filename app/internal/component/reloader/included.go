@@ -100,7 +100,7 @@ func withVanishedRoutes(baselines []*config.Config, file *config.Config) (needed
 }
 
 // remember returns the guards that are lost after a reload. They stay in the status until they are back, or a reload confirms
-// the loss. If that reload itself exposes a damaged file's routes, they stay until the next one, so the file's owner sees them.
+// the loss. A reload doesn't confirm the losses that it causes itself: they stay until the next one, so the file's owner sees them.
 func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
 	in.baselines = append(in.baselines, previous)
 	if !confirms {
@@ -108,6 +108,9 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	}
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
+	if lost, _ := file.OpenedSince(previous); len(lost) > 0 && !slices.Contains(guardedIn, previous) {
+		guardedIn = append(guardedIn, previous)
+	}
 	in.baselines = guardedIn
 	in.copyErr = nil
 	_ = in.compare(file) // The status shows these warnings.

@@ -261,3 +261,19 @@ func TestInterruptedSync(t *testing.T) {
 		})
 	}
 }
+
+func TestReloadDoesNotClearItsOwnWarning(t *testing.T) {
+	for _, c := range []struct{ file, from, to, want string }{
+		{"team-z.yaml", "pool: app", "pool: green", "no longer use the same servers"},
+		{"team-law.yaml", "use: [staff], ", "", "lost its auth"},
+	} {
+		f := startTeams(t, strings.Replace(teamsMain, "pools: [", "pools: [{name: green, endpoints: [{address: '127.0.0.1:10'}]}, ", 1))
+		f.replaceIn(c.file, c.from, c.to)
+		done, err := f.reloadAndConfirm(new(api.Write))
+		must(t, err)
+		if got := done.Warnings.Error(); strings.Count(got, c.want) != 1 {
+			t.Errorf("the warnings are %q, want %q", got, c.want)
+		}
+		f.expectLastingWarning(c.want)
+	}
+}

@@ -102,6 +102,10 @@ func TestHeadlines(t *testing.T) {
 			f.keys = usedUp("acme")
 			f.health["b"].Warnings = []string{"the invoices of 2026-12 are wrong"}
 		},
+		"1 Gateway a has a warning [Gateway a has a warning]": func(f *facts) {
+			f.health["a"].Warnings = []string{"/etc/weir/a.yaml:3:5: routes[1]: the route is open"}
+			f.health["b"].Warnings = []string{"a.yaml:4:5: routes[1]: the route is open"}
+		},
 		"1 Sink k is failing [Sink k is failing]": func(f *facts) {
 			const text = "sink k is failing: no broker"
 			sink := alerts.Condition{Kind: "sink_failing", Labels: alerts.Labels{"sink": "k"}, Summary: text}

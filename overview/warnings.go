@@ -3,6 +3,7 @@ package overview
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -13,18 +14,22 @@ const (
 	sameStart   = 60 // characters in which a warning and a problem must agree to be the same
 )
 
+// filePosition matches the start of a configuration warning. Gateways may have the same warning at different paths and lines.
+var filePosition = regexp.MustCompile(`^[^:]+:\d+:\d+: `)
+
 // judgeWarnings adds the gateways' warnings that no problem covers, each once.
 func (f *facts) judgeWarnings() {
 	covered := slices.Clone(f.found)
 	listed := map[string]bool{}
 	for _, node := range slices.Sorted(maps.Keys(f.health)) {
 		for _, warning := range f.health[node].Warnings {
-			start := strings.TrimSuffix(sentences(fmt.Sprintf("%.*s", sameStart, warning)), ".")
+			text := filePosition.ReplaceAllString(warning, "")
+			start := strings.TrimSuffix(sentences(fmt.Sprintf("%.*s", sameStart, text)), ".")
 			says := func(p Problem) bool { return strings.Contains(p.Why, start) }
-			if listed[warning] || len(listed) == maxWarnings || slices.ContainsFunc(covered, says) {
+			if listed[text] || len(listed) == maxWarnings || slices.ContainsFunc(covered, says) {
 				continue
 			}
-			listed[warning] = true
+			listed[text] = true
 			f.add(Notable, subject{"fleet", "", "Gateway ", node}, "has a warning", time.Time{}, warning)
 			f.found[len(f.found)-1].Warning = warning
 		}

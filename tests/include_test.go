@@ -142,3 +142,11 @@ func TestIncludedVolumeReloadsUnderLoad(t *testing.T) { // not parallel: compili
 		t.Errorf("%d of %d requests failed: %s", failed, total, seen)
 	}
 }
+
+func TestStatusNamesTheFileOfAWarning(t *testing.T) {
+	t.Parallel()
+	d := startFrontDoor(t)
+	d.put("b.yaml", "routes: [{name: b, match: {path: '/b/*'}, pool: up, use: [keyed]}]")
+	d.put("a.yaml", "routes:\n- {name: a, match: {path: /b/a}, pool: up}")
+	d.weir.awaitStatus("a.yaml:2:20: routes[0].match: the route a", true)
+}

@@ -12,7 +12,11 @@ import (
 func (d *Dashboard) accessWarnings() (all []string) {
 	active := d.from.Config.Active()
 	for _, w := range active.AccessWarnings() {
-		all = append(all, w.Message) // without the position, so that the fleet's copies of it are listed once
+		if w.Line > 0 {
+			all = append(all, w.Error())
+		} else {
+			all = append(all, w.Message)
+		}
 	}
 	if d.from.Gateway.Customers.Plans()[""] > 0 {
 		all = appendNew(all, active.Conf.WithoutPlanWarning())

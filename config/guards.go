@@ -183,5 +183,3 @@ func (r *Route) onlyRefuses() bool { return r.Respond != nil && r.Respond.Status
 func (r *Route) IsGuarded() bool {
 	return r.Auth != nil || r.Allow != nil || r.Deny != nil || r.onlyRefuses()
 }
-
-func (r *Route) isGuarded() bool { return r.IsGuarded() }

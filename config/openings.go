@@ -124,7 +124,7 @@ func (o *openings) findInRoutes() {
 			continue
 		}
 		if j, exists := current[was.Name]; !exists {
-			if was.isGuarded() || was.Match.Listeners != nil {
+			if was.IsGuarded() || was.Match.Listeners != nil {
 				gone = append(gone, i)
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
@@ -208,7 +208,7 @@ func (o *openings) findFallThroughs(gone []int) {
 			keepsListeners := !o.now.isMoreExposed(next, was)
 			isException := existed && was.Match.When == "" && table.Covers(rule, len(gone)+j) && reflect.DeepEqual(o.was.Routes[at].Match, next.Match)
 			cameFirst := existed && at < i
-			wasExempt := isException && (cameFirst || !was.isGuarded())
+			wasExempt := isException && (cameFirst || !was.IsGuarded())
 			alreadyTookRequests := wasExempt || cameFirst && keepsListeners
 			if alreadyTookRequests {
 				continue
@@ -218,7 +218,7 @@ func (o *openings) findFallThroughs(gone []int) {
 			reaches := decides || (was.onlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {
 				how := "without the original access controls"
-				if !was.isGuarded() {
+				if !was.IsGuarded() {
 					how = "on listeners that did not serve them before"
 				}
 				o.addRoute(i, "requests for the removed route %s can pass through the route %s %s", was.Name, next.Name, how)
@@ -240,7 +240,7 @@ func (o *openings) findRewritesOnto(gone []int) {
 	for j := range o.now.Routes {
 		r := &o.now.Routes[j]
 		pattern := r.endpointPattern()
-		if r.isGuarded() || r.Match.Listeners != nil {
+		if r.IsGuarded() || r.Match.Listeners != nil {
 			closing[pattern] = append(closing[pattern], j)
 		}
 		if r.Rewrite.ChangesPath() {

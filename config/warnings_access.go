@@ -75,7 +75,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 func (c *Config) warnOfHiddenGuards(warn warnFunc) {
 	c.warnOfRoutes(func(path, format string, args ...any) {
 		var i int
-		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && (c.Routes[i].isGuarded() || c.source.itemLines != nil) {
+		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && (c.Routes[i].IsGuarded() || c.source.itemLines != nil) {
 			warn(path, format, args...)
 		}
 	})

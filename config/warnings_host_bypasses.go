@@ -18,7 +18,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 		if len(r.Match.Hosts) != 1 {
 			manyHosts = append(manyHosts, i)
 		}
-		if len(r.Match.Hosts) > 0 && hasPath && r.isGuarded() {
+		if len(r.Match.Hosts) > 0 && hasPath && r.IsGuarded() {
 			guarded = append(guarded, i)
 		}
 	}

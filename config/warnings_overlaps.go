@@ -170,7 +170,7 @@ func (s *overlapSearch) noteException(i, j int, lacks string) {
 }
 
 // isProtected reports whether r admits some clients and keeps others out. A route that only refuses is meant to have exceptions.
-func (r *Route) isProtected() bool { return r.isGuarded() && !r.onlyRefuses() }
+func (r *Route) isProtected() bool { return r.IsGuarded() && !r.onlyRefuses() }
 
 // takesOnlyPreflights reports whether r is for CORS preflights, which carry no credential.
 func (r *Route) takesOnlyPreflights() bool {

@@ -17,7 +17,7 @@ func (c *Config) warnOfNegatedFields(warn warnFunc) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		testsPresence := strings.Contains(r.Match.When, " in request.")
-		if r.Match.When != "" && r.isGuarded() && !testsPresence && negatedField.MatchString(r.Match.When) {
+		if r.Match.When != "" && r.IsGuarded() && !testsPresence && negatedField.MatchString(r.Match.When) {
 			warn(fmt.Sprintf("routes[%d].match.when", i), "a request without this header or parameter skips the route %s, because the "+
 				`condition then fails: read it as in request.headers[?"name"].orValue("")`, r.Name)
 		}
@@ -31,7 +31,7 @@ func (c *Config) warnOfDirectoryPaths(warn warnFunc) {
 		r := &c.Routes[i]
 		path := r.Match.Path
 		isDirectory := len(path) > 1 && path[0] == '/' && strings.HasSuffix(path, "/") && !r.Match.ExactSpelling
-		if !isDirectory || !r.isGuarded() || c.routeTable() == nil {
+		if !isDirectory || !r.IsGuarded() || c.routeTable() == nil {
 			continue
 		}
 		j := c.routeTable().Match(sampleRequest{match: &r.Match, path: path + "*"})

@@ -56,7 +56,7 @@ func (c *Config) findBypasses() (all []bypass) {
 			continue
 		}
 		rivals := later
-		if r.Match.ExactSpelling || !r.isGuarded() {
+		if r.Match.ExactSpelling || !r.IsGuarded() {
 			rivals = nil
 		}
 		for _, j := range slices.Backward(rivals) {

@@ -196,11 +196,6 @@ func (p *policy) refusalStatus(retry time.Duration) int {
 	return 0
 }
 
-// rejectsForGood reports whether p tells a client that has run out not to retry.
-func (p *policy) rejectsForGood() bool {
-	return p.Status == http.StatusPaymentRequired || !p.Window.Renews()
-}
-
 // add plans the next step. If the store decides it, an empty local step keeps its place.
 func (b *Bill) add(u *use) {
 	b.policies += u.p.item

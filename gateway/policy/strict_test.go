@@ -58,3 +58,21 @@ func TestEstimatesInRedisDontAskForPayment(t *testing.T) {
 	_, v := plain.charge(two)
 	expect(t, "status", v.Status, http.StatusPaymentRequired)
 }
+
+func TestResetKeepsTheEstimateOfARunningRequestInEveryScope(t *testing.T) {
+	redis := startRedis(t)
+	for _, scope := range []string{"cluster", "strict"} {
+		g := newRegistry(t, oneRoute+redis+`policies:
+  - {name: p, dimensions: [ip], algorithm: quota, limit: 10, window: year, scope: `+scope+`, cost: 3, settle: response.status - 200}
+`)
+		s := g.current.Load()
+		if scope == "strict" {
+			mustDo(t, s.store.Wait(t.Context()))
+		}
+		plain.charge(g)
+		if _, _, err := s.Reset("192.0.2.1"); err != nil {
+			t.Fatalf("%s: %v", scope, err)
+		}
+		expect(t, scope, left(t, g, "p", plain), 7)
+	}
+}

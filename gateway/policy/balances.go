@@ -78,16 +78,19 @@ func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
 }
 
 // Estimates adds up the estimates of this gateway's running requests by customer, except those that LateEstimates returns.
-// It is empty if the quota counts messages, which are paid for as they pass.
-func (q CustomerQuota) Estimates(now mono.Time) map[string]int64 {
-	if settle := q.policy.settle; settle == nil || settle.Needs().Messages {
+// Base is the highest limit under which one of them began. The result is empty if the quota counts messages.
+func (q CustomerQuota) Estimates(now mono.Time) map[string]customer.LateCost {
+	if q.policy.settle == nil || q.policy.countsMessages() {
 		return nil
 	}
 	g := q.set.registry
-	sums := map[string]int64{}
+	sums := map[string]customer.LateCost{}
 	for _, r := range g.reservations.Running() {
 		if _, isLate := lateCost(q.set, r, g.Customers.Customer(r.Customer), now); !isLate && q.policy.AnswersTo(r.Policy) {
-			sums[r.Customer] += min(r.Units, customer.MaxLimit)
+			sum := sums[r.Customer]
+			sum.Units += min(r.Units, customer.MaxLimit)
+			sum.Base = max(sum.Base, r.Base)
+			sums[r.Customer] = sum
 		}
 	}
 	return sums

@@ -87,6 +87,7 @@ type charged struct {
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
+	route.set.registry.awaitCheckpoint(r)
 	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
 	b.FindPayer()
 	if len(b.uses) == 0 {
@@ -130,6 +131,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	if b.correctable && r.Caller.Customer != nil {
 		b.reserve(r.Caller.Customer)
 	}
+	b.reportCharges(r, r.Arrived())
 
 	// Buckets admit ahead of time: wait for the turn they gave.
 	if wait, by := b.longestWait(ds); wait > 0 {

@@ -103,6 +103,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	defer bills.Put(b)
 	defer b.Reset()
 	b.set, b.req = s, r
+	s.registry.awaitCheckpoint(r)
 	b.planCalls(r, func(uses []use, call *request.Request) []use {
 		if len(q.Policies) > 0 {
 			uses, a.Skipped = s.planNamed(call, q.Policies, q.Metadata["endpoint"] != "")
@@ -122,6 +123,9 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		costs[i] = u.n
 	}
 	ds, refused := b.takeWithoutSeats(costs, now)
+	if refused < 0 {
+		b.reportCharges(r, now)
+	}
 	for i, u := range b.uses {
 		if u.p.seats && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
 			ds[i].Left = s.peek(u, 0, now).Left

@@ -340,6 +340,9 @@ func (h *Hit) finish(callRefused bool) {
 	case !kept && h.refused < 0:
 		h.refund(r.Start)
 	}
+	if h.Spends() && kept {
+		b.reportCharges(r, r.Start)
+	}
 	if h.Spends() && (kept || h.refused >= 0) {
 		b.count(r, h.decisions, h.refused)
 		sampleCaller(b.set.registry.callers, r, b.uses)

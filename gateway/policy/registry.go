@@ -43,8 +43,12 @@ type Registry struct {
 	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
 	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.
 
-	// OnFinalCost gets the settled costs of customers with top-ups that OnLateCost doesn't get. It must not wait, and needs OnLateCost.
+	// OnFinalCost gets the costs in quotas that OnLateCost doesn't get. Without settle, it gets only those of customers with top-ups.
+	// It must not wait, and needs OnLateCost.
 	OnFinalCost func(FinalCost)
+
+	// AwaitCountRead is optional. A request calls it before it changes a customer's counts. It may wait briefly, and reports whether it did.
+	AwaitCountRead func(customer string) bool
 
 	hub     *telemetry.Hub
 	log     *slog.Logger

@@ -110,6 +110,7 @@ func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
 		b.corrected = true
 		b.resp.End(sent, whole)
+		b.set.registry.awaitCountRead(b.req)
 		b.reprice(answered, mono.Now())
 		b.dropBody()
 	}
@@ -169,8 +170,8 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		u.n = n
 		u.repriced = true
 		b.correctStep(i, n, now)
+		u.reportCost(b.set.registry, b.req, now) // This comes first, so that the request is always either running or reported.
 		b.releaseOf(u.p)
-		u.reportCost(b.set.registry, b.req, now)
 	}
 }
 
@@ -178,8 +179,38 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 func (b *Bill) reportEstimates(now mono.Time) {
 	for i := range b.uses {
 		if u := &b.uses[i]; u.p.settle != nil && !u.repriced {
+			b.set.registry.awaitCountRead(b.req)
 			u.reportCost(b.set.registry, b.req, now)
 		}
+	}
+}
+
+// reportCharges is for the costs that are final as soon as a request is admitted.
+func (b *Bill) reportCharges(r *request.Request, now mono.Time) {
+	if c := r.Caller.Customer; c == nil || len(c.Credits) == 0 {
+		return
+	}
+	for i := range b.uses {
+		if u := &b.uses[i]; u.p.settle == nil || !b.correctable {
+			u.reportCost(b.set.registry, r, now)
+		}
+	}
+}
+
+// awaitCountRead waits while the count of r's customer is being read for a checkpoint. It reports whether it waited.
+func (g *Registry) awaitCountRead(r *request.Request) bool {
+	c := r.Caller.Customer
+	return c != nil && g.AwaitCountRead != nil && g.AwaitCountRead(c.Name)
+}
+
+// awaitCheckpoint is awaitCountRead for a request that has not been charged. If the checkpoint has arrived meanwhile, it applies.
+func (g *Registry) awaitCheckpoint(r *request.Request) {
+	if !g.awaitCountRead(r) || r.Batch() != nil {
+		return
+	}
+	then := r.Caller.Customer
+	if current := g.Customers.Customer(then.Name); current != nil && current.Plan == then.Plan {
+		r.Caller.Customer = current
 	}
 }
 
@@ -227,18 +258,18 @@ func (u *use) reservation(then *customer.Customer, now mono.Time) cost.Reservati
 type FinalCost struct {
 	Customer *customer.Customer // This is the customer as it is at the request's end.
 	Policy   string
-	Arrived  mono.Time
 	Units    int64
 }
 
-// reportCost reports the final cost of a customer with top-ups. It is late if the limit was lowered since the request began.
+// reportCost reports a customer's final cost in a quota. It is late if the limit was lowered since the request began.
 func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
 	then := r.Caller.Customer
-	if then == nil || g.OnLateCost == nil {
+	if then == nil || g.OnLateCost == nil || u.p.Algorithm != "quota" {
 		return
 	}
+	countsApart := u.v.count != u.p.table[0].count
 	current := g.Customers.Customer(then.Name)
-	if current == nil || len(current.Credits) == 0 {
+	if current == nil || countsApart || u.p.countsMessages() {
 		return
 	}
 	if current != then {
@@ -248,13 +279,13 @@ func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
 		}
 	}
 	if g.OnFinalCost != nil {
-		g.OnFinalCost(FinalCost{Customer: current, Policy: u.p.Name, Arrived: r.Arrived(), Units: u.n})
+		g.OnFinalCost(FinalCost{Customer: current, Policy: u.p.Name, Units: u.n})
 	}
 }
 
 // lateCost returns a request's units if its customer's limit has been lowered since it began. current may be nil.
 func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
-	if current == nil || len(current.Credits) == 0 || r.Units == 0 {
+	if current == nil || len(current.Credits) == 0 {
 		return late, false
 	}
 	i := slices.IndexFunc(s.policies, func(p *policy) bool { return p.AnswersTo(r.Policy) }) // It may have been renamed.
@@ -262,7 +293,7 @@ func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.T
 		return late, false
 	}
 	p := s.policies[i]
-	if p.settle != nil && p.settle.Needs().Messages { // Messages are paid for as they pass.
+	if p.countsMessages() {
 		return late, false
 	}
 	is := entitlement{credits: current.Credits}.credit(p, now)
@@ -271,9 +302,12 @@ func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.T
 	return late, is.Number > 0 && is.Base < base
 }
 
+// countsMessages reports whether p charges for the messages of a stream. They are paid for as they pass, so they are never late.
+func (p *policy) countsMessages() bool { return p.settle != nil && p.settle.Needs().Messages }
+
 // awaitsLateCosts reports whether late costs may still raise the limit of r's customer, so that a refusal is not final. r may be nil.
 func (u *use) awaitsLateCosts(r *request.Request, now mono.Time) bool {
-	if u.p.settle == nil || r == nil || r.Caller.Customer == nil {
+	if r == nil || r.Caller.Customer == nil {
 		return false
 	}
 	return u.v.row == 0 && entitlement{credits: r.Caller.Customer.Credits}.credit(u.p, now).AwaitsLateCosts()

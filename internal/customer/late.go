@@ -6,10 +6,13 @@ import (
 )
 
 const (
-	// AbandonAfter is the age at which a tally with open estimates counts as that of a lost gateway.
+	// AbandonAfter is the age at which an open tally counts as that of a lost gateway.
 	AbandonAfter = time.Minute
 	// keepTallies is how long a checkpoint keeps a closed tally to recognize repeats.
 	keepTallies = 7 * 24 * time.Hour
+	// A checkpoint with manyTallies keeps them only for keepManyTallies, which is longer than a running gateway uses one.
+	manyTallies     = 50
+	keepManyTallies = 2 * time.Hour
 )
 
 // LateCost is the cost of a request that began under a higher limit, and was still running at the checkpoint of a lower one.
@@ -27,6 +30,7 @@ type LateTally struct {
 	Settled int64     `json:"settled,omitempty"` // This is the cost of the requests that have ended.
 	Open    int64     `json:"open,omitempty"`    // These are the estimates of those that are still running.
 	Covered int64     `json:"covered,omitempty"` // The higher limit had room for this part of Settled. Cover sets it.
+	Running bool      `json:"running,omitempty"` // More costs may follow, even if there are no estimates.
 }
 
 // Cover returns the checkpoint as if a tally's settled costs had come before it.
@@ -47,29 +51,37 @@ func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	p.Number++
 	p.Spent += units
 	p.Covered += units
-	p.Late = slices.DeleteFunc(slices.Clone(p.Late), func(t LateTally) bool {
-		return isSame(t) || !t.isOpen() && tally.Updated.Sub(t.Updated) > keepTallies
-	})
-	p.Late = append(p.Late, tally)
+	p.Late = withTally(p.Late, tally)
 	return p
 }
 
-// Including returns a checkpoint that has lowered the limit, with tallies whose settled costs are part of its count. Cover then adds
-// only what they settle later. The zero value stays as it is.
+// withTally returns a copy of the tallies with a new version of one, and without those that were closed long before it.
+func withTally(tallies []LateTally, tally LateTally) []LateTally {
+	keep := keepTallies
+	if len(tallies) >= manyTallies {
+		keep = keepManyTallies
+	}
+	others := slices.DeleteFunc(slices.Clone(tallies), func(t LateTally) bool {
+		return t.ID == tally.ID || !t.isOpen() && tally.Updated.Sub(t.Updated) > keep
+	})
+	return append(others, tally)
+}
+
+// Including returns a first checkpoint, or one that has lowered the limit, with tallies whose settled costs are part of its count.
+// Cover then adds only what they settle later. The zero value stays as it is.
 func (p Checkpoint) Including(tallies []LateTally) Checkpoint {
 	if p.Number == 0 {
 		return p
 	}
 	for _, t := range tallies {
-		t.Base = p.LoweredFrom
+		t.Base = max(t.Base, p.LoweredFrom)
 		t.Covered = t.Settled
-		others := slices.DeleteFunc(slices.Clone(p.Late), func(known LateTally) bool { return known.ID == t.ID })
-		p.Late = append(others, t)
+		p.Late = withTally(p.Late, t)
 	}
 	return p
 }
 
-func (t LateTally) isOpen() bool { return t.Open > 0 }
+func (t LateTally) isOpen() bool { return t.Running || t.Open > 0 }
 
 // AwaitsLateCosts reports whether requests that began under a higher limit are still running, or were lost with their gateway.
 func (p Checkpoint) AwaitsLateCosts() bool { return slices.ContainsFunc(p.Late, LateTally.isOpen) }
@@ -91,6 +103,7 @@ func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
 		}
 		t.Settled += t.Open
 		t.Open = 0
+		t.Running = false
 		t.Updated = t.Updated.Add(time.Nanosecond) // Any later version from the gateway itself still wins.
 		closed = append(closed, t)
 	}

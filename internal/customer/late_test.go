@@ -54,3 +54,24 @@ func TestResetDoesNotReviveLateCosts(t *testing.T) {
 		t.Errorf("%d units of the old count are covered", p.Covered)
 	}
 }
+
+func TestFrequentDowngradesDontPileUpTallies(t *testing.T) {
+	p := Checkpoint{Number: 1}
+	for minute := range 1000 {
+		p = p.Including([]LateTally{{ID: strconv.Itoa(minute), Updated: time.Unix(int64(60*minute), 0)}})
+	}
+	if len(p.Late) != 121 {
+		t.Errorf("the checkpoint has %d tallies, want those of the last two hours", len(p.Late))
+	}
+}
+
+func TestTallyWithoutEstimatesIsAwaitedUntilItIsAbandoned(t *testing.T) {
+	began := time.Unix(1, 0)
+	p := Checkpoint{Number: 2}.Cover(LateTally{ID: "a", Updated: began, Base: 100, Running: true})
+	if !p.AwaitsLateCosts() {
+		t.Fatal("a running request is not awaited")
+	}
+	if p = p.Cover(p.Abandoned(began.Add(AbandonAfter))[0]); p.AwaitsLateCosts() {
+		t.Errorf("the tally of a lost gateway stays open: %+v", p.Late)
+	}
+}

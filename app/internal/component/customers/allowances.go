@@ -26,11 +26,14 @@ func (a *allowances) quotas() map[string]policy.CustomerQuota {
 	return policy.CustomerQuotas(a.gateway.Snapshot().Policies)
 }
 
-// quotaNamed returns the quota that has or had a name.
-func (a *allowances) quotaNamed(name string) (policy.CustomerQuota, bool) {
-	for _, q := range a.quotas() {
-		if q.Config().AnswersTo(name) {
-			return q, true
+// quotaNamed returns the quota that has or had one of the names. It prefers the earlier ones.
+func (a *allowances) quotaNamed(names ...string) (policy.CustomerQuota, bool) {
+	quotas := a.quotas()
+	for _, name := range names {
+		for _, q := range quotas {
+			if q.Config().AnswersTo(name) {
+				return q, true
+			}
 		}
 	}
 	return policy.CustomerQuota{}, false

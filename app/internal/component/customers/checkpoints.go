@@ -3,6 +3,7 @@ package customers
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -21,7 +22,7 @@ import (
 )
 
 const (
-	checkpointsAtOnce = 1000
+	checkpointsAtOnce = 200 // With a tally for each gateway, they must fit one record of the store.
 	maxCountReads     = 5
 	checkpointEvery   = 250 * time.Millisecond
 	// insistAfter keeps gateways whose files differ from overwriting each other's checkpoints without a pause.
@@ -48,6 +49,7 @@ type Checkpoints struct {
 	commit     func(action string) control.Commit
 
 	late    *lateCosts
+	pauses  pauses
 	changed chan struct{}
 	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
 	failure atomic.Pointer[[]string]
@@ -130,14 +132,24 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 	return due
 }
 
-// nextCheckpoints reads the customers' counts, and returns their checkpoints by name. Those of lower limits have the tallies of
-// the [watches]. If a watched request ends during the read, the count may or may not include it, so the count is read again.
-// After the last read such a request is covered in any case, which can only favor the customer.
+// nextCheckpoints reads the customers' counts, and returns their checkpoints by name. First checkpoints and those of lower limits
+// have the tallies of the [watches]. If a cost becomes final during the read in spite of the [pauses], the count may or may not
+// include it, so the count is read again. After the last read such a cost is covered in any case, which can only favor the customer.
 func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
 ) map[string]customer.Checkpoint {
+	var watched []string
+	for _, c := range customers {
+		if credit, base := q.Credit(c, now); credit.Number == 0 || base < credit.Base {
+			watched = append(watched, c.Name)
+		}
+	}
+	var before watchTallies
+	if len(watched) > 0 {
+		read := rand.Text()
+		before = k.watchesInFleet(ctx, q, watchQuery{Customers: watched, Begin: read})
+		defer k.watchesInFleet(context.WithoutCancel(ctx), q, watchQuery{End: read})
+	}
 	points := map[string]customer.Checkpoint{}
-	query := watchQuery{Policy: q.Config().Name, Customers: loweredAmong(q, now, customers), Begin: true}
-	before := k.watchesInFleet(ctx, q, query)
 	for reads := 0; reads < maxCountReads && len(customers) > 0; reads++ {
 		q.Sync()
 		for batch := range slices.Chunk(customers, readAtOnce) {
@@ -146,7 +158,10 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 				points[c.Name] = nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
 			}
 		}
-		after := k.watchesInFleet(ctx, q, watchQuery{Policy: query.Policy, Customers: slices.Collect(maps.Keys(before))})
+		if len(before) == 0 {
+			break
+		}
+		after := k.watchesInFleet(ctx, q, watchQuery{Customers: slices.Collect(maps.Keys(before))})
 		uncertain := before.advance(after)
 		customers = slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool { return !uncertain[c.Name] })
 	}

@@ -19,7 +19,7 @@ import (
 func (k *Checkpoints) spread(ctx context.Context) {
 	k.late.report(ctx)
 	for _, q := range k.allowances.quotas() {
-		if sharesEstimates(q.Config()) {
+		if q.Config().Scope != "local" {
 			k.late.askPeersToCatchUp(ctx)
 			return
 		}
@@ -59,12 +59,19 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 
 // describeWatches serves watchMethod.
 func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[string]customer.LateTally, error) {
+	if query.End != "" {
+		k.pauses.end(query.End)
+		return nil, nil
+	}
 	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
 		return nil, nil
 	}
-	q, exists := k.allowances.quotaNamed(query.Policy)
+	q, exists := k.allowances.quotaNamed(query.Names...)
 	if !exists {
 		return nil, nil
+	}
+	if query.Begin != "" {
+		k.pauses.begin(query.Begin, query.Customers)
 	}
 	now := mono.Now()
 	estimates := q.Estimates(now)
@@ -74,12 +81,20 @@ func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[
 		if c == nil {
 			continue
 		}
-		open, isRunning := estimates[name]
-		if query.Begin && isRunning {
+		running, isRunning := estimates[name]
+		credit, _ := q.Credit(c, now)
+		if query.Begin != "" && (isRunning || credit.Number > 0) { // Without a checkpoint, new requests have the new limit.
 			k.late.watches.begin(c, q.Config(), now)
 		}
 		if w := k.late.watches.pending(c, q.Config().Name); w != nil {
-			tallies[name] = customer.LateTally{ID: w.id, Updated: now.Wall().UTC(), Settled: w.settled.Load(), Open: open}
+			tallies[name] = customer.LateTally{
+				ID:      w.id,
+				Updated: now.Wall().UTC(),
+				Base:    running.Base,
+				Settled: w.settled.Load(),
+				Open:    running.Units,
+				Running: isRunning || !k.late.isStopping(), // A stopping gateway may never see the checkpoint to close the tally.
+			}
 		}
 	}
 	return tallies, nil
@@ -87,9 +102,8 @@ func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[
 
 // watchesInFleet asks the gateways that share the quota's counts and the control store, as far as they answer.
 func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
-	if len(query.Customers) == 0 || q.Config().Settle == "" {
-		return nil
-	}
+	p := q.Config()
+	query.Names = append([]string{p.Name}, p.FormerNames...)
 	all := watchTallies{}
 	add := func(tallies map[string]customer.LateTally) {
 		for name, t := range tallies {
@@ -98,7 +112,7 @@ func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota
 	}
 	own, _ := k.describeWatches(ctx, query) // It never fails.
 	add(own)
-	if !sharesEstimates(q.Config()) || !k.late.store.Shared() {
+	if p.Scope == "local" || !k.late.store.Shared() {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

@@ -12,7 +12,7 @@ import (
 
 const (
 	renewTallyEvery = customer.AbandonAfter / 3 // This keeps an open tally from looking abandoned.
-	reuseTallyFor   = time.Hour                 // Otherwise each request without an estimate would get a tally of its own.
+	reuseTallyFor   = time.Hour                 // Otherwise each late request could get a tally of its own.
 )
 
 // lateReport is a version of a tally on its way to the control store.
@@ -50,11 +50,13 @@ func (l *lateTallies) update(running []customer.LateCost, now time.Time) {
 	l.settled = nil
 	for key, r := range l.own {
 		age := now.Sub(r.Updated)
-		hasChanged := settled[key] > 0 || estimated[key] != r.Open
+		open, isRunning := estimated[key]
+		hasChanged := settled[key] > 0 || open != r.Open || isRunning != r.Running
 		switch {
-		case hasChanged, r.Open > 0 && age >= renewTallyEvery:
+		case hasChanged, isRunning && age >= renewTallyEvery:
 			r.Settled += settled[key]
-			r.Open = estimated[key]
+			r.Open = open
+			r.Running = isRunning
 			r.Updated = laterThan(r.Updated, now)
 			l.own[key] = r
 			l.queued[r.ID] = r

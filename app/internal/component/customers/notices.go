@@ -232,17 +232,14 @@ func hasUsed(b policy.Balance, share config.Percent) bool {
 // reserved returns this gateway's reservations by customer.
 func (f *noticeFinder) reserved(query reservedQuery) map[string]policy.Reserved {
 	sums := map[string]policy.Reserved{}
-	for _, quota := range append([]string{query.Policy}, query.FormerNames...) { // This gateway may lack a rename.
-		q, ok := f.allowances.quotaNamed(quota)
-		if !ok {
-			continue
+	q, exists := f.allowances.quotaNamed(append([]string{query.Policy}, query.FormerNames...)...) // This gateway may lack a rename.
+	if !exists {
+		return sums
+	}
+	for _, name := range query.Customers {
+		if sum := q.Reserved(name); sum != (policy.Reserved{}) {
+			sums[name] = sum
 		}
-		for _, name := range query.Customers {
-			if sum := q.Reserved(name); sum != (policy.Reserved{}) {
-				sums[name] = sum
-			}
-		}
-		break
 	}
 	return sums
 }

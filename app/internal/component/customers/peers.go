@@ -32,9 +32,11 @@ var reservedMethod = rpc.JSONMethod[reservedQuery, reservedReply]("customers.res
 var catchUpMethod = rpc.JSONMethod[struct{}, struct{}]("customers.catch-up")
 
 type watchQuery struct {
-	Policy    string
+	Names     []string // These are the quota's present and former names.
 	Customers []string
-	Begin     bool // The gateway first watches the requests that are running now.
+
+	Begin string // The gateway first watches the customers, and pauses their requests for the read with this ID.
+	End   string // The gateway ends the pause for the read with this ID.
 }
 
 // watchMethod returns the tallies of a gateway's [watches] by customer.

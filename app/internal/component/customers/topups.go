@@ -118,9 +118,15 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		Until:      q.End(now.Wall()),
 		Checkpoint: nextCheckpoint(q, owner, b.Spent, now),
 	}
-	needsWatches := p.Settle != "" && t.Base < b.Credit.Base
-	if postpone || needsWatches || b.Credit.AwaitsLateCosts() { // The count is not final. A changed limit gets its own checkpoint later.
+	isLowered := t.Base < b.Credit.Base
+	switch {
+	case postpone, isLowered, b.Credit.AwaitsLateCosts(): // The count is not final. A changed limit gets its own checkpoint later.
 		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
+	case b.Credit.Number == 0 && p.Settle != "": // Requests from before a downgrade may still be running.
+		t.Checkpoint = r.Checkpoints.nextCheckpoints(ctx, q, now, []*customer.Customer{owner})[x.Name]
+	}
+	if t.Number == 0 {
+		return t, nil, errCountUnknown
 	}
 	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }

@@ -16,11 +16,11 @@ import (
 // keepWatchFor is how long a watch waits for its checkpoint. A gateway may be cut off from the control store meanwhile.
 const keepWatchFor = time.Hour
 
-// watches covers the requests that end after a downgrade has read the count, but before this gateway has its checkpoint. Their costs
-// are not in the checkpoint, and the gateway can't yet tell that they are late.
+// watches covers the costs that become final after a downgrade or a first top-up has read the count, but before this gateway has
+// the checkpoint. Those costs are not in the checkpoint, and the gateway can't yet tell that they are late.
 //
-// So before it reads the count, the writer of a checkpoint has each gateway watch the customer's running requests. A watch adds up
-// their final costs. The writer stores that sum in the checkpoint, as a tally that the count includes. When the gateway finds its
+// So before it reads the count, the writer of a checkpoint has each gateway watch the customer. A watch adds up the final costs
+// of its requests. The writer stores that sum in the checkpoint, as an open tally that the count includes. When the gateway finds its
 // tally there, it reports what has been added since. If it crashes first, the tally is abandoned with its estimates like any other.
 //
 // The zero value is empty. It is safe for concurrent use, and requests take no lock.
@@ -33,7 +33,7 @@ type watches struct {
 type watch struct {
 	id      string
 	quota   *config.Policy
-	since   atomic.Int64 // This is the mono.Time of the latest attempt. Requests that arrive later are not watched.
+	since   atomic.Int64 // This is the mono.Time of the latest attempt.
 	settled atomic.Int64
 
 	reported customer.LateTally // watches.writing guards it.
@@ -68,7 +68,7 @@ func (all *watches) pending(c *customer.Customer, quota string) *watch {
 	return nil
 }
 
-// begin watches the requests of a customer that have arrived by now.
+// begin watches the requests of a customer, or keeps the pending watch from expiring.
 func (all *watches) begin(c *customer.Customer, quota *config.Policy, now mono.Time) {
 	all.writing.Lock()
 	defer all.writing.Unlock()
@@ -83,7 +83,7 @@ func (all *watches) begin(c *customer.Customer, quota *config.Policy, now mono.T
 
 // settle adds a cost to its watch, if it has one.
 func (all *watches) settle(cost policy.FinalCost) {
-	if w := all.pending(cost.Customer, cost.Policy); w != nil && int64(cost.Arrived) <= w.since.Load() {
+	if w := all.pending(cost.Customer, cost.Policy); w != nil {
 		w.settled.Add(min(cost.Units, customer.MaxLimit))
 	}
 }
@@ -100,12 +100,13 @@ func (all *watches) reports(directory *customer.Directory, now mono.Time) (repor
 		for _, w := range list {
 			r, isRecorded := w.recordedIn(directory.Customer(name))
 			settled := w.settled.Load()
-			isReported := w.reported.ID != "" && w.reported.Settled == settled
+			isReported := w.reported.Settled == settled && !r.Updated.After(w.reported.Updated)
 			if !isRecorded || isReported {
 				continue
 			}
 			r.Settled = settled
 			r.Open = 0
+			r.Running = false
 			r.Updated = laterThan(w.reported.Updated, laterThan(r.Updated, now.Wall()))
 			w.reported = r.LateTally
 			reports = append(reports, r)

@@ -16,14 +16,23 @@ import (
 	"weir/limiter"
 )
 
-// withSettledCredit returns a gateway where acme has a limit of 100 and a top-up of 6 units.
-func withSettledCredit(t *testing.T) *fixture {
-	const credit = "  - {name: credit, dimensions: [customer], algorithm: quota, limit: 100, window: never, cost: 9, " +
-		"status: 402, settle: response.status - 200}\n"
+// withTrial returns a gateway where acme has a limit of 100. charging has the quota's cost and settle.
+func withTrial(t *testing.T, charging string) *fixture {
+	credit := "  - {name: credit, dimensions: [customer], algorithm: quota, limit: 100, window: never, status: 402, " + charging + "}\n"
 	f := startWith(t, strings.Replace(file(""), "policies:\n", "policies:\n"+credit, 1))
 	f.create("acme", "free")
+	return f
+}
+
+// withCredit is withTrial with a top-up of 6 units.
+func withCredit(t *testing.T, charging string) *fixture {
+	f := withTrial(t, charging)
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
 	return f
+}
+
+func withSettledCredit(t *testing.T) *fixture {
+	return withCredit(t, "cost: 9, settle: response.status - 200")
 }
 
 // beginDowngrade lowers acme's limit to 0, but records no checkpoint.
@@ -45,7 +54,7 @@ func (f *fixture) requestOfAcme() *request.Request {
 	return r
 }
 
-// startRequest charges an estimate of 9 units. The function that it returns ends the request.
+// startRequest charges a request's estimate. The function that it returns ends the request.
 func (f *fixture) startRequest() (end func(cost int)) {
 	s := f.allowances.gateway.Snapshot()
 	bill := new(policy.Bill)
@@ -142,4 +151,61 @@ func TestRefusalIsNotFinalWhileALateCostIsAwaited(t *testing.T) {
 
 	f.directory.SetCredits("acme", stale) // Another gateway has the count, but not yet the report.
 	expect("before the report arrives", 0, limiter.Soon)
+}
+
+func TestRequestThatStartsDuringTheWriteOfADowngradeIsCovered(t *testing.T) {
+	for charging, cost := range map[string]int64{"cost: 9, settle: response.status - 200": 20, "cost: 9": 9} {
+		f := withCredit(t, charging)
+		k := f.Checkpoints
+		f.beginDowngrade()
+		due := k.due(t.Context(), k.toppedUp())
+		f.startRequest()(20)
+		k.record(t.Context(), due)
+		f.expectNoPaymentRequest(charging)
+		k.late.report(t.Context())
+		f.expectLimit("acme", "credit", 0, 6+cost)
+		if credit := f.directory.Customer("acme").Credits[0]; credit.AwaitsLateCosts() {
+			t.Errorf("with %s, a tally is left open: %+v", charging, credit.Late)
+		}
+	}
+}
+
+func TestRequestThatEndsDuringTheWriteOfTheFirstTopUpIsCovered(t *testing.T) {
+	f := withTrial(t, "cost: 9, settle: response.status - 200")
+	end := f.startRequest()
+	f.beginDowngrade()
+	payment := api.TopUpCreation{CustomerPath: api.CustomerPath{Name: "acme"}, Body: api.NewTopUp{Policy: "credit", Units: 6}}
+	_, err := f.store.Change(t.Context(), f.ownCommit("top up"), func(state *control.State) (values, error) {
+		first, _, err := f.newTopUp(t.Context(), state, payment, false)
+		end(4)
+		return values{stored.TopUpKey("acme", "a"): first.Encode()}, err
+	})
+	must(t, err)
+	f.follow()
+	f.Checkpoints.late.report(t.Context())
+	f.expectLimit("acme", "credit", 0, 6+4)
+}
+
+// expectNoPaymentRequest checks that acme's next request would not get a 402.
+func (f *fixture) expectNoPaymentRequest(when string) {
+	f.t.Helper()
+	if v := f.allowances.gateway.Snapshot().Policies.Explain(f.requestOfAcme()).Verdict; v.Status == 402 {
+		f.t.Errorf("%s: a customer with credit is asked to pay", when)
+	}
+}
+
+func TestLateRequestWithoutAnEstimateCausesNoPaymentRequest(t *testing.T) {
+	f := withCredit(t, "cost: 0, settle: response.status - 200")
+	k := f.Checkpoints
+	end := f.startRequest()
+	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
+	end(20)
+	f.expectNoPaymentRequest("before the report")
+	k.late.report(t.Context())
+	f.expectLimit("acme", "credit", 0, 6+20)
+
+	f.startRequest()(6)
+	if v := f.allowances.gateway.Snapshot().Policies.Explain(f.requestOfAcme()).Verdict; v.Status != 402 {
+		t.Errorf("without credit, the verdict is %+v", v)
+	}
 }

@@ -58,9 +58,7 @@ func (s Spec) Periods() uint64 {
 // they were spent. A fixed window takes the start of their window for that, and a quota the middle of their period.
 func (s Spec) convert(periods uint64, until escrow.Time) escrow.Time {
 	if s.Algorithm == Quota {
-		start, end := s.Calendar.Around(time.Unix(0, int64(until)))
-		_, end = s.Calendar.Around(time.Unix(0, int64(until)).Add(-end.Sub(start) / 2))
-		return escrow.Time(end.UnixNano())
+		return escrow.Time(s.Calendar.NearestEnd(time.Unix(0, int64(until))).UnixNano())
 	}
 	spent := until.Add(-time.Duration(periods) * time.Second)
 	if s.Algorithm == FixedWindow {

@@ -178,6 +178,13 @@ func (c Calendar) Around(t time.Time) (start, end time.Time) {
 	}
 }
 
+// NearestEnd returns the end of a period that is nearest to t. It maps a period of another time zone to the one that it overlaps most.
+func (c Calendar) NearestEnd(t time.Time) time.Time {
+	start, end := c.Around(t)
+	_, end = c.Around(t.Add(-end.Sub(start) / 2))
+	return end
+}
+
 // hour is the hour of the clock that t is in. Where the clock is moved by a part of an hour, one is shorter.
 func hour(t time.Time) (start, end time.Time) {
 	_, offset := t.Zone()

@@ -55,6 +55,19 @@ func (q CustomerQuota) End(now time.Time) time.Time {
 	return end.UTC()
 }
 
+// EndOf returns when a credit ends by the quota's present time zone. It is zero if the credit never ends.
+func (q CustomerQuota) EndOf(c customer.Credit) time.Time {
+	if c.Until.IsZero() || c.Window != q.policy.Window.Calendar {
+		return c.Until
+	}
+	return q.policy.table[0].spec.Calendar.NearestEnd(c.Until).UTC()
+}
+
+// Applies reports whether a credit is for the quota's current period.
+func (q CustomerQuota) Applies(c customer.Credit, now mono.Time) bool {
+	return q.policy.isToppedUpBy(&c, now)
+}
+
 // Reserved sums up the requests of a customer that may still correct their costs.
 type Reserved = cost.Reserved
 

@@ -69,11 +69,24 @@ func (e entitlement) ownLimit(p *policy, now mono.Time) *customer.Limit {
 // credit returns the sum of the customer's top-ups for a policy's current period.
 func (e entitlement) credit(p *policy, now mono.Time) (sum customer.Credit) {
 	for i := range e.credits {
-		if c := &e.credits[i]; c.Window == p.Window.Calendar && p.AnswersTo(c.Policy) && !c.EndedBy(now.Wall()) {
+		if c := &e.credits[i]; p.isToppedUpBy(c, now) {
 			sum = sum.Plus(*c)
 		}
 	}
 	return sum
+}
+
+// isToppedUpBy reports whether a credit is for p's current period. After a change of time zone, it moves with its count.
+func (p *policy) isToppedUpBy(c *customer.Credit, now mono.Time) bool {
+	if c.Window != p.Window.Calendar || !p.AnswersTo(c.Policy) || c.EndedBy(now.Wall().Add(-customer.MaxZoneShift)) {
+		return false
+	}
+	if c.Until.IsZero() {
+		return true
+	}
+	calendar := p.table[0].spec.Calendar
+	_, end := calendar.Around(now.Wall())
+	return end.Equal(c.Until) || end.Equal(calendar.NearestEnd(c.Until))
 }
 
 // numbers returns what a variant of a policy's table has for this caller.

@@ -5,11 +5,14 @@ import "time"
 // MaxLimit is the highest limit that gateways can count together.
 const MaxLimit = 1 << 46
 
+// MaxZoneShift is how far a change of time zone can move the end of a period.
+const MaxZoneShift = 26 * time.Hour
+
 // Credit is the sum of a customer's top-ups for one period of one quota.
 type Credit struct {
 	Policy string
 	Window string    // The credit applies only while the quota has this window.
-	Until  time.Time // It is zero for a quota that never renews.
+	Until  time.Time // This is the period's end in the time zone of the purchase. It is zero for a quota that never renews.
 	Units  int64
 
 	Canceled int64 // These units were bought and taken back, so they are not among Units.

@@ -107,10 +107,10 @@ func (t TopUp) Credit() customer.Credit {
 	return c
 }
 
-// creditsOf adds up top-ups, which are newest first. It leaves out the periods that were over when the newest was made.
+// creditsOf adds up top-ups, which are newest first. It leaves out the periods that were over in every time zone when the newest was made.
 func creditsOf(topUps []TopUp) (credits []customer.Credit) {
 	for _, t := range topUps {
-		if t.Credit().EndedBy(topUps[0].Created) {
+		if t.Credit().EndedBy(topUps[0].Created.Add(-customer.MaxZoneShift)) {
 			continue
 		}
 		i := slices.IndexFunc(credits, func(c customer.Credit) bool {

@@ -372,7 +372,7 @@ func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wa
 // latestTopUp returns the top-up that holds the latest checkpoint of a quota's current period.
 func latestTopUp(state *control.State, name string, q policy.CustomerQuota, now mono.Time) (latest stored.TopUp, ok bool) {
 	for _, t := range stored.TopUpsOf(state, name) {
-		if isFor(q.Config(), t.Credit()) && !hasEnded(t.Until, now.Wall()) && t.Number > latest.Number {
+		if q.Applies(t.Credit(), now) && t.Number > latest.Number {
 			latest = t
 		}
 	}

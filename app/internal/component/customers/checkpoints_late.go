@@ -151,17 +151,20 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 func (k *Checkpoints) cover(ctx context.Context, reports []lateReport) error {
 	byWallet := map[wallet][]lateReport{}
 	for _, r := range reports {
-		if q, exists := k.allowances.quotaNamed(r.Policy); exists {
-			w := wallet{r.Customer, q.Config().Name}
+		q, exists := k.allowances.quotaNamed(r.Policy)
+		if !exists {
+			continue
+		}
+		p := q.Config()
+		if q.Applies(customer.Credit{Policy: p.Name, Window: p.Window.Calendar, Until: r.Until}, mono.Now()) {
+			w := wallet{r.Customer, p.Name}
 			byWallet[w] = append(byWallet[w], r)
 		}
 	}
 	return k.update(ctx, slices.Collect(maps.Keys(byWallet)), func(w wallet, latest stored.TopUp) customer.Checkpoint {
 		point := latest.Checkpoint
 		for _, r := range byWallet[w] {
-			if r.Until.Equal(latest.Until) {
-				point = point.Cover(r.LateTally)
-			}
+			point = point.Cover(r.LateTally)
 		}
 		return point
 	})

@@ -155,6 +155,9 @@ func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, er
 }
 
 func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {
+	if q, exists := r.allowances.quotaNamed(t.Policy); exists {
+		t.Until = q.EndOf(t.Credit())
+	}
 	view := api.TopUp{
 		ID:      t.ID,
 		Policy:  t.Policy,

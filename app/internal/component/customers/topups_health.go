@@ -65,8 +65,8 @@ func (h *topUpHealth) olderWarnings() []string {
 	return []string{"gateways running an older release ignore top-ups and may refuse customers who have paid: upgrade " + some(*names)}
 }
 
-// strayTopUps names the customers whose top-ups don't fit the policies. Either their quota is missing, or they don't end with
-// its period because its time zone has changed.
+// strayTopUps names the customers whose top-ups don't fit the policies. Either their quota is missing, or a change of its time
+// zone has moved them out of the current period. That happens if only one of the two zones has begun a new period.
 func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) {
 	if !hasTopUps(h.store) {
 		return nil
@@ -88,7 +88,7 @@ func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) 
 				idle[quota] = append(idle[quota], c.Name)
 			}
 			for name, q := range quotas {
-				if isFor(q.Config(), credit) && !credit.Until.Equal(q.End(now)) {
+				if isFor(q.Config(), credit) && !q.EndOf(credit).Equal(q.End(now)) {
 					misaligned[name] = append(misaligned[name], c.Name)
 				}
 			}
@@ -100,8 +100,8 @@ func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) 
 			"if the quota was renamed, list its old name under former_names and reload every gateway; otherwise, restore the quota", quota, owners(idle[quota])))
 	}
 	for _, quota := range slices.Sorted(maps.Keys(misaligned)) {
-		warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so the top-ups of %s will end too early or "+
-			"count again in the next period: restore the timezone until they have ended", quota, owners(misaligned[quota])))
+		warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so some top-ups of %s are not for its current period: "+
+			"if the period has just ended in the new timezone, they have ended with it; to use them now, restore the timezone", quota, owners(misaligned[quota])))
 	}
 	return warnings
 }

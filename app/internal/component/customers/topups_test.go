@@ -213,16 +213,39 @@ func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {
 	}
 }
 
-func TestTopUpFromAnotherTimeZoneIsReported(t *testing.T) {
-	f := withQuotas(t)
-	f.send(topUpAcme, `{"policy":"yearly","units":6}`, 200)
-	if got := f.topUps.strayTopUps(f.conf().Policies); len(got) > 0 {
-		t.Errorf("an ordinary top-up gets %q", got)
+// editTopUp changes a stored top-up of acme, as if it had been bought under another configuration.
+func (f *fixture) editTopUp(id string, edit func(*stored.TopUp)) {
+	key := stored.TopUpKey("acme", id)
+	_, err := f.store.Change(f.t.Context(), f.ownCommit("top up"), func(state *control.State) (values, error) {
+		t, _ := stored.TopUpIn(state, key)
+		edit(&t)
+		return values{key: t.Encode()}, nil
+	})
+	must(f.t, err)
+	f.follow()
+}
+
+func TestTopUpFromAnotherTimeZoneEndsWithThePeriod(t *testing.T) {
+	for _, shift := range []time.Duration{-4 * time.Hour, 9 * time.Hour} {
+		f := withQuotas(t)
+		end := call[api.TopUp](f, topUpAcme, `{"policy":"yearly","units":6,"id":"a"}`, 200).Until
+		f.editTopUp("a", func(t *stored.TopUp) { t.Until = t.Until.Add(shift) })
+		f.expectLimit("acme", "yearly", time.Until(end)-time.Minute, 16)
+		f.expectLimit("acme", "yearly", time.Until(end)+time.Minute, 10)
+		if shown := f.topUpViews(f.state(), "acme", end.Add(-time.Minute))[0]; !shown.Until.Equal(end) || shown.State != "active" {
+			t.Errorf("after a shift by %v, the top-up is shown as %+v", shift, shown)
+		}
+		if got := f.topUps.strayTopUps(f.conf().Policies); len(got) > 0 {
+			t.Errorf("a shift by %v gets %q", shift, got)
+		}
 	}
-	credit := f.directory.Customer("acme").Credits[0]
-	credit.Until = credit.Until.Add(time.Hour)
-	f.directory.SetCredits("acme", []customer.Credit{credit})
-	expectWarning(t, f.Warnings(), "the timezone of yearly has changed, so the top-ups of acme")
+}
+
+func TestTopUpThatATimeZoneMovesToAnotherPeriodIsReported(t *testing.T) {
+	f := withQuotas(t)
+	f.send(topUpAcme, `{"policy":"yearly","units":6,"id":"a"}`, 200)
+	f.editTopUp("a", func(t *stored.TopUp) { t.Until = t.Until.AddDate(1, 0, 0).Add(time.Hour) })
+	expectWarning(t, f.Warnings(), "the timezone of yearly has changed")
 }
 
 func TestAdviceIsSafeAtAGatewayThatLacksARename(t *testing.T) {

@@ -85,7 +85,7 @@ func TestTopUpAfterALoweredLimit(t *testing.T) {
 	w.hasCredit(t, key, 3)
 	w.rewrite(t, "window: never", "window: month")
 	w.ctl(t, "reload", 0)
-	w.apiShows("GET", "status", "", 200, "top-ups of acme have no effect")
+	w.apiShows("GET", "status", "", 200, "ignores the top-ups that acme bought")
 	w.hasCredit(t, key, 0)
 }
 
@@ -167,6 +167,18 @@ control: {postgres: %q}`, serve(t, upstream).addr, scope, hook.addr, servers.Sta
 	config = strings.NewReplacer(edits...).Replace(config)
 	config = strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", config).Replace(fleetConfig)
 	return &controlFleet{fleet: startFleetOf(t, nil, config, weirBin, weirBin, weirBin), t: t}, received
+}
+
+func TestTopUpDuringARollingRenameCountsAtEveryGateway(t *testing.T) {
+	t.Parallel()
+	f, _ := startCreditFleet(t, "cluster", func(http.ResponseWriter, *http.Request) {}, ", limits: {credit: {limit: 0}}", "")
+	f.write(0, "POST", "customers", `{"name": "acme"}`)
+	f.nodes[0].rewrite(t, "name: credit,", "name: wallet, former_names: [credit],")
+	f.nodes[0].ctl(t, "reload", 0)
+	f.write(0, "POST", "customers/acme/top-ups", `{"policy": "wallet", "units": 3}`)
+	for _, w := range f.nodes {
+		w.awaitBalance(t, 13, 13)
+	}
 }
 
 func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {

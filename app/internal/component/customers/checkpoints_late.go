@@ -44,12 +44,11 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
 		return reply, nil
 	}
-	knows := func(name string) bool {
-		_, exists := k.allowances.quotaNamed(name)
-		return exists
+	if q, exists := k.allowances.quotaNamed(query.names()...); exists {
+		reply.Names = namesOfQuota(q)
 	}
 	reply.Customers = k.notices.reserved(query)
-	if !knows(query.Policy) && slices.ContainsFunc(query.FormerNames, knows) {
+	if lacksRename := reply.Names != nil && !slices.Contains(reply.Names, query.Policy); lacksRename {
 		reply.Settling = query.Customers
 	} else if k.late.isStopping() {
 		reply.Settling = stillSettling(&k.settling, reply.Customers, time.Now())
@@ -102,8 +101,7 @@ func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[
 
 // watchesInFleet asks the gateways that share the quota's counts and the control store, as far as they answer.
 func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
-	p := q.Config()
-	query.Names = append([]string{p.Name}, p.FormerNames...)
+	query.Names = namesOfQuota(q)
 	all := watchTallies{}
 	add := func(tallies map[string]customer.LateTally) {
 		for name, t := range tallies {
@@ -112,7 +110,7 @@ func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota
 	}
 	own, _ := k.describeWatches(ctx, query) // It never fails.
 	add(own)
-	if p.Scope == "local" || !k.late.store.Shared() {
+	if q.Config().Scope == "local" || !k.late.store.Shared() {
 		return all
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)

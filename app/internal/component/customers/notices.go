@@ -232,7 +232,7 @@ func hasUsed(b policy.Balance, share config.Percent) bool {
 // reserved returns this gateway's reservations by customer.
 func (f *noticeFinder) reserved(query reservedQuery) map[string]policy.Reserved {
 	sums := map[string]policy.Reserved{}
-	q, exists := f.allowances.quotaNamed(append([]string{query.Policy}, query.FormerNames...)...) // This gateway may lack a rename.
+	q, exists := f.allowances.quotaNamed(query.names()...) // This gateway may lack a rename.
 	if !exists {
 		return sums
 	}

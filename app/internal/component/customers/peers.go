@@ -20,9 +20,12 @@ type reservedQuery struct {
 	Customers   []string
 }
 
+func (q reservedQuery) names() []string { return append([]string{q.Policy}, q.FormerNames...) }
+
 type reservedReply struct {
 	Customers map[string]policy.Reserved
 	Settling  []string // The gateway may miss a new checkpoint of these customers, because it is stopping or lacks a rename.
+	Names     []string // The gateway knows the quota by these names.
 }
 
 // reservedMethod describes the requests of some customers that may still correct their costs at a gateway.
@@ -47,6 +50,11 @@ func namesOf(customers []*customer.Customer) (names []string) {
 		names = append(names, c.Name)
 	}
 	return names
+}
+
+// namesOfQuota returns a quota's name, and then its former ones.
+func namesOfQuota(q policy.CustomerQuota) []string {
+	return append([]string{q.Config().Name}, q.Config().FormerNames...)
 }
 
 // isOlder reports whether a call failed because the gateway's release doesn't have the method.

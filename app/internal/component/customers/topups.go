@@ -110,8 +110,9 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		return t, nil, fmt.Errorf("%w: the customer has reached the limit of %d top-ups: set a higher custom limit instead",
 			api.ErrConflict, maxTopUps)
 	}
+	name, warnings := r.topUps.storedName(ctx, q, x.Name)
 	t = stored.TopUp{
-		Policy:     p.Name,
+		Policy:     name,
 		Window:     p.Window.Calendar,
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
@@ -128,7 +129,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	if t.Number == 0 {
 		return t, nil, errCountUnknown
 	}
-	return t, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
+	return t, append(warnings, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint)...), nil
 }
 
 func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {
@@ -156,6 +157,7 @@ func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, er
 
 func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {
 	if q, exists := r.allowances.quotaNamed(t.Policy); exists {
+		t.Policy = q.Config().Name
 		t.Until = q.EndOf(t.Credit())
 	}
 	view := api.TopUp{

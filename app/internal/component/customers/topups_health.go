@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"weir/internal/backoff"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
+	"weir/internal/mono"
 	"weir/internal/rpc"
 )
 
@@ -65,6 +67,51 @@ func (h *topUpHealth) olderWarnings() []string {
 	return []string{"gateways running an older release ignore top-ups and may refuse customers who have paid: upgrade " + some(*names)}
 }
 
+// storedName returns the name under which a customer's next top-up counts at every gateway, even during a rolling rename.
+// It prefers the name of the customer's earlier top-ups, which a gateway that is down may still have.
+func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, owner string) (name string, warnings []string) {
+	p := q.Config()
+	if len(p.FormerNames) == 0 {
+		return p.Name, nil
+	}
+	names := namesOfQuota(q)
+	if earlier, ok := latestTopUp(h.store.State(), owner, q, mono.Now()); ok {
+		names = slices.Insert(names, 0, earlier.Policy)
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	replies := rpc.CallAll(ctx, h.fleet, reservedMethod, reservedQuery{Policy: p.Name, FormerNames: p.FormerNames})
+	var known [][]string
+	for _, reply := range replies {
+		known = append(known, reply.Value.Names)
+	}
+	name = cmp.Or(commonName(names, known), names[0])
+
+	var doubtful []string
+	for _, reply := range replies {
+		mayLackRename := reply.Err != nil && !isOlder(reply.Err) && name == p.Name
+		if mayLackRename || reply.Value.Names != nil && !slices.Contains(reply.Value.Names, name) {
+			doubtful = append(doubtful, reply.Node)
+		}
+	}
+	if len(doubtful) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the top-up is stored, but %s may not know the quota as %s yet: "+
+			"it counts there once the renamed quota is loaded", some(doubtful), name))
+	}
+	return name, warnings
+}
+
+// commonName returns the first of the names that all gateways know, or "". It ignores the gateways that know none.
+func commonName(names []string, known [][]string) string {
+	for _, name := range names {
+		lacksName := func(ofGateway []string) bool { return len(ofGateway) > 0 && !slices.Contains(ofGateway, name) }
+		if !slices.ContainsFunc(known, lacksName) {
+			return name
+		}
+	}
+	return ""
+}
+
 // strayTopUps names the customers whose top-ups don't fit the policies. Either their quota is missing, or a change of its time
 // zone has moved them out of the current period. That happens if only one of the two zones has begun a new period.
 func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) {
@@ -96,8 +143,9 @@ func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) 
 	}
 	owners := func(names []string) string { return some(slices.Compact(slices.Sorted(slices.Values(names)))) }
 	for _, quota := range slices.Sorted(maps.Keys(idle)) {
-		warnings = append(warnings, fmt.Sprintf("there is no quota %s, so the top-ups of %s have no effect on this gateway: "+
-			"if the quota was renamed, list its old name under former_names and reload every gateway; otherwise, restore the quota", quota, owners(idle[quota])))
+		warnings = append(warnings, fmt.Sprintf("this gateway has no quota %s, so it ignores the top-ups that %s bought for that quota; "+
+			"they are still stored, and other top-ups are not affected: if the quota was renamed, list its old name under former_names "+
+			"and reload every gateway; otherwise, restore the quota", quota, owners(idle[quota])))
 	}
 	for _, quota := range slices.Sorted(maps.Keys(misaligned)) {
 		warnings = append(warnings, fmt.Sprintf("the timezone of %s has changed, so some top-ups of %s are not for its current period: "+

@@ -248,12 +248,39 @@ func TestTopUpThatATimeZoneMovesToAnotherPeriodIsReported(t *testing.T) {
 	expectWarning(t, f.Warnings(), "the timezone of yearly has changed")
 }
 
+func TestTopUpKeepsTheNameOfEarlierOnes(t *testing.T) {
+	const wallet = "  - {name: wallet, former_names: [credit], dimensions: [customer], algorithm: quota, limit: 10, window: never}\n"
+	f := startWith(t, strings.Replace(file(""), "policies:\n", "policies:\n"+wallet, 1))
+	f.create("acme", "free")
+	f.send(topUpAcme, `{"policy":"wallet","units":6,"id":"a"}`, 200)
+	f.editTopUp("a", func(t *stored.TopUp) { t.Policy = "credit" })
+	shown := call[api.TopUp](f, topUpAcme, `{"policy":"wallet","units":3,"id":"b"}`, 200)
+	if kept, _ := stored.TopUpIn(f.state(), stored.TopUpKey("acme", "b")); kept.Policy != "credit" || shown.Policy != "wallet" {
+		t.Errorf("the top-up is stored under %s and shown under %s", kept.Policy, shown.Policy)
+	}
+	f.expectLimit("acme", "wallet", 0, 19)
+}
+
+func TestCommonNameIsKnownToEveryGateway(t *testing.T) {
+	for want, known := range map[string][][]string{
+		"third":  {{"third", "second", "first"}, nil},
+		"second": {{"third", "second", "first"}, {"second", "first"}},
+		"first":  {{"second", "first"}, {"first"}},
+		"":       {{"second"}, {"first"}},
+	} {
+		if got := commonName([]string{"third", "second", "first"}, known); got != want {
+			t.Errorf("gateways that know %q share %q, want %q", known, got, want)
+		}
+	}
+}
+
 func TestAdviceIsSafeAtAGatewayThatLacksARename(t *testing.T) {
 	f := withQuotas(t)
 	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
 	f.refuses(topUpAcme, `{"policy":"wallet","units":6,"id":"a"}`, 409, "if this is the same payment, it is already recorded")
 	warnings := f.topUps.strayTopUps(nil)
 	expectWarning(t, warnings, "reload every gateway")
+	expectWarning(t, warnings, "they are still stored, and other top-ups are not affected")
 	if strings.Contains(warnings[0], "cancel") {
 		t.Errorf("the warning suggests taking away paid units: %s", warnings[0])
 	}

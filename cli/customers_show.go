@@ -108,6 +108,9 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 	case l.Remaining < 0:
 		left = "unknown"
 	}
+	if l.Overdrawn > 0 {
+		left += fmt.Sprintf(" (overdrawn by %d)", l.Overdrawn)
+	}
 	full := "-"
 	if l.ResetAfterMS > 0 {
 		full = readableMS(l.ResetAfterMS)

@@ -67,6 +67,7 @@ func TestTopUpsGiveWhatWasBought(t *testing.T) {
 	w.hasCredit(t, key, 3)
 
 	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled", "already spent 3")
+	w.ctl(t, "customers show acme", 0, "0 (overdrawn by 3)")
 	w.ctl(t, "customers set acme --limit credit=+4", 0, "overdrawn credit by 3")
 	w.hasCredit(t, key, 1)
 }

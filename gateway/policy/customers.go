@@ -24,6 +24,8 @@ type CustomerLimit struct {
 	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 
 	ToppedUp int64 `json:"topped_up,omitempty" doc:"The number of units in the limit that come from top-ups."`
+
+	Overdrawn int64 `json:"overdrawn,omitempty" doc:"The number of units that the customer has used beyond a quota's limit and top-ups. Estimates of running requests are not included."`
 }
 
 // CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and

@@ -59,12 +59,28 @@ func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b
 	return all
 }
 
+// owed returns the units that a customer with top-ups has spent beyond its limit and its top-ups.
+func owed(b policy.Balance) int64 {
+	b.Credit.Checkpoint = b.Credit.Next(b.Spent, b.Credit.Base)
+	return b.Credit.Owed()
+}
+
+// overdrawn is owed for any customer. It is 0 while the count is unknown, or may include costs that a former limit covers.
+func overdrawn(b policy.Balance) int64 {
+	switch {
+	case b.Spent < 0, b.Limit == config.Unlimited, b.Credit.AwaitsLateCosts():
+		return 0
+	case b.Credit.Number == 0:
+		return max(b.Spent-b.Limit, 0)
+	}
+	return owed(b)
+}
+
 // debtWarnings says how many units a customer has spent beyond its limit and its top-ups.
 func debtWarnings(b policy.Balance) []string {
-	b.Credit.Checkpoint = b.Credit.Next(b.Spent, b.Credit.Base)
-	if owed := b.Credit.Owed(); owed > 0 {
+	if units := owed(b); units > 0 {
 		return []string{fmt.Sprintf("the customer had already spent %d of these units, "+
-			"which will be deducted from its next top-up or limit increase", owed)}
+			"which will be deducted from its next top-up or limit increase", units)}
 	}
 	return nil
 }

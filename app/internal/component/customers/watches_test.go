@@ -209,3 +209,25 @@ func TestLateRequestWithoutAnEstimateCausesNoPaymentRequest(t *testing.T) {
 		t.Errorf("without credit, the verdict is %+v", v)
 	}
 }
+
+func TestDetailsShowADebt(t *testing.T) {
+	f := withTrial(t, "cost: 0, settle: response.status - 200")
+	f.SetLimits(func(c *customer.Customer) []policy.CustomerLimit {
+		return f.allowances.gateway.Snapshot().Policies.CustomerLimits(nil, c)
+	})
+	expect := func(want int64) {
+		t.Helper()
+		type details struct{ Left []struct{ Overdrawn int64 } }
+		if got := call[details](f, "GET "+customersPath+"/acme", "", 200).Left[0].Overdrawn; got != want {
+			t.Errorf("the credit is overdrawn by %d, want %d", got, want)
+		}
+	}
+	f.startRequest()(103)
+	expect(3)
+	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200) // The first top-up forgives the overdrawn trial.
+	expect(0)
+	f.startRequest()(10)
+	expect(4)
+	f.send(topUpAcme, `{"policy":"credit","units":3}`, 200)
+	expect(1)
+}

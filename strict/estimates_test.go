@@ -95,3 +95,15 @@ func TestForgetKeepsTheEstimatesOfRunningRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestFlushWaitsForCorrections(t *testing.T) {
+	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, func() int64 { return time.Now().UnixMicro() })
+	look := Ask{Policy: creditOf(t, 1, 5000), Key: key(1)}
+	for range 2000 {
+		s.Correct(&look, new(Mark), 1)
+	}
+	s.Flush(t.Context())
+	if left := take(t, s, look).Left; left != 3000 {
+		t.Errorf("%d units are left, want 3000", left)
+	}
+}

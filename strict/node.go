@@ -29,6 +29,8 @@ type node struct {
 	stop    chan struct{}
 	wg      sync.WaitGroup
 
+	queued, written atomic.Uint64 // These count the corrections, including those that were dropped.
+
 	offset atomic.Int64 // the server's clock less ours, in microseconds
 
 	down    atomic.Bool // the breaker is open

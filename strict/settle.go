@@ -1,6 +1,7 @@
 package strict
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -40,6 +41,19 @@ func (s *Store) Release(a *Ask, m *Mark) {
 	s.later(modeGive, s.seatStep(*a, *m))
 }
 
+// Flush waits until the corrections that are queued now have been written or dropped, or ctx ends.
+func (s *Store) Flush(ctx context.Context) {
+	v := s.view.Load()
+	if v == nil {
+		return
+	}
+	for _, n := range v.nodes {
+		for queued := n.queued.Load(); n.written.Load() < queued && ctx.Err() == nil; {
+			time.Sleep(time.Millisecond)
+		}
+	}
+}
+
 // later queues a correction.
 func (s *Store) later(mode string, st step) {
 	if v := s.view.Load(); v != nil {
@@ -56,10 +70,12 @@ func (s *Store) later(mode string, st step) {
 }
 
 func (n *node) enqueue(c *call) bool {
+	n.queued.Add(1)
 	select {
 	case n.settles <- c:
 		return true
 	default:
+		n.written.Add(1)
 		return false
 	}
 }
@@ -92,6 +108,7 @@ func (n *node) write(c *call) {
 		c.args = command(c.args, c.mode, n.store.at(), c.steps, now, lease)
 	}
 	n.post(batch)
+	n.written.Add(uint64(len(batch)))
 }
 
 // post sends calls for which nobody waits.

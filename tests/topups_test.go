@@ -274,6 +274,45 @@ func TestRequestDuringADowngradeLeavesTopUpsAlone(t *testing.T) {
 	}
 }
 
+func TestDowngradeUnderSteadyTrafficLeavesWhatWasBought(t *testing.T) {
+	t.Parallel()
+	for _, scope := range []string{"cluster", "strict"} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			const bought, high = 100_000, 1_000_000
+			f, _ := startCreditFleet(t, scope, func(http.ResponseWriter, *http.Request) {}, "limit: 10,", fmt.Sprintf("limit: %d,", high))
+			f.write(0, "POST", "customers", `{"name": "acme"}`)
+			key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
+			f.write(0, "POST", "customers/acme/top-ups", fmt.Sprintf(`{"policy": "credit", "units": %d}`, bought))
+			f.keyGets(200, key, 0, 1, 2)
+
+			// Each client stops at its first request under the lower limit. Only that one costs a top-up.
+			var clients sync.WaitGroup
+			for _, w := range slices.Repeat(f.nodes, 2) {
+				clients.Go(func() {
+					for range bought {
+						resp, _, err := tryFetch(http.DefaultClient, "GET", w.url("/slow"), "", "X-Api-Key: "+key)
+						if err != nil || resp.StatusCode != http.StatusOK {
+							t.Errorf("a request gets %v and %v", resp, err)
+							return
+						}
+						if !strings.Contains(resp.Header.Get("RateLimit-Policy"), fmt.Sprint("q=", high+bought)) {
+							return
+						}
+					}
+				})
+			}
+			f.write(0, "PATCH", "customers/acme", `{"plan": "prepaid"}`)
+			clients.Wait()
+			eventually(t, time.Minute, "each client has spent one unit of the top-up", func() bool {
+				var c struct{ Left []struct{ Remaining int } }
+				f.nodes[0].decodeAdmin("GET", "customers/acme", &c)
+				return c.Left[0].Remaining == bought-2*len(f.nodes)
+			})
+		})
+	}
+}
+
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
 	for _, steps := range []string{

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"time"
@@ -160,6 +161,13 @@ func (q CustomerQuota) Credit(c *customer.Customer, now mono.Time) (credit custo
 func (q CustomerQuota) Sync() {
 	if q.policy.Scope == "cluster" {
 		q.set.syncCounts()
+	}
+}
+
+// Flush waits until Redis has this gateway's corrections, or ctx ends.
+func (q CustomerQuota) Flush(ctx context.Context) {
+	if q.policy.Scope == "strict" && q.set.store != nil {
+		q.set.store.Flush(ctx)
 	}
 }
 

@@ -87,7 +87,27 @@ type charged struct {
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
-	route.set.registry.awaitCheckpoint(r)
+	leave := route.set.registry.beginCharge(r)
+	v := b.admit(route, r, c)
+	leave()
+	if v.Refuses() || b.gone || len(b.uses) == 0 {
+		return v
+	}
+
+	// Buckets admit ahead of time: wait for the turn they gave.
+	if wait, by := b.longestWait(b.decisions()); wait > 0 {
+		by.cell.Waited(wait)
+		b.delayedBy = by.Name
+		if !b.pause(wait, nil, c) {
+			b.Refund(mono.Now())
+			return verdict.Gone
+		}
+	}
+	return verdict.Verdict{}
+}
+
+// admit is the part of Charge that changes the counts.
+func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict {
 	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
 	b.FindPayer()
 	if len(b.uses) == 0 {
@@ -132,16 +152,6 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 		b.reserve(r.Caller.Customer)
 	}
 	b.reportCharges(r, r.Arrived())
-
-	// Buckets admit ahead of time: wait for the turn they gave.
-	if wait, by := b.longestWait(ds); wait > 0 {
-		by.cell.Waited(wait)
-		b.delayedBy = by.Name
-		if !b.pause(wait, nil, c) {
-			b.Refund(mono.Now())
-			return verdict.Gone
-		}
-	}
 	return verdict.Verdict{}
 }
 
@@ -352,7 +362,9 @@ func (b *Bill) DelayedBy() string {
 func (b *Bill) Settle(now mono.Time) {
 	wasAdmitted := !b.gone && b.refusedBy == nil
 	isOpen := !b.settled && !b.refunded
-	if b.correctable && wasAdmitted && isOpen {
+	if b.correctable && wasAdmitted && isOpen && slices.ContainsFunc(b.uses, use.isEstimate) {
+		leave, _ := b.set.registry.enterCount(b.req)
+		defer leave()
 		b.reportEstimates(now)
 	}
 	b.settled = !b.refunded

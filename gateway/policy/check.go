@@ -103,7 +103,8 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	defer bills.Put(b)
 	defer b.Reset()
 	b.set, b.req = s, r
-	s.registry.awaitCheckpoint(r)
+	leave := s.registry.beginCharge(r)
+	defer leave()
 	b.planCalls(r, func(uses []use, call *request.Request) []use {
 		if len(q.Policies) > 0 {
 			uses, a.Skipped = s.planNamed(call, q.Policies, q.Metadata["endpoint"] != "")

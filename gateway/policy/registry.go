@@ -47,8 +47,8 @@ type Registry struct {
 	// It must not wait, and needs OnLateCost.
 	OnFinalCost func(FinalCost)
 
-	// AwaitCountRead is optional. A request calls it before it changes a customer's counts. It may wait briefly, and reports whether it did.
-	AwaitCountRead func(customer string) bool
+	// EnterCount is optional. A request calls it before it changes a customer's counts, and calls leave afterwards. It may wait briefly.
+	EnterCount func(*customer.Customer) (leave func(), waited bool)
 
 	hub     *telemetry.Hub
 	log     *slog.Logger

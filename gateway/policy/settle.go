@@ -110,8 +110,9 @@ func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
 		b.corrected = true
 		b.resp.End(sent, whole)
-		b.set.registry.awaitCountRead(b.req)
+		leave, _ := b.set.registry.enterCount(b.req)
 		b.reprice(answered, mono.Now())
+		leave()
 		b.dropBody()
 	}
 }
@@ -175,11 +176,13 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 	}
 }
 
+// isEstimate reports whether u's cost is an estimate that nothing has corrected.
+func (u use) isEstimate() bool { return u.p.settle != nil && !u.repriced }
+
 // reportEstimates is for the estimates that become final because nothing has corrected them.
 func (b *Bill) reportEstimates(now mono.Time) {
 	for i := range b.uses {
-		if u := &b.uses[i]; u.p.settle != nil && !u.repriced {
-			b.set.registry.awaitCountRead(b.req)
+		if u := &b.uses[i]; u.isEstimate() {
 			u.reportCost(b.set.registry, b.req, now)
 		}
 	}
@@ -197,21 +200,25 @@ func (b *Bill) reportCharges(r *request.Request, now mono.Time) {
 	}
 }
 
-// awaitCountRead waits while the count of r's customer is being read for a checkpoint. It reports whether it waited.
-func (g *Registry) awaitCountRead(r *request.Request) bool {
-	c := r.Caller.Customer
-	return c != nil && g.AwaitCountRead != nil && g.AwaitCountRead(c.Name)
+// enterCount calls EnterCount for r's customer, if there are both.
+func (g *Registry) enterCount(r *request.Request) (leave func(), waited bool) {
+	if r.Caller.Customer == nil || g.EnterCount == nil {
+		return func() {}, false
+	}
+	return g.EnterCount(r.Caller.Customer)
 }
 
-// awaitCheckpoint is awaitCountRead for a request that has not been charged. If the checkpoint has arrived meanwhile, it applies.
-func (g *Registry) awaitCheckpoint(r *request.Request) {
-	if !g.awaitCountRead(r) || r.Batch() != nil {
-		return
+// beginCharge is enterCount for a request that has not been charged. If a checkpoint arrives while it waits, that one applies.
+func (g *Registry) beginCharge(r *request.Request) (leave func()) {
+	leave, waited := g.enterCount(r)
+	if !waited || r.Batch() != nil {
+		return leave
 	}
 	then := r.Caller.Customer
 	if current := g.Customers.Customer(then.Name); current != nil && current.Plan == then.Plan {
 		r.Caller.Customer = current
 	}
+	return leave
 }
 
 // reserve notes the estimates that quotas have charged a customer, until release.

@@ -21,6 +21,7 @@ type strictStore interface {
 	Peek(ctx context.Context, asks []strict.Ask, answers []strict.Answer) (refusedBy int, err error)
 	Correct(a *strict.Ask, m *strict.Mark, delta int64)
 	Release(a *strict.Ask, m *strict.Mark)
+	Flush(ctx context.Context)
 	Forget(ctx context.Context, p *strict.Policy, k, group limiter.Key) error
 	Expect(policies []*strict.Policy)
 	AcceptedPassword() string

@@ -57,7 +57,7 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 }
 
 // describeWatches serves watchMethod.
-func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[string]customer.LateTally, error) {
+func (k *Checkpoints) describeWatches(ctx context.Context, query watchQuery) (map[string]customer.LateTally, error) {
 	if query.End != "" {
 		k.pauses.end(query.End)
 		return nil, nil
@@ -71,6 +71,10 @@ func (k *Checkpoints) describeWatches(_ context.Context, query watchQuery) (map[
 	}
 	if query.Begin != "" {
 		k.pauses.begin(query.Begin, query.Customers)
+		ctx, cancel := context.WithTimeout(ctx, maxDrain)
+		defer cancel()
+		k.pauses.drain(ctx, query.Customers)
+		q.Flush(ctx)
 	}
 	now := mono.Now()
 	estimates := q.Estimates(now)

@@ -116,7 +116,7 @@ func New(p component.Process, from Sources) *Registry {
 	}
 	from.Gateway.Policies.OnLateCost = r.Checkpoints.late.settle
 	from.Gateway.Policies.OnFinalCost = r.Checkpoints.late.watches.settle
-	from.Gateway.Policies.AwaitCountRead = r.Checkpoints.pauses.wait
+	from.Gateway.Policies.EnterCount = r.Checkpoints.pauses.enter
 	from.Config.OnStore(r.follow)
 	from.Config.OnInstall(r.Checkpoints.wake)
 	rpc.Serve(from.Fleet, reservedMethod, r.Checkpoints.describeReserved)

@@ -1,14 +1,20 @@
 package customers
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"weir/internal/backoff"
+	"weir/internal/customer"
 )
 
-// maxPause bounds how long a request waits for the writer of a checkpoint, which may have crashed.
-const maxPause = time.Second
+const (
+	maxPause = time.Second    // A request waits no longer for the writer of a checkpoint, which may have crashed.
+	maxDrain = askTimeout / 2 // The writer waits no longer for the changes of a count that are under way.
+)
 
 // pauses keeps requests from changing a customer's count while it is read for a checkpoint. Without that, a busy customer's count
 // would never be of the same moment as the tallies of its [watches]. A read usually takes a few milliseconds.
@@ -17,6 +23,8 @@ const maxPause = time.Second
 type pauses struct {
 	writing sync.Mutex
 	active  atomic.Pointer[[]pause] // The slice is never changed in place.
+
+	changing sync.Map // For each customer with top-ups, an *atomic.Int64 counts the requests between enter and leave.
 }
 
 type pause struct {
@@ -51,13 +59,51 @@ func (all *pauses) end(read string) {
 	}
 }
 
-// wait returns when the customer's present pauses have ended, and reports whether it had any.
-func (all *pauses) wait(name string) (waited bool) {
-	for _, p := range all.list() {
-		if p.customers[name] {
-			<-p.ended
+// enter returns when the customer has no pause, or after maxPause. The request calls leave when it has changed the count.
+func (all *pauses) enter(c *customer.Customer) (leave func(), waited bool) {
+	if len(c.Credits) == 0 { // Most customers are never paused, so they are not counted.
+		return func() {}, all.wait(c.Name, new(atomic.Int64))
+	}
+	value, exists := all.changing.Load(c.Name)
+	if !exists {
+		value, _ = all.changing.LoadOrStore(c.Name, new(atomic.Int64))
+	}
+	changing := value.(*atomic.Int64)
+	return func() { changing.Add(-1) }, all.wait(c.Name, changing)
+}
+
+// wait adds the request to changing, except while it waits.
+func (all *pauses) wait(name string, changing *atomic.Int64) (waited bool) {
+	var timeout <-chan time.Time
+	for {
+		changing.Add(1) // This comes first, so that a new pause either stops the request or drains it.
+		active := all.list()
+		i := slices.IndexFunc(active, func(p pause) bool { return p.customers[name] })
+		if i < 0 {
+			return waited
+		}
+		changing.Add(-1)
+		if !waited {
 			waited = true
+			timeout = time.After(maxPause)
+		}
+		select {
+		case <-active[i].ended: // Another gateway may have begun a read meanwhile.
+		case <-timeout:
+			changing.Add(1)
+			return true
 		}
 	}
-	return waited
+}
+
+// drain waits until the requests that entered before a pause have left, or ctx ends.
+func (all *pauses) drain(ctx context.Context, customers []string) {
+	for _, name := range customers {
+		value, exists := all.changing.Load(name)
+		for exists && value.(*atomic.Int64).Load() > 0 {
+			if !backoff.Sleep(ctx, time.Millisecond) {
+				return
+			}
+		}
+	}
 }

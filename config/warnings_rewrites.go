@@ -82,7 +82,7 @@ func (c *Config) warnOfClosedRoutes(warn warnFunc) {
 	}
 }
 
-// wholeDetour finds the neighbor for whose sake judge: new_path refuses all requests of route i. As in the gateway, the first
+// wholeDetour finds the neighbor that makes judge: new_path refuse every request of route i. As in the gateway, the first
 // neighbor that matches a request decides. A few open paths, such as /health, don't make the route useful.
 func (e *EndpointPaths) wholeDetour(i int, neighbors []Neighbor) (_ detour, ok bool) {
 	r := &e.routes[i]

@@ -75,8 +75,8 @@ func (c *Config) warnOfForeignSyntax(warn warnFunc) {
 			}
 		}
 		if r.IsGuarded() && foreignPath.MatchString(r.Match.Path) {
-			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s probably protects nothing, because weir does not read its path "+
-				"as other routers do: use a form such as /users/{id}, /users/* or ~^/users$", r.Name)
+			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s probably protects nothing, because its path uses another "+
+				"router's syntax: use a form such as /users/{id}, /users/* or ~^/users$", r.Name)
 		}
 	}
 }

@@ -220,6 +220,7 @@ type APIKey = {
 };
 interface Left {
   topped_up?: number;
+  overdrawn?: number;
   policy: string;
   limit: number;
   burst: number;

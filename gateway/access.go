@@ -3,6 +3,7 @@ package gateway
 import (
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -41,7 +42,7 @@ func (s *Snapshot) compileListenerRanges() error {
 
 // AdmitAtListener applies a listener's allow and deny ranges to the client's address.
 func (s *Snapshot) AdmitAtListener(r *request.Request, listener string) verdict.Verdict {
-	if !r.Passes(s.listenerRanges[listener]) {
+	if !passes(r, s.listenerRanges[listener]) {
 		return deniedAtListener
 	}
 	return verdict.Verdict{}
@@ -58,7 +59,7 @@ func (s *Snapshot) admitsChallenge(r *request.Request) bool {
 
 // AdmitAddress applies the route's ranges and the blocks of addresses. route may be nil. The block is nil unless one refuses.
 func (s *Snapshot) AdmitAddress(r *request.Request, route *Route) (verdict.Verdict, *blocklist.Block) {
-	if route != nil && !r.Passes(route.ranges) {
+	if route != nil && !passes(r, route.ranges) {
 		return deniedAtRoute, nil
 	}
 	return verdictOf(s.Blocks.OfAddress(r))
@@ -67,6 +68,12 @@ func (s *Snapshot) AdmitAddress(r *request.Request, route *Route) (verdict.Verdi
 // AdmitCaller applies the blocks of all other dimensions. It follows the proof, which some of them come from.
 func (s *Snapshot) AdmitCaller(r *request.Request) (verdict.Verdict, *blocklist.Block) {
 	return verdictOf(s.Blocks.OfValues(r))
+}
+
+// passes reports whether the client passes an allow and deny list, which may be nil. A hidden client doesn't get the rights of
+// its proxy.
+func passes(r *request.Request, ranges *iprange.Filter) bool {
+	return ranges.Admits(r.Client) && (!r.Hidden || ranges.Allows(netip.IPv4Unspecified()))
 }
 
 func verdictOf(b *blocklist.Block) (verdict.Verdict, *blocklist.Block) {

@@ -13,7 +13,7 @@ func TestHiddenClientDoesNotGetTheRightsOfItsProxy(t *testing.T) {
 	s := newGateway(t, `trusted_proxies: [10.0.0.1/32]
 routes:
   - {name: office, match: {path: /office}, respond: {}, allow: [10.0.0.0/8]}
-  - {name: site, respond: {}, deny: [192.0.2.0/24]}
+  - {name: site, respond: {}, deny: [0.0.0.0/8, 192.0.2.0/24]}
 `).Snapshot()
 	f := func(path, field string, want bool) {
 		t.Helper()

@@ -43,8 +43,8 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 
 // admitAddress applies the routes' ranges, and the blocks of addresses.
 func (s *Snapshot) admitAddress(r *request.Request, a *Admission) (v verdict.Verdict) {
-	for _, other := range a.others {
-		if !r.Passes(other.ranges) {
+	for _, other := range a.others() {
+		if !passes(r, other.ranges) {
 			return deniedAtRoute
 		}
 	}
@@ -62,7 +62,7 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 		a.Identified = true
 		return v
 	}
-	for _, other := range a.others {
+	for _, other := range a.others() {
 		if other.Auth == nil || other.sameAuth(route) {
 			continue
 		}
@@ -102,7 +102,7 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 		}
 		r.Priority = route.Priority(r)
 	}
-	for _, other := range a.others {
+	for _, other := range a.others() {
 		if v = s.applyPlan(r, other); v.Refuses() {
 			return v
 		}

@@ -173,7 +173,7 @@ func (c *check) admitAddress(r *request.Request) verdict.Verdict {
 	needsAddress := func(route *Route) bool {
 		return route != nil && route.ranges != nil && (isSent || !route.ranges.Admits(r.Client))
 	}
-	if needsAddress(c.Route) || slices.ContainsFunc(c.others, needsAddress) {
+	if needsAddress(c.Route) || slices.ContainsFunc(c.others(), needsAddress) {
 		return verdict.Verdict{Reason: verdict.Blocked, Detail: "the route is restricted by client address, but the check's metadata has no valid `ip` field"}
 	}
 	return verdict.Verdict{}
@@ -300,7 +300,7 @@ func (m *Match) guardsEndpoint() bool {
 	case m.Route.takesEveryPath() && len(match.Hosts)+len(match.Methods) == 0 && m.Route.onlyRefuses():
 		return false
 	}
-	return m.Route.Conf.IsGuarded() || len(m.others) > 0
+	return m.Route.Conf.IsGuarded() || len(m.others()) > 0
 }
 
 // requestWith returns the check's request with another method and host.

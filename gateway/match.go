@@ -19,7 +19,7 @@ type Match struct {
 	Internal *Route
 
 	respelling *respelling // nil: Route matches the path as it is spelled
-	others     []*Route    // The guards of these routes apply besides Route's.
+	guards     *[]*Route   // See others. The pointer keeps Match comparable.
 	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
 }
 
@@ -30,21 +30,22 @@ func (s *Snapshot) Match(r *request.Request) (m Match, v verdict.Verdict) {
 }
 
 func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) verdict.Verdict {
-	if s.routeChoices.methods == nil {
+	var overrides []string
+	if s.routeChoices.methods != nil {
+		overrides = r.OverridingMethods()
+	}
+	if len(overrides) == 0 {
 		return s.matchMethod(r, by, m)
 	}
-	var overridden []*request.Request // The copies are made first, because matching changes the request.
-	for _, method := range r.OverridingMethods(s.routeChoices.methods) {
-		overridden = append(overridden, r.WithMethod(method))
-	}
+	overridden := r.WithMethod(overrides[0]) // The copy is made first, because matching changes the request.
 	v := s.matchMethod(r, by, m)
-	for _, other := range overridden {
-		if v.Refuses() || m.Preflight || m.Route.turnsAway() {
-			break
-		}
-		v = s.guardOverride(other, by, m)
+	switch {
+	case v.Refuses() || m.Preflight || m.Route.turnsAway():
+		return v
+	case len(overrides) > 1:
+		return request.AmbiguousOverride
 	}
-	return v
+	return s.guardOverride(overridden, by, m)
 }
 
 // matchMethod finds the route for the request's own method.

@@ -12,7 +12,7 @@ import (
 // This file keeps a POST with X-HTTP-Method-Override: DELETE from bypassing the route for DELETE. Rails, Laravel and others
 // treat it as a DELETE. Other applications ignore the override, so the request keeps its own route too.
 
-// guardOverride adds to m the guards that r would meet. r is m's request with the method that its override asks for.
+// guardOverride adds the guards of r's route to m. r is a copy of m's request that uses the overriding method.
 func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match) verdict.Verdict {
 	var overridden Match
 	by.NoPreflights = true
@@ -26,16 +26,17 @@ func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match)
 	if overridden.Route == nil {
 		return overrideRejected
 	}
-	for _, other := range append(overridden.others, overridden.Route) {
+	isEvaded := func(limit int) bool { return !slices.Contains(m.Route.limits, limit) }
+	for _, other := range append(overridden.others(), overridden.Route) {
 		switch {
 		case other == m.Route || other.Conf.Match.ExactSpelling:
 		case other.onlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name):
 			return overrideRejected
 		case s.choosesPool(r, by) && !m.Route.sharesEndpoints(other):
-		case other.isLimited && !m.Route.isLimited:
+		case slices.ContainsFunc(other.limits, isEvaded):
 			return overrideUnlimited
-		case other.Conf.IsGuarded() && !slices.Contains(m.others, other):
-			m.others = append(m.others, other)
+		case other.Conf.IsGuarded():
+			m.addGuards(other)
 		}
 	}
 	return verdict.Verdict{}

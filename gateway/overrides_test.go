@@ -20,6 +20,7 @@ routes:
   - {name: edit, match: {path: /wiki, when: 'request.method == "PUT"'}, pool: api, allow: [10.0.0.1]}
   - {name: frozen, match: {path: /archive, methods: [PATCH]}, respond: {status: 405}}
   - {name: resend, match: {path: /mail, methods: [PUT]}, pool: api}
+  - {name: send, match: {path: /mail, methods: [POST]}, pool: api}
   - {name: exact, match: {path: /exact, methods: [DELETE], exact_spelling: true}, pool: api, auth: {require: [key]}}
   - {name: apart, match: {path: /apart, methods: [DELETE]}, pool: other, auth: {require: [key]}}
   - {name: report, match: {path: /report, methods: [GET]}, pool: api, auth: {require: [key]}}
@@ -29,7 +30,9 @@ routes:
   - {name: form, match: {path: /form, methods: [POST]}, pool: api}
   - {name: tunnel, match: {path: /tunnel, methods: [POST], exact_spelling: true}, pool: api}
   - {name: site, match: {when: '!(request.path in ["/form", "/tunnel"])'}, pool: api}
-policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
+policies:
+  - {name: resends, routes: [resend], dimensions: [ip], limit: 1}
+  - {name: mails, routes: [send, resend], dimensions: [ip], limit: 1000}
 `)
 	f := func(want, line string, fields ...string) {
 		t.Helper()
@@ -42,6 +45,9 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 		var a Admission
 		v = s.Admit(r, auth.Entrance{}, &a)
 		got := r.Route
+		if !v.Refuses() && a.HasOtherRoutes() {
+			got += ", uncached"
+		}
 		if v.Refuses() {
 			got = strconv.Itoa(v.HTTPStatus())
 		}
@@ -53,15 +59,16 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 	f("site", "POST /items/1")
 	f("401", "POST /items/1", "X-HTTP-Method-Override: DELETE")
 	f("401", "POST /Items/1", "x_http_method: delete")
-	f("401", "POST /items/1", "X-Method-Override: GET", "X-HTTP-Method-Override: PUT, DELETE")
+	f("400", "POST /items/1", "X-Method-Override: GET", "X-HTTP-Method-Override: PUT, DELETE")
 	f("401", "POST /items/1?a=b&_method=%64elete")
 	f("401", "POST /items/1?a=%zz;_method=DELETE")
-	f("site", "POST /items/1", "X-HTTP-Method-Override: DELETE", key)
+	f("site, uncached", "POST /items/1", "X-HTTP-Method-Override: DELETE", key)
 	f("site", "POST /items/1", "X-HTTP-Method-Override: GET")
 	f("site", "POST /items/1?_method=delete_draft")
 	f("403", "POST /wiki?_method=PUT")
 	f("403", "POST /archive?_method=PATCH")
 	f("403", "POST /mail?_method=PUT")
+	f("resend", "PUT /mail?_method=POST")
 	f("403", "POST /v1/items/1?_method=DELETE")
 	f("403", "POST /form?_method=DELETE")
 	f("tunnel", "POST /tunnel?_method=DELETE")
@@ -69,6 +76,9 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 	f("site", "POST /apart?_method=DELETE")
 	f("401", "GET /feed?_method=POST")
 	f("401", "POST /feed?_method=GET")
+	f("401", "GET /feed?_method=purge")
+	f("401", "GET /feed", "X-HTTP-Method-Override: FLUSH")
+	f("read", "GET /feed?_method=listItems")
 	f("401", "POST /report?_method=HEAD")
 
 	for dimension, value := range map[string]string{"route": "remove", "method": "DELETE"} {
@@ -76,4 +86,8 @@ policies: [{name: mails, routes: [resend], dimensions: [ip], limit: 1}]
 		f("403", "POST /items/1?_method=DELETE", key)
 		f("site", "POST /items/1?_method=PUT", key)
 	}
+	g.Blocks.Set([]*blocklist.Block{must(blocklist.New(g.Snapshot().Rules, "method", "GET"))})
+	f("403", "HEAD /")
+	f("403", "POST /?_method=HEAD")
+	f("site", "POST /")
 }

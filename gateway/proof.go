@@ -78,7 +78,7 @@ func (m *Match) provingAuth() *auth.Route {
 	if m.Route != nil && m.Route.Auth != nil {
 		return m.Route.Auth
 	}
-	for _, other := range slices.Backward(m.others) {
+	for _, other := range slices.Backward(m.others()) {
 		if other.Auth != nil {
 			return other.Auth
 		}

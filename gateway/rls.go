@@ -116,7 +116,7 @@ func (x *exchange) readCall() verdict.Verdict {
 func (x *exchange) admitEnvoy() verdict.Verdict {
 	r := &x.request
 	ranges := x.snapshot.listenerRanges[x.client.Listener.Name]
-	if ranges.Admits(r.Client) {
+	if passes(r, ranges) {
 		return verdict.Verdict{}
 	}
 	peer := r.Conn.Remote.Addr().Unmap()

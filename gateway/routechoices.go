@@ -2,11 +2,11 @@ package gateway
 
 import (
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
 	"weir/config"
-	"weir/gateway/request"
 )
 
 // This file finds where the choice of a route matters, because the route has an access control or a limit that others lack.
@@ -25,7 +25,8 @@ func newRouteChoices(routes []*Route) (choices routeChoices) {
 		choices.matter = choices.matter || isClosed || route.isLimited
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
-			choices.methods = append(choices.methods, request.CommonMethods...)
+			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
+				http.MethodDelete, http.MethodOptions)
 		}
 		if !isClosed || route.isOtherSite() {
 			continue
@@ -63,12 +64,15 @@ func (choices *routeChoices) normalize(metadata map[string]string) map[string]st
 	return metadata
 }
 
-// limitedRoutes returns whether a route has a limit, a bucket or a price that others lack.
-func limitedRoutes(c *config.Config) func(route string) bool {
-	named := map[string]bool{}
+// limitsByRoute numbers the limits, buckets and prices that name routes, and lists them by route. byRoute reports that some policy
+// counts each route separately.
+func limitsByRoute(c *config.Config) (named map[string][]int, byRoute bool) {
+	named = map[string][]int{}
+	number := 0
 	add := func(routes []string) {
+		number++
 		for _, name := range routes {
-			named[name] = true
+			named[name] = append(named[name], number)
 		}
 	}
 	isQuote := func(c rune) bool { return c == '"' || c == '\'' }
@@ -77,7 +81,6 @@ func limitedRoutes(c *config.Config) func(route string) bool {
 			add(strings.FieldsFunc(expression, isQuote))
 		}
 	}
-	byRoute := false
 	for i := range c.Policies {
 		p := &c.Policies[i]
 		if p.Mode == "off" {
@@ -101,5 +104,5 @@ func limitedRoutes(c *config.Config) func(route string) bool {
 	for i := range prices {
 		add(prices[i].Routes)
 	}
-	return func(route string) bool { return byRoute || named[route] }
+	return named, byRoute
 }

@@ -77,6 +77,7 @@ type Route struct {
 
 	onlyDecides      bool            // it has no target
 	isLimited        bool            // It has a limit, a bucket or a price that other routes lack.
+	limits           []int           // See limitsByRoute.
 	applications     []string        // Its pools run these.
 	ranges           *iprange.Filter // nil: every address
 	newPathGuard     *newpath.Guard  // nil: only the client's path is judged

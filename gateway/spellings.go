@@ -18,10 +18,11 @@ import (
 // compileSpellings finds the routes that are guarded or limited.
 func (s *Snapshot) compileSpellings() {
 	applications := s.Conf.Applications()
-	limited := limitedRoutes(s.Conf)
+	limits, byRoute := limitsByRoute(s.Conf)
 	for _, r := range s.Routes {
 		r.applications = applicationsOf(r.Conf, applications)
-		r.isLimited = limited(r.Conf.Name)
+		r.limits = limits[r.Conf.Name]
+		r.isLimited = byRoute || r.limits != nil
 	}
 	s.spellings = s.Table.Spellings(func(n int) bool {
 		r := s.Routes[n]
@@ -32,9 +33,24 @@ func (s *Snapshot) compileSpellings() {
 	})
 }
 
-// HasOtherRoutes reports whether the endpoint may take the request for one of another route. Its response is not cached then,
-// because the other route's proof may name a caller that the cache's key lacks.
-func (m *Match) HasOtherRoutes() bool { return m.respelling != nil || m.others != nil }
+// HasOtherRoutes reports whether the endpoint might treat the request as belonging to another route. Such responses are not
+// cached, because the other route's proof may name a caller that the cache's key lacks.
+func (m *Match) HasOtherRoutes() bool { return m.respelling != nil || m.guards != nil }
+
+// others returns the routes whose guards apply besides Route's.
+func (m *Match) others() []*Route {
+	if m.guards == nil {
+		return nil
+	}
+	return *m.guards
+}
+
+// addGuards makes the guards of another route apply too.
+func (m *Match) addGuards(other *Route) {
+	if !slices.Contains(m.others(), other) {
+		m.guards = new(append(m.others(), other))
+	}
+}
 
 // respelling says that a request has another route than the one that its path matches as it is spelled.
 type respelling struct {
@@ -71,10 +87,10 @@ func (s *Snapshot) respell(m *Match, found []route.Lookalike, byPool bool) {
 		return
 	}
 	if own != nil {
-		m.others = []*Route{own}
+		m.addGuards(own)
 	}
 	for _, l := range found[1:] {
-		m.others = append(m.others, s.Routes[l.Rule])
+		m.addGuards(s.Routes[l.Rule])
 	}
 }
 

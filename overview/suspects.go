@@ -16,7 +16,7 @@ func (f *facts) judgeSuspects() {
 	refused := 0.0
 	for i := range f.keys {
 		k := &f.keys[i]
-		if !k.WrongCredentials || k.Severity == Well {
+		if !k.WrongCredentials || k.Severity == Well && !k.exceedsLimitOfOneGateway() {
 			continue
 		}
 		if worst == nil {
@@ -24,6 +24,9 @@ func (f *facts) judgeSuspects() {
 		}
 		if k.Key == worst.Key {
 			refused += k.Rate1m.Refused
+			if k.Severity == Well {
+				refused += k.Rate1m.Allowed // These got a 401.
+			}
 		} else if !seen[k.Key] {
 			seen[k.Key] = true
 			others = append(others, k.Key)
@@ -39,7 +42,12 @@ func (f *facts) judgeSuspects() {
 		more += ": " + strings.Join(others, ", ")
 	}
 	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s refused",
-		worst.LimitedSince, worst.Advice, more)
+		worst.LimitedSince, worst.adviseOnSuspect(), more)
+}
+
+// exceedsLimitOfOneGateway reports whether an address stays below its limit only because its failures are spread over gateways.
+func (k *Key) exceedsLimitOfOneGateway() bool {
+	return k.Gateways > 1 && k.Allowed > uint64(k.Limit) && k.Rate1m.Allowed > k.PerSecond
 }
 
 // adviseOnSuspect says what to do about an address that is limited for wrong credentials.

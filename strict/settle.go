@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"weir/internal/backoff"
 )
 
 const (
@@ -48,8 +49,10 @@ func (s *Store) Flush(ctx context.Context) {
 		return
 	}
 	for _, n := range v.nodes {
-		for queued := n.queued.Load(); n.written.Load() < queued && ctx.Err() == nil; {
-			time.Sleep(time.Millisecond)
+		for queued := n.queued.Load(); n.written.Load() < queued; {
+			if !backoff.Sleep(ctx, time.Millisecond) {
+				return
+			}
 		}
 	}
 }

@@ -120,6 +120,7 @@ const terms = l => [
 
 /** Says when a quota runs out. @type {(l: Left, forecast?: Quota) => import('./el.js').Child} */
 const outlook = (l, forecast) => {
+  if (l.overdrawn) return t('span.limited', `The quota is overdrawn by ${num(l.overdrawn)}.`);
   if (l.remaining === null || l.limit === 0) return null;
   if (l.remaining === l.limit) return 'No usage yet.';
   const renews = l.window !== 'never';

@@ -44,6 +44,8 @@ type Fields = cost.Fields
 //
 // The zero value is ready, and spends nothing without Charge. A Bill belongs to one goroutine unless a method says otherwise.
 type Bill struct {
+	onLeave func() // It leaves the customer's count, and is nil outside of it. See Registry.EnterCount.
+
 	charged
 	uses   []use
 	local  limiter.Charge // a step for each use
@@ -87,9 +89,9 @@ type charged struct {
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
 // to that of the policies. r must stay valid until the costs are corrected.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
-	leave := route.set.registry.beginCharge(r)
+	b.onLeave = route.set.registry.beginCharge(r)
 	v := b.admit(route, r, c)
-	leave()
+	b.leaveCount()
 	if v.Refuses() || b.gone || len(b.uses) == 0 {
 		return v
 	}
@@ -298,13 +300,13 @@ func (b *Bill) retry(refused int, c Client) int {
 		case b.strict && b.remote.closed, left <= 0:
 			return refused
 		case retry == limiter.Soon:
-			b.pause(min(left, askStoreEvery), nil, c)
+			b.queue(min(left, askStoreEvery), nil, c)
 		case retry > left, retry == limiter.Never:
 			return refused
 		case retry != limiter.Unknown:
-			b.pause(retry, nil, c)
+			b.queue(retry, nil, c)
 		case u.v.strict != nil:
-			b.pause(min(left, askStoreEvery), nil, c)
+			b.queue(min(left, askStoreEvery), nil, c)
 		default:
 			// Ask once more after joining the queue: a seat may have been freed just before.
 			freed, leave := u.v.limiter.Await(u.key)
@@ -313,7 +315,7 @@ func (b *Bill) retry(refused int, c Client) int {
 				refused = next
 				continue
 			}
-			b.pause(left, freed, c)
+			b.queue(left, freed, c)
 			leave()
 		}
 		if b.gone {
@@ -325,6 +327,21 @@ func (b *Bill) retry(refused int, c Client) int {
 		}
 	}
 	return refused
+}
+
+// queue is pause for a request that has entered its customer's count. A checkpoint doesn't wait for it meanwhile.
+func (b *Bill) queue(d time.Duration, signal <-chan struct{}, c Client) {
+	b.leaveCount()
+	b.pause(d, signal, c)
+	b.onLeave, _ = b.set.registry.enterCount(b.req)
+}
+
+// leaveCount leaves the customer's count, if the request has entered it.
+func (b *Bill) leaveCount() {
+	if b.onLeave != nil {
+		b.onLeave()
+		b.onLeave = nil
+	}
 }
 
 // pause waits for d or for a signal. If the client leaves first, it sets b.gone and returns false.
@@ -399,6 +416,7 @@ func (b *Bill) LeaveSeats() {
 
 // Reset makes b ready for another request.
 func (b *Bill) Reset() {
+	b.leaveCount() // A panic may have skipped it.
 	if b.strict {
 		b.remote.reset()
 	}

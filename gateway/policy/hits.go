@@ -88,6 +88,10 @@ func (p *policy) length() time.Duration {
 //
 // Nothing queues. A shared count waits for the other gateways until deadline at most, and then goes by what this gateway knows.
 func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time) (v verdict.Verdict) {
+	if i := slices.IndexFunc(hits, func(h *Hit) bool { return h.Request.Caller.Customer != nil }); i >= 0 {
+		leave := s.registry.beginCharge(&hits[i].Request) // The hits of one call nearly always have one customer.
+		defer leave()
+	}
 	for _, h := range hits {
 		h.take(s, deadline)
 		if h.refused >= 0 && !v.Refuses() {

@@ -85,8 +85,8 @@ func (p *policy) isToppedUpBy(c *customer.Credit, now mono.Time) bool {
 		return true
 	}
 	calendar := p.table[0].spec.Calendar
-	_, end := calendar.Around(now.Wall())
-	return end.Equal(c.Until) || end.Equal(calendar.NearestEnd(c.Until))
+	start, end := calendar.Around(now.Wall())
+	return end.Equal(c.Until) || c.Until.After(start) && end.Equal(calendar.NearestEnd(c.Until))
 }
 
 // numbers returns what a variant of a policy's table has for this caller.

@@ -111,8 +111,8 @@ func (b *Bill) Correct(sent int64, whole bool) {
 		b.corrected = true
 		b.resp.End(sent, whole)
 		leave, _ := b.set.registry.enterCount(b.req)
+		defer leave()
 		b.reprice(answered, mono.Now())
-		leave()
 		b.dropBody()
 	}
 }
@@ -188,7 +188,7 @@ func (b *Bill) reportEstimates(now mono.Time) {
 	}
 }
 
-// reportCharges is for the costs that are final as soon as a request is admitted.
+// reportCharges is for the costs that no response corrects.
 func (b *Bill) reportCharges(r *request.Request, now mono.Time) {
 	if c := r.Caller.Customer; c == nil || len(c.Credits) == 0 {
 		return

@@ -1,65 +1,74 @@
 package request
 
 import (
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"unicode"
 
+	"weir/gateway/verdict"
 	"weir/internal/http1"
 )
 
 // This file reads the header fields and the query parameter that make some applications treat a request as another method.
 
-// CommonMethods are the methods that applications usually accept in an override.
-var CommonMethods = []string{
-	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions,
-}
+// KnownMethods are the standard methods, and the extensions that common servers accept.
+var KnownMethods = strings.Fields(`ACL BIND CHECKOUT CONNECT COPY DELETE GET HEAD LINK LOCK M-SEARCH MERGE MKACTIVITY MKCALENDAR
+	MKCOL MOVE NOTIFY OPTIONS PATCH POST PROPFIND PROPPATCH PURGE PUT QUERY REBIND REPORT SEARCH SOURCE SUBSCRIBE TRACE UNBIND
+	UNLINK UNLOCK UNSUBSCRIBE`)
 
 var (
 	methodFields = []string{"x-http-method-override", "x-http-method", "x-method-override"}
 	methodParams = []string{"_method"}
 )
 
-// OverridesMethod reports whether the request has a field or parameter that makes some endpoints take it for another method.
-func (r *Request) OverridesMethod() bool { return r.methodOverrides() != nil }
+// AmbiguousOverride refuses a request with overrides for several methods. Applications disagree on which one counts.
+var AmbiguousOverride = verdict.Bad("the request overrides its method with more than one other method")
 
-// OverridingMethods returns those of the methods that the request asks for in an override, except its own.
-func (r *Request) OverridingMethods(methods []string) (found []string) {
-	overrides := r.methodOverrides()
-	if overrides == nil {
-		return nil
-	}
-	isSeparator := func(c rune) bool { return !unicode.IsLetter(c) && !unicode.IsDigit(c) && c != '-' && c != '_' }
-	asked := strings.FieldsFunc(strings.ToUpper(strings.Join(overrides, ",")), isSeparator)
-	for _, method := range methods {
-		if method != r.Method() && slices.Contains(asked, strings.ToUpper(method)) {
-			found = append(found, method)
-		}
-	}
-	return found
+// OverridesMethod reports whether the request has a field or parameter that makes some endpoints take it for another method.
+func (r *Request) OverridesMethod() bool {
+	fields, params := overridesOf(r)
+	return fields != nil || params != nil
 }
 
-// methodOverrides returns the text of each override. Applications disagree on which one counts if there are several.
-func (r *Request) methodOverrides() (overrides []string) {
+// OverridingMethods returns the methods that the request asks for in overrides, except its own. The parameter counts only
+// with one of the KnownMethods, because some APIs use it for the name of a procedure.
+func (r *Request) OverridingMethods() []string {
+	fields, params := overridesOf(r)
+	if fields == nil && params == nil {
+		return nil
+	}
+	isUnknown := func(word string) bool { return !slices.Contains(KnownMethods, word) }
+	methods := slices.Concat(wordsOf(fields), slices.DeleteFunc(wordsOf(params), isUnknown))
+	methods = slices.DeleteFunc(methods, func(method string) bool { return method == r.Method() })
+	slices.Sort(methods)
+	return slices.Compact(methods)
+}
+
+// wordsOf returns the words of some texts in upper case.
+func wordsOf(texts []string) []string {
+	isSeparator := func(c rune) bool { return (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '-' && c != '_' }
+	return strings.FieldsFunc(strings.ToUpper(strings.Join(texts, ",")), isSeparator)
+}
+
+// overridesOf returns the values of a request's override fields, and the decoded parts of the query that hold an override.
+func overridesOf(r *Request) (fields, params []string) {
 	for piece := range strings.SplitSeq(r.RawQuery, "&") {
 		if !NamesParam(piece, methodParams) {
 			continue
 		}
 		for part := range strings.SplitSeq(piece, ";") {
 			decoded, _ := url.QueryUnescape(part) // A value with an invalid escape is not a method.
-			overrides = append(overrides, decoded)
+			params = append(params, decoded)
 		}
 	}
 	for i := range r.Head.Fields {
 		for _, name := range methodFields {
 			if mistakable(r.Head.Name(i), name) {
-				overrides = append(overrides, http1.View(r.Head.Value(i)))
+				fields = append(fields, http1.View(r.Head.Value(i)))
 			}
 		}
 	}
-	return overrides
+	return fields, params
 }
 
 // WithMethod returns a copy of the request that has another method. The copy is good only for finding a route.

@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-
-	"weir/internal/iprange"
 )
 
 // forwardedClient is clientAddr for Forwarded (RFC 7239), and also returns the scheme by which that client came. It parses from
@@ -73,12 +71,6 @@ func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) (addr netip.A
 		}
 	}
 	return addr, false
-}
-
-// Passes reports whether the client passes an allow and deny list, which may be nil. A hidden client doesn't get the rights of
-// its proxy.
-func (r *Request) Passes(ranges *iprange.Filter) bool {
-	return ranges.Admits(r.Client) && (!r.isHidden || ranges.Admits(netip.IPv4Unspecified()))
 }
 
 // ParseAddr reads an address as proxies write it: with or without port, IPv6 in brackets or not.

@@ -28,7 +28,7 @@ func (r *Request) Identify() {
 		if list := r.appendValues(room[:0], http1.XForwardedFor); len(list) > 0 {
 			client, isHidden = r.Rules.clientAddr(r.Client, list)
 		}
-		r.Client, r.isHidden = client, isHidden
+		r.Client, r.Hidden = client, isHidden
 		if v, ok := r.Known(http1.XForwardedProto); ok {
 			proto, _, _ = strings.Cut(v, ",")
 		}

@@ -56,6 +56,7 @@ type Facts struct {
 	// Set by Identify and ReadTarget.
 	Client     netip.Addr // behind trusted proxies
 	Trusted    bool       // the connection comes from a trusted proxy
+	Hidden     bool       // A trusted proxy reported something other than an address, so Client is that proxy.
 	HTTPS      bool       // the client speaks TLS, with the gateway or with a trusted proxy
 	Hops       uint8      // weir gateways that the request has passed
 	Authority  string     // Host as sent
@@ -81,7 +82,6 @@ type Facts struct {
 	idLen      int
 	known, has uint64 // of values, a bit each
 	token      bearer
-	isHidden   bool // A trusted proxy reported something other than an address, so Client is that proxy.
 }
 
 // Priority is how much a request matters. The zero value is Normal.

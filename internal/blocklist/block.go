@@ -151,8 +151,14 @@ func New(rules *request.Rules, dimension, value string) (*Block, error) {
 	case d.IsAddress():
 		return ofAddress(rules, i, value)
 	}
+	var err error
+	if d.IsPath() {
+		if value, err = withColons(value); err != nil {
+			return nil, err
+		}
+	}
 	isPattern := IsPattern(d, value)
-	value, err := rules.Canonical(i, value)
+	value, err = rules.Canonical(i, value)
 	switch {
 	case err != nil:
 		return nil, err

@@ -3,6 +3,7 @@ package blocklist
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"net/http"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -25,7 +26,11 @@ type List struct {
 const missingMemory = time.Hour
 
 // NoteMissingAddress records that a request had no client address, so that no block of an address could apply to it.
-func (l *List) NoteMissingAddress(now mono.Time) { l.missingUntil.Store(int64(now.Add(missingMemory))) }
+func (l *List) NoteMissingAddress(now mono.Time) {
+	if !l.MissesAddresses(now.Add(missingMemory - time.Minute)) { // Frequent writes would slow down the readers of table.
+		l.missingUntil.Store(int64(now.Add(missingMemory)))
+	}
+}
 
 // MissesAddresses reports whether a recent request had no client address.
 func (l *List) MissesAddresses(now mono.Time) bool { return int64(now) < l.missingUntil.Load() }
@@ -149,7 +154,7 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 		case b == nil && kind.IsHost():
 			b = d.findHost(value)
 		case b == nil && kind.IsMethod():
-			b = d.findOverride(r)
+			b = d.findMethod(r, value)
 		}
 		if b != nil {
 			return b
@@ -158,10 +163,17 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 	return nil
 }
 
-// findOverride returns the block of a method that the request asks for in an override, or nil.
-func (d *dimension) findOverride(r *request.Request) *Block {
-	for _, method := range r.OverridingMethods(request.CommonMethods) {
-		if b := d.find(r, method); b != nil {
+// findMethod returns the block of another method that the endpoint may take the request for, or nil. As in a route, GET
+// includes HEAD.
+func (d *dimension) findMethod(r *request.Request, method string) *Block {
+	others := r.OverridingMethods()
+	if method == http.MethodHead || slices.Contains(others, http.MethodHead) {
+		if b := d.find(r, http.MethodGet); b != nil {
+			return b
+		}
+	}
+	for _, other := range others {
+		if b := d.find(r, other); b != nil {
 			return b
 		}
 	}

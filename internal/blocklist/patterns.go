@@ -18,6 +18,21 @@ func IsPattern(d *request.Dimension, text string) bool {
 	return (d.IsPath() || d.IsHost()) && strings.Contains(text, "*") || d.IsPath() && strings.Contains(text, "/:")
 }
 
+// withColons returns a path with :id in place of each {id}. Blocks store only that form, because braces are escaped in a path.
+func withColons(path string) (string, error) {
+	segments := strings.Split(path, "/")
+	for i, s := range segments {
+		if len(s) > 2 && s[0] == '{' && s[len(s)-1] == '}' {
+			segments[i] = ":" + strings.NewReplacer("-", "_", ".", "_").Replace(s[1:len(s)-1])
+		}
+	}
+	path = strings.Join(segments, "/")
+	if strings.ContainsAny(path, "{}") {
+		return "", errors.New("a parameter must be a whole segment, as in /users/{id}; use %7B and %7D for literal braces")
+	}
+	return path, nil
+}
+
 // ofPattern returns the block of a pattern of paths or hosts.
 func ofPattern(d *request.Dimension, value string) (*Block, error) {
 	if d.IsHost() {

@@ -26,6 +26,7 @@ func TestPatternsAndSpellings(t *testing.T) {
 		{"path=/export/*", "h/export h/export/ h/export/a/b h/EXPORT/a h/export;v=1/a h/%65xport/a", "h/exports h/a/export h/"},
 		{"path=/Export/", "h/export h/Export/ h/eXport;jsessionid=1 h//export", "h/export/a"},
 		{"path=/users/:id/orders/*", "h/users/7/orders h/Users/7/Orders/1", "h/users/orders h/users/7"},
+		{"path=/users/{user-id}/orders", "h/users/7/orders", "h/users/orders h/users/7"},
 		{"path=/%C3%84rzte/*", "h/%C3%A4rzte/1 h/%c3%84RZTE", "h/arzte"},
 		{"path=/a%2Ab", "h/a*b h/A*B/", "h/axb"},
 		{"host=*.Example.org", "a.example.org/ A.B.example.org:8080/ a.example.org./", "example.org/ aexample.org/"},

@@ -96,11 +96,13 @@ func NewFilter(allow, deny *[]string) (*Filter, error) {
 
 // Admits reports whether an address is in no denied range, and in an allowed one if there are any.
 func (f *Filter) Admits(a netip.Addr) bool {
+	return f == nil || !f.Denies(a) && f.Allows(a)
+}
+
+// Allows is Admits without the denied ranges.
+func (f *Filter) Allows(a netip.Addr) bool {
 	if f == nil {
 		return true
-	}
-	if f.Denies(a) {
-		return false
 	}
 	_, allowed := f.allow.Find(a, nil)
 	return allowed || f.allow.Len() == 0

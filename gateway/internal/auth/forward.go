@@ -88,10 +88,13 @@ func (a *attempt) askService() verdict.Verdict {
 		a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
 		return verdict.Verdict{}
 	}
-	// The endpoint may honor a method override or ignore it, so the service must allow both methods.
-	unproven := a.caller
-	for _, method := range a.req.OverridingMethods(request.CommonMethods) {
-		if v := a.askAbout(method); v.Refuses() {
+	overrides := a.req.OverridingMethods()
+	if len(overrides) > 1 {
+		return request.AmbiguousOverride
+	}
+	if len(overrides) == 1 { // The endpoint may honor the override or ignore it, so the service must allow both methods.
+		unproven := a.caller
+		if v := a.askAbout(overrides[0]); v.Refuses() {
 			return v
 		}
 		a.caller = unproven

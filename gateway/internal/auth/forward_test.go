@@ -139,5 +139,6 @@ func TestServiceMustAllowAMethodOverride(t *testing.T) {
 	f.expect(f.request("192.0.2.1", "POST /1", "X-HTTP-Method-Override: PUT"), "pass /")
 	f.expect(f.request("192.0.2.1", "POST /1", "X-HTTP-Method-Override: DELETE"), "403")
 	f.expect(f.request("192.0.2.1", "POST /1?_method=delete"), "403")
+	f.expect(f.request("192.0.2.1", "POST /1?_method=GET", "X-HTTP-Method: PUT"), "400")
 	f.expect(f.request("192.0.2.1", "DELETE /1", "X-HTTP-Method-Override: GET"), "403")
 }

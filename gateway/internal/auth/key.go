@@ -89,6 +89,9 @@ func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Ver
 	case customer.Expired:
 		return a.invalid("the API key has expired")
 	default:
+		if !a.dry && !a.tentative { // The key may have leaked, so its sender is listed. It still learns why it is refused.
+			_ = a.set.registry.guard.fail(a.address(), &a.set.failures)
+		}
 		return a.invalid("the API key has been revoked")
 	}
 	a.caller.Proof = request.ByKey

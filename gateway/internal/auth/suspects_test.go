@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/customer"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -40,6 +41,21 @@ func TestSuspects(t *testing.T) {
 		}
 		if got := after(62); got != nil {
 			t.Errorf("a minute later: %q", got)
+		}
+	})
+}
+
+func TestSenderOfARevokedKeyIsASuspect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := fixtureWith(t, "require: [key]", "auth: {failures: 2, failure_window: 24h}")
+		f.customers.PutKey(customer.KeySpec{Customer: "acme", Hash: customer.HashOf("leaked"), Revoked: true})
+		for range 5 {
+			f.expect(f.get("X-Api-Key: leaked"), "401 the API key has been revoked")
+		}
+		time.Sleep(time.Second)
+		f.registry.Tick(mono.Now())
+		if all := f.registry.Suspects(); len(all) != 1 || all[0].Rate.Refused == 0 {
+			t.Errorf("got %+v, want one address over its limit", all)
 		}
 	})
 }

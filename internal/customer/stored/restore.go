@@ -148,6 +148,20 @@ func Readmitted(changes []control.Change, now time.Time) (names []string) {
 	return append(names, keys...)
 }
 
+// LosingAccess names the active customers that the changes suspend or delete.
+func LosingAccess(changes []control.Change) (names []string) {
+	for _, ch := range changes {
+		if name, ok := strings.CutPrefix(ch.Key, CustomerPrefix); ok {
+			was, _ := DecodeCustomer(ch.Old) // A damaged entry is no customer.
+			next, _ := DecodeCustomer(ch.New)
+			if was.Exists() && !was.isShutOut() && next.isShutOut() {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
 // worksAgain reports whether a change brings a key back, lets it work for longer, or gives it a further scope.
 func worksAgain(ch control.Change, now time.Time) (owner string, again bool) {
 	was, existed := keyOf(ch.Key, ch.Old)

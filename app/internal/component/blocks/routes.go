@@ -143,7 +143,7 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 		w.Warn("no API key has this ID, so the block has no effect: use the full, lowercase ID from weir api-keys list")
 	case block.Dimension == "route" && !rules.HasRoute(block.Value):
 		w.Warn("this gateway's configuration file has no such route, so the block has no effect until a route with that name exists")
-	case rules.Dimensions[i].IsMethod() && !slices.Contains(request.CommonMethods, block.Value):
+	case rules.Dimensions[i].IsMethod() && !slices.Contains(request.KnownMethods, block.Value):
 		w.Warn("this is not a common HTTP method, so the block may have no effect: block one method at a time, such as DELETE")
 	case block.Dimension == "host" && route.ParseHost(block.Value) != nil:
 		w.Warn("this is not a valid host name, so the block has no effect: use one such as api.example.org, without a scheme or path")

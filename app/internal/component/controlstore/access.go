@@ -13,7 +13,7 @@ import (
 // maxNamed bounds each list of names in a warning.
 const maxNamed = 50
 
-// accessWarnings says whom a restore or an accept has let in again or given another plan, and whom it has kept shut out.
+// accessWarnings says whom a restore or an accept has let in again, shut out or given another plan.
 func (s *Store) accessWarnings(previous *control.State, done *control.Commit) (warnings []string) {
 	if previous.Revision == 0 { // everybody is new to this gateway
 		return nil
@@ -22,6 +22,9 @@ func (s *Store) accessWarnings(previous *control.State, done *control.Commit) (w
 	changes := differences(previous, state)
 	if names := s.applier.Readmitted(changes); names != "" {
 		warnings = append(warnings, "this restores access for: "+names)
+	}
+	if names := stored.LosingAccess(changes); names != nil {
+		warnings = append(warnings, "this suspends or deletes customers that were active: "+printable.List(names, maxNamed))
 	}
 	if names := stored.Replanned(changes); names != nil {
 		warnings = append(warnings, "this changes the plan of "+printable.List(names, maxNamed)+

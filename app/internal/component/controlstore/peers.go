@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/fleet"
 	"weir/internal/api"
 	"weir/internal/rpc"
 )
@@ -87,6 +88,18 @@ func (s *Store) Separate(ctx context.Context) (names, older []string) {
 		}
 	}
 	return names, older
+}
+
+// LostPeers returns the names of the gateways that the cluster has declared dead, and that no other has replaced.
+func (s *Store) LostPeers() (names []string) {
+	members := s.fleet.View(nil).Members
+	successors := fleet.Successors(members)
+	for _, m := range members {
+		if m.State == "dead" && successors[m.Name] == "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // sharingPeers returns the reachable peers that use the same store.

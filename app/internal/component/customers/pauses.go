@@ -12,19 +12,31 @@ import (
 )
 
 const (
-	maxPause = time.Second    // A request waits no longer for the writer of a checkpoint, which may have crashed.
-	maxDrain = askTimeout / 2 // The writer waits no longer for the changes of a count that are under way.
+	maxPause = time.Second    // It bounds how long a request waits, in case the checkpoint's writer has crashed.
+	maxDrain = askTimeout / 2 // It bounds how long the writer waits for count changes in progress.
 )
 
 // pauses keeps requests from changing a customer's count while it is read for a checkpoint. Without that, a busy customer's count
-// would never be of the same moment as the tallies of its [watches]. A read usually takes a few milliseconds.
+// would never be consistent with the tallies of its [watches]. A read usually takes a few milliseconds.
 //
 // The zero value is empty. It is safe for concurrent use, and requests take no lock.
 type pauses struct {
 	writing sync.Mutex
 	active  atomic.Pointer[[]pause] // The slice is never changed in place.
 
-	changing sync.Map // For each customer with top-ups, an *atomic.Int64 counts the requests between enter and leave.
+	changing sync.Map // For each customer with top-ups, the value is an *entrants.
+}
+
+// entrants counts a customer's requests between enter and leave.
+type entrants struct {
+	atomic.Int64
+	leave func() // It is made once, so that a request allocates nothing.
+}
+
+func newEntrants() *entrants {
+	e := new(entrants)
+	e.leave = func() { e.Add(-1) }
+	return e
 }
 
 type pause struct {
@@ -66,10 +78,10 @@ func (all *pauses) enter(c *customer.Customer) (leave func(), waited bool) {
 	}
 	value, exists := all.changing.Load(c.Name)
 	if !exists {
-		value, _ = all.changing.LoadOrStore(c.Name, new(atomic.Int64))
+		value, _ = all.changing.LoadOrStore(c.Name, newEntrants())
 	}
-	changing := value.(*atomic.Int64)
-	return func() { changing.Add(-1) }, all.wait(c.Name, changing)
+	changing := value.(*entrants)
+	return changing.leave, all.wait(c.Name, &changing.Int64)
 }
 
 // wait adds the request to changing, except while it waits.
@@ -100,7 +112,7 @@ func (all *pauses) wait(name string, changing *atomic.Int64) (waited bool) {
 func (all *pauses) drain(ctx context.Context, customers []string) {
 	for _, name := range customers {
 		value, exists := all.changing.Load(name)
-		for exists && value.(*atomic.Int64).Load() > 0 {
+		for exists && value.(*entrants).Load() > 0 {
 			if !backoff.Sleep(ctx, time.Millisecond) {
 				return
 			}

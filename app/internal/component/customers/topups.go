@@ -46,7 +46,7 @@ func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp
 			view, err = r.repeated(known, x.Body, now)
 			return nil, err
 		}
-		t, warnings, err := r.newTopUp(c.Context(), state, x, postpone)
+		t, warnings, err := r.newTopUp(c.Context(), state, x, postpone, c.Write.DryRun)
 		if err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 }
 
 // newTopUp checks that a top-up can take effect, and describes it.
-func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation, postpone bool,
+func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation, postpone, isDryRun bool,
 ) (t stored.TopUp, warnings []string, err error) {
 	owner := r.directory.Customer(x.Name)
 	if owner == nil {
@@ -123,6 +123,7 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	switch {
 	case postpone, isLowered, b.Credit.AwaitsLateCosts(): // The count is not final. A changed limit gets its own checkpoint later.
 		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
+	case isDryRun: // A preview doesn't pause the customer's requests.
 	case b.Credit.Number == 0 && p.Settle != "": // Requests from before a downgrade may still be running.
 		t.Checkpoint = r.Checkpoints.nextCheckpoints(ctx, q, now, []*customer.Customer{owner})[x.Name]
 	}

@@ -176,7 +176,7 @@ func TestRequestThatEndsDuringTheWriteOfTheFirstTopUpIsCovered(t *testing.T) {
 	f.beginDowngrade()
 	payment := api.TopUpCreation{CustomerPath: api.CustomerPath{Name: "acme"}, Body: api.NewTopUp{Policy: "credit", Units: 6}}
 	_, err := f.store.Change(t.Context(), f.ownCommit("top up"), func(state *control.State) (values, error) {
-		first, _, err := f.newTopUp(t.Context(), state, payment, false)
+		first, _, err := f.newTopUp(t.Context(), state, payment, false, false)
 		end(4)
 		return values{stored.TopUpKey("acme", "a"): first.Encode()}, err
 	})

@@ -30,6 +30,10 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 			w.Warn(fmt.Sprintf("the change does not apply to gateways that use a different control store (%s): %s",
 				strings.Join(names, ", "), advice))
 		}
+		if lost := r.options.Lost(); len(lost) > 0 {
+			w.Warn(fmt.Sprintf("gateways that have crashed or are unreachable (%s) may not have the change: "+
+				"if they are still running, remove them from your load balancer", strings.Join(lost, ", ")))
+		}
 	}
 }
 

@@ -41,6 +41,8 @@ type Options struct {
 	Validate func(*config.Config) (config.Faults, error)
 	// Separate names the cluster's gateways that use another control store, and those that follow this one by older rules.
 	Separate func(context.Context) (names, older []string)
+	// Lost names the cluster's gateways that have stopped answering, and that no other has replaced.
+	Lost func() []string
 }
 
 // Reloader is the component. It is safe for concurrent use.

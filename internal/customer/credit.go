@@ -67,6 +67,7 @@ func (c Credit) Refundable(refund, left int64) int64 {
 
 // Next returns the checkpoint at a count, from which on base is the limit. The units since the last checkpoint go to the
 // previous limit as far as that had room, and the rest to the top-ups. Whatever was spent before the first top-up is covered.
+// If either limit has room left, that pays off what the top-ups could not.
 func (c Credit) Next(spent, base int64) Checkpoint {
 	spent = min(max(spent, c.Spent), MaxLimit) // A lower count is stale.
 	room := max(c.Base-c.Covered, 0)
@@ -78,6 +79,8 @@ func (c Credit) Next(spent, base int64) Checkpoint {
 	next.Base = base
 	next.Spent = spent
 	next.Covered += min(spent-c.Spent, room)
+	debt := max(next.Spent-next.Covered-c.Added(), 0)
+	next.Covered += min(debt, max(max(c.Base, base)-next.Covered, 0))
 	if base < c.Base {
 		next.LoweredAt, next.LoweredFrom = next.Number, c.Base
 	}

@@ -56,6 +56,21 @@ func TestWhatIsOwed(t *testing.T) {
 	}
 }
 
+func TestDebtThatAHigherLimitPaysIsNotOwedAgain(t *testing.T) {
+	c := Credit{Canceled: 50, Checkpoint: Checkpoint{Number: 1, Base: 100}}
+	c.Checkpoint = c.Next(140, 100)
+	for _, row := range []struct{ spent, limit, owed int64 }{{140, 100, 40}, {140, 110, 30}, {140, 300, 0}, {300, 100, 0}} {
+		c.Checkpoint = c.Next(row.spent, row.limit)
+		if got := c.Owed(); got != row.owed {
+			t.Errorf("%+v: %d units are owed", row, got)
+		}
+	}
+	c = c.Plus(Credit{Units: 60, Checkpoint: c.Next(300, 100)})
+	if left := c.Raise(100) - 300; left != 60 {
+		t.Errorf("a top-up of 60 leaves %d", left)
+	}
+}
+
 func TestStaleCountCoversNothingTwice(t *testing.T) {
 	c := Credit{Units: 5}
 	for _, count := range []int64{600, 0, 600} {

@@ -182,6 +182,27 @@ func TestTopUpDuringARollingRenameCountsAtEveryGateway(t *testing.T) {
 	}
 }
 
+func TestResetWaitsForARollingRename(t *testing.T) {
+	t.Parallel()
+	f, _ := startCreditFleet(t, "cluster", func(http.ResponseWriter, *http.Request) {}, ", limits: {credit: {limit: 0}}", "")
+	f.write(0, "POST", "customers", `{"name": "acme"}`)
+	key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
+	f.keyGets(200, key, 0, 1, 2)
+	for i, w := range f.nodes {
+		if i > 0 {
+			f.nodes[0].apiShows("DELETE", "keys/acme?policy=wallet", "", 503, "is being renamed")
+			w.apiShows("DELETE", "keys/acme?policy=credit", "", 503, "is being renamed")
+		}
+		w.rewrite(t, "name: credit,", "name: wallet, former_names: [credit],")
+		w.ctl(t, "reload", 0)
+	}
+	f.nodes[0].apiShows("DELETE", "keys/acme?policy=nosuch", "", 400, "there is no policy")
+	f.nodes[0].apiShows("DELETE", "keys/acme?policy=credit", "", 200)
+	for _, w := range f.nodes {
+		w.awaitBalance(t, 10, 10)
+	}
+}
+
 func TestThresholdsAreSentOnceForTheFleet(t *testing.T) {
 	t.Parallel()
 	for _, scope := range []string{"cluster", "strict"} {

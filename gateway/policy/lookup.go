@@ -31,6 +31,9 @@ type KeyReply struct {
 	Found   []KeyRef
 	Parts   []KeyPart // for each of KeyCall.Read
 	Cleared []bool    // for each of KeyCall.Reset
+
+	// Names has each policy's present name under all its names. It is set for KeyCall.Local, except by older releases.
+	Names map[string]string
 }
 
 // KeyRef names a bucket to any gateway.
@@ -51,6 +54,9 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 	if call.Find != "" {
 		reply.Found = slices.DeleteFunc(s.find(call.Find, now), func(ref KeyRef) bool { return ref.Node != "" && !call.Local })
 	}
+	if call.Local {
+		reply.Names = presentNames(s)
+	}
 	for _, ref := range call.Read {
 		reply.Parts = append(reply.Parts, s.read(ref, now))
 	}
@@ -60,11 +66,23 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 	return reply
 }
 
+func presentNames(s *Set) map[string]string {
+	names := map[string]string{}
+	for _, p := range s.policies {
+		names[p.Name] = p.Name
+		for _, former := range p.FormerNames {
+			names[former] = p.Name
+		}
+	}
+	return names
+}
+
 // keyLookup is one operator's question about a key.
 type keyLookup struct {
 	set         *Set
 	peers       Peers
-	unreachable []string // sorted
+	unreachable []string   // sorted
+	found       []KeyReply // These are the peers' replies to find.
 }
 
 // askPeers returns the replies of the other gateways.
@@ -82,7 +100,8 @@ func (l *keyLookup) askPeers(call KeyCall) []KeyReply {
 func (l *keyLookup) find(key string, everywhere bool) (name string, refs []KeyRef) {
 	s := l.set
 	refs = append(s.find(key, mono.Now()), s.findInStore(key)...)
-	for _, reply := range l.askPeers(KeyCall{Find: key, Local: everywhere}) {
+	l.found = l.askPeers(KeyCall{Find: key, Local: everywhere})
+	for _, reply := range l.found {
 		refs = append(refs, reply.Found...)
 	}
 	refs = slices.DeleteFunc(refs, func(ref KeyRef) bool { return s.variantOfRef(ref) == nil })

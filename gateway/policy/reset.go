@@ -13,6 +13,9 @@ import (
 // ErrStoreDown says that a reset did not reach the store of strict policies.
 var ErrStoreDown = errors.New("the store for strict policies is unavailable, so their counters were not reset")
 
+// ErrRenaming says that a reset was refused, because gateways count under different names and only one count would be cleared.
+var ErrRenaming = errors.New("nothing was reset, because a policy is being renamed")
+
 // KeyReset is the result of a reset.
 type KeyReset struct {
 	Key         string   `json:"key" doc:"The key, with secret values hashed."`
@@ -41,11 +44,33 @@ type Reset struct {
 	Before func([]KeyRef) error
 }
 
+func (q Reset) selects(p *policy) bool {
+	return p.AnswersTo(q.Policy) || q.Policy == "" && p.Window.Renews()
+}
+
+// checkNames returns ErrRenaming if a peer has another name for a selected policy.
+func (q Reset) checkNames(s *Set, replies []KeyReply) error {
+	for _, p := range s.policies {
+		if !q.selects(p) {
+			continue
+		}
+		for _, reply := range replies {
+			for _, name := range append([]string{p.Name}, p.FormerNames...) {
+				if theirs, exists := reply.Names[name]; exists && theirs != p.Name {
+					return fmt.Errorf("%w: %s calls it %s, and this gateway calls it %s; try again when all gateways have reloaded",
+						ErrRenaming, reply.Node, theirs, p.Name)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // narrow returns the buckets to clear, and a warning for each quota that is spared.
 func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string) {
 	for _, ref := range found {
 		switch {
-		case q.Policy == ref.Policy, q.Policy == "" && s.byName[ref.Policy].Window.Renews():
+		case q.selects(s.byName[ref.Policy]):
 			refs = append(refs, ref)
 		case q.Policy == "":
 			warnings = append(warnings, fmt.Sprintf("policy %s never renews, so its usage was kept: add ?policy=%[1]s to reset it", ref.Policy))
@@ -54,12 +79,16 @@ func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string)
 	return refs, warnings
 }
 
-// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown, ErrStoreDown or Before's.
+// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown, ErrStoreDown,
+// ErrRenaming or Before's.
 func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	s.syncCounts() // so that nothing unreported survives the reset
 	defer s.syncCounts()
 	lookup := keyLookup{set: s, peers: peers}
 	name, refs := lookup.find(q.Key, true)
+	if err := q.checkNames(s, lookup.found); err != nil {
+		return KeyReset{}, err
+	}
 	refs, spared := q.narrow(s, refs)
 	if len(refs) == 0 && len(spared) == 0 {
 		return KeyReset{}, lookup.unknown()

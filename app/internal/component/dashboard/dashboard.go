@@ -101,7 +101,7 @@ func (d *Dashboard) Routes() []api.Route {
 func (d *Dashboard) keys(c *api.Call, q api.KeysQuery) ([]*overview.Key, error) {
 	named := func(p config.Policy) bool { return p.Name == q.Policy }
 	if q.Policy != "" && !gateway.IsAuthLimit(q.Policy) && !slices.ContainsFunc(d.from.Config.Conf().Policies, named) {
-		return nil, fmt.Errorf("%w: there is no policy %.60q; use GET /api/v1/policies to list them", api.ErrInvalid, q.Policy)
+		return nil, noPolicy(q.Policy)
 	}
 	list := d.board.Keys
 	if q.Fleet {
@@ -121,9 +121,16 @@ func (d *Dashboard) spending(_ *api.Call, q api.SpendingQuery) (api.Spending, er
 }
 
 func (d *Dashboard) resetKey(c *api.Call, p api.ResetRequest) (policy.KeyReset, error) {
+	isNamed := func(c config.Policy) bool { return c.AnswersTo(p.Policy) }
+	if p.Policy != "" && !slices.ContainsFunc(d.from.Config.Conf().Policies, isNamed) {
+		return policy.KeyReset{}, noPolicy(p.Policy)
+	}
 	reset, err := d.from.TopUps.Reset(c.Context(), policy.Reset{Key: p.Key, Policy: p.Policy}, d.board.ApplyReset)
 	if errors.Is(err, policy.ErrStoreDown) {
 		c.Audit("key", reset.Key)
+		return reset, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+	}
+	if errors.Is(err, policy.ErrRenaming) {
 		return reset, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	if err != nil {
@@ -137,6 +144,10 @@ func (d *Dashboard) resetKey(c *api.Call, p api.ResetRequest) (policy.KeyReset, 
 	}
 	d.from.Config.Record(c.Write, overlay.Change{Action: "reset key", Detail: detail}, nil)
 	return reset, nil
+}
+
+func noPolicy(name string) error {
+	return fmt.Errorf("%w: there is no policy %.60q; use GET /api/v1/policies to list them", api.ErrInvalid, name)
 }
 
 func notFoundIfUnknown(err error) error {

@@ -97,8 +97,8 @@ func (m mount) publicLocation(location string) string {
 	switch {
 	case origin == "" && !strings.HasPrefix(path, "/"):
 		return location
-	case origin == "", strings.EqualFold(host, m.clientHost):
-	case host != "" && (strings.EqualFold(host, m.sentHost) || host == m.endpoint):
+	case origin == "", isSameHost(host, m.clientHost):
+	case isSameHost(host, m.sentHost), isSameHost(host, m.endpoint):
 		origin = ""
 	default:
 		return location
@@ -110,6 +110,12 @@ func (m mount) publicLocation(location string) string {
 		path = m.stripped + path[len(m.added):]
 	}
 	return origin + "/" + strings.TrimLeft(path, "/\\\t") // Browsers would read two slashes as the start of a host.
+}
+
+// isSameHost compares two hosts, and ignores the default ports of both HTTP and HTTPS. An endpoint may not know the client's scheme.
+func isSameHost(a, b string) bool {
+	withoutPort := func(host string) string { return strings.TrimSuffix(strings.TrimSuffix(host, ":80"), ":443") }
+	return b != "" && strings.EqualFold(withoutPort(a), withoutPort(b))
 }
 
 // splitOrigin splits a web URL before its path. Any other text is returned as rest.

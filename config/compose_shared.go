@@ -138,10 +138,14 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		return later
 	case later == nil:
 		return earlier
-	case isNull(later):
+	case isNull(later), m.overrides && !slices.Contains(joinedLists, key) && m.isBlank(later) && !m.isBlank(earlier):
 		m.fault(later, under(m.path, key), "is empty, which would drop the shared value on line %s: set a value, or remove the key",
 			m.faults.line(earlier.Line))
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
+		if key == "auth" {
+			m.checkOptional(earlier, later)
+			m.checkOptional(later, earlier)
+		}
 		for _, k := range m.keysOf(earlier, m.path) {
 			later = withPair(later, k.Value, m.merge(valueAt(earlier, k.Value), valueAt(later, k.Value), under(key, k.Value)))
 		}
@@ -154,6 +158,33 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		}
 	}
 	return later
+}
+
+// isBlank reports whether n is an empty list, or a text that is empty once its variables are replaced.
+func (m merger) isBlank(n *yaml.Node) bool {
+	if n.Kind != yaml.ScalarNode {
+		return n.Kind == yaml.SequenceNode && len(n.Content) == 0
+	}
+	text, problem := expand(n.Value, m.env, "text")
+	return text == "" && problem == ""
+}
+
+// checkOptional refuses an auth section whose `optional` would waive what another section demands, unless the route decides.
+func (m merger) checkOptional(auth, other *yaml.Node) {
+	optional := valueAt(auth, "optional")
+	if _, settled := locate(m.route, "auth.optional"); settled || optional == nil || valueAt(other, "optional") != nil {
+		return
+	}
+	if text, _ := expand(optional.Value, m.env, "text"); !strings.EqualFold(strings.TrimSpace(text), "true") {
+		return
+	}
+	for _, key := range []string{"require", "scopes", "jwt.claims"} {
+		if demand, given := locate(other, key); given {
+			m.fault(m.use, under(m.path, useKey), "auth.optional on line %s lets clients without a credential skip auth.%s on line %s: "+
+				"remove one, or set auth.optional in the route", m.faults.line(optional.Line), key, m.faults.line(demand.Line))
+			return
+		}
+	}
 }
 
 // joinLists returns the items of both lists. A header that both set, or a refusal that both word, gets the later value.

@@ -120,7 +120,6 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 	}
 	for i := range c.Routes {
 		r, path := &c.Routes[i], fmt.Sprintf("routes[%d]", i)
-		c.warnOfPoolPlans(r, path, warn)
 		reads := everywhere || named[r.Name] || body.inDimensions(r.PoolBy, r.Sticky) || body.inSource(r.Priority.From)
 		if reads || !r.Request.JSON.Empty() {
 			c.warnOfJSONLimit(r, path+".request.json.max", warn)

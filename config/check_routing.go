@@ -109,6 +109,42 @@ func (c *Config) warnOfLiteralParameters(warn warnFunc) {
 	}
 }
 
+// warnOfUnstrippedPrefixes finds the routes whose strip_prefix misses all their paths, or the prefix without its trailing slash.
+func (c *Config) warnOfUnstrippedPrefixes(warn warnFunc) {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		strip := r.Rewrite.StripPrefix
+		if strip == "" || !r.Match.hasPath() {
+			continue
+		}
+		path := fmt.Sprintf("routes[%d].rewrite.strip_prefix", i)
+		if !mayStartWith(r.Match.Path, strip) {
+			warn(path, "the route %s strips nothing, because no path that matches %s starts with %s: correct or remove `strip_prefix`",
+				r.Name, r.Match.Path, strip)
+			continue
+		}
+		bare, hasSlash := strings.CutSuffix(strip, "/")
+		if !hasSlash || r.Match.Path != strip+"*" || c.routeTable() == nil {
+			continue
+		}
+		if first := c.routeTable().Match(sampleRequest{match: &r.Match, path: bare}); first < 0 || first >= i {
+			warn(path, "the route %s also matches %s, and does not strip that path: write `strip_prefix: %[2]s`, "+
+				"or add an earlier route for that path", r.Name, bare)
+		}
+	}
+}
+
+// mayStartWith reports whether a path that matches a pattern may start with a prefix.
+func mayStartWith(pattern, prefix string) bool {
+	start := pattern
+	if pattern[0] == '~' {
+		start, prefix = fixedStart(pattern), strings.ToLower(prefix)
+	} else if i := strings.IndexAny(pattern, "*:{"); i >= 0 {
+		start = pattern[:i]
+	}
+	return route.TrimPrefix(start, prefix) != start || !isOnePath(pattern) && route.TrimPrefix(prefix, start) != prefix
+}
+
 // warnOfPublishedPools finds routes that are tied to listeners and may rewrite to any path of a pool that is open to all.
 // The gateway can't tell which of that pool's paths are internal.
 func (c *Config) warnOfPublishedPools(warn warnFunc) {

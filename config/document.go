@@ -57,8 +57,8 @@ type document struct {
 	servers          [][]string
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses         []bypass
-	hiddenGuardsOnce sync.Once
-	hiddenGuards     Faults
+	hiddenRoutesOnce sync.Once
+	hiddenRoutes     Faults
 	overlapsOnce     sync.Once
 	overlaps         overlaps
 	detoursOnce      sync.Once

@@ -34,11 +34,32 @@ func (c *Config) isLocal(l *Listener) bool {
 
 // isMoreExposed reports whether the listeners of r may let in clients that those of another route keep out.
 func (c *Config) isMoreExposed(r, other *Route) bool {
-	isPublic := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return other.isServedAt(l.Name) && c.isOpenToAll(&l) })
+	isPublic := c.isPublic(other)
 	return slices.ContainsFunc(c.Listeners, func(l Listener) bool {
 		addsNobody := l.Decide == DecideRLS || c.onlyRedirects(&l) || isPublic && c.isLocal(&l)
 		return r.isServedAt(l.Name) && !other.isServedAt(l.Name) && !addsNobody
 	})
+}
+
+// isPublic reports whether a listener that is open to all serves r.
+func (c *Config) isPublic(r *Route) bool {
+	return slices.ContainsFunc(c.Listeners, func(l Listener) bool { return r.isServedAt(l.Name) && c.isOpenToAll(&l) })
+}
+
+// isInternalBeside reports whether the listeners of r keep out clients that can reach another route.
+// They then take the place of that route's access controls.
+func (c *Config) isInternalBeside(r, other *Route) bool {
+	if r.Match.Listeners == nil || c.isPublic(r) || !c.isMoreExposed(other, r) {
+		return false
+	}
+	var isRemote, otherAddsRemote bool
+	for i := range c.Listeners {
+		if l := &c.Listeners[i]; !c.isLocal(l) {
+			isRemote = isRemote || r.isServedAt(l.Name)
+			otherAddsRemote = otherAddsRemote || other.isServedAt(l.Name) && !r.isServedAt(l.Name)
+		}
+	}
+	return !isRemote || otherAddsRemote
 }
 
 // isForChallenges reports whether a route's path matches only ACME's HTTP-01 challenges.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"reflect"
 	"slices"
 
@@ -103,6 +104,20 @@ func (o *openings) addRoute(i int, format string, args ...any) {
 	if o.damage[file] != "" && file != o.was.source.name { // An edit of the main file is never refused.
 		o.add(&o.suspect, file, fmt.Sprintf(format, args...))
 	}
+}
+
+// ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
+func (c *Config) ProtectedFiles() (files []string) {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		if file := c.routeFile(i); file != "" && file != c.source.name && (r.IsGuarded() || r.Match.Listeners != nil) {
+			if relative, err := filepath.Rel(filepath.Dir(c.source.name), file); err == nil {
+				file = relative
+			}
+			files = append(files, filepath.ToSlash(file))
+		}
+	}
+	return slices.Compact(files)
 }
 
 func routeIndexes(c *Config) map[string]int {

@@ -62,7 +62,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 func (c *Config) collectWarnings(find func(warnFunc)) Faults {
 	w := &faultList{file: c.source.name, spans: c.source.spans}
 	find(func(path, format string, args ...any) {
-		w.add(c.source.place(path), path, format, args...)
+		w.add(c.source.placeOfWarning(path), path, format, args...)
 	})
 	if w.err() != nil { // it also sorts them
 		w.hideSecrets(c.Secrets().Hider(c))
@@ -75,7 +75,20 @@ func (c *Config) collectWarnings(find func(warnFunc)) Faults {
 	return w.list
 }
 
-// StoredWarnings returns the warnings of the policies from the API. A nil Config has none.
+// placeOfWarning is place, but returns the route itself for a key that shared settings contribute to. Other routes may use the
+// same settings without fault. An empty value is reported where it is written.
+func (s *document) placeOfWarning(path string) place {
+	var i int
+	if _, err := fmt.Sscanf(path, "routes[%d].", &i); err == nil && s.emptyGuards[path] == "" {
+		setsKey := func(u SharedUse) bool { return slices.Contains(u.Keys, steps(path)[2]) }
+		if slices.ContainsFunc(s.shared[i], setsKey) {
+			return s.place(fmt.Sprintf("routes[%d]", i))
+		}
+	}
+	return s.place(path)
+}
+
+// StoredWarnings returns the warnings of the policies and drains from the API. A nil Config has none.
 func (c *Config) StoredWarnings() (all Faults) {
 	if c == nil {
 		return nil
@@ -96,7 +109,7 @@ func (c *Config) StoredWarnings() (all Faults) {
 			all = append(all, Fault{File: "policy " + c.Policies[i].Name, Message: text})
 		}
 	}
-	return all
+	return append(all, c.DrainWarnings()...)
 }
 
 // warnOfStores finds settings that look like a shared store and are none.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"weir/internal/credential"
 	"weir/internal/expr"
@@ -12,18 +13,19 @@ import (
 
 // This file finds where a configuration lets in more than it seems to. Working setups may depend on each of these, so they load.
 
-// AccessWarnings returns those of [Config.Warnings] that say where more requests pass than the configuration suggests.
+// AccessWarnings returns those of [Config.Warnings] that say where more requests pass than the configuration suggests, or
+// where requests go to the wrong place.
 func (c *Config) AccessWarnings() Faults {
-	c.source.hiddenGuardsOnce.Do(func() {
-		c.source.hiddenGuards = append(c.collectWarnings(c.warnOfHiddenGuards), c.collectWarnings(c.warnOfShadowedFiles)...)
+	c.source.hiddenRoutesOnce.Do(func() {
+		c.source.hiddenRoutes = append(c.collectWarnings(c.warnOfHiddenRoutes), c.collectWarnings(c.warnOfShadowedFiles)...)
 	})
-	all := append(c.collectWarnings(c.warnOfAccess), c.source.hiddenGuards...)
+	all := append(c.collectWarnings(c.warnOfAccess), c.source.hiddenRoutes...)
 	for i, text := range c.idlePolicies() {
 		if p := &c.Policies[i]; p.api {
 			all = append(all, Fault{File: "policy " + p.Name, Message: text})
 		}
 	}
-	return all
+	return append(all, c.DrainWarnings()...)
 }
 
 func (c *Config) warnOfAccess(warn warnFunc) {
@@ -31,7 +33,9 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 		warn(path, "%s", c.source.emptyGuards[path])
 	}
 	for i := range c.Routes {
-		if r := &c.Routes[i]; r.Auth != nil {
+		r := &c.Routes[i]
+		c.warnOfPoolPlans(r, fmt.Sprintf("routes[%d]", i), warn)
+		if r.Auth != nil {
 			path := fmt.Sprintf("routes[%d].auth", i)
 			warnOfScopes(r, path, warn)
 			warnOfKeysBesideClaims(r, path, warn)
@@ -51,6 +55,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfPublishedPools(warn)
 	c.warnOfMissingWeights(warn)
 	c.warnOfLiteralParameters(warn)
+	c.warnOfUnstrippedPrefixes(warn)
 	c.warnOfOverlaps(warn)
 	c.warnOfCanaries(warn)
 	c.warnOfNegatedFields(warn)
@@ -70,12 +75,18 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	}
 }
 
-// warnOfHiddenGuards is warnOfRoutes for the routes with guards. With include it covers all routes, because a team cannot see
-// in its own file that another file hides them.
-func (c *Config) warnOfHiddenGuards(warn warnFunc) {
+// warnOfHiddenRoutes is warnOfRoutes for the routes that have guards, or whose requests go to other servers. With include it
+// covers all routes, because a team cannot see in its own file that another file hides them.
+func (c *Config) warnOfHiddenRoutes(warn warnFunc) {
+	hiddenBy := sync.OnceValue(func() map[int]int { return c.hiddenRoutes(c.routeTable()) })
+	isMisdirected := func(i int) bool {
+		servers, by := c.ServersByRoute(), hiddenBy()[i]
+		return len(servers[i])+len(servers[by]) > 0 && !intersect(servers[i], servers[by]) && !c.Routes[by].onlyRefuses()
+	}
 	c.warnOfRoutes(func(path, format string, args ...any) {
 		var i int
-		if _, err := fmt.Sscanf(path, "routes[%d]", &i); err == nil && (c.Routes[i].IsGuarded() || c.source.itemLines != nil) {
+		_, err := fmt.Sscanf(path, "routes[%d]", &i)
+		if err == nil && (c.Routes[i].IsGuarded() || c.source.itemLines != nil || isMisdirected(i)) {
 			warn(path, format, args...)
 		}
 	})

@@ -11,14 +11,13 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 	var guarded, manyHosts []int
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		hasPath := r.Match.Path != "" && r.Match.Path != "/*"
 		if r.takesOnlyPreflights() {
 			continue
 		}
 		if len(r.Match.Hosts) != 1 {
 			manyHosts = append(manyHosts, i)
 		}
-		if len(r.Match.Hosts) > 0 && hasPath && r.IsGuarded() {
+		if len(r.Match.Hosts) > 0 && r.IsGuarded() && (r.Match.hasPath() || !r.admitsAnyone()) {
 			guarded = append(guarded, i)
 		}
 	}
@@ -35,6 +34,10 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				continue
 			}
 			r, open := &c.Routes[i], &c.Routes[j]
+			isOwnException := !r.Match.hasPath() && open.Match.hasPath() && c.routeFile(i) == c.routeFile(j)
+			if isOwnException || c.isInternalBeside(open, r) {
+				continue
+			}
 			if open.Match.Hosts != nil {
 				host := c.unguardedHost(i, j)
 				if host != "" && intersect(servers[i], servers[j]) && open.skipsGuardsOf(r) {
@@ -44,10 +47,16 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				}
 				continue
 			}
-			if (c.leavesToAProxy(open) || intersect(servers[i], servers[j])) && open.skipsGuardsOf(r) {
+			// Another proxy is assumed to have separate servers for a host that is protected as a whole.
+			mayShareServers := r.Match.hasPath() && c.leavesToAProxy(open) || intersect(servers[i], servers[j])
+			if mayShareServers && open.skipsGuardsOf(r) {
+				advice := "remove `hosts` from " + r.Name
+				if !r.Match.hasPath() { // Without its hosts, the route would hide the later one.
+					advice = "give both routes the same access controls"
+				}
 				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+
-					"controls of the route %s through the route %s, which may reach the same servers: remove `hosts` from %[1]s, "+
-					"or set `hosts` on %[2]s if the application serves each host separately", r.Name, open.Name)
+					"controls of the route %s through the route %s, which may reach the same servers: %s, "+
+					"or set `hosts` on %[2]s if the application serves each host separately", r.Name, open.Name, advice)
 				break
 			}
 			if open.Match.When == "" && open.Match.Listeners == nil && table.Covers(j, i) {
@@ -61,7 +70,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 func (c *Config) unguardedHost(guarded, open int) string {
 	m := &c.Routes[guarded].Match
 	for _, host := range c.Routes[open].Match.Hosts {
-		sample := sampleRequest{match: &Match{Hosts: []string{host}}, method: cmp.Or(m.Methods...), path: m.Path}
+		sample := sampleRequest{match: &Match{Hosts: []string{host}}, method: cmp.Or(m.Methods...), path: cmp.Or(m.Path, "/*")}
 		if !slices.Contains(m.Hosts, host) && c.routeTable().Match(sample) == open {
 			return host
 		}
@@ -71,8 +80,7 @@ func (c *Config) unguardedHost(guarded, open int) string {
 
 // skipsGuardsOf reports whether r forwards paths as another route does, on one of its listeners, with weaker guards.
 func (r *Route) skipsGuardsOf(other *Route) bool {
-	sharesListener := len(r.Match.Listeners) == 0 || slices.ContainsFunc(r.Match.Listeners, other.isServedAt)
 	a, b := &r.Rewrite, &other.Rewrite
 	rewritesAlike := a.StripPrefix == b.StripPrefix && a.Prefix == b.Prefix && a.Regex == b.Regex
-	return sharesListener && rewritesAlike && lackedGuard(r, other) != ""
+	return r.sharesListenerWith(other) && rewritesAlike && lackedGuard(r, other) != ""
 }

@@ -15,7 +15,6 @@ func TestHostBypassWarning(t *testing.T) {
 	}{
 		{staff + site, true},
 		{strings.Replace(staff, "hosts: [a.test], ", "", 1) + site, false},
-		{strings.Replace(staff, "/staff/*", "/*", 1) + site, false},
 		{staff + "{name: site, pool: p, match: {hosts: [a.test]}}", false},
 		{staff + "{name: site, pool: p, match: {path: '/docs/*'}}", false},
 		{staff + "{name: site, pool: p, allow: [10.0.0.1]}", false},
@@ -26,6 +25,18 @@ func TestHostBypassWarning(t *testing.T) {
 		if strings.Contains(got.Error(), "remove `hosts` from staff") != c.warns {
 			t.Errorf("%s: the warnings are %v", c.routes, got)
 		}
+	}
+}
+
+func TestHostBypassWarningForAWholeSite(t *testing.T) {
+	const want = "a request with a different Host header can bypass the access controls of the route ops through the route site"
+	for _, path := range []string{"", ", path: '/*'"} {
+		ops := twoPools + "  - {name: ops, match: {hosts: [ops.test]" + path + "}, pool: app, allow: [10.0.0.1]}\n"
+		warnsUntil(t, ops+"  - {name: site, pool: app}", want)
+		warnsNot(t, ops+"  - {name: site, pool: app, match: {hosts: [www.test]}}")
+		warnsNot(t, ops+"  - {name: site, pool: app, allow: [10.0.0.1]}")
+		warnsNot(t, ops+"  - {name: site, pool: other}")
+		warnsNot(t, ops+"  - {name: health, pool: app, match: {path: /health}}")
 	}
 }
 

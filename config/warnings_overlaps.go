@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"weir/gateway/route"
 )
 
 // overlap is a route that takes some requests of later routes, and is no exception within them. All are indexes.
@@ -21,6 +23,9 @@ type overlaps struct {
 
 	// An exception is a narrower route. The value is the route within which it lies, and Lacks is empty if that is harmless.
 	exceptions map[int]Neighbor
+
+	// These routes take some paths of a host that only another file's route names. The value is the first such route.
+	intruders map[int]int
 }
 
 // warnOfOverlaps finds the routes that expose a part of a protected route, or hide a part of another file's route.
@@ -30,9 +35,13 @@ func (c *Config) warnOfOverlaps(warn warnFunc) {
 	for _, i := range slices.Sorted(maps.Keys(found.exceptions)) {
 		if n := found.exceptions[i]; n.Lacks != "" {
 			warn(fmt.Sprintf("routes[%d].match", i), "the route %s serves some paths of the route %s in %s without the same %s: "+
-				"give both routes the same access controls, or move %[1]s into %[3]s, before %[2]s, if the exception is intended",
-				c.Routes[i].Name, c.Routes[n.Route].Name, c.routeFile(n.Route), n.Lacks)
+				c.adviceForException(i, n), c.Routes[i].Name, c.Routes[n.Route].Name, c.routeFile(n.Route), n.Lacks)
 		}
+	}
+	for _, i := range slices.Sorted(maps.Keys(found.intruders)) {
+		warn(fmt.Sprintf("routes[%d].match", i), "the route %s takes some requests for a host that it does not name, which are meant "+
+			"for %s: list the hosts that %[1]s should serve in its `match.hosts`, or move it to a file that is included later",
+			c.Routes[i].Name, c.listRoutes([]int{found.intruders[i]}))
 	}
 	for _, i := range slices.Sorted(maps.Keys(found.broad)) {
 		o := found.broad[i]
@@ -46,6 +55,18 @@ func (c *Config) warnOfOverlaps(warn warnFunc) {
 				name, c.listRoutes(o.hidden))
 		}
 	}
+}
+
+// adviceForException returns the end of a format whose arguments are route i, its neighbor and that neighbor's file.
+func (c *Config) adviceForException(i int, n Neighbor) string {
+	if n.Lacks != "listeners" {
+		return "give both routes the same access controls, or move %[1]s into %[3]s, before %[2]s, if the exception is intended"
+	}
+	const advice = "add `auth` to %[1]s, or put both routes in one file, with %[2]s first, if those paths are meant to be public"
+	if tied := &c.Routes[n.Route].Match; tied.Hosts != nil && !tied.hasPath() && c.Routes[i].Match.Hosts == nil {
+		return "set `hosts` on %[1]s if the application serves each host separately; otherwise " + advice
+	}
+	return advice
 }
 
 // listRoutes names the first of some routes, with their files.
@@ -73,9 +94,10 @@ func (c *Config) findOverlaps() overlaps {
 	}
 	s := overlapSearch{
 		Config:   c,
-		overlaps: overlaps{broad: map[int]overlap{}, exceptions: map[int]Neighbor{}},
+		overlaps: overlaps{broad: map[int]overlap{}, exceptions: map[int]Neighbor{}, intruders: map[int]int{}},
 		starts:   c.fixedStarts(),
 		files:    make([]string, len(c.Routes)),
+		anyHost:  sync.OnceValue(c.tableWithoutHosts),
 	}
 	overlap := table.Overlap()
 	unreachable := sync.OnceValue(func() map[int]int { return c.hiddenRoutes(table) })
@@ -91,14 +113,29 @@ func (c *Config) findOverlaps() overlaps {
 				if _, isWhollyHidden := unreachable()[j]; isWhollyHidden { // That has its own warning.
 					break
 				}
-				s.compare(i, j)
+				if c.Routes[i].letsThrough() {
+					s.compare(i, j)
+				} else {
+					s.noteIntruder(i, j)
+				}
 			}
 		}
-		if (r.firstPool() != "" || r.OnlyDecides()) && !r.takesOnlyPreflights() {
+		if (r.letsThrough() || s.files[j] != "" && !r.onlyRefuses()) && !r.takesOnlyPreflights() {
 			earlier.add(r.Match.Path, r.Match.selector(), j)
 		}
 	}
 	return s.overlaps
+}
+
+// tableWithoutHosts returns a table in which each route matches every host. The routes must be known to compile.
+func (c *Config) tableWithoutHosts() *route.Table {
+	rules := make([]route.Rule, len(c.Routes))
+	for i := range c.Routes {
+		rules[i] = c.Routes[i].Match.rule()
+		rules[i].Hosts = nil
+	}
+	table, _ := route.Compile(rules)
+	return table
 }
 
 // overlapSearch is the state of findOverlaps.
@@ -106,6 +143,7 @@ type overlapSearch struct {
 	*Config
 	overlaps
 	starts, files []string // They are by route.
+	anyHost       func() *route.Table
 }
 
 // compare records how route i affects the later route j, which it overlaps.
@@ -117,7 +155,7 @@ func (s *overlapSearch) compare(i, j int) {
 		s.notePublished(i, j)
 		s.notePublished(j, i)
 	}
-	if len(first.Match.Listeners) > 0 && !slices.ContainsFunc(first.Match.Listeners, later.isServedAt) {
+	if !first.sharesListenerWith(later) {
 		return
 	}
 	lacks := ""
@@ -129,14 +167,17 @@ func (s *overlapSearch) compare(i, j int) {
 	isBelow := strings.EqualFold(later.Match.Path, s.starts[i]+"*") && !first.Match.hasPathOf(&later.Match)
 	if isCovered || isBelow || !strings.HasPrefix(s.starts[j], s.starts[i]) {
 		takesTheRest := isCovered && later.Match.When == "" && later.Match.Listeners == nil
-		if lacks != "" && later.isProtected() && inOtherFiles {
+		switch {
+		case !mayShareServers:
+			s.noteIntruder(i, j)
+		case lacks != "" && later.isProtected() && inOtherFiles && !s.isInternalBeside(first, later):
 			s.noteException(i, j, lacks)
-		} else if mayShareServers && takesTheRest && !later.onlyRefuses() {
+		case takesTheRest && !later.onlyRefuses():
 			s.noteException(i, j, "")
 		}
 		return
 	}
-	isOwnSite := len(first.Match.Hosts) > 0 && len(later.Match.Hosts) == 0
+	isOwnSite := s.matchesUnnamedHost(j, i)
 	o := s.broad[i]
 	switch {
 	case lacks != "" && (inOtherFiles || later.isProtected()):
@@ -152,10 +193,45 @@ func (s *overlapSearch) compare(i, j int) {
 // notePublished records an open route i that serves paths of the internal route j on other listeners. Their order doesn't matter.
 func (s *overlapSearch) notePublished(i, j int) {
 	open, tied := &s.Routes[i], &s.Routes[j]
-	isInternalPath := tied.Match.Listeners != nil && s.starts[j] != "/" && !tied.onlyRefuses()
-	if isInternalPath && open.admitsAnyone() && s.routeTable().Covers(j, i) && s.isMoreExposed(open, tied) {
+	if tied.Match.Listeners == nil || tied.onlyRefuses() || !open.admitsAnyone() || !s.isMoreExposed(open, tied) {
+		return
+	}
+	if s.isInternalBeside(open, tied) && (s.isPublic(tied) || !tied.admitsAnyone()) {
+		return // The open route is the internal one of the two.
+	}
+	if !tied.Match.hasPath() { // An internal route for a whole application is meant to have public parts.
+		servers := s.ServersByRoute()
+		sendsAllPaths := open.endpointPattern() == "/*" && open.Rewrite.Regex == ""
+		isSameApplication := intersect(servers[i], servers[j]) && !tied.Rewrite.ChangesPath()
+		if !sendsAllPaths || !isSameApplication || s.isPublic(tied) {
+			return
+		}
+	}
+	if s.anyHost().Covers(j, i) { // Many applications ignore the Host header.
 		s.noteException(i, j, "listeners")
 	}
+}
+
+// noteIntruder records a team's route i that answers for a host of the later route j, or sends its requests to other servers.
+// A route in the main file is meant for all hosts.
+func (s *overlapSearch) noteIntruder(i, j int) {
+	isOtherTeam := s.files[i] != s.files[j] && s.files[i] != s.source.name
+	if _, isKnown := s.intruders[i]; isKnown || !isOtherTeam || !s.matchesUnnamedHost(i, j) {
+		return
+	}
+	first, later := &s.Routes[i], &s.Routes[j]
+	if first.sharesListenerWith(later) && !s.isInternalBeside(first, later) {
+		s.intruders[i] = j
+	}
+}
+
+// matchesUnnamedHost reports whether route i matches a host that route j names, without naming that host itself.
+func (s *overlapSearch) matchesUnnamedHost(i, j int) bool {
+	own := s.Routes[i].Match.Hosts
+	return slices.ContainsFunc(s.Routes[j].Match.Hosts, func(host string) bool {
+		isNamed := slices.ContainsFunc(own, func(name string) bool { return strings.EqualFold(name, host) })
+		return len(own) == 0 || !isNamed && s.routeTable().NamesHost(i, strings.ToLower(host))
+	})
 }
 
 // noteException records that route i is an exception to route j. Only the first such route counts, because an exception can be
@@ -171,6 +247,14 @@ func (s *overlapSearch) noteException(i, j int, lacks string) {
 
 // isProtected reports whether r admits some clients and keeps others out. A route that only refuses is meant to have exceptions.
 func (r *Route) isProtected() bool { return r.IsGuarded() && !r.onlyRefuses() }
+
+// letsThrough reports whether requests go on from r to endpoints, through a pool or through another proxy.
+func (r *Route) letsThrough() bool { return r.firstPool() != "" || r.OnlyDecides() }
+
+// sharesListenerWith reports whether some listener serves both routes.
+func (r *Route) sharesListenerWith(other *Route) bool {
+	return len(r.Match.Listeners) == 0 || slices.ContainsFunc(r.Match.Listeners, other.isServedAt)
+}
 
 // takesOnlyPreflights reports whether r is for CORS preflights, which carry no credential.
 func (r *Route) takesOnlyPreflights() bool {

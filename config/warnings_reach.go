@@ -44,8 +44,7 @@ func (c *Config) warnOfPathsClosedAtOtherHosts(warn warnFunc) {
 	var servers [][]string
 	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
 		r := &c.Routes[i]
-		hasPath := r.Match.Path != "" && r.Match.Path != "/*"
-		if len(r.Match.Listeners) == 0 || len(r.Match.Hosts) == 0 || !hasPath {
+		if len(r.Match.Listeners) == 0 || len(r.Match.Hosts) == 0 || !r.Match.hasPath() {
 			continue
 		}
 		if servers == nil {

@@ -91,9 +91,8 @@ func (r *Route) protectsRewrittenPaths() bool {
 // pattern has the rewritten paths of route i.
 func (c *Config) isMeantToShare(j, i int, pattern string) bool {
 	open := &c.Routes[j]
-	isPublic := func(l Listener) bool { return open.isServedAt(l.Name) && c.isOpenToAll(&l) }
-	if open.Match.Listeners != nil && c.isMoreExposed(&c.Routes[i], open) && !slices.ContainsFunc(c.Listeners, isPublic) {
-		return true // It is an internal route.
+	if c.isInternalBeside(open, &c.Routes[i]) {
+		return true
 	}
 	if pattern != "/*" {
 		return open.Rewrite.ChangesPath() // findDetours reports these.

@@ -2,6 +2,7 @@ package tests
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -82,4 +83,24 @@ plans: [{name: free, routes: [api]}]
 	w.ctl(t, "status --fail-on notice", 0, "All is well")
 	w.ctl(t, "customers create ann", 0)
 	w.ctl(t, "status --fail-on notice", 1, "ustomers without a plan may use routes that plans exclude (export)")
+}
+
+func TestDrainOfARenamedPoolIsReported(t *testing.T) {
+	t.Parallel()
+	const file = `
+node: {name: test, data_dir: "@data"}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: orders, endpoints: [{address: "127.0.0.1:1"}, {address: "127.0.0.1:2"}]}]
+routes: [{name: api, pool: orders}]
+`
+	const want = "the drain of 127.0.0.1:2 in the pool orders has no effect"
+	w := startWeir(t, file, map[string]string{"data": t.TempDir()})
+	w.apiShows("POST", "pools/orders/endpoints/127.0.0.1:2/drain", "", 200)
+	w.writeConfig(strings.ReplaceAll(file, "orders", "shop"))
+	w.apiShows("POST", "config/reload", "", 200, want)
+	w.apiShows("GET", "control", "", 200, want)
+	w.ctl(t, "status --fail-on notice", 1, "the pool orders has no effect")
+	w.apiShows("POST", "pools/orders/endpoints/127.0.0.1:2/ready", "", 200)
+	w.ctl(t, "status --fail-on notice", 0, "All is well")
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
+	"weir/config"
 	"weir/control"
 	"weir/control/raftlog"
 	"weir/fleet"
@@ -34,6 +35,8 @@ const (
 type Applier interface {
 	// Applied returns the active revision, and the entries that this gateway has rejected.
 	Applied() (uint64, []overlay.Misfit)
+	// DrainWarnings describes the stored drains that have no effect at this gateway.
+	DrainWarnings() config.Faults
 	ApplyStore()
 	CommitOf(w *api.Write, action, detail string) control.Commit
 	// Readmitted lists the callers that the changes let in again, or returns "".

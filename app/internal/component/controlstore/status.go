@@ -87,6 +87,9 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 	for _, g := range v.Gateways {
 		warnAbout(&v, g)
 	}
+	for _, w := range s.applier.DrainWarnings() {
+		warn(&v, "%s: %s", self.Name, w.Message)
+	}
 	if err := s.store.Missing(); err != nil {
 		warn(&v, "%v", err)
 	}

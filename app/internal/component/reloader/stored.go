@@ -26,6 +26,15 @@ func (r *Reloader) Applied() (uint64, []overlay.Misfit) {
 	return active.State.Revision, active.Misfits()
 }
 
+// DrainWarnings describes the stored drains that have no effect at this gateway.
+func (r *Reloader) DrainWarnings() config.Faults {
+	active := r.Active()
+	if active == nil {
+		return nil
+	}
+	return active.Conf.DrainWarnings()
+}
+
 // ApplyStore activates the control store's current state.
 func (r *Reloader) ApplyStore() {
 	for _, f := range r.onStore {

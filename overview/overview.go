@@ -57,6 +57,11 @@ type Health struct {
 	ControlStore string        // It is the same on gateways that share a store. Older releases don't send it.
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
+
+	// Older releases send none of these, so their Uptime is zero.
+	Uptime         time.Duration
+	ProtectedFiles map[string]time.Duration // how long the gateway has had each included file with protected routes
+	DroppedFiles   map[string]time.Duration // how long ago such a file went, if that was recent
 }
 
 // traffic is what a gateway tells its peers about requests. Policies and Keys have only the policies that they share.

@@ -141,6 +141,36 @@ func TestHeadlines(t *testing.T) {
 	}
 }
 
+func TestGatewayThatLacksAProtectedFile(t *testing.T) {
+	const exposing, well = "2 Gateway b may be exposing protected routes", "0 All is well"
+	staff := func(age time.Duration) map[string]time.Duration {
+		return map[string]time.Duration{"teams/staff.yaml": age}
+	}
+	for name, c := range map[string]struct {
+		heldByA time.Duration
+		b       Health
+		want    string
+	}{
+		"started without it":      {time.Hour, Health{Uptime: 2 * time.Minute}, exposing},
+		"cannot reload either":    {time.Hour, Health{Uptime: time.Hour, ReloadFailed: noon}, exposing},
+		"dropped it long ago":     {time.Hour, Health{Uptime: time.Hour, DroppedFiles: staff(2 * time.Minute)}, exposing},
+		"has it":                  {time.Hour, Health{Uptime: time.Hour, ProtectedFiles: staff(0)}, well},
+		"has it by another name":  {time.Hour, Health{Uptime: time.Hour, Config: "a"}, well},
+		"is an older release":     {time.Hour, Health{}, well},
+		"is last to get it":       {time.Minute, Health{Uptime: time.Hour}, well},
+		"is first to drop it":     {time.Hour, Health{Uptime: time.Hour, DroppedFiles: staff(time.Minute)}, well},
+		"is first to be replaced": {time.Hour, Health{Uptime: time.Minute}, well},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := Health{Config: "a", Uptime: time.Hour, ProtectedFiles: staff(c.heldByA)}
+			f := facts{now: noon, node: "a", members: []fleet.MemberView{{Name: "a"}, {Name: "b"}}}
+			f.health = map[string]*Health{"a": &a, "b": &c.b}
+			s := f.status()
+			expect(t, c.want, s.Level, s.Headline)
+		})
+	}
+}
+
 // usedUp returns keys that have used up the quota q.
 func usedUp(names ...string) (keys []Key) {
 	for _, name := range names {

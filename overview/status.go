@@ -29,6 +29,8 @@ const (
 	failingShare = 0.05
 	fullFor      = 3 * time.Second // until a pool that only queues briefly is worth a look
 	maxPerKind   = 5               // conditions that are listed
+
+	rolloutTime = 90 * time.Second // A file may take this long to reach or leave all gateways.
 )
 
 // Status is the response to GET /api/v1/status.
@@ -228,7 +230,8 @@ func (f *facts) judgeGateways() {
 	}
 	successors := fleet.Successors(members)
 	for _, m := range members {
-		switch s, h := (subject{"fleet", "", "Gateway ", m.Name}), f.health[m.Name]; {
+		s, h := subject{"fleet", "", "Gateway ", m.Name}, f.health[m.Name]
+		switch file, holder := f.fileMissingFrom(h); {
 		case successors[m.Name] != "":
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
@@ -240,6 +243,10 @@ func (f *facts) judgeGateways() {
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
 				"API keys, suspensions and blocks differ between the gateways", "Give all gateways the same `control` section")
+		case file != "":
+			f.add(Serious, s, "may be exposing protected routes", time.Time{},
+				"The gateway lacks the protected routes that "+holder+" has in "+printable.Text(file),
+				"Restore the file on this gateway, or remove it from all gateways if its routes are meant to go")
 		case !h.ReloadFailed.IsZero():
 			cause := "See the gateway's log for the error"
 			if h.ReloadError != "" {
@@ -253,6 +260,28 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
 	}
+}
+
+// fileMissingFrom returns a file with protected routes that h's gateway has lacked for longer than a rollout takes, and a gateway
+// that has it. h may be nil.
+func (f *facts) fileMissingFrom(h *Health) (file, holder string) {
+	if h == nil {
+		return "", ""
+	}
+	for _, node := range slices.Sorted(maps.Keys(f.health)) {
+		other := f.health[node]
+		if other.Config == h.Config { // The same routes may be in files with other names.
+			continue
+		}
+		for _, file := range slices.Sorted(maps.Keys(other.ProtectedFiles)) {
+			_, hasFile := h.ProtectedFiles[file]
+			lackedFor := cmp.Or(h.DroppedFiles[file], h.Uptime)
+			if !hasFile && min(lackedFor, other.ProtectedFiles[file]) > rolloutTime {
+				return file, node
+			}
+		}
+	}
+	return "", ""
 }
 
 // refuserBeside returns a gateway that keeps another configuration than h's, because a reload would have exposed routes.

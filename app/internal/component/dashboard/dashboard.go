@@ -70,6 +70,7 @@ func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}
 	h.ControlStore = d.from.Store().Store
+	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
 	for _, warnings := range d.from.Warnings {
 		h.Warnings = append(h.Warnings, warnings()...)
 	}

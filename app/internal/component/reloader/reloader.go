@@ -83,6 +83,7 @@ type Active struct {
 	Hash, FleetHash func() string
 
 	AccessWarnings func() config.Faults // those of Conf, and the guards that automatic reloads have removed
+	ProtectedFiles ProtectedFiles
 }
 
 // New returns a Reloader without an active configuration.

@@ -128,6 +128,10 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		r.active.Store(&same)
 		return
 	}
+	var files ProtectedFiles
+	if was := r.Active(); was != nil {
+		files = was.ProtectedFiles
+	}
 	was := r.active.Swap(&Active{
 		Layer:     l,
 		Since:     time.Now(),
@@ -135,6 +139,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		FleetHash: sync.OnceValue(func() string { return fleetHash(l.Conf) }),
 
 		AccessWarnings: r.included.withOpened(sync.OnceValue(l.Conf.AccessWarnings)),
+		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),
 	})
 	if was == nil {
 		r.logNews(nil, nil, l)

@@ -68,6 +68,9 @@ func TestTopUpsGiveWhatWasBought(t *testing.T) {
 
 	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled", "already spent 3")
 	w.ctl(t, "customers show acme", 0, "0 (overdrawn by 3)")
+	w.ctl(t, "customers set acme --limit credit=1000", 0) // Only a top-up pays off a debt.
+	w.ctl(t, "customers show acme", 0, "(overdrawn by 3)")
+	w.ctl(t, "customers set acme --limit credit=plan", 0)
 	w.ctl(t, "customers set acme --limit credit=+4", 0, "overdrawn credit by 3")
 	w.hasCredit(t, key, 1)
 }
@@ -179,6 +182,10 @@ func TestTopUpDuringARollingRenameCountsAtEveryGateway(t *testing.T) {
 	f.write(0, "POST", "customers/acme/top-ups", `{"policy": "wallet", "units": 3}`)
 	for _, w := range f.nodes {
 		w.awaitBalance(t, 13, 13)
+	}
+	f.write(0, "PATCH", "customers/acme", `{"limits": {"wallet": {"limit": 20}}}`)
+	for _, w := range f.nodes {
+		w.awaitBalance(t, 23, 23)
 	}
 }
 

@@ -25,7 +25,7 @@ type CustomerLimit struct {
 
 	ToppedUp int64 `json:"topped_up,omitempty" doc:"The number of units in the limit that come from top-ups."`
 
-	Overdrawn int64 `json:"overdrawn,omitempty" doc:"The number of units that the customer has used beyond a quota's limit and top-ups. Estimates of running requests are not included."`
+	Overdrawn int64 `json:"overdrawn,omitempty" doc:"The number of units that will be deducted from the customer's next top-up. Estimates of running requests are not included."`
 }
 
 // CustomerLimits returns the enforced policies that count by customer, or have other numbers for this one. It spends nothing, and

@@ -95,7 +95,7 @@ func (e entitlement) numbers(v *variant, now mono.Time) (n config.Numbers, from 
 	if len(e.credits) == 0 || v.row > 0 || n.Limit == config.Unlimited {
 		return n, from
 	}
-	if credit := e.credit(v.policy, now); credit.Added() > 0 {
+	if credit := e.credit(v.policy, now); credit.Beyond() > 0 {
 		n.Limit = credit.Raise(max(n.Limit, 0))
 		if credit.Base == customer.MaxLimit {
 			n.Limit = config.Unlimited

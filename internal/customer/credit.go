@@ -49,10 +49,13 @@ func (c Credit) Plus(other Credit) Credit {
 func (c Credit) Added() int64 { return max(c.Units-c.Retired, 0) }
 
 // Raise returns a limit with the credit added. A lower limit takes effect with its checkpoint, because until then nobody knows
-// how much the higher one has covered.
+// how much the higher one has covered. A debt takes nothing from the limit, because only the next top-up pays it off.
 func (c Credit) Raise(limit int64) int64 {
-	return min(max(limit, c.Base, c.Covered)+c.Added(), MaxLimit)
+	return min(max(limit, c.Base, c.Covered)+c.Beyond(), MaxLimit)
 }
+
+// Beyond returns how far the count may go beyond the limit: by the top-ups, or by more if a debt is already a part of it.
+func (c Credit) Beyond() int64 { return max(c.Added(), c.Spent-c.Covered) }
 
 // Owed returns the units that the customer had spent beyond its limits and top-ups at the checkpoint.
 func (c Credit) Owed() int64 { return max(c.Spent-c.Covered+c.Retired-c.Units, 0) }
@@ -67,7 +70,6 @@ func (c Credit) Refundable(refund, left int64) int64 {
 
 // Next returns the checkpoint at a count, from which on base is the limit. The units since the last checkpoint go to the
 // previous limit as far as that had room, and the rest to the top-ups. Whatever was spent before the first top-up is covered.
-// If either limit has room left, that pays off what the top-ups could not.
 func (c Credit) Next(spent, base int64) Checkpoint {
 	spent = min(max(spent, c.Spent), MaxLimit) // A lower count is stale.
 	room := max(c.Base-c.Covered, 0)
@@ -79,8 +81,6 @@ func (c Credit) Next(spent, base int64) Checkpoint {
 	next.Base = base
 	next.Spent = spent
 	next.Covered += min(spent-c.Spent, room)
-	debt := max(next.Spent-next.Covered-c.Added(), 0)
-	next.Covered += min(debt, max(max(c.Base, base)-next.Covered, 0))
 	if base < c.Base {
 		next.LoweredAt, next.LoweredFrom = next.Number, c.Base
 	}

@@ -7,12 +7,12 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The model has two purses: the limit, which is spent first, and the top-ups.
+// The model has two purses: the limit, which is spent first, and the top-ups, which may be in debt.
 func TestCreditEqualsTwoPurses(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c Credit
 		var count, base, ofLimit, wallet int64
-		left := func() int64 { return max(base-ofLimit, 0) + wallet }
+		left := func() int64 { return max(base-ofLimit, 0) + max(wallet, 0) }
 		t.Repeat(map[string]func(*rapid.T){
 			"spend": func(t *rapid.T) {
 				units := rapid.Int64Range(0, left()).Draw(t, "units")
@@ -25,6 +25,12 @@ func TestCreditEqualsTwoPurses(t *testing.T) {
 				units := rapid.Int64Range(1, 50).Draw(t, "units")
 				c = c.Plus(Credit{Units: units, Checkpoint: c.Next(count, base)})
 				wallet += units
+			},
+			"cancel a top-up": func(t *rapid.T) {
+				units := rapid.Int64Range(0, c.Units).Draw(t, "units")
+				c.Units -= units
+				c.Canceled += units
+				wallet -= units
 			},
 			"change the limit": func(t *rapid.T) {
 				base = rapid.Int64Range(0, 200).Draw(t, "limit")
@@ -42,6 +48,9 @@ func TestCreditEqualsTwoPurses(t *testing.T) {
 				if got := max(c.Raise(base)-count, 0); got != left() {
 					t.Fatalf("%+v leaves %d at the count %d, want %d", c, got, count, left())
 				}
+				if got := c.Plus(Credit{Checkpoint: c.Next(count, base)}).Owed(); got != max(-wallet, 0) {
+					t.Fatalf("%+v owes %d at the count %d, but the top-ups hold %d", c, got, count, wallet)
+				}
 			},
 		})
 	})
@@ -53,21 +62,6 @@ func TestWhatIsOwed(t *testing.T) {
 		if got := c.Plus(Credit{Checkpoint: next}).Owed(); got != want {
 			t.Errorf("after %+v, %d units are owed, want %d", next, got, want)
 		}
-	}
-}
-
-func TestDebtThatAHigherLimitPaysIsNotOwedAgain(t *testing.T) {
-	c := Credit{Canceled: 50, Checkpoint: Checkpoint{Number: 1, Base: 100}}
-	c.Checkpoint = c.Next(140, 100)
-	for _, row := range []struct{ spent, limit, owed int64 }{{140, 100, 40}, {140, 110, 30}, {140, 300, 0}, {300, 100, 0}} {
-		c.Checkpoint = c.Next(row.spent, row.limit)
-		if got := c.Owed(); got != row.owed {
-			t.Errorf("%+v: %d units are owed", row, got)
-		}
-	}
-	c = c.Plus(Credit{Units: 60, Checkpoint: c.Next(300, 100)})
-	if left := c.Raise(100) - 300; left != 60 {
-		t.Errorf("a top-up of 60 leaves %d", left)
 	}
 }
 

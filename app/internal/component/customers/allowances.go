@@ -65,13 +65,11 @@ func owed(b policy.Balance) int64 {
 	return b.Credit.Owed()
 }
 
-// overdrawn is owed for any customer. It is 0 while the count is unknown, or may include costs that a former limit covers.
+// overdrawn is owed for any customer. It is 0 before the first top-up, which forgives what was spent until then. It is also 0 while
+// the count is unknown, or may include costs that a former limit covers.
 func overdrawn(b policy.Balance) int64 {
-	switch {
-	case b.Spent < 0, b.Limit == config.Unlimited, b.Credit.AwaitsLateCosts():
+	if b.Credit.Number == 0 || b.Spent < 0 || b.Credit.AwaitsLateCosts() {
 		return 0
-	case b.Credit.Number == 0:
-		return max(b.Spent-b.Limit, 0)
 	}
 	return owed(b)
 }
@@ -80,7 +78,7 @@ func overdrawn(b policy.Balance) int64 {
 func debtWarnings(b policy.Balance) []string {
 	if units := owed(b); units > 0 {
 		return []string{fmt.Sprintf("the customer had already spent %d of these units, "+
-			"which will be deducted from its next top-up or limit increase", units)}
+			"which will be deducted from its next top-up", units)}
 	}
 	return nil
 }

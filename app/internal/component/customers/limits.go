@@ -33,7 +33,10 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 	slices.SortStableFunc(limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	for _, given := range slices.Sorted(maps.Keys(changes)) {
 		present := r.allowances.presentName(given)
-		name := cmp.Or(storedNames[present], present)
+		name := storedNames[present]
+		if name == "" {
+			name = r.topUps.sharedName(present)
+		}
 		l, err := r.limitOf(present, changes[given], now)
 		l.Policy = name
 		isSame := func(l customer.Limit) bool { return l.Policy == name }

@@ -101,6 +101,17 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 	return name, warnings
 }
 
+// sharedName returns the name under which a new custom limit counts at every gateway. Only a quota's limit has an effect
+// beyond the time of a rolling rename, so other policies keep their present name.
+func (h *topUpHealth) sharedName(present string) string {
+	q, exists := h.allowances.quotas()[present]
+	if !exists {
+		return present
+	}
+	name, _ := h.storedName(context.Background(), q, "") // A gateway that lacks the name reports that in its status.
+	return name
+}
+
 // commonName returns the first of the names that all gateways know, or "". It ignores the gateways that know none.
 func commonName(names []string, known [][]string) string {
 	for _, name := range names {

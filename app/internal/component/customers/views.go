@@ -260,7 +260,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Left = r.limits(found)
 	quotas := r.allowances.quotas()
 	for i, l := range view.Left {
-		if q, exists := quotas[l.Policy]; exists && (l.Remaining == 0 || len(found.Credits) > 0) {
+		if q, exists := quotas[l.Policy]; exists && len(found.Credits) > 0 {
 			view.Left[i].Overdrawn = overdrawn(r.Checkpoints.balances(c.Context(), q, mono.Now(), found)[0])
 		}
 	}

@@ -124,7 +124,6 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		PrepareAll: func(conf *config.Config) (component.Change, error) { return a.components.Prepare(conf) },
 		Validate:   Validate,
 		Separate:   store.Separate,
-		Lost:       store.LostPeers,
 	})
 	store.SetApplier(a.config)
 	certificates.ShareThrough(store.Control())

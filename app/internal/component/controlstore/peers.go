@@ -75,31 +75,27 @@ func (s *Store) peers(ctx context.Context) (all []api.ControlGateway) {
 // rulesVersion is 1 for gateways that refuse a deleted customer's login, and match blocks as routes do.
 const rulesVersion = 1
 
-// Separate returns the names of the cluster's gateways that use another store, and of those that follow this one by older rules.
-// It leaves out those that don't answer promptly.
-func (s *Store) Separate(ctx context.Context) (names, older []string) {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout/4)
-	defer cancel()
+// Separate returns the names of the cluster's gateways that use another store, of those that follow this one by older rules, and
+// of those that don't answer. It leaves out dead gateways that others have replaced.
+func (s *Store) Separate(ctx context.Context) (names, older, silent []string) {
 	for _, g := range s.peers(ctx) {
-		if g.Separate {
+		switch {
+		case g.Health == api.HealthUnreachable:
+			silent = append(silent, g.Name)
+		case g.Separate:
 			names = append(names, g.Name)
-		} else if g.Rules < rulesVersion && g.Health != api.HealthUnreachable {
+		case g.Rules < rulesVersion:
 			older = append(older, g.Name)
 		}
 	}
-	return names, older
-}
-
-// LostPeers returns the names of the gateways that the cluster has declared dead, and that no other has replaced.
-func (s *Store) LostPeers() (names []string) {
 	members := s.fleet.View(nil).Members
 	successors := fleet.Successors(members)
 	for _, m := range members {
-		if m.State == "dead" && successors[m.Name] == "" {
-			names = append(names, m.Name)
+		if m.State == "dead" && successors[m.Name] == "" && !slices.Contains(silent, m.Name) {
+			silent = append(silent, m.Name)
 		}
 	}
-	return names
+	return names, older, silent
 }
 
 // sharingPeers returns the reachable peers that use the same store.

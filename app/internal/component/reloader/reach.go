@@ -3,6 +3,7 @@ package reloader
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"weir/control"
@@ -21,8 +22,8 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 	case conf.Control.Backend() == "file":
 		w.Warn(fmt.Sprintf("the change applies only to %s, which does not share a control store with the other gateways in the cluster: %s",
 			conf.Node.Name, advice))
-	case commit != nil && (r.ShutOut(commit) != "" || olderShortfall(commit) != ""): // a plain sign-up does not wait for the other gateways
-		names, older := r.options.Separate(w.Context)
+	case commit != nil && (r.ShutOut(commit) != "" || editsCustomer(commit) || olderShortfall(commit) != ""): // a plain sign-up does not wait for the other gateways
+		names, older, silent := r.options.Separate(w.Context)
 		if shortfall := olderShortfall(commit); len(older) > 0 && shortfall != "" {
 			w.Warn(fmt.Sprintf("gateways running an older version (%s) %s", strings.Join(older, ", "), shortfall))
 		}
@@ -30,11 +31,18 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 			w.Warn(fmt.Sprintf("the change does not apply to gateways that use a different control store (%s): %s",
 				strings.Join(names, ", "), advice))
 		}
-		if lost := r.options.Lost(); len(lost) > 0 {
-			w.Warn(fmt.Sprintf("gateways that have crashed or are unreachable (%s) may not have the change: "+
-				"if they are still running, remove them from your load balancer", strings.Join(lost, ", ")))
+		if len(silent) > 0 {
+			w.Warn(fmt.Sprintf("gateways that did not answer (%s) may not have the change: "+
+				"if they are still running, remove them from your load balancer", strings.Join(silent, ", ")))
 		}
 	}
+}
+
+// editsCustomer reports whether a commit changes an existing customer, whose new plan may lack routes.
+func editsCustomer(commit *control.Commit) bool {
+	return slices.ContainsFunc(commit.Changes, func(ch control.Change) bool {
+		return strings.HasPrefix(ch.Key, stored.CustomerPrefix) && ch.Old != ""
+	})
 }
 
 // olderShortfall says how the gateways of release 1fe6e86 fall short of a commit, or returns "".

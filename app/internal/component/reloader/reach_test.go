@@ -23,12 +23,13 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 		{cluster, "", "silence/1", "{}", ""},
 		{shared, "", "customer/acme", suspended, "a different control store (there)"},
 		{shared, "", "block/1", `{"dimension":"ip","value":"192.0.2.1"}`, "a different control store (there)"},
-		{shared, "", "customer/acme", suspended, "have crashed or are unreachable (gone)"},
+		{shared, "", "customer/acme", suspended, "did not answer (gone)"},
 		{shared, "", "customer/acme", active, ""},
 	} {
 		f := start(t, openStore(t, nil), t.TempDir(), routes("a")+c.file)
-		f.options.Separate = func(context.Context) (names, older []string) { return []string{"there"}, nil }
-		f.options.Lost = func() []string { return []string{"gone"} }
+		f.options.Separate = func(context.Context) (names, older, silent []string) {
+			return []string{"there"}, nil, []string{"gone"}
+		}
 		got := write(c.query, func(w *api.Write) error {
 			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return map[string]string{c.key: c.value}, nil })
 		}).Header().Get(api.WarningHeader)
@@ -40,8 +41,7 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 
 func TestDeletionNamesOlderGateways(t *testing.T) {
 	f := start(t, openStore(t, nil), t.TempDir(), routes("a")+"cluster: {enabled: true}\ncontrol: {postgres: 'postgres://127.0.0.1:1/weir'}\n")
-	f.options.Separate = func(context.Context) (names, older []string) { return nil, []string{"old"} }
-	f.options.Lost = func() []string { return nil }
+	f.options.Separate = func(context.Context) (names, older, silent []string) { return nil, []string{"old"}, nil }
 	for state, want := range map[string]bool{"deleted": true, "suspended": false} {
 		values := map[string]string{"customer/" + state: `{"` + state + `":true,"history":[{}]}`}
 		got := write("", func(w *api.Write) error {
@@ -49,6 +49,23 @@ func TestDeletionNamesOlderGateways(t *testing.T) {
 		}).Header().Get(api.WarningHeader)
 		if strings.Contains(got, "older version (old) still accept") != want {
 			t.Errorf("%s: the warning is %q", state, got)
+		}
+	}
+}
+
+func TestChangeOfPlanNamesSilentGateways(t *testing.T) {
+	f := start(t, openStore(t, nil), t.TempDir(), routes("a")+"cluster: {enabled: true}\ncontrol: {postgres: 'postgres://127.0.0.1:1/weir'}\n")
+	f.options.Separate = func(context.Context) (names, older, silent []string) { return nil, nil, []string{"gone"} }
+	for _, step := range []struct {
+		plan  string
+		warns bool
+	}{{"gold", false}, {"free", true}} {
+		values := map[string]string{"customer/acme": `{"history":[{"plan":"` + step.plan + `"}]}`}
+		got := write("", func(w *api.Write) error {
+			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return values, nil })
+		}).Header().Get(api.WarningHeader)
+		if strings.Contains(got, "did not answer (gone)") != step.warns {
+			t.Errorf("%s: the warning is %q", step.plan, got)
 		}
 	}
 }

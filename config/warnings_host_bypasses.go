@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // warnOfHostBypasses finds paths that are guarded on some hosts, while other hosts reach them on the same servers.
@@ -14,7 +15,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 		if r.takesOnlyPreflights() {
 			continue
 		}
-		if len(r.Match.Hosts) != 1 {
+		if r.Match.hostSelector().field == "" {
 			manyHosts = append(manyHosts, i)
 		}
 		if len(r.Match.Hosts) > 0 && r.IsGuarded() && (r.Match.hasPath() || !r.admitsAnyone()) {
@@ -38,11 +39,14 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 			if isOwnException || c.isInternalBeside(open, r) {
 				continue
 			}
+			if len(open.Match.Hosts) == 1 && (!r.Match.hasPath() || open.Match.hasPathOf(&r.Match)) {
+				continue // A wildcard for the very same paths says that the application tells hosts apart.
+			}
 			if open.Match.Hosts != nil {
 				host := c.unguardedHost(i, j)
 				if host != "" && intersect(servers[i], servers[j]) && open.skipsGuardsOf(r) {
 					warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s serves the same application on %s, where it "+
-						"bypasses the access controls of the route %s: add that host to %[3]s", open.Name, host, r.Name)
+						"bypasses the access controls of the route %s: add that host to %[3]s"+adviceForWildcard(host), open.Name, host, r.Name)
 					break
 				}
 				continue
@@ -64,6 +68,13 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 			}
 		}
 	}
+}
+
+func adviceForWildcard(host string) string {
+	if !strings.HasPrefix(host, "*") {
+		return ""
+	}
+	return ", or, if the path is meant to be public there, follow %[3]s with a route for the same path on that host alone"
 }
 
 // unguardedHost returns a host of the route open on which no earlier route has the path of the route guarded, or "".

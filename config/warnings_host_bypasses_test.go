@@ -70,3 +70,16 @@ func TestWarningOfARewriteIntoAnotherHostsApplication(t *testing.T) {
 	warnsUntil(t, twoPools+strings.Replace(cms, "/cms}", "/cms, judge: client_path}", 1)+strings.Replace(media, "@", "judge: new_path", 1),
 		"the route media answers every request with 403")
 }
+
+func TestHostBypassWarningForAWildcard(t *testing.T) {
+	const admin = `pools: [{name: shop, endpoints: [{address: "127.0.0.1:1"}]}]
+routes:
+  - {name: admin, match: {hosts: [www.shop.test], path: "/admin/*"}, allow: [10.0.0.0/8], pool: shop}
+`
+	const (
+		tenants = `  - {name: tenants, match: {hosts: ["*.shop.test"], path: "/admin/*"}, pool: shop}` + "\n"
+		shop    = `  - {name: shop, match: {hosts: ["*.shop.test"]}, pool: shop}` + "\n"
+	)
+	warnsUntil(t, admin+shop, "serves the same application on *.shop.test")
+	warnsNot(t, admin+tenants+shop)
+}

@@ -41,6 +41,9 @@ func (c *Config) warnOfDetours(warn warnFunc) {
 		if d.isWhole { // new_path would refuse every request.
 			format = "the route %s rewrites all its paths to %s, which skips the %s of the route %s: " + d.adviceIfWhole()
 		}
+		if d.Lacks == "refusal" && c.Routes[d.Route].Match.Hosts != nil && c.Routes[d.open].Match.Hosts == nil {
+			format += "; if %[1]s belongs to another site than %[4]s, set its `match.hosts` instead"
+		}
 		warn(fmt.Sprintf("routes[%d].rewrite", d.open), format, c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
 	}
 	if name := c.source.detours.stoppedAt; name != "" {

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 )
 
 const byMessages = `policies: [{name: by-message, dimensions: [ip], algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]
@@ -58,6 +59,9 @@ func counting(t *testing.T) (p pair, cost func(name string, want int64), read ch
 	return p, func(name string, want int64) {
 		t.Helper()
 		settled(t, g)
+		for end := time.Now().Add(5 * time.Second); g.spent()-before != want && time.Now().Before(end); {
+			time.Sleep(time.Millisecond) // A request that fails frees its permit before its cost is corrected.
+		}
 		now := g.spent()
 		if got := now - before; got != want {
 			t.Errorf("%s: cost %d, want %d", name, got, want)

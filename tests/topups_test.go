@@ -346,6 +346,7 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	for _, steps := range []string{
 		"stop downgrade retry",
 		"buy pause downgrade buy resume",
+		"buy pause downgrade buy lose resume",
 		"buy stop downgrade buy",
 		"buy downgrade buy stop",
 		"buy downgrade buy alone stop replace",
@@ -373,6 +374,10 @@ func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 					away.signal(syscall.SIGSTOP)
 					release()
 					admin = 0
+				case "lose":
+					eventually(t, time.Minute, "the gateway counts as dead", func() bool {
+						return strings.Contains(f.nodes[0].log.String(), "lost contact with a gateway")
+					})
 				case "resume":
 					away.signal(syscall.SIGCONT)
 				case "stop":

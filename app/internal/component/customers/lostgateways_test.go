@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -44,5 +45,30 @@ func TestCustomerIsSettlingUntilItsCountHasSpread(t *testing.T) {
 	}
 	if got := stillSettling(&seen, nil, ended.Add(2*rejoinTime)); len(got) > 0 {
 		t.Errorf("long after the request, %v are settling", got)
+	}
+}
+
+type fixedMembers struct{ running, lost []string }
+
+func (m fixedMembers) Running() []string { return m.running }
+func (m fixedMembers) Lost() []string    { return m.lost }
+
+func TestGatewayThatDiesDuringACallIsSilent(t *testing.T) {
+	after := fixedMembers{running: []string{"paused"}, lost: []string{"dead"}}
+	for _, row := range []struct {
+		name string
+		err  error
+		want bool
+	}{
+		{"paused", nil, false},
+		{"paused", fleet.ErrOld, false},
+		{"paused", context.DeadlineExceeded, true},
+		{"dead", context.DeadlineExceeded, true},
+		{"dead", fleet.ErrLost, false},
+		{"left", context.DeadlineExceeded, false},
+	} {
+		if got := isSilent(after, row.name, row.err); got != row.want {
+			t.Errorf("%s with %v: got %v, want %v", row.name, row.err, got, row.want)
+		}
 	}
 }

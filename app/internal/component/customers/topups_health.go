@@ -95,8 +95,8 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 		}
 	}
 	if len(doubtful) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the top-up is stored, but %s may not know the quota as %s yet: "+
-			"it counts there once the renamed quota is loaded", some(doubtful), name))
+		warnings = append(warnings, fmt.Sprintf("the top-up is stored, but %s did not confirm the quota's name, %s: "+
+			"the top-up counts at each gateway that has loaded that name", some(doubtful), name))
 	}
 	return name, warnings
 }

@@ -38,10 +38,10 @@ func (r *Reloader) warnOfReach(w *api.Write, values map[string]string, commit *c
 	}
 }
 
-// editsCustomer reports whether a commit changes an existing customer, whose new plan may lack routes.
+// editsCustomer reports whether a commit changes an existing customer or top-up, which may take rights away.
 func editsCustomer(commit *control.Commit) bool {
 	return slices.ContainsFunc(commit.Changes, func(ch control.Change) bool {
-		return strings.HasPrefix(ch.Key, stored.CustomerPrefix) && ch.Old != ""
+		return ch.Old != "" && (strings.HasPrefix(ch.Key, stored.CustomerPrefix) || stored.IsTopUp(ch.Key))
 	})
 }
 

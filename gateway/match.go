@@ -33,7 +33,7 @@ func (s *Snapshot) Match(r *request.Request) (m Match, v verdict.Verdict) {
 func (s *Snapshot) match(r *request.Request, by auth.Entrance, m *Match) verdict.Verdict {
 	var overrides []string
 	if s.routeChoices.methods != nil {
-		overrides = r.OverridingMethods()
+		overrides = r.OverridingMethods(s.routeChoices.methods)
 	}
 	if len(overrides) == 0 {
 		return s.matchMethod(r, by, m)

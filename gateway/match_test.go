@@ -24,6 +24,7 @@ routes:
   - {name: exact, match: {path: /exact, methods: [DELETE], exact_spelling: true}, pool: api, auth: {require: [key]}}
   - {name: apart, match: {path: /apart, methods: [DELETE]}, pool: other, auth: {require: [key]}}
   - {name: report, match: {path: /report, methods: [GET]}, pool: api, auth: {require: [key]}}
+  - {name: approve, match: {path: /claim, methods: [approve]}, pool: api, auth: {require: [key]}}
   - {name: read, match: {path: /feed, methods: [GET]}, pool: api}
   - {name: post, match: {path: /feed}, pool: api, auth: {require: [key]}}
   - {name: v1, match: {path: "/v1/*"}, pool: api, rewrite: {strip_prefix: /v1, judge: new_path}}
@@ -79,6 +80,10 @@ policies:
 	f("401", "GET /feed?_method=purge")
 	f("401", "GET /feed", "X-HTTP-Method-Override: FLUSH")
 	f("read", "GET /feed?_method=listItems")
+	f("read", "GET /feed?_method=report.get")
+	f("401", "POST /claim?_method=APPROVE")
+	f("401", "POST /claim", "X-HTTP-Method-Override: approve")
+	f("401", "POST /items/1?_method=DELETE;sort=link")
 	f("401", "POST /report?_method=HEAD")
 
 	for dimension, value := range map[string]string{"route": "remove", "method": "DELETE"} {

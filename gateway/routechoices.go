@@ -25,8 +25,8 @@ func newRouteChoices(routes []*Route) (choices routeChoices) {
 		choices.matter = choices.matter || isClosed || route.isLimited
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
-			choices.methods = append(choices.methods, http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch,
-				http.MethodDelete, http.MethodOptions)
+			choices.methods = append(choices.methods, http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut,
+				http.MethodPatch, http.MethodDelete, http.MethodOptions)
 		}
 		if !isClosed || route.isOtherSite() {
 			continue

@@ -246,7 +246,7 @@ func (f *facts) judgeGateways() {
 		case file != "":
 			f.add(Serious, s, "may be exposing protected routes", time.Time{},
 				"The gateway lacks the protected routes that "+holder+" has in "+printable.Text(file),
-				"Restore the file on this gateway, or remove it from all gateways if its routes are meant to go")
+				"Restore the file on this gateway, or remove it from all gateways if its routes are meant to go", h.ReloadError)
 		case !h.ReloadFailed.IsZero():
 			cause := "See the gateway's log for the error"
 			if h.ReloadError != "" {

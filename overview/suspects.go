@@ -35,7 +35,7 @@ func (f *facts) judgeSuspects() {
 	if worst == nil {
 		return
 	}
-	more := count(len(others), "more address is limited", "more addresses are limited")
+	more := count(len(others), "more address is doing so", "more addresses are doing so")
 	if len(others) >= namedSuspects {
 		more += ", including " + strings.Join(others[:namedSuspects-1], ", ")
 	} else if len(others) > 0 {

@@ -32,7 +32,7 @@ func TestStatusNamesSuspects(t *testing.T) {
 		flood = append(flood, suspect(fmt.Sprint("192.0.2.", i), "auth.failures", 3))
 	}
 	expect(t, "[192.0.2.1 is sending invalid credentials: 20/s refused|"+cause+" Block all its requests with weir block ip=192.0.2.1."+
-		" 5 more addresses are limited, including 192.0.2.2, 192.0.2.3, 192.0.2.4.|#/limits]", problems(flood...))
+		" 5 more addresses are doing so, including 192.0.2.2, 192.0.2.3, 192.0.2.4.|#/limits]", problems(flood...))
 }
 
 func TestStatusNamesASuspectThatSpreadsOverGateways(t *testing.T) {

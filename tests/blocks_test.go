@@ -131,7 +131,6 @@ func TestBlocks(t *testing.T) {
 	w.ctl(t, "unblock user=eve", 0)
 }
 
-// TestBlocksEndStreams blocks a range and a secret value on a route without auth.
 func TestBlocksWarnOfWhatTheyMiss(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, blockingGateway+plannedCustomer("acme", ""), nil)
@@ -142,6 +141,7 @@ func TestBlocksWarnOfWhatTheyMiss(t *testing.T) {
 	w.apiShows("GET", "api-keys?customer=", "", 400, "customer parameter is empty")
 }
 
+// TestBlocksEndStreams blocks a range and a secret value on a route without auth.
 func TestBlocksEndStreams(t *testing.T) {
 	t.Parallel()
 	uploading := make(chan struct{})

@@ -104,6 +104,7 @@ function Limits({ customer: c }) {
         ),
         used !== false && gauge({ used, full: l.remaining === 0, mark: elapsed(l.window, l.reset_after_ms) }),
         t('p.why', terms(l), ' ', !!isQuota(l) && outlook(l, forecast)),
+        !!l.overdrawn && t('p.limited', `The next top-up will be reduced by ${num(l.overdrawn)} to pay off a debt.`),
       );
     });
   return rows.length ? t('ul.keys.left', rows) : nothing('No policies have per-customer limits.');
@@ -120,7 +121,6 @@ const terms = l => [
 
 /** Says when a quota runs out. @type {(l: Left, forecast?: Quota) => import('./el.js').Child} */
 const outlook = (l, forecast) => {
-  if (l.overdrawn) return t('span.limited', `The quota is overdrawn by ${num(l.overdrawn)}.`);
   if (l.remaining === null || l.limit === 0) return null;
   if (l.remaining === l.limit) return 'No usage yet.';
   const renews = l.window !== 'never';

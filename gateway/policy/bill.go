@@ -329,7 +329,7 @@ func (b *Bill) retry(refused int, c Client) int {
 	return refused
 }
 
-// queue is pause for a request that has entered its customer's count. A checkpoint doesn't wait for it meanwhile.
+// queue waits like pause, but lets checkpoints proceed while the request waits.
 func (b *Bill) queue(d time.Duration, signal <-chan struct{}, c Client) {
 	b.leaveCount()
 	b.pause(d, signal, c)

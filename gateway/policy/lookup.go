@@ -32,7 +32,7 @@ type KeyReply struct {
 	Parts   []KeyPart // for each of KeyCall.Read
 	Cleared []bool    // for each of KeyCall.Reset
 
-	// Names has each policy's present name under all its names. It is set for KeyCall.Local, except by older releases.
+	// Names maps each current and former policy name to the current one. It is set for KeyCall.Local, except by older releases.
 	Names map[string]string
 }
 

@@ -3,6 +3,7 @@ package policy
 import (
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -208,4 +209,30 @@ func TestEachCustomerWithItsOwnLimit(t *testing.T) {
 	g.Tick(mono.Now().Add(keepCopies), 0)
 	expect(t, "the copies are dropped", s.copies.slots.Load() == nil, true)
 	expect(t, "what was spent stays spent", passing(g, acme), 0)
+}
+
+func TestQueuedRequestHoldsUpNoCheckpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const kind = "algorithm: concurrency, action: queue, max_wait: 10s"
+		g := newRegistry(t, oneRoute+"policies: [{name: p, limit: 1, "+kind+"}]")
+		var entered atomic.Int64
+		g.EnterCount = func(*customer.Customer) (func(), bool) {
+			entered.Add(1)
+			return func() { entered.Add(-1) }, false
+		}
+		charge := func() *Bill {
+			b, r := new(Bill), plain.request(g)
+			r.Caller.Customer = acmeOn("")
+			b.Charge(g.current.Load().anyRoute, r, plain)
+			return b
+		}
+		first := charge()
+		second := make(chan *Bill)
+		go func() { second <- charge() }()
+		synctest.Wait()
+		expect(t, "entered while queued", entered.Load(), 0)
+		first.LeaveSeats()
+		(<-second).LeaveSeats()
+		expect(t, "entered at the end", entered.Load(), 0)
+	})
 }

@@ -31,14 +31,27 @@ func (r *Request) OverridesMethod() bool {
 }
 
 // OverridingMethods returns the methods that the request asks for in overrides, except its own. The parameter counts only
-// with one of the KnownMethods, because some APIs use it for the name of a procedure.
-func (r *Request) OverridingMethods() []string {
+// if its whole value is a known or custom method, because some APIs use it for the name of a procedure.
+func (r *Request) OverridingMethods(custom []string) (methods []string) {
 	fields, params := overridesOf(r)
 	if fields == nil && params == nil {
 		return nil
 	}
-	isUnknown := func(word string) bool { return !slices.Contains(KnownMethods, word) }
-	methods := slices.Concat(wordsOf(fields), slices.DeleteFunc(wordsOf(params), isUnknown))
+	words := wordsOf(fields)
+	methods = slices.Clone(words)
+	for _, value := range params {
+		word := strings.ToUpper(strings.TrimSpace(value))
+		words = append(words, word)
+		if slices.Contains(KnownMethods, word) {
+			methods = append(methods, word)
+		}
+	}
+	for _, method := range custom { // These keep the spelling that their route has.
+		if word := strings.ToUpper(method); slices.Contains(words, word) {
+			methods = slices.DeleteFunc(methods, func(m string) bool { return m == word })
+			methods = append(methods, method)
+		}
+	}
 	methods = slices.DeleteFunc(methods, func(method string) bool { return method == r.Method() })
 	slices.Sort(methods)
 	return slices.Compact(methods)
@@ -50,15 +63,17 @@ func wordsOf(texts []string) []string {
 	return strings.FieldsFunc(strings.ToUpper(strings.Join(texts, ",")), isSeparator)
 }
 
-// overridesOf returns the values of a request's override fields, and the decoded parts of the query that hold an override.
+// overridesOf returns the values of a request's override fields, and those of its override parameters.
 func overridesOf(r *Request) (fields, params []string) {
 	for piece := range strings.SplitSeq(r.RawQuery, "&") {
 		if !NamesParam(piece, methodParams) {
 			continue
 		}
-		for part := range strings.SplitSeq(piece, ";") {
-			decoded, _ := url.QueryUnescape(part) // A value with an invalid escape is not a method.
-			params = append(params, decoded)
+		for _, part := range append(strings.Split(piece, ";"), piece) { // Only some servers split at semicolons.
+			if _, value, _ := strings.Cut(part, "="); NamesParam(part, methodParams) {
+				decoded, _ := url.QueryUnescape(value) // A value with an invalid escape is not a method.
+				params = append(params, decoded)
+			}
 		}
 	}
 	for i := range r.Head.Fields {

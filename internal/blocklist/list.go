@@ -166,7 +166,7 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 // findMethod returns the block of another method that the endpoint may take the request for, or nil. As in a route, GET
 // includes HEAD.
 func (d *dimension) findMethod(r *request.Request, method string) *Block {
-	others := r.OverridingMethods()
+	others := r.OverridingMethods(nil)
 	if method == http.MethodHead || slices.Contains(others, http.MethodHead) {
 		if b := d.find(r, http.MethodGet); b != nil {
 			return b

@@ -46,6 +46,12 @@ func TestPatternsAndSpellings(t *testing.T) {
 	}
 }
 
+func TestBracesWithinASegmentAreRefused(t *testing.T) {
+	if _, err := New(rulesOf(t, "", "k"), "path", "/export.{format}"); err == nil || !strings.Contains(err.Error(), "whole segment") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestEndedPatternHidesNoOther(t *testing.T) {
 	rules := rulesOf(t, "", "k")
 	l := listOf(t, rules, "path=/a/*", "path=/a/b/*")

@@ -54,7 +54,7 @@ func (c Credit) Raise(limit int64) int64 {
 	return min(max(limit, c.Base, c.Covered)+c.Beyond(), MaxLimit)
 }
 
-// Beyond returns how far the count may go beyond the limit: by the top-ups, or by more if a debt is already a part of it.
+// Beyond returns the units to add to the limit: the top-ups, or the units already spent beyond the limit if that is more.
 func (c Credit) Beyond() int64 { return max(c.Added(), c.Spent-c.Covered) }
 
 // Owed returns the units that the customer had spent beyond its limits and top-ups at the checkpoint.

@@ -140,6 +140,9 @@ func (s *Set) ProveAnywhere(req *request.Request, by Entrance) (v verdict.Verdic
 	case refused.guessed:
 		refused.tentative = false
 		v = refused.guessedWrong(v.Detail)
+	case refused.revoked:
+		refused.tentative = false
+		refused.noteRevokedKey()
 	}
 	req.SetCaller(refused.caller)
 	return v, true

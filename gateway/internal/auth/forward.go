@@ -88,7 +88,7 @@ func (a *attempt) askService() verdict.Verdict {
 		a.caller.Proof, a.caller.Plan = request.ByService, a.conf.DefaultPlan
 		return verdict.Verdict{}
 	}
-	overrides := a.req.OverridingMethods()
+	overrides := a.req.OverridingMethods(nil)
 	if len(overrides) > 1 {
 		return request.AmbiguousOverride
 	}

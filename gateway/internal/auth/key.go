@@ -81,6 +81,14 @@ func (a *attempt) mayBeToken(text string) bool {
 	return a.issuers != nil && strings.Count(text, ".") == 2
 }
 
+// noteRevokedKey counts a failure, so that the sender of a leaked key is listed. The sender still learns why it is refused.
+func (a *attempt) noteRevokedKey() {
+	a.revoked = true
+	if !a.dry && !a.tentative {
+		_ = a.set.registry.guard.fail(a.address(), &a.set.failures)
+	}
+}
+
 // admitKey judges a key that the directory knows.
 func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Verdict {
 	a.caller.Name, a.caller.KeyID = key.Customer.Name, key.ID
@@ -89,9 +97,7 @@ func (a *attempt) admitKey(key customer.Key, result customer.Result) verdict.Ver
 	case customer.Expired:
 		return a.invalid("the API key has expired")
 	default:
-		if !a.dry && !a.tentative { // The key may have leaked, so its sender is listed. It still learns why it is refused.
-			_ = a.set.registry.guard.fail(a.address(), &a.set.failures)
-		}
+		a.noteRevokedKey()
 		return a.invalid("the API key has been revoked")
 	}
 	a.caller.Proof = request.ByKey

@@ -25,6 +25,7 @@ type attempt struct {
 
 	tentative bool // other routes are tried as well, so a wrong guess is only noted
 	guessed   bool
+	revoked   bool
 }
 
 // Prove is ProveAt for a request that came to a listener.

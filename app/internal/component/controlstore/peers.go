@@ -78,24 +78,23 @@ const rulesVersion = 1
 // Separate returns the names of the cluster's gateways that use another store, of those that follow this one by older rules, and
 // of those that don't answer. It leaves out dead gateways that others have replaced.
 func (s *Store) Separate(ctx context.Context) (names, older, silent []string) {
-	for _, g := range s.peers(ctx) {
+	return classify(s.peers(ctx), fleet.Successors(s.fleet.View(nil).Members))
+}
+
+// classify is Separate for given peers, and the successors of the dead ones.
+func classify(peers []api.ControlGateway, successors map[string]string) (separate, older, silent []string) {
+	for _, g := range peers {
 		switch {
+		case successors[g.Name] != "":
 		case g.Health == api.HealthUnreachable:
 			silent = append(silent, g.Name)
 		case g.Separate:
-			names = append(names, g.Name)
+			separate = append(separate, g.Name)
 		case g.Rules < rulesVersion:
 			older = append(older, g.Name)
 		}
 	}
-	members := s.fleet.View(nil).Members
-	successors := fleet.Successors(members)
-	for _, m := range members {
-		if m.State == "dead" && successors[m.Name] == "" && !slices.Contains(silent, m.Name) {
-			silent = append(silent, m.Name)
-		}
-	}
-	return names, older, silent
+	return separate, older, silent
 }
 
 // sharingPeers returns the reachable peers that use the same store.

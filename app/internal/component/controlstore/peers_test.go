@@ -1,6 +1,7 @@
 package controlstore
 
 import (
+	"fmt"
 	"testing"
 
 	"weir/control"
@@ -37,5 +38,18 @@ func TestPageOf(t *testing.T) {
 	}
 	if page := pageOf(records, 8); len(page.Records) != 2 || page.Next != 0 {
 		t.Errorf("last page: %d records, next %d", len(page.Records), page.Next)
+	}
+}
+
+func TestClassify(t *testing.T) {
+	separate, older, silent := classify([]api.ControlGateway{
+		{Name: "current", Rules: rulesVersion},
+		{Name: "apart", Rules: rulesVersion, Separate: true},
+		{Name: "old"},
+		{Name: "paused", Health: api.HealthUnreachable},
+		{Name: "replaced", Health: api.HealthUnreachable},
+	}, map[string]string{"replaced": "current"})
+	if got, want := fmt.Sprint(separate, older, silent), "[apart] [old] [paused]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

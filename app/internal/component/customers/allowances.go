@@ -65,8 +65,8 @@ func owed(b policy.Balance) int64 {
 	return b.Credit.Owed()
 }
 
-// overdrawn is owed for any customer. It is 0 before the first top-up, which forgives what was spent until then. It is also 0 while
-// the count is unknown, or may include costs that a former limit covers.
+// overdrawn returns the units that the next top-up must pay off. It is 0 before the first top-up, which forgives all that. It is
+// also 0 while the count is unknown, or may include costs that a former limit covers.
 func overdrawn(b policy.Balance) int64 {
 	if b.Credit.Number == 0 || b.Spent < 0 || b.Credit.AwaitsLateCosts() {
 		return 0

@@ -33,11 +33,11 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 	slices.SortStableFunc(limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	for _, given := range slices.Sorted(maps.Keys(changes)) {
 		present := r.allowances.presentName(given)
-		name := storedNames[present]
-		if name == "" {
+		name := cmp.Or(storedNames[present], present)
+		l, err := r.limitOf(present, changes[given], now)
+		if isFirst := storedNames[present] == "" && changes[given] != nil; isFirst && err == nil {
 			name = r.topUps.sharedName(present)
 		}
-		l, err := r.limitOf(present, changes[given], now)
 		l.Policy = name
 		isSame := func(l customer.Limit) bool { return l.Policy == name }
 		if changes[given] == nil && (err == nil || slices.ContainsFunc(had, isSame)) { // It can be removed after its policy was.

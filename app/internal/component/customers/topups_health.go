@@ -101,8 +101,8 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 	return name, warnings
 }
 
-// sharedName returns the name under which a new custom limit counts at every gateway. Only a quota's limit has an effect
-// beyond the time of a rolling rename, so other policies keep their present name.
+// sharedName returns the name under which a new custom limit counts at every gateway. Policies other than quotas keep
+// their present name, because a mismatch affects them only during the rename.
 func (h *topUpHealth) sharedName(present string) string {
 	q, exists := h.allowances.quotas()[present]
 	if !exists {

@@ -35,7 +35,7 @@ func (p ProtectedFiles) next(files []string, now time.Time) ProtectedFiles {
 	return next
 }
 
-// Ages returns how long ago the first configuration became active, each present file came, and each recently dropped file went.
+// Ages returns the uptime, the time since each file was added, and the time since each dropped file was removed.
 func (p ProtectedFiles) Ages(now time.Time) (uptime time.Duration, present, dropped map[string]time.Duration) {
 	ages := func(times map[string]time.Time) map[string]time.Duration {
 		all := make(map[string]time.Duration, len(times))

@@ -341,6 +341,24 @@ func TestDowngradeUnderSteadyTrafficLeavesWhatWasBought(t *testing.T) {
 	}
 }
 
+func TestUpgradeWhileAGatewayIsLostWarnsOfTheBalance(t *testing.T) {
+	t.Parallel()
+	f, _ := startCreditFleet(t, "cluster", func(http.ResponseWriter, *http.Request) {})
+	f.write(0, "POST", "customers", `{"name": "acme", "plan": "prepaid"}`)
+	f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 2}`)
+	f.nodes[1].signal(syscall.SIGSTOP)
+	defer f.nodes[1].signal(syscall.SIGCONT)
+	eventually(t, time.Minute, "the gateway counts as dead", func() bool {
+		return strings.Contains(f.nodes[0].log.String(), "lost contact with a gateway")
+	})
+	const warning = "may be charged to top-ups"
+	f.nodes[0].apiShows("PATCH", "customers/acme", `{"plan": "trial"}`, 200, warning)
+	eventually(t, time.Minute, "the status names the customer", func() bool {
+		_, status := f.nodes[0].admin("GET", "/api/v1/status", "")
+		return strings.Contains(status, warning)
+	})
+}
+
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {
 	t.Parallel()
 	for _, steps := range []string{

@@ -31,6 +31,7 @@ const (
 	checkpointPauseFactor = 20
 	maxCheckpointPause    = 2 * time.Second
 	warnOfBlindRaiseFor   = time.Hour
+	maxCallTime           = 5 * time.Second // A raise that is this recent belongs to the call, even if the search found it first.
 )
 
 var (
@@ -125,6 +126,7 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 			due[wallet{c.Name, name}] = customer.Checkpoint{}
 		}
 		ready := slices.DeleteFunc(changed, func(c *customer.Customer) bool { return postponed[c.Name] })
+		k.noteBlindRaises(q, now, k.withUnknownEstimates(q, now, ready))
 		for owner, point := range k.nextCheckpoints(ctx, q, now, ready) {
 			due[wallet{owner, name}] = point
 		}
@@ -184,7 +186,19 @@ func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now 
 	return all
 }
 
-// noteBlindRaises remembers the customers whose limit rises while Redis may hold a silent gateway's estimates.
+// withUnknownEstimates returns the customers whose counts may include the estimates of a lost gateway as if they were final.
+// A gateway that has crashed and returned leaves no other trace than its open tally.
+func (k *Checkpoints) withUnknownEstimates(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) []*customer.Customer {
+	if len(customers) == 0 || k.notices.lost.mayCorrect(q.Config()) {
+		return customers
+	}
+	return slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool {
+		credit, _ := q.Credit(c, now)
+		return !slices.ContainsFunc(credit.Late, func(t customer.LateTally) bool { return t.Open > 0 })
+	})
+}
+
+// noteBlindRaises remembers the customers whose limit rises while their counts may hold a silent gateway's estimates.
 // Unlike a lower limit, a higher one can't wait for that gateway.
 func (k *Checkpoints) noteBlindRaises(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) {
 	for _, c := range customers {
@@ -198,8 +212,8 @@ func blindRaiseWarnings(names []string) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the limits for %s were raised while a gateway was unreachable, so any requests that were already "+
-		"running there may be charged to top-ups at their estimated cost: check the balances with weir customers show", some(names))}
+	return []string{fmt.Sprintf("the limits for %s were raised while a gateway was unreachable or a downgrade was incomplete, so "+
+		"requests that were already running may be charged to top-ups at their estimated cost: check the balances with weir customers show", some(names))}
 }
 
 // isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
@@ -312,6 +326,9 @@ func (k *Checkpoints) recordFor(call *api.Call, name string, before *customer.Cu
 	}
 	ctx := call.Context()
 	warnings = k.record(ctx, k.due(ctx, []*customer.Customer{c}))
+	if k.raisedBlind.hasSince(name, time.Now().Add(-maxCallTime)) {
+		warnings = append(warnings, blindRaiseWarnings([]string{name})...)
+	}
 	if !sameCheckpoints(before, k.allowances.directory.Customer(name)) { // Another gateway or the search may have recorded it.
 		k.spread(ctx)
 	}

@@ -30,7 +30,7 @@ const (
 	// checkpointPauseFactor is pauseFactor for the search of changed limits.
 	checkpointPauseFactor = 20
 	maxCheckpointPause    = 2 * time.Second
-	warnOfBlindRaiseFor   = time.Hour
+	warnOfBalanceFor      = time.Hour
 	maxCallTime           = 5 * time.Second // A raise that is this recent belongs to the call, even if the search found it first.
 )
 
@@ -56,6 +56,7 @@ type Checkpoints struct {
 	failure atomic.Pointer[[]string]
 
 	raisedBlind recentNames
+	abandoned   recentNames
 	settling    recentNames
 }
 
@@ -307,7 +308,8 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 }
 
 func (k *Checkpoints) warnings() []string {
-	all := blindRaiseWarnings(k.raisedBlind.since(time.Now().Add(-warnOfBlindRaiseFor)))
+	since := time.Now().Add(-warnOfBalanceFor)
+	all := slices.Concat(blindRaiseWarnings(k.raisedBlind.since(since)), abandonedWarnings(k.abandoned.since(since)))
 	if failures := k.failure.Load(); failures != nil {
 		all = append(all, *failures...)
 	}

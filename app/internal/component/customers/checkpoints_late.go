@@ -2,6 +2,7 @@ package customers
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -144,9 +145,19 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 			credit, _ := q.Credit(c, mono.Now())
 			for _, tally := range credit.Abandoned(now) {
 				k.late.tallies.adopt(lateReport{Customer: c.Name, Policy: name, Until: credit.Until, LateTally: tally})
+				k.abandoned.add(c.Name, now)
 			}
 		}
 	}
+}
+
+// abandonedWarnings is for customers whose late costs were lost. A cost may be in the count although its report never arrived.
+func abandonedWarnings(names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("a gateway was lost before it reported the requests of %s that ran during a downgrade, so what "+
+		"they cost beyond their estimates may be charged to top-ups: check the balances with weir customers show", some(names))}
 }
 
 // cover gives back to the top-ups what late costs have taken.

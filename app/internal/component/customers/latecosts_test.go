@@ -89,6 +89,7 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 			t.Errorf("a reset must wait only for the open estimate, but gets %v after %d minutes", err, i)
 		}
 	}
+	expectWarning(t, abandonedWarnings(k.abandoned.since(crash)), "before it reported the requests of acme")
 }
 
 func TestOnlyARunningGatewayTakesOverReports(t *testing.T) {

@@ -102,8 +102,8 @@ func (m *Match) takesTheRestOf(canary *Match) bool {
 	return hasPaths && hasHosts && len(m.Methods)+len(m.Listeners) == 0
 }
 
-// hasPath reports whether m matches only some paths.
-func (m *Match) hasPath() bool { return m.Path != "" && m.Path != "/*" }
+// HasPath reports whether m matches only some paths.
+func (m *Match) HasPath() bool { return m.Path != "" && m.Path != "/*" }
 
 func (m *Match) hasPathOf(other *Match) bool { return cmp.Or(m.Path, "/*") == cmp.Or(other.Path, "/*") }
 

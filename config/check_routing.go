@@ -114,7 +114,7 @@ func (c *Config) warnOfUnstrippedPrefixes(warn warnFunc) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		strip := r.Rewrite.StripPrefix
-		if strip == "" || !r.Match.hasPath() {
+		if strip == "" || !r.Match.HasPath() {
 			continue
 		}
 		path := fmt.Sprintf("routes[%d].rewrite.strip_prefix", i)

@@ -46,7 +46,7 @@ func (e *EndpointPaths) buildIndexes() {
 	e.byServer = serverIndex{}
 	for i, pattern := range e.patterns {
 		e.byServer.add(e.servers[i], enclosingPrefix(pattern), selector{}, i)
-		if e.routes[i].onlyRefuses() && pattern != "/*" { // A last route that refuses is meant to have exceptions.
+		if e.routes[i].OnlyRefuses() && pattern != "/*" { // A last route that refuses is meant to have exceptions.
 			e.refusing.add(enclosingPrefix(pattern), selector{}, i)
 		}
 	}
@@ -105,7 +105,7 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 
 // mountsAnApplication reports whether r serves an application below a prefix that it strips, and not a whole site.
 func (r *Route) mountsAnApplication() bool {
-	return r.Rewrite.StripPrefix != "" && r.Match.Path != "" && r.Match.Path != "/*"
+	return r.Rewrite.StripPrefix != "" && r.Match.HasPath()
 }
 
 // mayMeet reports whether the route i may send a path that the route j has a say in.
@@ -125,7 +125,7 @@ func (e *EndpointPaths) mayMeet(i, j int) bool {
 		}
 		return e.patterns[i] == "/*" && other.Rewrite.Regex == "" && !isSibling && !isOtherSite
 	}
-	if other.onlyRefuses() {
+	if other.OnlyRefuses() {
 		own := fixedStart(r.Match.Path)
 		refusesOwnPath := own != "/" && strings.HasPrefix(fixedStart(other.Match.Path), own) && r.Rewrite.StripPrefix != ""
 		sameHosts := other.Match.Hosts == nil || r.Match.Hosts == nil || intersect(other.Match.Hosts, r.Match.Hosts)
@@ -173,7 +173,7 @@ func isWithin(ranges, others []string) bool {
 // lackedGuard is lacks without the limits.
 func lackedGuard(r, other *Route) string {
 	switch {
-	case other.onlyRefuses():
+	case other.OnlyRefuses():
 		return "refusal"
 	case !r.Auth.demandsAllOf(other.Auth):
 		return "auth"

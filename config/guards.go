@@ -114,10 +114,10 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 	if g.variable != "" { // other guards keep their meaning with a part of their value
 		_, isMatch := g.owner.(*Match)
 		_, isField := g.owner.(*FieldMatch)
-		return isMatch || isField && !route.onlyRefuses()
+		return isMatch || isField && !route.OnlyRefuses()
 	}
 	// An empty condition that is spelled out means "any". That matters if the route then takes requests from a guarded one.
-	widens := route != nil && !route.onlyRefuses() && (!g.written || index < lastGuarded)
+	widens := route != nil && !route.OnlyRefuses() && (!g.written || index < lastGuarded)
 	decides := c.hasForwardAuth() || c.decides(DecideCheck) && !g.written
 
 	switch owner := g.owner.(type) {
@@ -137,7 +137,7 @@ func (c *Config) isOpenedBy(g emptyGuard, lastGuarded int) bool {
 	case *Match:
 		return widens || g.key == "listeners"
 	case *FieldMatch:
-		return owner.Value == "" && owner.Regex == "" && !route.onlyRefuses()
+		return owner.Value == "" && owner.Regex == "" && !route.OnlyRefuses()
 	case *Respond:
 		return route != nil && owner == route.Respond && decides
 	case *RouteAuth:
@@ -176,10 +176,10 @@ func (c *Config) hasRanges() bool {
 		slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Allow != nil || r.Deny != nil })
 }
 
-// onlyRefuses reports whether the route answers every request with an error.
-func (r *Route) onlyRefuses() bool { return r.Respond != nil && r.Respond.Status >= 400 }
+// OnlyRefuses reports whether the route answers every request with an error.
+func (r *Route) OnlyRefuses() bool { return r.Respond != nil && r.Respond.Status >= 400 }
 
 // IsGuarded reports whether the route has an access control, or rejects all requests.
 func (r *Route) IsGuarded() bool {
-	return r.Auth != nil || r.Allow != nil || r.Deny != nil || r.onlyRefuses()
+	return r.Auth != nil || r.Allow != nil || r.Deny != nil || r.OnlyRefuses()
 }

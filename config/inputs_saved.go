@@ -42,7 +42,7 @@ func (c *Config) guardHash(r *Route) string {
 		return ""
 	}
 	d := digester{written: c.source.written}
-	for _, guard := range []any{r.Auth, r.Allow, r.Deny, &r.Match, r.onlyRefuses()} {
+	for _, guard := range []any{r.Auth, r.Allow, r.Deny, &r.Match, r.OnlyRefuses()} {
 		d.add(reflect.ValueOf(guard))
 	}
 	sum := sha256.Sum256(d.open)
@@ -174,7 +174,7 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 	current := routeIndexes(c)
 	for _, was := range saved.Guarded {
 		i, exists := current[was.Name]
-		isKept := exists && (c.Routes[i].onlyRefuses() || c.guardHash(&c.Routes[i]) == was.Guards)
+		isKept := exists && (c.Routes[i].OnlyRefuses() || c.guardHash(&c.Routes[i]) == was.Guards)
 		if o.damage[was.File] != "" && !isKept {
 			o.add(&o.suspect, was.File, "requests for the route "+was.Name+" may pass without the original access controls")
 		}

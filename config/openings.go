@@ -157,7 +157,7 @@ func (o *openings) findInRoutes() {
 // lostGuard names what a route no longer has, or returns "". In a file that is cut short, any change of a guard is a loss.
 func lostGuard(was, now *Route, isCut bool) string {
 	switch {
-	case now.onlyRefuses():
+	case now.OnlyRefuses():
 	case was.Auth != nil && now.Auth == nil:
 		return "its auth"
 	case was.Auth != nil && !was.Auth.Optional && now.Auth.Optional:
@@ -228,9 +228,9 @@ func (o *openings) findFallThroughs(gone []int) {
 			if alreadyTookRequests {
 				continue
 			}
-			isClosed := next.onlyRefuses() || !was.onlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
+			isClosed := next.OnlyRefuses() || !was.OnlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
 			sharedServers := existed && intersect(oldTargets[i], oldTargets[at]) // The application may have moved in the same release.
-			reaches := decides || (was.onlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
+			reaches := decides || (was.OnlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {
 				how := "without the original access controls"
 				if !was.IsGuarded() {
@@ -265,7 +265,7 @@ func (o *openings) findRewritesOnto(gone []int) {
 	for _, i := range gone {
 		was := &o.was.Routes[i]
 		pattern := was.endpointPattern()
-		succeeds := func(j int) bool { return o.now.Routes[j].onlyRefuses() || intersect(oldTargets[i], newTargets[j]) }
+		succeeds := func(j int) bool { return o.now.Routes[j].OnlyRefuses() || intersect(oldTargets[i], newTargets[j]) }
 		if pattern == "/*" || slices.ContainsFunc(closing[pattern], succeeds) {
 			continue
 		}

@@ -185,5 +185,5 @@ func (c *Config) isBackedUpBefore(guarded, broad int) bool {
 func (c *Config) backsUp(refusal, guarded int) bool {
 	r := &c.Routes[refusal]
 	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0 && !r.Match.ExactSpelling
-	return r.onlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
+	return r.OnlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
 }

@@ -202,7 +202,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		if r.EncodedSlash && !first.EncodedSlash {
 			continue // some of its requests are refused by the other, not taken
 		}
-		needsBackup := first.IsGuarded() && !first.onlyRefuses() && i < len(c.Routes)-1
+		needsBackup := first.IsGuarded() && !first.OnlyRefuses() && i < len(c.Routes)-1
 		if needsBackup && r.Match.Path != "" && c.backsUp(i, by) {
 			continue // It keeps other spellings of the path from later routes to other pools.
 		}

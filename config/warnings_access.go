@@ -81,7 +81,7 @@ func (c *Config) warnOfHiddenRoutes(warn warnFunc) {
 	hiddenBy := sync.OnceValue(func() map[int]int { return c.hiddenRoutes(c.routeTable()) })
 	isMisdirected := func(i int) bool {
 		servers, by := c.ServersByRoute(), hiddenBy()[i]
-		return len(servers[i])+len(servers[by]) > 0 && !intersect(servers[i], servers[by]) && !c.Routes[by].onlyRefuses()
+		return len(servers[i])+len(servers[by]) > 0 && !intersect(servers[i], servers[by]) && !c.Routes[by].OnlyRefuses()
 	}
 	c.warnOfRoutes(func(path, format string, args ...any) {
 		var i int

@@ -9,37 +9,38 @@ import (
 
 // warnOfHostBypasses finds paths that are guarded on some hosts, while other hosts reach them on the same servers.
 func (c *Config) warnOfHostBypasses(warn warnFunc) {
-	var guarded, manyHosts []int
+	var guarded []int
+	var manyHosts routeIndex
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		if r.takesOnlyPreflights() {
 			continue
 		}
 		if r.Match.hostSelector().field == "" {
-			manyHosts = append(manyHosts, i)
+			manyHosts.add(r.Match.Path, r.Match.selector(), i)
 		}
-		if len(r.Match.Hosts) > 0 && r.IsGuarded() && (r.Match.hasPath() || !r.admitsAnyone()) {
+		if len(r.Match.Hosts) > 0 && r.IsGuarded() && (r.Match.HasPath() || !r.admitsAnyone()) {
 			guarded = append(guarded, i)
 		}
 	}
-	if guarded == nil || manyHosts == nil || c.routeTable() == nil {
+	if guarded == nil || c.routeTable() == nil {
 		return
 	}
-	manyHosts = manyHosts[max(0, len(manyHosts)-maxBypassRoutes):]
 	table := c.routeTable()
 	overlaps := table.Overlap()
 	servers := c.ServersByRoute()
 	for _, i := range guarded {
-		for _, j := range manyHosts {
+		r := &c.Routes[i]
+		for _, j := range manyHosts.find(r.Match.Path, r.Match.selector()) {
 			if j <= i || !overlaps(i, j) { // An earlier route is an exception on every host.
 				continue
 			}
-			r, open := &c.Routes[i], &c.Routes[j]
-			isOwnException := !r.Match.hasPath() && open.Match.hasPath() && c.routeFile(i) == c.routeFile(j)
+			open := &c.Routes[j]
+			isOwnException := !r.Match.HasPath() && open.Match.HasPath() && c.routeFile(i) == c.routeFile(j)
 			if isOwnException || c.isInternalBeside(open, r) {
 				continue
 			}
-			if len(open.Match.Hosts) == 1 && (!r.Match.hasPath() || open.Match.hasPathOf(&r.Match)) {
+			if len(open.Match.Hosts) == 1 && (!r.Match.HasPath() || open.Match.hasPathOf(&r.Match)) {
 				continue // A wildcard for the very same paths says that the application tells hosts apart.
 			}
 			if open.Match.Hosts != nil {
@@ -52,10 +53,10 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				continue
 			}
 			// Another proxy is assumed to have separate servers for a host that is protected as a whole.
-			mayShareServers := r.Match.hasPath() && c.leavesToAProxy(open) || intersect(servers[i], servers[j])
+			mayShareServers := r.Match.HasPath() && c.leavesToAProxy(open) || intersect(servers[i], servers[j])
 			if mayShareServers && open.skipsGuardsOf(r) {
 				advice := "remove `hosts` from " + r.Name
-				if !r.Match.hasPath() { // Without its hosts, the route would hide the later one.
+				if !r.Match.HasPath() { // Without its hosts, the route would hide the later one.
 					advice = "give both routes the same access controls"
 				}
 				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+

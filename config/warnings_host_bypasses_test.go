@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestHostBypassWarning(t *testing.T) {
@@ -82,4 +84,34 @@ routes:
 	)
 	warnsUntil(t, admin+shop, "serves the same application on *.shop.test")
 	warnsNot(t, admin+tenants+shop)
+}
+
+func TestBypassesAreFoundAmongManyRoutes(t *testing.T) {
+	var others strings.Builder
+	for i := range 1500 {
+		fmt.Fprintf(&others, "  - {name: r%d, match: {path: '/r%[1]d/*'}, pool: b}\n", i)
+		fmt.Fprintf(&others, "  - {name: t%d, match: {path: '/t%[1]d/*', hosts: [a.test], listeners: [inner]}, pool: c}\n", i)
+	}
+	const base = `
+listeners: [{name: web, address: ':8000'}, {name: inner, address: '127.0.0.1:8001'}]
+pools:
+  - {name: a, endpoints: [{address: '10.0.0.1:80'}]}
+  - {name: b, endpoints: [{address: '10.0.0.1:80'}]}
+  - {name: c, endpoints: [{address: '10.0.0.2:80'}]}
+routes:
+`
+	const shop = "  - {name: shop, match: {path: '/shop/*'}, pool: b}\n"
+	staff := func(condition string) string {
+		return "  - {name: staff, match: {path: '/shop/staff/*'" + condition + "}, pool: a, allow: [10.0.0.1]}\n"
+	}
+	t.Chdir(t.TempDir())
+	for want, routes := range map[string]string{
+		"access controls through the route shop":    staff("") + shop + others.String(),
+		"of the route staff through the route shop": staff(", hosts: [a.test]") + shop + others.String(),
+		"404 for the hosts of the route shop":       others.String() + staff(", hosts: [a.test], listeners: [inner]") + shop,
+	} {
+		if got := (folder{"main.yaml": base + routes}).mustLoad(t).Warnings(time.Now()); !strings.Contains(got.Error(), want) {
+			t.Errorf("no warning says %q: %.500v", want, got)
+		}
+	}
 }

@@ -77,7 +77,7 @@ func coverageOf(names []string) func(host string) bool {
 
 // needsCertificate reports whether a route's clients are redirected to a TLS listener, or have no other way in.
 func (c *Config) needsCertificate(r *Route) bool {
-	if r.onlyRefuses() || r.isForChallenges() {
+	if r.OnlyRefuses() || r.isForChallenges() {
 		return false
 	}
 	var hasTLS, isRedirected, hasOtherWay bool

@@ -63,7 +63,7 @@ func (c *Config) adviceForException(i int, n Neighbor) string {
 		return "give both routes the same access controls, or move %[1]s into %[3]s, before %[2]s, if the exception is intended"
 	}
 	const advice = "add `auth` to %[1]s, or put both routes in one file, with %[2]s first, if those paths are meant to be public"
-	if tied := &c.Routes[n.Route].Match; tied.Hosts != nil && !tied.hasPath() && c.Routes[i].Match.Hosts == nil {
+	if tied := &c.Routes[n.Route].Match; tied.Hosts != nil && !tied.HasPath() && c.Routes[i].Match.Hosts == nil {
 		return "set `hosts` on %[1]s if the application serves each host separately; otherwise " + advice
 	}
 	return advice
@@ -120,7 +120,7 @@ func (c *Config) findOverlaps() overlaps {
 				}
 			}
 		}
-		if (r.letsThrough() || s.files[j] != "" && !r.onlyRefuses()) && !r.takesOnlyPreflights() {
+		if (r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses()) && !r.takesOnlyPreflights() {
 			earlier.add(r.Match.Path, r.Match.selector(), j)
 		}
 	}
@@ -150,7 +150,7 @@ type overlapSearch struct {
 func (s *overlapSearch) compare(i, j int) {
 	first, later := &s.Routes[i], &s.Routes[j]
 	servers := s.ServersByRoute()
-	mayShareServers := s.leavesToAProxy(first) || later.onlyRefuses() || intersect(servers[i], servers[j])
+	mayShareServers := s.leavesToAProxy(first) || later.OnlyRefuses() || intersect(servers[i], servers[j])
 	if mayShareServers && s.files[j] != "" {
 		s.notePublished(i, j)
 		s.notePublished(j, i)
@@ -172,7 +172,7 @@ func (s *overlapSearch) compare(i, j int) {
 			s.noteIntruder(i, j)
 		case lacks != "" && later.isProtected() && inOtherFiles && !s.isInternalBeside(first, later):
 			s.noteException(i, j, lacks)
-		case takesTheRest && !later.onlyRefuses():
+		case takesTheRest && !later.OnlyRefuses():
 			s.noteException(i, j, "")
 		}
 		return
@@ -193,13 +193,13 @@ func (s *overlapSearch) compare(i, j int) {
 // notePublished records an open route i that serves paths of the internal route j on other listeners. Their order doesn't matter.
 func (s *overlapSearch) notePublished(i, j int) {
 	open, tied := &s.Routes[i], &s.Routes[j]
-	if tied.Match.Listeners == nil || tied.onlyRefuses() || !open.admitsAnyone() || !s.isMoreExposed(open, tied) {
+	if tied.Match.Listeners == nil || tied.OnlyRefuses() || !open.admitsAnyone() || !s.isMoreExposed(open, tied) {
 		return
 	}
 	if s.isInternalBeside(open, tied) && (s.isPublic(tied) || !tied.admitsAnyone()) {
 		return // The open route is the internal one of the two.
 	}
-	if !tied.Match.hasPath() { // An internal route for a whole application is meant to have public parts.
+	if !tied.Match.HasPath() { // An internal route for a whole application is meant to have public parts.
 		servers := s.ServersByRoute()
 		sendsAllPaths := open.endpointPattern() == "/*" && open.Rewrite.Regex == ""
 		isSameApplication := intersect(servers[i], servers[j]) && !tied.Rewrite.ChangesPath()
@@ -246,7 +246,7 @@ func (s *overlapSearch) noteException(i, j int, lacks string) {
 }
 
 // isProtected reports whether r admits some clients and keeps others out. A route that only refuses is meant to have exceptions.
-func (r *Route) isProtected() bool { return r.IsGuarded() && !r.onlyRefuses() }
+func (r *Route) isProtected() bool { return r.IsGuarded() && !r.OnlyRefuses() }
 
 // letsThrough reports whether requests go on from r to endpoints, through a pool or through another proxy.
 func (r *Route) letsThrough() bool { return r.firstPool() != "" || r.OnlyDecides() }
@@ -264,12 +264,12 @@ func (r *Route) takesOnlyPreflights() bool {
 // admitsAnyone reports whether a client gets in from any address, and without a credential.
 func (r *Route) admitsAnyone() bool {
 	hasRanges := r.Allow != nil || r.Deny != nil
-	return (r.Auth == nil || r.Auth.Optional) && !hasRanges && !r.onlyRefuses()
+	return (r.Auth == nil || r.Auth.Optional) && !hasRanges && !r.OnlyRefuses()
 }
 
 // leavesToAProxy reports whether another proxy chooses the servers for the requests that r lets through.
 // Beside a listener that proxies, only a route without a pool is assumed to be meant for forward auth.
 func (c *Config) leavesToAProxy(r *Route) bool {
-	letsThrough := r.Redirect == nil && !r.onlyRefuses()
+	letsThrough := r.Redirect == nil && !r.OnlyRefuses()
 	return r.OnlyDecides() || letsThrough && c.hasForwardAuth() && !c.decides("")
 }

@@ -41,17 +41,20 @@ func (c *Config) warnOfPlansAcrossFiles(warn warnFunc) {
 // warnOfPathsClosedAtOtherHosts finds the internal routes that name hosts, and whose paths another host loses.
 // The gateway closes those paths for every host, because many endpoints ignore the Host header.
 func (c *Config) warnOfPathsClosedAtOtherHosts(warn warnFunc) {
-	var servers [][]string
-	for i, trials := 0, 0; i < len(c.Routes) && trials < maxOverlapTrials; i++ {
+	isTied := func(r Route) bool { return len(r.Match.Listeners) > 0 && len(r.Match.Hosts) > 0 && r.Match.HasPath() }
+	if !slices.ContainsFunc(c.Routes, isTied) {
+		return
+	}
+	var all routeIndex
+	for i := range c.Routes {
+		all.add(c.Routes[i].Match.Path, selector{}, i)
+	}
+	for i := range c.Routes {
 		r := &c.Routes[i]
-		if len(r.Match.Listeners) == 0 || len(r.Match.Hosts) == 0 || !r.Match.hasPath() {
+		if !isTied(*r) {
 			continue
 		}
-		if servers == nil {
-			servers = c.ServersByRoute()
-		}
-		trials += len(c.Routes)
-		if other := c.routeLosingPaths(servers, i); other != nil {
+		if other := c.routeLosingPaths(i, all.find(r.Match.Path, selector{})); other != nil {
 			warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s is restricted to specific listeners, so on "+
 				"other listeners %s also returns 404 for the hosts of the route %s, which uses the same servers: add a "+
 				"route before %[3]s that serves or rejects that path",
@@ -60,13 +63,17 @@ func (c *Config) warnOfPathsClosedAtOtherHosts(warn warnFunc) {
 	}
 }
 
-// routeLosingPaths returns a broader route that would send the paths of route i to the same servers for other hosts, or nil.
-func (c *Config) routeLosingPaths(servers [][]string, i int) *Route {
+// routeLosingPaths returns a broader candidate that would send the paths of route i to the same servers for other hosts, or nil.
+func (c *Config) routeLosingPaths(i int, candidates []int) *Route {
 	tied := &c.Routes[i]
-	settled := slices.Clone(tied.Match.Hosts) // These hosts have a route for exactly this path.
-	isUnsettled := func(host string) bool { return !slices.Contains(settled, host) }
-	for j := range c.Routes {
+	servers := c.ServersByRoute()
+	settled := map[string]bool{} // These hosts have a route for exactly this path.
+	isUnsettled := func(host string) bool { return !settled[host] && !slices.Contains(tied.Match.Hosts, host) }
+	for _, j := range candidates {
 		r := &c.Routes[j]
+		if slices.Equal(r.Match.Listeners, tied.Match.Listeners) {
+			continue
+		}
 		isBroad := r.Match.Path == "" || strings.HasSuffix(r.Match.Path, "/*")
 		isSame := r.Match.Path == tied.Match.Path
 		isRival := isBroad && intersect(servers[i], servers[j]) && mayInclude(cmp.Or(r.Match.Path, "/*"), tied.Match.Path)
@@ -75,7 +82,9 @@ func (c *Config) routeLosingPaths(servers [][]string, i int) *Route {
 		case isSame && len(r.Match.Hosts) == 0:
 			return nil
 		case isSame:
-			settled = append(settled, r.Match.Hosts...)
+			for _, host := range r.Match.Hosts {
+				settled[host] = true
+			}
 		case len(r.Match.Hosts) == 0 || slices.ContainsFunc(r.Match.Hosts, isUnsettled):
 			return r
 		}

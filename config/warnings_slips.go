@@ -35,7 +35,7 @@ func (c *Config) warnOfDirectoryPaths(warn warnFunc) {
 			continue
 		}
 		j := c.routeTable().Match(sampleRequest{match: &r.Match, path: path + "*"})
-		if j <= i || c.Routes[j].onlyRefuses() {
+		if j <= i || c.Routes[j].OnlyRefuses() {
 			continue
 		}
 		plan := c.planWithout(r)

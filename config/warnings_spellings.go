@@ -13,9 +13,6 @@ import (
 // A route's guards extend to other spellings of its paths only where those would reach the same pool. This file finds where
 // they reach the same servers through another pool.
 
-// maxBypassRoutes bounds the routes that each guarded route is compared with. They are the last ones, where the broad routes are.
-const maxBypassRoutes = 1000
-
 // bypass is a guarded route, and a later one that may take its other spellings to the same servers. All fields are indexes.
 type bypass struct {
 	guarded, guardedPool int
@@ -47,7 +44,7 @@ func (c *Config) findBypasses() (all []bypass) {
 	}
 	overlap, unreachable := table.SpellingOverlap(), table.Unreachable()
 
-	var later []int
+	later := serverIndex{}
 	pools := make([][]int, len(c.Routes))
 	for i := range slices.Backward(c.Routes) {
 		r := &c.Routes[i]
@@ -55,11 +52,12 @@ func (c *Config) findBypasses() (all []bypass) {
 		if _, hidden := unreachable[i]; hidden || len(pools[i]) == 0 {
 			continue
 		}
-		rivals := later
-		if r.Match.ExactSpelling || !r.IsGuarded() {
-			rivals = nil
+		servers := shared.of(pools[i])
+		var rivals []int
+		if r.IsGuarded() && !r.Match.ExactSpelling {
+			rivals = later.find(servers, r.Match.Path, r.Match.selector())
 		}
-		for _, j := range slices.Backward(rivals) {
+		for _, j := range rivals {
 			if !overlap(i, j) || c.Routes[j].hasGuardsOf(r) || intersect(r.answeringPools(byName), c.Routes[j].answeringPools(byName)) {
 				continue
 			}
@@ -68,9 +66,7 @@ func (c *Config) findBypasses() (all []bypass) {
 				break
 			}
 		}
-		if len(later) < maxBypassRoutes {
-			later = append(later, i)
-		}
+		later.add(servers, r.Match.Path, r.Match.selector(), i)
 	}
 	return all
 }
@@ -102,6 +98,14 @@ func (c *Config) sharedServers() serversByPool {
 		}
 	}
 	return shared
+}
+
+// of returns the shared servers of some pools.
+func (s serversByPool) of(pools []int) (servers []string) {
+	for _, pool := range pools {
+		servers = append(servers, s[pool]...)
+	}
+	return servers
 }
 
 // pair returns a pool of each list, such that the two have a common server.

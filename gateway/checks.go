@@ -297,7 +297,7 @@ func (m *Match) guardsEndpoint() bool {
 	switch {
 	case m.Route.isOtherSite():
 		return false
-	case m.Route.takesEveryPath() && len(match.Hosts)+len(match.Methods) == 0 && m.Route.onlyRefuses():
+	case !match.HasPath() && len(match.Hosts)+len(match.Methods) == 0 && m.Route.Conf.OnlyRefuses():
 		return false
 	}
 	return m.Route.Conf.IsGuarded() || len(m.others()) > 0
@@ -317,7 +317,7 @@ func (c *check) requestWith(method, host string) *request.Request {
 // a service nor tries a password.
 func (c *check) wouldPass(r *request.Request, route *Route) bool {
 	mayTryPassword := route.Conf.Auth.Accepts("basic") && r.Next("authorization", 0) >= 0
-	if route.onlyRefuses() || route.Conf.Auth.Accepts("forward") || mayTryPassword {
+	if route.Conf.OnlyRefuses() || route.Conf.Auth.Accepts("forward") || mayTryPassword {
 		return false
 	}
 	by := c.by

@@ -124,7 +124,7 @@ func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match)
 	for _, other := range append(overridden.others(), overridden.Route) {
 		switch {
 		case other == m.Route || other.Conf.Match.ExactSpelling:
-		case other.onlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name):
+		case other.Conf.OnlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name):
 			return overrideRejected
 		case s.choosesPool(r, by) && !m.Route.sharesEndpoints(other):
 		case slices.ContainsFunc(other.limits, isEvaded):

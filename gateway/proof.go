@@ -67,7 +67,7 @@ func (s *Snapshot) judgeStream(r *request.Request, listener string) tunnel.Endin
 		}
 	case route.WantsToken && token != nil && token.Expired(time.Now()):
 		return tunnel.Revoked
-	case route.onlyRefuses() && route.Conf.Respond.Status < http.StatusInternalServerError: // a maintenance page takes no right away
+	case route.Conf.OnlyRefuses() && route.Conf.Respond.Status < http.StatusInternalServerError: // a maintenance page takes no right away
 		return tunnel.Revoked
 	}
 	return tunnel.NotEnded

@@ -42,11 +42,8 @@ func newRouteChoices(routes []*Route) (choices routeChoices) {
 	return choices
 }
 
-// takesEveryPath reports whether the route has no condition on the path.
-func (r *Route) takesEveryPath() bool { return r.Conf.Match.Path == "" || r.Conf.Match.Path == "/*" }
-
 // isOtherSite reports whether the route is for a whole host. That is usually another site than the one that sends a check.
-func (r *Route) isOtherSite() bool { return r.takesEveryPath() && len(r.Conf.Match.Hosts) > 0 }
+func (r *Route) isOtherSite() bool { return !r.Conf.Match.HasPath() && len(r.Conf.Match.Hosts) > 0 }
 
 // normalize returns a check's metadata with the method in upper case, and with the path in place of a missing endpoint.
 // It does not change its argument.

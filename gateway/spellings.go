@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"net/http"
 	"reflect"
 	"slices"
 
@@ -75,15 +74,15 @@ func (s *Snapshot) respell(m *Match, found []route.Lookalike, byPool bool) {
 	}
 	if own != nil && byPool {
 		found = slices.DeleteFunc(found, func(l route.Lookalike) bool {
-			return !s.Routes[l.Rule].onlyRefuses() && !own.sharesEndpoints(s.Routes[l.Rule])
+			return !s.Routes[l.Rule].Conf.OnlyRefuses() && !own.sharesEndpoints(s.Routes[l.Rule])
 		})
 	}
 	if len(found) == 0 {
 		return
 	}
-	first := max(0, slices.IndexFunc(found, func(l route.Lookalike) bool { return s.Routes[l.Rule].onlyRefuses() }))
+	first := max(0, slices.IndexFunc(found, func(l route.Lookalike) bool { return s.Routes[l.Rule].Conf.OnlyRefuses() }))
 	m.Route, m.respelling = s.Routes[found[first].Rule], &respelling{path: found[first].Path, inexact: found[first].Inexact}
-	if m.Route.onlyRefuses() {
+	if m.Route.Conf.OnlyRefuses() {
 		return
 	}
 	if own != nil {
@@ -110,11 +109,6 @@ func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict 
 	}
 	r.NormalPath, r.SentPath = p.path, p.path
 	return verdict.Verdict{}
-}
-
-// onlyRefuses reports whether the route answers every request with an error.
-func (r *Route) onlyRefuses() bool {
-	return r.Conf.Respond != nil && r.Conf.Respond.Status >= http.StatusBadRequest
 }
 
 // sharesEndpoints reports whether the requests of two routes may end at the same place. Where another proxy sends them is unknown.

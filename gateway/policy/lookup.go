@@ -69,9 +69,8 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 func presentNames(s *Set) map[string]string {
 	names := map[string]string{}
 	for _, p := range s.policies {
-		names[p.Name] = p.Name
-		for _, former := range p.FormerNames {
-			names[former] = p.Name
+		for _, name := range p.Names() {
+			names[name] = p.Name
 		}
 	}
 	return names

@@ -55,7 +55,7 @@ func (q Reset) checkNames(s *Set, replies []KeyReply) error {
 			continue
 		}
 		for _, reply := range replies {
-			for _, name := range append([]string{p.Name}, p.FormerNames...) {
+			for _, name := range p.Names() {
 				if theirs, exists := reply.Names[name]; exists && theirs != p.Name {
 					return fmt.Errorf("%w: %s calls it %s, and this gateway calls it %s; try again when all gateways have reloaded",
 						ErrRenaming, reply.Node, theirs, p.Name)

@@ -29,8 +29,6 @@ const (
 	failingShare = 0.05
 	fullFor      = 3 * time.Second // until a pool that only queues briefly is worth a look
 	maxPerKind   = 5               // conditions that are listed
-
-	rolloutTime = 90 * time.Second // A file may take this long to reach or leave all gateways.
 )
 
 // Status is the response to GET /api/v1/status.
@@ -231,7 +229,7 @@ func (f *facts) judgeGateways() {
 	successors := fleet.Successors(members)
 	for _, m := range members {
 		s, h := subject{"fleet", "", "Gateway ", m.Name}, f.health[m.Name]
-		switch file, holder := f.fileMissingFrom(h); {
+		switch file, holder := fileMissingFrom(h, f.health); {
 		case successors[m.Name] != "":
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
@@ -260,28 +258,6 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
 		}
 	}
-}
-
-// fileMissingFrom returns a file with protected routes that h's gateway has lacked for longer than a rollout takes, and a gateway
-// that has it. h may be nil.
-func (f *facts) fileMissingFrom(h *Health) (file, holder string) {
-	if h == nil {
-		return "", ""
-	}
-	for _, node := range slices.Sorted(maps.Keys(f.health)) {
-		other := f.health[node]
-		if other.Config == h.Config { // The same routes may be in files with other names.
-			continue
-		}
-		for _, file := range slices.Sorted(maps.Keys(other.ProtectedFiles)) {
-			_, hasFile := h.ProtectedFiles[file]
-			lackedFor := cmp.Or(h.DroppedFiles[file], h.Uptime)
-			if !hasFile && min(lackedFor, other.ProtectedFiles[file]) > rolloutTime {
-				return file, node
-			}
-		}
-	}
-	return "", ""
 }
 
 // refuserBeside returns a gateway that keeps another configuration than h's, because a reload would have exposed routes.

@@ -46,6 +46,7 @@ type Sources struct {
 	Journals     map[string]func() []string // the warnings of each journal, by its name
 	CountCopy    func() []alerts.Condition
 	LostCounts   func() []alerts.Condition
+	MissingFiles func() []alerts.Condition
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
@@ -82,7 +83,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
 	r.analytics()
-	return r.found
+	return append(r.found, r.from.MissingFiles()...)
 }
 
 func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {

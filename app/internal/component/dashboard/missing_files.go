@@ -1,0 +1,45 @@
+package dashboard
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"weir/alerts"
+	"weir/internal/backoff"
+	"weir/internal/printable"
+	"weir/overview"
+)
+
+const compareFilesEvery = 10 * time.Second
+
+// MissingFiles knows which gateways lack one of this gateway's files with protected routes. The zero value knows of none.
+type MissingFiles struct {
+	byGateway atomic.Pointer[map[string]string]
+}
+
+// watch compares the gateways until ctx ends.
+func (m *MissingFiles) watch(ctx context.Context, board *overview.Board) {
+	for backoff.Sleep(ctx, compareFilesEvery) {
+		m.byGateway.Store(new(board.MissingFiles()))
+	}
+}
+
+// Conditions returns a condition for each of those gateways.
+func (m *MissingFiles) Conditions() (all []alerts.Condition) {
+	missing := m.byGateway.Load()
+	if missing == nil {
+		return nil
+	}
+	for _, node := range slices.Sorted(maps.Keys(*missing)) {
+		all = append(all, alerts.Condition{
+			Kind:     "file_missing",
+			Severity: alerts.Critical,
+			Labels:   alerts.Labels{"peer": node},
+			Summary:  "gateway " + node + " lacks " + printable.Text((*missing)[node]) + ", so it may be exposing that file's protected routes",
+		})
+	}
+	return all
+}

@@ -80,9 +80,13 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if err != nil && !errors.As(err, new(report.Invalid)) { // a month that is partly deleted has no invoices
 			return err
 		}
+		verdict := "are wrong"
+		if b.DoubtCustomers(q.To) != "" {
+			verdict = "may be wrong"
+		}
 		for _, f := range slices.Concat(findings, b.planFindings(m, q)) {
 			if f.wrongSum {
-				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices for %s are wrong: %s", month, f.Detail))
+				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices for %s %s: %s", month, verdict, f.Detail))
 			}
 		}
 	}

@@ -134,6 +134,7 @@ func customersListCommand() *cobra.Command {
 				return writeJSON(cmd.OutOrStdout(), all)
 			}
 			defer printMore(cmd, all.Next)
+			defer printNotes(cmd, warningsOf(all.Customers))
 			return printCustomers(cmd, all.Customers...)
 		},
 	}
@@ -144,6 +145,16 @@ func customersListCommand() *cobra.Command {
 	c.Flags().StringVar(&q.Plan, "plan", "", "list only customers on this plan")
 	c.Flags().BoolVar(&q.Suspended, "suspended", false, "list only suspended customers")
 	return c
+}
+
+// warningsOf returns the customers' warnings, each after its customer's name.
+func warningsOf(customers []api.Customer) (all []string) {
+	for _, c := range customers {
+		for _, warning := range c.Warnings {
+			all = append(all, c.Name+": "+warning)
+		}
+	}
+	return all
 }
 
 func customerState(c api.Customer) string {

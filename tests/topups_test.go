@@ -1,10 +1,12 @@
 package tests
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -351,12 +353,79 @@ func TestUpgradeWhileAGatewayIsLostWarnsOfTheBalance(t *testing.T) {
 	eventually(t, time.Minute, "the gateway counts as dead", func() bool {
 		return strings.Contains(f.nodes[0].log.String(), "lost contact with a gateway")
 	})
-	const warning = "may be charged to top-ups"
+	const warning = "the credit balance may be too low"
 	f.nodes[0].apiShows("PATCH", "customers/acme", `{"plan": "trial"}`, 200, warning)
 	eventually(t, time.Minute, "the status names the customer", func() bool {
-		_, status := f.nodes[0].admin("GET", "/api/v1/status", "")
-		return strings.Contains(status, warning)
+		_, status := f.nodes[2].admin("GET", "/api/v1/status", "")
+		return strings.Contains(status, "balances of acme may be too low")
 	})
+	f.nodes[2].ctl(t, "customers show acme", 0, warning)
+	f.nodes[2].ctl(t, "customers list", 0, "acme: "+warning)
+}
+
+func TestLateCostOutlastsACrashWhileTheStoreIsDown(t *testing.T) {
+	t.Parallel()
+	store := servers.StartPostgres(t)
+	var upstreamSaw lockedBuffer
+	slow := make(chan struct{})
+	release := sync.OnceFunc(func() { close(slow) })
+	defer release()
+	f, _ := startCreditFleet(t, "cluster", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(&upstreamSaw, "slow")
+		<-slow
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(http.StatusAccepted)
+		fmt.Fprint(w, `{"cost": 40}`)
+	}, "limit: 10,", "limit: 100,", "control: {", fmt.Sprintf("control: {postgres: %q} #", store.DSN))
+	f.write(0, "POST", "customers", `{"name": "acme"}`)
+	key := f.write(0, "POST", "api-keys", `{"customer": "acme"}`).Key
+	f.write(0, "POST", "customers/acme/top-ups", `{"policy": "credit", "units": 50}`)
+	var request sync.WaitGroup
+	request.Go(func() { tryFetch(http.DefaultClient, "GET", f.nodes[0].url("/slow"), "", "X-Api-Key: "+key) })
+	eventually(t, time.Minute, "the estimate is charged", func() bool { return upstreamSaw.String() != "" })
+	f.write(0, "PATCH", "customers/acme", `{"plan": "prepaid"}`)
+
+	store.Kill()
+	release()
+	request.Wait()
+	f.nodes[1].awaitBalance(t, 50, 10)
+	eventually(t, time.Minute, "another gateway has a copy of the report", func() bool {
+		_, err := os.Stat(filepath.Join(f.nodes[1].dir, "data", "late-costs.json"))
+		return err == nil
+	})
+	f.nodes[0].kill()
+	store.Start()
+	f.nodes[1].awaitBalance(t, 40+50, 50)
+}
+
+func TestRefundDuringADowngradeAddsNoCredit(t *testing.T) {
+	t.Parallel()
+	const pace = "policies: [{name: pace, algorithm: leaky_bucket, limit: 1, window: 1m, burst: 2, action: queue, max_wait: 1m}, "
+	w := startWeir(t, strings.Replace(creditConfig, "policies: [", pace, 1), nil)
+	w.ctl(t, "customers create acme --plan trial", 0)
+	w.ctl(t, "customers set acme --limit credit=+3", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.keyGets(t, 200, key)
+
+	waiting, leave := context.WithCancel(t.Context())
+	defer leave()
+	request, _ := http.NewRequestWithContext(waiting, "GET", w.url("/"), nil)
+	request.Header.Set("X-Api-Key", key)
+	go http.DefaultClient.Do(request) //nolint:bodyclose // It gets no response.
+	creditIs := func(limit, remaining int) func() bool {
+		return func() bool {
+			var c struct {
+				Left []struct{ Limit, Remaining int }
+			}
+			w.decodeAdmin("GET", "customers/acme", &c)
+			return slices.Contains(c.Left, struct{ Limit, Remaining int }{limit, remaining})
+		}
+	}
+	eventually(t, time.Minute, "the waiting request is charged", creditIs(5+3, 6))
+	w.ctl(t, "customers set acme --plan prepaid", 0)
+	eventually(t, time.Minute, "the trial has covered both requests", creditIs(2+3, 3))
+	leave()
+	eventually(t, time.Minute, "the refund leaves the top-up as it was", creditIs(1+3, 3))
 }
 
 func TestDowngradeWhileAGatewayIsAwayLeavesTopUpsAlone(t *testing.T) {

@@ -397,6 +397,12 @@ func (b *Bill) Settle(now mono.Time) {
 
 // Refund gives back everything.
 func (b *Bill) Refund(now mono.Time) {
+	isOpen := !b.settled && !b.refunded
+	if isOpen && b.refusedBy == nil && slices.ContainsFunc(b.uses, use.isReported) {
+		leave, _ := b.set.registry.enterCount(b.req)
+		defer leave()
+		b.reportRefunds(now)
+	}
 	if b.refunded = !b.settled; b.refunded {
 		b.tapeEnd(now)
 	}

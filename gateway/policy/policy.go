@@ -116,6 +116,7 @@ type use struct {
 	inTotals bool  // its last count equals the request's totals, and shares their row
 	probes   bool  // n is 0, but a unit must be left; see policy.probes
 	repriced bool  // n comes from the settle expression
+	reported bool  // reportCost has passed n on
 	taped    bool  // the policy's tape has the request, but not its end
 	asked    int64 // n up front, if taped
 }

@@ -200,6 +200,18 @@ func (b *Bill) reportCharges(r *request.Request, now mono.Time) {
 	}
 }
 
+// reportRefunds takes back the costs that have been reported.
+func (b *Bill) reportRefunds(now mono.Time) {
+	for _, u := range b.uses {
+		if u.reported {
+			u.n = -u.n
+			u.reportCost(b.set.registry, b.req, now)
+		}
+	}
+}
+
+func (u use) isReported() bool { return u.reported }
+
 // enterCount calls EnterCount for r's customer, if there are both.
 func (g *Registry) enterCount(r *request.Request) (leave func(), waited bool) {
 	if r.Caller.Customer == nil || g.EnterCount == nil {
@@ -265,7 +277,7 @@ func (u *use) reservation(then *customer.Customer, now mono.Time) cost.Reservati
 type FinalCost struct {
 	Customer *customer.Customer // This is the customer as it is at the request's end.
 	Policy   string
-	Units    int64
+	Units    int64 // It is negative for a refund.
 }
 
 // reportCost reports a customer's final cost in a quota. It is late if the limit was lowered since the request began.
@@ -279,6 +291,7 @@ func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
 	if current == nil || countsApart || u.p.countsMessages() {
 		return
 	}
+	u.reported = true
 	if current != then {
 		if late, ok := lateCost(g.current.Load(), u.reservation(then, now), current, now); ok {
 			g.OnLateCost(late)

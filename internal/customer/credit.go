@@ -31,6 +31,8 @@ type Checkpoint struct {
 	LoweredAt   int64 `json:"lowered_at,omitempty"` // This is the number of the last checkpoint that lowered the limit.
 	LoweredFrom int64 `json:"lowered_from,omitempty"`
 
+	RaisedBlind time.Time `json:"raised_blind,omitzero"` // The limit then rose while the count may have had a lost gateway's estimates.
+
 	Late []LateTally `json:"late,omitempty"` // These are the latest tallies, oldest first. The slice is never changed in place.
 }
 

@@ -19,7 +19,7 @@ const (
 type LateCost struct {
 	Customer, Policy string
 	Until            time.Time // This is the end of the credit's period.
-	Base, Units      int64
+	Base, Units      int64     // Units is negative for a refund.
 }
 
 // LateTally adds up a customer's late costs at one gateway. It holds totals, so its versions may arrive twice and in any order.
@@ -31,9 +31,12 @@ type LateTally struct {
 	Open    int64     `json:"open,omitempty"`    // These are the estimates of those that are still running.
 	Covered int64     `json:"covered,omitempty"` // The higher limit had room for this part of Settled. Cover sets it.
 	Running bool      `json:"running,omitempty"` // More costs may follow, even if there are no estimates.
+
+	Refunded int64 `json:"refunded,omitempty"` // These units were charged before, and have been given back.
+	Lost     bool  `json:"lost,omitempty"`     // The gateway never closed the tally, so it may have settled more.
 }
 
-// Cover returns the checkpoint as if a tally's settled costs had come before it.
+// Cover returns the checkpoint as if a tally's settled costs and refunds had come before it.
 func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	isSame := func(t LateTally) bool { return t.ID == tally.ID }
 	var known LateTally
@@ -52,6 +55,17 @@ func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	p.Spent += units
 	p.Covered += units
 	p.Late = withTally(p.Late, tally)
+	return p.without(tally.Refunded-known.Refunded, tally.Base)
+}
+
+// without takes refunded units out of the checkpoint. If the limit base was used up, they return to the top-ups first.
+func (p Checkpoint) without(refunded, base int64) Checkpoint {
+	refunded = max(min(refunded, p.Spent), 0)
+	p.Spent -= refunded
+	if p.Covered < base {
+		p.Covered = max(p.Covered-refunded, 0)
+	}
+	p.Covered = min(p.Covered, p.Spent)
 	return p
 }
 
@@ -104,8 +118,20 @@ func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
 		t.Settled += t.Open
 		t.Open = 0
 		t.Running = false
+		t.Lost = true
 		t.Updated = t.Updated.Add(time.Nanosecond) // Any later version from the gateway itself still wins.
 		closed = append(closed, t)
 	}
 	return closed
+}
+
+// Doubted returns the last time when a lost gateway may have made the top-ups pay for a running request. It is usually zero.
+func (p Checkpoint) Doubted() time.Time {
+	last := p.RaisedBlind
+	for _, t := range p.Late {
+		if t.Lost && t.Updated.After(last) {
+			last = t.Updated
+		}
+	}
+	return last
 }

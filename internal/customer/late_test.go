@@ -75,3 +75,22 @@ func TestTallyWithoutEstimatesIsAwaitedUntilItIsAbandoned(t *testing.T) {
 		t.Errorf("the tally of a lost gateway stays open: %+v", p.Late)
 	}
 }
+
+func TestRefundsGoBackToWhatPaid(t *testing.T) {
+	for name, c := range map[string]struct{ spent, covered, wantSpent, wantCovered int64 }{
+		"the higher limit had room":   {40, 40, 37, 37},
+		"top-ups paid in the past":    {50, 40, 47, 37},
+		"the higher limit was full":   {100, 100, 97, 97},
+		"top-ups paid for a part":     {101, 100, 98, 98},
+		"top-ups paid for all":        {110, 100, 107, 100},
+		"the count was reset by then": {0, 0, 0, 0},
+	} {
+		refund := LateTally{ID: "a", Updated: time.Unix(1, 0), Base: 100, Refunded: 3}
+		renewed := refund
+		renewed.Updated = time.Unix(2, 0)
+		p := Checkpoint{Number: 2, Spent: c.spent, Covered: c.covered}.Cover(refund).Cover(renewed)
+		if p.Spent != c.wantSpent || p.Covered != c.wantCovered {
+			t.Errorf("%s: %d units are spent and %d covered, want %d and %d", name, p.Spent, p.Covered, c.wantSpent, c.wantCovered)
+		}
+	}
+}

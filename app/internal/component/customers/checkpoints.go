@@ -52,12 +52,10 @@ type Checkpoints struct {
 	late    *lateCosts
 	pauses  pauses
 	changed chan struct{}
-	written sync.Map // It has the limit that this gateway has lately recorded for a wallet.
-	failure atomic.Pointer[[]string]
+	written sync.Map                 // It has the limit that this gateway has lately recorded for a wallet.
+	found   atomic.Pointer[[]string] // These are the warnings of the last search.
 
-	raisedBlind recentNames
-	abandoned   recentNames
-	settling    recentNames
+	settling recentNames
 }
 
 // wallet names a customer's top-ups for one quota.
@@ -69,10 +67,7 @@ type checkpoints = map[wallet]customer.Checkpoint
 // wake says that limits may have changed.
 func (k *Checkpoints) wake() {
 	k.late.wake()
-	select {
-	case k.changed <- struct{}{}:
-	default:
-	}
+	signal(k.changed)
 }
 
 // run records the checkpoints that come due, until ctx ends.
@@ -96,7 +91,7 @@ func (k *Checkpoints) run(ctx context.Context) {
 		took, previous = time.Since(began), took
 		k.keepRaises(due, earlier)
 		earlier = due
-		k.failure.Store(new(k.record(ctx, due)))
+		k.found.Store(new(append(k.record(ctx, due), doubtWarnings(customers, began.Add(-warnOfBalanceFor))...)))
 	}
 }
 
@@ -127,7 +122,6 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 			due[wallet{c.Name, name}] = customer.Checkpoint{}
 		}
 		ready := slices.DeleteFunc(changed, func(c *customer.Customer) bool { return postponed[c.Name] })
-		k.noteBlindRaises(q, now, k.withUnknownEstimates(q, now, ready))
 		for owner, point := range k.nextCheckpoints(ctx, q, now, ready) {
 			due[wallet{owner, name}] = point
 		}
@@ -156,9 +150,14 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 	for reads := 0; reads < maxCountReads && len(customers) > 0; reads++ {
 		q.Sync()
 		for batch := range slices.Chunk(customers, readAtOnce) {
-			for i, b := range k.balances(ctx, q, now, batch...) {
+			balances, isComplete := k.readBalances(ctx, q, now, batch)
+			for i, b := range balances {
 				c := batch[i]
-				points[c.Name] = nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
+				point := nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
+				if raises(point, b.Credit) && (!isComplete || k.mayHoldEstimates(q, b.Credit)) {
+					point.RaisedBlind = now.Wall().UTC() // Unlike a lower limit, a higher one can't wait for a lost gateway.
+				}
+				points[c.Name] = point
 			}
 		}
 		if len(before) == 0 {
@@ -173,48 +172,23 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 
 // balances returns the customers' balances without the estimates of running requests, as far as their gateways answer.
 func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
-	var reserved map[string]policy.Reserved
-	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
-		var isComplete bool
-		if reserved, isComplete = k.notices.reservedInFleet(ctx, p, customers); !isComplete {
-			k.noteBlindRaises(q, now, customers)
-		}
-	}
-	all := q.Balances(now, customers...)
-	for i, c := range customers {
-		all[i].Spent -= reserved[c.Name].Running
-	}
+	all, _ := k.readBalances(ctx, q, now, customers)
 	return all
 }
 
-// withUnknownEstimates returns the customers whose counts may include the estimates of a lost gateway as if they were final.
-// A gateway that has crashed and returned leaves no other trace than its open tally.
-func (k *Checkpoints) withUnknownEstimates(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) []*customer.Customer {
-	if len(customers) == 0 || k.notices.lost.mayCorrect(q.Config()) {
-		return customers
+// readBalances is balances, and also reports whether all gateways that it asked have answered.
+func (k *Checkpoints) readBalances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
+) (all []policy.Balance, isComplete bool) {
+	var reserved map[string]policy.Reserved
+	isComplete = true
+	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
+		reserved, isComplete = k.notices.reservedInFleet(ctx, p, customers)
 	}
-	return slices.DeleteFunc(slices.Clone(customers), func(c *customer.Customer) bool {
-		credit, _ := q.Credit(c, now)
-		return !slices.ContainsFunc(credit.Late, func(t customer.LateTally) bool { return t.Open > 0 })
-	})
-}
-
-// noteBlindRaises remembers the customers whose limit rises while their counts may hold a silent gateway's estimates.
-// Unlike a lower limit, a higher one can't wait for that gateway.
-func (k *Checkpoints) noteBlindRaises(q policy.CustomerQuota, now mono.Time, customers []*customer.Customer) {
-	for _, c := range customers {
-		if credit, base := q.Credit(c, now); credit.Number > 0 && base > credit.Base {
-			k.raisedBlind.add(c.Name, now.Wall())
-		}
+	all = q.Balances(now, customers...)
+	for i, c := range customers {
+		all[i].Spent -= reserved[c.Name].Running
 	}
-}
-
-func blindRaiseWarnings(names []string) []string {
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("the limits for %s were raised while a gateway was unreachable or a downgrade was incomplete, so "+
-		"requests that were already running may be charged to top-ups at their estimated cost: check the balances with weir customers show", some(names))}
+	return all, isComplete
 }
 
 // isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
@@ -308,12 +282,10 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 }
 
 func (k *Checkpoints) warnings() []string {
-	since := time.Now().Add(-warnOfBalanceFor)
-	all := slices.Concat(blindRaiseWarnings(k.raisedBlind.since(since)), abandonedWarnings(k.abandoned.since(since)))
-	if failures := k.failure.Load(); failures != nil {
-		all = append(all, *failures...)
+	if found := k.found.Load(); found != nil {
+		return slices.Clone(*found)
 	}
-	return all
+	return nil
 }
 
 // recordFor records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
@@ -328,10 +300,11 @@ func (k *Checkpoints) recordFor(call *api.Call, name string, before *customer.Cu
 	}
 	ctx := call.Context()
 	warnings = k.record(ctx, k.due(ctx, []*customer.Customer{c}))
-	if k.raisedBlind.hasSince(name, time.Now().Add(-maxCallTime)) {
-		warnings = append(warnings, blindRaiseWarnings([]string{name})...)
+	after := k.allowances.directory.Customer(name)
+	if after != nil {
+		warnings = append(warnings, doubtsOf(after, time.Now().Add(-maxCallTime))...)
 	}
-	if !sameCheckpoints(before, k.allowances.directory.Customer(name)) { // Another gateway or the search may have recorded it.
+	if !sameCheckpoints(before, after) { // Another gateway or the search may have recorded it.
 		k.spread(ctx)
 	}
 	return warnings

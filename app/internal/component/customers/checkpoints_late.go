@@ -2,7 +2,6 @@ package customers
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -46,7 +45,7 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 		return reply, nil
 	}
 	if q, exists := k.allowances.quotaNamed(query.names()...); exists {
-		reply.Names = namesOfQuota(q)
+		reply.Names = q.Config().Names()
 	}
 	reply.Customers = k.notices.reserved(query)
 	if lacksRename := reply.Names != nil && !slices.Contains(reply.Names, query.Policy); lacksRename {
@@ -92,12 +91,13 @@ func (k *Checkpoints) describeWatches(ctx context.Context, query watchQuery) (ma
 		}
 		if w := k.late.watches.pending(c, q.Config().Name); w != nil {
 			tallies[name] = customer.LateTally{
-				ID:      w.id,
-				Updated: now.Wall().UTC(),
-				Base:    running.Base,
-				Settled: w.settled.Load(),
-				Open:    running.Units,
-				Running: isRunning || !k.late.isStopping(), // A stopping gateway may never see the checkpoint to close the tally.
+				ID:       w.id,
+				Updated:  now.Wall().UTC(),
+				Base:     running.Base,
+				Settled:  w.settled.Load(),
+				Refunded: w.refunded.Load(),
+				Open:     running.Units,
+				Running:  isRunning || !k.late.isStopping(), // A stopping gateway may never see the checkpoint to close the tally.
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (k *Checkpoints) describeWatches(ctx context.Context, query watchQuery) (ma
 
 // watchesInFleet asks the gateways that share the quota's counts and the control store, as far as they answer.
 func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
-	query.Names = namesOfQuota(q)
+	query.Names = q.Config().Names()
 	all := watchTallies{}
 	add := func(tallies map[string]customer.LateTally) {
 		for name, t := range tallies {
@@ -145,19 +145,9 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 			credit, _ := q.Credit(c, mono.Now())
 			for _, tally := range credit.Abandoned(now) {
 				k.late.tallies.adopt(lateReport{Customer: c.Name, Policy: name, Until: credit.Until, LateTally: tally})
-				k.abandoned.add(c.Name, now)
 			}
 		}
 	}
-}
-
-// abandonedWarnings is for customers whose late costs were lost. A cost may be in the count although its report never arrived.
-func abandonedWarnings(names []string) []string {
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{fmt.Sprintf("a gateway was lost before it reported the requests of %s that ran during a downgrade, so what "+
-		"they cost beyond their estimates may be charged to top-ups: check the balances with weir customers show", some(names))}
 }
 
 // cover gives back to the top-ups what late costs have taken.

@@ -13,6 +13,7 @@ import (
 	"weir/app/internal/component"
 	"weir/app/internal/component/controlstore"
 	"weir/fleet"
+	"weir/internal/backoff"
 	"weir/internal/customer"
 	"weir/internal/mono"
 	"weir/internal/rpc"
@@ -21,14 +22,15 @@ import (
 
 const (
 	reportLateEvery   = time.Second
+	copyLateAfter     = 50 * time.Millisecond // The store has usually taken a report by then.
 	lateReportsAtOnce = 200
 )
 
 // lateCostsMethod gives reports to the other gateways. Each says whether it took them.
 var lateCostsMethod = rpc.JSONMethod[[]lateReport, bool]("customers.late-costs")
 
-// lateCosts takes the costs of requests that ran through a downgrade to the control store. If that closes first, it leaves them
-// to another gateway, or else to the next run.
+// lateCosts takes the costs of requests that ran through a downgrade to the control store. If that is slow or closed, it
+// copies them to the other gateways and to the disk, so that they outlast this process.
 type lateCosts struct {
 	process   component.Process
 	fleet     *fleet.Fleet
@@ -47,12 +49,7 @@ type lateCosts struct {
 }
 
 // wake says that a tally may have changed.
-func (l *lateCosts) wake() {
-	select {
-	case l.changed <- struct{}{}:
-	default:
-	}
-}
+func (l *lateCosts) wake() { signal(l.changed) }
 
 func (l *lateCosts) settle(cost customer.LateCost) {
 	l.tallies.settle(cost)
@@ -61,6 +58,16 @@ func (l *lateCosts) settle(cost customer.LateCost) {
 
 // run delivers reports until ctx ends, which must be after the last request.
 func (l *lateCosts) run(ctx context.Context) {
+	due := make(chan struct{}, 1)
+	var committing sync.WaitGroup
+	defer committing.Wait()
+	defer close(due)
+	committing.Go(func() { // A commit may take seconds, and the copies must not wait for it.
+		for range due {
+			l.commitQueued(ctx)
+		}
+	})
+
 	tick := time.Tick(reportLateEvery)
 	for {
 		select {
@@ -69,12 +76,22 @@ func (l *lateCosts) run(ctx context.Context) {
 		case <-l.changed:
 		case <-tick:
 		}
-		l.report(ctx)
-		if l.isStopping() {
+		l.updateTallies()
+		signal(due)
+		if len(l.tallies.undelivered()) > 0 && backoff.Sleep(ctx, copyLateAfter) {
+			l.updateTallies()
+			l.save()
 			l.handOver(askTimeout)
-		} else if len(l.tallies.undelivered()) == 0 {
-			l.save() // This removes the file of the last run.
 		}
+		l.save()
+	}
+}
+
+// signal wakes the receiver of a channel that has a buffer of one.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
@@ -109,16 +126,17 @@ func (l *lateCosts) commitQueued(ctx context.Context) {
 	}
 }
 
-// handOver offers the queued reports to the other gateways.
+// handOver offers the queued reports to the other gateways. A gateway that keeps running stays in charge of them too.
 func (l *lateCosts) handOver(timeout time.Duration) {
 	if !l.store.Shared() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	for reports := range slices.Chunk(l.tallies.undelivered(), lateReportsAtOnce) {
+	offered := slices.DeleteFunc(l.tallies.undelivered(), func(r lateReport) bool { return r.fromPeer && !l.isStopping() })
+	for reports := range slices.Chunk(offered, lateReportsAtOnce) {
 		for _, reply := range rpc.CallAll(ctx, l.fleet, lateCostsMethod, reports) {
-			if tookThem := reply.Value; tookThem {
+			if tookThem := reply.Value; tookThem && l.isStopping() {
 				l.tallies.delivered(reports)
 			}
 		}
@@ -136,6 +154,9 @@ func (l *lateCosts) askPeersToCatchUp(ctx context.Context) {
 func (l *lateCosts) takeOver(_ context.Context, reports []lateReport) (bool, error) {
 	if l.isStopping() {
 		return false, nil
+	}
+	for i := range reports {
+		reports[i].fromPeer = true
 	}
 	l.tallies.adopt(reports...)
 	l.wake()

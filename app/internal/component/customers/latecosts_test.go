@@ -89,7 +89,28 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 			t.Errorf("a reset must wait only for the open estimate, but gets %v after %d minutes", err, i)
 		}
 	}
-	expectWarning(t, abandonedWarnings(k.abandoned.since(crash)), "before it reported the requests of acme")
+	expectWarning(t, doubtWarnings(k.toppedUp(), crash), "balances of acme may be too low")
+	expectWarning(t, doubtsOf(f.directory.Customer("acme"), crash), "the credit balance may be too low")
+
+	lost.settle(lateCost(12))
+	lost.update(nil, crash.Add(time.Second))
+	must(t, k.cover(t.Context(), lost.undelivered()))
+	f.expectLimit("acme", "credit", 0, 6+12)
+	if left := doubtWarnings(k.toppedUp(), crash); left != nil {
+		t.Errorf("the gateway has returned with its report, but the status says %q", left)
+	}
+}
+
+func TestRefundDuringADowngradeIsNotCredit(t *testing.T) {
+	f := withPrepaid(t)
+	late := f.Checkpoints.late
+	late.settle(lateCost(7))
+	late.report(t.Context())
+	late.settle(lateCost(-2))
+	for range 2 {
+		late.report(t.Context())
+		f.expectLimit("acme", "credit", 0, 6+5)
+	}
 }
 
 func TestOnlyARunningGatewayTakesOverReports(t *testing.T) {

@@ -21,6 +21,8 @@ type lateReport struct {
 	Policy   string    `json:"policy"`
 	Until    time.Time `json:"until,omitzero"`
 	customer.LateTally
+
+	fromPeer bool // It is not offered to the other gateways again, or it could circulate without end.
 }
 
 // lateTallies adds up this gateway's late costs, and queues the reports that the store lacks. It is safe for concurrent use.
@@ -46,15 +48,18 @@ func (l *lateTallies) update(running []customer.LateCost, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	estimated := l.sumLocked(running)
-	settled := l.sumLocked(l.settled)
+	costs, refunds := splitRefunds(l.settled)
+	settled := l.sumLocked(costs)
+	refunded := l.sumLocked(refunds)
 	l.settled = nil
 	for key, r := range l.own {
 		age := now.Sub(r.Updated)
 		open, isRunning := estimated[key]
-		hasChanged := settled[key] > 0 || open != r.Open || isRunning != r.Running
+		hasChanged := settled[key] > 0 || refunded[key] > 0 || open != r.Open || isRunning != r.Running
 		switch {
 		case hasChanged, isRunning && age >= renewTallyEvery:
 			r.Settled += settled[key]
+			r.Refunded += refunded[key]
 			r.Open = open
 			r.Running = isRunning
 			r.Updated = laterThan(r.Updated, now)
@@ -64,6 +69,19 @@ func (l *lateTallies) update(running []customer.LateCost, now time.Time) {
 			delete(l.own, key)
 		}
 	}
+}
+
+// splitRefunds separates the refunds from the costs, and makes their units positive.
+func splitRefunds(all []customer.LateCost) (costs, refunds []customer.LateCost) {
+	for _, cost := range all {
+		if cost.Units >= 0 {
+			costs = append(costs, cost)
+		} else {
+			cost.Units = -cost.Units
+			refunds = append(refunds, cost)
+		}
+	}
+	return costs, refunds
 }
 
 // laterThan returns now, unless the clock has been set back.

@@ -52,11 +52,6 @@ func namesOf(customers []*customer.Customer) (names []string) {
 	return names
 }
 
-// namesOfQuota returns a quota's name, and then its former ones.
-func namesOfQuota(q policy.CustomerQuota) []string {
-	return append([]string{q.Config().Name}, q.Config().FormerNames...)
-}
-
 // isOlder reports whether a call failed because the gateway's release doesn't have the method.
 func isOlder(err error) bool { return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld) }
 

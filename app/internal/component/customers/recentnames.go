@@ -22,13 +22,6 @@ func (r *recentNames) add(name string, now time.Time) {
 	r.added[name] = now
 }
 
-// hasSince reports whether a name was added after a time.
-func (r *recentNames) hasSince(name string, t time.Time) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.added[name].After(t)
-}
-
 // since returns the sorted names that were added at or after a time, and forgets the others.
 func (r *recentNames) since(t time.Time) []string {
 	r.mu.Lock()

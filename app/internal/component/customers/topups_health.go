@@ -74,7 +74,7 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 	if len(p.FormerNames) == 0 {
 		return p.Name, nil
 	}
-	names := namesOfQuota(q)
+	names := q.Config().Names()
 	if earlier, ok := latestTopUp(h.store.State(), owner, q, mono.Now()); ok {
 		names = slices.Insert(names, 0, earlier.Policy)
 	}

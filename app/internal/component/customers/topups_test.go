@@ -195,12 +195,15 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 }
 
 func TestRaiseBesideASilentGatewayIsReported(t *testing.T) {
-	f := withQuotas(t)
-	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
-	raised := *f.directory.Customer("acme")
-	raised.Plan = "pro"
-	f.Checkpoints.noteBlindRaises(f.allowances.quotas()["credit"], mono.Now(), []*customer.Customer{&raised, f.directory.Customer("listed")})
-	expectWarning(t, f.Checkpoints.warnings(), "the limits for acme were raised")
+	f := withPrepaid(t)
+	if early := doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}); early != nil {
+		t.Fatalf("an ordinary downgrade gets the warning %q", early)
+	}
+	lost := newLateTallies()
+	lost.update([]customer.LateCost{lateCost(9)}, time.Now())
+	must(t, f.Checkpoints.cover(t.Context(), lost.undelivered()))
+	f.send(changeAcme, `{"limits":{"credit":{"limit":500}}}`, 200)
+	expectWarning(t, doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}), "balances of acme may be too low")
 }
 
 func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {

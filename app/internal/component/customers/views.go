@@ -23,6 +23,7 @@ import (
 const (
 	maxShownKeys = 100
 	billTimeout  = 15 * time.Second
+	showDoubtFor = 7 * 24 * time.Hour
 	syncTimeout  = 500 * time.Millisecond
 )
 
@@ -64,6 +65,7 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 	if err := r.checkPlan(c.Plan); err != nil {
 		view.Warnings = append(view.Warnings, err.Error())
 	}
+	view.Warnings = append(view.Warnings, doubtsOf(c, now.Add(-showDoubtFor))...)
 	for _, l := range c.Limits {
 		if hasEnded(l.Until, now) {
 			continue

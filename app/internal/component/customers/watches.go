@@ -31,10 +31,11 @@ type watches struct {
 
 // watch adds up the costs of a customer's requests in one quota. All attempts to write the same checkpoint share it.
 type watch struct {
-	id      string
-	quota   *config.Policy
-	since   atomic.Int64 // This is the mono.Time of the latest attempt.
-	settled atomic.Int64
+	id    string
+	quota *config.Policy
+	since atomic.Int64 // This is the mono.Time of the latest attempt.
+
+	settled, refunded atomic.Int64
 
 	reported customer.LateTally // watches.writing guards it.
 }
@@ -81,9 +82,13 @@ func (all *watches) begin(c *customer.Customer, quota *config.Policy, now mono.T
 	all.byCustomer.Store(c.Name, append(slices.Clone(all.of(c.Name)), w))
 }
 
-// settle adds a cost to its watch, if it has one.
+// settle adds a cost or a refund to its watch, if it has one.
 func (all *watches) settle(cost policy.FinalCost) {
-	if w := all.pending(cost.Customer, cost.Policy); w != nil {
+	switch w := all.pending(cost.Customer, cost.Policy); {
+	case w == nil:
+	case cost.Units < 0:
+		w.refunded.Add(min(-cost.Units, customer.MaxLimit))
+	default:
 		w.settled.Add(min(cost.Units, customer.MaxLimit))
 	}
 }
@@ -99,14 +104,16 @@ func (all *watches) reports(directory *customer.Directory, now mono.Time) (repor
 		list := all.of(name)
 		for _, w := range list {
 			r, isRecorded := w.recordedIn(directory.Customer(name))
-			settled := w.settled.Load()
-			isReported := w.reported.Settled == settled && !r.Updated.After(w.reported.Updated)
+			settled, refunded := w.settled.Load(), w.refunded.Load()
+			isReported := w.reported.Settled == settled && w.reported.Refunded == refunded && !r.Updated.After(w.reported.Updated)
 			if !isRecorded || isReported {
 				continue
 			}
 			r.Settled = settled
+			r.Refunded = refunded
 			r.Open = 0
 			r.Running = false
+			r.Lost = false
 			r.Updated = laterThan(w.reported.Updated, laterThan(r.Updated, now.Wall()))
 			w.reported = r.LateTally
 			reports = append(reports, r)
@@ -123,14 +130,14 @@ func (all *watches) reports(directory *customer.Directory, now mono.Time) (repor
 // watchTallies has the tallies of all gateways' watches by customer.
 type watchTallies map[string][]customer.LateTally
 
-// advance replaces tallies by their later versions, and returns the customers that have settled more in between.
+// advance replaces tallies by their later versions, and returns the customers that have settled or refunded more in between.
 // The tally of a gateway that has fallen silent stays as it is.
 func (all watchTallies) advance(later watchTallies) (changed map[string]bool) {
 	changed = map[string]bool{}
 	for name, tallies := range all {
 		for i, earlier := range tallies {
 			for _, t := range later[name] {
-				if t.ID == earlier.ID && t.Settled != earlier.Settled {
+				if t.ID == earlier.ID && (t.Settled != earlier.Settled || t.Refunded != earlier.Refunded) {
 					tallies[i] = t
 					changed[name] = true
 				}

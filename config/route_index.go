@@ -117,6 +117,35 @@ func (m *Match) selector() selector {
 	return selector{}
 }
 
+// selectors is selector for a route that may have several hosts. Its requests have at least one of the values.
+func (m *Match) selectors() (all []selector) {
+	isWildcard := func(host string) bool { return strings.Contains(host, "*") }
+	if len(m.Hosts) < 2 || slices.ContainsFunc(m.Hosts, isWildcard) {
+		return []selector{m.selector()}
+	}
+	for _, host := range m.Hosts {
+		all = append(all, selector{":host", strings.ToLower(host)})
+	}
+	return all
+}
+
+// addMatch files route i under its path and each of its selectors.
+func (x *routeIndex) addMatch(m *Match, i int) {
+	for _, sel := range m.selectors() {
+		x.add(m.Path, sel, i)
+	}
+}
+
+// findMatch is find for each of m's selectors.
+func (x *routeIndex) findMatch(m *Match) (found []int) {
+	segments, isPrefix := segmentsOf(m.Path)
+	for _, sel := range m.selectors() {
+		found = x.collect(found, segments, isPrefix, sel)
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}
+
 // serverIndex has a routeIndex for each text of [Config.ServersByRoute].
 type serverIndex map[string]*routeIndex
 

@@ -23,7 +23,7 @@ func TestRouteIndexFindsEveryOverlap(t *testing.T) {
 		} {
 			m.Path = path
 			r := Route{Match: m}
-			index.add(path, r.Match.selector(), len(routes))
+			index.addMatch(&r.Match, len(routes))
 			routes = append(routes, r)
 			rules = append(rules, r.Match.rule())
 		}
@@ -34,7 +34,7 @@ func TestRouteIndexFindsEveryOverlap(t *testing.T) {
 	}
 	overlap := table.Overlap()
 	for i, r := range routes {
-		found := index.find(r.Match.Path, r.Match.selector())
+		found := index.findMatch(&r.Match)
 		for j, other := range routes {
 			if overlap(i, j) && !slices.Contains(found, j) {
 				t.Errorf("%v misses %v", r.Match, other.Match)

@@ -17,7 +17,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 			continue
 		}
 		if r.Match.hostSelector().field == "" {
-			manyHosts.add(r.Match.Path, r.Match.selector(), i)
+			manyHosts.addMatch(&r.Match, i)
 		}
 		if len(r.Match.Hosts) > 0 && r.IsGuarded() && (r.Match.HasPath() || !r.admitsAnyone()) {
 			guarded = append(guarded, i)
@@ -31,7 +31,8 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 	servers := c.ServersByRoute()
 	for _, i := range guarded {
 		r := &c.Routes[i]
-		for _, j := range manyHosts.find(r.Match.Path, r.Match.selector()) {
+		request := "a request with a different Host header"
+		for _, j := range manyHosts.findMatch(&r.Match) {
 			if j <= i || !overlaps(i, j) { // An earlier route is an exception on every host.
 				continue
 			}
@@ -59,16 +60,29 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				if !r.Match.HasPath() { // Without its hosts, the route would hide the later one.
 					advice = "give both routes the same access controls"
 				}
-				warn(fmt.Sprintf("routes[%d].match.hosts", i), "a request with a different Host header can bypass the access "+
+				warn(fmt.Sprintf("routes[%d].match.hosts", i), request+" can bypass the access "+
 					"controls of the route %s through the route %s, which may reach the same servers: %s, "+
 					"or set `hosts` on %[2]s if the application serves each host separately", r.Name, open.Name, advice)
 				break
 			}
 			if open.Match.When == "" && open.Match.Listeners == nil && table.Covers(j, i) {
-				break // No later route gets these requests.
+				if !c.passesOnSpellings(j, i) {
+					break // No later route gets these requests.
+				}
+				request = "a request with a different Host header and another spelling of the path, such as upper case,"
 			}
 		}
 	}
+}
+
+// passesOnSpellings reports whether route i takes the path of the route guarded, but leaves its other spellings to later routes.
+// A route keeps those spellings from its own servers only, unless it rejects all requests.
+func (c *Config) passesOnSpellings(i, guarded int) bool {
+	r, servers := &c.Routes[i], c.ServersByRoute()
+	if !r.Match.HasPath() || r.OnlyRefuses() || r.Match.ExactSpelling || c.Routes[guarded].Match.ExactSpelling {
+		return false
+	}
+	return !c.leavesToAProxy(r) && !intersect(servers[i], servers[guarded])
 }
 
 func adviceForWildcard(host string) string {
@@ -83,7 +97,9 @@ func (c *Config) unguardedHost(guarded, open int) string {
 	m := &c.Routes[guarded].Match
 	for _, host := range c.Routes[open].Match.Hosts {
 		sample := sampleRequest{match: &Match{Hosts: []string{host}}, method: cmp.Or(m.Methods...), path: cmp.Or(m.Path, "/*")}
-		if !slices.Contains(m.Hosts, host) && c.routeTable().Match(sample) == open {
+		taker := c.routeTable().Match(sample)
+		reachesOpen := taker == open || taker >= 0 && taker < open && c.passesOnSpellings(taker, guarded)
+		if reachesOpen && !slices.Contains(m.Hosts, host) {
 			return host
 		}
 	}

@@ -115,3 +115,19 @@ routes:
 		}
 	}
 }
+
+func TestHostBypassWarningPastARouteThatLeadsElsewhere(t *testing.T) {
+	const staff = twoPools + "  - {name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: app, allow: [10.0.0.1]}\n"
+	for site, want := range map[string]string{
+		"  - {name: site, pool: app}":                                   "another spelling of the path",
+		"  - {name: site, pool: app, match: {hosts: [a.test, m.test]}}": "serves the same application on m.test",
+	} {
+		elsewhere := func(action string) string {
+			return staff + "  - {name: elsewhere, match: {path: '/staff/*'}, " + action + "}\n" + site
+		}
+		warnsUntil(t, elsewhere("redirect: {to: 'https://a.test/staff/'}"), want)
+		warnsUntil(t, elsewhere("respond: {body: moved}"), want)
+		warnsUntil(t, elsewhere("pool: other"), want)
+		warnsNot(t, elsewhere("respond: {status: 404}"))
+	}
+}

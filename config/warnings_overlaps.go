@@ -106,7 +106,7 @@ func (c *Config) findOverlaps() overlaps {
 		r := &c.Routes[j]
 		s.files[j] = c.routeFile(j)
 		if r.isProtected() || s.files[j] != "" {
-			for _, i := range earlier.find(r.Match.Path, r.Match.selector()) {
+			for _, i := range earlier.findMatch(&r.Match) {
 				if !overlap(i, j) {
 					continue
 				}
@@ -121,7 +121,7 @@ func (c *Config) findOverlaps() overlaps {
 			}
 		}
 		if (r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses()) && !r.takesOnlyPreflights() {
-			earlier.add(r.Match.Path, r.Match.selector(), j)
+			earlier.addMatch(&r.Match, j)
 		}
 	}
 	return s.overlaps

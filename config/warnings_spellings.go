@@ -44,7 +44,7 @@ func (c *Config) findBypasses() (all []bypass) {
 	}
 	overlap, unreachable := table.SpellingOverlap(), table.Unreachable()
 
-	later := serverIndex{}
+	var later routeIndex
 	pools := make([][]int, len(c.Routes))
 	for i := range slices.Backward(c.Routes) {
 		r := &c.Routes[i]
@@ -52,10 +52,9 @@ func (c *Config) findBypasses() (all []bypass) {
 		if _, hidden := unreachable[i]; hidden || len(pools[i]) == 0 {
 			continue
 		}
-		servers := shared.of(pools[i])
 		var rivals []int
 		if r.IsGuarded() && !r.Match.ExactSpelling {
-			rivals = later.find(servers, r.Match.Path, r.Match.selector())
+			rivals = later.findMatch(&r.Match)
 		}
 		for _, j := range rivals {
 			if !overlap(i, j) || c.Routes[j].hasGuardsOf(r) || intersect(r.answeringPools(byName), c.Routes[j].answeringPools(byName)) {
@@ -66,7 +65,7 @@ func (c *Config) findBypasses() (all []bypass) {
 				break
 			}
 		}
-		later.add(servers, r.Match.Path, r.Match.selector(), i)
+		later.addMatch(&r.Match, i)
 	}
 	return all
 }
@@ -98,14 +97,6 @@ func (c *Config) sharedServers() serversByPool {
 		}
 	}
 	return shared
-}
-
-// of returns the shared servers of some pools.
-func (s serversByPool) of(pools []int) (servers []string) {
-	for _, pool := range pools {
-		servers = append(servers, s[pool]...)
-	}
-	return servers
 }
 
 // pair returns a pool of each list, such that the two have a common server.

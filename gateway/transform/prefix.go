@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"net/url"
 	"regexp"
 	"strings"
 
@@ -103,7 +104,7 @@ func (m mount) publicLocation(location string) string {
 	default:
 		return location
 	}
-	if m.forwarded == "" || !isBelow(path, m.forwarded) {
+	if m.forwarded == "" || !isBelow(decodedPath(path), decodedPath(m.forwarded)) {
 		if !isBelow(path, m.added) {
 			return location
 		}
@@ -119,13 +120,22 @@ func isSameHost(a, b string) bool {
 }
 
 // splitOrigin splits a web URL before its path. Any other text is returned as rest.
-func splitOrigin(url string) (origin, host, rest string) {
-	scheme, after, found := strings.Cut(url, "//")
+func splitOrigin(text string) (origin, host, rest string) {
+	scheme, after, found := strings.Cut(text, "//")
 	if !found || !isWebScheme(scheme) {
-		return "", "", url
+		return "", "", text
 	}
 	end := strings.IndexAny(after+"/", "/?#")
 	return scheme + "//" + after[:end], after[:end], after[end:]
+}
+
+// decodedPath returns a path without its query and percent-encoding. An invalid encoding stays as it is.
+func decodedPath(path string) string {
+	path = path[:strings.IndexAny(path+"?", "?#")]
+	if decoded, err := url.PathUnescape(path); err == nil {
+		return decoded
+	}
+	return path
 }
 
 // isBelow reports whether a path, which may have a query, begins with the whole segments of prefix.

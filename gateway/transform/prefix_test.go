@@ -24,6 +24,8 @@ func TestPublicLocation(t *testing.T) {
 		{plain, "../x", "../x"},
 		{plain, "app://a.test/x", "app://a.test/x"},
 		{told, "/wiki/page", "/wiki/page"},
+		{told, "/%77iki?next=100%", "/%77iki?next=100%"},
+		{mount{stripped: "/caf%C3%A9", forwarded: "/caf%C3%A9"}, "/caf%c3%a9/x", "/caf%c3%a9/x"},
 		{told, "/wikipedia", "/wiki/wikipedia"},
 		{added, "/app?x", "/?x"},
 		{added, "/apple", "/apple"},

@@ -10,28 +10,35 @@ import (
 // rolloutTime is how long a file may take to reach or leave all gateways.
 const rolloutTime = 90 * time.Second
 
-// MissingFiles returns, by gateway, a file with protected routes that the gateway has lacked for longer than a rollout takes.
-// It asks the other gateways, unless this one has no such file itself.
-func (b *Board) MissingFiles() map[string]string {
+// MissingFile is an included file with protected routes that one gateway has, and another lacks.
+type MissingFile struct {
+	Name    string
+	Holder  string // This gateway has the file.
+	Overdue bool   // It has been missing for longer than a rollout takes.
+}
+
+// MissingFiles returns, by gateway, one of this gateway's files that the other one lacks. It asks the other gateways, unless this
+// one has no file with protected routes.
+func (b *Board) MissingFiles() map[string]MissingFile {
 	own := b.from.Health()
 	if len(own.ProtectedFiles) == 0 {
 		return nil
 	}
 	holders := map[string]*Health{b.from.Node: &own}
-	missing := map[string]string{}
+	missing := map[string]MissingFile{}
 	for node, h := range b.health.gather().current {
-		if file, _ := fileMissingFrom(h, holders); file != "" {
+		if file := fileMissingFrom(h, holders); file.Name != "" {
 			missing[node] = file
 		}
 	}
 	return missing
 }
 
-// fileMissingFrom returns a file with protected routes that h's gateway has lacked for longer than a rollout takes, and one of the
-// others that has it. h may be nil.
-func fileMissingFrom(h *Health, others map[string]*Health) (file, holder string) {
-	if h == nil {
-		return "", ""
+// fileMissingFrom returns a file that h's gateway lacks and one of the others has, or the zero value. It prefers an overdue one.
+// h may be nil.
+func fileMissingFrom(h *Health, others map[string]*Health) (found MissingFile) {
+	if h == nil || h.Uptime == 0 { // Older releases don't list their files.
+		return found
 	}
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		other := others[node]
@@ -39,12 +46,15 @@ func fileMissingFrom(h *Health, others map[string]*Health) (file, holder string)
 			continue
 		}
 		for _, file := range slices.Sorted(maps.Keys(other.ProtectedFiles)) {
-			_, hasFile := h.ProtectedFiles[file]
-			lackedFor := cmp.Or(h.DroppedFiles[file], h.Uptime)
-			if !hasFile && min(lackedFor, other.ProtectedFiles[file]) > rolloutTime {
-				return file, node
+			if _, hasFile := h.ProtectedFiles[file]; hasFile {
+				continue
+			}
+			lackedFor := min(cmp.Or(h.DroppedFiles[file], h.Uptime), other.ProtectedFiles[file])
+			found = MissingFile{Name: file, Holder: node, Overdue: lackedFor > rolloutTime}
+			if found.Overdue {
+				return found
 			}
 		}
 	}
-	return "", ""
+	return found
 }

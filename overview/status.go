@@ -229,7 +229,7 @@ func (f *facts) judgeGateways() {
 	successors := fleet.Successors(members)
 	for _, m := range members {
 		s, h := subject{"fleet", "", "Gateway ", m.Name}, f.health[m.Name]
-		switch file, holder := fileMissingFrom(h, f.health); {
+		switch file := fileMissingFrom(h, f.health); {
 		case successors[m.Name] != "":
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
@@ -241,9 +241,9 @@ func (f *facts) judgeGateways() {
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
 				"API keys, suspensions and blocks differ between the gateways", "Give all gateways the same `control` section")
-		case file != "":
+		case file.Overdue:
 			f.add(Serious, s, "may be exposing protected routes", time.Time{},
-				"The gateway lacks the protected routes that "+holder+" has in "+printable.Text(file),
+				"The gateway lacks the protected routes that "+file.Holder+" has in "+printable.Text(file.Name),
 				"Restore the file on this gateway, or remove it from all gateways if its routes are meant to go", h.ReloadError)
 		case !h.ReloadFailed.IsZero():
 			cause := "See the gateway's log for the error"

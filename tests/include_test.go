@@ -150,3 +150,20 @@ func TestStatusNamesTheFileOfAWarning(t *testing.T) {
 	d.put("a.yaml", "routes:\n- {name: a, match: {path: /b/a}, pool: up}")
 	d.weir.awaitStatus("a.yaml:2:20: routes[0].match: the route a", true)
 }
+
+func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {
+	t.Parallel()
+	f := startFleet(t, 2, nil, "include: ['teams/*.yaml']\nalerts: {resolve_after: 1s}")
+	give := func(w *weir) {
+		const staff = "routes: [{name: staff, match: {path: '/staff/*'}, respond: {body: ok}, allow: [10.0.0.1]}]"
+		frontDoor{weir: w, teams: filepath.Join(w.dir, "teams")}.put("staff.yaml", staff)
+	}
+	isFiring := func() bool {
+		_, alerts := f.nodes[1].admin("GET", "/api/v1/alerts", "")
+		return strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, "gateway node-1 lacks teams/staff.yaml")
+	}
+	give(f.nodes[0])
+	eventually(t, 3*time.Minute, "the alert fires", isFiring)
+	give(f.nodes[1])
+	eventually(t, time.Minute, "the alert resolves", func() bool { return !isFiring() })
+}

@@ -17,7 +17,7 @@ const compareFilesEvery = 10 * time.Second
 
 // MissingFiles knows which gateways lack one of this gateway's files with protected routes. The zero value knows of none.
 type MissingFiles struct {
-	byGateway atomic.Pointer[map[string]string]
+	byGateway atomic.Pointer[map[string]overview.MissingFile]
 }
 
 // watch compares the gateways until ctx ends.
@@ -34,11 +34,13 @@ func (m *MissingFiles) Conditions() (all []alerts.Condition) {
 		return nil
 	}
 	for _, node := range slices.Sorted(maps.Keys(*missing)) {
+		file := (*missing)[node]
 		all = append(all, alerts.Condition{
 			Kind:     "file_missing",
 			Severity: alerts.Critical,
 			Labels:   alerts.Labels{"peer": node},
-			Summary:  "gateway " + node + " lacks " + printable.Text((*missing)[node]) + ", so it may be exposing that file's protected routes",
+			Summary:  "gateway " + node + " lacks " + printable.Text(file.Name) + ", so it may be exposing that file's protected routes",
+			Faint:    !file.Overdue, // A restart begins the wait again, and must not resolve the alert.
 		})
 	}
 	return all

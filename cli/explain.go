@@ -184,7 +184,7 @@ func policyLine(p *policy.Explained) string {
 	case p.RetryAfterMS == -1:
 		return fmt.Sprintf("%s (%s): refuses until other requests finish (%s)", p.Policy, how, of)
 	case p.RetryAfterMS == -2 && p.Window == "never":
-		return fmt.Sprintf("%s (%s): refuses, %d left and the quota never renews (%s)", p.Policy, how, p.Remaining, of)
+		return fmt.Sprintf("%s (%s): refuses, %d left; this quota never renews (%s)", p.Policy, how, p.Remaining, of)
 	case p.RetryAfterMS == -2:
 		return fmt.Sprintf("%s (%s): refuses, the cost exceeds the burst (%s)", p.Policy, how, of)
 	}

@@ -353,11 +353,11 @@ func TestUpgradeWhileAGatewayIsLostWarnsOfTheBalance(t *testing.T) {
 	eventually(t, time.Minute, "the gateway counts as dead", func() bool {
 		return strings.Contains(f.nodes[0].log.String(), "lost contact with a gateway")
 	})
-	const warning = "the credit balance may be too low"
+	const warning = "the credit balance may be wrong"
 	f.nodes[0].apiShows("PATCH", "customers/acme", `{"plan": "trial"}`, 200, warning)
 	eventually(t, time.Minute, "the status names the customer", func() bool {
 		_, status := f.nodes[2].admin("GET", "/api/v1/status", "")
-		return strings.Contains(status, "balances of acme may be too low")
+		return strings.Contains(status, "balances of acme may be wrong")
 	})
 	f.nodes[2].ctl(t, "customers show acme", 0, warning)
 	f.nodes[2].ctl(t, "customers list", 0, "acme: "+warning)
@@ -389,6 +389,7 @@ func TestLateCostOutlastsACrashWhileTheStoreIsDown(t *testing.T) {
 	release()
 	request.Wait()
 	f.nodes[1].awaitBalance(t, 50, 10)
+	f.nodes[1].ctl(t, "customers show acme", 0, "balance is provisional")
 	eventually(t, time.Minute, "another gateway has a copy of the report", func() bool {
 		_, err := os.Stat(filepath.Join(f.nodes[1].dir, "data", "late-costs.json"))
 		return err == nil

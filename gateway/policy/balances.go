@@ -31,6 +31,8 @@ type Balance struct {
 	// Spent may exceed Limit, and is -1 if Redis did not answer. It leaves out what settle may still refund, except with
 	// scope: strict. There, subtract what Reserved returns at each gateway.
 	Spent int64
+
+	Charged int64 // This is Spent with the estimates of running requests, in any scope.
 }
 
 // CustomerQuotas returns the quotas of s whose only dimension is the customer, by name.
@@ -120,7 +122,7 @@ func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) 
 		listed := q.variantOf(c, now)
 		e := s.entitlementOf(q.planOf(c), c)
 		total, _ := e.numbers(listed, now)
-		balances[i] = Balance{Limit: unitsOf(total), Overridden: listed.row > 0, Spent: -1}
+		balances[i] = Balance{Limit: unitsOf(total), Overridden: listed.row > 0, Spent: -1, Charged: -1}
 		if listed.row == 0 {
 			balances[i].Credit = e.credit(p, now)
 		}
@@ -134,10 +136,12 @@ func (q CustomerQuota) Balances(now mono.Time, customers ...*customer.Customer) 
 			period := listed.limiter.Period(now)
 			period.Key = escrow.Key(key)
 			balances[i].Spent = listed.counter.Settled(&period)
+			balances[i].Charged = listed.counter.Used(&period)
 		}
 	}
 	for i, d := range s.peekStore(inStore) {
 		balances[storeAt[i]].Spent = inStore[i].v.Limit - d.Left
+		balances[storeAt[i]].Charged = balances[storeAt[i]].Spent
 	}
 	return balances
 }

@@ -126,7 +126,8 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 
 // summarize adds a hit's use to the bill of its call. A policy stands there once, with all its units and its tightest key.
 func (b *Bill) summarize(u use, d limiter.Decision) {
-	u.taped = false // the hit's own bill ends the recording
+	u.taped = false    // the hit's own bill ends the recording
+	u.reported = false // the call's bill has no request, and refunds nothing
 	i := u.p.indexIn(b.uses)
 	if i < 0 {
 		b.uses = append(b.uses, u)

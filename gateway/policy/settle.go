@@ -202,7 +202,7 @@ func (b *Bill) reportCharges(r *request.Request, now mono.Time) {
 
 // reportRefunds takes back the costs that have been reported.
 func (b *Bill) reportRefunds(now mono.Time) {
-	for _, u := range b.uses {
+	for _, u := range b.uses { // u is a copy, so the bill keeps its units.
 		if u.reported {
 			u.n = -u.n
 			u.reportCost(b.set.registry, b.req, now)

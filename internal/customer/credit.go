@@ -31,7 +31,8 @@ type Checkpoint struct {
 	LoweredAt   int64 `json:"lowered_at,omitempty"` // This is the number of the last checkpoint that lowered the limit.
 	LoweredFrom int64 `json:"lowered_from,omitempty"`
 
-	RaisedBlind time.Time `json:"raised_blind,omitzero"` // The limit then rose while the count may have had a lost gateway's estimates.
+	// BlindRaiseAt is when the limit last rose while the count may have included a lost gateway's estimates.
+	BlindRaiseAt time.Time `json:"blind_raise_at,omitzero"`
 
 	Late []LateTally `json:"late,omitempty"` // These are the latest tallies, oldest first. The slice is never changed in place.
 }
@@ -108,7 +109,13 @@ func (c Credit) NextWithoutDebt(spent, base int64) Checkpoint {
 
 // Reset returns the checkpoint for a count that was set to zero right after p. Spent top-ups stay spent.
 func (p Checkpoint) Reset() Checkpoint {
-	return Checkpoint{Number: p.Number + 1, Base: p.Base, Retired: p.Retired + max(p.Spent-p.Covered, 0), Late: writtenOff(p.Late)}
+	return Checkpoint{
+		Number:       p.Number + 1,
+		Base:         p.Base,
+		Retired:      p.Retired + max(p.Spent-p.Covered, 0),
+		BlindRaiseAt: p.BlindRaiseAt,
+		Late:         writtenOff(p.Late),
+	}
 }
 
 // EndedBy reports whether the credit's period is over.

@@ -46,27 +46,34 @@ func (p Checkpoint) Cover(tally LateTally) Checkpoint {
 	if !tally.Updated.After(known.Updated) {
 		return p
 	}
-	room := max(tally.Base-p.Covered, 0)
-	units := min(tally.Settled-known.Covered, room) // It is negative if a gateway that seemed lost has corrected its estimates.
-	units = max(units, -p.Covered)
-	tally.Covered = known.Covered + units
-
+	tally.Covered = known.Covered
 	p.Number++
-	p.Spent += units
-	p.Covered += units
 	p.Late = withTally(p.Late, tally)
-	return p.without(tally.Refunded-known.Refunded, tally.Base)
+	p.removeRefund(tally.Refunded-known.Refunded, tally.Base)
+	for i := range slices.Backward(p.Late) { // A refund or a correction may leave room for the costs of other tallies.
+		p.coverSettled(&p.Late[i])
+	}
+	return p
 }
 
-// without takes refunded units out of the checkpoint. If the limit base was used up, they return to the top-ups first.
-func (p Checkpoint) without(refunded, base int64) Checkpoint {
-	refunded = max(min(refunded, p.Spent), 0)
-	p.Spent -= refunded
+// coverSettled moves a tally's settled costs into the checkpoint, as far as its higher limit has room.
+func (p *Checkpoint) coverSettled(t *LateTally) {
+	room := max(t.Base-p.Covered, 0)
+	units := min(t.Settled-t.Covered, room) // It is negative if a gateway that seemed lost has corrected its estimates.
+	units = max(units, -p.Covered)
+	t.Covered += units
+	p.Spent += units
+	p.Covered += units
+}
+
+// removeRefund takes refunded units out of the checkpoint. If the limit base was used up, they return to the top-ups first.
+func (p *Checkpoint) removeRefund(units, base int64) {
+	units = max(min(units, p.Spent), 0)
+	p.Spent -= units
 	if p.Covered < base {
-		p.Covered = max(p.Covered-refunded, 0)
+		p.Covered = max(p.Covered-units, 0)
 	}
 	p.Covered = min(p.Covered, p.Spent)
-	return p
 }
 
 // withTally returns a copy of the tallies with a new version of one, and without those that were closed long before it.
@@ -97,6 +104,15 @@ func (p Checkpoint) Including(tallies []LateTally) Checkpoint {
 
 func (t LateTally) isOpen() bool { return t.Running || t.Open > 0 }
 
+func (t LateTally) isAbandoned(now time.Time) bool {
+	return t.isOpen() && now.Sub(t.Updated) >= AbandonAfter
+}
+
+// HasAbandoned reports whether a lost gateway has left a tally open.
+func (p Checkpoint) HasAbandoned(now time.Time) bool {
+	return slices.ContainsFunc(p.Late, func(t LateTally) bool { return t.isAbandoned(now) })
+}
+
 // AwaitsLateCosts reports whether requests that began under a higher limit are still running, or were lost with their gateway.
 func (p Checkpoint) AwaitsLateCosts() bool { return slices.ContainsFunc(p.Late, LateTally.isOpen) }
 
@@ -109,13 +125,20 @@ func writtenOff(tallies []LateTally) []LateTally {
 	return tallies
 }
 
-// Abandoned returns a final version of each tally that a lost gateway has left open. Its requests cost their estimates.
-func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
+// Abandoned returns a final version of each tally that a lost gateway has left open. Its requests cost their estimates, but
+// at most what the count has grown by since the checkpoint. That is less if the gateway had lowered or refunded an estimate.
+func (p Checkpoint) Abandoned(now time.Time, count int64) (closed []LateTally) {
+	grown := count - p.Spent
+	if grown < 0 { // The count is stale, so it is no bound.
+		grown = MaxLimit
+	}
 	for _, t := range p.Late {
-		if !t.isOpen() || now.Sub(t.Updated) < AbandonAfter {
+		if !t.isAbandoned(now) {
 			continue
 		}
-		t.Settled += t.Open
+		cost := min(t.Open, grown)
+		grown -= cost
+		t.Settled += cost
 		t.Open = 0
 		t.Running = false
 		t.Lost = true
@@ -127,7 +150,7 @@ func (p Checkpoint) Abandoned(now time.Time) (closed []LateTally) {
 
 // Doubted returns the last time when a lost gateway may have made the top-ups pay for a running request. It is usually zero.
 func (p Checkpoint) Doubted() time.Time {
-	last := p.RaisedBlind
+	last := p.BlindRaiseAt
 	for _, t := range p.Late {
 		if t.Lost && t.Updated.After(last) {
 			last = t.Updated

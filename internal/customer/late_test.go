@@ -15,7 +15,7 @@ func TestTalliesAreCoveredOnceInAnyOrder(t *testing.T) {
 		for _, tally := range order {
 			p = p.Cover(tally)
 		}
-		if p.Covered != 35 || p.Spent != 35 || p.Abandoned(time.Unix(1000, 0)) != nil {
+		if p.Covered != 35 || p.Spent != 35 || p.Abandoned(time.Unix(1000, 0), MaxLimit) != nil {
 			t.Errorf("%+v gives %+v", order, p)
 		}
 	}
@@ -24,10 +24,10 @@ func TestTalliesAreCoveredOnceInAnyOrder(t *testing.T) {
 func TestEstimatesOfALostGateway(t *testing.T) {
 	began := time.Unix(1, 0)
 	p := Checkpoint{Number: 2, Spent: 70, Covered: 70}.Cover(LateTally{ID: "a", Updated: began, Base: 100, Settled: 5, Open: 50})
-	if early := p.Abandoned(began.Add(AbandonAfter / 2)); early != nil || p.Covered != 75 {
+	if early := p.Abandoned(began.Add(AbandonAfter/2), MaxLimit); early != nil || p.Covered != 75 {
 		t.Fatalf("while the request runs, %d units are covered and %v is abandoned", p.Covered, early)
 	}
-	p = p.Cover(p.Abandoned(began.Add(AbandonAfter))[0])
+	p = p.Cover(p.Abandoned(began.Add(AbandonAfter), MaxLimit)[0])
 	if p.Covered != 100 {
 		t.Errorf("%d units are covered, want the whole higher limit", p.Covered)
 	}
@@ -71,7 +71,7 @@ func TestTallyWithoutEstimatesIsAwaitedUntilItIsAbandoned(t *testing.T) {
 	if !p.AwaitsLateCosts() {
 		t.Fatal("a running request is not awaited")
 	}
-	if p = p.Cover(p.Abandoned(began.Add(AbandonAfter))[0]); p.AwaitsLateCosts() {
+	if p = p.Cover(p.Abandoned(began.Add(AbandonAfter), MaxLimit)[0]); p.AwaitsLateCosts() {
 		t.Errorf("the tally of a lost gateway stays open: %+v", p.Late)
 	}
 }
@@ -91,6 +91,33 @@ func TestRefundsGoBackToWhatPaid(t *testing.T) {
 		p := Checkpoint{Number: 2, Spent: c.spent, Covered: c.covered}.Cover(refund).Cover(renewed)
 		if p.Spent != c.wantSpent || p.Covered != c.wantCovered {
 			t.Errorf("%s: %d units are spent and %d covered, want %d and %d", name, p.Spent, p.Covered, c.wantSpent, c.wantCovered)
+		}
+	}
+}
+
+func TestRefundedLateCostChangesNothing(t *testing.T) {
+	cost := LateTally{ID: "a", Updated: time.Unix(1, 0), Base: 100, Settled: 5}
+	refund := LateTally{ID: "b", Updated: time.Unix(1, 0), Base: 100, Refunded: 5}
+	both := LateTally{ID: "a", Updated: time.Unix(2, 0), Base: 100, Settled: 5, Refunded: 5}
+	for _, covered := range []int64{40, 98, 100} {
+		for _, order := range [][]LateTally{{both}, {cost, both}, {cost, refund}, {refund, cost}} {
+			p := Checkpoint{Number: 2, Spent: covered, Covered: covered}
+			for _, tally := range order {
+				p = p.Cover(tally)
+			}
+			if p.Covered != covered || p.Spent != covered {
+				t.Errorf("from %d, %+v gives %+v", covered, order, p)
+			}
+		}
+	}
+}
+
+func TestLostEstimateCoversNoMoreThanWasCounted(t *testing.T) {
+	began := time.Unix(1, 0)
+	for spent, want := range map[int64]int64{290: 700, 302: 302, 700: 700, 750: 700} {
+		p := Checkpoint{Number: 2, Spent: 300, Covered: 300}.Cover(LateTally{ID: "a", Updated: began, Base: 1000, Open: 400})
+		if p = p.Cover(p.Abandoned(began.Add(AbandonAfter), spent)[0]); p.Covered != want {
+			t.Errorf("at a count of %d, %d units are covered, want %d", spent, p.Covered, want)
 		}
 	}
 }

@@ -12,6 +12,12 @@ func (t *Table) Settled(r *Request) int64 {
 	return max(0, used-open)
 }
 
+// Used returns the count of r.Key that this node knows, including open units.
+func (t *Table) Used(r *Request) int64 {
+	used, _ := t.usedAndOpen(r)
+	return used
+}
+
 func (t *Table) usedAndOpen(r *Request) (used, open int64) {
 	s := t.shard(r.Key)
 	s.mu.Lock()

@@ -93,7 +93,7 @@ var otherKinds = []struct {
 }{
 	{regexp.MustCompile(`^PK\x03\x04`), `this is a spreadsheet workbook or a ZIP archive, not CSV: save the sheet as "CSV UTF-8", or unpack it`},
 	{regexp.MustCompile(`^.{1,2}\x11.{1,3}\x1a`), `this is an Excel workbook, not CSV: save the sheet as "CSV UTF-8"`},
-	{regexp.MustCompile(`^\x1f.\x08`), "this is compressed with gzip, not CSV: decompress it first"},
+	{regexp.MustCompile(`^\x1f.\x08`), "the file is compressed with gzip: decompress it first"},
 	{regexp.MustCompile(`^SQLite format 3`), "this is a SQLite database, not CSV: export the table with sqlite3 -csv -header"},
 	{regexp.MustCompile(`^PGDMP`), "this is a PostgreSQL dump, not CSV: restore it, and export the table with psql --csv"},
 	{regexp.MustCompile(`^%PDF-`), "this is a PDF document, not CSV: " + columnsAdvice},

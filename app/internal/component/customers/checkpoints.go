@@ -49,11 +49,11 @@ type Checkpoints struct {
 	follow     func() // It brings the directory to the store's state.
 	commit     func(action string) control.Commit
 
-	late    *lateCosts
-	pauses  pauses
-	changed chan struct{}
-	written sync.Map                 // It has the limit that this gateway has lately recorded for a wallet.
-	found   atomic.Pointer[[]string] // These are the warnings of the last search.
+	late         *lateCosts
+	pauses       pauses
+	changed      chan struct{}
+	written      sync.Map                 // It has the limit that this gateway has lately recorded for a wallet.
+	lastWarnings atomic.Pointer[[]string] // They are those of the last search.
 
 	settling recentNames
 }
@@ -91,7 +91,7 @@ func (k *Checkpoints) run(ctx context.Context) {
 		took, previous = time.Since(began), took
 		k.keepRaises(due, earlier)
 		earlier = due
-		k.found.Store(new(append(k.record(ctx, due), doubtWarnings(customers, began.Add(-warnOfBalanceFor))...)))
+		k.lastWarnings.Store(new(append(k.record(ctx, due), doubtWarnings(customers, began.Add(-warnOfBalanceFor))...)))
 	}
 }
 
@@ -154,8 +154,10 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 			for i, b := range balances {
 				c := batch[i]
 				point := nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
-				if raises(point, b.Credit) && (!isComplete || k.mayHoldEstimates(q, b.Credit)) {
-					point.RaisedBlind = now.Wall().UTC() // Unlike a lower limit, a higher one can't wait for a lost gateway.
+				credit, _ := q.Credit(c, now)
+				isRaise := credit.Number > 0 && point.Base > credit.Base
+				if isRaise && (!isComplete || k.notices.lost.mayCorrect(q.Config())) {
+					point.BlindRaiseAt = now.Wall().UTC() // Unlike a lower limit, a higher one can't wait for a lost gateway.
 				}
 				points[c.Name] = point
 			}
@@ -276,14 +278,17 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 	if len(names) == 0 {
 		return nil
 	}
+	if lost := k.late.fleet.Lost(); err == nil && len(lost) > 0 {
+		err = fmt.Errorf("weir cannot reach %s", some(lost))
+	}
 	return []string{fmt.Sprintf("the limits for %s changed, but weir cannot record their remaining top-up balance, "+
 		"so the higher limit applies for now and the change will complete automatically: %v",
 		some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errUnreadableCount))}
 }
 
 func (k *Checkpoints) warnings() []string {
-	if found := k.found.Load(); found != nil {
-		return slices.Clone(*found)
+	if last := k.lastWarnings.Load(); last != nil {
+		return slices.Clone(*last)
 	}
 	return nil
 }

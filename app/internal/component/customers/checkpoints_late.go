@@ -143,7 +143,14 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 	for name, q := range k.allowances.quotas() {
 		for _, c := range customers {
 			credit, _ := q.Credit(c, mono.Now())
-			for _, tally := range credit.Abandoned(now) {
+			if !credit.HasAbandoned(now) {
+				continue
+			}
+			count := q.Balances(mono.Now(), c)[0].Charged
+			if count < 0 { // The next search tries again.
+				continue
+			}
+			for _, tally := range credit.Abandoned(now, count) {
 				k.late.tallies.adopt(lateReport{Customer: c.Name, Policy: name, Until: credit.Until, LateTally: tally})
 			}
 		}

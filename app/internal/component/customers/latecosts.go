@@ -58,13 +58,19 @@ func (l *lateCosts) settle(cost customer.LateCost) {
 
 // run delivers reports until ctx ends, which must be after the last request.
 func (l *lateCosts) run(ctx context.Context) {
-	due := make(chan struct{}, 1)
-	var committing sync.WaitGroup
-	defer committing.Wait()
-	defer close(due)
-	committing.Go(func() { // A commit may take seconds, and the copies must not wait for it.
-		for range due {
+	toCommit, toCopy := make(chan struct{}, 1), make(chan struct{}, 1)
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	defer close(toCommit)
+	defer close(toCopy)
+	workers.Go(func() {
+		for range toCommit {
 			l.commitQueued(ctx)
+		}
+	})
+	workers.Go(func() {
+		for range toCopy {
+			l.copyQueued(ctx)
 		}
 	})
 
@@ -77,14 +83,20 @@ func (l *lateCosts) run(ctx context.Context) {
 		case <-tick:
 		}
 		l.updateTallies()
-		signal(due)
-		if len(l.tallies.undelivered()) > 0 && backoff.Sleep(ctx, copyLateAfter) {
-			l.updateTallies()
-			l.save()
-			l.handOver(askTimeout)
-		}
-		l.save()
+		signal(toCommit)
+		signal(toCopy)
 	}
+}
+
+// copyQueued gives the store a moment, and then copies the reports that it hasn't taken.
+func (l *lateCosts) copyQueued(ctx context.Context) {
+	if len(l.tallies.undelivered()) > 0 && !backoff.Sleep(ctx, copyLateAfter) {
+		return
+	}
+	var offering sync.WaitGroup
+	offering.Go(func() { l.handOver(askTimeout) })
+	l.save()
+	offering.Wait()
 }
 
 // signal wakes the receiver of a channel that has a buffer of one.
@@ -158,8 +170,9 @@ func (l *lateCosts) takeOver(_ context.Context, reports []lateReport) (bool, err
 	for i := range reports {
 		reports[i].fromPeer = true
 	}
-	l.tallies.adopt(reports...)
-	l.wake()
+	if hasNews := l.tallies.adopt(reports...); hasNews {
+		l.wake()
+	}
 	return !l.isStopping(), nil // A shutdown that began meanwhile may have missed them.
 }
 

@@ -75,13 +75,15 @@ func TestLateCostsSurviveARestartOnce(t *testing.T) {
 }
 
 func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
-	f := withPrepaid(t)
+	f := withCredit(t, "cost: 5")
+	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
 	k := f.Checkpoints
+	f.startRequest() // It stands for the lost gateway's estimate in the count.
 	crash := time.Unix(1000, 0)
 	lost := newLateTallies()
-	lost.update([]customer.LateCost{lateCost(9)}, crash)
+	lost.update([]customer.LateCost{lateCost(5)}, crash)
 	must(t, k.cover(t.Context(), lost.undelivered()))
-	for i, want := range []int64{6, 6 + 9, 6 + 9} {
+	for i, want := range []int64{6, 6 + 5, 6 + 5} {
 		k.closeAbandoned(k.toppedUp(), crash.Add(time.Duration(i)*customer.AbandonAfter))
 		k.late.commitQueued(t.Context())
 		f.expectLimit("acme", "credit", 0, want)
@@ -89,8 +91,8 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 			t.Errorf("a reset must wait only for the open estimate, but gets %v after %d minutes", err, i)
 		}
 	}
-	expectWarning(t, doubtWarnings(k.toppedUp(), crash), "balances of acme may be too low")
-	expectWarning(t, doubtsOf(f.directory.Customer("acme"), crash), "the credit balance may be too low")
+	expectWarning(t, doubtWarnings(k.toppedUp(), crash), "balances of acme may be wrong")
+	expectWarning(t, doubtsOf(f.directory.Customer("acme"), crash), "the credit balance may be wrong")
 
 	lost.settle(lateCost(12))
 	lost.update(nil, crash.Add(time.Second))
@@ -125,5 +127,13 @@ func TestOnlyARunningGatewayTakesOverReports(t *testing.T) {
 			t.Errorf("a %s gateway answers %v, and has queued %v", id, took, queued)
 		}
 		stop()
+	}
+}
+
+func TestRepeatedOfferWakesNobody(t *testing.T) {
+	tallies := newLateTallies()
+	report := lateReport{LateTally: customer.LateTally{ID: "a", Updated: time.Unix(1, 0)}}
+	if first, second := tallies.adopt(report), tallies.adopt(report); !first || second {
+		t.Errorf("the first offer is news: %v, and the second: %v", first, second)
 	}
 }

@@ -105,14 +105,16 @@ func (l *lateTallies) sumLocked(costs []customer.LateCost) map[customer.LateCost
 }
 
 // adopt queues reports that this process did not create. It keeps the newest version of each.
-func (l *lateTallies) adopt(reports ...lateReport) {
+func (l *lateTallies) adopt(reports ...lateReport) (hasNews bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range reports {
 		if r.Updated.After(l.queued[r.ID].Updated) {
 			l.queued[r.ID] = r
+			hasNews = true
 		}
 	}
+	return hasNews
 }
 
 func (l *lateTallies) undelivered() []lateReport {

@@ -196,14 +196,19 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 
 func TestRaiseBesideASilentGatewayIsReported(t *testing.T) {
 	f := withPrepaid(t)
-	if early := doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}); early != nil {
-		t.Fatalf("an ordinary downgrade gets the warning %q", early)
-	}
-	lost := newLateTallies()
-	lost.update([]customer.LateCost{lateCost(9)}, time.Now())
-	must(t, f.Checkpoints.cover(t.Context(), lost.undelivered()))
+	running := newLateTallies()
+	running.update([]customer.LateCost{lateCost(9)}, time.Now())
+	must(t, f.Checkpoints.cover(t.Context(), running.undelivered()))
 	f.send(changeAcme, `{"limits":{"credit":{"limit":500}}}`, 200)
-	expectWarning(t, doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}), "balances of acme may be too low")
+	if early := doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}); early != nil {
+		t.Fatalf("a raise beside a running request gets the warning %q", early)
+	}
+
+	f.allowances.quotas()["credit"].Config().Settle = "1"
+	f.allowances.quotas()["credit"].Config().Scope = "cluster"
+	f.Checkpoints.notices.lost.seenAt.Store(time.Now().Add(time.Hour).UnixMilli())
+	f.send(changeAcme, `{"limits":{"credit":{"limit":600}}}`, 200)
+	expectWarning(t, doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}), "balances of acme may be wrong")
 }
 
 func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {

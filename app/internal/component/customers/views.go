@@ -258,6 +258,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, warnings...)
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
+	view.Warnings = append(view.Warnings, pendingCostsOf(found, now)...)
 	view.TopUps = r.topUpViews(state, p.Name, now)
 	view.Left = r.limits(found)
 	quotas := r.allowances.quotas()

@@ -231,3 +231,33 @@ func TestDetailsShowADebt(t *testing.T) {
 	f.send(topUpAcme, `{"policy":"credit","units":3}`, 200)
 	expect(1)
 }
+
+func TestRefundsAroundTheWriteOfADowngradeAddNoCredit(t *testing.T) {
+	f := withCredit(t, "cost: 9")
+	k := f.Checkpoints
+	var bills [4]policy.Bill
+	for i := range bills {
+		bills[i].Charge(f.allowances.gateway.Snapshot().Policies.ForRoute("api"), f.requestOfAcme(), nil)
+	}
+	f.beginDowngrade()
+	bills[0].Refund(mono.Now())
+	due := k.due(t.Context(), k.toppedUp())
+	bills[1].Refund(mono.Now())
+	k.record(t.Context(), due)
+	bills[2].Refund(mono.Now())
+	bills[2].Refund(mono.Now())
+	bills[3].Settle(mono.Now())
+	k.late.report(t.Context())
+	f.expectLimit("acme", "credit", 0, 6+9)
+}
+
+func TestBlockedCallOfEnvoyKeepsItsOverdraft(t *testing.T) {
+	f := withCredit(t, "cost: 1")
+	hit := &policy.Hit{Request: *f.requestOfAcme(), Ask: policy.Ask{Policy: "credit", Hits: 1, Overdraw: true}}
+	var call policy.Bill
+	call.ChargeHits(f.allowances.gateway.Snapshot().Policies, []*policy.Hit{hit}, true, mono.Now())
+	call.Refund(mono.Now())
+	if b := f.allowances.quotas()["credit"].Balances(mono.Now(), f.directory.Customer("acme"))[0]; b.Spent != 1 {
+		t.Errorf("the balance is %+v, want one unit spent", b)
+	}
+}

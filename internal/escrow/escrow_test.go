@@ -463,3 +463,20 @@ func FuzzAnswer(f *testing.F) {
 		n.Restore(&Saved{Until: month, Lines: message}, w.now)
 	})
 }
+
+func TestCorrectionOfAReportedEstimateDoesNotWaitForTheNextReport(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1_000_000})
+	first, last := w.gateways[0], w.gateways[2]
+	for i := range int64(10) {
+		estimate := w.ask(first, keyOf(1), 400)
+		estimate.Open = true
+		var out Result
+		first.table.Take(estimate, &out)
+		w.poll(first)
+		w.run(time.Second)
+		first.table.Give(&out.Hold, 380, false)
+		w.poll(first)
+		w.run(reportEvery / 3)
+		expect(t, "used", w.used(last, keyOf(1)), 20*(i+1))
+	}
+}

@@ -37,6 +37,7 @@ type Node struct {
 	currentUntil atomic.Int64  // requests may use their room before this Time
 	delivered    atomic.Uint64 // the version up to which all peers have the log
 	ticket       atomic.Uint64 // a Lamport clock
+	reports      atomic.Uint32 // It counts the periodic reports.
 	saving       atomic.Bool
 	waited, busy atomic.Uint64
 
@@ -232,6 +233,7 @@ func (n *Node) publishUrgent() {
 
 // report publishes all keys that have changed.
 func (n *Node) report() {
+	n.reports.Add(1)
 	n.inbox.take(&n.shards, &n.urgent)
 	for _, s := range n.shards {
 		s.mu.Lock()

@@ -41,6 +41,7 @@ type Hold struct {
 	until  Time
 	open   int64
 	resets uint32 // of the entry at the time
+	report uint32 // This was Node.reports at the time, if the units were open.
 }
 
 // Waiter is a request that waits for a round.
@@ -137,6 +138,7 @@ func (s *shard) spendLocked(e *entry, tm *terms, r *Request) Hold {
 	h := Hold{key: e.key, origin: s.table.node.author(tm), resets: e.resets}
 	if r.Open || tm.Kind == Concurrent {
 		h.open = r.Units
+		h.report = s.table.node.reports.Load()
 		e.open = add(e.open, r.Units)
 	}
 	if tm.Shared {
@@ -274,7 +276,10 @@ func (t *Table) Give(h *Hold, units int64, undo bool) {
 	s.dirtyLocked(e)
 
 	// Peers refuse without asking unless they know that units are open, and requests may be queued there.
-	if units > 0 && own.low == 0 || units > open {
+	mayBeAwaited := units > 0 && own.low == 0 || units > open
+	// If this node crashed before its next report, the peers would keep an estimate that they have already been told of.
+	correctsReport := open > 0 && tm.Kind != Concurrent && h.report != t.node.reports.Load()
+	if mayBeAwaited || correctsReport {
 		s.hurryLocked(e)
 	}
 }

@@ -241,6 +241,38 @@ func TestOpenedSince(t *testing.T) {
 	}
 }
 
+func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
+	admin := func(hosts string) string {
+		return "{name: admin, match: {hosts: [" + hosts + "], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+	}
+	site := func(routes string) folder {
+		return folder{"teams/z.yaml": "-", "teams/a.yaml": "routes: [" + routes + "{name: site, match: {hosts: [a.test]}, pool: p}]"}
+	}
+	const old = "{name: old, match: {hosts: [a.test], path: '/admin/*'}, "
+	for routes, want := range map[string]string{
+		admin("admin.a.test"): "requests for a.test that the route admin used to take can pass through the route site",
+		admin("admin.a.test") + old + "redirect: {to: 'https://admin.a.test/'}}, ": "if their path is spelled differently",
+		admin("admin.a.test") + old + "respond: {status: 404}}, ":                  "",
+		admin("A.test, admin.a.test"):                                              "",
+		admin("'*.test'"):                                                          "",
+	} {
+		loadGuardedTeam(t)
+		before := site(admin("a.test")).mustLoad(t)
+		all, suspect := site(routes).mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) || suspect != nil {
+			t.Errorf("%s: got %v and %v", routes, all, suspect)
+		}
+	}
+}
+
+func TestEndOfMaintenanceOpensNothing(t *testing.T) {
+	loadGuardedTeam(t)
+	during := folder{"teams/0.yaml": "routes: [{name: maintenance, respond: {status: 503}}]"}.mustLoad(t)
+	if all, suspect := (folder{"teams/0.yaml": "-"}).mustLoad(t).OpenedSince(during); all != nil || suspect != nil {
+		t.Errorf("got %v and %v", all, suspect)
+	}
+}
+
 func TestOpenedSinceAtOtherListeners(t *testing.T) {
 	loadGuardedTeam(t)
 	tied := folder{

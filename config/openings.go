@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 
 	"weir/gateway/route"
 )
@@ -110,7 +112,7 @@ func (o *openings) addRoute(i int, format string, args ...any) {
 func (c *Config) ProtectedFiles() (files []string) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		if file := c.routeFile(i); file != "" && file != c.source.name && (r.IsGuarded() || r.Match.Listeners != nil) {
+		if file := c.routeFile(i); file != "" && file != c.source.name && r.closesItsPaths() {
 			if relative, err := filepath.Rel(filepath.Dir(c.source.name), file); err == nil {
 				file = relative
 			}
@@ -118,6 +120,14 @@ func (c *Config) ProtectedFiles() (files []string) {
 		}
 	}
 	return slices.Compact(files)
+}
+
+// closesItsPaths reports whether r is protected or internal. A maintenance page, which only answers with a 5xx status, is neither.
+func (r *Route) closesItsPaths() bool {
+	if r.Auth != nil || r.Allow != nil || r.Deny != nil || r.Match.Listeners != nil {
+		return true
+	}
+	return r.OnlyRefuses() && r.Respond.Status < http.StatusInternalServerError
 }
 
 func routeIndexes(c *Config) map[string]int {
@@ -131,6 +141,7 @@ func routeIndexes(c *Config) map[string]int {
 func (o *openings) findInRoutes() {
 	current := routeIndexes(o.now)
 	var gone []int
+	var vacated []vacancy
 	for i := range o.was.Routes {
 		was := &o.was.Routes[i]
 		file, _ := o.was.source.fileOf("routes", i)
@@ -139,19 +150,48 @@ func (o *openings) findInRoutes() {
 			continue
 		}
 		if j, exists := current[was.Name]; !exists {
-			if was.IsGuarded() || was.Match.Listeners != nil {
+			if was.closesItsPaths() {
 				gone = append(gone, i)
+				vacated = append(vacated, vacancy{at: i, route: was, requests: "requests for the removed route " + was.Name})
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
 		} else if main := o.was.source.name; o.isCut(main) && o.was.source.shared[i] != nil && !o.now.Routes[j].hasGuardsOf(was) {
 			o.add(&o.all, main, "the route "+was.Name+" has lost some of its shared access controls")
+		} else if v, ok := droppedHosts(i, was, &o.now.Routes[j]); ok {
+			vacated = append(vacated, v)
 		}
 	}
+	if len(vacated) > 0 {
+		o.findFallThroughs(vacated)
+	}
 	if len(gone) > 0 {
-		o.findFallThroughs(gone)
 		o.findRewritesOnto(gone)
 	}
+}
+
+// vacancy stands for requests that a protected or internal route no longer takes.
+type vacancy struct {
+	at       int    // This is the route's index in the previous configuration.
+	route    *Route // Its match has only those requests.
+	requests string // It names them in a message.
+}
+
+// droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
+func droppedHosts(i int, was, now *Route) (vacancy, bool) {
+	if !was.closesItsPaths() || now.Match.Hosts == nil {
+		return vacancy{}, false
+	}
+	isKept := func(host string) bool {
+		return slices.ContainsFunc(now.Match.Hosts, func(kept string) bool { return strings.EqualFold(kept, host) })
+	}
+	hosts := slices.DeleteFunc(slices.Clone(was.Match.Hosts), isKept)
+	if len(hosts) == 0 {
+		return vacancy{}, false
+	}
+	part := *was
+	part.Match.Hosts = hosts
+	return vacancy{at: i, route: &part, requests: "requests for " + firstFew(hosts) + " that the route " + was.Name + " used to take"}, true
 }
 
 // lostGuard names what a route no longer has, or returns "". In a file that is cut short, any change of a guard is a loss.
@@ -193,11 +233,11 @@ func dropsAClaim(was, now []Claim) bool {
 	return slices.ContainsFunc(was, func(c Claim) bool { return strictness(now, c.Name) < strictness(was, c.Name) })
 }
 
-// findFallThroughs reports the guarded routes that have gone, if another route now takes their requests to the same servers.
-func (o *openings) findFallThroughs(gone []int) {
+// findFallThroughs reports the vacancies whose requests another route now takes to the same servers.
+func (o *openings) findFallThroughs(gone []vacancy) {
 	var rules []route.Rule
-	for _, i := range gone {
-		rules = append(rules, o.was.Routes[i].Match.rule())
+	for _, v := range gone {
+		rules = append(rules, v.route.Match.rule())
 	}
 	for j := range o.now.Routes {
 		rules = append(rules, o.now.Routes[j].Match.rule())
@@ -210,8 +250,9 @@ func (o *openings) findFallThroughs(gone []int) {
 	previous := routeIndexes(o.was)
 	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
-	for rule, i := range gone {
-		was := &o.was.Routes[i]
+	for rule, v := range gone {
+		i, was := v.at, v.route
+		condition := ""
 		untied := *was
 		untied.Match.Listeners = nil
 		for j := range o.now.Routes {
@@ -236,11 +277,15 @@ func (o *openings) findFallThroughs(gone []int) {
 				if !was.IsGuarded() {
 					how = "on listeners that did not serve them before"
 				}
-				o.addRoute(i, "requests for the removed route %s can pass through the route %s %s", was.Name, next.Name, how)
+				o.addRoute(i, "%s can pass through the route %s %s", v.requests, next.Name, how+condition)
 				break
 			}
 			takesAll := next.Match.When == "" && next.Match.Listeners == nil && table.Covers(len(gone)+j, rule)
-			if isClosed && takesAll || reflect.DeepEqual(was.Match, next.Match) {
+			isSuccessor := reflect.DeepEqual(was.Match, next.Match)
+			hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
+			if isSuccessor && hasSpellings && next.Redirect != nil { // A redirect takes only one spelling.
+				condition = " if their path is spelled differently"
+			} else if isClosed && takesAll || isSuccessor {
 				break // No later route gets its requests.
 			}
 		}

@@ -47,6 +47,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfSharedNames(warn)
 	c.warnOfBypasses(warn)
 	c.warnOfHostBypasses(warn)
+	c.warnOfHostRewrites(warn)
 	c.warnOfDetours(warn)
 	c.warnOfClosedRoutes(warn)
 	c.warnOfShortcuts(warn)

@@ -75,6 +75,38 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 	}
 }
 
+// warnOfHostRewrites finds routes that rewrite the Host header to a host with protected paths, and take those paths themselves.
+func (c *Config) warnOfHostRewrites(warn warnFunc) {
+	rewritesHost := func(r Route) bool { return r.Rewrite.Host != "" && r.Match.Hosts != nil }
+	if !slices.ContainsFunc(c.Routes, rewritesHost) || c.routeTable() == nil {
+		return
+	}
+	protected := map[string][]int{} // The keys are hosts.
+	for i := range c.Routes {
+		if r := &c.Routes[i]; r.isProtected() && r.Match.HasPath() {
+			for _, host := range r.Match.Hosts {
+				protected[strings.ToLower(host)] = append(protected[strings.ToLower(host)], i)
+			}
+		}
+	}
+	overlaps, servers := c.routeTable().Overlap(), c.ServersByRoute()
+	for j := range c.Routes {
+		open := &c.Routes[j]
+		for _, i := range protected[strings.ToLower(open.Rewrite.Host)] {
+			r := &c.Routes[i]
+			if overlaps(i, j) || !intersect(servers[i], servers[j]) || !open.skipsGuardsOf(r) || c.isInternalBeside(open, r) {
+				continue // warnOfHostBypasses reports the routes that overlap.
+			}
+			if host := c.unguardedHost(i, j); host != "" && !open.Match.hasPathOf(&r.Match) {
+				warn(fmt.Sprintf("routes[%d].rewrite.host", j), "the route %s forwards requests for %s as requests for %s, so it bypasses "+
+					"the access controls of the route %s: add %[2]s to that route, or first reject %[5]s on %[2]s",
+					open.Name, host, open.Rewrite.Host, r.Name, r.Match.Path)
+				break
+			}
+		}
+	}
+}
+
 // passesOnSpellings reports whether route i takes the path of the route guarded, but leaves its other spellings to later routes.
 // A route keeps those spellings from its own servers only, unless it rejects all requests.
 func (c *Config) passesOnSpellings(i, guarded int) bool {

@@ -131,3 +131,22 @@ func TestHostBypassWarningPastARouteThatLeadsElsewhere(t *testing.T) {
 		warnsNot(t, elsewhere("respond: {status: 404}"))
 	}
 }
+
+func TestWarningOfAnAliasThatRewritesTheHost(t *testing.T) {
+	const staff = twoPools + "  - {name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: app, allow: [10.0.0.1]}\n"
+	const alias = "  - {name: alias, match: {hosts: [b.test]}, pool: app, rewrite: {host: a.test}}\n"
+	warnsUntil(t, staff+alias, "forwards requests for b.test as requests for a.test")
+	warnsNot(t, strings.Replace(staff, "a.test", "a.test, b.test", 1)+alias)
+	warnsNot(t, staff+"  - {name: closed, match: {hosts: [b.test], path: '/staff/*'}, respond: {status: 404}}\n"+alias)
+	warnsNot(t, staff+strings.Replace(alias, "pool: app", "pool: other", 1))
+	warnsNot(t, staff+strings.Replace(alias, "[b.test]", "[b.test], path: '/docs/*'", 1))
+}
+
+func TestDefaultSiteMayCloseThePathThatEachSiteProtects(t *testing.T) {
+	const admin = "{name: admin, match: {hosts: [a.test, www.a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+	const site = "{name: site, match: {hosts: [a.test, www.a.test]}, pool: p}"
+	const rest = "routes: [{name: closed, match: {path: '/admin/*'}, respond: {status: 404}}, {name: rest, pool: p}]"
+	for routes, want := range map[string]string{admin + site: "", site: "meant for the route closed"} {
+		folder{"main.yaml": doorBase + "include: ['teams/*.yaml']", "teams/a.yaml": "routes: [" + routes + "]", "teams/z.yaml": rest}.expectWarning(t, want)
+	}
+}

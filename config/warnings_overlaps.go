@@ -155,7 +155,7 @@ func (s *overlapSearch) compare(i, j int) {
 		s.notePublished(i, j)
 		s.notePublished(j, i)
 	}
-	if !first.sharesListenerWith(later) {
+	if !first.sharesListenerWith(later) || later.OnlyRefuses() && s.isGuardedBefore(i, &later.Match) {
 		return
 	}
 	lacks := ""
@@ -188,6 +188,22 @@ func (s *overlapSearch) compare(i, j int) {
 		return
 	}
 	s.broad[i] = o
+}
+
+// isGuardedBefore reports whether, on each host of route i, an earlier guarded route takes all requests for m's path.
+func (c *Config) isGuardedBefore(i int, m *Match) bool {
+	for _, host := range c.Routes[i].Match.Hosts {
+		first := c.routeTable().Match(sampleRequest{match: &Match{Hosts: []string{host}}, path: m.Path})
+		if first < 0 || first >= i {
+			return false
+		}
+		r := &c.Routes[first]
+		isUnconditional := r.Match.When == "" && r.Match.Listeners == nil && r.Match.Methods == nil
+		if !r.IsGuarded() || !isUnconditional || !r.Match.hasPathOf(m) {
+			return false
+		}
+	}
+	return len(c.Routes[i].Match.Hosts) > 0
 }
 
 // notePublished records an open route i that serves paths of the internal route j on other listeners. Their order doesn't matter.

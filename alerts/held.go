@@ -16,14 +16,19 @@ func (n *Notifier) Holding() []Held {
 	return n.holding
 }
 
-// hold returns the conditions with their beginnings, at most maxPerKind of a kind.
-func hold(before []Held, conditions []Condition, now time.Time) (all []Held) {
+// hold returns the conditions with their beginnings, at most maxPerKind of a kind. A faint one holds only if it is among
+// those that keep an alert firing.
+func hold(before []Held, conditions, alerting []Condition, now time.Time) (all []Held) {
 	began, count := map[string]time.Time{}, map[string]int{}
 	for _, h := range before {
 		began[h.Key] = h.Since
 	}
+	isAlerting := map[string]bool{}
+	for _, c := range alerting {
+		isAlerting[c.key()] = true
+	}
 	for _, c := range conditions {
-		if count[c.Kind]++; c.Faint || count[c.Kind] > maxPerKind {
+		if count[c.Kind]++; c.Faint && !isAlerting[c.cleaned().key()] || count[c.Kind] > maxPerKind {
 			continue
 		}
 		h := Held{c.cleaned(), c.key(), now}

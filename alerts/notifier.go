@@ -89,8 +89,8 @@ func (n *Notifier) Start() {
 func (n *Notifier) round() {
 	conditions, silences, now := n.options.Conditions(), n.options.Silences(), time.Now()
 	n.mu.Lock()
-	n.holding = hold(n.holding, conditions, now)
 	n.observeLocked(conditions, silences, now)
+	n.holding = hold(n.holding, conditions, n.conditions, now)
 	following := now.Sub(n.heard) < lease
 	n.mu.Unlock()
 	if following {

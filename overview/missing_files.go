@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"weir/alerts"
 )
 
 // rolloutTime is how long a file may take to reach or leave all gateways.
@@ -57,4 +59,9 @@ func fileMissingFrom(h *Health, others map[string]*Health) (found MissingFile) {
 		}
 	}
 	return found
+}
+
+// reportsMissingFile reports whether h's gateway alerts of a file that a peer lacks. That alert outlasts a restart of either.
+func (h *Health) reportsMissingFile(peer string) bool {
+	return slices.ContainsFunc(h.Conditions, func(c alerts.Held) bool { return c.Kind == "file_missing" && c.Labels["peer"] == peer })
 }

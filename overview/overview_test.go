@@ -171,6 +171,15 @@ func TestGatewayThatLacksAProtectedFile(t *testing.T) {
 	}
 }
 
+func TestRestartDoesNotHideAMissingFile(t *testing.T) {
+	firing := alerts.Held{Condition: alerts.Condition{Kind: "file_missing", Labels: alerts.Labels{"peer": "b"}}}
+	a := Health{Config: "a", Uptime: time.Hour, ProtectedFiles: map[string]time.Duration{"staff.yaml": time.Hour}, Conditions: []alerts.Held{firing}}
+	f := facts{now: noon, node: "a", members: []fleet.MemberView{{Name: "a"}, {Name: "b"}}}
+	f.health = map[string]*Health{"a": &a, "b": {Uptime: time.Second}}
+	s := f.status()
+	expect(t, "2 Gateway b may be exposing protected routes", s.Level, s.Headline)
+}
+
 // usedUp returns keys that have used up the quota q.
 func usedUp(names ...string) (keys []Key) {
 	for _, name := range names {

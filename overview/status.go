@@ -241,7 +241,7 @@ func (f *facts) judgeGateways() {
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
 				"API keys, suspensions and blocks differ between the gateways", "Give all gateways the same `control` section")
-		case file.Overdue:
+		case file.Overdue, file.Name != "" && f.health[file.Holder].reportsMissingFile(m.Name):
 			f.add(Serious, s, "may be exposing protected routes", time.Time{},
 				"The gateway lacks the protected routes that "+file.Holder+" has in "+printable.Text(file.Name),
 				"Restore the file on this gateway, or remove it from all gateways if its routes are meant to go", h.ReloadError)

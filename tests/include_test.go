@@ -153,14 +153,14 @@ func TestStatusNamesTheFileOfAWarning(t *testing.T) {
 
 func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, 2, nil, "include: ['teams/*.yaml']\nalerts: {resolve_after: 1s}")
+	f := startFleet(t, 2, nil, "include: ['team-*.yaml']\nalerts: {resolve_after: 1s}")
 	give := func(w *weir) {
 		const staff = "routes: [{name: staff, match: {path: '/staff/*'}, respond: {body: ok}, allow: [10.0.0.1]}]"
-		frontDoor{weir: w, teams: filepath.Join(w.dir, "teams")}.put("staff.yaml", staff)
+		frontDoor{weir: w, teams: w.dir}.put("team-staff.yaml", staff)
 	}
 	isFiring := func() bool {
 		_, alerts := f.nodes[1].admin("GET", "/api/v1/alerts", "")
-		return strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, "gateway node-1 lacks teams/staff.yaml")
+		return strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, "gateway node-1 lacks team-staff.yaml")
 	}
 	give(f.nodes[0])
 	eventually(t, 3*time.Minute, "the alert fires", isFiring)

@@ -13,7 +13,7 @@ import (
 	"weir/overview"
 )
 
-const compareFilesEvery = 10 * time.Second
+const compareFilesEvery = 3 * time.Second
 
 // MissingFiles knows which gateways lack one of this gateway's files with protected routes. The zero value knows of none.
 type MissingFiles struct {

@@ -273,6 +273,19 @@ func TestEndOfMaintenanceOpensNothing(t *testing.T) {
 	}
 }
 
+func TestSiteThatReturnsFromMaintenanceWithoutItsGuards(t *testing.T) {
+	const staff = "{name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}, "
+	const site = "{name: site, match: {hosts: [a.test]}, pool: p}"
+	for routes, want := range map[string]string{site: "site replaces the maintenance page down", staff + site: ""} {
+		loadGuardedTeam(t)
+		during := folder{"teams/a.yaml": "routes: [{name: down, match: {hosts: [a.test]}, respond: {status: 503}}]"}.mustLoad(t)
+		all, suspect := folder{"teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t).OpenedSince(during)
+		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) || suspect != nil {
+			t.Errorf("%s: got %v and %v", routes, all, suspect)
+		}
+	}
+}
+
 func TestOpenedSinceAtOtherListeners(t *testing.T) {
 	loadGuardedTeam(t)
 	tied := folder{

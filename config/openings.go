@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -122,14 +121,6 @@ func (c *Config) ProtectedFiles() (files []string) {
 	return slices.Compact(files)
 }
 
-// closesItsPaths reports whether r is protected or internal. A maintenance page, which only answers with a 5xx status, is neither.
-func (r *Route) closesItsPaths() bool {
-	if r.Auth != nil || r.Allow != nil || r.Deny != nil || r.Match.Listeners != nil {
-		return true
-	}
-	return r.OnlyRefuses() && r.Respond.Status < http.StatusInternalServerError
-}
-
 func routeIndexes(c *Config) map[string]int {
 	indexes := make(map[string]int, len(c.Routes))
 	for i := range c.Routes {
@@ -140,7 +131,7 @@ func routeIndexes(c *Config) map[string]int {
 
 func (o *openings) findInRoutes() {
 	current := routeIndexes(o.now)
-	var gone []int
+	var gone, pages []int
 	var vacated []vacancy
 	for i := range o.was.Routes {
 		was := &o.was.Routes[i]
@@ -153,6 +144,8 @@ func (o *openings) findInRoutes() {
 			if was.closesItsPaths() {
 				gone = append(gone, i)
 				vacated = append(vacated, vacancy{at: i, route: was, requests: "requests for the removed route " + was.Name})
+			} else if was.OnlyRefuses() {
+				pages = append(pages, i)
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
@@ -168,6 +161,9 @@ func (o *openings) findInRoutes() {
 	if len(gone) > 0 {
 		o.findRewritesOnto(gone)
 	}
+	if len(pages) > 0 {
+		o.findAfterMaintenance(pages)
+	}
 }
 
 // vacancy stands for requests that a protected or internal route no longer takes.
@@ -179,7 +175,8 @@ type vacancy struct {
 
 // droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
 func droppedHosts(i int, was, now *Route) (vacancy, bool) {
-	if !was.closesItsPaths() || now.Match.Hosts == nil {
+	isInternal := was.Match.Listeners != nil // Its paths stay closed on all hosts.
+	if isInternal || !was.closesItsPaths() || now.Match.Hosts == nil {
 		return vacancy{}, false
 	}
 	isKept := func(host string) bool {

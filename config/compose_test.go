@@ -252,6 +252,7 @@ func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
 	for routes, want := range map[string]string{
 		admin("admin.a.test"): "requests for a.test that the route admin used to take can pass through the route site",
 		admin("admin.a.test") + old + "redirect: {to: 'https://admin.a.test/'}}, ": "if their path is spelled differently",
+		admin("admin.a.test") + old + "respond: {body: moved}}, ":                  "if their path is spelled differently",
 		admin("admin.a.test") + old + "respond: {status: 404}}, ":                  "",
 		admin("A.test, admin.a.test"):                                              "",
 		admin("'*.test'"):                                                          "",
@@ -266,10 +267,30 @@ func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
 }
 
 func TestEndOfMaintenanceOpensNothing(t *testing.T) {
+	const added = "routes: [{name: shop, match: {path: '/shop/*'}, pool: p}, {name: new, match: {path: /new}, pool: p}, {name: rest, pool: p}]"
+	for match, opens := range map[string]bool{"": false, "listeners: [web]": false, "path: '/shop/*'": false, "path: '/secret/*'": true} {
+		loadGuardedTeam(t)
+		during := folder{
+			"teams/0.yaml": "routes: [{name: maintenance, match: {" + match + "}, respond: {status: 503}}]",
+			"teams/z.yaml": strings.Replace(added, "{name: new, match: {path: /new}, pool: p}, ", "", 1),
+		}.mustLoad(t)
+		all, suspect := folder{"teams/0.yaml": "-", "teams/z.yaml": added}.mustLoad(t).OpenedSince(during)
+		if (all != nil) != opens || (suspect != nil) != opens {
+			t.Errorf("%s: got %v and %v", match, all, suspect)
+		}
+	}
+}
+
+func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 	loadGuardedTeam(t)
-	during := folder{"teams/0.yaml": "routes: [{name: maintenance, respond: {status: 503}}]"}.mustLoad(t)
-	if all, suspect := (folder{"teams/0.yaml": "-"}).mustLoad(t).OpenedSince(during); all != nil || suspect != nil {
-		t.Errorf("got %v and %v", all, suspect)
+	during := folder{
+		"main.yaml":    withGreenPool(doorMain),
+		"teams/0.yaml": "routes: [{name: down, respond: {status: 503}}]",
+		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p, allow: [10.0.0.1]}]",
+	}.mustLoad(t)
+	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoad(t).OpenedSince(during)
+	if !strings.Contains(all.Error(), "no longer use the same servers") {
+		t.Errorf("got %v", all)
 	}
 }
 

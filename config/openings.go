@@ -111,7 +111,7 @@ func (o *openings) addRoute(i int, format string, args ...any) {
 func (c *Config) ProtectedFiles() (files []string) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		if file := c.routeFile(i); file != "" && file != c.source.name && r.closesItsPaths() {
+		if file := c.routeFile(i); file != "" && file != c.source.name && c.closesItsPaths(r) {
 			if relative, err := filepath.Rel(filepath.Dir(c.source.name), file); err == nil {
 				file = relative
 			}
@@ -141,7 +141,7 @@ func (o *openings) findInRoutes() {
 			continue
 		}
 		if j, exists := current[was.Name]; !exists {
-			if was.closesItsPaths() {
+			if o.was.closesItsPaths(was) {
 				gone = append(gone, i)
 				vacated = append(vacated, vacancy{at: i, route: was, requests: "requests for the removed route " + was.Name})
 			} else if was.OnlyRefuses() {
@@ -151,7 +151,7 @@ func (o *openings) findInRoutes() {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
 		} else if main := o.was.source.name; o.isCut(main) && o.was.source.shared[i] != nil && !o.now.Routes[j].hasGuardsOf(was) {
 			o.add(&o.all, main, "the route "+was.Name+" has lost some of its shared access controls")
-		} else if v, ok := droppedHosts(i, was, &o.now.Routes[j]); ok {
+		} else if v, ok := o.droppedHosts(i, was, &o.now.Routes[j]); ok {
 			vacated = append(vacated, v)
 		}
 	}
@@ -174,9 +174,9 @@ type vacancy struct {
 }
 
 // droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
-func droppedHosts(i int, was, now *Route) (vacancy, bool) {
+func (o *openings) droppedHosts(i int, was, now *Route) (vacancy, bool) {
 	isInternal := was.Match.Listeners != nil // Its paths stay closed on all hosts.
-	if isInternal || !was.closesItsPaths() || now.Match.Hosts == nil {
+	if isInternal || !o.was.closesItsPaths(was) || now.Match.Hosts == nil {
 		return vacancy{}, false
 	}
 	isKept := func(host string) bool {
@@ -260,7 +260,7 @@ func (o *openings) findFallThroughs(gone []vacancy) {
 			at, existed := previous[next.Name]
 			keepsListeners := !o.now.isMoreExposed(next, was)
 			isException := existed && was.Match.When == "" && table.Covers(rule, len(gone)+j) && reflect.DeepEqual(o.was.Routes[at].Match, next.Match)
-			cameFirst := existed && at < i
+			cameFirst := existed && at < i && slices.Equal(o.was.Routes[at].Match.Hosts, next.Match.Hosts)
 			wasExempt := isException && (cameFirst || !was.IsGuarded())
 			alreadyTookRequests := wasExempt || cameFirst && keepsListeners
 			if alreadyTookRequests {
@@ -280,7 +280,7 @@ func (o *openings) findFallThroughs(gone []vacancy) {
 			takesAll := next.Match.When == "" && next.Match.Listeners == nil && table.Covers(len(gone)+j, rule)
 			isSuccessor := reflect.DeepEqual(was.Match, next.Match)
 			hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
-			if isSuccessor && hasSpellings && next.Redirect != nil { // A redirect takes only one spelling.
+			if isSuccessor && hasSpellings && !isClosed { // It leads elsewhere, and so takes only one spelling.
 				condition = " if their path is spelled differently"
 			} else if isClosed && takesAll || isSuccessor {
 				break // No later route gets its requests.

@@ -8,28 +8,29 @@ import (
 	"weir/gateway/route"
 )
 
-// A maintenance page is a route that only answers with a 5xx status. Removing one opens nothing if it stood in front of a site's
-// routes. If it had replaced them, the protected ones may not have come back.
+// A maintenance page is temporary, so it protects nothing. Removing one is harmless if it stood in front of a site's routes.
+// If it had replaced them, the protected ones may not have come back.
 
-// closesItsPaths reports whether r is protected or internal. A maintenance page is neither.
-func (r *Route) closesItsPaths() bool {
-	if r.Auth != nil || r.Allow != nil || r.Deny != nil || r.Match.Listeners != nil {
-		return true
+// isMaintenancePage reports whether r only answers with a 5xx status, for a whole site or for the path of another route.
+// With any other path, it keeps that path from a broader route.
+func (c *Config) isMaintenancePage(r *Route) bool {
+	if !r.OnlyRefuses() || r.Respond.Status < http.StatusInternalServerError {
+		return false
 	}
-	return r.OnlyRefuses() && r.Respond.Status < http.StatusInternalServerError
+	servesPath := func(other Route) bool { return other.letsThrough() && other.Match.hasPathOf(&r.Match) }
+	return !r.Match.HasPath() || slices.ContainsFunc(c.Routes, servesPath)
 }
 
-// findAfterMaintenance reports the removed pages whose requests now go to new routes, of which none is protected or internal.
+// closesItsPaths reports whether r is guarded or internal, and is not a maintenance page.
+func (c *Config) closesItsPaths(r *Route) bool {
+	return (r.IsGuarded() || r.Match.Listeners != nil) && !c.isMaintenancePage(r)
+}
+
+// findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.
 func (o *openings) findAfterMaintenance(pages []int) {
-	previous := routeIndexes(o.was)
-	var added []*Route
 	var rules []route.Rule
 	for j := range o.now.Routes {
-		r := &o.now.Routes[j]
-		if _, existed := previous[r.Name]; !existed {
-			added = append(added, r)
-			rules = append(rules, r.Match.rule())
-		}
+		rules = append(rules, o.now.Routes[j].Match.rule())
 	}
 	for _, i := range pages {
 		rules = append(rules, o.was.Routes[i].Match.rule())
@@ -39,17 +40,26 @@ func (o *openings) findAfterMaintenance(pages []int) {
 		return // The gateway says why when it compiles the same rules.
 	}
 	overlap := table.Overlap()
+	previous := routeIndexes(o.was)
 	for n, i := range pages {
-		var successors []*Route
-		for j, r := range added {
-			if overlap(len(added)+n, j) {
-				successors = append(successors, r)
+		page := &o.was.Routes[i]
+		successor, isProtected := "", false
+		for j := range o.now.Routes {
+			if !overlap(len(o.now.Routes)+n, j) {
+				continue
+			}
+			r := &o.now.Routes[j]
+			_, existed := previous[r.Name]
+			isOfSite := !existed || r.Match.Hosts != nil || page.Match.Hosts == nil
+			if o.now.closesItsPaths(r) {
+				isProtected = isProtected || isOfSite
+			} else if !existed && r.letsThrough() {
+				successor = r.Name
 			}
 		}
-		open := slices.IndexFunc(successors, (*Route).letsThrough)
-		if open >= 0 && !slices.ContainsFunc(successors, (*Route).closesItsPaths) {
-			o.add(&o.all, "", fmt.Sprintf("the route %s replaces the maintenance page %s, and no protected route came with it: "+
-				"if the site had any before the maintenance, restore them", successors[open].Name, o.was.Routes[i].Name))
+		if successor != "" && !isProtected {
+			o.add(&o.all, "", fmt.Sprintf("the route %s replaces the maintenance page %s, but the site has no protected routes: "+
+				"if it had any before the maintenance, restore them", successor, page.Name))
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (c *Config) wayAround(r, broad *Route) string {
 // isBackedUpBefore reports whether a route before the route broad backs up the route guarded.
 func (c *Config) isBackedUpBefore(guarded, broad int) bool {
 	for i := range broad {
-		if c.backsUp(i, guarded) {
+		if c.backsUp(i, guarded) && !c.isMaintenancePage(&c.Routes[i]) {
 			return true
 		}
 	}

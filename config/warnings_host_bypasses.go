@@ -83,7 +83,7 @@ func (c *Config) warnOfHostRewrites(warn warnFunc) {
 	}
 	protected := map[string][]int{} // The keys are hosts.
 	for i := range c.Routes {
-		if r := &c.Routes[i]; r.isProtected() && r.Match.HasPath() {
+		if r := &c.Routes[i]; r.isProtected() {
 			for _, host := range r.Match.Hosts {
 				protected[strings.ToLower(host)] = append(protected[strings.ToLower(host)], i)
 			}
@@ -92,15 +92,17 @@ func (c *Config) warnOfHostRewrites(warn warnFunc) {
 	overlaps, servers := c.routeTable().Overlap(), c.ServersByRoute()
 	for j := range c.Routes {
 		open := &c.Routes[j]
-		for _, i := range protected[strings.ToLower(open.Rewrite.Host)] {
+		target, _, _ := strings.Cut(strings.ToLower(open.Rewrite.Host), ":")
+		for _, i := range protected[target] {
 			r := &c.Routes[i]
 			if overlaps(i, j) || !intersect(servers[i], servers[j]) || !open.skipsGuardsOf(r) || c.isInternalBeside(open, r) {
 				continue // warnOfHostBypasses reports the routes that overlap.
 			}
-			if host := c.unguardedHost(i, j); host != "" && !open.Match.hasPathOf(&r.Match) {
+			isDeliberate := r.Match.HasPath() && open.Match.hasPathOf(&r.Match) // It singles out the very same path.
+			if host := c.unguardedHost(i, j); host != "" && !isDeliberate {
 				warn(fmt.Sprintf("routes[%d].rewrite.host", j), "the route %s forwards requests for %s as requests for %s, so it bypasses "+
-					"the access controls of the route %s: add %[2]s to that route, or first reject %[5]s on %[2]s",
-					open.Name, host, open.Rewrite.Host, r.Name, r.Match.Path)
+					"the access controls of the route %s: add %[2]s to the hosts of that route, or add an earlier route that returns 404 for %[5]s on %[2]s",
+					open.Name, host, open.Rewrite.Host, r.Name, cmp.Or(r.Match.Path, "/*"))
 				break
 			}
 		}

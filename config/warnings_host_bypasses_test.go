@@ -136,6 +136,8 @@ func TestWarningOfAnAliasThatRewritesTheHost(t *testing.T) {
 	const staff = twoPools + "  - {name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: app, allow: [10.0.0.1]}\n"
 	const alias = "  - {name: alias, match: {hosts: [b.test]}, pool: app, rewrite: {host: a.test}}\n"
 	warnsUntil(t, staff+alias, "forwards requests for b.test as requests for a.test")
+	warnsUntil(t, strings.Replace(staff, ", path: '/staff/*'", "", 1)+strings.Replace(alias, "a.test", "'a.test:80'", 1), "404 for /* on b.test")
+	warnsNot(t, staff+strings.Replace(alias, "[b.test]", "[b.test], path: '/staff/*'", 1))
 	warnsNot(t, strings.Replace(staff, "a.test", "a.test, b.test", 1)+alias)
 	warnsNot(t, staff+"  - {name: closed, match: {hosts: [b.test], path: '/staff/*'}, respond: {status: 404}}\n"+alias)
 	warnsNot(t, staff+strings.Replace(alias, "pool: app", "pool: other", 1))

@@ -287,3 +287,10 @@ func TestAnAlertIsResolvingWhileItsConditionIsClear(t *testing.T) {
 		check(false)
 	})
 }
+
+func TestFaintConditionHoldsOnlyWhileItsAlertFires(t *testing.T) {
+	faint := []Condition{{Kind: "file_missing", Faint: true}}
+	if idle, firing := hold(nil, faint, nil, time.Now()), hold(nil, faint, faint, time.Now()); len(idle) != 0 || len(firing) != 1 {
+		t.Errorf("%v holds without an alert, and %v with one", idle, firing)
+	}
+}

@@ -68,7 +68,7 @@ func TestTopUpsGiveWhatWasBought(t *testing.T) {
 	w.ctl(t, "customers set acme --limit credit=+3 --id a/1", 0, "nothing was added")
 	w.hasCredit(t, key, 3)
 
-	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled", "already spent 3")
+	w.ctl(t, "customers cancel-top-up acme a/1", 0, "canceled", "overdrawn by 3")
 	w.ctl(t, "customers show acme", 0, "0 (overdrawn by 3)")
 	w.ctl(t, "customers set acme --limit credit=1000", 0) // Only a top-up pays off a debt.
 	w.ctl(t, "customers show acme", 0, "(overdrawn by 3)")
@@ -412,7 +412,7 @@ func TestRefundDuringADowngradeAddsNoCredit(t *testing.T) {
 	defer leave()
 	request, _ := http.NewRequestWithContext(waiting, "GET", w.url("/"), nil)
 	request.Header.Set("X-Api-Key", key)
-	go http.DefaultClient.Do(request) //nolint:bodyclose // It gets no response.
+	go http.DefaultClient.Do(request)
 	creditIs := func(limit, remaining int) func() bool {
 		return func() bool {
 			var c struct {

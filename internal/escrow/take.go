@@ -278,6 +278,7 @@ func (t *Table) Give(h *Hold, units int64, undo bool) {
 	// Peers refuse without asking unless they know that units are open, and requests may be queued there.
 	mayBeAwaited := units > 0 && own.low == 0 || units > open
 	// If this node crashed before its next report, the peers would keep an estimate that they have already been told of.
+	// That goes for a hold without returned units too, because Debit may have added to it.
 	correctsReport := open > 0 && tm.Kind != Concurrent && h.report != t.node.reports.Load()
 	if mayBeAwaited || correctsReport {
 		s.hurryLocked(e)

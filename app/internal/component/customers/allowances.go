@@ -77,7 +77,7 @@ func overdrawn(b policy.Balance) int64 {
 // debtWarnings says how many units a customer has spent beyond its limit and its top-ups.
 func debtWarnings(b policy.Balance) []string {
 	if units := owed(b); units > 0 {
-		return []string{fmt.Sprintf("the customer had already spent %d units more than it now has, "+
+		return []string{fmt.Sprintf("the customer is now overdrawn by %d units, "+
 			"which will be deducted from its next top-up", units)}
 	}
 	return nil

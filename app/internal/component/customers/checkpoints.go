@@ -131,7 +131,7 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 
 // nextCheckpoints reads the customers' counts, and returns their checkpoints by name. First checkpoints and those of lower limits
 // have the tallies of the [watches]. If a cost becomes final during the read in spite of the [pauses], the count may or may not
-// include it, so the count is read again. After the last read such a cost is covered in any case, which can only favor the customer.
+// include it, so the count is read again. After the last read such a change counts as if it had come after the read.
 func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
 ) map[string]customer.Checkpoint {
 	var watched []string
@@ -278,7 +278,7 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 	if len(names) == 0 {
 		return nil
 	}
-	if lost := k.late.fleet.Lost(); err == nil && len(lost) > 0 {
+	if lost := awaited(k.late.fleet.View(nil).Members, time.Now()); err == nil && len(lost) > 0 {
 		err = fmt.Errorf("weir cannot reach %s", some(lost))
 	}
 	return []string{fmt.Sprintf("the limits for %s changed, but weir cannot record their remaining top-up balance, "+

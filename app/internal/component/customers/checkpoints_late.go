@@ -146,6 +146,7 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 			if !credit.HasAbandoned(now) {
 				continue
 			}
+			q.Sync()
 			count := q.Balances(mono.Now(), c)[0].Charged
 			if count < 0 { // The next search tries again.
 				continue

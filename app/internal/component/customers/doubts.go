@@ -14,9 +14,9 @@ import (
 func doubtsOf(c *customer.Customer, since time.Time) (warnings []string) {
 	for _, credit := range c.Credits {
 		if at := credit.Doubted().UTC(); at.After(since) && !credit.EndedBy(time.Now()) {
-			warnings = append(warnings, fmt.Sprintf("the %s balance may be wrong, because a gateway was lost at about %s, during a change of its limit: "+
-				"check the balance against your servers' records of the requests that were running then; if units are missing, add them "+
-				"with the ID lost-%[1]s-%[3]d, unless a top-up with that ID is already listed", credit.Policy, at.Format("2006-01-02 15:04 MST"), at.Unix()))
+			warnings = append(warnings, fmt.Sprintf("the %s balance may be wrong, because a gateway was lost at about %s, during a change of the limit: "+
+				"compare it with your servers' records, and add any missing units unless a top-up has already corrected them",
+				credit.Policy, at.Format("2006-01-02 15:04 MST")))
 		}
 	}
 	return warnings

@@ -86,11 +86,18 @@ func (l *lostGateways) awaitsSilent(now time.Time) bool {
 }
 
 func (l *lostGateways) awaitsAny(members []fleet.MemberView, now time.Time) bool {
-	isAwaited := func(m fleet.MemberView) bool {
-		return m.State == "suspect" || m.State == "dead" && now.Sub(m.Since) < awaitLostFor
-	}
-	if slices.ContainsFunc(members, isAwaited) {
+	if len(awaited(members, now)) > 0 {
 		l.seenAt.Store(now.UnixMilli())
 	}
 	return now.Sub(time.UnixMilli(l.seenAt.Load())) < rejoinTime
+}
+
+// awaited returns the names of the gateways that have been lost so recently that they may still correct their estimates.
+func awaited(members []fleet.MemberView, now time.Time) (names []string) {
+	for _, m := range members {
+		if m.State == "suspect" || m.State == "dead" && now.Sub(m.Since) < awaitLostFor {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }

@@ -70,7 +70,7 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
-	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: d.from.Conditions()}
+	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
 	for _, warnings := range d.from.Warnings {

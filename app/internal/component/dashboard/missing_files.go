@@ -45,3 +45,8 @@ func (m *MissingFiles) Conditions() (all []alerts.Condition) {
 	}
 	return all
 }
+
+// shown returns the conditions for the status. Of the faint ones, only a missing file is still a problem.
+func shown(all []alerts.Held) []alerts.Held {
+	return slices.DeleteFunc(slices.Clone(all), func(c alerts.Held) bool { return c.Faint && c.Kind != "file_missing" })
+}

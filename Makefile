@@ -110,8 +110,8 @@ bench-tools: build
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
 bench bench-h1 bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request of both engines for many workloads, compared with nginx and haproxy → docs/bench/edge.md (about 25 min; BEFORE=commit or binary prints which workloads changed)
-	$(BENCH) edge -rounds 4 -duration 10s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+bench: bench-tools ## CPU per request of both engines for many workloads, compared with nginx and haproxy → docs/bench/edge.md (about 15 min; BEFORE=commit or binary prints which workloads changed)
+	$(BENCH) edge -rounds 8 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-h1: bench-tools ## a large configuration and latency at half load, compared with nginx, haproxy and bare fasthttp → docs/bench/h1.md
 	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)

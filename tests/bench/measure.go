@@ -114,7 +114,7 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		return nil
 	}
 	if atOnce(legs, warmUp) != nil { // the first TLS handshakes of all loads can take the whole second
-		warmUpTime = max(3*time.Second, opt.duration)
+		warmUpTime = 8 * time.Second
 		if err := atOnce(legs, warmUp); err != nil {
 			return fmt.Errorf("warm up: %w", err)
 		}

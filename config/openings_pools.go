@@ -46,7 +46,9 @@ func (o *openings) predecessors() func(*Route) (int, bool) {
 	byName := routeIndexes(o.was)
 	byMatch := map[string]int{}
 	for i := range slices.Backward(o.was.Routes) { // The first of two equal routes gets the requests.
-		byMatch[o.was.Routes[i].Match.key()] = i
+		if r := &o.was.Routes[i]; !o.was.isMaintenancePage(r) {
+			byMatch[r.Match.key()] = i
+		}
 	}
 	return func(r *Route) (int, bool) {
 		if i, ok := byMatch[r.Match.key()]; ok {

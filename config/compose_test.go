@@ -281,6 +281,18 @@ func TestEndOfMaintenanceOpensNothing(t *testing.T) {
 	}
 }
 
+func TestProtectedRouteMayReplaceItsMaintenancePage(t *testing.T) {
+	before := loadGuardedTeam(t)
+	if ids := before.VanishedSince(before); ids != nil {
+		t.Errorf("%v have vanished without a change", ids)
+	}
+	during := folder{"teams/a.yaml": "routes: [{name: down, match: {path: '/staff/*'}, respond: {status: 503}}]"}.mustLoad(t)
+	after := folder{"teams/a.yaml": "routes: [{name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
+	if all, _ := after.OpenedSince(during); all != nil {
+		t.Errorf("got %v", all)
+	}
+}
+
 func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 	loadGuardedTeam(t)
 	during := folder{

@@ -182,12 +182,14 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 	return o.suspect
 }
 
-// VanishedSince returns an opaque ID for each guarded route that c has lost through a deleted or truncated file.
-// Even if nothing serves such a route's requests now, a later configuration may expose them.
+// VanishedSince returns an opaque ID for each guarded route that c has lost through a deleted or truncated file, and for
+// each new maintenance page, which may have replaced some. Even if nothing serves such a route's requests now, a later
+// configuration may expose them.
 func (c *Config) VanishedSince(previous *Config) (ids []string) {
+	ids = c.pagesAddedSince(previous)
 	damage := c.Inputs().damageSince(previous.Inputs())
 	if len(damage) == 0 {
-		return nil
+		return ids
 	}
 	current := routeIndexes(c)
 	for i := range previous.Routes {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
+	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -266,7 +267,8 @@ func (o *openings) findFallThroughs(gone []vacancy) {
 			if alreadyTookRequests {
 				continue
 			}
-			isClosed := next.OnlyRefuses() || !was.OnlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
+			endsMaintenance := was.OnlyRefuses() && was.Respond.Status >= http.StatusInternalServerError && next.isProtected()
+			isClosed := next.OnlyRefuses() || endsMaintenance || !was.OnlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
 			sharedServers := existed && intersect(oldTargets[i], oldTargets[at]) // The application may have moved in the same release.
 			reaches := decides || (was.OnlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
 			if !isClosed && reaches {

@@ -26,6 +26,18 @@ func (c *Config) closesItsPaths(r *Route) bool {
 	return (r.IsGuarded() || r.Match.Listeners != nil) && !c.isMaintenancePage(r)
 }
 
+// pagesAddedSince returns the names of the maintenance pages that previous doesn't have.
+func (c *Config) pagesAddedSince(previous *Config) (names []string) {
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		isSame := func(was Route) bool { return was.Name == r.Name && was.OnlyRefuses() }
+		if c.isMaintenancePage(r) && !slices.ContainsFunc(previous.Routes, isSame) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
 // findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.
 func (o *openings) findAfterMaintenance(pages []int) {
 	var rules []route.Rule

@@ -167,3 +167,24 @@ func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {
 	give(f.nodes[1])
 	eventually(t, time.Minute, "the alert resolves", func() bool { return !isFiring() })
 }
+
+func TestRoutesThatAMaintenancePageReplacesAreRemembered(t *testing.T) {
+	t.Parallel()
+	const (
+		staff = "{name: staff, match: {path: '/staff/*'}, pool: up, allow: [10.0.0.1]}"
+		page  = "{name: down, respond: {status: 503}}"
+	)
+	d := startFrontDoor(t)
+	d.put("a.yaml", "routes: ["+staff+"]")
+	d.awaitStatus("/staff/x", 403)
+	d.put("a.yaml", "routes: ["+page+"]")
+	d.awaitStatus("/staff/x", 503)
+	d.put("a.yaml", "routes: [{name: health, match: {path: /health}, respond: {}}, "+page+"]")
+	d.awaitStatus("/health", 200)
+	d.put("a.yaml", "routes: []")
+	d.awaitStatus("/staff/x", 200)
+	eventually(t, time.Minute, "the status names the lost route", func() bool {
+		_, status := d.admin("GET", "/api/v1/status", "")
+		return strings.Contains(status, "requests for the removed route staff can pass through the route rest")
+	})
+}

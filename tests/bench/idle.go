@@ -36,6 +36,7 @@ const (
 	idleSettle    = 3 * time.Second
 	idleDialers   = 16
 	spareFiles    = 400
+	spareWorkers  = 128 // A listener keeps this many goroutines for its next connections.
 	upgradeToEcho = "GET /ws HTTP/1.1\r\nHost: bench\r\nUser-Agent: Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0\r\nAccept: */*\r\nAccept-Language: en\r\n" +
 		"Origin: http://bench\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Extensions: permessage-deflate\r\n\r\n"
 )
@@ -240,7 +241,7 @@ func (g *idleRig) measure(what string, n int, open func(i int) (wait func() erro
 	f.before, f.with, f.after = before.rss, with.rss, after.rss
 	f.goroutines, f.left = with.goroutines-before.goroutines, after.goroutines-before.goroutines
 	f.files, f.filesLeft = with.files-before.files, after.files-before.files
-	if err == nil && (f.left > 20 || f.filesLeft > 20) {
+	if err == nil && (f.left > spareWorkers+20 || f.filesLeft > 20) {
 		err = fmt.Errorf("%d goroutines and %d open files are left behind", f.left, f.filesLeft)
 	}
 	return f, err
@@ -360,7 +361,8 @@ func renderIdle(opt *options, all []idleFigures) string {
 		"HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket endpoint uses HTTP/1.\n\n"+
 		"Each row uses a new gateway process. *KiB each* is its growth in resident memory per client, excluding kernel socket buffers. "+
 		"The first row opens %d WebSockets, or as many as the open file limit allows. "+
-		"Each needs two file descriptors, or one over HTTP/2. Repeat with `make bench-idle`.\n\n", idleSettle, idleTunnels)
+		"Each needs two file descriptors, or one over HTTP/2. Afterward, the listener keeps up to %d goroutines for new connections. "+
+		"Repeat with `make bench-idle`.\n\n", idleSettle, idleTunnels, spareWorkers)
 	b.WriteString("| | open | KiB each | total MiB | goroutines each | open files each | time to open | time to message all | MiB after disconnecting | leftover goroutines, files |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, f := range all {
 		fmt.Fprintf(&b, "| %s | %d | %.1f | %.0f | %.1f | %.1f | %.1f s | %.1f s | %.0f | %d, %d |\n", f.what, f.n, float64(f.with-f.before)/1024/float64(f.n), float64(f.with)/(1<<20),

@@ -4,13 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"net/http"
 	"path/filepath"
 	"reflect"
 	"slices"
-	"strings"
-
-	"weir/gateway/route"
 )
 
 // A file that has gone, or that ends early at a line's end, leaves a valid configuration. Only the previous one shows what is
@@ -32,6 +28,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInListeners()
 	o.findInRoutes()
 	o.findPartedRoutes()
+	o.findNewAliases()
 	o.findInLimits()
 	o.findInPlans()
 	o.findInKeys()
@@ -167,31 +164,6 @@ func (o *openings) findInRoutes() {
 	}
 }
 
-// vacancy stands for requests that a protected or internal route no longer takes.
-type vacancy struct {
-	at       int    // This is the route's index in the previous configuration.
-	route    *Route // Its match has only those requests.
-	requests string // It names them in a message.
-}
-
-// droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
-func (o *openings) droppedHosts(i int, was, now *Route) (vacancy, bool) {
-	isInternal := was.Match.Listeners != nil // Its paths stay closed on all hosts.
-	if isInternal || !o.was.closesItsPaths(was) || now.Match.Hosts == nil {
-		return vacancy{}, false
-	}
-	isKept := func(host string) bool {
-		return slices.ContainsFunc(now.Match.Hosts, func(kept string) bool { return strings.EqualFold(kept, host) })
-	}
-	hosts := slices.DeleteFunc(slices.Clone(was.Match.Hosts), isKept)
-	if len(hosts) == 0 {
-		return vacancy{}, false
-	}
-	part := *was
-	part.Match.Hosts = hosts
-	return vacancy{at: i, route: &part, requests: "requests for " + firstFew(hosts) + " that the route " + was.Name + " used to take"}, true
-}
-
 // lostGuard names what a route no longer has, or returns "". In a file that is cut short, any change of a guard is a loss.
 func lostGuard(was, now *Route, isCut bool) string {
 	switch {
@@ -229,66 +201,6 @@ func dropsAClaim(was, now []Claim) bool {
 		return n
 	}
 	return slices.ContainsFunc(was, func(c Claim) bool { return strictness(now, c.Name) < strictness(was, c.Name) })
-}
-
-// findFallThroughs reports the vacancies whose requests another route now takes to the same servers.
-func (o *openings) findFallThroughs(gone []vacancy) {
-	var rules []route.Rule
-	for _, v := range gone {
-		rules = append(rules, v.route.Match.rule())
-	}
-	for j := range o.now.Routes {
-		rules = append(rules, o.now.Routes[j].Match.rule())
-	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return // the gateway says why when it compiles the same
-	}
-	overlap := table.Overlap()
-	previous := routeIndexes(o.was)
-	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
-	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
-	for rule, v := range gone {
-		i, was := v.at, v.route
-		condition := ""
-		untied := *was
-		untied.Match.Listeners = nil
-		for j := range o.now.Routes {
-			if !overlap(rule, len(gone)+j) {
-				continue
-			}
-			next := &o.now.Routes[j]
-			at, existed := previous[next.Name]
-			keepsListeners := !o.now.isMoreExposed(next, was)
-			isException := existed && was.Match.When == "" && table.Covers(rule, len(gone)+j) && reflect.DeepEqual(o.was.Routes[at].Match, next.Match)
-			cameFirst := existed && at < i && slices.Equal(o.was.Routes[at].Match.Hosts, next.Match.Hosts)
-			wasExempt := isException && (cameFirst || !was.IsGuarded())
-			alreadyTookRequests := wasExempt || cameFirst && keepsListeners
-			if alreadyTookRequests {
-				continue
-			}
-			endsMaintenance := was.OnlyRefuses() && was.Respond.Status >= http.StatusInternalServerError && next.isProtected()
-			isClosed := next.OnlyRefuses() || endsMaintenance || !was.OnlyRefuses() && keepsListeners && next.hasGuardsOf(&untied)
-			sharedServers := existed && intersect(oldTargets[i], oldTargets[at]) // The application may have moved in the same release.
-			reaches := decides || (was.OnlyRefuses() || sharedServers) && len(newTargets[j]) > 0 || intersect(oldTargets[i], newTargets[j])
-			if !isClosed && reaches {
-				how := "without the original access controls"
-				if !was.IsGuarded() {
-					how = "on listeners that did not serve them before"
-				}
-				o.addRoute(i, "%s can pass through the route %s %s", v.requests, next.Name, how+condition)
-				break
-			}
-			takesAll := next.Match.When == "" && next.Match.Listeners == nil && table.Covers(len(gone)+j, rule)
-			isSuccessor := reflect.DeepEqual(was.Match, next.Match)
-			hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
-			if isSuccessor && hasSpellings && !isClosed { // It leads elsewhere, and so takes only one spelling.
-				condition = " if their path is spelled differently"
-			} else if isClosed && takesAll || isSuccessor {
-				break // No later route gets its requests.
-			}
-		}
-	}
 }
 
 // findRewritesOnto reports the routes that have gone without a successor, if they kept another route's rewrite from their paths.

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-
-	"weir/gateway/route"
 )
 
 // A maintenance page is temporary, so it protects nothing. Removing one is harmless if it stood in front of a site's routes.
@@ -40,21 +38,17 @@ func (c *Config) pagesAddedSince(previous *Config) (names []string) {
 
 // findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.
 func (o *openings) findAfterMaintenance(pages []int) {
-	var rules []route.Rule
-	for j := range o.now.Routes {
-		rules = append(rules, o.now.Routes[j].Match.rule())
-	}
+	var routes []*Route
 	for _, i := range pages {
-		rules = append(rules, o.was.Routes[i].Match.rule())
+		routes = append(routes, &o.was.Routes[i])
 	}
-	table, err := route.Compile(rules)
-	if err != nil {
-		return // The gateway says why when it compiles the same rules.
+	table := o.tableWith(routes)
+	if table == nil {
+		return
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)
-	for n, i := range pages {
-		page := &o.was.Routes[i]
+	for n, page := range routes {
 		successor, isProtected := "", false
 		for j := range o.now.Routes {
 			if !overlap(len(o.now.Routes)+n, j) {

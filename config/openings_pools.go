@@ -161,7 +161,7 @@ func (c *Config) wayAround(r, broad *Route) string {
 	}
 	// A listener that only decides gives all spellings to the guarded route, whatever the pools are.
 	isProxied := slices.ContainsFunc(c.Listeners, func(l Listener) bool { return l.Decide == "" && broad.isServedAt(l.Name) })
-	hasSpellings := r.Match.Path != "" && r.Match.Path != "/*" && !r.Match.ExactSpelling
+	hasSpellings := r.Match.HasPath() && !r.Match.ExactSpelling
 	if !isProxied || !hasSpellings || !r.IsGuarded() {
 		return ""
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"weir/gateway/policy"
@@ -141,12 +142,13 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 		return
 	}
 	for name, q := range k.allowances.quotas() {
+		syncOnce := sync.OnceFunc(q.Sync)
 		for _, c := range customers {
 			credit, _ := q.Credit(c, mono.Now())
 			if !credit.HasAbandoned(now) {
 				continue
 			}
-			q.Sync()
+			syncOnce()
 			count := q.Balances(mono.Now(), c)[0].Charged
 			if count < 0 { // The next search tries again.
 				continue

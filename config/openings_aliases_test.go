@@ -1,0 +1,79 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestNewHostThatReachesAProtectedPath(t *testing.T) {
+	const (
+		admin   = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		refusal = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, respond: {status: 404}}, "
+		site    = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+		alias   = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
+		third   = "{name: third, match: {hosts: [c.test]}, pool: p}, "
+		exposed = "now sends requests for b.test to the servers behind the route admin"
+	)
+	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
+	wholeHost := replace(admin, ", path: '/admin/*'", "")
+	narrow := replace(alias, "]}", "], path: '/static/*'}")
+	for name, c := range map[string]struct{ before, after, want string }{
+		"an alias":                     {admin + site, admin + site + alias, exposed},
+		"an alias that comes first":    {admin + site, alias + admin + site, exposed},
+		"a site that moves":            {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
+		"a path that is refused":       {refusal + site, refusal + site + alias, exposed},
+		"a host protected as a whole":  {wholeHost, wholeHost + alias, exposed},
+		"an alias that is widened":     {admin + site + narrow, admin + site + alias, exposed},
+		"a host that joins the pool":   {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
+		"an alias with the guard":      {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
+		"an alias for other paths":     {admin + site, admin + site + narrow, ""},
+		"a site on other servers":      {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
+		"a site under its own name":    {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
+		"a third site on the servers":  {admin + site + alias, admin + site + alias + third, ""},
+		"a guard beside a second site": {site + alias, admin + site + alias, ""},
+	} {
+		t.Chdir(t.TempDir())
+		with := func(routes string) *Config {
+			return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
+		}
+		before := with(c.before)
+		all, suspect := with(c.after).OpenedSince(before)
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) || suspect != nil {
+			t.Errorf("%s: got %v and %v", name, all, suspect)
+		}
+	}
+}
+
+func TestNewHostAmongManySitesOnOnePool(t *testing.T) {
+	var sites strings.Builder
+	for n := range 2000 {
+		fmt.Fprintf(&sites, "- {name: admin%d, match: {hosts: [s%[1]d.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}\n", n)
+		fmt.Fprintf(&sites, "- {name: site%d, match: {hosts: [s%[1]d.test]}, pool: p}\n", n)
+	}
+	t.Chdir(t.TempDir())
+	before := folder{"main.yaml": doorMain, "teams/a.yaml": "routes:\n" + sites.String()}.mustLoad(t)
+	after := folder{"teams/b.yaml": "routes: [{name: new, match: {hosts: [new.test]}, pool: p}]"}.mustLoad(t)
+	if all, _ := after.OpenedSince(before); len(all) != 1 || !strings.Contains(all.Error(), "requests for new.test") {
+		t.Errorf("got %v", all)
+	}
+}
+
+func TestProtectedRouteThatIsRenamedAndMovedWithoutItsGuard(t *testing.T) {
+	for keys, want := range map[string]string{
+		"match: {path: '/admin/*'}":                    "removed route admin can pass through the route console",
+		"match: {path: '/admin/users/*'}":              "removed route admin can pass through the route console",
+		"match: {path: '/admin/*'}, allow: [10.0.0.1]": "",
+		"match: {path: '/console/*'}":                  "",
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{
+			"main.yaml":    withGreenPool(doorMain),
+			"teams/a.yaml": "routes: [{name: admin, match: {path: '/admin/*'}, pool: p, allow: [10.0.0.1]}]",
+		}.mustLoad(t)
+		all, _ := folder{"teams/a.yaml": "routes: [{name: console, pool: green, " + keys + "}]"}.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) {
+			t.Errorf("%s: got %v", keys, all)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package config
+
+import (
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+
+	"weir/gateway/route"
+)
+
+// This file finds where the requests go that a protected or internal route no longer takes.
+
+// vacancy stands for requests that a protected or internal route no longer takes.
+type vacancy struct {
+	at       int    // This is the route's index in the previous configuration.
+	route    *Route // Its match has only those requests.
+	requests string // It names them in a message.
+}
+
+// droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
+func (o *openings) droppedHosts(i int, was, now *Route) (vacancy, bool) {
+	isInternal := was.Match.Listeners != nil // Its paths stay closed on all hosts.
+	if isInternal || !o.was.closesItsPaths(was) || now.Match.Hosts == nil {
+		return vacancy{}, false
+	}
+	isKept := func(host string) bool {
+		return slices.ContainsFunc(now.Match.Hosts, func(kept string) bool { return strings.EqualFold(kept, host) })
+	}
+	hosts := slices.DeleteFunc(slices.Clone(was.Match.Hosts), isKept)
+	if len(hosts) == 0 {
+		return vacancy{}, false
+	}
+	part := *was
+	part.Match.Hosts = hosts
+	return vacancy{at: i, route: &part, requests: "requests for " + firstFew(hosts) + " that the route " + was.Name + " used to take"}, true
+}
+
+// tableWith returns a table of the current routes, followed by some previous ones. It is nil if the routes don't compile, which
+// the gateway reports when it compiles them.
+func (o *openings) tableWith(previous []*Route) *route.Table {
+	var rules []route.Rule
+	for j := range o.now.Routes {
+		rules = append(rules, o.now.Routes[j].Match.rule())
+	}
+	for _, r := range previous {
+		rules = append(rules, r.Match.rule())
+	}
+	table, err := route.Compile(rules)
+	if err != nil {
+		return nil
+	}
+	return table
+}
+
+// fallThroughs is the state of findFallThroughs.
+type fallThroughs struct {
+	*openings
+	table    *route.Table // See tableWith.
+	overlap  func(a, b int) bool
+	previous map[string]int
+	decides  bool // Another proxy may choose the servers.
+}
+
+// findFallThroughs reports the vacancies whose requests another route now takes without their guards.
+func (o *openings) findFallThroughs(vacancies []vacancy) {
+	var routes []*Route
+	for _, v := range vacancies {
+		routes = append(routes, v.route)
+	}
+	table := o.tableWith(routes)
+	if table == nil {
+		return
+	}
+	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
+	f := fallThroughs{openings: o, table: table, overlap: table.Overlap(), previous: routeIndexes(o.was), decides: decides}
+	for n, v := range vacancies {
+		f.follow(v, len(o.now.Routes)+n)
+	}
+}
+
+// follow reports the first route that exposes the requests of v, whose index in the table is rule.
+func (f *fallThroughs) follow(v vacancy, rule int) {
+	was := v.route
+	how := "without the original access controls"
+	if !was.IsGuarded() {
+		how = "on listeners that did not serve them before"
+	}
+	condition := ""
+	for j := range f.now.Routes {
+		if !f.overlap(rule, j) || f.tookThemBefore(v, rule, j) {
+			continue
+		}
+		next := &f.now.Routes[j]
+		isClosed := f.keepsClosed(next, was)
+		if !isClosed && f.reachesApplication(v, rule, j) {
+			f.addRoute(v.at, "%s can pass through the route %s %s", v.requests, next.Name, how+condition)
+			return
+		}
+		takesAll := next.Match.When == "" && next.Match.Listeners == nil && f.table.Covers(j, rule)
+		isSuccessor := reflect.DeepEqual(was.Match, next.Match)
+		hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
+		if isSuccessor && hasSpellings && !isClosed { // It leads elsewhere, and so takes only one spelling.
+			condition = " if their path is spelled differently"
+		} else if isClosed && takesAll || isSuccessor {
+			return // No later route gets these requests.
+		}
+	}
+}
+
+// tookThemBefore reports whether route j already had its share of the requests of v.
+func (f *fallThroughs) tookThemBefore(v vacancy, rule, j int) bool {
+	was, next := v.route, &f.now.Routes[j]
+	at, existed := f.previous[next.Name]
+	if !existed {
+		return false
+	}
+	former := &f.was.Routes[at].Match
+	cameFirst := at < v.at && slices.Equal(former.Hosts, next.Match.Hosts)
+	isException := was.Match.When == "" && f.table.Covers(rule, j) && reflect.DeepEqual(*former, next.Match)
+	wasExempt := isException && (cameFirst || !was.IsGuarded())
+	return wasExempt || cameFirst && !f.now.isMoreExposed(next, was)
+}
+
+// keepsClosed reports whether next admits nobody whom was kept out.
+func (f *fallThroughs) keepsClosed(next, was *Route) bool {
+	if next.OnlyRefuses() {
+		return true
+	}
+	if was.OnlyRefuses() {
+		endsMaintenance := was.Respond.Status >= http.StatusInternalServerError
+		return endsMaintenance && next.isProtected()
+	}
+	untied := *was
+	untied.Match.Listeners = nil
+	return !f.now.isMoreExposed(next, was) && next.hasGuardsOf(&untied)
+}
+
+// reachesApplication reports whether route j may send the requests of v to the application that used to be protected.
+func (f *fallThroughs) reachesApplication(v vacancy, rule, j int) bool {
+	oldServers, servers := f.was.ServersByRoute(), f.now.ServersByRoute()[j]
+	if f.decides || intersect(oldServers[v.at], servers) {
+		return true
+	}
+	if len(servers) == 0 {
+		return false
+	}
+	// The application may have moved in the same edit, with a route that shared its servers or with a renamed one.
+	if at, existed := f.previous[f.now.Routes[j].Name]; existed {
+		return v.route.OnlyRefuses() || intersect(oldServers[v.at], oldServers[at])
+	}
+	return v.route.OnlyRefuses() || f.table.Covers(rule, j)
+}

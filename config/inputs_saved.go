@@ -186,7 +186,7 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 // each new maintenance page, which may have replaced some. Even if nothing serves such a route's requests now, a later
 // configuration may expose them.
 func (c *Config) VanishedSince(previous *Config) (ids []string) {
-	ids = c.pagesAddedSince(previous)
+	ids = c.PagesAddedSince(previous)
 	damage := c.Inputs().damageSince(previous.Inputs())
 	if len(damage) == 0 {
 		return ids

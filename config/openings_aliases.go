@@ -1,7 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -13,73 +15,95 @@ func (o *openings) findNewAliases() {
 	if o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
-	predecessorOf := o.predecessors()
-	oldServers, newServers := o.was.ServersByRoute(), o.now.ServersByRoute()
-	hasChanged := func(j int) bool {
-		at, existed := predecessorOf(&o.now.Routes[j])
-		return !existed || o.was.Routes[at].Match.key() != o.now.Routes[j].Match.key() || !intersect(oldServers[at], newServers[j])
+	former := aliasSearch{Config: o.was, routes: serverIndex{}}
+	for j, servers := range o.was.ServersByRoute() {
+		former.add(j, servers)
 	}
-	added := o.now.searchAliases(hasChanged)
-	if len(added.routes) == 0 {
-		return
+	all, changed := o.currentAliases()
+	matches := map[string]bool{}
+	for j := range o.now.Routes {
+		matches[o.now.Routes[j].Match.key()] = true
 	}
-	former := o.was.searchAliases(func(int) bool { return true })
+	current := routeIndexes(o.now)
 	reported := map[int]bool{}
-	for i := range o.now.Routes {
-		r := &o.now.Routes[i]
-		at, existed := predecessorOf(r)
-		if !existed || r.Match.Hosts == nil || !r.IsGuarded() || o.now.isMaintenancePage(r) {
+	for i := range o.was.Routes {
+		guard := &o.was.Routes[i]
+		j, exists := current[guard.Name]
+		namesHosts := guard.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil
+		if !namesHosts || !guard.IsGuarded() || o.was.isMaintenancePage(guard) {
 			continue
 		}
-		if added.trials+former.trials > maxOverlapTrials {
+		if former.trials+all.trials+changed.trials > maxOverlapTrials {
 			o.add(&o.all, "", "too many routes have changed their hosts to check them all, so a new host may reach another host's protected paths")
 			return
 		}
-		j, host := added.find(i)
-		if host == "" || reported[j] {
+		search := changed
+		if !matches[guard.Match.key()] { // The guard itself has changed, so any route may get its requests.
+			search = all
+		}
+		servers := o.was.serversBehind(i)
+		open, host := search.find(guard, servers)
+		if host == "" || reported[open] {
 			continue
 		}
-		if _, before := former.find(at); before != "" {
-			continue
+		if _, before := former.find(guard, servers); before == "" {
+			reported[open] = true
+			o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
+				"that application: protect the path on that host too, unless the application serves each host separately",
+				o.now.Routes[open].Name, cmp.Or(guard.Match.Path, "/*"), host, guard.Name))
 		}
-		reported[j] = true
-		o.add(&o.all, "", fmt.Sprintf("the route %s now sends requests for %s to the servers behind the route %s, without that route's "+
-			"access controls: add %[2]s to the hosts of %[3]s, unless the application serves each host separately", o.now.Routes[j].Name, host, r.Name))
 	}
 }
 
-// aliasSearch finds the routes that serve a protected route's path on other hosts.
+// currentAliases returns searches among all current routes, and among those whose match or servers have changed. A route also
+// counts for the servers that it used to have, because its application may have moved with it.
+func (o *openings) currentAliases() (all, changed *aliasSearch) {
+	all = &aliasSearch{Config: o.now, routes: serverIndex{}}
+	changed = &aliasSearch{Config: o.now, routes: serverIndex{}}
+	predecessorOf := o.predecessors()
+	for j, servers := range o.now.ServersByRoute() {
+		r := &o.now.Routes[j]
+		if r.Match.Hosts == nil || len(servers) == 0 {
+			continue
+		}
+		at, existed := predecessorOf(r)
+		if existed && !intersect(o.was.ServersByRoute()[at], servers) {
+			servers = slices.Concat(servers, o.was.ServersByRoute()[at])
+			existed = false
+		}
+		all.add(j, servers)
+		if !existed || o.was.Routes[at].Match.key() != r.Match.key() {
+			changed.add(j, servers)
+		}
+	}
+	return all, changed
+}
+
+// aliasSearch finds the routes that serve a protected route's path on other hosts. The routes must compile.
 type aliasSearch struct {
 	*Config
-	routes   serverIndex
-	overlaps func(i, j int) bool
-	trials   int
+	routes serverIndex
+	trials int
 }
 
-// searchAliases returns a search among the routes for which isCandidate holds. The routes must compile.
-func (c *Config) searchAliases(isCandidate func(int) bool) *aliasSearch {
-	s := &aliasSearch{Config: c, routes: serverIndex{}, overlaps: c.routeTable().Overlap()}
-	for j, servers := range c.ServersByRoute() {
-		if r := &c.Routes[j]; r.Match.Hosts != nil && !r.takesOnlyPreflights() && isCandidate(j) {
-			s.routes.add(servers, r.Match.Path, selector{}, j)
-		}
+// add makes route j a candidate. [Config.warnOfHostBypasses] covers the routes without hosts.
+func (s *aliasSearch) add(j int, servers []string) {
+	if r := &s.Routes[j]; r.Match.Hosts != nil && !r.takesOnlyPreflights() {
+		s.routes.add(servers, r.Match.Path, selector{}, j)
 	}
-	return s
 }
 
-// find returns a route that bypasses the guards of route i, and the host on which it does. The host is "" if there is none.
-func (s *aliasSearch) find(i int) (route int, host string) {
-	r := &s.Routes[i]
-	for _, j := range s.routes.find(s.serversBehind(i), r.Match.Path, selector{}) {
+// find returns a route that takes the path of guard to the servers, and the host on which it does. The host is "" if there is none.
+func (s *aliasSearch) find(guard *Route, servers []string) (route int, host string) {
+	for _, j := range s.routes.find(servers, guard.Match.Path, selector{}) {
 		s.trials++
 		open := &s.Routes[j]
-		hasOwnWarning := s.overlaps(i, j) // See warnOfHostBypasses.
-		namesAnotherSite := open.Rewrite.Host != "" && !strings.EqualFold(open.Rewrite.Host, r.Rewrite.Host)
-		isGuardedEntrance := r.OnlyRefuses() && open.isProtected()
-		if hasOwnWarning || namesAnotherSite || isGuardedEntrance || !open.skipsGuardsOf(r) || s.isInternalBeside(open, r) {
+		namesAnotherSite := open.Rewrite.Host != "" && !strings.EqualFold(open.Rewrite.Host, guard.Rewrite.Host)
+		hasOwnGuards := open.isProtected() && (guard.OnlyRefuses() || open.Match.hasPathOf(&guard.Match))
+		if namesAnotherSite || hasOwnGuards || !open.skipsGuardsOf(guard) || s.isInternalBeside(open, guard) {
 			continue
 		}
-		if host := s.unguardedHost(i, j); host != "" {
+		if host := s.unguardedHost(guard, s.ServersByRoute()[j], j); host != "" {
 			return j, host
 		}
 	}

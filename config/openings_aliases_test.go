@@ -13,25 +13,35 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		site    = "{name: site, match: {hosts: [a.test]}, pool: p}, "
 		alias   = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
 		third   = "{name: third, match: {hosts: [c.test]}, pool: p}, "
-		exposed = "now sends requests for b.test to the servers behind the route admin"
+		exposed = "on b.test without the access controls that the route admin has had"
 	)
 	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
 	wholeHost := replace(admin, ", path: '/admin/*'", "")
 	narrow := replace(alias, "]}", "], path: '/static/*'}")
+	otherGuard := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test", "10.0.0.1", "10.0.0.2").Replace(admin)
+	onBoth := strings.NewReplacer("a.test", "old.test, a.test").Replace
+	renamed := strings.NewReplacer("name: ", "name: new-").Replace
 	for name, c := range map[string]struct{ before, after, want string }{
-		"an alias":                     {admin + site, admin + site + alias, exposed},
-		"an alias that comes first":    {admin + site, alias + admin + site, exposed},
-		"a site that moves":            {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
-		"a path that is refused":       {refusal + site, refusal + site + alias, exposed},
-		"a host protected as a whole":  {wholeHost, wholeHost + alias, exposed},
-		"an alias that is widened":     {admin + site + narrow, admin + site + alias, exposed},
-		"a host that joins the pool":   {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
-		"an alias with the guard":      {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
-		"an alias for other paths":     {admin + site, admin + site + narrow, ""},
-		"a site on other servers":      {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
-		"a site under its own name":    {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
-		"a third site on the servers":  {admin + site + alias, admin + site + alias + third, ""},
-		"a guard beside a second site": {site + alias, admin + site + alias, ""},
+		"an alias":                       {admin + site, admin + site + alias, exposed},
+		"an alias that comes first":      {admin + site, alias + admin + site, exposed},
+		"a site that moves":              {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
+		"a path that is refused":         {refusal + site, refusal + site + alias, exposed},
+		"a host protected as a whole":    {wholeHost, wholeHost + alias, exposed},
+		"an alias that is widened":       {admin + site + narrow, admin + site + alias, exposed},
+		"a host that joins the pool":     {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
+		"a site that leaves its guard":   {admin + site, replace(site, "a.test", "b.test"), exposed},
+		"a move with a redirect":         {admin + site, replace(site, "pool: p", "redirect: {to: 'https://b.test/'}") + alias, exposed},
+		"a move to a new host and pool":  {admin + site, replace(replace(site, "a.test", "b.test"), "pool: p", "pool: green"), exposed},
+		"a second host beside a refusal": {refusal + site, refusal + replace(site, "a.test", "a.test, b.test"), exposed},
+		"a guard that gets hosts":        {replace(admin, "hosts: [a.test], ", "") + site + alias, admin + site + alias, exposed},
+		"a site with a guard of its own": {admin + site, admin + site + otherGuard + alias, ""},
+		"an old alias that goes":         {onBoth(admin + site), renamed(admin + site), ""},
+		"an alias with the guard":        {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
+		"an alias for other paths":       {admin + site, admin + site + narrow, ""},
+		"a site on other servers":        {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
+		"a site under its own name":      {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
+		"a third site on the servers":    {admin + site + alias, admin + site + alias + third, ""},
+		"a guard beside a second site":   {site + alias, admin + site + alias, ""},
 	} {
 		t.Chdir(t.TempDir())
 		with := func(routes string) *Config {
@@ -54,7 +64,7 @@ func TestNewHostAmongManySitesOnOnePool(t *testing.T) {
 	t.Chdir(t.TempDir())
 	before := folder{"main.yaml": doorMain, "teams/a.yaml": "routes:\n" + sites.String()}.mustLoad(t)
 	after := folder{"teams/b.yaml": "routes: [{name: new, match: {hosts: [new.test]}, pool: p}]"}.mustLoad(t)
-	if all, _ := after.OpenedSince(before); len(all) != 1 || !strings.Contains(all.Error(), "requests for new.test") {
+	if all, _ := after.OpenedSince(before); len(all) != 1 || !strings.Contains(all.Error(), "on new.test") {
 		t.Errorf("got %v", all)
 	}
 }
@@ -75,5 +85,18 @@ func TestProtectedRouteThatIsRenamedAndMovedWithoutItsGuard(t *testing.T) {
 		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) {
 			t.Errorf("%s: got %v", keys, all)
 		}
+	}
+}
+
+func TestMaintenancePageGetsOneWarning(t *testing.T) {
+	t.Chdir(t.TempDir())
+	c := folder{
+		"main.yaml":    doorMain,
+		"teams/0.yaml": "routes: [{name: down, respond: {status: 503}}]",
+		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p}, {name: b, pool: p}]\npolicies: [{name: few, limit: 5, routes: [a]}]",
+	}.mustLoad(t)
+	const want = "no request reaches the routes a in teams/a.yaml"
+	if got := c.AccessWarnings(); len(got) != 1 || !strings.Contains(got.Error(), want) {
+		t.Errorf("got %v", got)
 	}
 }

@@ -24,8 +24,8 @@ func (c *Config) closesItsPaths(r *Route) bool {
 	return (r.IsGuarded() || r.Match.Listeners != nil) && !c.isMaintenancePage(r)
 }
 
-// pagesAddedSince returns the names of the maintenance pages that previous doesn't have.
-func (c *Config) pagesAddedSince(previous *Config) (names []string) {
+// PagesAddedSince returns the names of the maintenance pages that previous doesn't have.
+func (c *Config) PagesAddedSince(previous *Config) (names []string) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		isSame := func(was Route) bool { return was.Name == r.Name && was.OnlyRefuses() }
@@ -67,5 +67,15 @@ func (o *openings) findAfterMaintenance(pages []int) {
 			o.add(&o.all, "", fmt.Sprintf("the route %s replaces the maintenance page %s, but the site has no protected routes: "+
 				"if it had any before the maintenance, restore them", successor, page.Name))
 		}
+	}
+}
+
+// warnOfMaintenance gives one warning for each page. hidden has the indexes of the routes behind each page's index.
+func (c *Config) warnOfMaintenance(hidden map[int][]int, warn warnFunc) {
+	for page, routes := range hidden {
+		slices.Sort(routes)
+		guarded := slices.IndexFunc(routes, func(i int) bool { return c.Routes[i].IsGuarded() }) // The status shows its warnings.
+		warn(fmt.Sprintf("routes[%d]", routes[max(guarded, 0)]), "no request reaches %s while the maintenance page %s is in place",
+			c.listRoutes(routes), c.Routes[page].Name)
 	}
 }

@@ -64,9 +64,9 @@ type fallThroughs struct {
 
 // findFallThroughs reports the vacancies whose requests another route now takes without their guards.
 func (o *openings) findFallThroughs(vacancies []vacancy) {
-	var routes []*Route
+	var routes []*Route // Each vacancy is followed by its parts.
 	for _, v := range vacancies {
-		routes = append(routes, v.route)
+		routes = append(append(routes, v.route), v.route.byHost()...)
 	}
 	table := o.tableWith(routes)
 	if table == nil {
@@ -74,13 +74,34 @@ func (o *openings) findFallThroughs(vacancies []vacancy) {
 	}
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	f := fallThroughs{openings: o, table: table, overlap: table.Overlap(), previous: routeIndexes(o.was), decides: decides}
-	for n, v := range vacancies {
-		f.follow(v, len(o.now.Routes)+n)
+	whole := len(o.now.Routes)
+	for _, v := range vacancies {
+		parts := max(len(v.route.Match.Hosts), 1)
+		for n := range parts {
+			if f.follow(v, whole, whole+1+n) {
+				break
+			}
+		}
+		whole += 1 + parts
 	}
 }
 
-// follow reports the first route that exposes the requests of v, whose index in the table is rule.
-func (f *fallThroughs) follow(v vacancy, rule int) {
+// byHost returns a copy of r for each of its hosts, because different routes may take over from it on each.
+func (r *Route) byHost() (parts []*Route) {
+	if len(r.Match.Hosts) <= 1 {
+		return []*Route{r}
+	}
+	for i := range r.Match.Hosts {
+		part := *r
+		part.Match.Hosts = r.Match.Hosts[i : i+1]
+		parts = append(parts, &part)
+	}
+	return parts
+}
+
+// follow reports the first route that exposes those requests of v that match rule, and says whether there is one. The rule whole
+// matches all requests of v. Both are indexes in the table.
+func (f *fallThroughs) follow(v vacancy, whole, rule int) (isExposed bool) {
 	was := v.route
 	how := "without the original access controls"
 	if !was.IsGuarded() {
@@ -88,14 +109,14 @@ func (f *fallThroughs) follow(v vacancy, rule int) {
 	}
 	condition := ""
 	for j := range f.now.Routes {
-		if !f.overlap(rule, j) || f.tookThemBefore(v, rule, j) {
+		if !f.overlap(rule, j) || f.tookThemBefore(v, whole, j) {
 			continue
 		}
 		next := &f.now.Routes[j]
 		isClosed := f.keepsClosed(next, was)
-		if !isClosed && f.reachesApplication(v, rule, j) {
+		if !isClosed && f.reachesApplication(v, whole, j) {
 			f.addRoute(v.at, "%s can pass through the route %s %s", v.requests, next.Name, how+condition)
-			return
+			return true
 		}
 		takesAll := next.Match.When == "" && next.Match.Listeners == nil && f.table.Covers(j, rule)
 		isSuccessor := reflect.DeepEqual(was.Match, next.Match)
@@ -103,13 +124,14 @@ func (f *fallThroughs) follow(v vacancy, rule int) {
 		if isSuccessor && hasSpellings && !isClosed { // It leads elsewhere, and so takes only one spelling.
 			condition = " if their path is spelled differently"
 		} else if isClosed && takesAll || isSuccessor {
-			return // No later route gets these requests.
+			break // No later route gets these requests.
 		}
 	}
+	return false
 }
 
 // tookThemBefore reports whether route j already had its share of the requests of v.
-func (f *fallThroughs) tookThemBefore(v vacancy, rule, j int) bool {
+func (f *fallThroughs) tookThemBefore(v vacancy, whole, j int) bool {
 	was, next := v.route, &f.now.Routes[j]
 	at, existed := f.previous[next.Name]
 	if !existed {
@@ -117,7 +139,7 @@ func (f *fallThroughs) tookThemBefore(v vacancy, rule, j int) bool {
 	}
 	former := &f.was.Routes[at].Match
 	cameFirst := at < v.at && slices.Equal(former.Hosts, next.Match.Hosts)
-	isException := was.Match.When == "" && f.table.Covers(rule, j) && reflect.DeepEqual(*former, next.Match)
+	isException := was.Match.When == "" && f.table.Covers(whole, j) && reflect.DeepEqual(*former, next.Match)
 	wasExempt := isException && (cameFirst || !was.IsGuarded())
 	return wasExempt || cameFirst && !f.now.isMoreExposed(next, was)
 }
@@ -137,7 +159,7 @@ func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 }
 
 // reachesApplication reports whether route j may send the requests of v to the application that used to be protected.
-func (f *fallThroughs) reachesApplication(v vacancy, rule, j int) bool {
+func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
 	oldServers, servers := f.was.ServersByRoute(), f.now.ServersByRoute()[j]
 	if f.decides || intersect(oldServers[v.at], servers) {
 		return true
@@ -149,5 +171,5 @@ func (f *fallThroughs) reachesApplication(v vacancy, rule, j int) bool {
 	if at, existed := f.previous[f.now.Routes[j].Name]; existed {
 		return v.route.OnlyRefuses() || intersect(oldServers[v.at], oldServers[at])
 	}
-	return v.route.OnlyRefuses() || f.table.Covers(rule, j)
+	return v.route.OnlyRefuses() || f.table.Covers(whole, j)
 }

@@ -197,6 +197,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		return
 	}
 	unreachable := map[string]bool{}
+	behindPages := map[int][]int{}
 	for i, by := range c.hiddenRoutes(table) {
 		r, first := &c.Routes[i], &c.Routes[by]
 		if r.EncodedSlash && !first.EncodedSlash {
@@ -205,6 +206,10 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		needsBackup := first.IsGuarded() && !first.OnlyRefuses() && i < len(c.Routes)-1
 		if needsBackup && r.Match.Path != "" && c.backsUp(i, by) {
 			continue // It keeps other spellings of the path from later routes to other pools.
+		}
+		if c.isMaintenancePage(first) {
+			behindPages[by] = append(behindPages[by], i)
+			continue
 		}
 		unreachable[r.Name] = true
 		line := (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", by)).line)
@@ -218,6 +223,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		}
 		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s on line %s %s", r.Name, first.Name, line, why)
 	}
+	c.warnOfMaintenance(behindPages, warn)
 	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
 	for i := range c.Policies {
 		p := &c.Policies[i]

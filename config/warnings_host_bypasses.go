@@ -45,7 +45,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				continue // A wildcard for the very same paths says that the application tells hosts apart.
 			}
 			if open.Match.Hosts != nil {
-				host := c.unguardedHost(i, j)
+				host := c.unguardedHost(r, servers[i], j)
 				if host != "" && intersect(servers[i], servers[j]) && open.skipsGuardsOf(r) {
 					warn(fmt.Sprintf("routes[%d].match.hosts", i), "the route %s serves the same application on %s, where it "+
 						"bypasses the access controls of the route %s: add that host to %[3]s"+adviceForWildcard(host), open.Name, host, r.Name)
@@ -66,7 +66,7 @@ func (c *Config) warnOfHostBypasses(warn warnFunc) {
 				break
 			}
 			if open.Match.When == "" && open.Match.Listeners == nil && table.Covers(j, i) {
-				if !c.passesOnSpellings(j, i) {
+				if !c.passesOnSpellings(j, r, servers[i]) {
 					break // No later route gets these requests.
 				}
 				request = "a request with a different Host header and another spelling of the path, such as upper case,"
@@ -99,7 +99,7 @@ func (c *Config) warnOfHostRewrites(warn warnFunc) {
 				continue // warnOfHostBypasses reports the routes that overlap.
 			}
 			isDeliberate := r.Match.HasPath() && open.Match.hasPathOf(&r.Match) // It singles out the very same path.
-			if host := c.unguardedHost(i, j); host != "" && !isDeliberate {
+			if host := c.unguardedHost(r, servers[i], j); host != "" && !isDeliberate {
 				warn(fmt.Sprintf("routes[%d].rewrite.host", j), "the route %s forwards requests for %s as requests for %s, so it bypasses "+
 					"the access controls of the route %s: add %[2]s to the hosts of that route, or add an earlier route that returns 404 for %[5]s on %[2]s",
 					open.Name, host, open.Rewrite.Host, r.Name, cmp.Or(r.Match.Path, "/*"))
@@ -109,14 +109,14 @@ func (c *Config) warnOfHostRewrites(warn warnFunc) {
 	}
 }
 
-// passesOnSpellings reports whether route i takes the path of the route guarded, but leaves its other spellings to later routes.
+// passesOnSpellings reports whether route i takes the path of guard, but leaves its other spellings to later routes to the servers.
 // A route keeps those spellings from its own servers only, unless it rejects all requests.
-func (c *Config) passesOnSpellings(i, guarded int) bool {
-	r, servers := &c.Routes[i], c.ServersByRoute()
-	if !r.Match.HasPath() || r.OnlyRefuses() || r.Match.ExactSpelling || c.Routes[guarded].Match.ExactSpelling {
+func (c *Config) passesOnSpellings(i int, guard *Route, servers []string) bool {
+	r := &c.Routes[i]
+	if !r.Match.HasPath() || r.OnlyRefuses() || r.Match.ExactSpelling || guard.Match.ExactSpelling {
 		return false
 	}
-	return !c.leavesToAProxy(r) && !intersect(servers[i], servers[guarded])
+	return !c.leavesToAProxy(r) && !intersect(c.ServersByRoute()[i], servers)
 }
 
 func adviceForWildcard(host string) string {
@@ -126,13 +126,13 @@ func adviceForWildcard(host string) string {
 	return ", or, if the path is meant to be public there, follow %[3]s with a route for the same path on that host alone"
 }
 
-// unguardedHost returns a host of the route open on which no earlier route has the path of the route guarded, or "".
-func (c *Config) unguardedHost(guarded, open int) string {
-	m := &c.Routes[guarded].Match
+// unguardedHost returns a host of the route open on which no earlier route keeps the path of guard from the servers, or "".
+func (c *Config) unguardedHost(guard *Route, servers []string, open int) string {
+	m := &guard.Match
 	for _, host := range c.Routes[open].Match.Hosts {
 		sample := sampleRequest{match: &Match{Hosts: []string{host}}, method: cmp.Or(m.Methods...), path: cmp.Or(m.Path, "/*")}
 		taker := c.routeTable().Match(sample)
-		reachesOpen := taker == open || taker >= 0 && taker < open && c.passesOnSpellings(taker, guarded)
+		reachesOpen := taker == open || taker >= 0 && taker < open && c.passesOnSpellings(taker, guard, servers)
 		if reachesOpen && !slices.Contains(m.Hosts, host) {
 			return host
 		}

@@ -26,6 +26,7 @@ type included struct {
 	paths   []string       // what watcher has
 
 	baselines []*config.Config              // earlier configurations with guards that are now lost, oldest first
+	muted     []*config.Config              // These baselines were confirmed, and count again when a maintenance page goes.
 	copyErr   error                         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
 	misplaced config.Faults                 // These are warnings about relative paths.
 	opened    atomic.Pointer[config.Faults] // for the status
@@ -56,7 +57,8 @@ func (in *included) load(source config.Source, previous *config.Config, confirms
 // exposedBy returns the routes of damaged files that file would newly expose, and the configurations that guarded them.
 func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*config.Config, exposed config.Faults) {
 	for _, baseline := range append(slices.Clone(in.baselines), previous) {
-		if baseline != previous && !awaitsFiles(previous, baseline) {
+		isMuted := slices.Contains(in.muted, baseline) && !endsMaintenance(file, previous, baseline)
+		if isMuted || baseline != previous && !awaitsFiles(previous, baseline) {
 			continue
 		}
 		_, suspect := file.OpenedSince(baseline)
@@ -76,6 +78,12 @@ func awaitsFiles(active, baseline *config.Config) bool {
 	}
 	_, exposed := active.OpenedSince(baseline)
 	return len(exposed) == 0
+}
+
+// endsMaintenance reports whether file removes a maintenance page that was added after baseline.
+func endsMaintenance(file, previous, baseline *config.Config) bool {
+	remaining := file.PagesAddedSince(baseline)
+	return slices.ContainsFunc(previous.PagesAddedSince(baseline), func(page string) bool { return !slices.Contains(remaining, page) })
 }
 
 // withVanishedRoutes returns up to maxBaselines baselines that cover the guarded routes that have most recently vanished from file.
@@ -103,6 +111,7 @@ func withVanishedRoutes(baselines []*config.Config, file *config.Config) (needed
 // the loss. A reload doesn't confirm the losses that it causes itself: they stay until the next one, so the file's owner sees them.
 func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
 	in.baselines = append(in.baselines, previous)
+	in.muted = slices.DeleteFunc(in.muted, func(baseline *config.Config) bool { return endsMaintenance(file, previous, baseline) })
 	if !confirms {
 		return in.compare(file)
 	}
@@ -111,11 +120,28 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	if lost, _ := file.OpenedSince(previous); len(lost) > 0 && !slices.Contains(guardedIn, previous) {
 		guardedIn = append(guardedIn, previous)
 	}
-	in.baselines = guardedIn
+	in.confirm(file, previous, guardedIn)
 	in.copyErr = nil
 	_ = in.compare(file) // The status shows these warnings.
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 	return append(withAdvice(exposed, exposedAdvice), others...)
+}
+
+// confirm drops the baselines, except those in guardedIn. It keeps those from before a maintenance page too, because nobody could
+// see, and so confirm, what the page hides.
+func (in *included) confirm(file, previous *config.Config, guardedIn []*config.Config) {
+	in.muted = nil
+	for _, baseline := range in.baselines {
+		switch {
+		case slices.Contains(guardedIn, baseline):
+		case endsMaintenance(file, previous, baseline):
+			guardedIn = append(guardedIn, baseline)
+		case len(file.PagesAddedSince(baseline)) > 0:
+			in.muted = append(in.muted, baseline)
+		}
+	}
+	in.muted = in.muted[max(0, len(in.muted)-maxBaselines):]
+	in.baselines = slices.Concat(in.muted, guardedIn)
 }
 
 // compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none,
@@ -124,6 +150,10 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	awaited := withVanishedRoutes(in.baselines, file)
 	var needed []*config.Config
 	for _, baseline := range in.baselines {
+		if slices.Contains(in.muted, baseline) {
+			needed = append(needed, baseline)
+			continue
+		}
 		lost, _ := file.OpenedSince(baseline)
 		lost = slices.DeleteFunc(lost, func(f config.Fault) bool { return slices.Contains(opened, f) })
 		opened = append(opened, lost...)

@@ -277,3 +277,37 @@ func TestReloadDoesNotClearItsOwnWarning(t *testing.T) {
 		f.expectLastingWarning(c.want)
 	}
 }
+
+func TestReloadConfirmsNothingThatAMaintenancePageHides(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	confirm := func() string {
+		_, err := f.reloadAndConfirm(&api.Write{From: "api"})
+		must(t, err)
+		return f.Active().AccessWarnings().Error()
+	}
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: [{name: down, respond: {status: 503}}]"), 0o600))
+	confirm()
+	confirm()
+
+	const lost = "requests for the removed route law can pass through the route rest"
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: [{name: other, use: [staff], match: {path: /other}, pool: app}]"), 0o600))
+	if got := confirm(); !strings.Contains(got, lost) {
+		t.Errorf("after the maintenance, the warnings are %q", got)
+	}
+	if got := confirm(); strings.Contains(got, lost) {
+		t.Errorf("after another reload, the warnings are %q", got)
+	}
+}
+
+func TestWarningCanBeClearedDuringMaintenance(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	f.replaceIn("team-law.yaml", "use: [staff], ", "")
+	must(t, os.WriteFile(f.path("team-a.yaml"), []byte("routes: [{name: down, match: {hosts: [a.test]}, respond: {status: 503}}]"), 0o600))
+	for _, isShown := range []bool{true, false, false} {
+		_, err := f.reloadAndConfirm(&api.Write{From: "api"})
+		must(t, err)
+		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "lost its auth") != isShown {
+			t.Errorf("the warnings are %q", got)
+		}
+	}
+}

@@ -3,8 +3,11 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
+
+	"weir/gateway/route"
 )
 
 // Two hosts on the same servers may be separate sites or aliases, and the files don't say which. So a second host causes no
@@ -15,44 +18,73 @@ func (o *openings) findNewAliases() {
 	if o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
-	former := aliasSearch{Config: o.was, routes: serverIndex{}}
+	former := &aliasSearch{Config: o.was, routes: serverIndex{}}
 	for j, servers := range o.was.ServersByRoute() {
 		former.add(j, servers)
 	}
 	all, changed := o.currentAliases()
-	matches := map[string]bool{}
+	reported := map[int]bool{}
+	for i, hasChanged := range o.hostGuards {
+		if former.trials+all.trials+changed.trials > maxOverlapTrials {
+			o.add(&o.all, "", "too many routes use the same servers to check them all, so a new host may reach another host's protected paths")
+			return
+		}
+		search := changed
+		if hasChanged { // Any route may get its requests now.
+			search = all
+		}
+		guard, servers := &o.was.Routes[i], o.was.serversBehind(i)
+		for a := range search.find(guard, servers) {
+			if reported[a.route] || former.reaches(guard, a.path, servers) {
+				continue
+			}
+			reported[a.route] = true
+			o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
+				"that application: protect the path on that host too, unless the application serves each host separately",
+				o.now.Routes[a.route].Name, a.path, a.host, guard.Name))
+			break
+		}
+	}
+}
+
+// hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether their match is gone.
+// Many sites on the same servers often protect the same path, so it yields only one unchanged route of each kind.
+func (o *openings) hostGuards(yield func(i int, hasChanged bool) bool) {
+	matches, kinds := map[string]bool{}, map[string]bool{}
 	for j := range o.now.Routes {
 		matches[o.now.Routes[j].Match.key()] = true
 	}
 	current := routeIndexes(o.now)
-	reported := map[int]bool{}
 	for i := range o.was.Routes {
-		guard := &o.was.Routes[i]
-		j, exists := current[guard.Name]
-		namesHosts := guard.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil
-		if !namesHosts || !guard.IsGuarded() || o.was.isMaintenancePage(guard) {
+		r := &o.was.Routes[i]
+		j, exists := current[r.Name]
+		namesHosts := r.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
+		if !namesHosts || !r.IsGuarded() || o.was.isMaintenancePage(r) {
 			continue
 		}
-		if former.trials+all.trials+changed.trials > maxOverlapTrials {
-			o.add(&o.all, "", "too many routes have changed their hosts to check them all, so a new host may reach another host's protected paths")
+		hasChanged := !matches[r.Match.key()]
+		if !hasChanged {
+			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, o.was.serversBehind(i), r.Auth != nil, r.Allow != nil, r.OnlyRefuses())
+			if kinds[kind] {
+				continue
+			}
+			kinds[kind] = true
+		}
+		if !yield(i, hasChanged) {
 			return
 		}
-		search := changed
-		if !matches[guard.Match.key()] { // The guard itself has changed, so any route may get its requests.
-			search = all
-		}
-		servers := o.was.serversBehind(i)
-		open, host := search.find(guard, servers)
-		if host == "" || reported[open] {
-			continue
-		}
-		if _, before := former.find(guard, servers); before == "" {
-			reported[open] = true
-			o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
-				"that application: protect the path on that host too, unless the application serves each host separately",
-				o.now.Routes[open].Name, cmp.Or(guard.Match.Path, "/*"), host, guard.Name))
-		}
 	}
+}
+
+// serversBehind returns the servers that route i protects. A route that only refuses protects those of the rest of its site.
+func (c *Config) serversBehind(i int) []string {
+	if r := &c.Routes[i]; r.OnlyRefuses() {
+		i = c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
+	}
+	if i < 0 {
+		return nil
+	}
+	return c.ServersByRoute()[i]
 }
 
 // currentAliases returns searches among all current routes, and among those whose match or servers have changed. A route also
@@ -67,12 +99,12 @@ func (o *openings) currentAliases() (all, changed *aliasSearch) {
 			continue
 		}
 		at, existed := predecessorOf(r)
-		if existed && !intersect(o.was.ServersByRoute()[at], servers) {
+		hasMoved := existed && !intersect(o.was.ServersByRoute()[at], servers)
+		if hasMoved {
 			servers = slices.Concat(servers, o.was.ServersByRoute()[at])
-			existed = false
 		}
 		all.add(j, servers)
-		if !existed || o.was.Routes[at].Match.key() != r.Match.key() {
+		if !existed || hasMoved || o.was.Routes[at].Match.key() != r.Match.key() {
 			changed.add(j, servers)
 		}
 	}
@@ -86,6 +118,12 @@ type aliasSearch struct {
 	trials int
 }
 
+// alias is a route that serves protected paths on a host.
+type alias struct {
+	route      int
+	host, path string
+}
+
 // add makes route j a candidate. [Config.warnOfHostBypasses] covers the routes without hosts.
 func (s *aliasSearch) add(j int, servers []string) {
 	if r := &s.Routes[j]; r.Match.Hosts != nil && !r.takesOnlyPreflights() {
@@ -93,30 +131,86 @@ func (s *aliasSearch) add(j int, servers []string) {
 	}
 }
 
-// find returns a route that takes the path of guard to the servers, and the host on which it does. The host is "" if there is none.
-func (s *aliasSearch) find(guard *Route, servers []string) (route int, host string) {
-	for _, j := range s.routes.find(servers, guard.Match.Path, selector{}) {
-		s.trials++
-		open := &s.Routes[j]
-		namesAnotherSite := open.Rewrite.Host != "" && !strings.EqualFold(open.Rewrite.Host, guard.Rewrite.Host)
-		hasOwnGuards := open.isProtected() && (guard.OnlyRefuses() || open.Match.hasPathOf(&guard.Match))
-		if namesAnotherSite || hasOwnGuards || !open.skipsGuardsOf(guard) || s.isInternalBeside(open, guard) {
-			continue
-		}
-		if host := s.unguardedHost(guard, s.ServersByRoute()[j], j); host != "" {
-			return j, host
+// find yields the routes that take some paths of guard to the servers.
+func (s *aliasSearch) find(guard *Route, servers []string) iter.Seq[alias] {
+	return func(yield func(alias) bool) {
+		candidates := s.routes.find(servers, guard.Match.Path, selector{})
+		s.trials += len(candidates)
+		for _, j := range candidates {
+			if !s.mayBeAlias(&s.Routes[j], guard) {
+				continue
+			}
+			if a, ok := s.aliasOn(j, guard); ok && !yield(a) {
+				return
+			}
 		}
 	}
-	return -1, ""
 }
 
-// serversBehind returns the servers that route i protects. A route that only refuses protects those of the rest of its site.
-func (c *Config) serversBehind(i int) []string {
-	if r := &c.Routes[i]; r.OnlyRefuses() {
-		i = c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
+// reaches reports whether some route takes all of path, which is a part of guard's, to the servers.
+func (s *aliasSearch) reaches(guard *Route, path string, servers []string) bool {
+	part := *guard
+	part.Match.Path = path
+	for a := range s.find(&part, servers) {
+		if a.path == path {
+			return true
+		}
 	}
-	if i < 0 {
-		return nil
+	return false
+}
+
+// mayBeAlias reports whether open lacks the guards of another route, and nothing shows that it is meant for another site.
+func (c *Config) mayBeAlias(open, guard *Route) bool {
+	sentHost, _, _ := strings.Cut(open.Rewrite.Host, ":")
+	isGuardsHost := func(host string) bool {
+		suffix, isWildcard := strings.CutPrefix(host, "*")
+		return strings.EqualFold(host, sentHost) || isWildcard && strings.HasSuffix(sentHost, suffix)
 	}
-	return c.ServersByRoute()[i]
+	isSentAlike := open.Rewrite.Host == "" || strings.EqualFold(open.Rewrite.Host, guard.Rewrite.Host)
+	namesAnotherSite := !isSentAlike && !slices.ContainsFunc(guard.Match.Hosts, isGuardsHost)
+	admitsOnlySome := open.Allow != nil || open.Auth != nil && !open.Auth.Optional
+	hasOwnGuards := admitsOnlySome && (guard.OnlyRefuses() || open.Match.hasPathOf(&guard.Match))
+	return !namesAnotherSite && !hasOwnGuards && open.skipsGuardsOf(guard) && !c.isInternalBeside(open, guard)
+}
+
+// aliasOn looks for a host on which route j gets requests that guard would match.
+func (s *aliasSearch) aliasOn(j int, guard *Route) (alias, bool) {
+	open := &s.Routes[j]
+	path := cmp.Or(guard.Match.Path, "/*")
+	if open.Match.HasPath() && len(fixedStart(open.Match.Path)) > len(fixedStart(path)) {
+		path = open.Match.Path
+	}
+	method := cmp.Or(slices.Concat(guard.Match.Methods, open.Match.Methods)...)
+	for _, host := range open.Match.Hosts {
+		taker := s.routeTable().Match(sampleRequest{match: &Match{Hosts: []string{host}}, method: method, path: path})
+		isTaken := taker >= 0 && taker < j && !s.passesOnSpellings(taker, guard, s.ServersByRoute()[j])
+		if isTaken || slices.Contains(guard.Match.Hosts, host) {
+			continue
+		}
+		isCounterpart := func(i int) bool { // A sample can't meet its conditions, such as listeners.
+			r := &s.Routes[i]
+			return r.Match.hasPathOf(&guard.Match) && r.hasGuardsOf(guard) && s.routeTable().NamesHost(i, strings.ToLower(host))
+		}
+		if overlapOnSomeHost(&open.Match, &guard.Match) && !anyBefore(j, isCounterpart) {
+			return alias{route: j, host: host, path: path}, true
+		}
+	}
+	return alias{}, false
+}
+
+func anyBefore(end int, holds func(int) bool) bool {
+	for i := range end {
+		if holds(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// overlapOnSomeHost reports whether two matches would share requests if they had the same hosts. Both must compile.
+func overlapOnSomeHost(a, b *Match) bool {
+	rules := []route.Rule{a.rule(), b.rule()}
+	rules[0].Hosts, rules[1].Hosts = nil, nil
+	table, _ := route.Compile(rules)
+	return table.Overlap()(0, 1)
 }

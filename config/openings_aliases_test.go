@@ -18,30 +18,38 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
 	wholeHost := replace(admin, ", path: '/admin/*'", "")
 	narrow := replace(alias, "]}", "], path: '/static/*'}")
+	tied := replace(admin, "]", "], headers: [{name: X-Staff}]")
 	otherGuard := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test", "10.0.0.1", "10.0.0.2").Replace(admin)
 	onBoth := strings.NewReplacer("a.test", "old.test, a.test").Replace
 	renamed := strings.NewReplacer("name: ", "name: new-").Replace
 	for name, c := range map[string]struct{ before, after, want string }{
-		"an alias":                       {admin + site, admin + site + alias, exposed},
-		"an alias that comes first":      {admin + site, alias + admin + site, exposed},
-		"a site that moves":              {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
-		"a path that is refused":         {refusal + site, refusal + site + alias, exposed},
-		"a host protected as a whole":    {wholeHost, wholeHost + alias, exposed},
-		"an alias that is widened":       {admin + site + narrow, admin + site + alias, exposed},
-		"a host that joins the pool":     {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
-		"a site that leaves its guard":   {admin + site, replace(site, "a.test", "b.test"), exposed},
-		"a move with a redirect":         {admin + site, replace(site, "pool: p", "redirect: {to: 'https://b.test/'}") + alias, exposed},
-		"a move to a new host and pool":  {admin + site, replace(replace(site, "a.test", "b.test"), "pool: p", "pool: green"), exposed},
-		"a second host beside a refusal": {refusal + site, refusal + replace(site, "a.test", "a.test, b.test"), exposed},
-		"a guard that gets hosts":        {replace(admin, "hosts: [a.test], ", "") + site + alias, admin + site + alias, exposed},
-		"a site with a guard of its own": {admin + site, admin + site + otherGuard + alias, ""},
-		"an old alias that goes":         {onBoth(admin + site), renamed(admin + site), ""},
-		"an alias with the guard":        {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
-		"an alias for other paths":       {admin + site, admin + site + narrow, ""},
-		"a site on other servers":        {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
-		"a site under its own name":      {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
-		"a third site on the servers":    {admin + site + alias, admin + site + alias + third, ""},
-		"a guard beside a second site":   {site + alias, admin + site + alias, ""},
+		"an alias":                        {admin + site, admin + site + alias, exposed},
+		"an alias that comes first":       {admin + site, alias + admin + site, exposed},
+		"a site that moves":               {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
+		"a path that is refused":          {refusal + site, refusal + site + alias, exposed},
+		"a host protected as a whole":     {wholeHost, wholeHost + alias, exposed},
+		"an alias that is widened":        {admin + site + narrow, admin + site + alias, exposed},
+		"a host that joins the pool":      {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
+		"a site that leaves its guard":    {admin + site, replace(site, "a.test", "b.test"), exposed},
+		"a move with a redirect":          {admin + site, replace(site, "pool: p", "redirect: {to: 'https://b.test/'}") + alias, exposed},
+		"a move to a new host and pool":   {admin + site, replace(replace(site, "a.test", "b.test"), "pool: p", "pool: green"), exposed},
+		"a second host beside a refusal":  {refusal + site, refusal + replace(site, "a.test", "a.test, b.test"), exposed},
+		"a guard that gets hosts":         {replace(admin, "hosts: [a.test], ", "") + site + alias, admin + site + alias, exposed},
+		"a site with a guard of its own":  {admin + site, admin + site + otherGuard + alias, ""},
+		"an old alias that goes":          {onBoth(admin + site), renamed(admin + site), ""},
+		"an alias for one method":         {admin + site, admin + site + replace(alias, "]}", "], methods: [POST]}"), exposed},
+		"an alias on one listener":        {admin + site, admin + site + replace(alias, "]}", "], listeners: [web]}"), exposed},
+		"an alias for a part of the path": {admin + site, admin + site + replace(narrow, "static", "admin/users"), exposed},
+		"an alias under the site's name":  {refusal + site, refusal + site + replace(alias, "pool: p", "pool: p, rewrite: {host: a.test}"), exposed},
+		"an alias with a deny list":       {refusal + site, refusal + site + replace(alias, "pool: p", "pool: p, deny: [10.0.0.2]"), exposed},
+		"an alias beside a narrow one":    {wholeHost + narrow, wholeHost + replace(narrow, "alias", "assets") + alias, exposed},
+		"a guard with a condition":        {tied + site, replace(tied, "a.test", "a.test, b.test") + site + alias, ""},
+		"an alias with the guard":         {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
+		"an alias for other paths":        {admin + site, admin + site + narrow, ""},
+		"a site on other servers":         {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
+		"a site under its own name":       {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
+		"a third site on the servers":     {admin + site + alias, admin + site + alias + third, ""},
+		"a guard beside a second site":    {site + alias, admin + site + alias, ""},
 	} {
 		t.Chdir(t.TempDir())
 		with := func(routes string) *Config {
@@ -74,6 +82,7 @@ func TestProtectedRouteThatIsRenamedAndMovedWithoutItsGuard(t *testing.T) {
 		"match: {path: '/admin/*'}":                    "removed route admin can pass through the route console",
 		"match: {path: '/admin/users/*'}":              "removed route admin can pass through the route console",
 		"match: {path: '/admin/*'}, allow: [10.0.0.1]": "",
+		"match: {path: '/admin/*', methods: [GET]}":    "removed route admin can pass through the route console",
 		"match: {path: '/console/*'}":                  "",
 	} {
 		t.Chdir(t.TempDir())
@@ -98,5 +107,28 @@ func TestMaintenancePageGetsOneWarning(t *testing.T) {
 	const want = "no request reaches the routes a in teams/a.yaml"
 	if got := c.AccessWarnings(); len(got) != 1 || !strings.Contains(got.Error(), want) {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestRefusalForAllHostsThatIsNarrowedOrRemoved(t *testing.T) {
+	const (
+		staff = "{name: staff, match: {hosts: [own.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}, "
+		sites = "{name: api, match: {hosts: [api.test]}, pool: green, auth: {require: [key]}}, " +
+			"{name: site, match: {hosts: [own.test]}, pool: p}, {name: customers, match: {hosts: [a.test, b.test]}, pool: p}"
+	)
+	closed := func(hosts string) string {
+		return "{name: closed, match: {" + hosts + "path: '/staff/*'}, respond: {status: 404}}, "
+	}
+	for refusal, want := range map[string]string{
+		"":                          "removed route closed can pass through the route customers",
+		closed("hosts: [a.test], "): "other hosts that the route closed used to reject can pass through the route customers",
+		closed("hosts: [a.test, b.test, api.test], "): "",
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + staff + closed("") + sites + "]"}.mustLoad(t)
+		all, _ := folder{"teams/a.yaml": "routes: [" + staff + refusal + sites + "]"}.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
+			t.Errorf("%s: got %v", refusal, all)
+		}
 	}
 }

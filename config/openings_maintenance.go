@@ -74,7 +74,8 @@ func (o *openings) findAfterMaintenance(pages []int) {
 func (c *Config) warnOfMaintenance(hidden map[int][]int, warn warnFunc) {
 	for page, routes := range hidden {
 		slices.Sort(routes)
-		guarded := slices.IndexFunc(routes, func(i int) bool { return c.Routes[i].IsGuarded() }) // The status shows its warnings.
+		// In a single file, the status shows such a warning only if it is about a guarded route.
+		guarded := slices.IndexFunc(routes, func(i int) bool { return c.Routes[i].IsGuarded() })
 		warn(fmt.Sprintf("routes[%d]", routes[max(guarded, 0)]), "no request reaches %s while the maintenance page %s is in place",
 			c.listRoutes(routes), c.Routes[page].Name)
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"net/http"
 	"reflect"
 	"slices"
@@ -23,6 +24,9 @@ func (o *openings) droppedHosts(i int, was, now *Route) (vacancy, bool) {
 	isInternal := was.Match.Listeners != nil // Its paths stay closed on all hosts.
 	if isInternal || !o.was.closesItsPaths(was) || now.Match.Hosts == nil {
 		return vacancy{}, false
+	}
+	if was.Match.Hosts == nil && was.OnlyRefuses() { // It has no servers by which findNewAliases could follow it.
+		return vacancy{at: i, route: was, requests: "requests for other hosts that the route " + was.Name + " used to reject"}, true
 	}
 	isKept := func(host string) bool {
 		return slices.ContainsFunc(now.Match.Hosts, func(kept string) bool { return strings.EqualFold(kept, host) })
@@ -102,32 +106,43 @@ func (r *Route) byHost() (parts []*Route) {
 // follow reports the first route that exposes those requests of v that match rule, and says whether there is one. The rule whole
 // matches all requests of v. Both are indexes in the table.
 func (f *fallThroughs) follow(v vacancy, whole, rule int) (isExposed bool) {
-	was := v.route
 	how := "without the original access controls"
-	if !was.IsGuarded() {
+	if !v.route.IsGuarded() {
 		how = "on listeners that did not serve them before"
 	}
-	condition := ""
+	exposing, condition := f.exposingRoute(v, whole, rule)
+	if exposing != nil {
+		f.addRoute(v.at, "%s can pass through the route %s %s", v.requests, exposing.Name, how+condition)
+	}
+	return exposing != nil
+}
+
+// exposingRoute returns the route for follow to report, or nil, and the condition under which requests reach it.
+func (f *fallThroughs) exposingRoute(v vacancy, whole, rule int) (exposing *Route, condition string) {
+	was := v.route
 	for j := range f.now.Routes {
 		if !f.overlap(rule, j) || f.tookThemBefore(v, whole, j) {
 			continue
 		}
 		next := &f.now.Routes[j]
 		isClosed := f.keepsClosed(next, was)
-		if !isClosed && f.reachesApplication(v, whole, j) {
-			f.addRoute(v.at, "%s can pass through the route %s %s", v.requests, next.Name, how+condition)
-			return true
+		isShielded := was.OnlyRefuses() && was.Match.HasPath() && f.now.routeTable() != nil && f.now.isGuardedBefore(j, &was.Match)
+		if !isClosed && !isShielded && f.reachesApplication(v, whole, j) {
+			if !was.OnlyRefuses() || next.admitsAnyone() {
+				return next, condition
+			}
+			exposing = cmp.Or(exposing, next) // A later route that admits anyone would be the worse leak.
 		}
 		takesAll := next.Match.When == "" && next.Match.Listeners == nil && f.table.Covers(j, rule)
 		isSuccessor := reflect.DeepEqual(was.Match, next.Match)
 		hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
-		if isSuccessor && hasSpellings && !isClosed { // It leads elsewhere, and so takes only one spelling.
+		if isSuccessor && hasSpellings && !isClosed && exposing == nil { // It leads elsewhere, and so takes only one spelling.
 			condition = " if their path is spelled differently"
-		} else if isClosed && takesAll || isSuccessor {
+		} else if takesAll && (isClosed || exposing != nil) || isSuccessor {
 			break // No later route gets these requests.
 		}
 	}
-	return false
+	return exposing, condition
 }
 
 // tookThemBefore reports whether route j already had its share of the requests of v.
@@ -144,7 +159,7 @@ func (f *fallThroughs) tookThemBefore(v vacancy, whole, j int) bool {
 	return wasExempt || cameFirst && !f.now.isMoreExposed(next, was)
 }
 
-// keepsClosed reports whether next admits nobody whom was kept out.
+// keepsClosed reports whether next admits no request that the route was refused.
 func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 	if next.OnlyRefuses() {
 		return true
@@ -171,5 +186,6 @@ func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
 	if at, existed := f.previous[f.now.Routes[j].Name]; existed {
 		return v.route.OnlyRefuses() || intersect(oldServers[v.at], oldServers[at])
 	}
-	return v.route.OnlyRefuses() || f.table.Covers(whole, j)
+	hasItsPath := v.route.Match.HasPath() && f.now.Routes[j].Match.hasPathOf(&v.route.Match)
+	return v.route.OnlyRefuses() || hasItsPath || f.table.Covers(whole, j)
 }

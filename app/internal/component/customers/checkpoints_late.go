@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"weir/gateway/policy"
@@ -142,13 +141,12 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 		return
 	}
 	for name, q := range k.allowances.quotas() {
-		syncOnce := sync.OnceFunc(q.Sync)
 		for _, c := range customers {
 			credit, _ := q.Credit(c, mono.Now())
 			if !credit.HasAbandoned(now) {
 				continue
 			}
-			syncOnce()
+			q.Sync()
 			count := q.Balances(mono.Now(), c)[0].Charged
 			if count < 0 { // The next search tries again.
 				continue

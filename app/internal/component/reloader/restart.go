@@ -23,8 +23,8 @@ func (r *Reloader) saveIncludedLocked() {
 		return
 	}
 	var versions []json.RawMessage
-	for _, baseline := range r.included.baselines {
-		versions = append(versions, baseline.SaveFiles())
+	for _, b := range r.included.baselines {
+		versions = append(versions, b.save())
 	}
 	if active := r.Active().Base.SaveFiles(); active != nil || versions != nil {
 		versions = append(versions, active)
@@ -38,19 +38,22 @@ type savedVersion struct {
 	conf *config.Config // It is nil if the files can no longer be loaded.
 }
 
-// loadCopyLocked makes the saved versions the baselines, and returns them. The last one was active.
+// loadCopyLocked makes the saved versions the baselines, and returns those that are not muted. The last one was active.
 func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	versions, err := r.saved.load(file.Inputs().HasIncludes())
 	if err != nil {
 		r.copyFailedLocked(errCopyUnreadable, err)
 	}
 	for _, version := range versions {
-		baseline, err := file.FromSaved(version)
-		saved = append(saved, savedVersion{data: version, conf: baseline})
+		conf, err := file.FromSaved(version)
+		b := baseline{conf: conf, pages: savedPages(version)}
 		if err != nil {
 			r.copyFailedLocked(errCopyOutdated, err)
-		} else if baseline != file {
-			r.included.baselines = append(r.included.baselines, baseline)
+		} else if conf != file {
+			r.included.baselines = append(r.included.baselines, b)
+		}
+		if err != nil || !b.isMuted(file) {
+			saved = append(saved, savedVersion{data: version, conf: conf})
 		}
 	}
 	return saved

@@ -288,6 +288,7 @@ func TestReloadConfirmsNothingThatAMaintenancePageHides(t *testing.T) {
 	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: [{name: down, respond: {status: 503}}]"), 0o600))
 	confirm()
 	confirm()
+	must(t, f.restart())
 
 	const lost = "requests for the removed route law can pass through the route rest"
 	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: [{name: other, use: [staff], match: {path: /other}, pool: app}]"), 0o600))
@@ -306,8 +307,24 @@ func TestWarningCanBeClearedDuringMaintenance(t *testing.T) {
 	for _, isShown := range []bool{true, false, false} {
 		_, err := f.reloadAndConfirm(&api.Write{From: "api"})
 		must(t, err)
+		must(t, f.restart())
 		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "lost its auth") != isShown {
 			t.Errorf("the warnings are %q", got)
 		}
+	}
+}
+
+func TestInterruptedSyncDuringAnotherTeamsMaintenance(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	must(t, os.WriteFile(f.path("team-a.yaml"), []byte("routes: [{name: down, match: {hosts: [a.test]}, respond: {status: 503}}]"), 0o600))
+	_, err := f.reloadAndConfirm(&api.Write{From: "api"})
+	must(t, err)
+	must(t, errors.Join(os.Remove(f.path("team-law.yaml")), os.Remove(f.path("team-z.yaml"))))
+	_, err = f.Reload(&api.Write{From: byWatcher})
+	must(t, err)
+
+	must(t, os.WriteFile(f.path("team-z.yaml"), []byte(lastTeam+suspension), 0o600))
+	if _, err := f.Reload(&api.Write{From: byWatcher}); err == nil || !strings.Contains(err.Error(), "removed route law") {
+		t.Errorf("got %v", err)
 	}
 }

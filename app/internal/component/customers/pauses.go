@@ -74,7 +74,7 @@ func (all *pauses) end(read string) {
 // enter returns when the customer has no pause, or after maxPause. The request calls leave when it has changed the count.
 func (all *pauses) enter(c *customer.Customer) (leave func(), waited bool) {
 	if len(c.Credits) == 0 { // Most customers are never paused, so they are not counted.
-		return func() {}, all.wait(c.Name, new(atomic.Int64))
+		return func() {}, len(all.list()) > 0 && all.wait(c.Name, new(atomic.Int64))
 	}
 	value, exists := all.changing.Load(c.Name)
 	if !exists {

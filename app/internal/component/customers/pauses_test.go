@@ -50,3 +50,16 @@ func TestReadWaitsForTheRequestsThatAreChangingTheCount(t *testing.T) {
 		all.end("read")
 	})
 }
+
+func TestRequestAllocatesNothingWithoutAPause(t *testing.T) {
+	var all pauses
+	for _, c := range []*customer.Customer{{Name: "acme"}, {Name: "globex", Credits: []customer.Credit{{Units: 1}}}} {
+		request := func() {
+			leave, _ := all.enter(c)
+			leave()
+		}
+		if n := testing.AllocsPerRun(100, request); n > 0 {
+			t.Errorf("a request of %s allocates %v times", c.Name, n)
+		}
+	}
+}

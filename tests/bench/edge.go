@@ -151,7 +151,7 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 		opt.gatewayCore, opt.loadCore = -1, -1
 	}
 	opt.conns = cmp.Or(l.conns, opt.conns)
-	return measure(ctx, &opt, sc)
+	return measureQuietly(ctx, &opt, sc)
 }
 
 func edgeMethod(opt *options) string {
@@ -168,7 +168,8 @@ of %s, and the gateways restart every %d rounds. If the results vary widely, the
 
 CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. Ratios are
 computed per round. The table shows their median, with the range in parentheses. A round with an error status, a truncated body or a socket
-error is repeated once for all gateways. The run fails if that round fails again, or if two copies of weir differ by more than %.0f %%.
+error is repeated once for all gateways. The run fails if that round fails again. A workload is measured again if two copies of weir differ
+by more than %.0f %%, and the run fails if that happens three times.
 
 weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. nginx and HAProxy do the
 same work: they limit by the same key and add the same request and response headers. nginx's buffers are large enough to keep every body

@@ -73,6 +73,18 @@ func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
 	return t, nil
 }
 
+// measureQuietly is measure, but starts over up to twice if the two copies of weir disagree. Otherwise a minute of noise would void
+// all the scenarios of a run.
+func measureQuietly(ctx context.Context, opt *options, sc scenario) (*table, error) {
+	for tries := 1; ; tries++ {
+		t, err := measure(ctx, opt, sc)
+		if err != nil || tries == 3 || checkNoise([]*table{t}) == nil {
+			return t, err
+		}
+		fmt.Fprintf(os.Stderr, "%s: the two copies of weir disagree, so the workload is measured again\n", sc.name)
+	}
+}
+
 // addRounds starts the gateways, and adds some rounds to t.
 func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds int) error {
 	r, err := newRig(ctx, opt, sc.settings)

@@ -8,10 +8,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"time"
 )
 
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
-var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close"}
+var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close", "h2"}
 
 // checkScript is for the admin address.
 const checkScript = `
@@ -21,15 +22,29 @@ wrk.body = '{"key": "ann", "metadata": {"api_key": "ann"}}'
 function init() wrk.headers["Host"] = "localhost" end
 `
 
+func loadChecks(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+	script, err := os.CreateTemp("", "checks-*.lua")
+	if err != nil {
+		return wrkResult{}, err
+	}
+	defer os.Remove(script.Name())
+	_, err = script.WriteString(checkScript)
+	if err = errors.Join(err, script.Close()); err != nil {
+		return wrkResult{}, err
+	}
+	return runWrk(ctx, opt.loadCore, "http://"+l.admin+"/api/v1/check", opt.conns, d, script.Name())
+}
+
 // runPGO runs each of those loads, one with shared permits and one of checks. It writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
 	}
-	args := []string{"tool", "pprof", "-proto", "-output", opt.out}
+	// The compiler inlines the calls that make up 99 % of the samples. System calls would use up two thirds of that.
+	args := []string{"tool", "pprof", "-proto", "-ignore", `\.Syscall6$`, "-output", opt.out}
 	loads := slices.DeleteFunc(edgeLoads(), func(l edgeLoad) bool { return !slices.Contains(profiledLoads, l.key) })
 	loads = append(loads, edgeLoad{name: "shared permits", settings: settings{Shared: true}})
-	loads = append(loads, edgeLoad{name: "checks", script: checkScript})
+	loads = append(loads, edgeLoad{name: "checks", load: loadChecks})
 	for _, l := range loads {
 		l.settings.Edge = true
 		r, err := newRig(ctx, opt, l.settings)
@@ -37,7 +52,7 @@ func runPGO(ctx context.Context, opt *options) error {
 			return err
 		}
 		defer r.close() // its directory has the profile
-		profile, err := r.profile(ctx, l.settings, l.script)
+		profile, err := r.profile(ctx, l)
 		if err != nil {
 			return fmt.Errorf("%s: %w", l.name, err)
 		}
@@ -49,30 +64,23 @@ func runPGO(ctx context.Context, opt *options) error {
 	return nil
 }
 
-// profile loads weir for rounds × duration, and returns the path of its CPU profile. script is wrk's; "" is none.
-func (r *rig) profile(ctx context.Context, set settings, script string) (string, error) {
+// profile loads weir for rounds × duration, and returns the path of its CPU profile.
+func (r *rig) profile(ctx context.Context, row edgeLoad) (string, error) {
 	path := filepath.Join(r.dir, "cpu.pprof")
-	l, err := r.gateway(ctx, "weir", set, "WEIR_CPUPROFILE="+path)
+	l, err := r.gateway(ctx, "weir", row.settings, "WEIR_CPUPROFILE="+path)
 	if err != nil {
 		return "", err
 	}
-	file := ""
-	if script != "" {
-		file = filepath.Join(r.dir, "requests.lua")
-		if err := os.WriteFile(file, []byte(script), 0o644); err != nil {
-			return "", err
-		}
+	load, err := scenario{settings: row.settings, script: row.script, load: row.load}.loader(r)
+	if err != nil {
+		return "", err
 	}
 	verify := noErrors
-	if set.Refuse {
+	if row.settings.Refuse {
 		verify = nearlyAllRefused
 	}
-	url := "http://" + l.address + requestPath
-	if script == checkScript {
-		url = "http://" + l.admin + "/api/v1/check"
-	}
 	for range r.opt.rounds {
-		res, err := runWrk(ctx, r.opt.loadCore, url, r.opt.conns, r.opt.duration, file)
+		res, err := load(ctx, r.opt, l, r.opt.duration)
 		if err = errors.Join(err, verify(res)); err != nil {
 			return "", err
 		}

@@ -51,7 +51,8 @@ func runProtocols(ctx context.Context, opt *options) error {
 		sc.legs = opt.legs
 		sc.verify = noErrors
 		sc.peak = true
-		t, err := measure(ctx, opt, sc)
+		sc.patient = true
+		t, err := measureQuietly(ctx, opt, sc)
 		if err != nil {
 			fmt.Print(render(opt, tables, by)) // what is known so far; the file is not written
 			return fmt.Errorf("scenario %s: %w", name, err)

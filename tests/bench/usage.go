@@ -163,7 +163,7 @@ func usageShares(ctx context.Context, opt *options, set settings) (string, error
 		return "", err
 	}
 	defer r.close()
-	profile, err := r.profile(ctx, set, tenantsScript)
+	profile, err := r.profile(ctx, edgeLoad{settings: set, script: tenantsScript})
 	if err != nil {
 		return "", err
 	}

@@ -21,6 +21,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/prefetch"
 	"weir/telemetry"
 )
 
@@ -68,7 +69,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		x = &exchange{client: c}
 		x.visit.Request, x.visit.Client = &x.request, &x.relay
 		x.relay.Outgoing = transform.Outgoing{Request: &x.request, Visit: &x.visit, Bill: &x.bill}
-		x.relay.Client, x.relay.Cache = c, &x.cache
+		x.relay.Client, x.relay.Cache, x.relay.Prefetch = c, &x.cache, x.prefetch
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
@@ -80,6 +81,15 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0
 	}
 	return x
+}
+
+// prefetch prefetches what the pipeline needs from a response's arrival on.
+func (x *exchange) prefetch() {
+	prefetch.Value(&x.visit)
+	prefetch.Value(&x.bill)
+	prefetch.Value(&x.request.Facts)
+	prefetch.Value(&x.progress)
+	x.relay.PrefetchOwn()
 }
 
 // read reads the target of the request, or of the one that another proxy describes.

@@ -14,6 +14,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/prefetch"
 	"weir/tls"
 )
 
@@ -106,6 +107,13 @@ func (x *Exchange) release() {
 	x.body.Release()
 	x.current, x.parsed.Buf, x.pending.Status = current{}, nil, 0
 	exchanges.Put(x)
+}
+
+// Prefetch prefetches what x needs to send a response.
+func (x *Exchange) Prefetch() {
+	prefetch.Value(x)
+	prefetch.Value(x.ch)
+	prefetch.Slice(x.out)
 }
 
 // Gone reports whether the client has left. An HTTP/1 client that half-closes counts as gone. Any goroutine may call it.

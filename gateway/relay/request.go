@@ -26,6 +26,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/prefetch"
 	"weir/telemetry"
 )
 
@@ -50,6 +51,9 @@ type Relay struct {
 	Cache   *caching.Lookup
 	Server  *client.Server
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
+
+	// Prefetch is optional. It prefetches what the caller needs once a response has arrived.
+	Prefetch func()
 
 	transfer
 	permit tunnel.Permit // held while a stream or tunnel runs
@@ -120,6 +124,16 @@ func (r *Relay) Reset(now mono.Time) {
 		r.kept, r.head.Buf = nil, nil
 	}
 	r.transfer, r.Route = transfer{}, nil
+}
+
+// PrefetchOwn prefetches what r and its client need to deliver a response.
+func (r *Relay) PrefetchOwn() {
+	prefetch.Value(&r.Outgoing)
+	prefetch.Value(&r.transfer)
+	prefetch.Value(&r.head)
+	r.Client.Prefetch()
+	prefetch.Slice(r.head.Buf)
+	prefetch.Slice(r.head.Fields)
 }
 
 func (r *Relay) recoder() *recode.Coder {
@@ -208,7 +222,7 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
 	to, err := e.Get(r.Visit.Begun, false, !idempotent)
 	for fresh := false; err == nil; fresh = true {
-		r.conn, r.spoiled = to, false
+		r.conn, r.spoiled, to.Prefetch = to, false, r.Prefetch
 		result, cause := r.roundTrip()
 		if result.Fault == pool.NoFault {
 			return result

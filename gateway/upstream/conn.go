@@ -16,6 +16,7 @@ import (
 	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/prefetch"
 )
 
 // Limits bounds the heads and trailers of responses.
@@ -33,6 +34,10 @@ var (
 type Conn struct {
 	conn.Conn            // deadlines and Abort; after a 101, the tunnel's bytes
 	Body      http1.Body // of the final response
+
+	// Prefetch is optional, and lasts until Release. A cleartext HTTP/1 connection calls it from ReadHead, just before it reads
+	// the socket.
+	Prefetch func()
 
 	rd     http1.Reader
 	stream *stream // nil on HTTP/1
@@ -162,6 +167,17 @@ func (c *Conn) readHTTP1() (err error) {
 	return c.rd.ReadResponse(&c.head, Limits)
 }
 
+// roomForHead returns the buffer for a response's first bytes. The wait for them has usually pushed the request's memory out of
+// the processor's cache, and the system call that follows hides the time to load it again.
+func (c *Conn) roomForHead() []byte {
+	prefetch.Value(c)
+	if c.Prefetch != nil {
+		c.Prefetch()
+	}
+	prefetch.Slice(c.head.Fields)
+	return c.rd.Room()
+}
+
 // CanSendNow reports whether SendNow may be called.
 func (c *Conn) CanSendNow() bool { return c.idler != nil }
 
@@ -243,7 +259,7 @@ func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 		c.Close() //nolint:errcheck // nothing to do about it
 		return
 	}
-	c.head.Buf, c.Body.Trailers.Buf, c.persistent = nil, nil, false
+	c.head.Buf, c.Body.Trailers.Buf, c.persistent, c.Prefetch = nil, nil, false, nil
 	if c.stream != nil {
 		c.Close() //nolint:errcheck // a stream's never fails
 		streamConns.Put(c)

@@ -135,7 +135,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 	c.rd = http1.NewReader(&c.Conn)
 	if d.tls == nil {
 		c.UseRaw(raw)
-		c.idler = c.NewIdleReader(c.rd.Room, c.rd.Release)
+		c.idler = c.NewIdleReader(c.roomForHead, c.rd.Release)
 	}
 	return c, nil
 }

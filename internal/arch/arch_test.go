@@ -24,6 +24,7 @@ const module = "weir"
 // CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
 	"internal/mono":              {},
+	"internal/prefetch":          {},
 	"internal/socket":            {"golang.org/x/sys"},
 	"internal/system":            {"golang.org/x/sys"},
 	"app/internal/systemd":       {"github.com/coreos/go-systemd/v22"},

@@ -69,7 +69,8 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		x = &exchange{client: c}
 		x.visit.Request, x.visit.Client = &x.request, &x.relay
 		x.relay.Outgoing = transform.Outgoing{Request: &x.request, Visit: &x.visit, Bill: &x.bill}
-		x.relay.Client, x.relay.Cache, x.relay.Prefetch = c, &x.cache, x.prefetch
+		x.relay.Client, x.relay.Cache = c, &x.cache
+		x.relay.BeforeRead = x.prefetch
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
@@ -89,7 +90,7 @@ func (x *exchange) prefetch() {
 	prefetch.Value(&x.bill)
 	prefetch.Value(&x.request.Facts)
 	prefetch.Value(&x.progress)
-	x.relay.PrefetchOwn()
+	x.relay.Prefetch()
 }
 
 // read reads the target of the request, or of the one that another proxy describes.

@@ -109,7 +109,7 @@ func (x *Exchange) release() {
 	exchanges.Put(x)
 }
 
-// Prefetch prefetches what x needs to send a response.
+// Prefetch prefetches what x needs to send a response. An upload may be running, because Continue has come before it.
 func (x *Exchange) Prefetch() {
 	prefetch.Value(x)
 	prefetch.Value(x.ch)

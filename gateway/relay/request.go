@@ -52,8 +52,7 @@ type Relay struct {
 	Server  *client.Server
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
 
-	// Prefetch is optional. It prefetches what the caller needs once a response has arrived.
-	Prefetch func()
+	BeforeRead func() // It is optional. See [upstream.Conn.BeforeRead].
 
 	transfer
 	permit tunnel.Permit // held while a stream or tunnel runs
@@ -126,8 +125,8 @@ func (r *Relay) Reset(now mono.Time) {
 	r.transfer, r.Route = transfer{}, nil
 }
 
-// PrefetchOwn prefetches what r and its client need to deliver a response.
-func (r *Relay) PrefetchOwn() {
+// Prefetch prefetches what r and its client need to deliver a response.
+func (r *Relay) Prefetch() {
 	prefetch.Value(&r.Outgoing)
 	prefetch.Value(&r.transfer)
 	prefetch.Value(&r.head)
@@ -222,7 +221,8 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
 	to, err := e.Get(r.Visit.Begun, false, !idempotent)
 	for fresh := false; err == nil; fresh = true {
-		r.conn, r.spoiled, to.Prefetch = to, false, r.Prefetch
+		r.conn, r.spoiled = to, false
+		to.BeforeRead = r.BeforeRead
 		result, cause := r.roundTrip()
 		if result.Fault == pool.NoFault {
 			return result

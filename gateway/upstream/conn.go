@@ -35,9 +35,8 @@ type Conn struct {
 	conn.Conn            // deadlines and Abort; after a 101, the tunnel's bytes
 	Body      http1.Body // of the final response
 
-	// Prefetch is optional, and lasts until Release. A cleartext HTTP/1 connection calls it from ReadHead, just before it reads
-	// the socket.
-	Prefetch func()
+	// BeforeRead is optional, and lasts until Release. On a cleartext HTTP/1 connection, ReadHead calls it before it tries the socket.
+	BeforeRead func()
 
 	rd     http1.Reader
 	stream *stream // nil on HTTP/1
@@ -171,8 +170,8 @@ func (c *Conn) readHTTP1() (err error) {
 // the processor's cache, and the system call that follows hides the time to load it again.
 func (c *Conn) roomForHead() []byte {
 	prefetch.Value(c)
-	if c.Prefetch != nil {
-		c.Prefetch()
+	if c.BeforeRead != nil {
+		c.BeforeRead()
 	}
 	prefetch.Slice(c.head.Fields)
 	return c.rd.Room()
@@ -259,7 +258,8 @@ func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 		c.Close() //nolint:errcheck // nothing to do about it
 		return
 	}
-	c.head.Buf, c.Body.Trailers.Buf, c.persistent, c.Prefetch = nil, nil, false, nil
+	c.head.Buf, c.Body.Trailers.Buf, c.persistent = nil, nil, false
+	c.BeforeRead = nil
 	if c.stream != nil {
 		c.Close() //nolint:errcheck // a stream's never fails
 		streamConns.Put(c)

@@ -305,3 +305,25 @@ func TestLeftWithTheAnswerHere(t *testing.T) {
 		t.Error("it was kept")
 	}
 }
+
+func TestBeforeReadLastsForOneExchange(t *testing.T) {
+	e := fixedEndpoint(t, "HTTP/1.1 204 No Content\r\n\r\n")
+	calls := 0
+	for _, hook := range []func(){func() { calls++ }, nil} {
+		calls = 0
+		c := get(t, e)
+		if hook != nil {
+			c.BeforeRead = hook
+		}
+		must(t, c.Send(post(0), nil, nil, true))
+		_, err := c.ReadHead()
+		must(t, err)
+		if want := hook != nil && c.CanSendNow(); (calls > 0) != want {
+			t.Errorf("the hook was called %d times, want any: %v", calls, want)
+		}
+		c.Release(true)
+		if e.Idle() != 1 {
+			t.Fatal("the connection is not kept")
+		}
+	}
+}

@@ -84,7 +84,7 @@ latency are measured one gateway at a time. The tables show medians, with the ra
 
 CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. It is less
 sensitive to background load than throughput or latency. A full-speed round with an error status, a truncated body or a socket error is
-repeated once. Any other error fails the run.
+repeated once. A scenario may be measured up to three times if two copies of weir disagree. Any other error fails the run.
 
 weir is configured with 20 routes, 3 dimensions, 3 token buckets that all apply, a circuit breaker, active and passive health checks,
 retries and metrics. It adds ` + "`X-Forwarded-*`" + ` and ` + "`X-Request-Id`" + ` headers, and logs 1 %% of requests to a file.

@@ -15,7 +15,8 @@ import (
 
 // findNewAliases reports the protected paths that another host now reaches on the same servers, if none did before.
 func (o *openings) findNewAliases() {
-	if o.now.routeTable() == nil || o.was.routeTable() == nil {
+	namesHosts := func(r Route) bool { return r.Match.Hosts != nil }
+	if !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
 	former := &aliasSearch{Config: o.was, routes: serverIndex{}}
@@ -50,7 +51,7 @@ func (o *openings) findNewAliases() {
 // hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether their match is gone.
 // Many sites on the same servers often protect the same path, so it yields only one unchanged route of each kind.
 func (o *openings) hostGuards(yield func(i int, hasChanged bool) bool) {
-	matches, kinds := map[string]bool{}, map[string]bool{}
+	matches, lastOfKind := map[string]bool{}, map[string]*Route{}
 	for j := range o.now.Routes {
 		matches[o.now.Routes[j].Match.key()] = true
 	}
@@ -64,11 +65,11 @@ func (o *openings) hostGuards(yield func(i int, hasChanged bool) bool) {
 		}
 		hasChanged := !matches[r.Match.key()]
 		if !hasChanged {
-			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, o.was.serversBehind(i), r.Auth != nil, r.Allow != nil, r.OnlyRefuses())
-			if kinds[kind] {
+			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), o.was.serversBehind(i))
+			if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
 				continue
 			}
-			kinds[kind] = true
+			lastOfKind[kind] = r
 		}
 		if !yield(i, hasChanged) {
 			return
@@ -187,20 +188,20 @@ func (s *aliasSearch) aliasOn(j int, guard *Route) (alias, bool) {
 		if isTaken || slices.Contains(guard.Match.Hosts, host) {
 			continue
 		}
-		isCounterpart := func(i int) bool { // A sample can't meet its conditions, such as listeners.
-			r := &s.Routes[i]
-			return r.Match.hasPathOf(&guard.Match) && r.hasGuardsOf(guard) && s.routeTable().NamesHost(i, strings.ToLower(host))
-		}
-		if overlapOnSomeHost(&open.Match, &guard.Match) && !anyBefore(j, isCounterpart) {
-			return alias{route: j, host: host, path: path}, true
+		if !s.hasCounterpart(guard, host, j) {
+			return alias{route: j, host: host, path: path}, overlapOnSomeHost(&open.Match, &guard.Match)
 		}
 	}
 	return alias{}, false
 }
 
-func anyBefore(end int, holds func(int) bool) bool {
-	for i := range end {
-		if holds(i) {
+// hasCounterpart reports whether a route before the route open does on host what guard does. A sample request can't find such
+// a route if it has conditions, such as listeners.
+func (c *Config) hasCounterpart(guard *Route, host string, open int) bool {
+	for i := range open {
+		r := &c.Routes[i]
+		hasMatch := r.Match.hasPathOf(&guard.Match) && slices.Equal(r.Match.Methods, guard.Match.Methods)
+		if hasMatch && c.routeTable().NamesHost(i, strings.ToLower(host)) && r.OnlyRefuses() == guard.OnlyRefuses() && r.hasGuardsOf(guard) {
 			return true
 		}
 	}

@@ -19,7 +19,11 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	wholeHost := replace(admin, ", path: '/admin/*'", "")
 	narrow := replace(alias, "]}", "], path: '/static/*'}")
 	tied := replace(admin, "]", "], headers: [{name: X-Staff}]")
-	otherGuard := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test", "10.0.0.1", "10.0.0.2").Replace(admin)
+	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
+	otherGuard := replace(onAlias, "10.0.0.1", "10.0.0.2")
+	redirect := replace(onAlias, "pool: p, allow: [10.0.0.1]", "redirect: {to: 'https://a.test/'}")
+	hidden := "{name: old, match: {hosts: [b.test], path: '/admin/*'}, pool: green}, "
+	stripping := strings.NewReplacer("name: admin", "name: tools", "a.test", "c.test", "pool: p", "pool: p, rewrite: {strip_prefix: /admin}").Replace(admin)
 	onBoth := strings.NewReplacer("a.test", "old.test, a.test").Replace
 	renamed := strings.NewReplacer("name: ", "name: new-").Replace
 	for name, c := range map[string]struct{ before, after, want string }{
@@ -44,6 +48,10 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an alias with a deny list":       {refusal + site, refusal + site + replace(alias, "pool: p", "pool: p, deny: [10.0.0.2]"), exposed},
 		"an alias beside a narrow one":    {wholeHost + narrow, wholeHost + replace(narrow, "alias", "assets") + alias, exposed},
 		"a guard with a condition":        {tied + site, replace(tied, "a.test", "a.test, b.test") + site + alias, ""},
+		"an alias with a redirect":        {refusal + site, refusal + site + redirect + alias, exposed},
+		"an alias that guards one method": {admin + site, admin + site + replace(onAlias, "]", "], methods: [POST]") + alias, exposed},
+		"a guard after one that rewrites": {stripping + admin + site, stripping + admin + site + alias, exposed},
+		"a route that is hidden":          {admin + otherGuard + hidden, admin + otherGuard + hidden + narrow, ""},
 		"an alias with the guard":         {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
 		"an alias for other paths":        {admin + site, admin + site + narrow, ""},
 		"a site on other servers":         {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
@@ -56,7 +64,11 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 			return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
 		}
 		before := with(c.before)
-		all, suspect := with(c.after).OpenedSince(before)
+		after := with(c.after)
+		if lasting, _ := after.OpenedSince(after); lasting != nil {
+			t.Errorf("%s: no reload can clear %v", name, lasting)
+		}
+		all, suspect := after.OpenedSince(before)
 		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) || suspect != nil {
 			t.Errorf("%s: got %v and %v", name, all, suspect)
 		}

@@ -76,7 +76,7 @@ func (c *Config) warnOfMaintenance(hidden map[int][]int, warn warnFunc) {
 		slices.Sort(routes)
 		// In a single file, the status shows such a warning only if it is about a guarded route.
 		guarded := slices.IndexFunc(routes, func(i int) bool { return c.Routes[i].IsGuarded() })
-		warn(fmt.Sprintf("routes[%d]", routes[max(guarded, 0)]), "no request reaches %s while the maintenance page %s is in place",
-			c.listRoutes(routes), c.Routes[page].Name)
+		warn(fmt.Sprintf("routes[%d]", routes[max(guarded, 0)]), "no request reaches %s while the maintenance page %s on line %s is in "+
+			"place; if %[2]s is permanent, narrow it or move it later", c.listRoutes(routes), c.Routes[page].Name, c.lineOfRoute(page))
 	}
 }

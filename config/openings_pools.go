@@ -51,7 +51,11 @@ func (o *openings) predecessors() func(*Route) (int, bool) {
 		}
 	}
 	return func(r *Route) (int, bool) {
-		if i, ok := byMatch[r.Match.key()]; ok {
+		key := r.Match.key()
+		if i, ok := byName[r.Name]; ok && o.was.Routes[i].Match.key() == key && !o.was.isMaintenancePage(&o.was.Routes[i]) {
+			return i, true
+		}
+		if i, ok := byMatch[key]; ok {
 			return i, true
 		}
 		if i, ok := byName[r.Name]; ok {

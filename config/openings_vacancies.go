@@ -136,7 +136,8 @@ func (f *fallThroughs) exposingRoute(v vacancy, whole, rule int) (exposing *Rout
 		takesAll := next.Match.When == "" && next.Match.Listeners == nil && f.table.Covers(j, rule)
 		isSuccessor := reflect.DeepEqual(was.Match, next.Match)
 		hasSpellings := was.IsGuarded() && was.Match.HasPath() && !was.Match.ExactSpelling
-		if isSuccessor && hasSpellings && !isClosed && exposing == nil { // It leads elsewhere, and so takes only one spelling.
+		takesOneSpelling := isSuccessor && hasSpellings && !isClosed // It leads elsewhere.
+		if takesOneSpelling && exposing == nil {
 			condition = " if their path is spelled differently"
 		} else if takesAll && (isClosed || exposing != nil) || isSuccessor {
 			break // No later route gets these requests.

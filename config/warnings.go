@@ -212,7 +212,6 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 			continue
 		}
 		unreachable[r.Name] = true
-		line := (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", by)).line)
 		why := fmt.Sprintf("matches all of its requests first; move %s above it", r.Name)
 		ownFile, _ := c.source.fileOf("routes", i)
 		if file, _ := c.source.fileOf("routes", by); file != ownFile {
@@ -221,7 +220,7 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 		if r.Match.rule().When == nil && table.Covers(i, by) {
 			why = "matches the same requests first; remove one, or add a condition to " + first.Name
 		}
-		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s on line %s %s", r.Name, first.Name, line, why)
+		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s on line %s %s", r.Name, first.Name, c.lineOfRoute(by), why)
 	}
 	c.warnOfMaintenance(behindPages, warn)
 	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
@@ -232,6 +231,11 @@ func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s has no effect: no request reaches its routes", p.Name)
 		}
 	}
+}
+
+// lineOfRoute returns the line of route i as messages name it.
+func (c *Config) lineOfRoute(i int) string {
+	return (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", i)).line)
 }
 
 // routeTable returns the table that all warnings share. It is nil if the routes don't compile, which the gateway reports.

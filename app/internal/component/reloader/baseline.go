@@ -41,7 +41,9 @@ func (b baseline) save() json.RawMessage {
 
 // savedPages returns the pages of a saved baseline.
 func savedPages(data json.RawMessage) []string {
-	var saved struct{ Pages []string }
+	var saved struct {
+		Pages []string `json:"pages"`
+	}
 	_ = json.Unmarshal(data, &saved) // Loading its files reports the error.
 	return saved.Pages
 }

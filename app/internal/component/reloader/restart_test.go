@@ -328,3 +328,25 @@ func TestInterruptedSyncDuringAnotherTeamsMaintenance(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestPageStaysIfItHidesADeletedFile(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	page := func(name, match string) {
+		text := fmt.Sprintf("routes: [{name: %s, match: {%s}, respond: {status: 503}}]", name, match)
+		must(t, os.WriteFile(f.path("team-"+name+".yaml"), []byte(text), 0o600))
+	}
+	page("a", "hosts: [a.test]")
+	page("b", "")
+	_, err := f.reloadAndConfirm(&api.Write{From: "api"})
+	must(t, err)
+	must(t, errors.Join(os.Remove(f.path("team-law.yaml")), os.Remove(f.path("team-a.yaml"))))
+	_, err = f.reloadAndConfirm(&api.Write{From: "api"})
+	must(t, err)
+	_, err = f.reloadAndConfirm(&api.Write{From: "api"})
+	must(t, err)
+
+	must(t, os.Remove(f.path("team-b.yaml")))
+	if _, err := f.Reload(&api.Write{From: byWatcher}); err == nil || !strings.Contains(err.Error(), "removed route law") {
+		t.Errorf("got %v", err)
+	}
+}

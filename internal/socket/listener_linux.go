@@ -23,6 +23,9 @@ type listener struct {
 	address *net.TCPAddr
 	try     func(fd uintptr) bool // This is attempt, bound once.
 
+	switching          sync.Mutex // It guards the next two fields.
+	deferring, closing bool
+
 	mu       sync.Mutex // Accept holds it. It guards the following fields.
 	accepted uintptr
 	errno    syscall.Errno
@@ -44,7 +47,21 @@ func takeOver(ln *net.TCPListener) (net.Listener, error) {
 
 func (l *listener) Addr() net.Addr { return l.address }
 
-func (l *listener) Close() error { return l.file.Close() }
+// deferredFor is how long the kernel may keep a deferred connection, with some slack.
+const deferredFor = 1500 * time.Millisecond
+
+// Close first lets Accept take the deferred connections, which would otherwise be reset. So it can block for deferredFor.
+func (l *listener) Close() error {
+	l.switching.Lock()
+	l.closing = true
+	wasDeferring := l.deferring
+	l.switching.Unlock()
+	if wasDeferring {
+		l.deferAccept(false)
+		<-time.After(deferredFor)
+	}
+	return l.file.Close()
+}
 
 func (l *listener) Accept() (net.Conn, error) {
 	l.mu.Lock()
@@ -69,10 +86,13 @@ func (l *listener) Accept() (net.Conn, error) {
 }
 
 // deferAccept has the kernel keep new connections until their first bytes arrive, for about a second at most. They then need no
-// poller. It is for busy times only, because closing the listener resets the connections that the kernel still keeps.
+// poller. It is for busy times only, because it delays Close.
 func (l *listener) deferAccept(on bool) {
+	l.switching.Lock()
+	defer l.switching.Unlock()
+	l.deferring = on && !l.closing
 	seconds := 0
-	if on {
+	if l.deferring {
 		seconds = 1
 	}
 	control(l.file, func(fd uintptr) {

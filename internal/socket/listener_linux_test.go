@@ -37,3 +37,22 @@ func TestAcceptIsDeferredOnlyWhileBusy(t *testing.T) {
 		}
 	}
 }
+
+func TestCloseResetsNoDeferredConnection(t *testing.T) {
+	ln, err := Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln.(*listener).deferAccept(true)
+	silent, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	go ln.Close()
+	server, err := ln.Accept()
+	if err != nil {
+		t.Fatalf("the client that had connected is lost: %v", err)
+	}
+	server.Close()
+}

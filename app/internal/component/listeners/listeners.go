@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,9 +37,11 @@ type socket struct {
 type sockets map[string]*socket
 
 func (all sockets) close() {
+	var closing sync.WaitGroup // A busy socket takes a moment.
 	for _, s := range all {
-		_ = s.mux.Close() // it is going away
+		closing.Go(func() { _ = s.mux.Close() }) // it is going away
 	}
+	closing.Wait()
 }
 
 // Listeners is the component that holds the sockets.

@@ -350,7 +350,7 @@ func (x *Exchange) lingerIfNeeded() {
 			return
 		}
 		s.Renew()
-	} else if c.nc.Socket() == nil || c.nc.Socket().CloseWrite() != nil {
+	} else if !x.endSending() {
 		return
 	}
 	a, within := x.slowest().forUpload(x.Listener.Limits.IdleTimeout), lingerTime
@@ -367,6 +367,15 @@ func (x *Exchange) lingerIfNeeded() {
 		err := c.rd.Fill()
 		return c.rd.Buffered(), err
 	})
+}
+
+// endSending closes the sending side of an HTTP/1 connection, and reports whether it could.
+func (x *Exchange) endSending() bool {
+	nc := x.ch.nc
+	if secure, ok := nc.Conn.(interface{ CloseWrite() error }); ok && nc.Secure && x.linger {
+		_ = secure.CloseWrite() // TLS's goodbye shows that a response without a length is complete. The next call fails too.
+	}
+	return nc.Socket() != nil && nc.Socket().CloseWrite() == nil
 }
 
 // drop calls read until that fails, the allowance is spent or the time is over. A draining connection waits only briefly.

@@ -48,12 +48,16 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	} else {
 		head.Length = int64(len(body))
 	}
+	isLong := len(body) > maxUnlingered
 	if x.encoded(head, body) {
 		body = nil
 	} else {
 		x.Begin(head)
 	}
 	x.left = 0
+	if isLong {
+		x.lingerAfterResponse()
+	}
 	if x.ch.polling.Load() {
 		body = x.sendNow(body)
 		if len(x.out)+len(body) == 0 {
@@ -67,6 +71,13 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	why := x.limitWrite(now)
 	return timeoutAs(why, x.send(nil))
 }
+
+// maxUnlingered is about as much of a response as a new connection sends at once.
+const maxUnlingered = 16 << 10
+
+// lingerAfterResponse is for a response that may still be on its way when the connection is closed. If the client sent anything
+// more, such as a pipelined request, the close would become a reset, and the rest of the response would be lost.
+func (x *Exchange) lingerAfterResponse() { x.linger = x.linger || !x.HTTP2 }
 
 // RespondWithTrailers sends a whole HTTP/2 or HTTP/3 response with trailers in one write.
 func (x *Exchange) RespondWithTrailers(head *http1.Head, body []byte, trailers *http1.Head) error {
@@ -210,6 +221,7 @@ func (x *Exchange) Flush() error {
 
 // End completes the response and flushes. trailers may be nil. They are sent only after a body of unknown length.
 func (x *Exchange) End(trailers *http1.Head) error {
+	x.lingerAfterResponse()
 	switch {
 	case x.chunked:
 		x.out = http1.AppendLastChunk(x.out, trailers)

@@ -434,3 +434,31 @@ func TestDrainWaitsForWhatItCuts(t *testing.T) {
 	f("a wait for an endpoint", 0, 0, 0, phaseWaiting, 1)
 	f("one that doesn't end", 2*cutGrace, cutGrace, cutGrace, phaseActive, 1)
 }
+
+func TestLastResponseSurvivesStrayBytes(t *testing.T) {
+	body := make([]byte, 1<<20)
+	for name, send := range map[string]func(*Exchange) error{
+		"whole": func(x *Exchange) error { return x.Respond(responseHead(x, 200), body, 0) },
+		"streamed": func(x *Exchange) error {
+			x.Begin(responseHead(x, 200))
+			return errors.Join(x.Write(body), x.End(nil))
+		},
+	} {
+		began, strayed := make(chan struct{}), make(chan struct{})
+		c := start(t, "", special(func(x *Exchange) {
+			close(began)
+			<-strayed
+			if err := send(x); err != nil {
+				t.Error(err)
+			}
+		})).dial()
+		c.say("GET /special HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", "")
+		<-began
+		c.say("\r\n", "")
+		close(strayed)
+		if n, err := io.Copy(io.Discard, c); err != nil || n < int64(len(body)) {
+			t.Errorf("%s: got %d bytes and %v", name, n, err)
+		}
+		c.Close()
+	}
+}

@@ -27,7 +27,7 @@ func loadChecks(ctx context.Context, opt *options, l *leg, d time.Duration) (wrk
 	if err != nil {
 		return wrkResult{}, err
 	}
-	defer os.Remove(script.Name())
+	defer os.Remove(script.Name()) //nolint:errcheck // a leftover in the temporary directory harms nobody
 	_, err = script.WriteString(checkScript)
 	if err = errors.Join(err, script.Close()); err != nil {
 		return wrkResult{}, err

@@ -24,8 +24,11 @@ func (o *openings) findNewAliases() {
 		former.add(j, servers)
 	}
 	all, changed := o.currentAliases()
-	reported := map[int]bool{}
+	reported := map[alias]bool{}
 	for i, hasChanged := range o.hostGuards {
+		if len(o.all) > maxOpenings {
+			return
+		}
 		if former.trials+all.trials+changed.trials > maxOverlapTrials {
 			o.add(&o.all, "", "too many routes use the same servers to check them all, so a new host may reach another host's protected paths")
 			return
@@ -34,18 +37,35 @@ func (o *openings) findNewAliases() {
 		if hasChanged { // Any route may get its requests now.
 			search = all
 		}
-		guard, servers := &o.was.Routes[i], o.was.serversBehind(i)
-		for a := range search.find(guard, servers) {
-			if reported[a.route] || former.reaches(guard, a.path, servers) {
-				continue
+		servers := o.was.serversBehind(i)
+		for _, guard := range o.was.Routes[i].withEndpointForm() {
+			wasOpen := map[string]bool{} // The keys are paths.
+			for a := range search.find(guard, servers) {
+				if _, isKnown := wasOpen[a.path]; !isKnown && !reported[a] {
+					wasOpen[a.path] = former.reaches(guard, a.path, servers)
+				}
+				if reported[a] || wasOpen[a.path] {
+					continue
+				}
+				reported[a] = true
+				o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
+					"that application: protect the path on that host too, unless the application serves each host separately",
+					o.now.Routes[a.route].Name, a.path, a.host, guard.Name))
 			}
-			reported[a.route] = true
-			o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
-				"that application: protect the path on that host too, unless the application serves each host separately",
-				o.now.Routes[a.route].Name, a.path, a.host, guard.Name))
-			break
 		}
 	}
+}
+
+// withEndpointForm returns r and, if r rewrites paths, a copy that matches the paths which its endpoints get. Another host may
+// serve the application without the rewrite.
+func (r *Route) withEndpointForm() []*Route {
+	if !r.Rewrite.ChangesPath() {
+		return []*Route{r}
+	}
+	plain := *r
+	plain.Match.Path = r.endpointPattern()
+	plain.Rewrite = Rewrite{Host: r.Rewrite.Host}
+	return []*Route{r, &plain}
 }
 
 // hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether their match is gone.

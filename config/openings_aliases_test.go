@@ -22,6 +22,7 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
 	otherGuard := replace(onAlias, "10.0.0.1", "10.0.0.2")
 	redirect := replace(onAlias, "pool: p, allow: [10.0.0.1]", "redirect: {to: 'https://a.test/'}")
+	mounted := strings.NewReplacer("/admin", "/wiki/admin", "pool: p", "pool: p, rewrite: {strip_prefix: /wiki}").Replace(admin)
 	hidden := "{name: old, match: {hosts: [b.test], path: '/admin/*'}, pool: green}, "
 	stripping := strings.NewReplacer("name: admin", "name: tools", "a.test", "c.test", "pool: p", "pool: p, rewrite: {strip_prefix: /admin}").Replace(admin)
 	onBoth := strings.NewReplacer("a.test", "old.test, a.test").Replace
@@ -50,6 +51,8 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"a guard with a condition":        {tied + site, replace(tied, "a.test", "a.test, b.test") + site + alias, ""},
 		"an alias with a redirect":        {refusal + site, refusal + site + redirect + alias, exposed},
 		"an alias that guards one method": {admin + site, admin + site + replace(onAlias, "]", "], methods: [POST]") + alias, exposed},
+		"an application that was mounted": {mounted, mounted + alias, "forwards /admin/* " + exposed},
+		"a mounted application's guard":   {mounted, mounted + onAlias + alias, ""},
 		"a guard after one that rewrites": {stripping + admin + site, stripping + admin + site + alias, exposed},
 		"a route that is hidden":          {admin + otherGuard + hidden, admin + otherGuard + hidden + narrow, ""},
 		"an alias with the guard":         {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
@@ -142,5 +145,19 @@ func TestRefusalForAllHostsThatIsNarrowedOrRemoved(t *testing.T) {
 		if !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
 			t.Errorf("%s: got %v", refusal, all)
 		}
+	}
+}
+
+func TestNewHostNamesEachProtectedPath(t *testing.T) {
+	const guards = "{name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}, " +
+		"{name: metrics, match: {hosts: [a.test], path: /metrics}, respond: {status: 404}}, "
+	t.Chdir(t.TempDir())
+	with := func(hosts string) *Config {
+		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + guards + "{name: site, match: {hosts: [" + hosts + "]}, pool: p}]"}.mustLoad(t)
+	}
+	before := with("a.test")
+	all, _ := with("a.test, b.test").OpenedSince(before)
+	if !strings.Contains(all.Error(), "/staff/* on b.test") || !strings.Contains(all.Error(), "/metrics on b.test") {
+		t.Errorf("got %v", all)
 	}
 }

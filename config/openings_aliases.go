@@ -23,9 +23,11 @@ func (o *openings) findNewAliases() {
 	for j, servers := range o.was.ServersByRoute() {
 		former.add(j, servers)
 	}
-	all, changed := o.currentAliases()
+	predecessorOf := o.predecessors()
+	all, changed := o.currentAliases(predecessorOf)
 	reported := map[alias]bool{}
-	for i, hasChanged := range o.hostGuards {
+	moves := o.newServersOfGuards(predecessorOf)
+	for i, hasChanged := range o.hostGuards(moves) {
 		if len(o.all) > maxOpenings {
 			return
 		}
@@ -40,7 +42,7 @@ func (o *openings) findNewAliases() {
 		servers := o.was.serversBehind(i)
 		for _, guard := range o.was.Routes[i].withEndpointForm() {
 			wasOpen := map[string]bool{} // The keys are paths.
-			for a := range search.find(guard, servers) {
+			for a := range search.find(guard, slices.Concat(servers, moves[i])) {
 				if _, isKnown := wasOpen[a.path]; !isKnown && !reported[a] {
 					wasOpen[a.path] = former.reaches(guard, a.path, servers)
 				}
@@ -68,33 +70,50 @@ func (r *Route) withEndpointForm() []*Route {
 	return []*Route{r, &plain}
 }
 
-// hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether their match is gone.
-// Many sites on the same servers often protect the same path, so it yields only one unchanged route of each kind.
-func (o *openings) hostGuards(yield func(i int, hasChanged bool) bool) {
-	matches, lastOfKind := map[string]bool{}, map[string]*Route{}
-	for j := range o.now.Routes {
-		matches[o.now.Routes[j].Match.key()] = true
-	}
-	current := routeIndexes(o.now)
-	for i := range o.was.Routes {
-		r := &o.was.Routes[i]
-		j, exists := current[r.Name]
-		namesHosts := r.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
-		if !namesHosts || !r.IsGuarded() || o.was.isMaintenancePage(r) {
-			continue
+// hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether they have changed
+// their match or servers. Many sites often protect the same path, so it yields only one unchanged route of each kind.
+func (o *openings) hostGuards(moves map[int][]string) iter.Seq2[int, bool] {
+	return func(yield func(i int, hasChanged bool) bool) {
+		matches, lastOfKind := map[string]bool{}, map[string]*Route{}
+		for j := range o.now.Routes {
+			matches[o.now.Routes[j].Match.key()] = true
 		}
-		hasChanged := !matches[r.Match.key()]
-		if !hasChanged {
-			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), o.was.serversBehind(i))
-			if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
+		current := routeIndexes(o.now)
+		for i := range o.was.Routes {
+			r := &o.was.Routes[i]
+			j, exists := current[r.Name]
+			namesHosts := r.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
+			if !namesHosts || !r.IsGuarded() || o.was.isMaintenancePage(r) {
 				continue
 			}
-			lastOfKind[kind] = r
-		}
-		if !yield(i, hasChanged) {
-			return
+			hasChanged := !matches[r.Match.key()] || moves[i] != nil
+			if !hasChanged {
+				kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), o.was.serversBehind(i))
+				if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
+					continue
+				}
+				lastOfKind[kind] = r
+			}
+			if !yield(i, hasChanged) {
+				return
+			}
 		}
 	}
+}
+
+// newServersOfGuards returns the servers that guarded routes have moved to. The keys are indexes of previous routes.
+func (o *openings) newServersOfGuards(predecessorOf func(*Route) (int, bool)) map[int][]string {
+	moves := map[int][]string{}
+	for j := range o.now.Routes {
+		if r := &o.now.Routes[j]; !r.IsGuarded() || r.Match.Hosts == nil {
+			continue
+		}
+		at, existed := predecessorOf(&o.now.Routes[j])
+		if servers := o.now.serversBehind(j); existed && len(servers) > 0 && !intersect(o.was.serversBehind(at), servers) {
+			moves[at] = append(moves[at], servers...)
+		}
+	}
+	return moves
 }
 
 // serversBehind returns the servers that route i protects. A route that only refuses protects those of the rest of its site.
@@ -110,10 +129,9 @@ func (c *Config) serversBehind(i int) []string {
 
 // currentAliases returns searches among all current routes, and among those whose match or servers have changed. A route also
 // counts for the servers that it used to have, because its application may have moved with it.
-func (o *openings) currentAliases() (all, changed *aliasSearch) {
+func (o *openings) currentAliases(predecessorOf func(*Route) (int, bool)) (all, changed *aliasSearch) {
 	all = &aliasSearch{Config: o.now, routes: serverIndex{}}
 	changed = &aliasSearch{Config: o.now, routes: serverIndex{}}
-	predecessorOf := o.predecessors()
 	for j, servers := range o.now.ServersByRoute() {
 		r := &o.now.Routes[j]
 		if r.Match.Hosts == nil || len(servers) == 0 {

@@ -44,10 +44,13 @@ func (o *openings) moves() (all []*move) {
 // The match counts before the name, because a name may have passed to another route.
 func (o *openings) predecessors() func(*Route) (int, bool) {
 	byName := routeIndexes(o.was)
-	byMatch := map[string]int{}
+	byMatch, byHost := map[string]int{}, map[string]int{}
 	for i := range slices.Backward(o.was.Routes) { // The first of two equal routes gets the requests.
 		if r := &o.was.Routes[i]; !o.was.isMaintenancePage(r) {
 			byMatch[r.Match.key()] = i
+			for _, key := range r.Match.keysByHost() {
+				byHost[key] = i
+			}
 		}
 	}
 	return func(r *Route) (int, bool) {
@@ -61,6 +64,11 @@ func (o *openings) predecessors() func(*Route) (int, bool) {
 		if i, ok := byName[r.Name]; ok {
 			return i, true
 		}
+		for _, key := range r.Match.keysByHost() { // A host may have got a route of its own.
+			if i, ok := byHost[key]; ok {
+				return i, true
+			}
+		}
 		// A new canary takes some requests of the route without its conditions.
 		i, ok := byMatch[Match{Listeners: r.Match.Listeners, Hosts: r.Match.Hosts, Path: r.Match.Path}.key()]
 		return i, ok
@@ -70,6 +78,15 @@ func (o *openings) predecessors() func(*Route) (int, bool) {
 // key returns a text that is equal for matches with the same conditions.
 func (m Match) key() string {
 	return fmt.Sprint(m.Listeners, m.Hosts, cmp.Or(m.Path, "/*"), m.Methods, m.Headers, m.Query, m.When)
+}
+
+// keysByHost returns the keys that m would have with each of its hosts alone.
+func (m Match) keysByHost() (keys []string) {
+	for _, host := range m.Hosts {
+		m.Hosts = []string{host}
+		keys = append(keys, m.key())
+	}
+	return keys
 }
 
 // partedFrom returns the groups that shared a server with m, and no longer do.

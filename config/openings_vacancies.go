@@ -60,10 +60,11 @@ func (o *openings) tableWith(previous []*Route) *route.Table {
 // fallThroughs is the state of findFallThroughs.
 type fallThroughs struct {
 	*openings
-	table    *route.Table // See tableWith.
-	overlap  func(a, b int) bool
-	previous map[string]int
-	decides  bool // Another proxy may choose the servers.
+	table         *route.Table // See tableWith.
+	overlap       func(a, b int) bool
+	previous      map[string]int
+	predecessorOf func(*Route) (int, bool)
+	decides       bool // Another proxy may choose the servers.
 }
 
 // findFallThroughs reports the vacancies whose requests another route now takes without their guards.
@@ -78,6 +79,7 @@ func (o *openings) findFallThroughs(vacancies []vacancy) {
 	}
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	f := fallThroughs{openings: o, table: table, overlap: table.Overlap(), previous: routeIndexes(o.was), decides: decides}
+	f.predecessorOf = o.predecessors()
 	whole := len(o.now.Routes)
 	for _, v := range vacancies {
 		parts := max(len(v.route.Match.Hosts), 1)
@@ -186,6 +188,9 @@ func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
 	// The application may have moved in the same edit, with a route that shared its servers or with a renamed one.
 	if at, existed := f.previous[f.now.Routes[j].Name]; existed {
 		return v.route.OnlyRefuses() || intersect(oldServers[v.at], oldServers[at])
+	}
+	if at, existed := f.predecessorOf(&f.now.Routes[j]); existed && intersect(oldServers[v.at], oldServers[at]) {
+		return true
 	}
 	hasItsPath := v.route.Match.HasPath() && f.now.Routes[j].Match.hasPathOf(&v.route.Match)
 	return v.route.OnlyRefuses() || hasItsPath || f.table.Covers(whole, j)

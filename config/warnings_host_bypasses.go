@@ -144,5 +144,6 @@ func (c *Config) unguardedHost(guard *Route, servers []string, open int) string 
 func (r *Route) skipsGuardsOf(other *Route) bool {
 	a, b := &r.Rewrite, &other.Rewrite
 	rewritesAlike := a.StripPrefix == b.StripPrefix && a.Prefix == b.Prefix && a.Regex == b.Regex
-	return r.sharesListenerWith(other) && rewritesAlike && lackedGuard(r, other) != ""
+	isJudged := a.Judge == "new_path" && a.ChangesPath() && other.endpointPattern() != "/*" // The other's guards apply on all hosts.
+	return r.sharesListenerWith(other) && rewritesAlike && !isJudged && lackedGuard(r, other) != ""
 }

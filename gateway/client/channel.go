@@ -35,6 +35,7 @@ type channel struct {
 	polling  atomic.Bool               // the goroutine is inside Poll, so it can't read, and Close would wait for it
 	fd       uintptr                   // the socket, while polling
 	killed   atomic.Bool
+	answered atomic.Bool // the last response is sent, and the connection only waits for the client to close it
 	unframed atomic.Bool // the response ends with the connection, so a plain close would make it look complete
 }
 

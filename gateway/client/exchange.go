@@ -60,6 +60,7 @@ type current struct {
 	keepAlive bool    // another request may follow
 	linger    bool    // if not: the client may still be sending
 	left      int64   // of the response body; -1 if unknown
+	written   int64   // of the response body
 	chunked   bool    // the response body is sent in HTTP/1 chunks
 	blocked   bool    // the last write of it had to wait
 	encode    Encoder // of whole responses; may be nil
@@ -372,6 +373,7 @@ func (x *Exchange) lingerIfNeeded() {
 // endSending closes the sending side of an HTTP/1 connection, and reports whether it could.
 func (x *Exchange) endSending() bool {
 	nc := x.ch.nc
+	x.ch.answered.Store(x.body.Done())
 	if secure, ok := nc.Conn.(interface{ CloseWrite() error }); ok && nc.Secure && x.linger {
 		_ = secure.CloseWrite() // TLS's goodbye shows that a response without a length is complete. The next call fails too.
 	}

@@ -48,16 +48,14 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 	} else {
 		head.Length = int64(len(body))
 	}
-	isLong := len(body) > maxUnlingered
+	x.written = int64(len(body))
 	if x.encoded(head, body) {
 		body = nil
 	} else {
 		x.Begin(head)
 	}
 	x.left = 0
-	if isLong {
-		x.lingerAfterResponse()
-	}
+	x.lingerIfLong()
 	if x.ch.polling.Load() {
 		body = x.sendNow(body)
 		if len(x.out)+len(body) == 0 {
@@ -75,9 +73,13 @@ func (x *Exchange) Respond(head *http1.Head, body []byte, now mono.Time) error {
 // maxUnlingered is about as much of a response as a new connection sends at once.
 const maxUnlingered = 16 << 10
 
-// lingerAfterResponse is for a response that may still be on its way when the connection is closed. If the client sent anything
-// more, such as a pipelined request, the close would become a reset, and the rest of the response would be lost.
-func (x *Exchange) lingerAfterResponse() { x.linger = x.linger || !x.HTTP2 }
+// lingerIfLong protects a response that may still be on its way when the connection is closed. If the client sent anything more,
+// such as a pipelined request, the close would become a reset, and the rest of the response would be lost.
+func (x *Exchange) lingerIfLong() {
+	if x.written > maxUnlingered && !x.HTTP2 {
+		x.linger = true
+	}
+}
 
 // RespondWithTrailers sends a whole HTTP/2 or HTTP/3 response with trailers in one write.
 func (x *Exchange) RespondWithTrailers(head *http1.Head, body []byte, trailers *http1.Head) error {
@@ -191,6 +193,7 @@ func (x *Exchange) Write(piece []byte) error {
 }
 
 func (x *Exchange) took(piece []byte) {
+	x.written += int64(len(piece))
 	if x.left > 0 {
 		x.left -= int64(len(piece))
 	}
@@ -207,6 +210,7 @@ func (x *Exchange) Splice(move func(client *conn.Conn) (sent int, arrived bool))
 	}
 	sent, arrived = move(&x.ch.Conn)
 	x.left -= int64(sent)
+	x.written += int64(sent)
 	x.creditReader(int64(sent))
 	return sent, arrived
 }
@@ -221,7 +225,7 @@ func (x *Exchange) Flush() error {
 
 // End completes the response and flushes. trailers may be nil. They are sent only after a body of unknown length.
 func (x *Exchange) End(trailers *http1.Head) error {
-	x.lingerAfterResponse()
+	x.lingerIfLong()
 	switch {
 	case x.chunked:
 		x.out = http1.AppendLastChunk(x.out, trailers)

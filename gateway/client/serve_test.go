@@ -462,3 +462,19 @@ func TestLastResponseSurvivesStrayBytes(t *testing.T) {
 		c.Close()
 	}
 }
+
+func TestDrainLosesNothingOnAConnectionThatOnlyLingers(t *testing.T) {
+	s := start(t, "", special(func(x *Exchange) {
+		if err := x.Respond(responseHead(x, 200), make([]byte, 2*maxUnlingered), 0); err != nil {
+			t.Error(err)
+		}
+	}))
+	c := s.dial()
+	c.say("GET /special HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n", "")
+	if _, err := io.Copy(io.Discard, c); err != nil {
+		t.Fatal(err)
+	}
+	if lost := s.drain(0); lost != 0 {
+		t.Errorf("%d requests count as lost", lost)
+	}
+}

@@ -166,7 +166,7 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.cutting.Store(true)
 	s.mu.Lock()
 	for c := range s.channels {
-		if c.state.Load()&phaseMask != phaseTunnel {
+		if c.state.Load()&phaseMask != phaseTunnel && !c.answered.Load() {
 			lost++
 		}
 		c.kill(c.unframed.Load())

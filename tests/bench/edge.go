@@ -159,6 +159,10 @@ func edgeMethod(opt *options) string {
 	for _, leg := range without(opt.legs, legFastHTTP, legBareNginx, legTwin) {
 		fmt.Fprintf(&versions, "- %s\n", versionOfLeg(opt, leg))
 	}
+	bare := ""
+	if slices.Contains(opt.legs, legBareNginx) {
+		bare = ` "nginx, bare" uses ` + "`limit_req`" + " but adds no headers."
+	}
 	return fmt.Sprintf(`
 ## Method
 
@@ -173,7 +177,7 @@ by more than %.0f %%, and the run fails if that happens three times.
 
 weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. nginx and HAProxy do the
 same work: they limit by the same key and add the same request and response headers. nginx's buffers are large enough to keep every body
-in memory, and it uses `+"`multi_accept`"+` for 1,000 connections. "nginx, bare" uses `+"`limit_req`"+` but adds no headers.
+in memory, and it uses `+"`multi_accept`"+` for 1,000 connections.%s
 Access logs are off unless a row says otherwise.
 
 In three rows, weir does more work than the other proxies:
@@ -187,5 +191,5 @@ Versions:
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 
 Repeat with `+"`make bench`"+`.
-`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, versions.String(), wrkVersion())
+`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, bare, versions.String(), wrkVersion())
 }

@@ -100,7 +100,7 @@ func runEdge(ctx context.Context, opt *options) error {
 	if err != nil {
 		return err
 	}
-	report := heading(opt, "The edge: weir compared with nginx and HAProxy") + edgeTable(opt, tables) + "\n" + changes(tables)
+	report := heading(opt, "The edge: CPU per request") + edgeTable(opt, tables) + "\n" + changes(tables)
 	return publishIfQuiet(opt, report+connections+edgeMethod(opt), tables)
 }
 
@@ -167,15 +167,15 @@ func edgeMethod(opt *options) string {
 ## Method
 
 All gateways share one core and are under load at the same time, so noise affects them equally. Each has its own load generator,
-which shares the other core with the upstream. The results reflect a busy host with cold CPU caches. Each workload runs for %d rounds
-of %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to six times as many rounds.
+which shares the other core with the upstream. The results reflect a busy host with cold CPU caches. Each workload runs for
+%d × %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to six times as many rounds.
 
 CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. Ratios are
 computed per round. The table shows their median, with the range in parentheses. A round with an error status, a truncated body or a socket
 error is repeated once for all gateways. The run fails if that round fails again. A workload is measured again if two copies of weir differ
 by more than %.0f %%, and the run fails if that happens three times.
 
-weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. nginx and HAProxy do the
+weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. Other proxies do the
 same work: they limit by the same key and add the same request and response headers. nginx's buffers are large enough to keep every body
 in memory, and it uses `+"`multi_accept`"+` for 1,000 connections.%s
 Access logs are off unless a row says otherwise.

@@ -78,7 +78,7 @@ const tablesMethod = `## Method
 The gateways are pinned to core %d with one thread each (GOMAXPROCS=1, ` + "`worker_processes 1`" + `, ` + "`nbthread 1`" + `).
 The load generator shares core %d with the upstream, which by default is nginx serving a 110-byte JSON response.
 
-CPU per request is measured with all gateways under load at the same time, in at least %d rounds of %v after a one-second warm-up. Throughput and
+CPU per request is measured with all gateways under load at the same time, for at least %d × %v after a one-second warm-up. Throughput and
 latency are measured one gateway at a time. The tables show medians, with the range in parentheses. Ratios are computed per round.
 %s
 

@@ -147,7 +147,7 @@ func (c *Config) serversBehind(i int) []string {
 }
 
 // currentAliases returns searches among all current routes, and among those whose match or servers have changed. A route also
-// counts for the servers that it used to have, because its application may have moved with it.
+// counts for its previous servers, because its application may have moved with it.
 func (o *openings) currentAliases(s succession) (all, changed *aliasSearch) {
 	all = &aliasSearch{Config: o.now, routes: serverIndex{}}
 	changed = &aliasSearch{Config: o.now, routes: serverIndex{}}

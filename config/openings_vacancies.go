@@ -162,7 +162,7 @@ func (f *fallThroughs) tookThemBefore(v vacancy, whole, j int) bool {
 	return wasExempt || cameFirst && !f.now.isMoreExposed(next, was)
 }
 
-// keepsClosed reports whether next admits no request that the route was refused.
+// keepsClosed reports whether next keeps out every request that the previous route keeps out.
 func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 	if next.OnlyRefuses() {
 		return true
@@ -176,7 +176,7 @@ func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 	return !f.now.isMoreExposed(next, was) && next.hasGuardsOf(&untied)
 }
 
-// reachesApplication reports whether route j may send the requests of v to the application that used to be protected.
+// reachesApplication reports whether route j may send the requests of v to the application behind the route of v.
 func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
 	oldServers, servers := f.was.ServersByRoute(), f.now.ServersByRoute()[j]
 	if f.decides || intersect(oldServers[v.at], servers) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -267,9 +268,16 @@ func (d *direction) run() {
 			err = io.EOF
 		}
 	}
-	if half, ok := d.dst.Conn.(interface{ CloseWrite() error }); !ok || !errors.Is(err, io.EOF) || half.CloseWrite() != nil {
+	if !errors.Is(err, io.EOF) || !d.passEnd() {
 		t.cutNow()
 	}
+}
+
+// passEnd half-closes dst, and reports whether the other direction can now end by itself. It can if dst has already closed,
+// and it must then still relay the last bytes from there.
+func (d *direction) passEnd() bool {
+	half, ok := d.dst.Conn.(interface{ CloseWrite() error })
+	return ok && !errors.Is(half.CloseWrite(), os.ErrDeadlineExceeded)
 }
 
 // read returns either bytes or an error.

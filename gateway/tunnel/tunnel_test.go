@@ -3,6 +3,7 @@ package tunnel
 import (
 	"io"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +49,41 @@ func TestCloseWaitsForTheFrame(t *testing.T) {
 			t.Errorf("%d open", n)
 		}
 	})
+}
+
+// failedHalfClose is a connection whose CloseWrite fails.
+type failedHalfClose struct {
+	net.Conn
+	err error
+}
+
+func (c failedHalfClose) CloseWrite() error { return c.err }
+
+// silentClient is a connection whose peer has nothing more to send.
+type silentClient struct{ net.Conn }
+
+func (silentClient) Read([]byte) (int, error) { return 0, io.EOF }
+
+func TestFailedHalfClose(t *testing.T) {
+	f := func(err error, want string) {
+		synctest.Test(t, func(t *testing.T) {
+			a, client := net.Pipe()
+			b, endpoint := net.Pipe()
+			o := Options{Client: &conn.Conn{Conn: silentClient{a}}, Endpoint: &conn.Conn{Conn: failedHalfClose{b, err}},
+				KillClient: func() { a.Close() }, Upload: new(pace.Body), Download: new(pace.Body), Stats: new(telemetry.Lasting)}
+			go new(Registry).Run(o)
+			synctest.Wait()
+			go func() {
+				io.WriteString(endpoint, "last words")
+				endpoint.Close()
+			}()
+			if got, _ := io.ReadAll(client); string(got) != want {
+				t.Errorf("after %v the client got %q, want %q", err, got, want)
+			}
+		})
+	}
+	f(net.ErrClosed, "last words")
+	f(os.ErrDeadlineExceeded, "")
 }
 
 func TestTimeouts(t *testing.T) {

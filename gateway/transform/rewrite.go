@@ -55,6 +55,9 @@ func (r *rewrite) appendPath(dst []byte, path string) []byte {
 		return append(dst, path...)
 	}
 	path = route.TrimPrefix(path, r.strip)
+	if n := len(route.EncodedSlash); len(path) >= n && strings.EqualFold(path[:n], route.EncodedSlash) && !strings.HasSuffix(r.strip, "/") {
+		path = path[n:] // Routes took it for the slash after the prefix.
+	}
 	if r.prefix != "" {
 		path = strings.TrimSuffix(r.prefix, "/") + "/" + strings.TrimPrefix(path, "/")
 	}

@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -82,6 +83,15 @@ func TestRewriteThatClimbs(t *testing.T) {
 	for path, want := range map[string]bool{"/api../admin": true, "/api..": true, "/api..;a/admin": true, "/api..%2Fadmin": true, "/api/a..b": false, "/api.../a": false} {
 		if got := r.Climbs(path); got != want {
 			t.Errorf("%s: %v", path, got)
+		}
+	}
+}
+
+func TestEncodedSlashAfterAStrippedPrefix(t *testing.T) {
+	r := rewrite{strip: "/wiki"}
+	for sent, want := range map[string]string{"/wiki%2Fx": "/x", "/wiki%2fa%2fb": "/a%2fb", "/wiki/%2Fx": "/%2Fx", "/wiki%2F": "/"} {
+		if got := string(r.appendSentPath(nil, strings.ReplaceAll(sent, "%2f", "%2F"), sent)); got != want {
+			t.Errorf("%s became %s, want %s", sent, got, want)
 		}
 	}
 }

@@ -9,11 +9,15 @@ import (
 	"weir/gateway/route"
 )
 
-// aliasSearch finds the routes that serve a protected route's path on other hosts. The routes must compile.
+// otherHost stands for the hosts of a route that names none.
+const otherHost = "any other host"
+
+// aliasSearch finds the routes that serve a protected or internal route's path on other hosts. The routes must compile.
 type aliasSearch struct {
 	*Config
-	routes serverIndex
-	trials int
+	routes   serverIndex
+	internal serverIndex // It has one internal route for each server and path.
+	trials   int
 }
 
 // alias is a route that serves protected paths on a host.
@@ -22,74 +26,120 @@ type alias struct {
 	host, path string
 }
 
-// add makes route j a candidate. [Config.warnOfHostBypasses] covers the routes without hosts.
+// newAliasSearch returns a search without candidates.
+func (c *Config) newAliasSearch() *aliasSearch {
+	s := &aliasSearch{Config: c, routes: serverIndex{}, internal: serverIndex{}}
+	seen := map[[2]string]bool{}
+	for i, servers := range c.ServersByRoute() {
+		r := &c.Routes[i]
+		if r.Match.Listeners == nil || !r.Match.HasPath() {
+			continue
+		}
+		path := r.endpointPattern()
+		for _, server := range servers {
+			if key := [2]string{server, path}; !seen[key] {
+				seen[key] = true
+				s.internal.add([]string{server}, path, selector{}, i)
+			}
+		}
+	}
+	return s
+}
+
+// add makes route j a candidate for the servers.
 func (s *aliasSearch) add(j int, servers []string) {
-	if r := &s.Routes[j]; r.Match.Hosts != nil && !r.takesOnlyPreflights() {
-		s.routes.add(servers, r.Match.Path, selector{}, j)
+	if r := &s.Routes[j]; !r.takesOnlyPreflights() {
+		for _, host := range r.Match.byHost() {
+			s.routes.add(servers, r.Match.Path, host.hostSelector(), j)
+		}
 	}
 }
 
-// find yields the routes that take some paths of guard to the servers.
+// find yields the routes and hosts that take some paths of guard to the servers.
 func (s *aliasSearch) find(guard *Route, servers []string) iter.Seq[alias] {
 	return func(yield func(alias) bool) {
-		candidates := s.routes.find(servers, guard.Match.Path, selector{})
-		s.trials += len(candidates)
-		for _, j := range candidates {
-			if !s.mayBeAlias(&s.Routes[j], guard) {
-				continue
-			}
-			if a, ok := s.aliasOn(j, guard); ok && !yield(a) {
-				return
+		for j := range s.candidates(guard, servers, selector{}) {
+			for _, part := range s.Routes[j].Match.byHost() {
+				if a, ok := s.aliasOn(j, guard, cmp.Or(cmp.Or(part.Hosts...), otherHost)); ok && !yield(a) {
+					return
+				}
 			}
 		}
 	}
 }
 
-// reaches reports whether some route takes all of path, which is a part of guard's, to the servers.
-func (s *aliasSearch) reaches(guard *Route, path string, servers []string) bool {
+// reaches reports whether some route takes all of a's path, which is a part of guard's, from a's host to the servers.
+func (s *aliasSearch) reaches(guard *Route, a alias, servers []string) bool {
 	part := *guard
-	part.Match.Path = path
-	for a := range s.find(&part, servers) {
-		if a.path == path {
+	part.Match.Path = a.path
+	host := strings.ToLower(a.host)
+	for j := range s.candidates(&part, servers, selector{":host", host}) {
+		if s.Routes[j].Match.Hosts != nil && !s.routeTable().NamesHost(j, host) {
+			continue
+		}
+		if found, ok := s.aliasOn(j, &part, a.host); ok && found.path == a.path {
 			return true
 		}
 	}
 	return false
 }
 
-// mayBeAlias reports whether open lacks the guards of another route, and nothing shows that it is meant for another site.
-func (c *Config) mayBeAlias(open, guard *Route) bool {
-	sentHost, _, _ := strings.Cut(open.Rewrite.Host, ":")
+// candidates yields the routes to the servers that would expose paths of guard if they got its requests.
+func (s *aliasSearch) candidates(guard *Route, servers []string, host selector) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		found := s.routes.find(servers, guard.Match.Path, host)
+		s.trials += len(found)
+		for _, j := range found {
+			open := &s.Routes[j]
+			skipsGuards := open.skipsGuardsOf(guard) && !s.isInternalBeside(open, guard)
+			if (skipsGuards || s.skipsListenersOf(j, guard)) && open.mayBeAliasOf(guard) && !yield(j) {
+				return
+			}
+		}
+	}
+}
+
+// skipsListenersOf reports whether route j serves the path of an internal route on more listeners, without singling it out,
+// and no internal route to its own servers blocks that.
+func (s *aliasSearch) skipsListenersOf(j int, guard *Route) bool {
+	open := &s.Routes[j]
+	isBroader := !open.Match.HasPath() || len(fixedStart(open.Match.Path)) < len(fixedStart(guard.Match.Path))
+	if guard.Match.Listeners == nil || !isBroader || !open.rewritesLike(guard) || !s.isMoreExposed(open, guard) {
+		return false
+	}
+	path := guard.endpointPattern()
+	blocks := func(i int) bool { return mayInclude(s.Routes[i].endpointPattern(), path) }
+	return !slices.ContainsFunc(s.internal.find(s.ServersByRoute()[j], path, selector{}), blocks)
+}
+
+// mayBeAliasOf reports whether nothing shows that r is meant for another site or audience than guard.
+func (r *Route) mayBeAliasOf(guard *Route) bool {
+	sentHost, _, _ := strings.Cut(r.Rewrite.Host, ":")
 	isGuardsHost := func(host string) bool {
 		suffix, isWildcard := strings.CutPrefix(host, "*")
 		return strings.EqualFold(host, sentHost) || isWildcard && strings.HasSuffix(sentHost, suffix)
 	}
-	isSentAlike := open.Rewrite.Host == "" || strings.EqualFold(open.Rewrite.Host, guard.Rewrite.Host)
+	isSentAlike := r.Rewrite.Host == "" || strings.EqualFold(r.Rewrite.Host, guard.Rewrite.Host)
 	namesAnotherSite := !isSentAlike && !slices.ContainsFunc(guard.Match.Hosts, isGuardsHost)
-	admitsOnlySome := open.Allow != nil || open.Auth != nil && !open.Auth.Optional
-	hasOwnGuards := admitsOnlySome && (guard.OnlyRefuses() || open.Match.hasPathOf(&guard.Match))
-	return !namesAnotherSite && !hasOwnGuards && open.skipsGuardsOf(guard) && !c.isInternalBeside(open, guard)
+	admitsOnlySome := r.Allow != nil || r.Auth != nil && !r.Auth.Optional
+	hasOwnGuards := admitsOnlySome && (guard.OnlyRefuses() || r.Match.hasPathOf(&guard.Match))
+	return !namesAnotherSite && !hasOwnGuards
 }
 
-// aliasOn looks for a host on which route j gets requests that guard would match.
-func (s *aliasSearch) aliasOn(j int, guard *Route) (alias, bool) {
+// aliasOn reports whether route j gets requests for host that guard would match if it had that host.
+func (s *aliasSearch) aliasOn(j int, guard *Route, host string) (alias, bool) {
 	open := &s.Routes[j]
 	path := cmp.Or(guard.Match.Path, "/*")
 	if open.Match.HasPath() && len(fixedStart(open.Match.Path)) > len(fixedStart(path)) {
 		path = open.Match.Path
 	}
 	method := cmp.Or(slices.Concat(guard.Match.Methods, open.Match.Methods)...)
-	for _, host := range open.Match.Hosts {
-		taker := s.routeTable().Match(sampleRequest{match: &Match{Hosts: []string{host}}, method: method, path: path})
-		isTaken := taker >= 0 && taker < j && !s.passesOnSpellings(taker, guard, s.ServersByRoute()[j])
-		if isTaken || slices.Contains(guard.Match.Hosts, host) {
-			continue
-		}
-		if !s.hasCounterpart(guard, host, j) {
-			return alias{route: j, host: host, path: path}, overlapOnSomeHost(&open.Match, &guard.Match)
-		}
+	taker := s.routeTable().Match(sampleRequest{match: &Match{Hosts: []string{host}}, method: method, path: path})
+	isTaken := taker >= 0 && taker < j && !s.passesOnSpellings(taker, guard, s.ServersByRoute()[j])
+	if isTaken || slices.Contains(guard.Match.Hosts, host) || s.hasCounterpart(guard, host, j) {
+		return alias{}, false
 	}
-	return alias{}, false
+	return alias{route: j, host: host, path: path}, overlapOnSomeHost(&open.Match, &guard.Match)
 }
 
 // hasCounterpart reports whether a route before the route open does on host what guard does. A sample request can't find such
@@ -107,8 +157,6 @@ func (c *Config) hasCounterpart(guard *Route, host string, open int) bool {
 
 // overlapOnSomeHost reports whether two matches would share requests if they had the same hosts. Both must compile.
 func overlapOnSomeHost(a, b *Match) bool {
-	rules := []route.Rule{a.rule(), b.rule()}
-	rules[0].Hosts, rules[1].Hosts = nil, nil
-	table, _ := route.Compile(rules)
+	table, _ := route.Compile([]route.Rule{a.ruleWithoutHosts(), b.ruleWithoutHosts()})
 	return table.Overlap()(0, 1)
 }

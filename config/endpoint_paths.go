@@ -62,14 +62,19 @@ func (c *Config) ServersByRoute() [][]string {
 	return c.source.servers
 }
 
-func (c *Config) findServers() [][]string {
-	byName := c.poolIndexes()
+// serversOfPools returns the texts of [Config.ServersByRoute] for each pool.
+func (c *Config) serversOfPools() [][]string {
 	applications := c.Applications()
 	byPool := make([][]string, len(c.Pools))
 	for i := range c.Pools {
 		name := c.Pools[i].Name
 		byPool[i] = append([]string{"pool " + cmp.Or(applications[name], name)}, c.Pools[i].servers()...)
 	}
+	return byPool
+}
+
+func (c *Config) findServers() [][]string {
+	byName, byPool := c.poolIndexes(), c.serversOfPools()
 	all := make([][]string, len(c.Routes))
 	for i := range c.Routes {
 		for _, pool := range c.Routes[i].answeringPools(byName) {

@@ -27,6 +27,7 @@ type savedInputs struct {
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
 	Guarded []savedRoute        `json:"guarded"`
+	Retired map[string][]string `json:"retired_pools,omitempty"` // See [Config.Follow].
 }
 
 // savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
@@ -100,7 +101,7 @@ func withNewPaths[V any](byPath map[string]V, newPaths map[string]string) map[st
 // SaveFiles returns a JSON copy of c's files, or nil if c has no include patterns, address lists or shared settings.
 func (c *Config) SaveFiles() []byte {
 	s := c.source
-	if len(s.spans) == 0 && len(s.shared) == 0 && !s.inputs.HasIncludes() {
+	if !c.isComposed() && !s.inputs.HasIncludes() {
 		return nil
 	}
 	saved := savedInputs{
@@ -110,6 +111,7 @@ func (c *Config) SaveFiles() []byte {
 		Files:   map[string][]byte{},
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
+		Retired: s.retiredPools,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -152,7 +154,11 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
-	return previous, err
+	if err != nil {
+		return nil, err
+	}
+	previous.source.retiredPools = saved.Retired
+	return previous, nil
 }
 
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.

@@ -18,10 +18,10 @@ const maxOpenings = 20
 // OpenedSince returns the guards and limits that previous had from included files, address lists and shared settings, and that c
 // lacks. suspect has those that open a route because its file has gone or is cut short. Neither Config may have stored changes.
 func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
-	if len(previous.source.spans) == 0 && len(previous.source.shared) == 0 {
+	if !previous.isComposed() {
 		return nil, nil
 	}
-	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs())}
+	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs()), predecessorOf: previous.predecessors()}
 	if isTruncated(previous.source.text, c.source.text) {
 		o.damage[previous.source.name] = fileCut
 	}
@@ -35,6 +35,9 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInLists()
 	return o.all, o.suspect
 }
+
+// isComposed reports whether c has included files, address lists or shared settings.
+func (c *Config) isComposed() bool { return len(c.source.spans) > 0 || len(c.source.shared) > 0 }
 
 const (
 	fileGone        = "is no longer included"
@@ -74,9 +77,10 @@ func isTruncated(was, now []byte) bool {
 
 // openings compares two configurations.
 type openings struct {
-	was, now     *Config
-	damage       map[string]string
-	all, suspect Faults
+	was, now      *Config
+	predecessorOf func(*Route) (int, bool)
+	damage        map[string]string
+	all, suspect  Faults
 }
 
 func (o *openings) isCut(file string) bool {

@@ -2,54 +2,69 @@ package config
 
 import (
 	"fmt"
-	"iter"
 	"slices"
 )
 
 // Two hosts on the same servers may be separate sites or aliases, and the files don't say which. So a second host causes no
-// lasting warning, but the edit that first opens a protected path to it is reported.
+// lasting warning, but the edit that opens a protected or internal path to it is reported.
 
-// findNewAliases reports the protected paths that another host now reaches on the same servers, if none did before.
+// aliasChanges is the state of findNewAliases.
+type aliasChanges struct {
+	*openings
+	wasInUse map[string]bool  // The keys are those of [Config.ServersByRoute].
+	moves    map[int][]string // These are the servers that protected routes have moved to, by their previous index.
+	retired  map[int][]string // These are the servers that they had left before.
+
+	former   *aliasSearch // It has the previous routes.
+	current  *aliasSearch
+	changed  *aliasSearch // It has the current routes whose match or servers have changed.
+	reported map[alias]bool
+}
+
+// findNewAliases reports the protected paths that a host now reaches on the same servers, and didn't before.
 func (o *openings) findNewAliases() {
 	namesHosts := func(r Route) bool { return r.Match.Hosts != nil }
-	if !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
+	retired := o.was.retiredServers()
+	if retired == nil && !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
-	former := &aliasSearch{Config: o.was, routes: serverIndex{}}
-	for j, servers := range o.was.ServersByRoute() {
-		former.add(j, servers)
-	}
-	succession := o.succession()
-	all, changed := o.currentAliases(succession)
-	reported := map[alias]bool{}
-	moves := o.newServersOfGuards(succession)
-	for i, hasChanged := range o.hostGuards(moves) {
+	a := &aliasChanges{openings: o, retired: retired, reported: map[alias]bool{}}
+	a.indexFormerRoutes()
+	a.indexCurrentRoutes()
+	a.findMoves()
+	for i, hasChanged := range a.guards {
 		if len(o.all) > maxOpenings {
 			return
 		}
-		if former.trials+all.trials+changed.trials > maxOverlapTrials {
+		if a.former.trials+a.current.trials+a.changed.trials > maxOverlapTrials {
 			o.add(&o.all, "", "too many routes use the same servers to check them all, so a new host may reach another host's protected paths")
 			return
 		}
-		search := changed
 		if hasChanged { // Any route may get its requests now.
-			search = all
+			a.report(i, a.current)
+		} else {
+			a.report(i, a.changed)
 		}
-		servers := o.was.serversBehind(i)
-		for _, guard := range o.was.Routes[i].withEndpointForm() {
-			wasOpen := map[string]bool{} // The keys are paths.
-			for a := range search.find(guard, slices.Concat(servers, moves[i])) {
-				if _, isKnown := wasOpen[a.path]; !isKnown && !reported[a] {
-					wasOpen[a.path] = former.reaches(guard, a.path, servers)
-				}
-				if reported[a] || wasOpen[a.path] {
-					continue
-				}
-				reported[a] = true
-				o.add(&o.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
-					"that application: protect the path on that host too, unless the application serves each host separately",
-					o.now.Routes[a.route].Name, a.path, a.host, guard.Name))
+	}
+}
+
+// report reports the routes of search that newly reach the paths of the previous route i. It names one host for each.
+func (a *aliasChanges) report(i int, search *aliasSearch) {
+	servers := slices.Concat(a.was.serversBehind(i), a.retired[i])
+	for _, guard := range a.was.Routes[i].withEndpointForm() {
+		for found := range search.find(guard, slices.Concat(servers, a.moves[i])) {
+			key := alias{route: found.route, path: found.path}
+			if a.reported[key] || a.former.reaches(guard, found, servers) {
+				continue
 			}
+			a.reported[key] = true
+			open := &a.now.Routes[found.route]
+			advice := "protect the path on that host too, unless the application serves each host separately"
+			if now := a.now.ServersByRoute()[found.route]; intersect(now, a.retired[i]) && !intersect(now, a.was.serversBehind(i)) {
+				advice = guard.Name + " has left those servers, so protect the path there too, unless they now run another application"
+			}
+			a.add(&a.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
+				"that application: %s", open.Name, found.path, found.host, guard.Name, advice))
 		}
 	}
 }
@@ -66,78 +81,61 @@ func (r *Route) withEndpointForm() []*Route {
 	return []*Route{r, &plain}
 }
 
-// hostGuards yields the previous routes that protect a path on only some hosts, or do so now, and whether they have changed
-// their match or servers. Many sites often protect the same path, so it yields only one route of each kind.
-func (o *openings) hostGuards(moves map[int][]string) iter.Seq2[int, bool] {
-	return func(yield func(i int, hasChanged bool) bool) {
-		matches, lastOfKind := map[string]bool{}, map[string]*Route{}
-		for j := range o.now.Routes {
-			matches[o.now.Routes[j].Match.key()] = true
-		}
-		current := routeIndexes(o.now)
-		for i := range o.was.Routes {
-			r := &o.was.Routes[i]
-			j, exists := current[r.Name]
-			namesHosts := r.Match.Hosts != nil || exists && o.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
-			if !namesHosts || !r.IsGuarded() || o.was.isMaintenancePage(r) {
-				continue
-			}
-			hasSameMatch := matches[r.Match.key()]
-			if hasSameMatch {
-				kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), o.was.serversBehind(i), moves[i])
-				if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
-					continue
-				}
-				lastOfKind[kind] = r
-			}
-			if !yield(i, !hasSameMatch || moves[i] != nil) {
-				return
-			}
-		}
+// guards yields the previous routes that leave their path unprotected on some hosts or servers, or do so now, and whether they
+// have changed their match or servers. Many sites often protect the same path, so it yields only one route of each kind.
+func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
+	matches, lastOfKind := map[string]bool{}, map[string]*Route{}
+	for j := range a.now.Routes {
+		matches[a.now.Routes[j].Match.key()] = true
 	}
-}
-
-// succession relates the current routes to the previous ones.
-type succession struct {
-	predecessorOf func(*Route) (int, bool)
-	wasInUse      map[string]bool // The keys are those of [Config.ServersByRoute].
-}
-
-func (o *openings) succession() succession {
-	s := succession{predecessorOf: o.predecessors(), wasInUse: map[string]bool{}}
-	for _, servers := range o.was.ServersByRoute() {
-		for _, server := range servers {
-			s.wasInUse[server] = true
-		}
-	}
-	return s
-}
-
-// joinsOthers reports whether a route's change of servers may make it share an application with other routes. Adding a new
-// server to its pool doesn't.
-func (s succession) joinsOthers(was, now []string) bool {
-	isOthers := func(server string) bool { return s.wasInUse[server] && !slices.Contains(was, server) }
-	return len(now) > 0 && !intersect(was, now) || slices.ContainsFunc(now, isOthers)
-}
-
-// newServersOfGuards returns the servers that guarded routes have moved to. The keys are indexes of previous routes.
-func (o *openings) newServersOfGuards(s succession) map[int][]string {
-	moves := map[int][]string{}
-	for j := range o.now.Routes {
-		if r := &o.now.Routes[j]; !r.IsGuarded() || r.Match.Hosts == nil {
+	current := routeIndexes(a.now)
+	for i := range a.was.Routes {
+		r := &a.was.Routes[i]
+		j, exists := current[r.Name]
+		namesHosts := r.Match.Hosts != nil || exists && a.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
+		if !namesHosts && a.retired[i] == nil || !a.was.closesItsPaths(r) {
 			continue
 		}
-		at, existed := s.predecessorOf(&o.now.Routes[j])
-		if servers := o.now.serversBehind(j); existed && s.joinsOthers(o.was.serversBehind(at), servers) {
-			moves[at] = append(moves[at], servers...)
+		hasSameMatch := matches[r.Match.key()]
+		if hasSameMatch {
+			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(),
+				a.was.serversBehind(i), a.moves[i], a.retired[i])
+			if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
+				continue
+			}
+			lastOfKind[kind] = r
+		}
+		if !yield(i, !hasSameMatch || a.moves[i] != nil) {
+			return
 		}
 	}
-	return moves
+}
+
+// hasMoved reports whether a route's change of servers may change the routes with which it shares an application. Adding a new
+// server to its pool doesn't.
+func (a *aliasChanges) hasMoved(was, now []string) bool {
+	isOthers := func(server string) bool { return a.wasInUse[server] && !slices.Contains(was, server) }
+	keepsApplication := len(was) > 0 && slices.Contains(now, was[0]) // The first text names it.
+	return len(now) > 0 && !keepsApplication || slices.ContainsFunc(now, isOthers)
+}
+
+func (a *aliasChanges) findMoves() {
+	a.moves = map[int][]string{}
+	for j := range a.now.Routes {
+		r := &a.now.Routes[j]
+		if r.Match.Hosts == nil || !a.now.closesItsPaths(r) {
+			continue
+		}
+		at, existed := a.predecessorOf(r)
+		if servers := a.now.serversBehind(j); existed && a.hasMoved(a.was.serversBehind(at), servers) {
+			a.moves[at] = append(a.moves[at], servers...)
+		}
+	}
 }
 
 // serversBehind returns the servers that route i protects. A route that only refuses protects those of the rest of its site.
 func (c *Config) serversBehind(i int) []string {
-	if r := &c.Routes[i]; r.OnlyRefuses() {
+	if r := &c.Routes[i]; r.OnlyRefuses() && c.routeTable() != nil {
 		i = c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
 	}
 	if i < 0 {
@@ -146,25 +144,45 @@ func (c *Config) serversBehind(i int) []string {
 	return c.ServersByRoute()[i]
 }
 
-// currentAliases returns searches among all current routes, and among those whose match or servers have changed. A route also
-// counts for its previous servers, because its application may have moved with it.
-func (o *openings) currentAliases(s succession) (all, changed *aliasSearch) {
-	all = &aliasSearch{Config: o.now, routes: serverIndex{}}
-	changed = &aliasSearch{Config: o.now, routes: serverIndex{}}
-	for j, servers := range o.now.ServersByRoute() {
-		r := &o.now.Routes[j]
-		if r.Match.Hosts == nil || len(servers) == 0 {
-			continue
-		}
-		at, existed := s.predecessorOf(r)
-		hasMoved := existed && s.joinsOthers(o.was.ServersByRoute()[at], servers)
-		if hasMoved {
-			servers = slices.Concat(servers, o.was.ServersByRoute()[at])
-		}
-		all.add(j, servers)
-		if !existed || hasMoved || o.was.Routes[at].Match.key() != r.Match.key() {
-			changed.add(j, servers)
+func (a *aliasChanges) indexFormerRoutes() {
+	a.former, a.wasInUse = a.was.newAliasSearch(), map[string]bool{}
+	for i, servers := range a.was.ServersByRoute() {
+		a.former.add(i, servers)
+		for _, server := range slices.Concat(servers, a.retired[i]) {
+			a.wasInUse[server] = true
 		}
 	}
-	return all, changed
+}
+
+// indexCurrentRoutes also files a route under its previous servers, because its application may have moved with it.
+func (a *aliasChanges) indexCurrentRoutes() {
+	a.current, a.changed = a.now.newAliasSearch(), a.now.newAliasSearch()
+	isRetired := map[string]bool{}
+	for _, servers := range a.retired {
+		for _, server := range servers {
+			isRetired[server] = true
+		}
+	}
+	for j, servers := range a.now.ServersByRoute() {
+		r := &a.now.Routes[j]
+		if len(servers) == 0 {
+			continue
+		}
+		hasChanged := true
+		if at, existed := a.predecessorOf(r); existed {
+			was := a.was.ServersByRoute()[at]
+			hasMoved := a.hasMoved(was, servers)
+			if hasMoved {
+				servers = slices.Concat(servers, was)
+			}
+			hasChanged = hasMoved || a.was.Routes[at].Match.key() != r.Match.key()
+		}
+		if r.Match.Hosts == nil { // [Config.warnOfHostBypasses] covers the servers that are still protected.
+			servers = slices.DeleteFunc(slices.Clone(a.now.ServersByRoute()[j]), func(server string) bool { return !isRetired[server] })
+		}
+		a.current.add(j, servers)
+		if hasChanged {
+			a.changed.add(j, servers)
+		}
+	}
 }

@@ -2,14 +2,18 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
+
+var twoPoolsAndListeners = strings.Replace(withGreenPool(doorMain), "listeners: [", "listeners: [{name: inner, address: '127.0.0.1:8001'}, ", 1)
 
 func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	const (
 		admin   = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
 		refusal = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, respond: {status: 404}}, "
+		ops     = "{name: admin, match: {hosts: [a.test], path: '/admin/*', listeners: [inner]}, pool: p}, "
 		site    = "{name: site, match: {hosts: [a.test]}, pool: p}, "
 		alias   = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
 		third   = "{name: third, match: {hosts: [c.test]}, pool: p}, "
@@ -63,18 +67,28 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an alias that guards one method":     {admin + site, admin + site + replace(onAlias, "]", "], methods: [POST]") + alias, exposed},
 		"an application that was mounted":     {mounted, mounted + alias, "forwards /admin/* " + exposed},
 		"a mounted application's guard":       {mounted, mounted + onAlias + alias, ""},
-		"a guard after one that rewrites":     {stripping + admin + site, stripping + admin + site + alias, exposed},
+		"a guard after one that rewrites":     {stripping + admin + site, stripping + admin + site + alias, "the route tools has had\n" + exposed},
 		"a route that is hidden":              {admin + otherGuard + hidden, admin + otherGuard + hidden + narrow, ""},
 		"an alias with the guard":             {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
 		"an alias for other paths":            {admin + site, admin + site + narrow, ""},
 		"a site on other servers":             {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
 		"a site under its own name":           {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
-		"a third site on the servers":         {admin + site + alias, admin + site + alias + third, ""},
+		"a third site on the servers":         {admin + site + alias, admin + site + alias + third, "on c.test without"},
+		"a third host of a second site":       {admin + site + alias, admin + site + replace(alias, "b.test", "b.test, c.test"), "on c.test without"},
+		"a host that a wildcard had":          {admin + site + replace(alias, "b.test", "'*.b.test'"), admin + site + replace(alias, "b.test", "www.b.test"), ""},
+		"a catch-all that gets hosts":         {admin + replace(site, "match: {hosts: [a.test]}, ", ""), admin + site + alias, ""},
+		"an alias of an internal path":        {ops + site, ops + site + alias, ""},
+		"a canary that leaves an alias":       {ops + canary + onGreen(alias), ops + site + onGreen(alias), exposed},
+		"an internal path that leaves a site": {ops + site + alias, onGreen(ops+site) + alias, exposed},
+		"an internal path that moves along":   {ops + site + alias, onGreen(ops + site + alias), ""},
+		"an internal path that is widened":    {replace(ops, "/*", "/users/*") + site + alias, ops + site + alias, ""},
+		"an internal path that is published":  {ops + site, ops + site + replace(narrow, "static", "admin"), ""},
+		"a public alias of an internal site":  {replace(ops, ", path: '/admin/*'", ""), replace(ops, ", path: '/admin/*'", "") + alias, exposed},
 		"a guard beside a second site":        {site + alias, admin + site + alias, ""},
 	} {
 		t.Chdir(t.TempDir())
 		with := func(routes string) *Config {
-			return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
+			return folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
 		}
 		before := with(c.before)
 		after := with(c.after)
@@ -82,7 +96,8 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 			t.Errorf("%s: no reload can clear %v", name, lasting)
 		}
 		all, suspect := after.OpenedSince(before)
-		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) || suspect != nil {
+		says := func(f Fault, part string) bool { return strings.Contains(f.Message, part) }
+		if !slices.EqualFunc(all, strings.FieldsFunc(c.want, func(r rune) bool { return r == '\n' }), says) || suspect != nil {
 			t.Errorf("%s: got %v and %v", name, all, suspect)
 		}
 	}
@@ -169,5 +184,97 @@ func TestNewHostNamesEachProtectedPath(t *testing.T) {
 	all, _ := with("a.test, b.test").OpenedSince(before)
 	if !strings.Contains(all.Error(), "/staff/* on b.test") || !strings.Contains(all.Error(), "/metrics on b.test") {
 		t.Errorf("got %v", all)
+	}
+}
+
+func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
+	const (
+		admin    = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		site     = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+		alias    = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
+		fallback = "{name: alias, pool: p}, "
+		exposed  = "admin has left those servers"
+	)
+	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
+	internal := strings.NewReplacer("'}", "', listeners: [inner]}", ", allow: [10.0.0.1]", "").Replace(admin)
+	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
+	onAllHosts := strings.Replace(admin, "hosts: [a.test], ", "", 1)
+	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
+	for name, c := range map[string]struct{ before, after, want string }{
+		"a new host":               {admin + site, onGreen(admin+site) + alias, exposed},
+		"a new catch-all":          {admin + site, onGreen(admin+site) + fallback, exposed},
+		"an internal path":         {internal + site, onGreen(internal+site) + alias, exposed},
+		"a path that is refused":   {refusal + site, onGreen(refusal+site) + alias, exposed},
+		"a guard for all hosts":    {onAllHosts + site, onGreen(onAllHosts+site) + alias, exposed},
+		"a host that rolls back":   {admin + site, onGreen(admin+site) + strings.Replace(alias, "b.test", "old.a.test", 1), exposed},
+		"a new host with a guard":  {admin + site, onGreen(admin+site) + onAlias + alias, ""},
+		"a rollback":               {admin + site, admin + site, ""},
+		"a rollback of two sites":  {admin + site + alias, admin + site + alias, ""},
+		"a rollback for all hosts": {onAllHosts + fallback, onAllHosts + fallback, ""},
+		"an internal rollback":     {internal + site + alias, internal + site + alias, ""},
+	} {
+		t.Chdir(t.TempDir())
+		var active *Config
+		var all Faults
+		for _, routes := range []string{c.before, onGreen(c.before), onGreen(c.before) + " ", c.after} {
+			next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
+			if active != nil {
+				next.Follow(active)
+				all, _ = next.OpenedSince(active)
+			}
+			active = next
+		}
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
+			t.Errorf("%s: got %v", name, all)
+		}
+		if lasting, _ := active.OpenedSince(active); lasting != nil {
+			t.Errorf("%s: no reload can clear %v", name, lasting)
+		}
+	}
+}
+
+func TestTooManyRoutesToLookForAliases(t *testing.T) {
+	sites := func(pool string) string {
+		var b strings.Builder
+		for n := range 1100 {
+			fmt.Fprintf(&b, "- {name: admin%d, match: {hosts: [s%[1]d.test], path: '/admin%[1]d/*'}, pool: %s, allow: [10.0.0.1]}\n", n, pool)
+			fmt.Fprintf(&b, "- {name: site%d, match: {hosts: [s%[1]d.test]}, pool: %s, rewrite: {host: site%[1]d}}\n", n, pool)
+		}
+		return "routes:\n" + b.String()
+	}
+	t.Chdir(t.TempDir())
+	before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": sites("p")}.mustLoad(t)
+	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).OpenedSince(before)
+	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes use the same servers") {
+		t.Errorf("got %v", all)
+	}
+}
+
+func TestPoolOfACanaryThatWasRolledBack(t *testing.T) {
+	for _, pools := range [][2]string{{"p", "green"}, {"green", "p"}} { // The smaller name stands for the application.
+		named := strings.NewReplacer("OLD", pools[0], "NEW", pools[1]).Replace
+		const (
+			ops    = "{name: ops, match: {hosts: [a.test], path: '/ops/*', listeners: [inner]}, pool: OLD}, "
+			canary = "{name: site, match: {hosts: [a.test]}, split: [{pool: OLD, weight: 9}, {pool: NEW, weight: 1}]}, "
+			site   = "{name: site, match: {hosts: [a.test]}, pool: OLD}, "
+			beta   = "{name: beta, match: {hosts: [b.test]}, pool: NEW}, "
+		)
+		for _, steps := range [][]string{{canary, canary + beta, site + beta}, {canary, site, site + beta}} {
+			t.Chdir(t.TempDir())
+			var all []Faults
+			var active *Config
+			for _, routes := range steps {
+				next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": named("routes: [" + ops + routes + "]")}.mustLoad(t)
+				if active != nil {
+					next.Follow(active)
+					opened, _ := next.OpenedSince(active)
+					all = append(all, opened)
+				}
+				active = next
+			}
+			if all[0] != nil || !strings.Contains(all[1].Error(), "the route beta now forwards /ops/* on b.test") {
+				t.Errorf("%v, %v: got %v", pools, steps, all)
+			}
+		}
 	}
 }

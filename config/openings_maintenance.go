@@ -38,17 +38,18 @@ func (c *Config) PagesAddedSince(previous *Config) (names []string) {
 
 // findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.
 func (o *openings) findAfterMaintenance(pages []int) {
-	var routes []*Route
+	var matches []*Match
 	for _, i := range pages {
-		routes = append(routes, &o.was.Routes[i])
+		matches = append(matches, &o.was.Routes[i].Match)
 	}
-	table := o.tableWith(routes)
+	table := o.tableWith(matches)
 	if table == nil {
 		return
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)
-	for n, page := range routes {
+	for n, i := range pages {
+		page := &o.was.Routes[i]
 		successor, isProtected := "", false
 		for j := range o.now.Routes {
 			if !overlap(len(o.now.Routes)+n, j) {

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 )
@@ -21,11 +20,10 @@ type move struct {
 
 // moves groups the routes that have a predecessor in the previous configuration.
 func (o *openings) moves() (all []*move) {
-	predecessorOf := o.predecessors()
 	oldServers, newServers := o.was.ServersByRoute(), o.now.ServersByRoute()
 	byServers := map[string]*move{}
 	for i, to := range newServers {
-		at, existed := predecessorOf(&o.now.Routes[i])
+		at, existed := o.predecessorOf(&o.now.Routes[i])
 		if !existed || len(to) == 0 {
 			continue
 		}
@@ -38,55 +36,6 @@ func (o *openings) moves() (all []*move) {
 		byServers[key].routes = append(byServers[key].routes, i)
 	}
 	return all
-}
-
-// predecessors returns a function that finds the previous route which took a route's requests.
-// The match counts before the name, because a name may have passed to another route.
-func (o *openings) predecessors() func(*Route) (int, bool) {
-	byName := routeIndexes(o.was)
-	byMatch, byHost := map[string]int{}, map[string]int{}
-	for i := range slices.Backward(o.was.Routes) { // The first of two equal routes gets the requests.
-		if r := &o.was.Routes[i]; !o.was.isMaintenancePage(r) {
-			byMatch[r.Match.key()] = i
-			for _, key := range r.Match.keysByHost() {
-				byHost[key] = i
-			}
-		}
-	}
-	return func(r *Route) (int, bool) {
-		key := r.Match.key()
-		if i, ok := byName[r.Name]; ok && o.was.Routes[i].Match.key() == key && !o.was.isMaintenancePage(&o.was.Routes[i]) {
-			return i, true
-		}
-		if i, ok := byMatch[key]; ok {
-			return i, true
-		}
-		if i, ok := byName[r.Name]; ok {
-			return i, true
-		}
-		for _, key := range r.Match.keysByHost() { // A host may have got a route of its own.
-			if i, ok := byHost[key]; ok {
-				return i, true
-			}
-		}
-		// A new canary takes some requests of the route without its conditions.
-		i, ok := byMatch[Match{Listeners: r.Match.Listeners, Hosts: r.Match.Hosts, Path: r.Match.Path}.key()]
-		return i, ok
-	}
-}
-
-// key returns a text that is equal for matches with the same conditions.
-func (m Match) key() string {
-	return fmt.Sprint(m.Listeners, m.Hosts, cmp.Or(m.Path, "/*"), m.Methods, m.Headers, m.Query, m.When)
-}
-
-// keysByHost returns the keys that m would have with each of its hosts alone.
-func (m Match) keysByHost() (keys []string) {
-	for _, host := range m.Hosts {
-		m.Hosts = []string{host}
-		keys = append(keys, m.key())
-	}
-	return keys
 }
 
 // partedFrom returns the groups that shared a server with m, and no longer do.

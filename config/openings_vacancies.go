@@ -17,6 +17,7 @@ type vacancy struct {
 	at       int    // This is the route's index in the previous configuration.
 	route    *Route // Its match has only those requests.
 	requests string // It names them in a message.
+	rule     int    // This is the index of the route's match in the table of fallThroughs.
 }
 
 // droppedHosts returns the requests for the hosts that the previous route i has lost, if there are any.
@@ -40,15 +41,15 @@ func (o *openings) droppedHosts(i int, was, now *Route) (vacancy, bool) {
 	return vacancy{at: i, route: &part, requests: "requests for " + firstFew(hosts) + " that the route " + was.Name + " used to take"}, true
 }
 
-// tableWith returns a table of the current routes, followed by some previous ones. It is nil if the routes don't compile, which
+// tableWith returns a table of the current routes, followed by some previous matches. It is nil if the routes don't compile, which
 // the gateway reports when it compiles them.
-func (o *openings) tableWith(previous []*Route) *route.Table {
+func (o *openings) tableWith(previous []*Match) *route.Table {
 	var rules []route.Rule
 	for j := range o.now.Routes {
 		rules = append(rules, o.now.Routes[j].Match.rule())
 	}
-	for _, r := range previous {
-		rules = append(rules, r.Match.rule())
+	for _, m := range previous {
+		rules = append(rules, m.rule())
 	}
 	table, err := route.Compile(rules)
 	if err != nil {
@@ -60,59 +61,42 @@ func (o *openings) tableWith(previous []*Route) *route.Table {
 // fallThroughs is the state of findFallThroughs.
 type fallThroughs struct {
 	*openings
-	table         *route.Table // See tableWith.
-	overlap       func(a, b int) bool
-	previous      map[string]int
-	predecessorOf func(*Route) (int, bool)
-	decides       bool // Another proxy may choose the servers.
+	table    *route.Table // See tableWith.
+	overlap  func(a, b int) bool
+	previous map[string]int
+	decides  bool // Another proxy may choose the servers.
 }
 
 // findFallThroughs reports the vacancies whose requests another route now takes without their guards.
 func (o *openings) findFallThroughs(vacancies []vacancy) {
-	var routes []*Route // Each vacancy is followed by its parts.
-	for _, v := range vacancies {
-		routes = append(append(routes, v.route), v.route.byHost()...)
+	var matches []*Match // Each vacancy is followed by a part for each host, because different routes may take over on each.
+	for i, v := range vacancies {
+		vacancies[i].rule = len(o.now.Routes) + len(matches)
+		matches = append(matches, &v.route.Match)
+		matches = append(matches, v.route.Match.byHost()...)
 	}
-	table := o.tableWith(routes)
+	table := o.tableWith(matches)
 	if table == nil {
 		return
 	}
 	decides := o.now.hasForwardAuth() || o.now.decides(DecideCheck)
 	f := fallThroughs{openings: o, table: table, overlap: table.Overlap(), previous: routeIndexes(o.was), decides: decides}
-	f.predecessorOf = o.predecessors()
-	whole := len(o.now.Routes)
 	for _, v := range vacancies {
-		parts := max(len(v.route.Match.Hosts), 1)
-		for n := range parts {
-			if f.follow(v, whole, whole+1+n) {
+		for n := range v.route.Match.byHost() {
+			if f.follow(v, v.rule+1+n) {
 				break
 			}
 		}
-		whole += 1 + parts
 	}
 }
 
-// byHost returns a copy of r for each of its hosts, because different routes may take over from it on each.
-func (r *Route) byHost() (parts []*Route) {
-	if len(r.Match.Hosts) <= 1 {
-		return []*Route{r}
-	}
-	for i := range r.Match.Hosts {
-		part := *r
-		part.Match.Hosts = r.Match.Hosts[i : i+1]
-		parts = append(parts, &part)
-	}
-	return parts
-}
-
-// follow reports the first route that exposes those requests of v that match rule, and says whether there is one. The rule whole
-// matches all requests of v. Both are indexes in the table.
-func (f *fallThroughs) follow(v vacancy, whole, rule int) (isExposed bool) {
+// follow reports the first route that exposes those requests of v that match a rule of the table, and says whether there is one.
+func (f *fallThroughs) follow(v vacancy, rule int) (isExposed bool) {
 	how := "without the original access controls"
 	if !v.route.IsGuarded() {
 		how = "on listeners that did not serve them before"
 	}
-	exposing, condition := f.exposingRoute(v, whole, rule)
+	exposing, condition := f.exposingRoute(v, rule)
 	if exposing != nil {
 		f.addRoute(v.at, "%s can pass through the route %s %s", v.requests, exposing.Name, how+condition)
 	}
@@ -120,16 +104,16 @@ func (f *fallThroughs) follow(v vacancy, whole, rule int) (isExposed bool) {
 }
 
 // exposingRoute returns the route for follow to report, or nil, and the condition under which requests reach it.
-func (f *fallThroughs) exposingRoute(v vacancy, whole, rule int) (exposing *Route, condition string) {
+func (f *fallThroughs) exposingRoute(v vacancy, rule int) (exposing *Route, condition string) {
 	was := v.route
 	for j := range f.now.Routes {
-		if !f.overlap(rule, j) || f.tookThemBefore(v, whole, j) {
+		if !f.overlap(rule, j) || f.tookThemBefore(v, j) {
 			continue
 		}
 		next := &f.now.Routes[j]
 		isClosed := f.keepsClosed(next, was)
 		isShielded := was.OnlyRefuses() && was.Match.HasPath() && f.now.routeTable() != nil && f.now.isGuardedBefore(j, &was.Match)
-		if !isClosed && !isShielded && f.reachesApplication(v, whole, j) {
+		if !isClosed && !isShielded && f.reachesApplication(v, j) {
 			if !was.OnlyRefuses() || next.admitsAnyone() {
 				return next, condition
 			}
@@ -149,7 +133,7 @@ func (f *fallThroughs) exposingRoute(v vacancy, whole, rule int) (exposing *Rout
 }
 
 // tookThemBefore reports whether route j already had its share of the requests of v.
-func (f *fallThroughs) tookThemBefore(v vacancy, whole, j int) bool {
+func (f *fallThroughs) tookThemBefore(v vacancy, j int) bool {
 	was, next := v.route, &f.now.Routes[j]
 	at, existed := f.previous[next.Name]
 	if !existed {
@@ -157,7 +141,7 @@ func (f *fallThroughs) tookThemBefore(v vacancy, whole, j int) bool {
 	}
 	former := &f.was.Routes[at].Match
 	cameFirst := at < v.at && slices.Equal(former.Hosts, next.Match.Hosts)
-	isException := was.Match.When == "" && f.table.Covers(whole, j) && reflect.DeepEqual(*former, next.Match)
+	isException := was.Match.When == "" && f.table.Covers(v.rule, j) && reflect.DeepEqual(*former, next.Match)
 	wasExempt := isException && (cameFirst || !was.IsGuarded())
 	return wasExempt || cameFirst && !f.now.isMoreExposed(next, was)
 }
@@ -177,7 +161,7 @@ func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 }
 
 // reachesApplication reports whether route j may send the requests of v to the application behind the route of v.
-func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
+func (f *fallThroughs) reachesApplication(v vacancy, j int) bool {
 	oldServers, servers := f.was.ServersByRoute(), f.now.ServersByRoute()[j]
 	if f.decides || intersect(oldServers[v.at], servers) {
 		return true
@@ -193,5 +177,5 @@ func (f *fallThroughs) reachesApplication(v vacancy, whole, j int) bool {
 		return true
 	}
 	hasItsPath := v.route.Match.HasPath() && f.now.Routes[j].Match.hasPathOf(&v.route.Match)
-	return v.route.OnlyRefuses() || hasItsPath || f.table.Covers(whole, j)
+	return v.route.OnlyRefuses() || hasItsPath || f.table.Covers(v.rule, j)
 }

@@ -142,8 +142,13 @@ func (c *Config) unguardedHost(guard *Route, servers []string, open int) string 
 
 // skipsGuardsOf reports whether r forwards paths as another route does, on one of its listeners, with weaker guards.
 func (r *Route) skipsGuardsOf(other *Route) bool {
+	w := &r.Rewrite
+	isJudged := w.Judge == "new_path" && w.ChangesPath() && other.endpointPattern() != "/*" // The other's guards apply on all hosts.
+	return r.sharesListenerWith(other) && r.rewritesLike(other) && !isJudged && lackedGuard(r, other) != ""
+}
+
+// rewritesLike reports whether r changes paths as another route does.
+func (r *Route) rewritesLike(other *Route) bool {
 	a, b := &r.Rewrite, &other.Rewrite
-	rewritesAlike := a.StripPrefix == b.StripPrefix && a.Prefix == b.Prefix && a.Regex == b.Regex
-	isJudged := a.Judge == "new_path" && a.ChangesPath() && other.endpointPattern() != "/*" // The other's guards apply on all hosts.
-	return r.sharesListenerWith(other) && rewritesAlike && !isJudged && lackedGuard(r, other) != ""
+	return a.StripPrefix == b.StripPrefix && a.Prefix == b.Prefix && a.Regex == b.Regex
 }

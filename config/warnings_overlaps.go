@@ -131,11 +131,16 @@ func (c *Config) findOverlaps() overlaps {
 func (c *Config) tableWithoutHosts() *route.Table {
 	rules := make([]route.Rule, len(c.Routes))
 	for i := range c.Routes {
-		rules[i] = c.Routes[i].Match.rule()
-		rules[i].Hosts = nil
+		rules[i] = c.Routes[i].Match.ruleWithoutHosts()
 	}
 	table, _ := route.Compile(rules)
 	return table
+}
+
+func (m *Match) ruleWithoutHosts() route.Rule {
+	r := m.rule()
+	r.Hosts = nil
+	return r
 }
 
 // overlapSearch is the state of findOverlaps.

@@ -54,6 +54,9 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 	if err := file.NeedsRestart(r.process.Conf); err != nil {
 		return nil, err
 	}
+	if active := r.Active(); active != nil {
+		file.Follow(active.Base)
+	}
 	change, err := r.options.PrepareAll(file)
 	if err != nil {
 		return nil, err

@@ -121,6 +121,9 @@ func (r *Reloader) activateLocked(file *config.Config) error {
 	if err != nil {
 		return err
 	}
+	if n := len(saved); n > 0 && saved[n-1].conf != nil {
+		file.Follow(saved[n-1].conf)
+	}
 	if _, err := r.applyLocked(file); err != nil {
 		if len(suspect) > 0 {
 			return errors.Join(err, r.startRefusal(suspect))

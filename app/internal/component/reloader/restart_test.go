@@ -86,6 +86,22 @@ func TestLostGuardsSurviveRestarts(t *testing.T) {
 	}
 }
 
+func TestRetiredPoolIsRememberedAcrossReloadsAndRestarts(t *testing.T) {
+	const site = "routes:\n- {name: law, use: [staff], match: {hosts: [a.test], path: /law}, pool: app}\n" +
+		"- {name: site, match: {hosts: [a.test]}, pool: app}\n"
+	f := start(t, openStore(t, nil), t.TempDir(), routes("a"))
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(site), 0o600))
+	must(t, f.reload(strings.Replace(teamsMain, "pools: [", "pools: [{name: next, endpoints: [{address: '127.0.0.1:10'}]}, ", 1)))
+	f.replaceIn("team-law.yaml", "pool: app", "pool: next")
+	for range 2 {
+		_, err := f.reloadAndConfirm(&api.Write{From: "api"})
+		must(t, err)
+		must(t, f.restart())
+	}
+	must(t, os.WriteFile(f.path("team-z.yaml"), []byte("routes: [{name: old, match: {hosts: [b.test]}, pool: app}]"), 0o600))
+	f.expectLastingWarning("law has left those servers")
+}
+
 func TestRestartWithAnotherPattern(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	f.replaceIn("weir.yaml", "team-*", "team-z*")

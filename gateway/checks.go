@@ -34,13 +34,13 @@ type check struct {
 // Check charges a request that is only described. See [policy.Set.Check]. With a field for a credential, it is admitted as it would
 // be behind another proxy. Without one, the asker answers for the caller, and only ranges and blocks apply.
 func (s *Snapshot) Check(q policy.CheckQuestion) policy.CheckAnswer {
-	c := check{snapshot: s, question: &q, isEmpty: q.EmptyCredential || s.Conf.AuthSettings().StrictChecks}
+	isStrict := s.Conf.AuthSettings().StrictChecks
+	c := check{snapshot: s, question: &q, isEmpty: q.EmptyCredential || isStrict}
 	if d, ok := s.Rules.Lookup("customer"); ok && s.Rules.IsCallerDimension(d) {
 		name, isSent := q.Metadata["customer"]
 		q.Customer = cmp.Or(q.Customer, name)
 		c.isEmpty = c.isEmpty || isSent
 	}
-	isStrict := s.Conf.AuthSettings().StrictChecks
 	if isStrict && q.EmptyCredential { // A customer's name doesn't make up for an empty key.
 		q.Customer = ""
 	}

@@ -181,7 +181,9 @@ func (q *CheckQuestion) describe(r *request.Request) (unknown []string) {
 	if q.Key != "" {
 		r.SetDimension(r.Rules.Key, q.Key)
 	}
-	for _, name := range slices.Sorted(maps.Keys(q.Metadata)) {
+	names := slices.AppendSeq(make([]string, 0, 8), maps.Keys(q.Metadata))
+	slices.Sort(names)
+	for _, name := range names {
 		switch d, ok := r.Rules.Lookup(name); {
 		case !ok && name != "endpoint":
 			unknown = append(unknown, name)

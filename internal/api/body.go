@@ -66,7 +66,7 @@ func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error
 		}
 		return nil, bodyTooLarge(limit)
 	}
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	body, err := readAll(w, r, limit)
 	if _, isTooLarge := errors.AsType[*http.MaxBytesError](err); isTooLarge {
 		return nil, bodyTooLarge(limit)
 	}
@@ -77,6 +77,16 @@ func readAny(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error
 		return nil, BadRequest("The body could not be read: " + err.Error() + ".")
 	}
 	return body, nil
+}
+
+// readAll allocates a small body of known length at once. A large one grows only as its bytes arrive.
+func readAll(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, error) {
+	if r.ContentLength <= 0 || r.ContentLength > MaxJSON {
+		return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	}
+	body := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, body)
+	return body, err
 }
 
 // readNothing accepts only an empty body or {}.

@@ -129,14 +129,22 @@ type jsonBuffers struct {
 
 var spareJSONBuffers = sync.Pool{New: func() any { return new(jsonBuffers) }}
 
+// encode returns the compact form of v, with a final newline.
+func (b *jsonBuffers) encode(v any) []byte {
+	b.compact.Reset()
+	if r, ok := v.(CheckResponse); ok && r.Results == nil && r.CheckResult != nil && r.isUsual() {
+		b.compact.Write(r.appendUsual(b.compact.AvailableBuffer()))
+		b.compact.WriteByte('\n')
+	} else if err := json.NewEncoder(&b.compact).Encode(v); err != nil {
+		panic("BUG: answer: " + err.Error())
+	}
+	return b.compact.Bytes()
+}
+
 // sendJSON marshals v first, so that a value that can't be marshalled panics with nothing sent, which gives 500.
 func sendJSON(w http.ResponseWriter, status int, media string, v any) {
 	b := spareJSONBuffers.Get().(*jsonBuffers)
-	b.compact.Reset()
-	if err := json.NewEncoder(&b.compact).Encode(v); err != nil {
-		panic("BUG: answer: " + err.Error())
-	}
-	body := b.compact.Bytes()
+	body := b.encode(v)
 	if len(body) <= MaxJSON {
 		defer spareJSONBuffers.Put(b)
 	}

@@ -81,11 +81,3 @@ func challenge(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("WWW-Authenticate", scheme)
 	refuse(w, http.StatusUnauthorized, detail)
 }
-
-type callerKey struct{}
-
-// callerOf returns who sent r. Without a known token the role is api.Public.
-func callerOf(r *http.Request) api.Caller {
-	who, _ := r.Context().Value(callerKey{}).(api.Caller)
-	return who
-}

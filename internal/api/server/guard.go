@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -35,7 +34,8 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			challenge(a, r)
 			return
 		}
-		next.ServeHTTP(a, r.WithContext(context.WithValue(r.Context(), callerKey{}, who)))
+		a.who = who
+		next.ServeHTTP(a, r)
 	})
 }
 
@@ -105,9 +105,10 @@ func addressed(host string) bool {
 	return err == nil
 }
 
-// trackedWriter records whether the response has begun.
+// trackedWriter records whom the response is for, and whether it has begun. All routes are served through one.
 type trackedWriter struct {
 	http.ResponseWriter
+	who   api.Caller // Without a known token, the role is api.Public.
 	begun bool
 }
 

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"context"
 	"net/http"
 
 	"weir/internal/api"
@@ -15,15 +14,14 @@ func (s *Server) ProbeServer() *http.Server {
 	routes := s.mux()
 	server := s.HTTPServer()
 	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		tracked := &trackedWriter{ResponseWriter: w}
+		tracked := &trackedWriter{ResponseWriter: w, who: api.Caller{Name: "probe", Role: api.Scraper}}
 		defer tracked.recoverPanic(s.settings.Load(), r)
 		setCommonHeaders(w.Header())
 		if !IsProbe(r.URL.Path) {
 			refuse(tracked, http.StatusNotFound, "This address serves only /livez, /readyz and /metrics; the API is at admin.address.")
 			return
 		}
-		scraper := api.Caller{Name: "probe", Role: api.Scraper}
-		routes.ServeHTTP(tracked, r.WithContext(context.WithValue(r.Context(), callerKey{}, scraper)))
+		routes.ServeHTTP(tracked, r)
 	})
 	return server
 }

@@ -123,7 +123,7 @@ func (s *Server) byMethod(routes map[string]api.Route) http.HandlerFunc {
 			refuse(w, http.StatusMethodNotAllowed, api.Quote(r.Method)+" is not allowed here; use "+allow+".")
 			return
 		}
-		route.Serve(w, r, callerOf(r), s.settings.Load().log)
+		route.Serve(w, r, w.(*trackedWriter).who, s.settings.Load().log)
 	}
 }
 

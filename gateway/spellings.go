@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strings"
 
 	"weir/config"
 	"weir/gateway/request"
@@ -103,6 +104,10 @@ func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict 
 	}
 	if p.inexact {
 		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "the path cannot be rewritten because its letter case differs from the route's path"}
+	}
+	if strings.Count(p.path, route.EncodedSlash) < strings.Count(r.NormalPath, route.EncodedSlash) { // It would name another resource.
+		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "the path cannot be rewritten because it has an encoded slash, " +
+			"and is spelled differently from the route's path"}
 	}
 	if normal, err := route.Normalize(nil, []byte(p.path)); err != nil || string(normal) != p.path {
 		return verdict.Bad("path contains a dot segment with parameters")

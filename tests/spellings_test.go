@@ -19,7 +19,7 @@ routes:
   - {name: internal, match: {path: "/internal/*"}, respond: {status: 404}}
   - {name: reports, match: {path: '~^/reports/[0-9]+$'}, pool: app, auth: {require: [key]}}
   - {name: login, match: {path: /login}, pool: app}
-  - {name: v1, match: {path: "/v1/*"}, pool: app, auth: {require: [key]}, rewrite: {strip_prefix: /v1}}
+  - {name: v1, match: {path: "/v1/*"}, pool: app, auth: {require: [key]}, rewrite: {strip_prefix: /v1}, encoded_slash: true}
   - {name: feeds, match: {path: '~^/(atom|Rss)$'}, pool: app, auth: {require: [key]}, rewrite: {regex: '^/(atom|Rss)$', to: '/feeds/$1'}}
   - {name: wiki, match: {path: "/wiki/staff", exact_spelling: true}, pool: app, auth: {require: [key]}}
   - {name: elsewhere, match: {path: /elsewhere}, pool: other, auth: {require: [key]}}
@@ -55,6 +55,8 @@ func TestSpellingsOfAGuardedPath(t *testing.T) {
 	key := "X-Api-Key: " + decidedKey + "\r\n"
 	f("/Admin/Users/?a=B", key, "/Admin/Users/?a=B")
 	f("/V1/Users?a=B", key, "/Users?a=B")
+	f("/v1/a%2Fb", key, "/a%2Fb")
+	f("/V1/a%2Fb", key, "404")
 	f("/ATOM", key, "/feeds/atom")
 	f("/RSS", key, "404")
 	f("/V1/..%3Bx/admin", key, "400")

@@ -9,9 +9,6 @@ import (
 	"weir/gateway/route"
 )
 
-// otherHost stands for the hosts of a route that names none.
-const otherHost = "any other host"
-
 // aliasSearch finds the routes that serve a protected or internal route's path on other hosts. The routes must compile.
 type aliasSearch struct {
 	*Config
@@ -59,8 +56,8 @@ func (s *aliasSearch) add(j int, servers []string) {
 func (s *aliasSearch) find(guard *Route, servers []string) iter.Seq[alias] {
 	return func(yield func(alias) bool) {
 		for j := range s.candidates(guard, servers, selector{}) {
-			for _, part := range s.Routes[j].Match.byHost() {
-				if a, ok := s.aliasOn(j, guard, cmp.Or(cmp.Or(part.Hosts...), otherHost)); ok && !yield(a) {
+			for _, host := range s.Routes[j].Match.Hosts {
+				if a, ok := s.aliasOn(j, guard, host); ok && !yield(a) {
 					return
 				}
 			}

@@ -62,19 +62,17 @@ func (c *Config) ServersByRoute() [][]string {
 	return c.source.servers
 }
 
-// serversOfPools returns the texts of [Config.ServersByRoute] for each pool.
-func (c *Config) serversOfPools() [][]string {
+// poolText returns the text for a pool among those of [Config.ServersByRoute].
+func poolText(name string) string { return "pool " + name }
+
+func (c *Config) findServers() [][]string {
+	byName := c.poolIndexes()
 	applications := c.Applications()
 	byPool := make([][]string, len(c.Pools))
 	for i := range c.Pools {
 		name := c.Pools[i].Name
-		byPool[i] = append([]string{"pool " + cmp.Or(applications[name], name)}, c.Pools[i].servers()...)
+		byPool[i] = append([]string{poolText(cmp.Or(applications[name], name))}, c.Pools[i].servers()...)
 	}
-	return byPool
-}
-
-func (c *Config) findServers() [][]string {
-	byName, byPool := c.poolIndexes(), c.serversOfPools()
 	all := make([][]string, len(c.Routes))
 	for i := range c.Routes {
 		for _, pool := range c.Routes[i].answeringPools(byName) {

@@ -17,7 +17,8 @@ import (
 	"weir/config/internal/fileglob"
 )
 
-// savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files.
+// savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files, except in
+// the addresses of Retired.
 type savedInputs struct {
 	Main    string              `json:"main"`
 	AbsMain string              `json:"abs_main"`
@@ -27,7 +28,7 @@ type savedInputs struct {
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
 	Guarded []savedRoute        `json:"guarded"`
-	Retired map[string][]string `json:"retired_pools,omitempty"` // See [Config.Follow].
+	Retired map[string][]string `json:"retired,omitempty"` // See [Config.Follow].
 }
 
 // savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
@@ -111,7 +112,7 @@ func (c *Config) SaveFiles() []byte {
 		Files:   map[string][]byte{},
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
-		Retired: s.retiredPools,
+		Retired: s.retired,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -157,7 +158,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	previous.source.retiredPools = saved.Retired
+	previous.source.retired = saved.Retired
 	return previous, nil
 }
 

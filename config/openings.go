@@ -29,6 +29,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findPartedRoutes()
 	o.findNewAliases()
+	o.findReturns()
 	o.findInLimits()
 	o.findInPlans()
 	o.findInKeys()
@@ -291,6 +292,23 @@ func (o *openings) findInKeys() {
 			o.add(&o.all, file, "an API key of the customer "+was.Name+" no longer expires")
 		}
 	}
+}
+
+// CustomersWithKeysBeyond names the first few of c's customers who have an API key that next lacks, or returns "".
+func (c *Config) CustomersWithKeysBeyond(next *Config) string {
+	kept := map[string]bool{}
+	for i := range next.Customers {
+		for _, k := range next.Customers[i].Keys {
+			kept[k.SHA256] = true
+		}
+	}
+	var names []string
+	for i := range c.Customers {
+		if slices.ContainsFunc(c.Customers[i].Keys, func(k CustomerKey) bool { return !kept[k.SHA256] }) {
+			names = append(names, c.Customers[i].Name)
+		}
+	}
+	return firstFew(names)
 }
 
 // findInListeners reports the listeners that have lost an address list.

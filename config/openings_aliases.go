@@ -13,7 +13,6 @@ type aliasChanges struct {
 	*openings
 	wasInUse map[string]bool  // The keys are those of [Config.ServersByRoute].
 	moves    map[int][]string // These are the servers that protected routes have moved to, by their previous index.
-	retired  map[int][]string // These are the servers that they had left before.
 
 	former   *aliasSearch // It has the previous routes.
 	current  *aliasSearch
@@ -24,11 +23,10 @@ type aliasChanges struct {
 // findNewAliases reports the protected paths that a host now reaches on the same servers, and didn't before.
 func (o *openings) findNewAliases() {
 	namesHosts := func(r Route) bool { return r.Match.Hosts != nil }
-	retired := o.was.retiredServers()
-	if retired == nil && !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
+	if !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
-	a := &aliasChanges{openings: o, retired: retired, reported: map[alias]bool{}}
+	a := &aliasChanges{openings: o, reported: map[alias]bool{}}
 	a.indexFormerRoutes()
 	a.indexCurrentRoutes()
 	a.findMoves()
@@ -50,7 +48,7 @@ func (o *openings) findNewAliases() {
 
 // report reports the routes of search that newly reach the paths of the previous route i. It names one host for each.
 func (a *aliasChanges) report(i int, search *aliasSearch) {
-	servers := slices.Concat(a.was.serversBehind(i), a.retired[i])
+	servers := a.was.serversBehind(i)
 	for _, guard := range a.was.Routes[i].withEndpointForm() {
 		for found := range search.find(guard, slices.Concat(servers, a.moves[i])) {
 			key := alias{route: found.route, path: found.path}
@@ -58,13 +56,9 @@ func (a *aliasChanges) report(i int, search *aliasSearch) {
 				continue
 			}
 			a.reported[key] = true
-			open := &a.now.Routes[found.route]
-			advice := "protect the path on that host too, unless the application serves each host separately"
-			if now := a.now.ServersByRoute()[found.route]; intersect(now, a.retired[i]) && !intersect(now, a.was.serversBehind(i)) {
-				advice = guard.Name + " has left those servers, so protect the path there too, unless they now run another application"
-			}
 			a.add(&a.all, "", fmt.Sprintf("the route %s now forwards %s on %s without the access controls that the route %s has had for "+
-				"that application: %s", open.Name, found.path, found.host, guard.Name, advice))
+				"that application: protect the path on that host too, unless the application serves each host separately",
+				a.now.Routes[found.route].Name, found.path, found.host, guard.Name))
 		}
 	}
 }
@@ -81,8 +75,8 @@ func (r *Route) withEndpointForm() []*Route {
 	return []*Route{r, &plain}
 }
 
-// guards yields the previous routes that leave their path unprotected on some hosts or servers, or do so now, and whether they
-// have changed their match or servers. Many sites often protect the same path, so it yields only one route of each kind.
+// guards yields the previous routes that protect a path on only some hosts, or do so now, and whether they have
+// changed their match or servers. Many sites often protect the same path, so it yields only one route of each kind.
 func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
 	matches, lastOfKind := map[string]bool{}, map[string]*Route{}
 	for j := range a.now.Routes {
@@ -93,13 +87,12 @@ func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
 		r := &a.was.Routes[i]
 		j, exists := current[r.Name]
 		namesHosts := r.Match.Hosts != nil || exists && a.now.Routes[j].Match.Hosts != nil && !r.OnlyRefuses()
-		if !namesHosts && a.retired[i] == nil || !a.was.closesItsPaths(r) {
+		if !namesHosts || !a.was.closesItsPaths(r) {
 			continue
 		}
 		hasSameMatch := matches[r.Match.key()]
 		if hasSameMatch {
-			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(),
-				a.was.serversBehind(i), a.moves[i], a.retired[i])
+			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), a.was.serversBehind(i), a.moves[i])
 			if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
 				continue
 			}
@@ -148,7 +141,7 @@ func (a *aliasChanges) indexFormerRoutes() {
 	a.former, a.wasInUse = a.was.newAliasSearch(), map[string]bool{}
 	for i, servers := range a.was.ServersByRoute() {
 		a.former.add(i, servers)
-		for _, server := range slices.Concat(servers, a.retired[i]) {
+		for _, server := range servers {
 			a.wasInUse[server] = true
 		}
 	}
@@ -157,15 +150,9 @@ func (a *aliasChanges) indexFormerRoutes() {
 // indexCurrentRoutes also files a route under its previous servers, because its application may have moved with it.
 func (a *aliasChanges) indexCurrentRoutes() {
 	a.current, a.changed = a.now.newAliasSearch(), a.now.newAliasSearch()
-	isRetired := map[string]bool{}
-	for _, servers := range a.retired {
-		for _, server := range servers {
-			isRetired[server] = true
-		}
-	}
 	for j, servers := range a.now.ServersByRoute() {
 		r := &a.now.Routes[j]
-		if len(servers) == 0 {
+		if r.Match.Hosts == nil || len(servers) == 0 { // [Config.warnOfHostBypasses] covers the routes without hosts.
 			continue
 		}
 		hasChanged := true
@@ -176,9 +163,6 @@ func (a *aliasChanges) indexCurrentRoutes() {
 				servers = slices.Concat(servers, was)
 			}
 			hasChanged = hasMoved || a.was.Routes[at].Match.key() != r.Match.key()
-		}
-		if r.Match.Hosts == nil { // [Config.warnOfHostBypasses] covers the servers that are still protected.
-			servers = slices.DeleteFunc(slices.Clone(a.now.ServersByRoute()[j]), func(server string) bool { return !isRetired[server] })
 		}
 		a.current.add(j, servers)
 		if hasChanged {

@@ -187,52 +187,6 @@ func TestNewHostNamesEachProtectedPath(t *testing.T) {
 	}
 }
 
-func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
-	const (
-		admin    = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
-		site     = "{name: site, match: {hosts: [a.test]}, pool: p}, "
-		alias    = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
-		fallback = "{name: alias, pool: p}, "
-		exposed  = "admin has left those servers"
-	)
-	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
-	internal := strings.NewReplacer("'}", "', listeners: [inner]}", ", allow: [10.0.0.1]", "").Replace(admin)
-	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
-	onAllHosts := strings.Replace(admin, "hosts: [a.test], ", "", 1)
-	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
-	for name, c := range map[string]struct{ before, after, want string }{
-		"a new host":               {admin + site, onGreen(admin+site) + alias, exposed},
-		"a new catch-all":          {admin + site, onGreen(admin+site) + fallback, exposed},
-		"an internal path":         {internal + site, onGreen(internal+site) + alias, exposed},
-		"a path that is refused":   {refusal + site, onGreen(refusal+site) + alias, exposed},
-		"a guard for all hosts":    {onAllHosts + site, onGreen(onAllHosts+site) + alias, exposed},
-		"a host that rolls back":   {admin + site, onGreen(admin+site) + strings.Replace(alias, "b.test", "old.a.test", 1), exposed},
-		"a new host with a guard":  {admin + site, onGreen(admin+site) + onAlias + alias, ""},
-		"a rollback":               {admin + site, admin + site, ""},
-		"a rollback of two sites":  {admin + site + alias, admin + site + alias, ""},
-		"a rollback for all hosts": {onAllHosts + fallback, onAllHosts + fallback, ""},
-		"an internal rollback":     {internal + site + alias, internal + site + alias, ""},
-	} {
-		t.Chdir(t.TempDir())
-		var active *Config
-		var all Faults
-		for _, routes := range []string{c.before, onGreen(c.before), onGreen(c.before) + " ", c.after} {
-			next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
-			if active != nil {
-				next.Follow(active)
-				all, _ = next.OpenedSince(active)
-			}
-			active = next
-		}
-		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
-			t.Errorf("%s: got %v", name, all)
-		}
-		if lasting, _ := active.OpenedSince(active); lasting != nil {
-			t.Errorf("%s: no reload can clear %v", name, lasting)
-		}
-	}
-}
-
 func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	sites := func(pool string) string {
 		var b strings.Builder
@@ -247,34 +201,5 @@ func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).OpenedSince(before)
 	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes use the same servers") {
 		t.Errorf("got %v", all)
-	}
-}
-
-func TestPoolOfACanaryThatWasRolledBack(t *testing.T) {
-	for _, pools := range [][2]string{{"p", "green"}, {"green", "p"}} { // The smaller name stands for the application.
-		named := strings.NewReplacer("OLD", pools[0], "NEW", pools[1]).Replace
-		const (
-			ops    = "{name: ops, match: {hosts: [a.test], path: '/ops/*', listeners: [inner]}, pool: OLD}, "
-			canary = "{name: site, match: {hosts: [a.test]}, split: [{pool: OLD, weight: 9}, {pool: NEW, weight: 1}]}, "
-			site   = "{name: site, match: {hosts: [a.test]}, pool: OLD}, "
-			beta   = "{name: beta, match: {hosts: [b.test]}, pool: NEW}, "
-		)
-		for _, steps := range [][]string{{canary, canary + beta, site + beta}, {canary, site, site + beta}} {
-			t.Chdir(t.TempDir())
-			var all []Faults
-			var active *Config
-			for _, routes := range steps {
-				next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": named("routes: [" + ops + routes + "]")}.mustLoad(t)
-				if active != nil {
-					next.Follow(active)
-					opened, _ := next.OpenedSince(active)
-					all = append(all, opened)
-				}
-				active = next
-			}
-			if all[0] != nil || !strings.Contains(all[1].Error(), "the route beta now forwards /ops/* on b.test") {
-				t.Errorf("%v, %v: got %v", pools, steps, all)
-			}
-		}
 	}
 }

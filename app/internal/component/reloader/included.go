@@ -46,9 +46,18 @@ func (in *included) load(source config.Source, previous *config.Config, confirms
 		return file, err
 	}
 	if _, suspect := in.exposedBy(file, previous); len(suspect) > 0 {
-		return nil, withAdvice(suspect, restoreAdvice)
+		return nil, refusal(suspect, previous, file)
 	}
 	return file, nil
+}
+
+// refusal says why kept stays active instead of file. Whoever has removed API keys must learn that they still work.
+func refusal(exposed config.Faults, kept, file *config.Config) config.Faults {
+	exposed = slices.Clone(exposed)
+	if customers := kept.CustomersWithKeysBeyond(file); customers != "" {
+		exposed[0].Message += "; meanwhile, the gateway still accepts API keys of " + customers + " that the files no longer have"
+	}
+	return withAdvice(exposed, restoreAdvice)
 }
 
 // exposedBy returns the routes of damaged files that file would newly expose, and the configurations that guarded them.
@@ -84,8 +93,13 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
 	in.copyErr = nil
-	_ = in.compare(file) // The status shows these warnings.
+	lasting := in.compare(file) // The status shows these warnings.
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
+	for i, f := range others {
+		if !slices.Contains(lasting, f) {
+			others[i].Message += " (this reload has cleared the warning)"
+		}
+	}
 	return append(withAdvice(exposed, exposedAdvice), others...)
 }
 

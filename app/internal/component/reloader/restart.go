@@ -115,9 +115,9 @@ func (r *Reloader) startRefusal(exposed config.Faults) error {
 }
 
 // activateLocked applies the first file as an automatic reload would after the last run.
-func (r *Reloader) activateLocked(file *config.Config) error {
-	saved := r.loadCopyLocked(file)
-	file, suspect, err := r.repairFromAllLocked(file, saved)
+func (r *Reloader) activateLocked(onDisk *config.Config) error {
+	saved := r.loadCopyLocked(onDisk)
+	file, suspect, err := r.repairFromAllLocked(onDisk, saved)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (r *Reloader) activateLocked(file *config.Config) error {
 		return err
 	}
 	if len(suspect) > 0 {
-		r.reloadFailed(&api.Write{From: byWatcher}, withAdvice(suspect, restoreAdvice))
+		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk))
 	}
 	r.logEach(r.included.compare(file))
 	r.saveIncludedLocked()

@@ -99,7 +99,23 @@ func TestRetiredPoolIsRememberedAcrossReloadsAndRestarts(t *testing.T) {
 		must(t, f.restart())
 	}
 	must(t, os.WriteFile(f.path("team-z.yaml"), []byte("routes: [{name: old, match: {hosts: [b.test]}, pool: app}]"), 0o600))
-	f.expectLastingWarning("law has left those servers")
+	f.expectLastingWarning("that law has left")
+}
+
+func TestRefusedReloadNamesTheKeysThatStillWork(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	customer := "customers: [{name: lab, keys: [{sha256: " + strings.Repeat("ab", 32) + "}]}]\n"
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(staffRoute+customer), 0o600))
+	must(t, f.reload(teamsMain))
+	must(t, os.Remove(f.path("team-law.yaml")))
+	const want = "still accepts API keys of lab"
+	if _, err := f.Reload(&api.Write{From: byWatcher}); err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the reload returned %v", err)
+	}
+	must(t, f.restart())
+	if last := f.LastReload(); !strings.Contains(last.ReloadError, want) || !last.WouldExpose {
+		t.Errorf("after a restart, the last reload is %+v", last)
+	}
 }
 
 func TestRestartWithAnotherPattern(t *testing.T) {

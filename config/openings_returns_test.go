@@ -1,0 +1,124 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
+	const (
+		admin    = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		site     = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+		alias    = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
+		fallback = "{name: alias, pool: p}, "
+		v1       = "{name: v1, match: {hosts: [a.test], path: '/v1/*'}, rewrite: {strip_prefix: /v1}, pool: p}, "
+		exposed  = "on a pool or server that admin has left"
+	)
+	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
+	internal := strings.NewReplacer("'}", "', listeners: [inner]}", ", allow: [10.0.0.1]", "").Replace(admin)
+	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
+	onAllHosts := strings.Replace(admin, "hosts: [a.test], ", "", 1)
+	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
+	for name, c := range map[string]struct{ before, after, want string }{
+		"a new host":                      {admin + site, onGreen(admin+site) + alias, exposed},
+		"a new catch-all":                 {admin + site, onGreen(admin+site) + fallback, exposed},
+		"an internal path":                {internal + site, onGreen(internal+site) + alias, exposed},
+		"a path that is refused":          {refusal + site, onGreen(refusal+site) + alias, exposed},
+		"a guard for all hosts":           {onAllHosts + site, onGreen(onAllHosts+site) + alias, exposed},
+		"a host that rolls back":          {admin + site, onGreen(admin+site) + strings.Replace(alias, "b.test", "old.a.test", 1), exposed},
+		"an old version below a prefix":   {admin + site, onGreen(admin) + v1 + onGreen(site), exposed},
+		"an internal path below a prefix": {internal + site, onGreen(internal) + v1 + onGreen(site), exposed},
+		"a prefix with a refusal":         {admin + site, onGreen(admin) + "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, " + v1 + onGreen(site), ""},
+		"a route for other paths":         {admin + site, onGreen(admin+site) + strings.Replace(alias, "]}", "], path: '/static/*'}", 1), ""},
+		"a site that rolls back alone":    {admin + site, onGreen(admin) + site, "no longer use the same servers"},
+		"a new host with a guard":         {admin + site, onGreen(admin+site) + onAlias + alias, ""},
+		"a rollback":                      {admin + site, admin + site, ""},
+		"a rollback of two sites":         {admin + site + alias, admin + site + alias, ""},
+		"a rollback for all hosts":        {onAllHosts + fallback, onAllHosts + fallback, ""},
+		"an internal rollback":            {internal + site + alias, internal + site + alias, ""},
+	} {
+		t.Chdir(t.TempDir())
+		var active *Config
+		var all Faults
+		for _, routes := range []string{c.before, onGreen(c.before), onGreen(c.before) + " ", c.after} {
+			next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
+			if active != nil {
+				next.Follow(active)
+				all, _ = next.OpenedSince(active)
+			}
+			active = next
+		}
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
+			t.Errorf("%s: got %v", name, all)
+		}
+		if lasting, _ := active.OpenedSince(active); lasting != nil {
+			t.Errorf("%s: no reload can clear %v", name, lasting)
+		}
+	}
+}
+
+func TestPoolOfACanaryThatWasRolledBack(t *testing.T) {
+	for _, pools := range [][2]string{{"p", "green"}, {"green", "p"}} { // The smaller name stands for the application.
+		named := strings.NewReplacer("OLD", pools[0], "NEW", pools[1]).Replace
+		const (
+			ops    = "{name: ops, match: {hosts: [a.test], path: '/ops/*', listeners: [inner]}, pool: OLD}, "
+			canary = "{name: site, match: {hosts: [a.test]}, split: [{pool: OLD, weight: 9}, {pool: NEW, weight: 1}]}, "
+			site   = "{name: site, match: {hosts: [a.test]}, pool: OLD}, "
+			beta   = "{name: beta, match: {hosts: [b.test]}, pool: NEW}, "
+		)
+		for _, steps := range [][]string{{canary, canary + beta, site + beta}, {canary, site, site + beta}} {
+			t.Chdir(t.TempDir())
+			var all []Faults
+			var active *Config
+			for _, routes := range steps {
+				next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": named("routes: [" + ops + routes + "]")}.mustLoad(t)
+				if active != nil {
+					next.Follow(active)
+					opened, _ := next.OpenedSince(active)
+					all = append(all, opened)
+				}
+				active = next
+			}
+			if all[0] != nil || len(all[1]) != 1 || !strings.Contains(all[1].Error(), "the route beta ") {
+				t.Errorf("%v, %v: got %v", pools, steps, all)
+			}
+		}
+	}
+}
+
+func TestServersThatAPoolHasLeft(t *testing.T) {
+	const routes = "routes: [{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, " +
+		"{name: shop, match: {hosts: [c.test]}, pool: green}"
+	moved := strings.Replace(withGreenPool(doorMain), "127.0.0.1:9", "127.0.0.1:10", 1)
+	for name, c := range map[string]struct{ main, routes, want string }{
+		"a new pool for a new host": {
+			main:   strings.Replace(moved, "pools: [", "pools: [{name: old, endpoints: [{address: '127.0.0.1:9'}]}, ", 1),
+			routes: ", {name: old, match: {hosts: [b.test]}, pool: old}",
+			want:   "the route old can reach /admin/*",
+		},
+		"an address that another pool inherits": {main: strings.Replace(moved, "green.test:80", "127.0.0.1:9", 1)},
+	} {
+		t.Chdir(t.TempDir())
+		first := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": routes + "]"}.mustLoad(t)
+		second := folder{"main.yaml": moved}.mustLoad(t)
+		second.Follow(first)
+		all, _ := folder{"main.yaml": c.main, "teams/a.yaml": routes + c.routes + "]"}.mustLoad(t).OpenedSince(second)
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
+			t.Errorf("%s: got %v", name, all)
+		}
+	}
+}
+
+func TestRouteRemembersOnlyItsLatestServers(t *testing.T) {
+	t.Chdir(t.TempDir())
+	active := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: admin, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
+	for port := 100; port <= 100+maxRetired; port++ {
+		next := folder{"main.yaml": strings.Replace(doorMain, ":9'", fmt.Sprintf(":%d'", port), 1)}.mustLoad(t)
+		next.Follow(active)
+		active = next
+	}
+	if left := active.retiredBy(0); len(left) != maxRetired || left[0] != "127.0.0.1:131" || left[maxRetired-1] != "127.0.0.1:100" {
+		t.Errorf("got %v", left)
+	}
+}

@@ -48,3 +48,20 @@ func TestScatterGoesByTheSpreadOfTheRounds(t *testing.T) {
 		t.Error("a steady difference with an outlier is no scatter")
 	}
 }
+
+func TestNoisyWorkloadIsMeasuredUpToThreeTimes(t *testing.T) {
+	f := func(want float64, twins ...float64) {
+		t.Helper()
+		got, err := untilQuiet(func() (*table, error) {
+			twin := twins[0]
+			twins = twins[1:]
+			return &table{name: "get", rows: []*figures{{leg: "weir", cpu: []float64{100}}, {leg: legTwin, cpu: []float64{twin}}}}, nil
+		})
+		if err != nil || got.rows[1].cpu[0] != want {
+			t.Errorf("got %v and %v, want %v", got.rows[1].cpu, err, want)
+		}
+	}
+	f(101, 101, 100)
+	f(100, 110, 100, 101)
+	f(130, 110, 120, 130, 100)
+}

@@ -22,6 +22,7 @@ type edgeLoad struct {
 	settings  settings
 	conns     int // 0: -conns
 	script    string
+	adminPath string // See scenario.
 	load      loader // nil: wrk
 }
 

@@ -42,6 +42,7 @@ type scenario struct {
 	legs        []string              // of options.legs, those that take part
 	variants    map[string]settings   // more weir legs, by name, instead of legs
 	script      string                // wrk script, "" for the one request
+	adminPath   string                // If it is set, wrk asks for this path at the admin address.
 	load        loader                // nil: wrk
 	verify      func(wrkResult) error // what the answers must be
 	patient     bool                  // rounds are added while they scatter
@@ -76,12 +77,16 @@ func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
 // measureQuietly is measure, but starts over up to twice if the two copies of weir disagree. Otherwise a minute of noise would void
 // all the scenarios of a run.
 func measureQuietly(ctx context.Context, opt *options, sc scenario) (*table, error) {
+	return untilQuiet(func() (*table, error) { return measure(ctx, opt, sc) })
+}
+
+func untilQuiet(measure func() (*table, error)) (*table, error) {
 	for tries := 1; ; tries++ {
-		t, err := measure(ctx, opt, sc)
+		t, err := measure()
 		if err != nil || tries == 3 || checkNoise([]*table{t}) == nil {
 			return t, err
 		}
-		fmt.Fprintf(os.Stderr, "%s: the two copies of weir disagree, so the workload is measured again\n", sc.name)
+		fmt.Fprintf(os.Stderr, "%s: the two copies of weir disagree, so the workload is measured again\n", t.name)
 	}
 }
 
@@ -191,11 +196,13 @@ func (sc scenario) loader(r *rig) (loader, error) {
 		}
 	}
 	return func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
-		url := "http://" + l.address
-		if sc.settings.TLS { // wrk sends the host as the server name, even an address
-			url = "https://" + strings.Replace(l.address, "127.0.0.1", "localhost", 1)
+		url := "http://" + l.address + requestPath
+		if sc.adminPath != "" {
+			url = "http://" + l.admin + sc.adminPath
+		} else if sc.settings.TLS { // wrk sends the host as the server name, even an address
+			url = "https://" + strings.Replace(l.address, "127.0.0.1", "localhost", 1) + requestPath
 		}
-		return runWrk(ctx, opt.loadCore, url+requestPath, opt.conns, d, script)
+		return runWrk(ctx, opt.loadCore, url, opt.conns, d, script)
 	}, nil
 }
 

@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"time"
 )
 
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
-var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close", "h2"}
+var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close", "h2", "grpc"}
 
 // checkScript is for the admin address.
 const checkScript = `
@@ -22,20 +20,8 @@ wrk.body = '{"key": "ann", "metadata": {"api_key": "ann"}}'
 function init() wrk.headers["Host"] = "localhost" end
 `
 
-func loadChecks(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
-	script, err := os.CreateTemp("", "checks-*.lua")
-	if err != nil {
-		return wrkResult{}, err
-	}
-	defer os.Remove(script.Name()) //nolint:errcheck // a leftover in the temporary directory harms nobody
-	_, err = script.WriteString(checkScript)
-	if err = errors.Join(err, script.Close()); err != nil {
-		return wrkResult{}, err
-	}
-	return runWrk(ctx, opt.loadCore, "http://"+l.admin+"/api/v1/check", opt.conns, d, script.Name())
-}
-
-// runPGO runs each of those loads, one with shared permits and one of checks. It writes the sum of the CPU profiles that weir leaves at exit.
+// runPGO runs each of those loads, and others with shared permits, cache hits and checks.
+// It writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
 		return errors.New("pgo: -out must name the profile to write")
@@ -44,7 +30,8 @@ func runPGO(ctx context.Context, opt *options) error {
 	args := []string{"tool", "pprof", "-proto", "-ignore", `\.Syscall6$`, "-output", opt.out}
 	loads := slices.DeleteFunc(edgeLoads(), func(l edgeLoad) bool { return !slices.Contains(profiledLoads, l.key) })
 	loads = append(loads, edgeLoad{name: "shared permits", settings: settings{Shared: true}})
-	loads = append(loads, edgeLoad{name: "checks", load: loadChecks})
+	loads = append(loads, edgeLoad{name: "cache hits", settings: settings{Cache: true}})
+	loads = append(loads, edgeLoad{name: "checks", script: checkScript, adminPath: "/api/v1/check"})
 	for _, l := range loads {
 		l.settings.Edge = true
 		r, err := newRig(ctx, opt, l.settings)
@@ -71,7 +58,7 @@ func (r *rig) profile(ctx context.Context, row edgeLoad) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	load, err := scenario{settings: row.settings, script: row.script, load: row.load}.loader(r)
+	load, err := scenario{settings: row.settings, script: row.script, adminPath: row.adminPath, load: row.load}.loader(r)
 	if err != nil {
 		return "", err
 	}

@@ -85,11 +85,12 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	}
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
-	if lost, _ := file.OpenedSince(previous); len(lost) > 0 && !slices.Contains(guardedIn, previous) {
+	if lost, _ := file.OpenedSince(previous); len(lost) > 0 {
 		guardedIn = append(guardedIn, previous)
 	}
-	if !slices.ContainsFunc(in.baselines, func(b baseline) bool { return b.conf == previous }) && slices.Contains(guardedIn, previous) {
-		in.baselines = append(in.baselines, baseline{conf: previous}) // An older baseline has reported the same losses.
+	wasDropped := !slices.ContainsFunc(in.baselines, func(b baseline) bool { return b.conf == previous })
+	if wasDropped && slices.Contains(guardedIn, previous) { // An older baseline has reported the same losses.
+		in.baselines = append(in.baselines, baseline{conf: previous})
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
 	in.copyErr = nil

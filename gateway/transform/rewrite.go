@@ -56,7 +56,7 @@ func (r *rewrite) appendPath(dst []byte, path string) []byte {
 	}
 	path = route.TrimPrefix(path, r.strip)
 	if n := len(route.EncodedSlash); len(path) >= n && strings.EqualFold(path[:n], route.EncodedSlash) && !strings.HasSuffix(r.strip, "/") {
-		path = path[n:] // Routes took it for the slash after the prefix.
+		path = "/" + strings.TrimPrefix(path[n:], "/") // The router treated it as the separator after the prefix.
 	}
 	if r.prefix != "" {
 		path = strings.TrimSuffix(r.prefix, "/") + "/" + strings.TrimPrefix(path, "/")

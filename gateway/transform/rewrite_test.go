@@ -1,6 +1,7 @@
 package transform
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -88,10 +89,17 @@ func TestRewriteThatClimbs(t *testing.T) {
 }
 
 func TestEncodedSlashAfterAStrippedPrefix(t *testing.T) {
-	r := rewrite{strip: "/wiki"}
-	for sent, want := range map[string]string{"/wiki%2Fx": "/x", "/wiki%2fa%2fb": "/a%2fb", "/wiki/%2Fx": "/%2Fx", "/wiki%2F": "/"} {
-		if got := string(r.appendSentPath(nil, strings.ReplaceAll(sent, "%2f", "%2F"), sent)); got != want {
-			t.Errorf("%s became %s, want %s", sent, got, want)
+	for below, r := range map[string]rewrite{
+		"":        {strip: "/wiki"},
+		"/v2":     {strip: "/wiki", prefix: "/v2"},
+		"/public": {strip: "/wiki", regex: regexp.MustCompile("^/(.*)$"), to: "/public/$1"},
+	} {
+		for sent, want := range map[string]string{
+			"/wiki%2Fx": "/x", "/wiki%2F/x": "/x", "/wiki%2fa%2fb": "/a%2fb", "/wiki/%2Fx": "/%2Fx", "/wiki%2F": "/",
+		} {
+			if got := string(r.appendSentPath(nil, strings.ReplaceAll(sent, "%2f", "%2F"), sent)); got != below+want {
+				t.Errorf("%s became %s, want %s", sent, got, below+want)
+			}
 		}
 	}
 }

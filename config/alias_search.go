@@ -5,6 +5,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 
 	"weir/gateway/route"
 )
@@ -56,8 +57,11 @@ func (s *aliasSearch) add(j int, servers []string) {
 func (s *aliasSearch) find(guard *Route, servers []string) iter.Seq[alias] {
 	return func(yield func(alias) bool) {
 		for j := range s.candidates(guard, servers, selector{}) {
-			for _, host := range s.Routes[j].Match.Hosts {
-				if a, ok := s.aliasOn(j, guard, host); ok && !yield(a) {
+			open := &s.Routes[j].Match
+			overlaps := sync.OnceValue(func() bool { return overlapOnSomeHost(open, &guard.Match) })
+			s.trials += len(open.Hosts) - 1
+			for _, host := range open.Hosts {
+				if a, ok := s.aliasOn(j, guard, host); ok && overlaps() && !yield(a) {
 					return
 				}
 			}
@@ -74,7 +78,7 @@ func (s *aliasSearch) reaches(guard *Route, a alias, servers []string) bool {
 		if s.Routes[j].Match.Hosts != nil && !s.routeTable().NamesHost(j, host) {
 			continue
 		}
-		if found, ok := s.aliasOn(j, &part, a.host); ok && found.path == a.path {
+		if found, ok := s.aliasOn(j, &part, a.host); ok && found.path == a.path && overlapOnSomeHost(&s.Routes[j].Match, &part.Match) {
 			return true
 		}
 	}
@@ -123,7 +127,7 @@ func (r *Route) mayBeAliasOf(guard *Route) bool {
 	return !namesAnotherSite && !hasOwnGuards
 }
 
-// aliasOn reports whether route j gets requests for host that guard would match if it had that host.
+// aliasOn reports whether no earlier route keeps the path of guard on host from route j.
 func (s *aliasSearch) aliasOn(j int, guard *Route, host string) (alias, bool) {
 	open := &s.Routes[j]
 	path := cmp.Or(guard.Match.Path, "/*")
@@ -136,7 +140,7 @@ func (s *aliasSearch) aliasOn(j int, guard *Route, host string) (alias, bool) {
 	if isTaken || slices.Contains(guard.Match.Hosts, host) || s.hasCounterpart(guard, host, j) {
 		return alias{}, false
 	}
-	return alias{route: j, host: host, path: path}, overlapOnSomeHost(&open.Match, &guard.Match)
+	return alias{route: j, host: host, path: path}, true
 }
 
 // hasCounterpart reports whether a route before the route open does on host what guard does. A sample request can't find such

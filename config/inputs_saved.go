@@ -28,7 +28,7 @@ type savedInputs struct {
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
 	Guarded []savedRoute        `json:"guarded"`
-	Retired map[string][]string `json:"retired,omitempty"` // See [Config.Follow].
+	Retired map[string][]string `json:"retired,omitempty"` // See [Config.RecordRetiredServers].
 }
 
 // savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
@@ -100,7 +100,9 @@ func withNewPaths[V any](byPath map[string]V, newPaths map[string]string) map[st
 }
 
 // SaveFiles returns a JSON copy of c's files, or nil if c has no include patterns, address lists or shared settings.
-func (c *Config) SaveFiles() []byte {
+func (c *Config) SaveFiles() []byte { return c.saveFilesWith(c.source.retired) }
+
+func (c *Config) saveFilesWith(retired map[string][]string) []byte {
 	s := c.source
 	if !c.isComposed() && !s.inputs.HasIncludes() {
 		return nil
@@ -112,7 +114,7 @@ func (c *Config) SaveFiles() []byte {
 		Files:   map[string][]byte{},
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
-		Retired: s.retired,
+		Retired: retired,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -134,13 +136,17 @@ func (c *Config) SaveFiles() []byte {
 }
 
 // FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides.
-// It returns c if the files are unchanged, or if the copy belongs to another main file.
+// It returns c if the copy belongs to another main file, or if the files are unchanged. Then c adopts the copy's retired servers.
 func (c *Config) FromSaved(data []byte) (*Config, error) {
 	saved, err := decodeSaved(data, c.Inputs())
 	if err != nil {
 		return nil, err
 	}
-	if saved.Main != c.Inputs().main || bytes.Equal(data, c.SaveFiles()) {
+	if saved.Main != c.Inputs().main {
+		return c, nil
+	}
+	if bytes.Equal(data, c.saveFilesWith(saved.Retired)) {
+		c.source.retired = saved.Retired
 		return c, nil
 	}
 	inputs := newInputs(saved.Main)

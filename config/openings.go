@@ -29,7 +29,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findPartedRoutes()
 	o.findNewAliases()
-	o.findReturns()
+	o.findRetiredUse()
 	o.findInLimits()
 	o.findInPlans()
 	o.findInKeys()
@@ -294,8 +294,8 @@ func (o *openings) findInKeys() {
 	}
 }
 
-// CustomersWithKeysBeyond names the first few of c's customers who have an API key that next lacks, or returns "".
-func (c *Config) CustomersWithKeysBeyond(next *Config) string {
+// CustomersWithRemovedKeys names the first few of c's customers who have an API key that next lacks, or returns "".
+func (c *Config) CustomersWithRemovedKeys(next *Config) string {
 	kept := map[string]bool{}
 	for i := range next.Customers {
 		for _, k := range next.Customers[i].Keys {

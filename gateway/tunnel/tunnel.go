@@ -268,14 +268,14 @@ func (d *direction) run() {
 			err = io.EOF
 		}
 	}
-	if !errors.Is(err, io.EOF) || !d.passEnd() {
+	if !errors.Is(err, io.EOF) || !d.halfClose() {
 		t.cutNow()
 	}
 }
 
-// passEnd half-closes dst, and reports whether the other direction can now end by itself. It can if dst has already closed,
-// and it must then still relay the last bytes from there.
-func (d *direction) passEnd() bool {
+// halfClose half-closes dst, and reports whether the other direction should keep running. If dst is already closed, its
+// remaining bytes must still be relayed.
+func (d *direction) halfClose() bool {
 	half, ok := d.dst.Conn.(interface{ CloseWrite() error })
 	return ok && !errors.Is(half.CloseWrite(), os.ErrDeadlineExceeded)
 }

@@ -105,7 +105,7 @@ func addressed(host string) bool {
 	return err == nil
 }
 
-// trackedWriter records whom the response is for, and whether it has begun. All routes are served through one.
+// trackedWriter records whom the response is for, and whether it has begun.
 type trackedWriter struct {
 	http.ResponseWriter
 	who   api.Caller // Without a known token, the role is api.Public.

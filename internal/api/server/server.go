@@ -85,6 +85,7 @@ func (s *Server) HTTPServer() *http.Server {
 	}
 }
 
+// mux returns the handler of all routes. Its ResponseWriter must be a *trackedWriter.
 func (s *Server) mux() http.Handler {
 	paths := map[string]map[string]api.Route{}
 	for _, route := range s.routes {

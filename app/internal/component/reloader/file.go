@@ -55,7 +55,7 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 		return nil, err
 	}
 	if active := r.Active(); active != nil {
-		file.Follow(active.Base)
+		file.RecordRetiredServers(active.Base)
 	}
 	change, err := r.options.PrepareAll(file)
 	if err != nil {

@@ -51,11 +51,11 @@ func (in *included) load(source config.Source, previous *config.Config, confirms
 	return file, nil
 }
 
-// refusal says why kept stays active instead of file. Whoever has removed API keys must learn that they still work.
+// refusal explains why kept stays active instead of file, and warns that removed API keys still work.
 func refusal(exposed config.Faults, kept, file *config.Config) config.Faults {
 	exposed = slices.Clone(exposed)
-	if customers := kept.CustomersWithKeysBeyond(file); customers != "" {
-		exposed[0].Message += "; meanwhile, the gateway still accepts API keys of " + customers + " that the files no longer have"
+	if customers := kept.CustomersWithRemovedKeys(file); customers != "" {
+		exposed[0].Message += ", and removed API keys of " + customers + " still work"
 	}
 	return withAdvice(exposed, restoreAdvice)
 }

@@ -122,7 +122,7 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 		return err
 	}
 	if n := len(saved); n > 0 && saved[n-1].conf != nil {
-		file.Follow(saved[n-1].conf)
+		file.RecordRetiredServers(saved[n-1].conf)
 	}
 	if _, err := r.applyLocked(file); err != nil {
 		if len(suspect) > 0 {

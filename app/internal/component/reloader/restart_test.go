@@ -99,7 +99,7 @@ func TestRetiredPoolIsRememberedAcrossReloadsAndRestarts(t *testing.T) {
 		must(t, f.restart())
 	}
 	must(t, os.WriteFile(f.path("team-z.yaml"), []byte("routes: [{name: old, match: {hosts: [b.test]}, pool: app}]"), 0o600))
-	f.expectLastingWarning("that law has left")
+	f.expectLastingWarning("where the route law used to protect it")
 }
 
 func TestRefusedReloadNamesTheKeysThatStillWork(t *testing.T) {
@@ -108,13 +108,25 @@ func TestRefusedReloadNamesTheKeysThatStillWork(t *testing.T) {
 	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(staffRoute+customer), 0o600))
 	must(t, f.reload(teamsMain))
 	must(t, os.Remove(f.path("team-law.yaml")))
-	const want = "still accepts API keys of lab"
+	const want = "removed API keys of lab still work"
 	if _, err := f.Reload(&api.Write{From: byWatcher}); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("the reload returned %v", err)
 	}
 	must(t, f.restart())
 	if last := f.LastReload(); !strings.Contains(last.ReloadError, want) || !last.WouldExpose {
 		t.Errorf("after a restart, the last reload is %+v", last)
+	}
+}
+
+func TestReloadSaysWhichWarningsItClears(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	f.replaceIn("team-law.yaml", "use: [staff], ", "")
+	for _, want := range []bool{false, true} {
+		done, err := f.reloadAndConfirm(&api.Write{From: "api"})
+		must(t, err)
+		if got := done.Warnings.Error(); !strings.Contains(got, "lost its auth") || strings.Contains(got, "has cleared") != want {
+			t.Errorf("the warnings are %q", got)
+		}
 	}
 }
 

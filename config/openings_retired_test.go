@@ -13,30 +13,35 @@ func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
 		alias    = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
 		fallback = "{name: alias, pool: p}, "
 		v1       = "{name: v1, match: {hosts: [a.test], path: '/v1/*'}, rewrite: {strip_prefix: /v1}, pool: p}, "
-		exposed  = "on a pool or server that admin has left"
+		exposed  = "at pool p, where the route admin used to protect it"
 	)
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
 	internal := strings.NewReplacer("'}", "', listeners: [inner]}", ", allow: [10.0.0.1]", "").Replace(admin)
 	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
+	mounted := strings.Replace(admin, "pool: p", "pool: p, rewrite: {strip_prefix: /admin}", 1)
 	onAllHosts := strings.Replace(admin, "hosts: [a.test], ", "", 1)
 	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
 	for name, c := range map[string]struct{ before, after, want string }{
-		"a new host":                      {admin + site, onGreen(admin+site) + alias, exposed},
-		"a new catch-all":                 {admin + site, onGreen(admin+site) + fallback, exposed},
-		"an internal path":                {internal + site, onGreen(internal+site) + alias, exposed},
-		"a path that is refused":          {refusal + site, onGreen(refusal+site) + alias, exposed},
-		"a guard for all hosts":           {onAllHosts + site, onGreen(onAllHosts+site) + alias, exposed},
-		"a host that rolls back":          {admin + site, onGreen(admin+site) + strings.Replace(alias, "b.test", "old.a.test", 1), exposed},
-		"an old version below a prefix":   {admin + site, onGreen(admin) + v1 + onGreen(site), exposed},
-		"an internal path below a prefix": {internal + site, onGreen(internal) + v1 + onGreen(site), exposed},
-		"a prefix with a refusal":         {admin + site, onGreen(admin) + "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, " + v1 + onGreen(site), ""},
-		"a route for other paths":         {admin + site, onGreen(admin+site) + strings.Replace(alias, "]}", "], path: '/static/*'}", 1), ""},
-		"a site that rolls back alone":    {admin + site, onGreen(admin) + site, "no longer use the same servers"},
-		"a new host with a guard":         {admin + site, onGreen(admin+site) + onAlias + alias, ""},
-		"a rollback":                      {admin + site, admin + site, ""},
-		"a rollback of two sites":         {admin + site + alias, admin + site + alias, ""},
-		"a rollback for all hosts":        {onAllHosts + fallback, onAllHosts + fallback, ""},
-		"an internal rollback":            {internal + site + alias, internal + site + alias, ""},
+		"a new host":                          {admin + site, onGreen(admin+site) + alias, exposed},
+		"a new catch-all":                     {admin + site, onGreen(admin+site) + fallback, exposed},
+		"an internal path":                    {internal + site, onGreen(internal+site) + alias, exposed},
+		"a path that is refused":              {refusal + site, onGreen(refusal+site) + alias, exposed},
+		"a guard for all hosts":               {onAllHosts + site, onGreen(onAllHosts+site) + alias, exposed},
+		"a host that rolls back":              {admin + site, onGreen(admin+site) + strings.Replace(alias, "b.test", "old.a.test", 1), exposed},
+		"an old version below a prefix":       {admin + site, onGreen(admin) + v1 + onGreen(site), exposed},
+		"an internal path below a prefix":     {internal + site, onGreen(internal) + v1 + onGreen(site), exposed},
+		"a prefix with a refusal":             {admin + site, onGreen(admin) + "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, " + v1 + onGreen(site), ""},
+		"a refusal of another path":           {admin + site, onGreen(admin+site) + "{name: closed, match: {path: '/blog/admin/*'}, respond: {status: 404}}, " + alias, exposed},
+		"a guard for one method":              {admin + site, onGreen(admin+site) + strings.Replace(onAlias, "'}", "', methods: [POST]}", 1) + alias, exposed},
+		"a mounted application":               {mounted, onGreen(mounted) + alias, exposed},
+		"a path beside a mounted application": {mounted, onGreen(mounted) + strings.Replace(alias, "]}", "], path: '/b/*'}", 1), ""},
+		"a route for other paths":             {admin + site, onGreen(admin+site) + strings.Replace(alias, "]}", "], path: '/static/*'}", 1), ""},
+		"a site that rolls back alone":        {admin + site, onGreen(admin) + site, "no longer use the same servers"},
+		"a new host with a guard":             {admin + site, onGreen(admin+site) + onAlias + alias, ""},
+		"a rollback":                          {admin + site, admin + site, ""},
+		"a rollback of two sites":             {admin + site + alias, admin + site + alias, ""},
+		"a rollback for all hosts":            {onAllHosts + fallback, onAllHosts + fallback, ""},
+		"an internal rollback":                {internal + site + alias, internal + site + alias, ""},
 	} {
 		t.Chdir(t.TempDir())
 		var active *Config
@@ -44,7 +49,7 @@ func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
 		for _, routes := range []string{c.before, onGreen(c.before), onGreen(c.before) + " ", c.after} {
 			next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t)
 			if active != nil {
-				next.Follow(active)
+				next.RecordRetiredServers(active)
 				all, _ = next.OpenedSince(active)
 			}
 			active = next
@@ -74,7 +79,7 @@ func TestPoolOfACanaryThatWasRolledBack(t *testing.T) {
 			for _, routes := range steps {
 				next := folder{"main.yaml": twoPoolsAndListeners, "teams/a.yaml": named("routes: [" + ops + routes + "]")}.mustLoad(t)
 				if active != nil {
-					next.Follow(active)
+					next.RecordRetiredServers(active)
 					opened, _ := next.OpenedSince(active)
 					all = append(all, opened)
 				}
@@ -102,7 +107,7 @@ func TestServersThatAPoolHasLeft(t *testing.T) {
 		t.Chdir(t.TempDir())
 		first := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": routes + "]"}.mustLoad(t)
 		second := folder{"main.yaml": moved}.mustLoad(t)
-		second.Follow(first)
+		second.RecordRetiredServers(first)
 		all, _ := folder{"main.yaml": c.main, "teams/a.yaml": routes + c.routes + "]"}.mustLoad(t).OpenedSince(second)
 		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
 			t.Errorf("%s: got %v", name, all)
@@ -115,10 +120,30 @@ func TestRouteRemembersOnlyItsLatestServers(t *testing.T) {
 	active := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: admin, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
 	for port := 100; port <= 100+maxRetired; port++ {
 		next := folder{"main.yaml": strings.Replace(doorMain, ":9'", fmt.Sprintf(":%d'", port), 1)}.mustLoad(t)
-		next.Follow(active)
+		next.RecordRetiredServers(active)
 		active = next
 	}
 	if left := active.retiredBy(0); len(left) != maxRetired || left[0] != "127.0.0.1:131" || left[maxRetired-1] != "127.0.0.1:100" {
 		t.Errorf("got %v", left)
+	}
+}
+
+func TestRollbackOfManySites(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var active *Config
+	for _, pool := range []string{"p", "green", "p"} {
+		var sites strings.Builder
+		for n := range 2000 {
+			fmt.Fprintf(&sites, "- {name: admin%d, match: {hosts: [s%[1]d.test], path: '/admin/*'}, pool: %s, allow: [10.0.0.1]}\n", n, pool)
+			fmt.Fprintf(&sites, "- {name: site%d, match: {hosts: [s%[1]d.test]}, pool: %s}\n", n, pool)
+		}
+		next := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes:\n" + sites.String()}.mustLoad(t)
+		if active != nil {
+			next.RecordRetiredServers(active)
+			if all, _ := next.OpenedSince(active); all != nil { // Too many comparisons would cause a warning.
+				t.Errorf("the move to %s: got %v", pool, all)
+			}
+		}
+		active = next
 	}
 }

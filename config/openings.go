@@ -22,6 +22,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 		return nil, nil
 	}
 	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs()), predecessorOf: previous.predecessors()}
+	o.reported = map[alias]bool{}
 	if isTruncated(previous.source.text, c.source.text) {
 		o.damage[previous.source.name] = fileCut
 	}
@@ -81,6 +82,7 @@ type openings struct {
 	was, now      *Config
 	predecessorOf func(*Route) (int, bool)
 	damage        map[string]string
+	reported      map[alias]bool // It has the current routes and the paths that they expose, without hosts.
 	all, suspect  Faults
 }
 

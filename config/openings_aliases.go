@@ -14,10 +14,9 @@ type aliasChanges struct {
 	wasInUse map[string]bool  // The keys are those of [Config.ServersByRoute].
 	moves    map[int][]string // These are the servers that protected routes have moved to, by their previous index.
 
-	former   *aliasSearch // It has the previous routes.
-	current  *aliasSearch
-	changed  *aliasSearch // It has the current routes whose match or servers have changed.
-	reported map[alias]bool
+	former  *aliasSearch // It has the previous routes.
+	current *aliasSearch
+	changed *aliasSearch // It has the current routes whose match or servers have changed.
 }
 
 // findNewAliases reports the protected paths that a host now reaches on the same servers, and didn't before.
@@ -26,7 +25,7 @@ func (o *openings) findNewAliases() {
 	if !slices.ContainsFunc(o.now.Routes, namesHosts) || o.now.routeTable() == nil || o.was.routeTable() == nil {
 		return
 	}
-	a := &aliasChanges{openings: o, reported: map[alias]bool{}}
+	a := &aliasChanges{openings: o}
 	a.indexFormerRoutes()
 	a.indexCurrentRoutes()
 	a.findMoves()

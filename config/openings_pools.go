@@ -100,10 +100,10 @@ func (o *openings) findPartedRoutes() {
 		how := ""
 		switch {
 		case o.now.bypassesByRewrite(broad, r):
-			how = "by its rewrite"
+			how = o.now.wayByRewrite(j, r, overlap)
 		case o.now.bypassesByRewrite(r, broad):
 			r, broad = broad, r
-			how = "by its rewrite"
+			how = o.now.wayByRewrite(i, r, overlap)
 		case overlap(i, j) && !table.Covers(i, j):
 			how = o.now.wayAround(r, broad)
 			if how != "" && o.now.isBackedUpBefore(i, j) {
@@ -122,6 +122,15 @@ func (c *Config) bypassesByRewrite(r, closed *Route) bool {
 	isInternal := closed.Match.Listeners != nil && c.isMoreExposed(r, closed)
 	isJudged := r.Rewrite.Judge == "new_path" && lackedGuard(r, closed) != ""
 	return (isInternal || isJudged) && r.rewritesOnto(closed)
+}
+
+// wayByRewrite is wayAround for the route j, which rewrites paths to those of the route closed.
+func (c *Config) wayByRewrite(j int, closed *Route, overlap func(a, b int) bool) string {
+	if c.isRefusedBefore(j, closed, overlap) {
+		return ""
+	}
+	path := c.Routes[j].pathThatBecomes(closed.endpointPattern())
+	return "by its rewrite (to prevent that, add an earlier route that returns 404 for " + path + ")"
 }
 
 // wayAround says how requests for r can reach a broader route to other servers without r's guards, or returns "".

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,21 +12,35 @@ import (
 // retiredUse is the state of findRetiredUse. Its indexes go by the paths that endpoints get.
 type retiredUse struct {
 	*openings
-	guards   serverIndex // It has the previous routes, under the servers that they have left.
+	guards   []retiredGuard
+	byServer serverIndex // It has indexes of guards.
 	closing  serverIndex // It has the current routes that are protected or internal.
-	refusing routeIndex  // It has the current routes that only refuse, by their match.
 	overlap  func(a, b int) bool
 	trials   int
 }
 
+// retiredGuard is a protected route as it was on the servers that it has left.
+type retiredGuard struct {
+	Route              // It matches the paths that those servers got.
+	left, was []string // These are the servers that it has left, and those that it had before this edit.
+}
+
 // findRetiredUse reports the routes that newly lead to protected paths on servers which the protecting route has left.
 func (o *openings) findRetiredUse() {
-	if len(o.was.source.retired) == 0 || o.now.routeTable() == nil {
+	if o.now.routeTable() == nil {
 		return
 	}
-	f := &retiredUse{openings: o, guards: serverIndex{}, closing: serverIndex{}, overlap: o.now.routeTable().Overlap()}
+	f := &retiredUse{openings: o, byServer: serverIndex{}, closing: serverIndex{}}
 	f.indexGuards()
-	f.indexCurrentRoutes()
+	if f.guards == nil {
+		return
+	}
+	f.overlap = o.now.routeTable().Overlap()
+	for j, servers := range o.now.ServersByRoute() {
+		if r := &o.now.Routes[j]; o.now.closesItsPaths(r) {
+			f.closing.add(servers, r.endpointPattern(), selector{}, j)
+		}
+	}
 	for j := range o.now.Routes {
 		if len(o.all) > maxOpenings {
 			return
@@ -38,35 +53,24 @@ func (o *openings) findRetiredUse() {
 	}
 }
 
-// indexGuards leaves out the servers that a route has returned to. Many sites often protect the same path, so it takes only one
-// route of each kind.
+// indexGuards takes only one route of each kind, because many sites often protect the same path.
 func (f *retiredUse) indexGuards() {
-	returnedTo := map[int][]string{}
-	for j := range f.now.Routes {
-		if r := &f.now.Routes[j]; f.now.closesItsPaths(r) {
-			if at, existed := f.predecessorOf(r); existed {
-				returnedTo[at] = append(returnedTo[at], f.now.serversBehind(j)...)
-			}
-		}
-	}
 	kinds := guardKinds{}
-	for i := range f.was.Routes {
-		r := &f.was.Routes[i]
-		left := slices.DeleteFunc(slices.Clone(f.was.retiredBy(i)), func(server string) bool { return slices.Contains(returnedTo[i], server) })
-		if len(left) > 0 && kinds.add(r, f.was.serversBehind(i), left) {
-			f.guards.add(left, r.endpointPattern(), selector{}, i)
+	retirements := f.now.retirementsSince(f.was, f.predecessorOf)
+	for _, j := range slices.Sorted(maps.Keys(retirements)) {
+		byPath := map[string][]string{}
+		for _, left := range retirements[j] {
+			byPath[left.Path] = append(byPath[left.Path], left.Server)
 		}
-	}
-}
-
-func (f *retiredUse) indexCurrentRoutes() {
-	for j, servers := range f.now.ServersByRoute() {
-		switch r := &f.now.Routes[j]; {
-		case !f.now.closesItsPaths(r):
-		case r.OnlyRefuses():
-			f.refusing.addMatch(&r.Match, j)
-		default:
-			f.closing.add(servers, r.endpointPattern(), selector{}, j)
+		at, _ := f.predecessorOf(&f.now.Routes[j])
+		for _, path := range slices.Sorted(maps.Keys(byPath)) {
+			g := retiredGuard{Route: f.now.Routes[j], left: byPath[path], was: f.was.serversBehind(at)}
+			g.Match.Path = path
+			g.Rewrite = Rewrite{Host: g.Rewrite.Host}
+			if kinds.add(&g.Route, g.left, g.was) {
+				f.byServer.add(g.left, path, selector{}, len(f.guards))
+				f.guards = append(f.guards, g)
+			}
 		}
 	}
 }
@@ -78,30 +82,23 @@ func (f *retiredUse) check(j int) {
 	if at, existed := f.predecessorOf(open); existed && f.was.Routes[at].Match.key() == open.Match.key() && f.was.Routes[at].rewritesLike(open) {
 		formerServers = f.was.ServersByRoute()[at]
 	}
-	if !usesNewPool(formerServers, servers) || open.takesOnlyPreflights() {
+	if slices.Equal(formerServers, servers) || open.takesOnlyPreflights() {
 		return
 	}
-	candidates := f.guards.find(servers, enclosingPrefix(open.endpointPattern()), selector{})
+	candidates := f.byServer.find(servers, enclosingPrefix(open.endpointPattern()), selector{})
 	f.trials += len(candidates)
-	reported := map[string]bool{}
 	for _, i := range candidates {
-		guard := &f.was.Routes[i]
-		path := guard.endpointPattern()
-		wasThere := intersect(formerServers, f.was.retiredBy(i))
-		wasBeside := intersect(formerServers, f.was.serversBehind(i)) // findPartedRoutes and findNewAliases follow such a route.
-		if wasThere || wasBeside || reported[path] || !f.bypasses(open, guard) || f.isProtected(j, guard) {
+		g := &f.guards[i]
+		key := alias{route: j, path: g.Match.Path}
+		wasBeside := intersect(formerServers, g.was) // findPartedRoutes and findNewAliases follow such a route.
+		joined := slices.IndexFunc(servers, func(s string) bool { return slices.Contains(g.left, s) && !slices.Contains(formerServers, s) })
+		if wasBeside || joined < 0 || f.reported[key] || !f.bypasses(open, &g.Route) || f.isProtected(j, &g.Route) {
 			continue
 		}
-		reported[path] = true
-		place := servers[slices.IndexFunc(servers, func(server string) bool { return slices.Contains(f.was.retiredBy(i), server) })]
+		f.reported[key] = true
 		f.add(&f.all, "", fmt.Sprintf("the route %s can reach %s at %s, where the route %s used to protect it: "+
-			"protect the path there too, unless another application runs there now", open.Name, path, place, guard.Name))
+			"protect the path there too, unless another application runs there now", open.Name, g.Match.Path, servers[joined], g.Name))
 	}
-}
-
-// usesNewPool reports whether a route has a pool that it didn't have. It ignores changes of addresses within a pool.
-func usesNewPool(was, now []string) bool {
-	return slices.ContainsFunc(now, func(text string) bool { return strings.HasPrefix(text, poolText("")) && !slices.Contains(was, text) })
 }
 
 // bypasses reports whether open sends some paths of guard to its endpoints, for clients that guard keeps out.
@@ -121,13 +118,21 @@ func (f *retiredUse) isProtected(j int, guard *Route) bool {
 		applies := f.overlap(k, j) || r.Match.Listeners != nil || open.Rewrite.ChangesPath() // Lasting warnings cover rewrites.
 		return k != j && applies && r.Match.isAsBroadAs(&guard.Match) && mayInclude(r.endpointPattern(), path)
 	}
-	refuses := func(k int) bool {
-		m := &f.now.Routes[k].Match
-		return k < j && f.overlap(k, j) && m.isAsBroadAs(&guard.Match) && mayInclude(cmp.Or(m.Path, "/*"), open.pathThatBecomes(path))
+	closing := f.closing.find(f.now.ServersByRoute()[j], path, selector{})
+	f.trials += len(closing)
+	return slices.ContainsFunc(closing, protects) || f.now.isRefusedBefore(j, guard, f.overlap)
+}
+
+// isRefusedBefore reports whether an earlier route rejects the requests that route j would send to the endpoints' path of guard.
+func (c *Config) isRefusedBefore(j int, guard *Route, overlap func(a, b int) bool) bool {
+	path := c.Routes[j].pathThatBecomes(guard.endpointPattern())
+	for i := range j {
+		r := &c.Routes[i]
+		if r.OnlyRefuses() && overlap(i, j) && r.Match.isAsBroadAs(&guard.Match) && mayInclude(cmp.Or(r.Match.Path, "/*"), path) && !c.isMaintenancePage(r) {
+			return true
+		}
 	}
-	closing, refusing := f.closing.find(f.now.ServersByRoute()[j], path, selector{}), f.refusing.findMatch(&open.Match)
-	f.trials += len(closing) + len(refusing)
-	return slices.ContainsFunc(closing, protects) || slices.ContainsFunc(refusing, refuses)
+	return false
 }
 
 // isAsBroadAs reports whether m has no other conditions than other's, apart from listeners, hosts and path.

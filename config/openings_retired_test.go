@@ -102,7 +102,11 @@ func TestServersThatAPoolHasLeft(t *testing.T) {
 			routes: ", {name: old, match: {hosts: [b.test]}, pool: old}",
 			want:   "the route old can reach /admin/*",
 		},
-		"an address that another pool inherits": {main: strings.Replace(moved, "green.test:80", "127.0.0.1:9", 1)},
+		"an address that another pool inherits": {
+			main: strings.Replace(moved, "green.test:80", "127.0.0.1:9", 1),
+			want: "the route shop can reach /admin/* at 127.0.0.1:9",
+		},
+		"another address": {main: strings.Replace(moved, "green.test:80", "127.0.0.1:11", 1)},
 	} {
 		t.Chdir(t.TempDir())
 		first := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": routes + "]"}.mustLoad(t)
@@ -123,7 +127,7 @@ func TestRouteRemembersOnlyItsLatestServers(t *testing.T) {
 		next.RecordRetiredServers(active)
 		active = next
 	}
-	if left := active.retiredBy(0); len(left) != maxRetired || left[0] != "127.0.0.1:131" || left[maxRetired-1] != "127.0.0.1:100" {
+	if left := active.source.retired["admin"]; len(left) != maxRetired || left[0].Server != "127.0.0.1:131" || left[maxRetired-1].Server != "127.0.0.1:100" {
 		t.Errorf("got %v", left)
 	}
 }
@@ -145,5 +149,44 @@ func TestRollbackOfManySites(t *testing.T) {
 			}
 		}
 		active = next
+	}
+}
+
+func TestOldVersionThatStaysReachable(t *testing.T) {
+	const (
+		admin  = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		v1     = "{name: v1, match: {path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}, pool: green}, "
+		closed = "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, "
+	)
+	onP := strings.NewReplacer("pool: green", "pool: p").Replace
+	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
+	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
+	main := withGreenPool(doorMain)
+	deployed := strings.NewReplacer("green.test:80", "127.0.0.1:9", "127.0.0.1:9", "127.0.0.1:10").Replace(main)
+	type step struct{ main, routes string }
+	for name, c := range map[string]struct {
+		steps []step
+		want  string
+	}{
+		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "v1 can reach /admin/* at 127.0.0.1:9"},
+		"the path is refused there":       {[]step{{main, admin + closed + v1}, {deployed, admin + closed + v1}}, ""},
+		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "returns 404 for /v1/admin/*"},
+		"it stays behind a refusal":       {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + closed + onP(v1)}}, ""},
+		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* at pool p"},
+	} {
+		t.Chdir(t.TempDir())
+		var active *Config
+		var all Faults
+		for _, s := range c.steps {
+			next := folder{"main.yaml": s.main, "teams/a.yaml": "routes: [" + s.routes + "]"}.mustLoad(t)
+			if active != nil {
+				next.RecordRetiredServers(active)
+				all, _ = next.OpenedSince(active)
+			}
+			active = next
+		}
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
+			t.Errorf("%s: got %v", name, all)
+		}
 	}
 }

@@ -8,6 +8,12 @@ import "slices"
 // maxRetired is how many of the pools and servers that a route has left are remembered.
 const maxRetired = 32
 
+// retirement is a pool or server that a protected route has left.
+type retirement struct {
+	Server string `json:"server"` // This is a text of [Config.ServersByRoute].
+	Path   string `json:"path"`   // The route protected this pattern there, as endpoints get it.
+}
+
 // RecordRetiredServers records the pools and servers that c's protected routes have left, in previous or before it.
 // [Config.OpenedSince] then reports a later route that reaches their paths there. Call it before c is in use.
 // Neither Config may have stored changes.
@@ -15,9 +21,17 @@ func (c *Config) RecordRetiredServers(previous *Config) {
 	if !c.isComposed() || !previous.isComposed() {
 		return
 	}
-	predecessorOf := previous.predecessors()
+	retired := map[string][]retirement{}
+	for j, left := range c.retirementsSince(previous, previous.predecessors()) {
+		retired[c.Routes[j].Name] = left
+	}
+	c.source.retired = retired
+}
+
+// retirementsSince returns what each of c's protected routes has left, the latest first. The keys are indexes of routes.
+func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (int, bool)) map[int][]retirement {
 	was, now := previous.serversByApplication(), c.serversByApplication()
-	retired := map[string][]string{}
+	all := map[int][]retirement{}
 	for j := range c.Routes {
 		r := &c.Routes[j]
 		if !c.closesItsPaths(r) {
@@ -27,22 +41,24 @@ func (c *Config) RecordRetiredServers(previous *Config) {
 		if !existed {
 			continue
 		}
+		former := &previous.Routes[at]
 		inUse := withApplication(c.serversBehind(j), now)
-		var left []string
-		for _, server := range slices.Concat(withApplication(previous.serversBehind(at), was), previous.retiredBy(at)) {
-			if len(left) < maxRetired && !slices.Contains(inUse, server) && !slices.Contains(left, server) {
-				left = append(left, server)
+		add := func(left retirement) {
+			if len(all[j]) < maxRetired && !slices.Contains(inUse, left.Server) && !slices.Contains(all[j], left) {
+				all[j] = append(all[j], left)
 			}
 		}
-		if left != nil {
-			retired[r.Name] = left
+		if path := former.endpointPattern(); previous.closesItsPaths(former) {
+			for _, server := range withApplication(previous.serversBehind(at), was) {
+				add(retirement{Server: server, Path: path})
+			}
+		}
+		for _, left := range previous.source.retired[former.Name] {
+			add(left)
 		}
 	}
-	c.source.retired = retired
+	return all
 }
-
-// retiredBy returns what [Config.RecordRetiredServers] has recorded for route i, the latest first.
-func (c *Config) retiredBy(i int) []string { return c.source.retired[c.Routes[i].Name] }
 
 // serversByApplication returns the names and servers of the pools that share an application, as in a canary. Its keys and values
 // are texts of [Config.ServersByRoute].

@@ -6,8 +6,11 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"hash"
 	"hash/crc32"
 	"strings"
+	"sync"
+	"unsafe"
 )
 
 // A generated key is Prefix, 32 random letters and digits (190 bits), and the CRC-32 of all that as 6 more.
@@ -55,10 +58,22 @@ func Generated(secret string) bool {
 // Hash is the SHA-256 hash of a key. A fast hash is enough, because keys are random and too long to guess.
 type Hash [sha256.Size]byte
 
-// HashOf returns a key's hash. It allocates nothing for keys of up to 512 bytes.
+// hasher is reused because sha256.Sum256 allocates once the compiler's profile has it inlined.
+type hasher struct {
+	hash.Hash
+	buf []byte
+}
+
+var hashers = sync.Pool{New: func() any { return &hasher{Hash: sha256.New()} }}
+
+// HashOf returns a key's hash, without allocating.
 func HashOf(secret string) Hash {
-	var buf [512]byte
-	return sha256.Sum256(append(buf[:0], secret...))
+	h := hashers.Get().(*hasher)
+	defer hashers.Put(h)
+	h.Reset()
+	h.Write(unsafe.Slice(unsafe.StringData(secret), len(secret)))
+	h.buf = h.Sum(h.buf[:0])
+	return Hash(h.buf)
 }
 
 // ParseHash reads 64 hexadecimal digits in any letter case. Its error does not quote text, which may be a key.

@@ -75,13 +75,16 @@ type CheckDecision struct {
 	Cost    int64 // units asked of it
 }
 
+var checkRequests = sync.Pool{New: func() any { return new(request.Request) }}
+
 // Check charges every policy that applies to the described request, or none. Dimensions that the metadata doesn't set have their
 // default. Seats are checked but not taken, since nothing would free them. If the endpoint is valid, Check calls findRoute, which
 // sets the request's Route if one matches.
 func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnswer {
 	now := mono.Now()
-	r, unknown := q.Request(s.rules, now)
-	a := CheckAnswer{Decisions: []CheckDecision{}, Unknown: unknown}
+	r := checkRequests.Get().(*request.Request)
+	defer checkRequests.Put(r)
+	a := CheckAnswer{Decisions: []CheckDecision{}, Unknown: q.fill(r, s.rules, now)}
 	if r.NormalPath != "" {
 		findRoute(r)
 	}
@@ -165,14 +168,19 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 // Request returns the request that q describes, and the names in the metadata that mean nothing. The method defaults to GET.
 // The request has no path unless the endpoint is valid.
 func (q *CheckQuestion) Request(rules *request.Rules, now mono.Time) (r *request.Request, unknown []string) {
-	r = request.Blank(rules, cmp.Or(q.Metadata["method"], "GET"), now)
+	r = new(request.Request)
+	return r, q.fill(r, rules, now)
+}
+
+func (q *CheckQuestion) fill(r *request.Request, rules *request.Rules, now mono.Time) (unknown []string) {
+	r.MakeBlank(rules, cmp.Or(q.Metadata["method"], "GET"), now)
 	r.AssumeHeaders(q.Headers)
 	unknown = q.describe(r)
 	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil {
 		r.Listener = q.Listener
 		_ = r.SetTarget([]byte(e)) // CheckEndpoint has found no error.
 	}
-	return r, unknown
+	return unknown
 }
 
 // describe gives r the key and the metadata, and returns the names that mean nothing. The metadata wins over header fields and

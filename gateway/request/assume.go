@@ -11,10 +11,16 @@ import (
 
 // Blank returns a request that has only a method. [Request.Assume] describes it further.
 func Blank(rules *Rules, method string, now mono.Time) *Request {
-	r := &Request{Facts: Facts{Rules: rules, Head: new(http1.Head), Conn: new(tls.Conn), Peer: new(PeerText), Start: now}}
+	r := new(Request)
+	r.MakeBlank(rules, method, now)
+	return r
+}
+
+// MakeBlank makes r what Blank returns. Unlike Reset, it reuses no buffer, so strings that were taken from r stay valid, except ID.
+func (r *Request) MakeBlank(rules *Rules, method string, now mono.Time) {
+	*r = Request{Facts: Facts{Rules: rules, Head: new(http1.Head), Conn: new(tls.Conn), Peer: new(PeerText), Start: now}}
 	r.Head.Buf = r.Head.BeginRequest(method)
 	r.Trusted = true // the sender of a check vouches for its fields
-	return r
 }
 
 // AssumeHeaders gives a blank request valid header fields. It comes before Assume.

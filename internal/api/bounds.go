@@ -27,6 +27,9 @@ func bodyTooLarge(limit int64) *Problem {
 
 // checkValues refuses JSON with too many values, without decoding it. Syntax errors are left to the decoder.
 func checkValues(body []byte) error {
+	if len(body) <= maxNesting { // It is too short to exceed any limit.
+		return nil
+	}
 	items := 0
 	limit := max(maxItems, len(body)/bytesPerItem)
 	var open []int // for each open bracket, the members so far; -1 for a list

@@ -44,7 +44,7 @@ type document struct {
 
 	otel otelNotes
 
-	retired map[string][]retirement // The keys are names of routes. See [Config.RecordRetiredServers].
+	retired []retirement // The latest comes first. See [Config.RecordRetiredServers].
 
 	// For Warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"reflect"
+	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -251,7 +252,7 @@ func (r *Route) endpointPattern() string {
 	switch {
 	case !w.ChangesPath():
 	case w.Regex != "":
-		pattern = w.patternOfResult()
+		pattern = w.patternOfResult(pattern)
 	case r.replacesPrefix():
 		pattern = cmp.Or(prefix+pattern[len(strip):], "/")
 	case strings.HasPrefix(pattern, "~^"+strip+"/"):
@@ -276,8 +277,18 @@ func (r *Route) replacesPrefix() bool {
 	return r.Rewrite.Regex == "" && strings.HasPrefix(cmp.Or(r.Match.Path, "/*")+"/", strip+"/")
 }
 
-// patternOfResult returns a pattern for the paths that w's regular expression makes.
-func (w *Rewrite) patternOfResult() string {
+// These match a regular expression and a replacement that only swap a prefix, such as ^/app/(.*) and /$1.
+var (
+	takesPrefix = regexp.MustCompile(`^\^([\w/~-]*)\(\.[*+]\)\$?$`)
+	givesPrefix = regexp.MustCompile(`^([\w/~.-]*)\$(?:1|\{1\})$`)
+)
+
+// patternOfResult returns a pattern for the paths that w's regular expression makes of those of another.
+func (w *Rewrite) patternOfResult(pattern string) string {
+	from, to := takesPrefix.FindStringSubmatch(w.Regex), givesPrefix.FindStringSubmatch(w.To)
+	if from != nil && to != nil && w.StripPrefix+w.Prefix == "" && strings.HasPrefix(pattern, from[1]) {
+		return "/" + strings.TrimLeft(to[1]+pattern[len(from[1]):], "/")
+	}
 	fixed, _, hasGroups := strings.Cut("/"+strings.TrimPrefix(w.To, "/"), "$")
 	switch {
 	case !strings.HasPrefix(w.Regex, "^"), w.StripPrefix+w.Prefix != "":

@@ -20,15 +20,15 @@ import (
 // savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files, except in
 // the addresses of Retired.
 type savedInputs struct {
-	Main    string                  `json:"main"`
-	AbsMain string                  `json:"abs_main"`
-	Text    []byte                  `json:"text"`
-	Matches map[string][]string     `json:"matches"` // The keys are patterns.
-	Files   map[string][]byte       `json:"files"`
-	Lists   map[string]string       `json:"lists"`
-	Denies  map[string]bool         `json:"denies"`
-	Guarded []savedRoute            `json:"guarded"`
-	Retired map[string][]retirement `json:"retired,omitempty"` // See [Config.RecordRetiredServers].
+	Main    string              `json:"main"`
+	AbsMain string              `json:"abs_main"`
+	Text    []byte              `json:"text"`
+	Matches map[string][]string `json:"matches"` // The keys are patterns.
+	Files   map[string][]byte   `json:"files"`
+	Lists   map[string]string   `json:"lists"`
+	Denies  map[string]bool     `json:"denies"`
+	Guarded []savedRoute        `json:"guarded"`
+	Retired []retirement        `json:"retired,omitempty"` // See [Config.RecordRetiredServers].
 }
 
 // savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
@@ -102,7 +102,7 @@ func withNewPaths[V any](byPath map[string]V, newPaths map[string]string) map[st
 // SaveFiles returns a JSON copy of c's files, or nil if c has no include patterns, address lists or shared settings.
 func (c *Config) SaveFiles() []byte { return c.saveFilesWith(c.source.retired) }
 
-func (c *Config) saveFilesWith(retired map[string][]retirement) []byte {
+func (c *Config) saveFilesWith(retired []retirement) []byte {
 	s := c.source
 	if !c.isComposed() && !s.inputs.HasIncludes() {
 		return nil

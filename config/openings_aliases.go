@@ -77,7 +77,7 @@ func (r *Route) withEndpointForm() []*Route {
 // guards yields the previous routes that protect a path on only some hosts, or do so now, and whether they have
 // changed their match or servers. Many sites often protect the same path, so it yields only one route of each kind.
 func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
-	matches, kinds := map[string]bool{}, guardKinds{}
+	matches, lastOfKind := map[string]bool{}, map[string]*Route{}
 	for j := range a.now.Routes {
 		matches[a.now.Routes[j].Match.key()] = true
 	}
@@ -90,26 +90,17 @@ func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
 			continue
 		}
 		hasSameMatch := matches[r.Match.key()]
-		if hasSameMatch && !kinds.add(r, a.was.serversBehind(i), a.moves[i]) {
-			continue
+		if hasSameMatch {
+			kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), a.was.serversBehind(i), a.moves[i])
+			if last := lastOfKind[kind]; last != nil && last.hasGuardsOf(r) {
+				continue
+			}
+			lastOfKind[kind] = r
 		}
 		if !yield(i, !hasSameMatch || a.moves[i] != nil) {
 			return
 		}
 	}
-}
-
-// guardKinds has the last of the routes that protect the same requests on the same servers, whatever their hosts.
-type guardKinds map[string]*Route
-
-// add reports whether r differs from the last route of its kind.
-func (k guardKinds) add(r *Route, servers ...[]string) bool {
-	kind := fmt.Sprint(r.Match.Path, r.Match.Methods, r.Match.Listeners, r.Rewrite, r.OnlyRefuses(), servers)
-	if last := k[kind]; last != nil && last.hasGuardsOf(r) {
-		return false
-	}
-	k[kind] = r
-	return true
 }
 
 // hasMoved reports whether a route's change of servers may change the routes with which it shares an application. Adding a new

@@ -3,7 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
-	"maps"
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,30 +12,26 @@ import (
 // retiredUse is the state of findRetiredUse. Its indexes go by the paths that endpoints get.
 type retiredUse struct {
 	*openings
-	guards   []retiredGuard
-	byServer serverIndex // It has indexes of guards.
+	retired  []retirement
+	byServer serverIndex // It has indexes of retired.
 	closing  serverIndex // It has the current routes that are protected or internal.
+	previous map[string]int
 	overlap  func(a, b int) bool
 	trials   int
 }
 
-// retiredGuard is a protected route as it was on the servers that it has left.
-type retiredGuard struct {
-	Route              // It matches the paths that those servers got.
-	left, was []string // These are the servers that it has left, and those that it had before this edit.
-}
-
 // findRetiredUse reports the routes that newly lead to protected paths on servers which the protecting route has left.
 func (o *openings) findRetiredUse() {
-	if o.now.routeTable() == nil {
+	moved, _ := o.now.retirementsSince(o.was, o.predecessorOf) // findInRoutes follows the routes that this edit removes.
+	retired := o.now.unprotected(slices.Concat(moved, o.was.source.retired))
+	if retired == nil || o.now.routeTable() == nil {
 		return
 	}
-	f := &retiredUse{openings: o, byServer: serverIndex{}, closing: serverIndex{}}
-	f.indexGuards()
-	if f.guards == nil {
-		return
-	}
+	f := &retiredUse{openings: o, retired: retired, byServer: serverIndex{}, closing: serverIndex{}, previous: routeIndexes(o.was)}
 	f.overlap = o.now.routeTable().Overlap()
+	for i, left := range retired {
+		f.byServer.add([]string{left.Server}, left.Path, selector{}, i)
+	}
 	for j, servers := range o.now.ServersByRoute() {
 		if r := &o.now.Routes[j]; o.now.closesItsPaths(r) {
 			f.closing.add(servers, r.endpointPattern(), selector{}, j)
@@ -53,26 +49,16 @@ func (o *openings) findRetiredUse() {
 	}
 }
 
-// indexGuards takes only one route of each kind, because many sites often protect the same path.
-func (f *retiredUse) indexGuards() {
-	kinds := guardKinds{}
-	retirements := f.now.retirementsSince(f.was, f.predecessorOf)
-	for _, j := range slices.Sorted(maps.Keys(retirements)) {
-		byPath := map[string][]string{}
-		for _, left := range retirements[j] {
-			byPath[left.Path] = append(byPath[left.Path], left.Server)
-		}
-		at, _ := f.predecessorOf(&f.now.Routes[j])
-		for _, path := range slices.Sorted(maps.Keys(byPath)) {
-			g := retiredGuard{Route: f.now.Routes[j], left: byPath[path], was: f.was.serversBehind(at)}
-			g.Match.Path = path
-			g.Rewrite = Rewrite{Host: g.Rewrite.Host}
-			if kinds.add(&g.Route, g.left, g.was) {
-				f.byServer.add(g.left, path, selector{}, len(f.guards))
-				f.guards = append(f.guards, g)
-			}
-		}
+// guardOf returns the route that protected a path, as if it had no rewrite, and its servers before this edit.
+// If the route is gone, one that refuses all requests stands for it.
+func (f *retiredUse) guardOf(left retirement) (guard Route, servers []string) {
+	guard = Route{Respond: &Respond{Status: http.StatusNotFound}}
+	if i, exists := f.previous[left.Route]; exists && f.was.closesItsPaths(&f.was.Routes[i]) {
+		guard, servers = f.was.Routes[i], f.was.serversBehind(i)
 	}
+	guard.Match.Path = left.Path
+	guard.Rewrite = Rewrite{Host: guard.Rewrite.Host}
+	return guard, servers
 }
 
 // check reports each protected path that route j newly reaches.
@@ -88,16 +74,19 @@ func (f *retiredUse) check(j int) {
 	candidates := f.byServer.find(servers, enclosingPrefix(open.endpointPattern()), selector{})
 	f.trials += len(candidates)
 	for _, i := range candidates {
-		g := &f.guards[i]
-		key := alias{route: j, path: g.Match.Path}
-		wasBeside := intersect(formerServers, g.was) // findPartedRoutes and findNewAliases follow such a route.
-		joined := slices.IndexFunc(servers, func(s string) bool { return slices.Contains(g.left, s) && !slices.Contains(formerServers, s) })
-		if wasBeside || joined < 0 || f.reported[key] || !f.bypasses(open, &g.Route) || f.isProtected(j, &g.Route) {
+		left := f.retired[i]
+		key := alias{route: j, path: left.Path}
+		if f.reported[key] || slices.Contains(formerServers, left.Server) {
+			continue
+		}
+		guard, guardsServers := f.guardOf(left)
+		wasBeside := intersect(formerServers, guardsServers) // findPartedRoutes and findNewAliases follow such a route.
+		if wasBeside || !f.bypasses(open, &guard) || f.isProtected(j, &guard) {
 			continue
 		}
 		f.reported[key] = true
 		f.add(&f.all, "", fmt.Sprintf("the route %s can reach %s at %s, where the route %s used to protect it: "+
-			"protect the path there too, unless another application runs there now", open.Name, g.Match.Path, servers[joined], g.Name))
+			"protect the path there too, unless another application runs there now", open.Name, left.Path, left.Server, left.Route))
 	}
 }
 

@@ -119,16 +119,16 @@ func TestServersThatAPoolHasLeft(t *testing.T) {
 	}
 }
 
-func TestRouteRemembersOnlyItsLatestServers(t *testing.T) {
+func TestOnlyTheLatestRetirementsAreKept(t *testing.T) {
 	t.Chdir(t.TempDir())
-	active := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: admin, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
-	for port := 100; port <= 100+maxRetired; port++ {
-		next := folder{"main.yaml": strings.Replace(doorMain, ":9'", fmt.Sprintf(":%d'", port), 1)}.mustLoad(t)
-		next.RecordRetiredServers(active)
-		active = next
+	c := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: admin, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
+	all := []retirement{{Server: "pool p", Path: "/*"}}
+	for n := range maxRetired + 1 {
+		left := retirement{Server: fmt.Sprint("10.0.0.1:", n), Path: "/*"}
+		all = append(all, left, left)
 	}
-	if left := active.source.retired["admin"]; len(left) != maxRetired || left[0].Server != "127.0.0.1:131" || left[maxRetired-1].Server != "127.0.0.1:100" {
-		t.Errorf("got %v", left)
+	if kept := c.unprotected(all); len(kept) != maxRetired || kept[0].Server != "10.0.0.1:0" || kept[maxRetired-1].Server != "10.0.0.1:9999" {
+		t.Errorf("kept %d, from %v to %v", len(kept), kept[0], kept[len(kept)-1])
 	}
 }
 
@@ -154,12 +154,16 @@ func TestRollbackOfManySites(t *testing.T) {
 
 func TestOldVersionThatStaysReachable(t *testing.T) {
 	const (
-		admin  = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
-		v1     = "{name: v1, match: {path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}, pool: green}, "
-		closed = "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, "
+		admin    = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		v1       = "{name: v1, match: {path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}, pool: green}, "
+		closed   = "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, "
+		site     = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+		page     = "{name: down, match: {hosts: [a.test]}, respond: {status: 503}}, "
+		redirect = "{name: gone, match: {hosts: [a.test]}, redirect: {to: 'https://b.test/'}}, "
 	)
 	onP := strings.NewReplacer("pool: green", "pool: p").Replace
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
+	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := withGreenPool(doorMain)
 	deployed := strings.NewReplacer("green.test:80", "127.0.0.1:9", "127.0.0.1:9", "127.0.0.1:10").Replace(main)
@@ -172,6 +176,12 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"the path is refused there":       {[]step{{main, admin + closed + v1}, {deployed, admin + closed + v1}}, ""},
 		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "returns 404 for /v1/admin/*"},
 		"it stays behind a refusal":       {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + closed + onP(v1)}}, ""},
+		"a page has replaced the routes": {
+			[]step{{main, admin}, {main, page}, {main, onGreen(admin)}, {main, onGreen(admin) + onP(v1)}}, "v1 can reach /admin/* at pool p",
+		},
+		"the site has retired":            {[]step{{main, admin}, {main, redirect}, {main, redirect + onP(v1)}}, "where the route admin used to protect it"},
+		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
+		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
 		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* at pool p"},
 	} {
 		t.Chdir(t.TempDir())

@@ -5,59 +5,78 @@ import "slices"
 // A pool often keeps running an application after its routes have moved on, so that they can be rolled back. No route protects
 // the application's paths there any longer, and only the history of the configuration shows that they need it.
 
-// maxRetired is how many of the pools and servers that a route has left are remembered.
-const maxRetired = 32
+// maxRetired is how many retirements are remembered.
+const maxRetired = 10_000
 
-// retirement is a pool or server that a protected route has left.
+// retirement is a path that a route used to protect on a pool or server.
 type retirement struct {
 	Server string `json:"server"` // This is a text of [Config.ServersByRoute].
-	Path   string `json:"path"`   // The route protected this pattern there, as endpoints get it.
+	Path   string `json:"path"`   // This is the pattern as endpoints get it.
+	Route  string `json:"route"`
 }
 
-// RecordRetiredServers records the pools and servers that c's protected routes have left, in previous or before it.
+// RecordRetiredServers records the pools and servers that protected routes have left, in previous or before it.
 // [Config.OpenedSince] then reports a later route that reaches their paths there. Call it before c is in use.
 // Neither Config may have stored changes.
 func (c *Config) RecordRetiredServers(previous *Config) {
-	if !c.isComposed() || !previous.isComposed() {
-		return
+	if previous.isComposed() {
+		moved, removed := c.retirementsSince(previous, previous.predecessors())
+		c.source.retired = c.unprotected(slices.Concat(moved, removed, previous.source.retired))
 	}
-	retired := map[string][]retirement{}
-	for j, left := range c.retirementsSince(previous, previous.predecessors()) {
-		retired[c.Routes[j].Name] = left
-	}
-	c.source.retired = retired
 }
 
-// retirementsSince returns what each of c's protected routes has left, the latest first. The keys are indexes of routes.
-func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (int, bool)) map[int][]retirement {
+// retirementsSince returns the servers that the protected routes of previous have left, by moving and by being removed.
+func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (int, bool)) (moved, removed []retirement) {
 	was, now := previous.serversByApplication(), c.serversByApplication()
-	all := map[int][]retirement{}
+	inUse := map[int][]string{} // The keys are the previous routes that have a successor.
 	for j := range c.Routes {
-		r := &c.Routes[j]
-		if !c.closesItsPaths(r) {
-			continue
-		}
-		at, existed := predecessorOf(r)
-		if !existed {
-			continue
-		}
-		former := &previous.Routes[at]
-		inUse := withApplication(c.serversBehind(j), now)
-		add := func(left retirement) {
-			if len(all[j]) < maxRetired && !slices.Contains(inUse, left.Server) && !slices.Contains(all[j], left) {
-				all[j] = append(all[j], left)
-			}
-		}
-		if path := former.endpointPattern(); previous.closesItsPaths(former) {
-			for _, server := range withApplication(previous.serversBehind(at), was) {
-				add(retirement{Server: server, Path: path})
-			}
-		}
-		for _, left := range previous.source.retired[former.Name] {
-			add(left)
+		if at, existed := predecessorOf(&c.Routes[j]); existed {
+			inUse[at] = append(inUse[at], withApplication(c.serversBehind(j), now)...)
 		}
 	}
-	return all
+	for i := range previous.Routes {
+		r := &previous.Routes[i]
+		if !previous.closesItsPaths(r) {
+			continue
+		}
+		kept, hasSuccessor := inUse[i]
+		for _, server := range withApplication(previous.serversBehind(i), was) {
+			if slices.Contains(kept, server) {
+				continue
+			}
+			left := retirement{Server: server, Path: r.endpointPattern(), Route: r.Name}
+			if hasSuccessor {
+				moved = append(moved, left)
+			} else {
+				removed = append(removed, left)
+			}
+		}
+	}
+	return moved, removed
+}
+
+// unprotected returns the first of the retirements for each server and path, unless one of c's routes protects that path there.
+func (c *Config) unprotected(all []retirement) (open []retirement) {
+	if len(all) == 0 {
+		return nil
+	}
+	type place struct{ server, path string }
+	seen, byApplication := map[place]bool{}, c.serversByApplication()
+	for j := range c.Routes {
+		if r := &c.Routes[j]; c.closesItsPaths(r) && r.Match.isAsBroadAs(&Match{}) {
+			path := r.endpointPattern()
+			for _, server := range withApplication(c.ServersByRoute()[j], byApplication) {
+				seen[place{server, path}] = true
+			}
+		}
+	}
+	for _, left := range all {
+		if at := (place{left.Server, left.Path}); !seen[at] && len(open) < maxRetired {
+			seen[at] = true
+			open = append(open, left)
+		}
+	}
+	return open
 }
 
 // serversByApplication returns the names and servers of the pools that share an application, as in a canary. Its keys and values

@@ -92,25 +92,27 @@ func (s *aliasSearch) candidates(guard *Route, servers []string, host selector) 
 		s.trials += len(found)
 		for _, j := range found {
 			open := &s.Routes[j]
+			if !guard.Match.HasPath() && !guard.Rewrite.ChangesPath() && open.mountsAnApplication() && open.endpointPattern() == "/*" {
+				open = open.endpointForm() // It serves the whole site below a prefix.
+			}
 			skipsGuards := open.skipsGuardsOf(guard) && !s.isInternalBeside(open, guard)
-			if (skipsGuards || s.skipsListenersOf(j, guard)) && open.mayBeAliasOf(guard) && !yield(j) {
+			if (skipsGuards || s.skipsListenersOf(open, s.ServersByRoute()[j], guard)) && open.mayBeAliasOf(guard) && !yield(j) {
 				return
 			}
 		}
 	}
 }
 
-// skipsListenersOf reports whether route j serves the path of an internal route on more listeners, without singling it out,
+// skipsListenersOf reports whether open serves the path of an internal route on more listeners, without singling it out,
 // and no internal route to its own servers blocks that.
-func (s *aliasSearch) skipsListenersOf(j int, guard *Route) bool {
-	open := &s.Routes[j]
+func (s *aliasSearch) skipsListenersOf(open *Route, servers []string, guard *Route) bool {
 	isBroader := !open.Match.HasPath() || len(fixedStart(open.Match.Path)) < len(fixedStart(guard.Match.Path))
 	if guard.Match.Listeners == nil || !isBroader || !open.rewritesLike(guard) || !s.isMoreExposed(open, guard) {
 		return false
 	}
 	path := guard.endpointPattern()
-	blocks := func(i int) bool { return mayInclude(s.Routes[i].endpointPattern(), path) }
-	return !slices.ContainsFunc(s.internal.find(s.ServersByRoute()[j], path, selector{}), blocks)
+	blocks := func(i int) bool { return encloses(s.Routes[i].endpointPattern(), path) }
+	return !slices.ContainsFunc(s.internal.find(servers, path, selector{}), blocks)
 }
 
 // mayBeAliasOf reports whether nothing shows that r is meant for another site or audience than guard.

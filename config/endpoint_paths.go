@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"reflect"
-	"regexp"
 	"regexp/syntax"
 	"slices"
 	"strings"
@@ -109,7 +108,7 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 
 // mountsAnApplication reports whether r serves an application below a prefix that it strips, and not a whole site.
 func (r *Route) mountsAnApplication() bool {
-	return r.Rewrite.StripPrefix != "" && r.Match.HasPath()
+	return r.stripsAPrefix() && r.Match.HasPath()
 }
 
 // mayMeet reports whether the route i may send a path that the route j has a say in.
@@ -127,11 +126,11 @@ func (e *EndpointPaths) mayMeet(i, j int) bool {
 		if other.mountsAnApplication() {
 			isOtherSite = false
 		}
-		return e.patterns[i] == "/*" && other.Rewrite.Regex == "" && !isSibling && !isOtherSite
+		return e.patterns[i] == "/*" && !other.hasOpaqueRegex() && !isSibling && !isOtherSite
 	}
 	if other.OnlyRefuses() {
 		own := fixedStart(r.Match.Path)
-		refusesOwnPath := own != "/" && strings.HasPrefix(fixedStart(other.Match.Path), own) && r.Rewrite.StripPrefix != ""
+		refusesOwnPath := own != "/" && strings.HasPrefix(fixedStart(other.Match.Path), own) && r.stripsAPrefix()
 		sameHosts := other.Match.Hosts == nil || r.Match.Hosts == nil || intersect(other.Match.Hosts, r.Match.Hosts)
 		if refusesOwnPath || !sameHosts {
 			return false
@@ -249,12 +248,12 @@ func (r *Route) endpointPattern() string {
 	w := &r.Rewrite
 	pattern := cmp.Or(r.Match.Path, "/*")
 	strip, prefix := strings.TrimSuffix(w.StripPrefix, "/"), strings.TrimSuffix(w.Prefix, "/")
-	switch {
+	switch swap, isSwap := r.prefixSwap(); {
 	case !w.ChangesPath():
+	case isSwap:
+		pattern = cmp.Or(swap.to+pattern[len(swap.from):], "/")
 	case w.Regex != "":
-		pattern = w.patternOfResult(pattern)
-	case r.replacesPrefix():
-		pattern = cmp.Or(prefix+pattern[len(strip):], "/")
+		pattern = w.patternOfResult()
 	case strings.HasPrefix(pattern, "~^"+strip+"/"):
 		pattern = "~^" + prefix + pattern[len("~^"+strip):]
 	default:
@@ -271,24 +270,8 @@ func (r *Route) rewritesOnto(other *Route) bool {
 	return r.Rewrite.ChangesPath() && other.endpointPattern() != "/*" && mayInclude(r.endpointPattern(), other.endpointPattern())
 }
 
-// replacesPrefix reports whether r only replaces whole first segments. Then each new path comes from exactly one.
-func (r *Route) replacesPrefix() bool {
-	strip := strings.TrimSuffix(r.Rewrite.StripPrefix, "/")
-	return r.Rewrite.Regex == "" && strings.HasPrefix(cmp.Or(r.Match.Path, "/*")+"/", strip+"/")
-}
-
-// These match a regular expression and a replacement that only swap a prefix, such as ^/app/(.*) and /$1.
-var (
-	takesPrefix = regexp.MustCompile(`^\^([\w/~-]*)\(\.[*+]\)\$?$`)
-	givesPrefix = regexp.MustCompile(`^([\w/~.-]*)\$(?:1|\{1\})$`)
-)
-
-// patternOfResult returns a pattern for the paths that w's regular expression makes of those of another.
-func (w *Rewrite) patternOfResult(pattern string) string {
-	from, to := takesPrefix.FindStringSubmatch(w.Regex), givesPrefix.FindStringSubmatch(w.To)
-	if from != nil && to != nil && w.StripPrefix+w.Prefix == "" && strings.HasPrefix(pattern, from[1]) {
-		return "/" + strings.TrimLeft(to[1]+pattern[len(from[1]):], "/")
-	}
+// patternOfResult returns a pattern for the paths that w's regular expression makes.
+func (w *Rewrite) patternOfResult() string {
 	fixed, _, hasGroups := strings.Cut("/"+strings.TrimPrefix(w.To, "/"), "$")
 	switch {
 	case !strings.HasPrefix(w.Regex, "^"), w.StripPrefix+w.Prefix != "":
@@ -303,6 +286,12 @@ func (w *Rewrite) patternOfResult(pattern string) string {
 func mayInclude(pattern, other string) bool {
 	start, otherStart := fixedStart(pattern), fixedStart(other)
 	return start == otherStart || strings.ContainsAny(pattern, "~*:{") && strings.HasPrefix(otherStart, start)
+}
+
+// encloses reports whether a pattern is certain to match all paths of another.
+func encloses(pattern, other string) bool {
+	prefix, isPrefix := strings.CutSuffix(cmp.Or(pattern, "/*"), "/*")
+	return pattern == other || isPrefix && !strings.ContainsAny(prefix, "~:{") && strings.HasPrefix(fixedStart(other), fixedStart(prefix))
 }
 
 // fixedStart returns, in lower case, the text with which all paths of a pattern begin once they have a trailing slash.

@@ -205,10 +205,17 @@ func (c *Config) VanishedSince(previous *Config) (ids []string) {
 		return ids
 	}
 	current := routeIndexes(c)
+	byMatch := map[string]*Route{}
+	for j := range slices.Backward(c.Routes) {
+		byMatch[c.Routes[j].Match.key()] = &c.Routes[j]
+	}
 	for i := range previous.Routes {
 		was := &previous.Routes[i]
 		file, _ := previous.source.fileOf("routes", i)
 		if _, exists := current[was.Name]; exists || damage[file] == "" {
+			continue
+		}
+		if r := byMatch[was.Match.key()]; r != nil && r.OnlyRefuses() == was.OnlyRefuses() && r.hasGuardsOf(was) { // It was renamed.
 			continue
 		}
 		if hash := previous.guardHash(was); hash != "" {

@@ -22,7 +22,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 		return nil, nil
 	}
 	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs()), predecessorOf: previous.predecessors()}
-	o.reported = map[alias]bool{}
+	o.reported, o.isCarved = map[alias]bool{}, map[int]bool{}
 	if isTruncated(previous.source.text, c.source.text) {
 		o.damage[previous.source.name] = fileCut
 	}
@@ -83,6 +83,7 @@ type openings struct {
 	predecessorOf func(*Route) (int, bool)
 	damage        map[string]string
 	reported      map[alias]bool // It has the current routes and the paths that they expose, without hosts.
+	isCarved      map[int]bool   // The keys are current routes. See [Config.carvedFrom].
 	all, suspect  Faults
 }
 

@@ -68,10 +68,14 @@ func (r *Route) withEndpointForm() []*Route {
 	if !r.Rewrite.ChangesPath() {
 		return []*Route{r}
 	}
+	return []*Route{r, r.endpointForm()}
+}
+
+func (r *Route) endpointForm() *Route {
 	plain := *r
 	plain.Match.Path = r.endpointPattern()
 	plain.Rewrite = Rewrite{Host: r.Rewrite.Host}
-	return []*Route{r, &plain}
+	return &plain
 }
 
 // guards yields the previous routes that protect a path on only some hosts, or do so now, and whether they have
@@ -106,9 +110,9 @@ func (a *aliasChanges) guards(yield func(i int, hasChanged bool) bool) {
 // hasMoved reports whether a route's change of servers may change the routes with which it shares an application. Adding a new
 // server to its pool doesn't.
 func (a *aliasChanges) hasMoved(was, now []string) bool {
-	isOthers := func(server string) bool { return a.wasInUse[server] && !slices.Contains(was, server) }
+	isOthers := func(server string) bool { return a.wasInUse[server] }
 	keepsApplication := len(was) > 0 && slices.Contains(now, was[0]) // was[0] identifies the application.
-	return len(now) > 0 && !keepsApplication || slices.ContainsFunc(now, isOthers)
+	return len(now) > 0 && !keepsApplication || slices.ContainsFunc(without(now, was), isOthers)
 }
 
 func (a *aliasChanges) findMoves() {

@@ -22,6 +22,7 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
 	wholeHost := replace(admin, ", path: '/admin/*'", "")
 	narrow := replace(alias, "]}", "], path: '/static/*'}")
+	mount := replace(alias, "]}", "], path: '/t/*'}, rewrite: {strip_prefix: /t}")
 	tied := replace(admin, "]", "], headers: [{name: X-Staff}]")
 	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
 	otherGuard := replace(onAlias, "10.0.0.1", "10.0.0.2")
@@ -40,6 +41,8 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"a site that moves":                   {admin + site, admin + replace(site, "a.test", "b.test"), exposed},
 		"a path that is refused":              {refusal + site, refusal + site + alias, exposed},
 		"a host protected as a whole":         {wholeHost, wholeHost + alias, exposed},
+		"a mount of a protected host":         {wholeHost, wholeHost + mount, exposed},
+		"a mount of an internal host":         {replace(ops, ", path: '/admin/*'", ""), replace(ops, ", path: '/admin/*'", "") + mount, exposed},
 		"an alias that is widened":            {admin + site + narrow, admin + site + alias, exposed},
 		"a host that joins the pool":          {admin + site + replace(alias, "pool: p", "pool: green"), admin + site + alias, exposed},
 		"a site that leaves its guard":        {admin + site, replace(site, "a.test", "b.test"), exposed},

@@ -18,12 +18,16 @@ type move struct {
 	routes   []int // These are ascending indexes in the new configuration.
 }
 
-// moves groups the routes that have a predecessor in the previous configuration.
+// moves groups the routes that have a predecessor in the previous configuration, or that take over some paths of a route.
 func (o *openings) moves() (all []*move) {
 	oldServers, newServers := o.was.ServersByRoute(), o.now.ServersByRoute()
 	byServers := map[string]*move{}
 	for i, to := range newServers {
 		at, existed := o.predecessorOf(&o.now.Routes[i])
+		if !existed {
+			at, existed = o.was.carvedFrom(&o.now.Routes[i])
+			o.isCarved[i] = existed
+		}
 		if !existed || len(to) == 0 {
 			continue
 		}
@@ -36,6 +40,15 @@ func (o *openings) moves() (all []*move) {
 		byServers[key].routes = append(byServers[key].routes, i)
 	}
 	return all
+}
+
+// carvedFrom finds the broader route of c that took the paths of a later configuration's route, as when a monolith is split.
+func (c *Config) carvedFrom(r *Route) (int, bool) {
+	if !r.Match.HasPath() || r.Match.Path[0] != '/' || c.routeTable() == nil {
+		return 0, false
+	}
+	i := c.routeTable().Match(sampleRequest{match: &r.Match, path: r.Match.Path})
+	return i, i >= 0 && !c.closesItsPaths(&c.Routes[i])
 }
 
 // partedFrom returns the groups that shared a server with m, and no longer do.
@@ -96,14 +109,17 @@ func (o *openings) findPartedRoutes() {
 				"may pass through a broader one, until both use the same pool")
 			return
 		}
+		if o.isCarved[i] || o.isCarved[j] && !overlap(i, j) { // A new service matters only if it takes a protected route's paths.
+			continue
+		}
 		r, broad := &o.now.Routes[i], &o.now.Routes[j]
 		how := ""
 		switch {
 		case o.now.bypassesByRewrite(broad, r):
-			how = o.now.wayByRewrite(j, r, overlap)
+			how = o.now.wayByRewrite(j, r)
 		case o.now.bypassesByRewrite(r, broad):
 			r, broad = broad, r
-			how = o.now.wayByRewrite(i, r, overlap)
+			how = o.now.wayByRewrite(i, r)
 		case overlap(i, j) && !table.Covers(i, j):
 			how = o.now.wayAround(r, broad)
 			if how != "" && o.now.isBackedUpBefore(i, j) {
@@ -125,8 +141,8 @@ func (c *Config) bypassesByRewrite(r, closed *Route) bool {
 }
 
 // wayByRewrite is wayAround for the route j, which rewrites paths to those of the route closed.
-func (c *Config) wayByRewrite(j int, closed *Route, overlap func(a, b int) bool) string {
-	if c.isRefusedBefore(j, closed, overlap) {
+func (c *Config) wayByRewrite(j int, closed *Route) string {
+	if c.isRefusedBefore(j, closed) {
 		return ""
 	}
 	path := c.Routes[j].pathThatBecomes(closed.endpointPattern())

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"reflect"
@@ -9,26 +8,24 @@ import (
 	"strings"
 )
 
-// retiredUse is the state of findRetiredUse. Its indexes go by the paths that endpoints get.
+// retiredUse is the state of findRetiredUse. Its indexes are keyed by the paths that endpoints get.
 type retiredUse struct {
 	*openings
 	retired  []retirement
-	byServer serverIndex // It has indexes of retired.
+	byServer serverIndex // The values are positions in retired.
 	closing  serverIndex // It has the current routes that are protected or internal.
 	previous map[string]int
-	overlap  func(a, b int) bool
 	trials   int
 }
 
 // findRetiredUse reports the routes that newly lead to protected paths on servers which the protecting route has left.
 func (o *openings) findRetiredUse() {
 	moved, _ := o.now.retirementsSince(o.was, o.predecessorOf) // findInRoutes follows the routes that this edit removes.
-	retired := o.now.unprotected(slices.Concat(moved, o.was.source.retired))
+	retired := o.now.stillRetired(slices.Concat(moved, o.was.source.retired))
 	if retired == nil || o.now.routeTable() == nil {
 		return
 	}
 	f := &retiredUse{openings: o, retired: retired, byServer: serverIndex{}, closing: serverIndex{}, previous: routeIndexes(o.was)}
-	f.overlap = o.now.routeTable().Overlap()
 	for i, left := range retired {
 		f.byServer.add([]string{left.Server}, left.Path, selector{}, i)
 	}
@@ -42,7 +39,7 @@ func (o *openings) findRetiredUse() {
 			return
 		}
 		if f.trials > maxOverlapTrials {
-			o.add(&o.all, "", "too many routes use servers that protected routes have left to check them all, so a protected path may be open there")
+			o.add(&o.all, "", "weir could not check all routes to servers that protected routes no longer use, so a protected path may be open there")
 			return
 		}
 		f.check(j)
@@ -64,11 +61,13 @@ func (f *retiredUse) guardOf(left retirement) (guard Route, servers []string) {
 // check reports each protected path that route j newly reaches.
 func (f *retiredUse) check(j int) {
 	open, servers := &f.now.Routes[j], f.now.ServersByRoute()[j]
-	var formerServers []string // It stays empty if the route now takes or sends other paths.
-	if at, existed := f.predecessorOf(open); existed && f.was.Routes[at].Match.key() == open.Match.key() && f.was.Routes[at].rewritesLike(open) {
-		formerServers = f.was.ServersByRoute()[at]
+	var former *Route
+	var formerServers []string
+	if at, existed := f.predecessorOf(open); existed {
+		former, formerServers = &f.was.Routes[at], f.was.ServersByRoute()[at]
 	}
-	if slices.Equal(formerServers, servers) || open.takesOnlyPreflights() {
+	takesTheSame := former != nil && former.Match.key() == open.Match.key() && former.rewritesLike(open)
+	if takesTheSame && slices.Equal(formerServers, servers) || open.takesOnlyPreflights() {
 		return
 	}
 	candidates := f.byServer.find(servers, enclosingPrefix(open.endpointPattern()), selector{})
@@ -76,16 +75,17 @@ func (f *retiredUse) check(j int) {
 	for _, i := range candidates {
 		left := f.retired[i]
 		key := alias{route: j, path: left.Path}
-		if f.reported[key] || slices.Contains(formerServers, left.Server) {
-			continue
-		}
 		guard, guardsServers := f.guardOf(left)
-		wasBeside := intersect(formerServers, guardsServers) // findPartedRoutes and findNewAliases follow such a route.
-		if wasBeside || !f.bypasses(open, &guard) || f.isProtected(j, &guard) {
+		wasThere := slices.Contains(formerServers, left.Server) && encloses(former.endpointPattern(), left.Path)
+		isKnown := wasThere && guardsServers == nil // The removal of the guard was reported, and its path may be gone for good.
+		if takesTheSame {                           // findPartedRoutes and findNewAliases follow a route that shared the guard's servers.
+			isKnown = slices.Contains(formerServers, left.Server) || intersect(formerServers, guardsServers)
+		}
+		if isKnown || f.reported[key] || !f.bypasses(open, &guard) || f.isProtected(j, &guard) {
 			continue
 		}
 		f.reported[key] = true
-		f.add(&f.all, "", fmt.Sprintf("the route %s can reach %s at %s, where the route %s used to protect it: "+
+		f.add(&f.all, "", fmt.Sprintf("the route %s can reach %s on %s, where the route %s used to protect it: "+
 			"protect the path there too, unless another application runs there now", open.Name, left.Path, left.Server, left.Route))
 	}
 }
@@ -104,24 +104,41 @@ func (f *retiredUse) isProtected(j int, guard *Route) bool {
 	open, path := &f.now.Routes[j], guard.endpointPattern()
 	protects := func(k int) bool {
 		r := &f.now.Routes[k]
-		applies := f.overlap(k, j) || r.Match.Listeners != nil || open.Rewrite.ChangesPath() // Lasting warnings cover rewrites.
-		return k != j && applies && r.Match.isAsBroadAs(&guard.Match) && mayInclude(r.endpointPattern(), path)
+		applies := f.now.hasHostsOf(k, j) || r.Match.Listeners != nil || open.Rewrite.ChangesPath() // Lasting warnings cover rewrites.
+		return k != j && applies && r.Match.isAsBroadAs(&guard.Match) && encloses(r.endpointPattern(), path)
 	}
 	closing := f.closing.find(f.now.ServersByRoute()[j], path, selector{})
 	f.trials += len(closing)
-	return slices.ContainsFunc(closing, protects) || f.now.isRefusedBefore(j, guard, f.overlap)
+	if slices.ContainsFunc(closing, protects) {
+		return true
+	}
+	f.trials += j / routesPerTrial
+	return f.now.isRefusedBefore(j, guard)
 }
 
-// isRefusedBefore reports whether an earlier route rejects the requests that route j would send to the endpoints' path of guard.
-func (c *Config) isRefusedBefore(j int, guard *Route, overlap func(a, b int) bool) bool {
+// routesPerTrial is about how many routes can be scanned in the time of one comparison.
+const routesPerTrial = 100
+
+// isRefusedBefore reports whether an earlier route rejects all requests that route j would send to the endpoints' path of guard.
+func (c *Config) isRefusedBefore(j int, guard *Route) bool {
 	path := c.Routes[j].pathThatBecomes(guard.endpointPattern())
 	for i := range j {
 		r := &c.Routes[i]
-		if r.OnlyRefuses() && overlap(i, j) && r.Match.isAsBroadAs(&guard.Match) && mayInclude(cmp.Or(r.Match.Path, "/*"), path) && !c.isMaintenancePage(r) {
+		if !r.OnlyRefuses() || r.Match.Listeners != nil || !encloses(r.Match.Path, path) {
+			continue
+		}
+		if c.hasHostsOf(i, j) && r.Match.isAsBroadAs(&guard.Match) && !c.isMaintenancePage(r) {
 			return true
 		}
 	}
 	return false
+}
+
+// hasHostsOf reports whether route i matches all hosts of route j. The routes must compile.
+func (c *Config) hasHostsOf(i, j int) bool {
+	lacks := func(host string) bool { return !c.routeTable().NamesHost(i, strings.ToLower(host)) }
+	hosts := c.Routes[j].Match.Hosts
+	return c.Routes[i].Match.Hosts == nil || hosts != nil && !slices.ContainsFunc(hosts, lacks)
 }
 
 // isAsBroadAs reports whether m has no other conditions than other's, apart from listeners, hosts and path.
@@ -130,13 +147,4 @@ func (m *Match) isAsBroadAs(other *Match) bool {
 		(m.Headers == nil || reflect.DeepEqual(m.Headers, other.Headers)) &&
 		(m.Query == nil || reflect.DeepEqual(m.Query, other.Query)) &&
 		(m.When == "" || m.When == other.When)
-}
-
-// pathThatBecomes returns a pattern for the paths that r rewrites to those of another.
-func (r *Route) pathThatBecomes(pattern string) string {
-	rest, hasPrefix := strings.CutPrefix(pattern, strings.TrimSuffix(r.Rewrite.Prefix, "/"))
-	if !hasPrefix || !r.replacesPrefix() {
-		return cmp.Or(r.Match.Path, "/*")
-	}
-	return strings.TrimSuffix(r.Rewrite.StripPrefix, "/") + rest
 }

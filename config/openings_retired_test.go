@@ -13,11 +13,12 @@ func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
 		alias    = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
 		fallback = "{name: alias, pool: p}, "
 		v1       = "{name: v1, match: {hosts: [a.test], path: '/v1/*'}, rewrite: {strip_prefix: /v1}, pool: p}, "
-		exposed  = "at pool p, where the route admin used to protect it"
+		exposed  = "on pool p, where the route admin used to protect it"
 	)
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
 	internal := strings.NewReplacer("'}", "', listeners: [inner]}", ", allow: [10.0.0.1]", "").Replace(admin)
 	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
+	refusalOf := func(match string) string { return "{name: closed, match: {" + match + "}, respond: {status: 404}}, " }
 	mounted := strings.Replace(admin, "pool: p", "pool: p, rewrite: {strip_prefix: /admin}", 1)
 	onAllHosts := strings.Replace(admin, "hosts: [a.test], ", "", 1)
 	onAlias := strings.NewReplacer("name: admin", "name: staff", "a.test", "b.test").Replace(admin)
@@ -32,6 +33,11 @@ func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
 		"an internal path below a prefix":     {internal + site, onGreen(internal) + v1 + onGreen(site), exposed},
 		"a prefix with a refusal":             {admin + site, onGreen(admin) + "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, " + v1 + onGreen(site), ""},
 		"a refusal of another path":           {admin + site, onGreen(admin+site) + "{name: closed, match: {path: '/blog/admin/*'}, respond: {status: 404}}, " + alias, exposed},
+		"a refusal of a suffix":               {admin + site, onGreen(admin+site) + refusalOf("path: '~[.]env$'") + alias, exposed},
+		"a refusal with a parameter":          {admin + site, onGreen(admin+site) + refusalOf("path: '/:t/secret'") + alias, exposed},
+		"a refusal of one path":               {admin + site, onGreen(admin+site) + refusalOf("path: /admin") + alias, exposed},
+		"a refusal on one of two hosts":       {admin + site, onGreen(admin+site) + refusalOf("hosts: [b.test], path: '/admin/*'") + strings.Replace(alias, "b.test", "b.test, c.test", 1), exposed},
+		"a refusal on that host":              {admin + site, onGreen(admin+site) + refusalOf("hosts: [b.test], path: '/admin/*'") + alias, ""},
 		"a guard for one method":              {admin + site, onGreen(admin+site) + strings.Replace(onAlias, "'}", "', methods: [POST]}", 1) + alias, exposed},
 		"a mounted application":               {mounted, onGreen(mounted) + alias, exposed},
 		"a path beside a mounted application": {mounted, onGreen(mounted) + strings.Replace(alias, "]}", "], path: '/b/*'}", 1), ""},
@@ -104,7 +110,7 @@ func TestServersThatAPoolHasLeft(t *testing.T) {
 		},
 		"an address that another pool inherits": {
 			main: strings.Replace(moved, "green.test:80", "127.0.0.1:9", 1),
-			want: "the route shop can reach /admin/* at 127.0.0.1:9",
+			want: "the route shop can reach /admin/* on 127.0.0.1:9",
 		},
 		"another address": {main: strings.Replace(moved, "green.test:80", "127.0.0.1:11", 1)},
 	} {
@@ -127,7 +133,7 @@ func TestOnlyTheLatestRetirementsAreKept(t *testing.T) {
 		left := retirement{Server: fmt.Sprint("10.0.0.1:", n), Path: "/*"}
 		all = append(all, left, left)
 	}
-	if kept := c.unprotected(all); len(kept) != maxRetired || kept[0].Server != "10.0.0.1:0" || kept[maxRetired-1].Server != "10.0.0.1:9999" {
+	if kept := c.stillRetired(all); len(kept) != maxRetired || kept[0].Server != "10.0.0.1:0" || kept[maxRetired-1].Server != "10.0.0.1:9999" {
 		t.Errorf("kept %d, from %v to %v", len(kept), kept[0], kept[len(kept)-1])
 	}
 }
@@ -158,6 +164,8 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		v1       = "{name: v1, match: {path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}, pool: green}, "
 		closed   = "{name: closed, match: {path: '/v1/admin/*'}, respond: {status: 404}}, "
 		site     = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+		billing  = "{name: billing, match: {hosts: [a.test], path: '/billing/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+		service  = "{name: service, match: {hosts: [a.test], path: '/billing/*'}, pool: green}, "
 		page     = "{name: down, match: {hosts: [a.test]}, respond: {status: 503}}, "
 		redirect = "{name: gone, match: {hosts: [a.test]}, redirect: {to: 'https://b.test/'}}, "
 	)
@@ -172,17 +180,21 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		steps []step
 		want  string
 	}{
-		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "v1 can reach /admin/* at 127.0.0.1:9"},
+		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "v1 can reach /admin/* on 127.0.0.1:9"},
 		"the path is refused there":       {[]step{{main, admin + closed + v1}, {deployed, admin + closed + v1}}, ""},
 		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "returns 404 for /v1/admin/*"},
 		"it stays behind a refusal":       {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + closed + onP(v1)}}, ""},
 		"a page has replaced the routes": {
-			[]step{{main, admin}, {main, page}, {main, onGreen(admin)}, {main, onGreen(admin) + onP(v1)}}, "v1 can reach /admin/* at pool p",
+			[]step{{main, admin}, {main, page}, {main, onGreen(admin)}, {main, onGreen(admin) + onP(v1)}}, "v1 can reach /admin/* on pool p",
 		},
-		"the site has retired":            {[]step{{main, admin}, {main, redirect}, {main, redirect + onP(v1)}}, "where the route admin used to protect it"},
-		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
-		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
-		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* at pool p"},
+		"the site has retired":              {[]step{{main, admin}, {main, redirect}, {main, redirect + onP(v1)}}, "where the route admin used to protect it"},
+		"the path is gone for good":         {[]step{{main, admin + site}, {main, site}, {main, strings.Replace(site, "a.test", "a.test, b.test", 1)}}, ""},
+		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "billing and service no longer use the same servers"},
+		"a service without protected paths": {[]step{{main, admin + site}, {main, admin + service + site}}, ""},
+		"a new protected service":           {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"the site comes back":               {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
+		"the path was published":            {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
+		"the new version has other paths":   {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
 	} {
 		t.Chdir(t.TempDir())
 		var active *Config

@@ -10,18 +10,18 @@ const maxRetired = 10_000
 
 // retirement is a path that a route used to protect on a pool or server.
 type retirement struct {
-	Server string `json:"server"` // This is a text of [Config.ServersByRoute].
+	Server string `json:"server"` // This is a pool or an address, as in [Config.ServersByRoute].
 	Path   string `json:"path"`   // This is the pattern as endpoints get it.
 	Route  string `json:"route"`
 }
 
-// RecordRetiredServers records the pools and servers that protected routes have left, in previous or before it.
+// RecordRetiredServers sets c's list of the pools and servers that protected routes have left, in previous or before it.
 // [Config.OpenedSince] then reports a later route that reaches their paths there. Call it before c is in use.
 // Neither Config may have stored changes.
 func (c *Config) RecordRetiredServers(previous *Config) {
 	if previous.isComposed() {
 		moved, removed := c.retirementsSince(previous, previous.predecessors())
-		c.source.retired = c.unprotected(slices.Concat(moved, removed, previous.source.retired))
+		c.source.retired = c.stillRetired(slices.Concat(moved, removed, previous.source.retired))
 	}
 }
 
@@ -40,10 +40,7 @@ func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (
 			continue
 		}
 		kept, hasSuccessor := inUse[i]
-		for _, server := range withApplication(previous.serversBehind(i), was) {
-			if slices.Contains(kept, server) {
-				continue
-			}
+		for _, server := range without(withApplication(previous.serversBehind(i), was), kept) {
 			left := retirement{Server: server, Path: r.endpointPattern(), Route: r.Name}
 			if hasSuccessor {
 				moved = append(moved, left)
@@ -55,18 +52,36 @@ func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (
 	return moved, removed
 }
 
-// unprotected returns the first of the retirements for each server and path, unless one of c's routes protects that path there.
-func (c *Config) unprotected(all []retirement) (open []retirement) {
+// without returns the servers that others lacks.
+func without(servers, others []string) []string {
+	if slices.Equal(servers, others) {
+		return nil
+	}
+	isOthers := make(map[string]bool, len(others))
+	for _, server := range others {
+		isOthers[server] = true
+	}
+	return slices.DeleteFunc(slices.Clone(servers), func(server string) bool { return isOthers[server] })
+}
+
+// stillRetired drops duplicates and the paths that c protects again, and keeps at most maxRetired.
+func (c *Config) stillRetired(all []retirement) (open []retirement) {
 	if len(all) == 0 {
 		return nil
 	}
 	type place struct{ server, path string }
+	isRetired := map[string]bool{}
+	for _, left := range all {
+		isRetired[left.Server] = true
+	}
 	seen, byApplication := map[place]bool{}, c.serversByApplication()
 	for j := range c.Routes {
 		if r := &c.Routes[j]; c.closesItsPaths(r) && r.Match.isAsBroadAs(&Match{}) {
 			path := r.endpointPattern()
 			for _, server := range withApplication(c.ServersByRoute()[j], byApplication) {
-				seen[place{server, path}] = true
+				if isRetired[server] {
+					seen[place{server, path}] = true
+				}
 			}
 		}
 	}

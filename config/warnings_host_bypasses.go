@@ -146,9 +146,3 @@ func (r *Route) skipsGuardsOf(other *Route) bool {
 	isJudged := w.Judge == "new_path" && w.ChangesPath() && other.endpointPattern() != "/*" // The other's guards apply on all hosts.
 	return r.sharesListenerWith(other) && r.rewritesLike(other) && !isJudged && lackedGuard(r, other) != ""
 }
-
-// rewritesLike reports whether r changes paths as another route does.
-func (r *Route) rewritesLike(other *Route) bool {
-	a, b := &r.Rewrite, &other.Rewrite
-	return a.StripPrefix == b.StripPrefix && a.Prefix == b.Prefix && a.Regex == b.Regex
-}

@@ -222,7 +222,7 @@ func (s *overlapSearch) notePublished(i, j int) {
 	}
 	if !tied.Match.HasPath() { // An internal route for a whole application is meant to have public parts.
 		servers := s.ServersByRoute()
-		sendsAllPaths := open.endpointPattern() == "/*" && open.Rewrite.Regex == ""
+		sendsAllPaths := open.endpointPattern() == "/*" && !open.hasOpaqueRegex()
 		isSameApplication := intersect(servers[i], servers[j]) && !tied.Rewrite.ChangesPath()
 		if !sendsAllPaths || !isSameApplication || s.isPublic(tied) {
 			return

@@ -241,16 +241,15 @@ func (c *Config) findDetours(skipped func(Neighbor) string) (result detours) {
 // isTakenEarlier reports whether earlier routes certainly take all the paths that a route would rewrite to a neighbor's.
 func (c *Config) isTakenEarlier(table *route.Table, i int, n Neighbor) bool {
 	r, other := &c.Routes[i], &c.Routes[n.Route]
-	if !r.replacesPrefix() {
+	swap, isSwap := r.prefixSwap()
+	if !isSwap {
 		return false
 	}
-	w, others := &r.Rewrite, &other.Rewrite
-	rewritesAlike := others.StripPrefix == w.StripPrefix && others.Prefix == w.Prefix && others.Regex == ""
-	if rewritesAlike && (other.Match.Hosts == nil || slices.Equal(other.Match.Hosts, r.Match.Hosts)) {
+	if r.rewritesLike(other) && (other.Match.Hosts == nil || slices.Equal(other.Match.Hosts, r.Match.Hosts)) {
 		return true // The order of the two routes decides, as it would without their rewrites.
 	}
-	rest, isBelow := strings.CutPrefix(n.Path, strings.TrimSuffix(w.Prefix, "/")+"/")
-	sent := strings.TrimSuffix(w.StripPrefix, "/") + "/" + rest // In it, * and :name stand for themselves.
+	rest, isBelow := strings.CutPrefix(n.Path, swap.to+"/")
+	sent := swap.from + "/" + rest // In it, * and :name stand for themselves.
 	if !isBelow || !table.Matches(i, sampleRequest{match: &r.Match, path: sent}) {
 		return false
 	}

@@ -84,7 +84,7 @@ func (r *Route) protectsRewrittenPaths() bool {
 		return false
 	}
 	pattern := r.endpointPattern()
-	return pattern[0] == '/' && (pattern != "/*" || r.Rewrite.Regex == "")
+	return pattern[0] == '/' && (pattern != "/*" || !r.hasOpaqueRegex())
 }
 
 // isMeantToShare reports whether route j is a deliberate exception to the protected route i, or is left to another warning.

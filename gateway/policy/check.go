@@ -77,13 +77,18 @@ type CheckDecision struct {
 
 var checkRequests = sync.Pool{New: func() any { return new(request.Request) }}
 
+func releaseCheckRequest(r *request.Request) {
+	*r = request.Request{}
+	checkRequests.Put(r)
+}
+
 // Check charges every policy that applies to the described request, or none. Dimensions that the metadata doesn't set have their
 // default. Seats are checked but not taken, since nothing would free them. If the endpoint is valid, Check calls findRoute, which
-// sets the request's Route if one matches.
+// sets the request's Route if one matches. Neither findRoute nor the functions of q may keep the request.
 func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnswer {
 	now := mono.Now()
 	r := checkRequests.Get().(*request.Request)
-	defer checkRequests.Put(r)
+	defer releaseCheckRequest(r)
 	a := CheckAnswer{Decisions: []CheckDecision{}, Unknown: q.fill(r, s.rules, now)}
 	if r.NormalPath != "" {
 		findRoute(r)

@@ -16,7 +16,7 @@ func Blank(rules *Rules, method string, now mono.Time) *Request {
 	return r
 }
 
-// MakeBlank makes r what Blank returns. Unlike Reset, it reuses no buffer, so strings that were taken from r stay valid, except ID.
+// MakeBlank reinitializes r as a blank request. Unlike Reset, it reuses no buffer, so strings that were taken from r stay valid, except ID.
 func (r *Request) MakeBlank(rules *Rules, method string, now mono.Time) {
 	*r = Request{Facts: Facts{Rules: rules, Head: new(http1.Head), Conn: new(tls.Conn), Peer: new(PeerText), Start: now}}
 	r.Head.Buf = r.Head.BeginRequest(method)

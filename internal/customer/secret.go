@@ -10,7 +10,6 @@ import (
 	"hash/crc32"
 	"strings"
 	"sync"
-	"unsafe"
 )
 
 // A generated key is Prefix, 32 random letters and digits (190 bits), and the CRC-32 of all that as 6 more.
@@ -58,7 +57,7 @@ func Generated(secret string) bool {
 // Hash is the SHA-256 hash of a key. A fast hash is enough, because keys are random and too long to guess.
 type Hash [sha256.Size]byte
 
-// hasher is reused because sha256.Sum256 allocates once the compiler's profile has it inlined.
+// hasher is reused because sha256.Sum256 allocates when PGO inlines it.
 type hasher struct {
 	hash.Hash
 	buf []byte
@@ -71,7 +70,8 @@ func HashOf(secret string) Hash {
 	h := hashers.Get().(*hasher)
 	defer hashers.Put(h)
 	h.Reset()
-	h.Write(unsafe.Slice(unsafe.StringData(secret), len(secret)))
+	h.buf = append(h.buf[:0], secret...)
+	h.Write(h.buf)
 	h.buf = h.Sum(h.buf[:0])
 	return Hash(h.buf)
 }

@@ -130,6 +130,17 @@ func TestReloadSaysWhichWarningsItClears(t *testing.T) {
 	}
 }
 
+func TestRenamingAFileAndItsRoutesBlocksNoLaterReload(t *testing.T) {
+	f := startTeams(t, teamsMain)
+	must(t, os.Rename(f.path("team-law.yaml"), f.path("team-legal.yaml")))
+	for _, edit := range [][3]string{{"team-legal.yaml", "name: law", "name: legal"}, {"deny.txt", "66", "67"}} {
+		f.replaceIn(edit[0], edit[1], edit[2])
+		_, err := f.Reload(&api.Write{From: byWatcher})
+		must(t, err)
+	}
+	f.expect("legal rest")
+}
+
 func TestRestartWithAnotherPattern(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	f.replaceIn("weir.yaml", "team-*", "team-z*")

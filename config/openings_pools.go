@@ -109,15 +109,15 @@ func (o *openings) findPartedRoutes() {
 				"may pass through a broader one, until both use the same pool")
 			return
 		}
-		if o.isCarved[i] || o.isCarved[j] && !overlap(i, j) { // A new service matters only if it takes a protected route's paths.
+		if o.isCarved[i] { // A new service matters only if it takes a protected route's paths.
 			continue
 		}
 		r, broad := &o.now.Routes[i], &o.now.Routes[j]
 		how := ""
 		switch {
-		case o.now.bypassesByRewrite(broad, r):
+		case !o.isCarved[j] && o.now.bypassesByRewrite(broad, r):
 			how = o.now.wayByRewrite(j, r)
-		case o.now.bypassesByRewrite(r, broad):
+		case !o.isCarved[j] && o.now.bypassesByRewrite(r, broad):
 			r, broad = broad, r
 			how = o.now.wayByRewrite(i, r)
 		case overlap(i, j) && !table.Covers(i, j):

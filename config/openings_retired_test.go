@@ -171,9 +171,10 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	)
 	onP := strings.NewReplacer("pool: green", "pool: p").Replace
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
+	internal := strings.Replace(billing, "'}, pool: p, allow: [10.0.0.1]", "', listeners: [inner]}, pool: p", 1)
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
-	main := withGreenPool(doorMain)
+	main := twoPoolsAndListeners
 	deployed := strings.NewReplacer("green.test:80", "127.0.0.1:9", "127.0.0.1:9", "127.0.0.1:10").Replace(main)
 	type step struct{ main, routes string }
 	for name, c := range map[string]struct {
@@ -191,10 +192,14 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"the path is gone for good":         {[]step{{main, admin + site}, {main, site}, {main, strings.Replace(site, "a.test", "a.test, b.test", 1)}}, ""},
 		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "billing and service no longer use the same servers"},
 		"a service without protected paths": {[]step{{main, admin + site}, {main, admin + service + site}}, ""},
-		"a new protected service":           {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
-		"the site comes back":               {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
-		"the path was published":            {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
-		"the new version has other paths":   {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
+		"a service below a stripped prefix": {
+			[]step{{main, internal + site}, {main, internal + strings.Replace(service, "pool:", "rewrite: {strip_prefix: /billing}, pool:", 1) + site}},
+			"can pass through service on other listeners",
+		},
+		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
+		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
+		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
 	} {
 		t.Chdir(t.TempDir())
 		var active *Config

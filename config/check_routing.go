@@ -168,8 +168,11 @@ func (c *Config) warnOfPublishedPools(warn warnFunc) {
 		}
 		publishes := func(j int) bool { return intersect(servers[i], servers[j]) && !c.Routes[j].keepsListenersOf(r) }
 		if j := slices.IndexFunc(open, publishes); j >= 0 {
-			warn(fmt.Sprintf("routes[%d].match.listeners", i), "the route %s serves the rewritten paths of %s on other listeners "+
-				"too: narrow the path of %[1]s, or add `auth` to that route", c.Routes[open[j]].Name, r.Name)
+			message := "the route %s serves the rewritten paths of %s on other listeners too: narrow the path of %[1]s, or add `auth` to that route"
+			if r.hasOpaqueRegex() {
+				message += ", or replace the `regex` of %[2]s with `strip_prefix` and `prefix`, so that weir can tell which paths to block"
+			}
+			warn(fmt.Sprintf("routes[%d].match.listeners", i), message, c.Routes[open[j]].Name, r.Name)
 		}
 	}
 }

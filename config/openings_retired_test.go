@@ -172,6 +172,7 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	onP := strings.NewReplacer("pool: green", "pool: p").Replace
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
 	internal := strings.Replace(billing, "'}, pool: p, allow: [10.0.0.1]", "', listeners: [inner]}, pool: p", 1)
+	opaque := strings.Replace(billing, "pool:", "rewrite: {regex: '^/(billing|bills)/(.*)', to: '/$2'}, pool:", 1)
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
@@ -196,6 +197,11 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 			[]step{{main, internal + site}, {main, internal + strings.Replace(service, "pool:", "rewrite: {strip_prefix: /billing}, pool:", 1) + site}},
 			"can pass through service on other listeners",
 		},
+		"a split that is undone": {
+			[]step{{main, billing + site}, {main, onGreen(billing) + service + site}, {main, site}}, "removed route billing can pass through the route site",
+		},
+		"a site beside an opaque regex":   {[]step{{main, opaque}, {main, opaque + site}}, "can't tell which paths its regex produces"},
+		"an edit beside an opaque regex":  {[]step{{main, opaque + site}, {main, opaque + strings.Replace(site, "name: site", "name: web", 1)}}, ""},
 		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
 		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},

@@ -160,10 +160,18 @@ func (f *fallThroughs) keepsClosed(next, was *Route) bool {
 	return !f.now.isMoreExposed(next, was) && next.hasGuardsOf(&untied)
 }
 
+// hadProtected reports whether r protected its paths on one of the servers before it moved, as a service does that was split
+// off a monolith.
+func (f *fallThroughs) hadProtected(r *Route, servers []string) bool {
+	return slices.ContainsFunc(f.was.source.retired, func(left retirement) bool {
+		return (left.Route == r.Name || r.Match.HasPath() && left.Path == r.Match.Path) && slices.Contains(servers, left.Server)
+	})
+}
+
 // reachesApplication reports whether route j may send the requests of v to the application behind the route of v.
 func (f *fallThroughs) reachesApplication(v vacancy, j int) bool {
 	oldServers, servers := f.was.ServersByRoute(), f.now.ServersByRoute()[j]
-	if f.decides || intersect(oldServers[v.at], servers) {
+	if f.decides || intersect(oldServers[v.at], servers) || f.hadProtected(v.route, servers) {
 		return true
 	}
 	if len(servers) == 0 {

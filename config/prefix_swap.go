@@ -17,13 +17,15 @@ var swapTails = map[string]struct {
 	group    string
 	hasSlash bool
 }{
-	"/(.*)":     {group: "1"},
-	"/(.+)":     {group: "1"},
-	"/?(.*)":    {group: "1"},
-	"(/|$)(.*)": {group: "2"},
-	"(.*)":      {group: "1", hasSlash: true},
-	"(/.*)":     {group: "1", hasSlash: true},
-	"/":         {}, // The rest of the path is left in place.
+	"/(.*)":       {group: "1"},
+	"/(.+)":       {group: "1"},
+	"/?(.*)":      {group: "1"},
+	"(/|$)(.*)":   {group: "2"},
+	"(?:/|$)(.*)": {group: "1"},
+	"(/.*)?":      {group: "1", hasSlash: true},
+	"(.*)":        {group: "1", hasSlash: true},
+	"(/.*)":       {group: "1", hasSlash: true},
+	"/":           {}, // The rest of the path is left in place.
 }
 
 var literalPrefix = regexp.MustCompile(`^(/[\w~.-]+)*$`)

@@ -31,6 +31,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findPartedRoutes()
 	o.findNewAliases()
 	o.findRetiredUse()
+	o.findUncoveredPaths()
 	o.findBesideOpaqueRegexes()
 	o.findInLimits()
 	o.findInPlans()

@@ -115,9 +115,9 @@ func (o *openings) findPartedRoutes() {
 		r, broad := &o.now.Routes[i], &o.now.Routes[j]
 		how := ""
 		switch {
-		case !o.isCarved[j] && o.now.bypassesByRewrite(broad, r):
+		case !o.isCarved[j] && o.now.escapesByRewrite(broad, r):
 			how = o.now.wayByRewrite(j, r)
-		case !o.isCarved[j] && o.now.bypassesByRewrite(r, broad):
+		case !o.isCarved[j] && o.now.escapesByRewrite(r, broad):
 			r, broad = broad, r
 			how = o.now.wayByRewrite(i, r)
 		case overlap(i, j) && !table.Covers(i, j):
@@ -138,6 +138,12 @@ func (c *Config) bypassesByRewrite(r, closed *Route) bool {
 	isInternal := closed.Match.Listeners != nil && c.isMoreExposed(r, closed)
 	isJudged := r.Rewrite.Judge == "new_path" && lackedGuard(r, closed) != ""
 	return (isInternal || isJudged) && r.rewritesOnto(closed)
+}
+
+// escapesByRewrite also covers a rewrite without `judge`. Its own warning ends when the two routes no longer share servers.
+func (c *Config) escapesByRewrite(r, closed *Route) bool {
+	isUnjudged := r.Rewrite.Judge == "" && !r.rewritesLike(closed) && lackedGuard(r, closed) != ""
+	return c.bypassesByRewrite(r, closed) || isUnjudged && r.rewritesOnto(closed)
 }
 
 // wayByRewrite is wayAround for the route j, which rewrites paths to those of the route closed.

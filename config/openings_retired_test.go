@@ -173,6 +173,8 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	onGreen := strings.NewReplacer("pool: p", "pool: green").Replace
 	internal := strings.Replace(billing, "'}, pool: p, allow: [10.0.0.1]", "', listeners: [inner]}, pool: p", 1)
 	opaque := strings.Replace(billing, "pool:", "rewrite: {regex: '^/(billing|bills)/(.*)', to: '/$2'}, pool:", 1)
+	mount := strings.Replace(site, "]}, pool: p", "], path: '/app/*'}, rewrite: {strip_prefix: /app}, pool: green", 1)
+	mounted := strings.NewReplacer("/admin/", "/app/admin/", "pool:", "rewrite: {strip_prefix: /app}, pool:").Replace(admin)
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
@@ -200,12 +202,20 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"a split that is undone": {
 			[]step{{main, billing + site}, {main, onGreen(billing) + service + site}, {main, site}}, "removed route billing can pass through the route site",
 		},
-		"a site beside an opaque regex":   {[]step{{main, opaque}, {main, opaque + site}}, "can't tell which paths its regex produces"},
-		"an edit beside an opaque regex":  {[]step{{main, opaque + site}, {main, opaque + strings.Replace(site, "name: site", "name: web", 1)}}, ""},
-		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
-		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
-		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
-		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
+		"a site beside an opaque regex":  {[]step{{main, opaque}, {main, opaque + site}}, "can't tell which paths its regex produces"},
+		"an edit beside an opaque regex": {[]step{{main, opaque + site}, {main, opaque + strings.Replace(site, "name: site", "name: web", 1)}}, ""},
+		"a site moves below a prefix":    {[]step{{main, admin + site}, {main, admin + mount}}, "returns 404 for /app/admin/*"},
+		"a site moves to the root": {
+			[]step{{main, mounted + onP(mount)}, {main, strings.Replace(admin, "/admin/", "/app/admin/", 1) + site}},
+			"admin no longer protects all of the application's /admin/*, which the route site can reach",
+		},
+		"a site and its guard move to the root": {[]step{{main, mounted + onP(mount)}, {main, admin + site}}, ""},
+		"a guard is narrowed":                   {[]step{{main, admin + site}, {main, strings.Replace(admin, "/*", "/{id}", 1) + site}}, "no longer protects all"},
+		"a guard is widened":                    {[]step{{main, billing + site}, {main, strings.Replace(billing, "/admin/", "/", 1) + site}}, ""},
+		"a new protected service":               {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"the site comes back":                   {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
+		"the path was published":                {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
+		"the new version has other paths":       {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
 	} {
 		t.Chdir(t.TempDir())
 		var active *Config

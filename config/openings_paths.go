@@ -1,0 +1,58 @@
+package config
+
+import "fmt"
+
+// findUncoveredPaths reports the protected routes that no longer cover all paths which their endpoints used to get through them,
+// if a broader route now takes the rest there.
+func (o *openings) findUncoveredPaths() {
+	changed := o.guardsWithOtherPaths()
+	if changed == nil || o.now.routeTable() == nil {
+		return
+	}
+	s, routes := o.newProtectionSearch(), serverIndex{}
+	for j, servers := range o.now.ServersByRoute() {
+		if r := &o.now.Routes[j]; !r.takesOnlyPreflights() {
+			routes.add(servers, enclosingPrefix(r.endpointPattern()), selector{}, j)
+		}
+	}
+	for _, c := range changed {
+		if s.isSpent() {
+			return
+		}
+		guard := o.was.Routes[c.was].endpointForm()
+		candidates := routes.find(o.now.ServersByRoute()[c.now], guard.Match.Path, selector{})
+		s.trials += len(candidates)
+		for _, j := range candidates {
+			open := &o.now.Routes[j]
+			isBroader := !encloses(guard.Match.Path, open.endpointPattern()) // Otherwise it singles out those paths on purpose.
+			sharesHosts := open.Match.Hosts == nil || guard.Match.Hosts == nil || intersect(open.Match.Hosts, guard.Match.Hosts)
+			if isBroader && sharesHosts && s.bypasses(open, guard) && !s.isProtected(j, guard) {
+				o.add(&o.all, "", fmt.Sprintf("the route %s no longer protects all of the application's %s, which the route %s can reach",
+					o.now.Routes[c.now].Name, guard.Match.Path, open.Name))
+				break
+			}
+		}
+	}
+}
+
+// routeChange has a route's indexes in the previous and the current configuration.
+type routeChange struct{ was, now int }
+
+// guardsWithOtherPaths returns the protected routes that have lost some of their endpoints' paths. It leaves out those that
+// protected a whole application, because narrowing one can only be meant to publish the rest.
+func (o *openings) guardsWithOtherPaths() (changed []routeChange) {
+	for j := range o.now.Routes {
+		r := &o.now.Routes[j]
+		if !o.now.closesItsPaths(r) {
+			continue
+		}
+		i, existed := o.predecessorOf(r)
+		if !existed || !o.was.closesItsPaths(&o.was.Routes[i]) {
+			continue
+		}
+		if path := o.was.Routes[i].endpointPattern(); path != "/*" && !encloses(r.endpointPattern(), path) {
+			changed = append(changed, routeChange{was: i, now: j})
+		}
+	}
+	return changed
+}

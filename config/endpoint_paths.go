@@ -290,8 +290,16 @@ func mayInclude(pattern, other string) bool {
 
 // encloses reports whether a pattern is certain to match all paths of another.
 func encloses(pattern, other string) bool {
-	prefix, isPrefix := strings.CutSuffix(cmp.Or(pattern, "/*"), "/*")
-	return pattern == other || isPrefix && !strings.ContainsAny(prefix, "~:{") && strings.HasPrefix(fixedStart(other), fixedStart(prefix))
+	if pattern == other || strings.HasPrefix(pattern, "~") {
+		return pattern == other
+	}
+	own, isPrefix := segmentsOf(pattern)
+	others, isOthersPrefix := segmentsOf(other)
+	if isPrefix {
+		others = others[:min(len(own), len(others))]
+	}
+	takes := func(a, b string) bool { return a == anySegment || a == b }
+	return (isPrefix || !isOthersPrefix) && slices.EqualFunc(own, others, takes)
 }
 
 // fixedStart returns, in lower case, the text with which all paths of a pattern begin once they have a trailing slash.

@@ -38,21 +38,22 @@ func (o *openings) findUncoveredPaths() {
 // routeChange has a route's indexes in the previous and the current configuration.
 type routeChange struct{ was, now int }
 
-// guardsWithOtherPaths returns the protected routes that have lost some of their endpoints' paths. It leaves out those that
-// protected a whole application, because narrowing one can only be meant to publish the rest.
 func (o *openings) guardsWithOtherPaths() (changed []routeChange) {
 	for j := range o.now.Routes {
-		r := &o.now.Routes[j]
-		if !o.now.closesItsPaths(r) {
-			continue
-		}
-		i, existed := o.predecessorOf(r)
-		if !existed || !o.was.closesItsPaths(&o.was.Routes[i]) {
-			continue
-		}
-		if path := o.was.Routes[i].endpointPattern(); path != "/*" && !encloses(r.endpointPattern(), path) {
+		i, existed := o.predecessorOf(&o.now.Routes[j])
+		if existed && o.was.closesItsPaths(&o.was.Routes[i]) && o.now.dropsPathsOf(j, &o.was.Routes[i]) {
 			changed = append(changed, routeChange{was: i, now: j})
 		}
 	}
 	return changed
+}
+
+// dropsPathsOf reports whether route j is protected, but lacks some paths that the endpoints of its predecessor got. Narrowing a
+// route that protected a whole application doesn't count, because that can only be meant to publish the rest.
+func (c *Config) dropsPathsOf(j int, predecessor *Route) bool {
+	if !c.closesItsPaths(&c.Routes[j]) {
+		return false
+	}
+	path := predecessor.endpointPattern()
+	return path != "/*" && !encloses(c.Routes[j].endpointPattern(), path)
 }

@@ -64,7 +64,8 @@ func (f *retiredUse) check(j int) {
 		key := alias{route: j, path: left.Path}
 		guard, guardsServers := f.guardOf(left)
 		wasThere := slices.Contains(formerServers, left.Server) && encloses(former.endpointPattern(), left.Path)
-		isKnown := wasThere && guardsServers == nil // The removal of the guard was reported, and its path may be gone for good.
+		lostOnlyThePath := guardsServers == nil || slices.Contains(guardsServers, left.Server)
+		isKnown := wasThere && lostOnlyThePath // That loss was reported, and the path may be gone for good.
 		if takesTheSame {
 			// findPartedRoutes and findNewAliases follow a route that shared the guard's servers.
 			isKnown = slices.Contains(formerServers, left.Server) || intersect(formerServers, guardsServers)

@@ -175,6 +175,10 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	opaque := strings.Replace(billing, "pool:", "rewrite: {regex: '^/(billing|bills)/(.*)', to: '/$2'}, pool:", 1)
 	mount := strings.Replace(site, "]}, pool: p", "], path: '/app/*'}, rewrite: {strip_prefix: /app}, pool: green", 1)
 	mounted := strings.NewReplacer("/admin/", "/app/admin/", "pool:", "rewrite: {strip_prefix: /app}, pool:").Replace(admin)
+	opaqueSite := strings.NewReplacer("name: billing", "name: site", "/admin/*", "/*", ", allow: [10.0.0.1]", "").Replace(opaque)
+	allPaths := strings.Replace(site, "]}", "], path: '/*'}", 1)
+	admin2 := strings.Replace(admin, "name: admin", "name: staff", 1)
+	belowApp := strings.NewReplacer("path: '/", "path: '/app/").Replace
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
@@ -212,10 +216,20 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"a site and its guard move to the root": {[]step{{main, mounted + onP(mount)}, {main, admin + site}}, ""},
 		"a guard is narrowed":                   {[]step{{main, admin + site}, {main, strings.Replace(admin, "/*", "/{id}", 1) + site}}, "no longer protects all"},
 		"a guard is widened":                    {[]step{{main, billing + site}, {main, strings.Replace(billing, "/admin/", "/", 1) + site}}, ""},
-		"a new protected service":               {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
-		"the site comes back":                   {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
-		"the path was published":                {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
-		"the new version has other paths":       {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
+		"a site rolls back to the root": {
+			[]step{{main, admin + site}, {main, belowApp(admin) + belowApp(allPaths)}, {main, belowApp(admin) + allPaths}}, "site can reach /admin/* on pool p",
+		},
+		"a site and its guard roll back": {[]step{{main, admin + site}, {main, belowApp(admin) + belowApp(allPaths)}, {main, admin + belowApp(admin2) + allPaths}}, ""},
+		"a parameter is renamed": {
+			[]step{{main, strings.Replace(admin, "/*", "/{id}", 1) + site}, {main, strings.Replace(admin, "/*", "/:user", 1) + site}}, "",
+		},
+		"an opaque regex gets another prefix": {
+			[]step{{main, opaque + opaqueSite}, {main, opaque + strings.Replace(opaqueSite, "'/billing/*", "'/bills/*", 1)}}, "can't tell which paths",
+		},
+		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
+		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
+		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
 	} {
 		t.Chdir(t.TempDir())
 		var active *Config

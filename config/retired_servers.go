@@ -25,13 +25,16 @@ func (c *Config) RecordRetiredServers(previous *Config) {
 	}
 }
 
-// retirementsSince returns the servers that the protected routes of previous have left, by moving and by being removed.
+// retirementsSince returns the servers that the protected routes of previous have left by moving, and those on which
+// they no longer protect their path because they were removed or have another one.
 func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (int, bool)) (moved, removed []retirement) {
 	was, now := previous.serversByApplication(), c.serversByApplication()
 	inUse := map[int][]string{} // The keys are the previous routes that have a successor.
+	hasOtherPath := map[int]bool{}
 	for j := range c.Routes {
 		if at, existed := predecessorOf(&c.Routes[j]); existed {
 			inUse[at] = append(inUse[at], withApplication(c.serversBehind(j), now)...)
+			hasOtherPath[at] = hasOtherPath[at] || c.dropsPathsOf(j, &previous.Routes[at])
 		}
 	}
 	for i := range previous.Routes {
@@ -40,16 +43,22 @@ func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (
 			continue
 		}
 		kept, hasSuccessor := inUse[i]
-		for _, server := range without(withApplication(previous.serversBehind(i), was), kept) {
-			left := retirement{Server: server, Path: r.endpointPattern(), Route: r.Name}
-			if hasSuccessor {
-				moved = append(moved, left)
-			} else {
-				removed = append(removed, left)
-			}
+		servers := withApplication(previous.serversBehind(i), was)
+		if hasSuccessor {
+			moved = append(moved, r.retirementsFrom(without(servers, kept))...)
+		}
+		if !hasSuccessor || hasOtherPath[i] {
+			removed = append(removed, r.retirementsFrom(servers)...)
 		}
 	}
 	return moved, removed
+}
+
+func (r *Route) retirementsFrom(servers []string) (all []retirement) {
+	for _, server := range servers {
+		all = append(all, retirement{Server: server, Path: r.endpointPattern(), Route: r.Name})
+	}
+	return all
 }
 
 // without returns the servers that others lacks.

@@ -2,10 +2,10 @@ package config
 
 import "fmt"
 
-// findUncoveredPaths reports the protected routes that no longer cover all paths which their endpoints used to get through them,
-// if a broader route now takes the rest there.
+// findUncoveredPaths reports the protected routes that no longer cover all requests which their endpoints used to get through
+// them, if a broader route now takes the rest there.
 func (o *openings) findUncoveredPaths() {
-	changed := o.guardsWithOtherPaths()
+	changed := o.narrowedGuards()
 	if changed == nil || o.now.routeTable() == nil {
 		return
 	}
@@ -27,7 +27,7 @@ func (o *openings) findUncoveredPaths() {
 			isBroader := !encloses(guard.Match.Path, open.endpointPattern()) // Otherwise it singles out those paths on purpose.
 			sharesHosts := open.Match.Hosts == nil || guard.Match.Hosts == nil || intersect(open.Match.Hosts, guard.Match.Hosts)
 			if isBroader && sharesHosts && s.bypasses(open, guard) && !s.isProtected(j, guard) {
-				o.add(&o.all, "", fmt.Sprintf("the route %s no longer protects all of the application's %s, which the route %s can reach",
+				o.add(&o.all, "", fmt.Sprintf("the route %s no longer protects all requests for the application's %s, which the route %s can reach",
 					o.now.Routes[c.now].Name, guard.Match.Path, open.Name))
 				break
 			}
@@ -38,10 +38,15 @@ func (o *openings) findUncoveredPaths() {
 // routeChange has a route's indexes in the previous and the current configuration.
 type routeChange struct{ was, now int }
 
-func (o *openings) guardsWithOtherPaths() (changed []routeChange) {
+func (o *openings) narrowedGuards() (changed []routeChange) {
 	for j := range o.now.Routes {
 		i, existed := o.predecessorOf(&o.now.Routes[j])
-		if existed && o.was.closesItsPaths(&o.was.Routes[i]) && o.now.dropsPathsOf(j, &o.was.Routes[i]) {
+		if !existed || !o.was.closesItsPaths(&o.was.Routes[i]) {
+			continue
+		}
+		was, now := &o.was.Routes[i], &o.now.Routes[j]
+		hasNewCondition := o.now.closesItsPaths(now) && !now.Match.isAsBroadAs(&was.Match)
+		if hasNewCondition || o.now.dropsPathsOf(j, was) {
 			changed = append(changed, routeChange{was: i, now: j})
 		}
 	}

@@ -179,6 +179,7 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	allPaths := strings.Replace(site, "]}", "], path: '/*'}", 1)
 	admin2 := strings.Replace(admin, "name: admin", "name: staff", 1)
 	belowApp := strings.NewReplacer("path: '/", "path: '/app/").Replace
+	withMethods := func(list string) string { return strings.Replace(admin, "'}", "', methods: ["+list+"]}", 1) }
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
@@ -211,7 +212,7 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"a site moves below a prefix":    {[]step{{main, admin + site}, {main, admin + mount}}, "returns 404 for /app/admin/*"},
 		"a site moves to the root": {
 			[]step{{main, mounted + onP(mount)}, {main, strings.Replace(admin, "/admin/", "/app/admin/", 1) + site}},
-			"admin no longer protects all of the application's /admin/*, which the route site can reach",
+			"admin no longer protects all requests for the application's /admin/*, which the route site can reach",
 		},
 		"a site and its guard move to the root": {[]step{{main, mounted + onP(mount)}, {main, admin + site}}, ""},
 		"a guard is narrowed":                   {[]step{{main, admin + site}, {main, strings.Replace(admin, "/*", "/{id}", 1) + site}}, "no longer protects all"},
@@ -226,6 +227,8 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"an opaque regex gets another prefix": {
 			[]step{{main, opaque + opaqueSite}, {main, opaque + strings.Replace(opaqueSite, "'/billing/*", "'/bills/*", 1)}}, "can't tell which paths",
 		},
+		"a guard gets methods":            {[]step{{main, admin + site}, {main, withMethods("POST") + site}}, "no longer protects all requests"},
+		"a guard gets more methods":       {[]step{{main, withMethods("POST") + site}, {main, withMethods("POST, PUT") + site}}, ""},
 		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
 		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},

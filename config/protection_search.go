@@ -85,7 +85,7 @@ func (c *Config) hasHostsOf(i, j int) bool {
 
 // isAsBroadAs reports whether m has no other conditions than other's, apart from listeners, hosts and path.
 func (m *Match) isAsBroadAs(other *Match) bool {
-	return (m.Methods == nil || slices.Equal(m.Methods, other.Methods)) &&
+	return (m.Methods == nil || other.Methods != nil && len(without(other.Methods, m.Methods)) == 0) &&
 		(m.Headers == nil || reflect.DeepEqual(m.Headers, other.Headers)) &&
 		(m.Query == nil || reflect.DeepEqual(m.Query, other.Query)) &&
 		(m.When == "" || m.When == other.When)

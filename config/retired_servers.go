@@ -61,16 +61,16 @@ func (r *Route) retirementsFrom(servers []string) (all []retirement) {
 	return all
 }
 
-// without returns the servers that others lacks.
-func without(servers, others []string) []string {
-	if slices.Equal(servers, others) {
+// without returns the items that others lacks.
+func without(items, others []string) []string {
+	if slices.Equal(items, others) {
 		return nil
 	}
 	isOthers := make(map[string]bool, len(others))
-	for _, server := range others {
-		isOthers[server] = true
+	for _, item := range others {
+		isOthers[item] = true
 	}
-	return slices.DeleteFunc(slices.Clone(servers), func(server string) bool { return isOthers[server] })
+	return slices.DeleteFunc(slices.Clone(items), func(item string) bool { return isOthers[item] })
 }
 
 // stillRetired drops duplicates and the paths that c protects again, and keeps at most maxRetired.

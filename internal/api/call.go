@@ -129,10 +129,16 @@ type jsonBuffers struct {
 
 var spareJSONBuffers = sync.Pool{New: func() any { return new(jsonBuffers) }}
 
+// A usualEncoder is a response that can append what json.Marshal returns for it, if it has its usual form.
+type usualEncoder interface {
+	isUsual() bool
+	appendUsual([]byte) []byte
+}
+
 // encode returns the compact form of v, with a final newline.
 func (b *jsonBuffers) encode(v any) []byte {
 	b.compact.Reset()
-	if r, ok := v.(CheckResponse); ok && r.Results == nil && r.CheckResult != nil && r.isUsual() {
+	if r, ok := v.(usualEncoder); ok && r.isUsual() {
 		b.compact.Write(r.appendUsual(b.compact.AvailableBuffer()))
 		b.compact.WriteByte('\n')
 	} else if err := json.NewEncoder(&b.compact).Encode(v); err != nil {

@@ -9,13 +9,14 @@ import (
 
 // Applications send a check for each of their requests, so the usual result is encoded without reflection.
 
-// isUsual reports whether appendUsual can encode r.
-func (r *CheckResult) isUsual() bool {
-	return r.Decisions != nil && len(r.Unknown)+len(r.Skipped) == 0 && r.Block == nil
+var _ usualEncoder = CheckResponse{}
+
+func (r CheckResponse) isUsual() bool {
+	isSingle := r.CheckResult != nil && r.Results == nil
+	return isSingle && r.Decisions != nil && len(r.Unknown)+len(r.Skipped) == 0 && r.Block == nil
 }
 
-// appendUsual appends what json.Marshal returns for r.
-func (r *CheckResult) appendUsual(b []byte) []byte {
+func (r CheckResponse) appendUsual(b []byte) []byte {
 	b = strconv.AppendBool(append(b, `{"allowed":`...), r.Allowed)
 	b = appendText(b, `,"key":`, r.Key)
 	b = appendNumber(b, `,"limit":`, r.Limit)

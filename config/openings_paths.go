@@ -24,9 +24,13 @@ func (o *openings) findUncoveredPaths() {
 		s.trials += len(candidates)
 		for _, j := range candidates {
 			open := &o.now.Routes[j]
-			isBroader := !encloses(guard.Match.Path, open.endpointPattern()) // Otherwise it singles out those paths on purpose.
-			sharesHosts := open.Match.Hosts == nil || guard.Match.Hosts == nil || intersect(open.Match.Hosts, guard.Match.Hosts)
-			if isBroader && sharesHosts && s.bypasses(open, guard) && !s.isProtected(j, guard) {
+			isBroader := open.endpointPattern() == "/*" || !encloses(guard.Match.Path, open.endpointPattern()) // A narrower one is deliberate.
+			sharesHosts := guard.Match.Hosts == nil || o.now.hasHostsOf(j, c.now) || intersect(open.Match.Hosts, guard.Match.Hosts)
+			taken := *guard // It has only the methods that open takes.
+			if taken.Match.Methods == nil {
+				taken.Match.Methods = open.Match.Methods
+			}
+			if isBroader && sharesHosts && s.bypasses(open, guard) && !s.isProtected(j, &taken) {
 				o.add(&o.all, "", fmt.Sprintf("the route %s no longer protects all requests for the application's %s, which the route %s can reach",
 					o.now.Routes[c.now].Name, guard.Match.Path, open.Name))
 				break

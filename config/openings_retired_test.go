@@ -180,6 +180,9 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	admin2 := strings.Replace(admin, "name: admin", "name: staff", 1)
 	belowApp := strings.NewReplacer("path: '/", "path: '/app/").Replace
 	withMethods := func(list string) string { return strings.Replace(admin, "'}", "', methods: ["+list+"]}", 1) }
+	readOnly := strings.Replace(site, "]}", "], methods: [GET]}", 1)
+	fallback := strings.Replace(site, "a.test", "'*.test'", 1)
+	wholeHost := strings.NewReplacer(", path: '/admin/*'", "").Replace
 	public := strings.Replace(admin, ", allow: [10.0.0.1]", "", 1)
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
@@ -229,6 +232,10 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		},
 		"a guard gets methods":            {[]step{{main, admin + site}, {main, withMethods("POST") + site}}, "no longer protects all requests"},
 		"a guard gets more methods":       {[]step{{main, withMethods("POST") + site}, {main, withMethods("POST, PUT") + site}}, ""},
+		"a guard gets the site's methods": {[]step{{main, admin + readOnly}, {main, withMethods("GET, POST") + readOnly}}, ""},
+		"a protected host gets methods": {
+			[]step{{main, wholeHost(admin) + fallback}, {main, wholeHost(withMethods("GET")) + fallback}}, "no longer protects all requests",
+		},
 		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
 		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},

@@ -98,7 +98,7 @@ func TestVerifyAllocatesNothing(t *testing.T) {
 	secrets := []string{NewSecret(), strings.Repeat("k", 512)}
 	d := directoryWith(secrets...)
 	for _, secret := range append(secrets, "unknown") {
-		if n := testing.AllocsPerRun(100, func() { d.Verify(secret, noon) }); n != 0 {
+		if n := testing.AllocsPerRun(100, func() { d.Verify(secret, noon) }); n != 0 && !raceEnabled {
 			t.Errorf("%v allocations for a key of %d bytes", n, len(secret))
 		}
 	}

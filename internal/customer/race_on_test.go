@@ -1,0 +1,6 @@
+//go:build race
+
+package customer
+
+// raceEnabled: sync.Pool drops at random under the race detector, so allocations cannot be counted.
+const raceEnabled = true

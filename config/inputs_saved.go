@@ -136,7 +136,7 @@ func (c *Config) saveFilesWith(retired []retirement) []byte {
 }
 
 // FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides.
-// It returns c if the copy belongs to another main file, or if the files are unchanged. Then c adopts the copy's retired servers.
+// It returns c if the copy belongs to another main file. If the files are unchanged, it returns c with the copy's retired servers.
 func (c *Config) FromSaved(data []byte) (*Config, error) {
 	saved, err := decodeSaved(data, c.Inputs())
 	if err != nil {

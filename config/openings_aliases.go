@@ -152,7 +152,8 @@ func (a *aliasChanges) indexFormerRoutes() {
 
 // indexCurrentRoutes also files a route under its previous servers, because its application may have moved with it.
 func (a *aliasChanges) indexCurrentRoutes() {
-	a.current, a.changed = a.now.newAliasSearch(), a.now.newAliasSearch()
+	a.current = a.now.newAliasSearch()
+	a.changed = &aliasSearch{Config: a.now, routes: serverIndex{}, internal: a.current.internal}
 	for j, servers := range a.now.ServersByRoute() {
 		r := &a.now.Routes[j]
 		if r.Match.Hosts == nil || len(servers) == 0 { // [Config.warnOfHostBypasses] covers the routes without hosts.

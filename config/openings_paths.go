@@ -2,8 +2,8 @@ package config
 
 import "fmt"
 
-// findUncoveredPaths reports the protected routes that no longer cover all requests which their endpoints used to get through
-// them, if a broader route now takes the rest there.
+// findUncoveredPaths reports the protected routes that an edit narrows, if a broader route takes the remaining requests
+// to the same servers.
 func (o *openings) findUncoveredPaths() {
 	changed := o.narrowedGuards()
 	if changed == nil || o.now.routeTable() == nil {

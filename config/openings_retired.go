@@ -38,10 +38,9 @@ func (o *openings) findRetiredUse() {
 func (f *retiredUse) guardOf(left retirement) (guard Route, servers []string) {
 	guard = Route{Respond: &Respond{Status: http.StatusNotFound}}
 	if i, exists := f.previous[left.Route]; exists && f.was.closesItsPaths(&f.was.Routes[i]) {
-		guard, servers = f.was.Routes[i], f.was.serversBehind(i)
+		guard, servers = *f.was.Routes[i].endpointForm(), f.was.serversBehind(i)
 	}
 	guard.Match.Path = left.Path
-	guard.Rewrite = Rewrite{Host: guard.Rewrite.Host}
 	return guard, servers
 }
 

@@ -27,7 +27,7 @@ func (o *openings) newProtectionSearch() *protectionSearch {
 // isSpent reports whether the search must stop. It adds a warning if that is because of too many comparisons.
 func (s *protectionSearch) isSpent() bool {
 	if s.trials > maxOverlapTrials {
-		s.add(&s.all, "", "weir could not check all routes for paths that used to be protected, so one of them may be open")
+		s.add(&s.all, "", "there are too many routes to check them all, so this edit may expose a protected path")
 	}
 	return s.trials > maxOverlapTrials || len(s.all) > maxOpenings
 }

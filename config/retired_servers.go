@@ -8,7 +8,7 @@ import "slices"
 // maxRetired is how many retirements are remembered.
 const maxRetired = 10_000
 
-// retirement is a path that a route used to protect on a pool or server.
+// retirement is a pool or server on which a route no longer protects its path.
 type retirement struct {
 	Server string `json:"server"` // This is a pool or an address, as in [Config.ServersByRoute].
 	Path   string `json:"path"`   // This is the pattern as endpoints get it.

@@ -250,9 +250,9 @@ func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
 	}
 	const old = "{name: old, match: {hosts: [a.test], path: '/admin/*'}, "
 	for routes, want := range map[string]string{
-		admin("admin.a.test"): "requests for a.test that the route admin used to take can pass through the route site",
-		admin("admin.a.test") + old + "redirect: {to: 'https://admin.a.test/'}}, ": "if their path is spelled differently",
-		admin("admin.a.test") + old + "respond: {body: moved}}, ":                  "if their path is spelled differently",
+		admin("admin.a.test"): "route admin can pass through the route site without the original access controls (for example, GET /admin/example on a.test)",
+		admin("admin.a.test") + old + "redirect: {to: 'https://admin.a.test/'}}, ": "GET /ADMIN/example on a.test",
+		admin("admin.a.test") + old + "respond: {body: moved}}, ":                  "GET /ADMIN/example on a.test",
 		admin("admin.a.test") + old + "respond: {status: 404}}, ":                  "",
 		admin("A.test, admin.a.test"):                                              "",
 		admin("'*.test'"):                                                          "",

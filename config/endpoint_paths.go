@@ -106,6 +106,24 @@ func (e *EndpointPaths) Neighbors(i int) (all []Neighbor) {
 	return all
 }
 
+// NeighborRules returns the neighbors that decide whether judge: new_path refuses a request, and for each a rule that matches
+// rewritten requests. routes and rules are those of the whole configuration.
+func NeighborRules(neighbors []Neighbor, routes []Route, rules []route.Rule) (deciding []Neighbor, own []route.Rule) {
+	for _, n := range neighbors {
+		isClosed := n.Lacks != ""
+		if !isClosed && routes[n.Route].Rewrite.ChangesPath() { // Its pattern may be too wide for an exception.
+			continue
+		}
+		rule := rules[n.Route]
+		rule.Path = n.Path
+		if isClosed && n.AnyHost {
+			rule.Hosts = nil
+		}
+		deciding, own = append(deciding, n), append(own, rule)
+	}
+	return deciding, own
+}
+
 // mountsAnApplication reports whether r serves an application below a prefix that it strips, and not a whole site.
 func (r *Route) mountsAnApplication() bool {
 	return r.stripsAPrefix() && r.Match.HasPath()

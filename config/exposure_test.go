@@ -48,6 +48,19 @@ func TestDenyFileThatLosesItsEnd(t *testing.T) {
 	}
 }
 
+func TestAllowFileThatLosesItsEnd(t *testing.T) {
+	const list = "10.0.0.1 # Ann\n192.0.0.0/24\n"
+	loadGuardedTeam(t)
+	before := folder{"teams/a.yaml": strings.Replace(guardedTeam, "deny:", "allow:", 1), "l.txt": list}.mustLoad(t)
+	for kept, warns := range map[string]bool{
+		"10.0.0.1 # Ann\n192.0.0.0/2": true, "10.0.0.1 # Ann\n": false, "10.0.0.1 # A": false, "10.0.0.1": false,
+	} {
+		if all, _ := (folder{"l.txt": kept}).mustLoad(t).OpenedSince(before); strings.Contains(all.Error(), "allows other addresses") != warns {
+			t.Errorf("%q: got %v", kept, all)
+		}
+	}
+}
+
 func TestUncoveredHosts(t *testing.T) {
 	secure, plain, redirecting := Listener{Name: "s", TLS: true}, Listener{Name: "p"}, Listener{Name: "r", RedirectHTTPS: true}
 	expect := func(want int, match Match, listeners ...Listener) {
@@ -184,8 +197,8 @@ route_settings:
 func TestMoveToAnotherPoolFileByFile(t *testing.T) {
 	main := withGreenPool(withListener("address: '127.0.0.1:1'"))
 	for keys, want := range map[string]string{
-		"match: {path: /a, listeners: [other]}":                      "requests for a can pass through rest on other listeners",
-		"match: {path: /a}, allow: [10.0.0.1]":                       "spelled differently",
+		"match: {path: /a, listeners: [other]}":                      "no longer use the same servers (for example, GET /a at the listener web)",
+		"match: {path: /a}, allow: [10.0.0.1]":                       "no longer use the same servers (for example, GET /A at the listener web)",
 		"match: {path: /a, exact_spelling: true}, allow: [10.0.0.1]": "",
 		"match: {path: /a}":                                          "",
 	} {
@@ -273,7 +286,7 @@ func TestMoveOfManyRoutesToAnotherPool(t *testing.T) {
 		return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": text.String()}.mustLoad(t)
 	}
 	before := on("p", "p")
-	if all, _ := on("p", "green").OpenedSince(before); !strings.Contains(all.Error(), "too many routes") {
+	if all, _ := on("p", "green").OpenedSince(before); all != nil { // No public route overlaps a protected one.
 		t.Errorf("halfway through the move: got %v", all)
 	}
 	if all, _ := on("green", "green").OpenedSince(before); all != nil {
@@ -290,11 +303,11 @@ func TestInternalPathBehindARewrite(t *testing.T) {
 		main := withGreenPool(withListener("address: '127.0.0.1:1'"))
 		before := folder{"main.yaml": main, opsFile: ops, "teams/m.yaml": canary}.mustLoad(t)
 		all, _ := folder{"teams/m.yaml": fmt.Sprintf(api, "pool: green")}.mustLoad(t).OpenedSince(before)
-		if !strings.Contains(all.Error(), "requests for metrics can pass through api by its rewrite") {
+		if !strings.Contains(all.Error(), "the route api can now reach the application's /metrics") {
 			t.Errorf("%s, after the rollout: got %v", opsFile, all)
 		}
 		_, suspect := folder{"teams/m.yaml": canary, opsFile: "-"}.mustLoad(t).OpenedSince(before)
-		if !strings.Contains(suspect.Error(), "removed route metrics can be reached through the rewrite of the route api") {
+		if !strings.Contains(suspect.Error(), "removed route metrics (for example, GET /v1/metrics") {
 			t.Errorf("%s, after its deletion: got %v", opsFile, suspect)
 		}
 		if all, _ = (folder{opsFile: strings.Replace(ops, "name: metrics", "name: ops", 1)}).mustLoad(t).OpenedSince(before); all != nil {
@@ -305,7 +318,7 @@ func TestInternalPathBehindARewrite(t *testing.T) {
 
 func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
 	t.Chdir(t.TempDir())
-	const internal = "{name: i#, match: {path: '/i#/*', listeners: [other]}, pool: p}"
+	const internal = "{name: i#, match: {path: '/i#/ops/*', listeners: [other]}, pool: p}"
 	const rewriting = "{name: r#, match: {path: '/v1/r#/*'}, rewrite: {strip_prefix: /v1}, pool: p}"
 	before := folder{
 		"main.yaml":    withListener("address: '127.0.0.1:1'"),
@@ -314,7 +327,7 @@ func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
 		"teams/c.yaml": "routes: [{name: last, match: {path: '/v2/i1000/*'}, rewrite: {strip_prefix: /v2}, pool: p}]",
 	}.mustLoad(t)
 	_, suspect := folder{"teams/a.yaml": "-"}.mustLoad(t).OpenedSince(before)
-	if !strings.Contains(suspect.Error(), "removed route i1000 can be reached through the rewrite of the route last") {
+	if !strings.Contains(suspect.Error(), "removed route i1000 (for example, GET /v2/i1000/ops/example") {
 		t.Errorf("got %v", suspect)
 	}
 }

@@ -21,18 +21,13 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	if !previous.isComposed() {
 		return nil, nil
 	}
-	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs()), predecessorOf: previous.predecessors()}
-	o.reported, o.isCarved = map[alias]bool{}, map[int]bool{}
+	o := &openings{was: previous, now: c, damage: c.Inputs().damageSince(previous.Inputs()), current: routeIndexes(c)}
 	if isTruncated(previous.source.text, c.source.text) {
 		o.damage[previous.source.name] = fileCut
 	}
 	o.findInListeners()
 	o.findInRoutes()
-	o.findPartedRoutes()
-	o.findNewAliases()
-	o.findRetiredUse()
-	o.findUncoveredPaths()
-	o.findBesideOpaqueRegexes()
+	o.findExposures()
 	o.findInLimits()
 	o.findInPlans()
 	o.findInKeys()
@@ -81,12 +76,10 @@ func isTruncated(was, now []byte) bool {
 
 // openings compares two configurations.
 type openings struct {
-	was, now      *Config
-	predecessorOf func(*Route) (int, bool)
-	damage        map[string]string
-	reported      map[alias]bool // It has the current routes and the paths that they expose, without hosts.
-	isCarved      map[int]bool   // The keys are current routes. See [Config.carvedFrom].
-	all, suspect  Faults
+	was, now     *Config
+	current      map[string]int // It has the indexes of the current routes by name.
+	damage       map[string]string
+	all, suspect Faults
 }
 
 func (o *openings) isCut(file string) bool {
@@ -110,9 +103,16 @@ func (o *openings) add(list *Faults, file, message string) {
 func (o *openings) addRoute(i int, format string, args ...any) {
 	file, _ := o.was.source.fileOf("routes", i)
 	o.add(&o.all, file, fmt.Sprintf(format, args...))
-	if o.damage[file] != "" && file != o.was.source.name { // An edit of the main file is never refused.
+	if o.isInDamagedFile(i) {
 		o.add(&o.suspect, file, fmt.Sprintf(format, args...))
 	}
+}
+
+// isInDamagedFile reports whether the previous route i is from an included file that has gone or is cut short.
+// The main file doesn't count, because an edit of it is never refused.
+func (o *openings) isInDamagedFile(i int) bool {
+	file, _ := o.was.source.fileOf("routes", i)
+	return o.damage[file] != "" && file != o.was.source.name
 }
 
 // ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
@@ -137,10 +137,9 @@ func routeIndexes(c *Config) map[string]int {
 	return indexes
 }
 
+// findInRoutes reports the routes that have lost some of their own access controls.
 func (o *openings) findInRoutes() {
-	current := routeIndexes(o.now)
-	var gone, pages []int
-	var vacated []vacancy
+	var pages []int
 	for i := range o.was.Routes {
 		was := &o.was.Routes[i]
 		file, _ := o.was.source.fileOf("routes", i)
@@ -148,26 +147,15 @@ func (o *openings) findInRoutes() {
 		if !isComposed && !o.isCut(file) {
 			continue
 		}
-		if j, exists := current[was.Name]; !exists {
-			if o.was.closesItsPaths(was) {
-				gone = append(gone, i)
-				vacated = append(vacated, vacancy{at: i, route: was, requests: "requests for the removed route " + was.Name})
-			} else if was.OnlyRefuses() {
+		if j, exists := o.current[was.Name]; !exists {
+			if o.was.isMaintenancePage(was) {
 				pages = append(pages, i)
 			}
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
 		} else if main := o.was.source.name; o.isCut(main) && o.was.source.shared[i] != nil && !o.now.Routes[j].hasGuardsOf(was) {
 			o.add(&o.all, main, "the route "+was.Name+" has lost some of its shared access controls")
-		} else if v, ok := o.droppedHosts(i, was, &o.now.Routes[j]); ok {
-			vacated = append(vacated, v)
 		}
-	}
-	if len(vacated) > 0 {
-		o.findFallThroughs(vacated)
-	}
-	if len(gone) > 0 {
-		o.findRewritesOnto(gone)
 	}
 	if len(pages) > 0 {
 		o.findAfterMaintenance(pages)
@@ -178,11 +166,11 @@ func (o *openings) findInRoutes() {
 func lostGuard(was, now *Route, isCut bool) string {
 	switch {
 	case now.OnlyRefuses():
-	case was.Auth != nil && now.Auth == nil:
+	case was.Auth != nil && now.Auth == nil && (!was.Auth.Optional || was.Auth.AnonymousPlan != ""):
 		return "its auth"
 	case was.Auth != nil && !was.Auth.Optional && now.Auth.Optional:
 		return "its auth requirement, because auth.optional is now true"
-	case was.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
+	case was.Auth != nil && now.Auth != nil && len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
 		return "its scopes"
 	case was.Auth != nil && now.Auth.Accepts("jwt") && dropsAClaim(was.Auth.JWT.Claims, now.Auth.JWT.Claims):
 		return "a required claim"
@@ -211,37 +199,6 @@ func dropsAClaim(was, now []Claim) bool {
 		return n
 	}
 	return slices.ContainsFunc(was, func(c Claim) bool { return strictness(now, c.Name) < strictness(was, c.Name) })
-}
-
-// findRewritesOnto reports the routes that have gone without a successor, if they kept another route's rewrite from their paths.
-func (o *openings) findRewritesOnto(gone []int) {
-	oldTargets, newTargets := o.was.ServersByRoute(), o.now.ServersByRoute()
-	rewriting := serverIndex{}
-	closing := map[string][]int{} // The keys are patterns of the paths that endpoints get.
-	for j := range o.now.Routes {
-		r := &o.now.Routes[j]
-		pattern := r.endpointPattern()
-		if r.IsGuarded() || r.Match.Listeners != nil {
-			closing[pattern] = append(closing[pattern], j)
-		}
-		if r.Rewrite.ChangesPath() {
-			rewriting.add(newTargets[j], enclosingPrefix(pattern), selector{}, j)
-		}
-	}
-	for _, i := range gone {
-		was := &o.was.Routes[i]
-		pattern := was.endpointPattern()
-		succeeds := func(j int) bool { return o.now.Routes[j].OnlyRefuses() || intersect(oldTargets[i], newTargets[j]) }
-		if pattern == "/*" || slices.ContainsFunc(closing[pattern], succeeds) {
-			continue
-		}
-		for _, j := range rewriting.find(oldTargets[i], enclosingPrefix(pattern), selector{}) {
-			if r := &o.now.Routes[j]; o.now.bypassesByRewrite(r, was) {
-				o.addRoute(i, "the path of the removed route %s can be reached through the rewrite of the route %s", was.Name, r.Name)
-				break
-			}
-		}
-	}
 }
 
 // findInLimits reports the policies and suspensions that were lost with a file or its end.
@@ -332,17 +289,26 @@ func (o *openings) findInListeners() {
 // maxRemovedLines is how many whole lines an edit may remove from the end of a deny list without a warning.
 const maxRemovedLines = 10
 
-// findInLists reports the deny lists that now end in the middle of a line, or that have lost many lines at their end.
+// findInLists reports the address lists that now end in the middle of a line, and the deny lists that have lost many lines at their end.
 func (o *openings) findInLists() {
-	for _, file := range slices.Sorted(maps.Keys(o.now.source.denyFiles)) {
+	for _, file := range slices.Compact(slices.Sorted(maps.Values(o.now.Inputs().lists))) {
 		if o.damage[file] != fileCut {
 			continue
 		}
 		kept := o.now.Inputs().files[file].text
 		lost := o.was.Inputs().files[file].text[len(kept):]
 		endsWithLine := bytes.HasSuffix(kept, []byte("\n")) || lost[0] == '\n' || lost[0] == '\r'
-		if !endsWithLine || bytes.Count(lost, []byte("\n")) > maxRemovedLines {
+		switch {
+		case o.now.source.denyFiles[file] && (!endsWithLine || bytes.Count(lost, []byte("\n")) > maxRemovedLines):
 			o.add(&o.all, file, "the addresses that were at the end of the file are no longer denied")
+		case !endsWithLine && cutsAnAddress(kept, lost):
+			o.add(&o.all, file, "its last line now allows other addresses than before")
 		}
 	}
+}
+
+// cutsAnAddress reports whether a list was cut within an address or range, as when 192.0.0.0/24 becomes 192.0.0.0/2.
+func cutsAnAddress(kept, lost []byte) bool {
+	lastLine := kept[bytes.LastIndexByte(kept, '\n')+1:]
+	return len(bytes.TrimSpace(lastLine)) > 0 && !bytes.ContainsAny(lastLine, "#;") && !bytes.ContainsAny(lost[:1], " \t#;")
 }

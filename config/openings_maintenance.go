@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+
+	"weir/gateway/route"
 )
 
 // A maintenance page is temporary, so it protects nothing. Removing one is harmless if it stood in front of a site's routes.
@@ -38,13 +40,16 @@ func (c *Config) PagesAddedSince(previous *Config) (names []string) {
 
 // findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.
 func (o *openings) findAfterMaintenance(pages []int) {
-	var matches []*Match
-	for _, i := range pages {
-		matches = append(matches, &o.was.Routes[i].Match)
+	var rules []route.Rule
+	for j := range o.now.Routes {
+		rules = append(rules, o.now.Routes[j].Match.rule())
 	}
-	table := o.tableWith(matches)
-	if table == nil {
-		return
+	for _, i := range pages {
+		rules = append(rules, o.was.Routes[i].Match.rule())
+	}
+	table, err := route.Compile(rules)
+	if err != nil {
+		return // The gateway says why when it compiles the routes.
 	}
 	overlap := table.Overlap()
 	previous := routeIndexes(o.was)

@@ -3,13 +3,30 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
+	"sync"
 )
 
-// predecessors returns a function that finds the route of c which took the requests of a later configuration's route.
+// predecessorsIn returns, for each route of c, the index of the route in previous that took its requests, or -1.
 // The match counts before the name, because a name may have passed to another route.
-func (c *Config) predecessors() func(*Route) (int, bool) {
-	byName := routeIndexes(c)
+func (c *Config) predecessorsIn(previous *Config) []int {
+	byName := routeIndexes(previous)
+	search := sync.OnceValue(func() func(*Route) int { return previous.searchByMatch(byName) })
+	all := make([]int, len(c.Routes))
+	for j := range c.Routes {
+		r := &c.Routes[j]
+		i, exists := byName[r.Name]
+		if !exists || !reflect.DeepEqual(&previous.Routes[i].Match, &r.Match) || previous.isMaintenancePage(&previous.Routes[i]) {
+			i = search()(r)
+		}
+		all[j] = i
+	}
+	return all
+}
+
+// searchByMatch returns a function that finds the predecessor of a route whose name or match is new.
+func (c *Config) searchByMatch(byName map[string]int) func(*Route) int {
 	byMatch, byHost := map[string]int{}, map[string]int{}
 	for i := range slices.Backward(c.Routes) { // The first of two equal routes gets the requests.
 		if r := &c.Routes[i]; !c.isMaintenancePage(r) {
@@ -19,26 +36,24 @@ func (c *Config) predecessors() func(*Route) (int, bool) {
 			}
 		}
 	}
-	return func(r *Route) (int, bool) {
-		key := r.Match.key()
-		if i, ok := byName[r.Name]; ok && c.Routes[i].Match.key() == key && !c.isMaintenancePage(&c.Routes[i]) {
-			return i, true
-		}
-		if i, ok := byMatch[key]; ok {
-			return i, true
+	return func(r *Route) int {
+		if i, ok := byMatch[r.Match.key()]; ok {
+			return i
 		}
 		if i, ok := byName[r.Name]; ok {
-			return i, true
+			return i
 		}
 		for _, part := range r.Match.byHost() { // A host may have got a route of its own.
 			if i, ok := byHost[part.key()]; ok {
-				return i, true
+				return i
 			}
 		}
 		// A new canary takes some requests of the route without its conditions.
 		plain := Match{Listeners: r.Match.Listeners, Hosts: r.Match.Hosts, Path: r.Match.Path}
-		i, ok := byMatch[plain.key()]
-		return i, ok
+		if i, ok := byMatch[plain.key()]; ok {
+			return i
+		}
+		return -1
 	}
 }
 

@@ -80,13 +80,3 @@ func (r *Route) rewritesLike(other *Route) bool {
 	others, isOthersSwap := other.prefixSwap()
 	return isSwap && isOthersSwap && own == others
 }
-
-// pathThatBecomes returns a pattern for the client paths that r rewrites to pattern.
-func (r *Route) pathThatBecomes(pattern string) string {
-	swap, isSwap := r.prefixSwap()
-	rest, hasPrefix := strings.CutPrefix(pattern, swap.to)
-	if !isSwap || !hasPrefix {
-		return cmp.Or(r.Match.Path, "/*")
-	}
-	return swap.from + rest
-}

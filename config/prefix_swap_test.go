@@ -3,6 +3,7 @@ package config
 import (
 	"path"
 	"regexp"
+	"slices"
 	"testing"
 )
 
@@ -38,7 +39,7 @@ func TestRegexThatSwapsAPrefix(t *testing.T) {
 			continue
 		}
 		sent := path.Clean("/" + regexp.MustCompile(c.regex).ReplaceAllString("/app/ops/*", c.to))
-		if got := r.endpointPattern(); got != c.want || sent != c.want || r.pathThatBecomes(got) != "/app/ops/*" {
+		if got := r.endpointPattern(); got != c.want || sent != c.want || !slices.Contains(newProbePaths().sources(&r, got), "/app/ops/*") {
 			t.Errorf("%+v: the pattern is %s, and the rewrite gives %s", c, got, sent)
 		}
 	}

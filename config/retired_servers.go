@@ -1,6 +1,9 @@
 package config
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A pool often keeps running an application after its routes have moved on, so that they can be rolled back. No route protects
 // the application's paths there any longer, and only the history of the configuration shows that they need it.
@@ -20,43 +23,54 @@ type retirement struct {
 // Neither Config may have stored changes.
 func (c *Config) RecordRetiredServers(previous *Config) {
 	if previous.isComposed() {
-		moved, removed := c.retirementsSince(previous, previous.predecessors())
-		c.source.retired = c.stillRetired(slices.Concat(moved, removed, previous.source.retired))
+		c.source.retired = c.stillRetired(slices.Concat(c.retirementsSince(previous), c.withNewServers(previous.source.retired)))
 	}
 }
 
-// retirementsSince returns the servers that the protected routes of previous have left by moving, and those on which
-// they no longer protect their path because they were removed or have another one.
-func (c *Config) retirementsSince(previous *Config, predecessorOf func(*Route) (int, bool)) (moved, removed []retirement) {
-	was, now := previous.serversByApplication(), c.serversByApplication()
-	inUse := map[int][]string{} // The keys are the previous routes that have a successor.
-	hasOtherPath := map[int]bool{}
-	for j := range c.Routes {
-		if at, existed := predecessorOf(&c.Routes[j]); existed {
-			inUse[at] = append(inUse[at], withApplication(c.serversBehind(j), now)...)
-			hasOtherPath[at] = hasOtherPath[at] || c.dropsPathsOf(j, &previous.Routes[at])
+// retirementsSince returns the paths and servers that the protected routes of previous have left.
+func (c *Config) retirementsSince(previous *Config) (all []retirement) {
+	was, now, paths := previous.serversByApplication(), c.serversByApplication(), newProbePaths()
+	inUse := map[int][]string{} // The keys are previous routes.
+	for j, i := range c.predecessorsIn(previous) {
+		if i >= 0 && !c.dropsPathsOf(j, &previous.Routes[i]) {
+			inUse[i] = append(inUse[i], withApplication(c.serversBehind(j), now)...)
 		}
 	}
 	for i := range previous.Routes {
 		r := &previous.Routes[i]
-		if !previous.closesItsPaths(r) {
+		if !previous.protects(r) {
 			continue
 		}
-		kept, hasSuccessor := inUse[i]
-		servers := withApplication(previous.serversBehind(i), was)
-		if hasSuccessor {
-			moved = append(moved, r.retirementsFrom(without(servers, kept))...)
-		}
-		if !hasSuccessor || hasOtherPath[i] {
-			removed = append(removed, r.retirementsFrom(servers)...)
+		for _, server := range without(withApplication(previous.serversBehind(i), was), inUse[i]) {
+			for _, path := range paths.endpointPatterns(r) {
+				all = append(all, retirement{Server: server, Path: path, Route: r.Name})
+			}
 		}
 	}
-	return moved, removed
+	return all
 }
 
-func (r *Route) retirementsFrom(servers []string) (all []retirement) {
-	for _, server := range servers {
-		all = append(all, retirement{Server: server, Path: r.endpointPattern(), Route: r.Name})
+// dropsPathsOf reports whether route j is protected, but lacks some paths that the endpoints of its predecessor got. Narrowing a
+// route that protected a whole application doesn't count, because that can only be meant to publish the rest.
+func (c *Config) dropsPathsOf(j int, predecessor *Route) bool {
+	if !c.protects(&c.Routes[j]) {
+		return false
+	}
+	path := predecessor.endpointPattern()
+	return path != "/*" && !encloses(c.Routes[j].endpointPattern(), path)
+}
+
+// withNewServers extends the retirements from pools to the servers that those pools have in c, which keeps them if a pool is renamed.
+func (c *Config) withNewServers(retired []retirement) (all []retirement) {
+	byName := c.poolIndexes()
+	for _, left := range retired {
+		all = append(all, left)
+		name, isPool := strings.CutPrefix(left.Server, poolText(""))
+		if i, exists := byName[name]; isPool && exists {
+			for _, left.Server = range c.Pools[i].servers() {
+				all = append(all, left)
+			}
+		}
 	}
 	return all
 }
@@ -85,7 +99,7 @@ func (c *Config) stillRetired(all []retirement) (open []retirement) {
 	}
 	seen, byApplication := map[place]bool{}, c.serversByApplication()
 	for j := range c.Routes {
-		if r := &c.Routes[j]; c.closesItsPaths(r) && r.Match.isAsBroadAs(&Match{}) {
+		if r := &c.Routes[j]; c.protects(r) && r.Match.Methods == nil && !r.Match.isConditional() {
 			path := r.endpointPattern()
 			for _, server := range withApplication(c.ServersByRoute()[j], byApplication) {
 				if isRetired[server] {

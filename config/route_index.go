@@ -119,8 +119,7 @@ func (m *Match) selector() selector {
 
 // selectors is selector for a route that may have several hosts. Its requests have at least one of the values.
 func (m *Match) selectors() (all []selector) {
-	isWildcard := func(host string) bool { return strings.Contains(host, "*") }
-	if len(m.Hosts) < 2 || slices.ContainsFunc(m.Hosts, isWildcard) {
+	if len(m.Hosts) < 2 || slices.ContainsFunc(m.Hosts, isWildcardHost) {
 		return []selector{m.selector()}
 	}
 	for _, host := range m.Hosts {
@@ -128,6 +127,8 @@ func (m *Match) selectors() (all []selector) {
 	}
 	return all
 }
+
+func isWildcardHost(host string) bool { return strings.Contains(host, "*") }
 
 // addMatch files route i under its path and each of its selectors.
 func (x *routeIndex) addMatch(m *Match, i int) {
@@ -156,6 +157,11 @@ func (x serverIndex) add(servers []string, pattern string, sel selector, i int) 
 		}
 		x[server].add(pattern, sel, i)
 	}
+}
+
+// hasAny reports whether some route leads to one of the servers.
+func (x serverIndex) hasAny(servers []string) bool {
+	return slices.ContainsFunc(servers, func(server string) bool { return x[server] != nil })
 }
 
 // find is [routeIndex.find] for the routes that lead to any of the servers.

@@ -266,3 +266,11 @@ func (m *Match) rule() route.Rule {
 	}
 	return r
 }
+
+// backsUp reports whether the route refusal rejects all requests of the route guarded, at every listener and in every spelling.
+// The routes must compile.
+func (c *Config) backsUp(refusal, guarded int) bool {
+	r := &c.Routes[refusal]
+	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0 && !r.Match.ExactSpelling
+	return r.OnlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
+}

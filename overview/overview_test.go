@@ -225,3 +225,15 @@ func TestBurstInALongWindowIsJudgedByItsCount(t *testing.T) {
 		t.Errorf("used %v: %s", k.Used, k.Advice)
 	}
 }
+
+func TestWarningNamesTheOtherGateways(t *testing.T) {
+	for nodes, want := range map[string]string{
+		"":            "",
+		"b c":         "The same warning is reported by b, c",
+		"b c d e f g": "The same warning is reported by b, c, d, e, f and 1 other gateway",
+	} {
+		if got := alsoAt(strings.Fields(nodes)); got != want {
+			t.Errorf("%q: got %q", nodes, got)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 
 const (
 	maxWarnings = 20 // that are listed
+	maxOthers   = 5  // gateways that are named for one warning
 	sameStart   = 60 // characters in which a warning and a problem must agree to be the same
 )
 
@@ -21,7 +22,14 @@ var filePosition = regexp.MustCompile(`^[^:]+:\d+:\d+: `)
 func (f *facts) judgeWarnings() {
 	covered := slices.Clone(f.found)
 	listed := map[string]bool{}
-	for _, node := range slices.Sorted(maps.Keys(f.health)) {
+	nodes, nodesByText := slices.Sorted(maps.Keys(f.health)), map[string][]string{}
+	for _, node := range nodes {
+		for _, warning := range f.health[node].Warnings {
+			text := filePosition.ReplaceAllString(warning, "")
+			nodesByText[text] = slices.Compact(append(nodesByText[text], node))
+		}
+	}
+	for _, node := range nodes {
 		for _, warning := range f.health[node].Warnings {
 			text := filePosition.ReplaceAllString(warning, "")
 			start := strings.TrimSuffix(sentences(fmt.Sprintf("%.*s", sameStart, text)), ".")
@@ -30,8 +38,20 @@ func (f *facts) judgeWarnings() {
 				continue
 			}
 			listed[text] = true
-			f.add(Notable, subject{"fleet", "", "Gateway ", node}, "has a warning", time.Time{}, warning)
+			f.add(Notable, subject{"fleet", "", "Gateway ", node}, "has a warning", time.Time{}, warning, alsoAt(nodesByText[text][1:]))
 			f.found[len(f.found)-1].Warning = warning
 		}
 	}
+}
+
+// alsoAt names the other gateways that have a warning, or returns "".
+func alsoAt(nodes []string) string {
+	if len(nodes) == 0 {
+		return ""
+	}
+	text := "The same warning is reported by " + strings.Join(nodes[:min(len(nodes), maxOthers)], ", ")
+	if len(nodes) > maxOthers {
+		text += " and " + count(len(nodes)-maxOthers, "other gateway", "other gateways")
+	}
+	return text
 }

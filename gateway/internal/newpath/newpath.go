@@ -23,21 +23,12 @@ var guardedElsewhere = verdict.Verdict{
 // Compile returns the guard of a rewrite. The neighbors have indexes of routes and of rules.
 func Compile(rewrite *config.Rewrite, neighbors []config.Neighbor, routes []config.Route, rules []route.Rule) (*Guard, error) {
 	g := &Guard{method: rewrite.Method}
-	var own []route.Rule
+	neighbors, own := config.NeighborRules(neighbors, routes, rules)
 	var loose []bool
 	for _, n := range neighbors {
-		rule, other := rules[n.Route], &routes[n.Route]
 		isClosed := n.Lacks != ""
-		if !isClosed && other.Rewrite.ChangesPath() { // Its pattern may be too wide for an exception.
-			continue
-		}
-		if isClosed && n.AnyHost {
-			rule.Hosts = nil
-		}
-		rule.Path = n.Path
-		own = append(own, rule)
 		g.closed = append(g.closed, isClosed)
-		loose = append(loose, isClosed && !other.Match.ExactSpelling)
+		loose = append(loose, isClosed && !routes[n.Route].Match.ExactSpelling)
 	}
 	var err error
 	if g.paths.Table, err = route.Compile(own); err != nil {

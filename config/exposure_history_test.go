@@ -187,38 +187,44 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	renamed := strings.Replace(onGreen(admin), "/admin", "/manage", 1)
 	main := twoPoolsAndListeners
 	deployed := strings.NewReplacer("green.test:80", "127.0.0.1:9", "127.0.0.1:9", "127.0.0.1:10").Replace(main)
+	redeployed := strings.Replace(main, "127.0.0.1:9", "127.0.0.1:10", 1)
+	toOld := strings.NewReplacer("name: p,", "name: old,", "pool: p", "pool: old").Replace
+	onBoth := strings.NewReplacer("a.test", "a.test, b.test").Replace
+	conditional := strings.Replace(admin, "'}", "', headers: [{name: X-Staff, regex: '^y(es)?$'}]}", 1)
+	refusal := strings.Replace(admin, "pool: p, allow: [10.0.0.1]", "respond: {status: 404}", 1)
+	keyed := strings.Replace(site, "pool: p", "pool: p, auth: {require: [key]}", 1)
 	type step struct{ main, routes string }
 	for name, c := range map[string]struct {
 		steps []step
 		want  string
 	}{
-		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "v1 can reach /admin/* on 127.0.0.1:9"},
+		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "GET /v1/admin/example"},
 		"the path is refused there":       {[]step{{main, admin + closed + v1}, {deployed, admin + closed + v1}}, ""},
-		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "returns 404 for /v1/admin/*"},
+		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "no longer use the same servers (for example, GET /v1/admin/example"},
 		"it stays behind a refusal":       {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + closed + onP(v1)}}, ""},
 		"a page has replaced the routes": {
 			[]step{{main, admin}, {main, page}, {main, onGreen(admin)}, {main, onGreen(admin) + onP(v1)}}, "v1 can reach /admin/* on pool p",
 		},
 		"the site has retired":              {[]step{{main, admin}, {main, redirect}, {main, redirect + onP(v1)}}, "where the route admin used to protect it"},
 		"the path is gone for good":         {[]step{{main, admin + site}, {main, site}, {main, strings.Replace(site, "a.test", "a.test, b.test", 1)}}, ""},
-		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "billing and service no longer use the same servers"},
+		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "no longer use the same servers (for example, GET /billing/ADMIN/example"},
 		"a service without protected paths": {[]step{{main, admin + site}, {main, admin + service + site}}, ""},
 		"a service below a stripped prefix": {
 			[]step{{main, internal + site}, {main, internal + strings.Replace(service, "pool:", "rewrite: {strip_prefix: /billing}, pool:", 1) + site}},
-			"can pass through service on other listeners",
+			"GET /billing/admin/example on a.test at the listener web",
 		},
 		"a split that is undone": {
 			[]step{{main, billing + site}, {main, onGreen(billing) + service + site}, {main, site}}, "removed route billing can pass through the route site",
 		},
-		"a site beside an opaque regex":  {[]step{{main, opaque}, {main, opaque + site}}, "can't tell which paths its regex produces"},
+		"a site beside an opaque regex":  {[]step{{main, opaque}, {main, opaque + site}}, "site can now reach the application's /admin/*"},
 		"an edit beside an opaque regex": {[]step{{main, opaque + site}, {main, opaque + strings.Replace(site, "name: site", "name: web", 1)}}, ""},
-		"a site moves below a prefix":    {[]step{{main, admin + site}, {main, admin + mount}}, "returns 404 for /app/admin/*"},
+		"a site moves below a prefix":    {[]step{{main, admin + site}, {main, admin + mount}}, "GET /app/admin/example"},
 		"a site moves to the root": {
 			[]step{{main, mounted + onP(mount)}, {main, strings.Replace(admin, "/admin/", "/app/admin/", 1) + site}},
-			"admin no longer protects all requests for the application's /admin/*, which the route site can reach",
+			"the route site can now reach the application's /admin/* without the access controls of the route admin",
 		},
 		"a site and its guard move to the root": {[]step{{main, mounted + onP(mount)}, {main, admin + site}}, ""},
-		"a guard is narrowed":                   {[]step{{main, admin + site}, {main, strings.Replace(admin, "/*", "/{id}", 1) + site}}, "no longer protects all"},
+		"a guard is narrowed":                   {[]step{{main, admin + site}, {main, strings.Replace(admin, "/*", "/{id}", 1) + site}}, "GET /admin/example/example"},
 		"a guard is widened":                    {[]step{{main, billing + site}, {main, strings.Replace(billing, "/admin/", "/", 1) + site}}, ""},
 		"a site rolls back to the root": {
 			[]step{{main, admin + site}, {main, belowApp(admin) + belowApp(allPaths)}, {main, belowApp(admin) + allPaths}}, "site can reach /admin/* on pool p",
@@ -228,13 +234,25 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 			[]step{{main, strings.Replace(admin, "/*", "/{id}", 1) + site}, {main, strings.Replace(admin, "/*", "/:user", 1) + site}}, "",
 		},
 		"an opaque regex gets another prefix": {
-			[]step{{main, opaque + opaqueSite}, {main, opaque + strings.Replace(opaqueSite, "'/billing/*", "'/bills/*", 1)}}, "can't tell which paths",
+			[]step{{main, opaque + opaqueSite}, {main, opaque + strings.Replace(opaqueSite, "'/billing/*", "'/bills/*", 1)}}, "GET /bills/admin/example",
 		},
-		"a guard gets methods":            {[]step{{main, admin + site}, {main, withMethods("POST") + site}}, "no longer protects all requests"},
+		"a guard gets methods":            {[]step{{main, admin + site}, {main, withMethods("POST") + site}}, "GET /admin/example"},
 		"a guard gets more methods":       {[]step{{main, withMethods("POST") + site}, {main, withMethods("POST, PUT") + site}}, ""},
 		"a guard gets the site's methods": {[]step{{main, admin + readOnly}, {main, withMethods("GET, POST") + readOnly}}, ""},
 		"a protected host gets methods": {
-			[]step{{main, wholeHost(admin) + fallback}, {main, wholeHost(withMethods("GET")) + fallback}}, "no longer protects all requests",
+			[]step{{main, wholeHost(admin) + fallback}, {main, wholeHost(withMethods("GET")) + fallback}}, "POST /example",
+		},
+		"a site gains a method that its guard lacks": {
+			[]step{{main, withMethods("GET") + readOnly}, {main, withMethods("GET") + site}}, "POST /admin/example",
+		},
+		"a site that was open for that method":        {[]step{{main, withMethods("POST") + site}, {main, onBoth(withMethods("POST") + site)}}, ""},
+		"a site beside a guard with a condition":      {[]step{{main, conditional}, {main, conditional + site}}, "GET /admin/example"},
+		"a redirect replaces the guard":               {[]step{{main, admin + site}, {main, strings.Replace(redirect, "]}", "], path: '/admin/*'}", 1) + site}}, "GET /ADMIN/example"},
+		"a protected site with a refusal gets a host": {[]step{{main, refusal + keyed}, {main, refusal + onBoth(keyed)}}, "on b.test"},
+		"a refusal's site gets a host for staff":      {[]step{{main, refusal + site}, {main, refusal + site + strings.Replace(wholeHost(admin2), "a.test", "b.test", 1)}}, ""},
+		"an idle pool gets new servers and a new name": {
+			[]step{{main, admin}, {main, onGreen(admin)}, {redeployed, onGreen(admin)}, {toOld(redeployed), onGreen(admin) + toOld(onP(v1))}},
+			"v1 can reach /admin/* on 127.0.0.1:10",
 		},
 		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},

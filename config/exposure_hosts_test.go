@@ -9,6 +9,8 @@ import (
 
 var twoPoolsAndListeners = strings.Replace(withGreenPool(doorMain), "listeners: [", "listeners: [{name: inner, address: '127.0.0.1:8001'}, ", 1)
 
+func says(f Fault, part string) bool { return strings.Contains(f.Message, part) }
+
 func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 	const (
 		admin   = "{name: admin, match: {hosts: [a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
@@ -17,7 +19,7 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		site    = "{name: site, match: {hosts: [a.test]}, pool: p}, "
 		alias   = "{name: alias, match: {hosts: [b.test]}, pool: p}, "
 		third   = "{name: third, match: {hosts: [c.test]}, pool: p}, "
-		exposed = "on b.test without the access controls that the route admin has had"
+		exposed = "/example on b.test at the listener web)"
 	)
 	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
 	wholeHost := replace(admin, ", path: '/admin/*'", "")
@@ -62,22 +64,22 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an alias during a move":              {admin + site, onGreen(admin + site + alias), exposed},
 		"a move to the servers of an alias":   {refusal + site + onGreen(alias), onGreen(refusal + site + alias), exposed},
 		"two sites that move together":        {admin + site + alias, onGreen(admin + site + alias), ""},
-		"a host that moves by itself":         {onBoth(admin + site), onBoth(admin) + site + onGreen(replace(alias, "b.test", "old.test")), "spelled differently"},
+		"a host that moves by itself":         {onBoth(admin + site), onBoth(admin) + site + onGreen(replace(alias, "b.test", "old.test")), "GET /ADMIN/example on old.test"},
 		"a canary on the servers of an alias": {admin + site + onGreen(alias), admin + canary + onGreen(alias), exposed},
-		"a host that moves without its guard": {onBoth(admin + site), admin + site + onGreen(replace(alias, "b.test", "old.test")), "requests for old.test"},
+		"a host that moves without its guard": {onBoth(admin + site), admin + site + onGreen(replace(alias, "b.test", "old.test")), "GET /admin/example on old.test"},
 		"an alias that is judged":             {mounted + judged, mounted + replace(judged, "a.test", "a.test, b.test"), ""},
 		"an alias with a redirect":            {refusal + site, refusal + site + redirect + alias, exposed},
 		"an alias that guards one method":     {admin + site, admin + site + replace(onAlias, "]", "], methods: [POST]") + alias, exposed},
-		"an application that was mounted":     {mounted, mounted + alias, "forwards /admin/* " + exposed},
+		"an application that was mounted":     {mounted, mounted + alias, "GET /admin" + exposed},
 		"a mounted application's guard":       {mounted, mounted + onAlias + alias, ""},
-		"a guard after one that rewrites":     {stripping + admin + site, stripping + admin + site + alias, "the route tools has had\n" + exposed},
+		"a guard after one that rewrites":     {stripping + admin + site, stripping + admin + site + alias, "of the route tools\n" + exposed},
 		"a route that is hidden":              {admin + otherGuard + hidden, admin + otherGuard + hidden + narrow, ""},
 		"an alias with the guard":             {admin + site, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
 		"an alias for other paths":            {admin + site, admin + site + narrow, ""},
 		"a site on other servers":             {admin + site, admin + site + replace(alias, "pool: p", "pool: green"), ""},
 		"a site under its own name":           {admin + site, admin + site + replace(alias, "pool: p", "pool: p, rewrite: {host: inner}"), ""},
-		"a third site on the servers":         {admin + site + alias, admin + site + alias + third, "on c.test without"},
-		"a third host of a second site":       {admin + site + alias, admin + site + replace(alias, "b.test", "b.test, c.test"), "on c.test without"},
+		"a third site on the servers":         {admin + site + alias, admin + site + alias + third, "on c.test"},
+		"a third host of a second site":       {admin + site + alias, admin + site + replace(alias, "b.test", "b.test, c.test"), "on c.test"},
 		"a host that a wildcard had":          {admin + site + replace(alias, "b.test", "'*.b.test'"), admin + site + replace(alias, "b.test", "www.b.test"), ""},
 		"a catch-all that gets hosts":         {admin + replace(site, "match: {hosts: [a.test]}, ", ""), admin + site + alias, ""},
 		"an alias of an internal path":        {ops + site, ops + site + alias, ""},
@@ -99,7 +101,6 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 			t.Errorf("%s: no reload can clear %v", name, lasting)
 		}
 		all, suspect := after.OpenedSince(before)
-		says := func(f Fault, part string) bool { return strings.Contains(f.Message, part) }
 		if !slices.EqualFunc(all, strings.FieldsFunc(c.want, func(r rune) bool { return r == '\n' }), says) || suspect != nil {
 			t.Errorf("%s: got %v and %v", name, all, suspect)
 		}
@@ -162,15 +163,15 @@ func TestRefusalForAllHostsThatIsNarrowedOrRemoved(t *testing.T) {
 	closed := func(hosts string) string {
 		return "{name: closed, match: {" + hosts + "path: '/staff/*'}, respond: {status: 404}}, "
 	}
-	for refusal, want := range map[string]string{
-		"":                          "removed route closed can pass through the route customers",
-		closed("hosts: [a.test], "): "other hosts that the route closed used to reject can pass through the route customers",
-		closed("hosts: [a.test, b.test, api.test], "): "",
+	for refusal, want := range map[string][]string{
+		"":                          {"removed route closed can pass through the route api", "removed route closed can pass through the route customers"},
+		closed("hosts: [a.test], "): {"GET /staff/example on api.test", "GET /staff/example on b.test"},
+		closed("hosts: [a.test, b.test, api.test], "): nil,
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + staff + closed("") + sites + "]"}.mustLoad(t)
 		all, _ := folder{"teams/a.yaml": "routes: [" + staff + refusal + sites + "]"}.mustLoad(t).OpenedSince(before)
-		if !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
+		if !slices.EqualFunc(all, want, says) {
 			t.Errorf("%s: got %v", refusal, all)
 		}
 	}
@@ -185,7 +186,7 @@ func TestNewHostNamesEachProtectedPath(t *testing.T) {
 	}
 	before := with("a.test")
 	all, _ := with("a.test, b.test").OpenedSince(before)
-	if !strings.Contains(all.Error(), "/staff/* on b.test") || !strings.Contains(all.Error(), "/metrics on b.test") {
+	if !strings.Contains(all.Error(), "/staff/example on b.test") || !strings.Contains(all.Error(), "/metrics on b.test") {
 		t.Errorf("got %v", all)
 	}
 }
@@ -202,7 +203,7 @@ func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	t.Chdir(t.TempDir())
 	before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": sites("p")}.mustLoad(t)
 	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).OpenedSince(before)
-	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes use the same servers") {
+	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes to check them all") {
 		t.Errorf("got %v", all)
 	}
 }

@@ -1,0 +1,177 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+
+	"weir/gateway/route"
+)
+
+// dryRun routes probes as a gateway would, including the rules for spellings, internal paths and judge: new_path.
+// The gateway's TestReloadReportsEveryExposure keeps the two in step. The routes must compile.
+type dryRun struct {
+	*Config
+	paths     *probePaths
+	rules     []route.Rule
+	table     *route.Table
+	spellings *route.Spellings
+
+	// These match the requests that internal routes keep from others, by the client's path and by the rewritten one.
+	internalSent, internalRewritten closedPaths
+
+	endpointPaths func() *EndpointPaths
+	judged        map[int]closedPaths // The keys are routes with judge: new_path.
+}
+
+// delivery says how a probe reaches the endpoints.
+type delivery struct {
+	route     int
+	path      string   // The endpoints get this path for the probe's plain one.
+	guardians []*Route // These routes' access controls apply.
+}
+
+// closedPaths has rules for requests that are refused, and exceptions to them.
+type closedPaths struct {
+	table     *route.Table
+	spellings *route.Spellings
+	isClosed  []bool // It is false for an exception.
+}
+
+// newClosedPaths takes the route and the flag for each rule, which must compile.
+func newClosedPaths(rules []route.Rule, routes []*Route, isClosed []bool) closedPaths {
+	table, _ := route.Compile(rules)
+	spellings := table.Spellings(func(n int) bool { return isClosed[n] && !routes[n].Match.ExactSpelling })
+	return closedPaths{table: table, spellings: spellings, isClosed: isClosed}
+}
+
+func (c closedPaths) refuses(q *probe) bool {
+	n := c.table.Match(q)
+	return n >= 0 && c.isClosed[n] || c.spellings.Find(q, n) != nil
+}
+
+func (c *Config) newDryRun(paths *probePaths) *dryRun {
+	d := &dryRun{Config: c, paths: paths, endpointPaths: sync.OnceValue(c.EndpointPaths), judged: map[int]closedPaths{}}
+	for i := range c.Routes {
+		d.rules = append(d.rules, c.ruleForProbes(&c.Routes[i]))
+	}
+	d.table, _ = route.Compile(d.rules)
+	d.spellings = d.table.Spellings(func(i int) bool {
+		r := &c.Routes[i]
+		return r.IsGuarded() && !r.Match.ExactSpelling && r.Redirect == nil
+	})
+	d.internalSent, d.internalRewritten = d.compileInternal(false), d.compileInternal(true)
+	return d
+}
+
+func (c *Config) ruleForProbes(r *Route) route.Rule {
+	rule, isPage := r.Match.rule(), c.isMaintenancePage(r)
+	if rule.When != nil || isPage {
+		rule.When = func(h route.Head) bool {
+			q := h.(*probe)
+			return r.isServedAt(q.listener.Name) && q.holds(r.Match.When) && (!isPage || !q.skipsPages)
+		}
+	}
+	return rule
+}
+
+// deliver reports whether q is forwarded, provided that it passes the access controls in the result.
+func (d *dryRun) deliver(q probe) (_ delivery, ok bool) {
+	i := d.table.Match(&q)
+	if i < 0 || !d.Routes[i].forwardsAt(q.listener) {
+		return delivery{}, false
+	}
+	r := &d.Routes[i]
+	found := delivery{route: i, path: d.paths.rewritten(r, q.plain), guardians: []*Route{r}}
+	for _, lookalike := range d.spellings.Find(&q, i) {
+		other := &d.Routes[lookalike.Rule]
+		if other.OnlyRefuses() {
+			return delivery{}, false
+		}
+		if q.listener.Decide != "" || d.sharesPool(i, lookalike.Rule) {
+			found.guardians = append(found.guardians, other)
+		}
+	}
+	q.route = i
+	if d.internalSent.refuses(&q) {
+		return delivery{}, false
+	}
+	q.path, q.method = d.paths.rewritten(r, q.path), cmp.Or(r.Rewrite.Method, q.method)
+	return found, !d.internalRewritten.refuses(&q) && !d.isJudgedClosed(&q)
+}
+
+// forwardsAt reports whether r's requests on a listener go on to endpoints, through a pool or through another proxy.
+func (r *Route) forwardsAt(l *Listener) bool {
+	if l.Decide != "" {
+		return r.Redirect == nil && !r.OnlyRefuses()
+	}
+	return r.firstPool() != ""
+}
+
+// sharesPool reports whether two routes use pools of one application. A common address is not enough.
+func (c *Config) sharesPool(i, j int) bool {
+	servers := c.ServersByRoute()
+	return slices.ContainsFunc(servers[i], func(s string) bool { return strings.HasPrefix(s, poolText("")) && slices.Contains(servers[j], s) })
+}
+
+// compileInternal returns the paths that get 404 because of an internal route, as clients send them or as endpoints get them.
+func (d *dryRun) compileInternal(isRewritten bool) closedPaths {
+	var all, closed []route.Rule
+	var owners []*Route
+	var table *route.Table
+	for i := range d.Routes {
+		r, rule := &d.Routes[i], d.rules[i]
+		isInternal := r.Match.Listeners != nil && r.Redirect == nil && !r.OnlyRefuses()
+		if isInternal && r.Match.HasPath() {
+			rule.Hosts = nil
+		}
+		if isRewritten {
+			rule.Path = r.endpointPattern()
+			isInternal = isInternal && (rule.Path != "/*" || !r.Rewrite.ChangesPath())
+		}
+		all = append(all, rule)
+		if isInternal {
+			rule.Exempts = true
+			rule.When = func(h route.Head) bool { return d.closes(table, i, h.(*probe)) }
+			closed, owners = append(closed, rule), append(owners, r)
+		}
+	}
+	if closed != nil {
+		table, _ = route.Compile(all)
+	}
+	return newClosedPaths(closed, owners, slices.Repeat([]bool{true}, len(closed)))
+}
+
+// closes reports whether the internal route i keeps its path from q. A route that is no broader in table publishes the path.
+func (d *dryRun) closes(table *route.Table, i int, q *probe) bool {
+	internal, taken := &d.Routes[i], &d.Routes[q.route]
+	if internal.isServedAt(q.listener.Name) || !q.holds(internal.Match.When) {
+		return false
+	}
+	hasCondition := internal.Match.When == "" || internal.Match.When == taken.Match.When
+	hasHosts := taken.Match.Hosts != nil || !d.table.NamesHost(i, q.host)
+	if hasCondition && hasHosts && table.Covers(i, q.route) {
+		return false
+	}
+	return q.listener.Decide != "" || intersect(d.ServersByRoute()[i], d.ServersByRoute()[q.route])
+}
+
+// isJudgedClosed reports whether judge: new_path refuses q, which has its rewritten path.
+func (d *dryRun) isJudgedClosed(q *probe) bool {
+	if w := &d.Routes[q.route].Rewrite; w.Judge != "new_path" || !w.ChangesPath() {
+		return false
+	}
+	closed, isCompiled := d.judged[q.route]
+	if !isCompiled {
+		neighbors, rules := NeighborRules(d.endpointPaths().Neighbors(q.route), d.Routes, d.rules)
+		var routes []*Route
+		var isClosed []bool
+		for _, n := range neighbors {
+			routes, isClosed = append(routes, &d.Routes[n.Route]), append(isClosed, n.Lacks != "")
+		}
+		closed = newClosedPaths(rules, routes, isClosed)
+		d.judged[q.route] = closed
+	}
+	return closed.refuses(q)
+}

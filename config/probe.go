@@ -1,0 +1,149 @@
+package config
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"weir/config/internal/sample"
+	"weir/gateway/route"
+)
+
+// probe is a made-up request. It is a [route.Respellable].
+type probe struct {
+	conditions
+	listener     *Listener
+	host, method string
+	path         string
+	plain        string // This is the path as the routes spell it.
+	skipsPages   bool   // It passes maintenance pages.
+	route        int    // [dryRun.deliver] sets it to the route that matches.
+}
+
+func (q *probe) Method() string                    { return q.method }
+func (q *probe) Host() string                      { return q.host }
+func (q *probe) Path() string                      { return q.path }
+func (q *probe) SetPath(path string)               { q.path = path }
+func (q *probe) Header(name string) (string, bool) { return wantedValue(q.headers, name) }
+func (q *probe) Query(name string) (string, bool)  { return wantedValue(q.query, name) }
+
+// isVariant reports whether the path is spelled differently from the routes' paths.
+func (q *probe) isVariant() bool { return q.path != q.plain }
+
+// conditions has the fields of a probe, and the expressions that are true for it. All other expressions are false.
+type conditions struct {
+	headers, query []FieldMatch
+	expressions    []string
+}
+
+// meeting returns conditions that satisfy the matches. Where they contradict each other, the first one wins.
+func meeting(matches ...*Match) (c conditions) {
+	for _, m := range matches {
+		c.headers = append(c.headers, withValues(m.Headers)...)
+		c.query = append(c.query, withValues(m.Query)...)
+		c.expressions = append(c.expressions, m.When)
+	}
+	return c
+}
+
+func (c *conditions) holds(expression string) bool {
+	return expression == "" || slices.Contains(c.expressions, expression)
+}
+
+func withValues(fields []FieldMatch) []FieldMatch {
+	fields = slices.Clone(fields)
+	for i, f := range fields {
+		if f.Regex != "" {
+			fields[i].Value = cmp.Or(sample.Texts(f.Regex)...)
+		}
+	}
+	return fields
+}
+
+// probePaths makes up paths and follows them through rewrites.
+type probePaths struct {
+	*sample.Paths
+	regexes map[string]*regexp.Regexp
+}
+
+func newProbePaths() *probePaths {
+	return &probePaths{Paths: sample.NewPaths(), regexes: map[string]*regexp.Regexp{}}
+}
+
+// rewritten returns the path that r's endpoints get for a client's path.
+func (p *probePaths) rewritten(r *Route, path string) string {
+	w := &r.Rewrite
+	if !w.ChangesPath() {
+		return path
+	}
+	path = route.TrimPrefix(path, w.StripPrefix)
+	if w.Prefix != "" {
+		path = strings.TrimSuffix(w.Prefix, "/") + "/" + strings.TrimPrefix(path, "/")
+	}
+	if w.Regex != "" {
+		if p.regexes[w.Regex] == nil {
+			p.regexes[w.Regex] = regexp.MustCompile(w.Regex) // The expression is validated.
+		}
+		path = p.regexes[w.Regex].ReplaceAllString(path, w.To)
+	}
+	return "/" + strings.TrimPrefix(path, "/")
+}
+
+// ownPaths returns some paths that r matches, including some that its rewrite changes.
+func (p *probePaths) ownPaths(r *Route) []string {
+	all := p.Common(r.Match.Path, "")
+	if w := &r.Rewrite; w.Regex != "" {
+		all = slices.Concat(p.Common(r.Match.Path, "~"+w.Regex), all)
+	} else if w.StripPrefix != "" {
+		all = slices.Concat(p.Common(r.Match.Path, strings.TrimSuffix(w.StripPrefix, "/")+"/*"), all)
+	}
+	return all
+}
+
+// sources returns some paths that r matches and rewrites to target. It tries each start of r's paths with each end of target.
+func (p *probePaths) sources(r *Route, target string) (found []string) {
+	if !r.Rewrite.ChangesPath() {
+		return []string{target}
+	}
+	for _, own := range p.ownPaths(r) {
+		for _, end := range segmentEnds(own) {
+			for _, start := range segmentEnds(target) {
+				path := own[:end] + target[start:]
+				if !slices.Contains(found, path) && p.Matches(r.Match.Path, path) && p.rewritten(r, path) == target {
+					found = append(found, cmp.Or(path, "/"))
+				}
+			}
+		}
+	}
+	return found
+}
+
+// segmentEnds returns the positions of path's slashes, and its length.
+func segmentEnds(path string) (ends []int) {
+	for i := range len(path) {
+		if path[i] == '/' {
+			ends = append(ends, i)
+		}
+	}
+	return append(ends, len(path))
+}
+
+// endpointPatterns returns patterns for the paths that r's endpoints get. For a rewrite that does more than swap a prefix,
+// they are derived from examples.
+func (p *probePaths) endpointPatterns(r *Route) (all []string) {
+	if _, isSwap := r.prefixSwap(); isSwap || !r.Rewrite.ChangesPath() {
+		return []string{r.endpointPattern()}
+	}
+	for _, own := range p.ownPaths(r) {
+		pattern := p.rewritten(r, own)
+		if prefix, isOpenEnded := strings.CutSuffix(pattern, "/"+sample.Word); isOpenEnded && p.Matches(r.Match.Path, own+"/"+sample.Word) {
+			pattern = prefix + "/*"
+		}
+		isKnown := slices.ContainsFunc(all, func(known string) bool { return encloses(known, pattern) })
+		if !isKnown && route.ParsePath(pattern) == nil {
+			all = append(all, pattern)
+		}
+	}
+	return all
+}

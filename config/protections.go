@@ -1,0 +1,145 @@
+package config
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+)
+
+// protection is a path of an application that a route has kept some clients from.
+type protection struct {
+	guard   *Route   // This is the previous route. For a retired path, it has no rewrite.
+	at      int      // This is guard's index, or -1 for a retired path.
+	path    string   // This is a pattern for the paths that endpoints get.
+	servers []string // The application ran on these before the edit.
+	site    *Route   // If guard only refuses, this route served the rest of the application. It may be nil.
+
+	successor int      // This current route protects guard's requests, or it is -1.
+	edited    *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
+	movedTo   []string // The application runs on these servers now.
+	leftAlone []string // It ran on these servers before guard left them.
+}
+
+func (p *protection) isRetired() bool { return p.at < 0 }
+
+// protects reports whether r keeps some clients from its paths. Optional auth doesn't.
+func (c *Config) protects(r *Route) bool {
+	return c.closesItsPaths(r) && (!r.admitsAnyone() || r.Match.Listeners != nil)
+}
+
+// protections returns what the previous routes protected, followed by the paths that they had left on other servers.
+// It omits a route that has only lost its access controls, because findInRoutes reports that.
+func (s *exposureSearch) protections() (all []protection) {
+	successors, byApplication := s.successors(), s.was.serversByApplication()
+	retired := s.retiredPaths()
+	leftAlone := map[string][]string{} // The keys are names of routes, and paths.
+	for _, p := range retired {
+		leftAlone[p.guard.Name] = append(leftAlone[p.guard.Name], p.servers...)
+		leftAlone[p.path] = append(leftAlone[p.path], p.servers...)
+	}
+	for i := range s.was.Routes {
+		guard := &s.was.Routes[i]
+		if !s.was.protects(guard) || slices.ContainsFunc(successors[i], s.publishes) {
+			continue
+		}
+		p := protection{guard: guard, at: i, successor: -1, servers: withApplication(s.was.serversBehind(i), byApplication)}
+		p.leftAlone = leftAlone[guard.Name]
+		if guard.Match.HasPath() {
+			p.leftAlone = slices.Concat(p.leftAlone, leftAlone[guard.Match.Path])
+		}
+		if site := s.was.routeBehind(i); site >= 0 && site != i {
+			p.site = &s.was.Routes[site]
+		}
+		s.setSuccessor(&p, successors[i])
+		for _, p.path = range s.paths.endpointPatterns(guard) {
+			all = append(all, p)
+		}
+	}
+	return append(all, retired...)
+}
+
+// successors returns the current routes that take the requests of each previous one.
+func (s *exposureSearch) successors() [][]int {
+	all := make([][]int, len(s.was.Routes))
+	for j, i := range s.predecessors {
+		if i >= 0 {
+			all[i] = append(all[i], j)
+		}
+	}
+	return all
+}
+
+// publishes reports whether the current route j has kept its name, and now forwards anybody's requests.
+func (s *exposureSearch) publishes(j int) bool {
+	r := &s.now.Routes[j]
+	return r.Name == s.was.Routes[s.predecessors[j]].Name && r.letsThrough() && !s.now.protects(r)
+}
+
+func (s *exposureSearch) setSuccessor(p *protection, candidates []int) {
+	for _, j := range candidates {
+		r := &s.now.Routes[j]
+		if !s.now.protects(r) {
+			continue
+		}
+		p.movedTo = append(p.movedTo, s.now.serversBehind(j)...)
+		if r.Name == p.guard.Name {
+			p.successor, p.edited = j, r
+		} else if p.successor < 0 {
+			p.successor = j
+		}
+	}
+}
+
+// retiredPaths groups the previous configuration's retirements by route and path.
+func (s *exposureSearch) retiredPaths() (all []protection) {
+	retired := s.now.stillRetired(s.was.source.retired)
+	if retired == nil {
+		return nil
+	}
+	byName := routeIndexes(s.was)
+	positions := map[retirement]int{}
+	for _, left := range retired {
+		key := retirement{Route: left.Route, Path: left.Path}
+		if _, exists := positions[key]; !exists {
+			positions[key] = len(all)
+			all = append(all, s.retiredPath(left, byName))
+		}
+		p := &all[positions[key]]
+		p.servers = append(p.servers, left.Server)
+	}
+	return all
+}
+
+// retiredPath returns a protection without servers. If the route is gone, one that refuses all requests stands for it.
+func (s *exposureSearch) retiredPath(left retirement, byName map[string]int) protection {
+	guard := Route{Name: left.Route, Respond: &Respond{Status: http.StatusNotFound}}
+	var movedTo []string
+	if i, exists := byName[left.Route]; exists && s.was.protects(&s.was.Routes[i]) {
+		guard, movedTo = s.was.Routes[i], s.was.serversBehind(i)
+		guard.Rewrite = Rewrite{Host: guard.Rewrite.Host}
+	}
+	guard.Match.Path = left.Path
+	return protection{guard: &guard, at: -1, path: left.Path, successor: -1, movedTo: movedTo}
+}
+
+// kind returns a text that is equal for protections of the same path and application. Many sites often protect the same path.
+func (p *protection) kind() string {
+	m := &p.guard.Match
+	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.servers, p.movedTo, p.isRetired())
+}
+
+// routeBehind returns i, unless that route only refuses. Then it returns the route for the rest of its site, or -1.
+func (c *Config) routeBehind(i int) int {
+	if r := &c.Routes[i]; r.OnlyRefuses() && c.routeTable() != nil {
+		return c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
+	}
+	return i
+}
+
+// serversBehind returns the servers that route i protects.
+func (c *Config) serversBehind(i int) []string {
+	if i = c.routeBehind(i); i < 0 {
+		return nil
+	}
+	return c.ServersByRoute()[i]
+}

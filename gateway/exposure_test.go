@@ -1,0 +1,182 @@
+package gateway
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"weir/config"
+	"weir/gateway/internal/auth"
+	"weir/gateway/request"
+	"weir/gateway/route"
+	"weir/telemetry"
+	"weir/tls"
+)
+
+// doorRoute has one value from each list of doorChoices.
+type doorRoute [6]string
+
+// doorChoices has the choices for a public route, and those for a route that protects the application's /admin.
+var doorChoices = map[bool][len(doorRoute{})][]string{
+	false: {
+		{"", "hosts: [a.test], ", "hosts: [b.test], ", "hosts: [a.test, b.test], ", "hosts: ['*.test'], "},
+		{"", "", "methods: [GET], ", "methods: [GET, POST], "},
+		{"", "", "", "listeners: [web], ", "headers: [{name: X-Beta}], "},
+		{
+			"path: '/*'}", "path: '/*'}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}",
+			"path: '/v1/*'}, rewrite: {regex: '^/v[12]/(.*)', to: '/$1', judge: client_path}", "path: '/*'}, rewrite: {strip_prefix: /v1}",
+		},
+		{"pool: p", "pool: p", "pool: q", "split: [{pool: p, weight: 1}, {pool: q, weight: 1}]", "redirect: {to: 'https://c.test/'}"},
+		{""},
+	},
+	true: {
+		{"", "hosts: [a.test], ", "hosts: [a.test, b.test], "},
+		{"", "", "", "methods: [GET], ", "methods: [POST], "},
+		{"", "", "listeners: [inner], ", "headers: [{name: X-Beta}], "},
+		{"path: '/admin/*'}", "path: '/admin/*'}", "path: '/admin/{id}'}", "path: '~^/admin/'}", "path: '/v1/admin/*'}, rewrite: {strip_prefix: /v1}"},
+		{"pool: p", "pool: p", "pool: q"},
+		{", use: staff"},
+	},
+}
+
+type namedRoute struct {
+	name    int
+	isGuard bool
+	parts   doorRoute
+}
+
+func drawRoute(t *rapid.T, name int, isGuard bool) namedRoute {
+	r := namedRoute{name: name, isGuard: isGuard}
+	for i, choices := range doorChoices[isGuard] {
+		r.parts[i] = rapid.SampledFrom(choices).Draw(t, "part")
+	}
+	return r
+}
+
+func drawEdit(t *rapid.T, routes []namedRoute, newName int) []namedRoute {
+	routes = slices.Clone(routes)
+	at := rapid.IntRange(0, len(routes)-1).Draw(t, "route")
+	switch rapid.IntRange(0, 4).Draw(t, "edit") {
+	case 0:
+		return slices.Delete(routes, at, at+1)
+	case 1:
+		return slices.Insert(routes, at+1, drawRoute(t, newName, false))
+	case 2:
+		moved := routes[at]
+		return append(slices.Delete(routes, at, at+1), moved)
+	}
+	part := rapid.IntRange(0, len(doorRoute{})-1).Draw(t, "changed")
+	routes[at].parts[part] = rapid.SampledFrom(doorChoices[routes[at].isGuard][part]).Draw(t, "value")
+	return routes
+}
+
+func doorYAML(routes []namedRoute) string {
+	var text strings.Builder
+	text.WriteString(`listeners: [{name: web, address: ':8000'}, {name: inner, address: '127.0.0.1:8001'}]
+pools: [{name: p, endpoints: [{address: '127.0.0.1:1'}]}, {name: q, endpoints: [{address: '127.0.0.1:2'}]}]
+route_settings: {staff: {allow: [10.0.0.1]}}
+routes:
+- {name: status, use: staff, match: {path: /status}, respond: {body: ok}}
+`)
+	for _, r := range routes {
+		p := r.parts
+		if strings.HasPrefix(p[4], "redirect") {
+			p[3], _, _ = strings.Cut(p[3], ", rewrite")
+		}
+		if strings.Contains(p[2], "inner") { // Its listener alone protects it.
+			p[5] = ""
+		}
+		fmt.Fprintf(&text, "- {name: r%d, match: {%s%s%s%s, %s%s}\n", r.name, p[0], p[1], p[2], p[3], p[4], p[5])
+	}
+	return text.String()
+}
+
+func doorRequest(s *Snapshot, listener, method, host, path, field string) *request.Request {
+	r, _ := request.Parse(s.Rules, new(tls.Conn), method+" "+path+" HTTP/1.1\r\nHost: "+host+"\r\n"+field+"\r\n")
+	r.Listener = listener
+	return r
+}
+
+// outsiderReaches returns the pools and the path to which the gateway sends a request from an unknown address.
+func outsiderReaches(s *Snapshot, r *request.Request) (pools []string, sent string) {
+	var a Admission
+	if v := s.Admit(r, auth.Entrance{}, &a); v.Refuses() || a.Route.Targets == nil {
+		return nil, ""
+	}
+	return applicationsOf(a.Route.Conf, nil), string(a.Route.Transform.NewPath(r.NormalPath))
+}
+
+// adminRequests returns, by pool, the outsiders' requests that reach /admin/x there.
+func adminRequests(s *Snapshot) map[string][]string {
+	found := map[string][]string{}
+	for _, method := range []string{"GET", "POST", "DELETE"} {
+		for _, host := range []string{"a.test", "b.test", "c.test", "other"} {
+			for _, path := range []string{"/admin/x", "/Admin/x", "/v1/admin/x", "/v1/Admin/x"} {
+				for _, field := range []string{"", "X-Beta: 1\r\n"} {
+					pools, sent := outsiderReaches(s, doorRequest(s, "web", method, host, path, field))
+					for _, pool := range pools {
+						if route.Loosen(sent) == "/admin/x" {
+							found[pool] = append(found[pool], fmt.Sprintf("%s %s%s %q", method, host, path, field))
+						}
+					}
+				}
+			}
+		}
+	}
+	return found
+}
+
+var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)\)`)
+
+// The comparison in package config has its own model of the router. This test checks it against the real one.
+func TestReloadReportsEveryExposure(t *testing.T) {
+	t.Parallel()
+	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(g.Close)
+	compile := func(t *rapid.T, routes []namedRoute) *Snapshot {
+		c, err := config.Parse("test.yaml", []byte(doorYAML(routes)), func(string) (string, bool) { return "", false })
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := g.Compile(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		routes := []namedRoute{drawRoute(t, 0, true)}
+		for name := range rapid.IntRange(1, 3).Draw(t, "routes") {
+			routes = append(routes, drawRoute(t, name+1, rapid.IntRange(0, 5).Draw(t, "guard") == 5))
+		}
+		edited := routes
+		for n := range rapid.IntRange(1, 2).Draw(t, "edits") {
+			edited = drawEdit(t, edited, 10+n)
+		}
+		before, after := compile(t, routes), compile(t, edited)
+		reported, _ := after.Conf.OpenedSince(before.Conf)
+		t.Logf("before:\n%s\nafter:\n%s\nreported: %v", doorYAML(routes), doorYAML(edited), reported)
+
+		pool := strings.TrimPrefix(routes[0].parts[4], "pool: ")
+		open := adminRequests(before)
+		wasOpen := open[pool] != nil || len(open) > 0 && len(before.Conf.Applications()) > 0 // A canary's pools run one application.
+		if opened := adminRequests(after)[pool]; !wasOpen && opened != nil && reported == nil {
+			t.Fatalf("these requests newly reach the pool %s, and nothing is reported: %v", pool, opened)
+		}
+		for _, example := range exampleRequest.FindAllStringSubmatch(reported.Error(), -1) {
+			isForwarded := func(field string) bool {
+				m, v := after.Match(doorRequest(after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
+				return !v.Refuses() && m.Route.Targets != nil
+			}
+			if !isForwarded("") && !isForwarded("X-Beta: 1\r\n") {
+				t.Fatalf("the gateway doesn't forward %s", example[0])
+			}
+		}
+	})
+}

@@ -301,7 +301,7 @@ func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p, allow: [10.0.0.1]}]",
 	}.mustLoad(t)
 	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoad(t).OpenedSince(during)
-	if !strings.Contains(all.Error(), "no longer use the same servers") {
+	if !strings.Contains(all.Error(), "no longer use the same pool") {
 		t.Errorf("got %v", all)
 	}
 }

@@ -59,6 +59,8 @@ type document struct {
 	servers          [][]string
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses         []bypass
+	placeholdersOnce sync.Once
+	placeholders     map[string]bool
 	hiddenRoutesOnce sync.Once
 	hiddenRoutes     Faults
 	overlapsOnce     sync.Once

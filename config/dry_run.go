@@ -10,7 +10,7 @@ import (
 )
 
 // dryRun routes probes as a gateway would, including the rules for spellings, internal paths and judge: new_path.
-// The gateway's TestReloadReportsEveryExposure keeps the two in step. The routes must compile.
+// The gateway's TestReloadReportsEveryExposure compares the two on random routes. The routes must compile.
 type dryRun struct {
 	*Config
 	paths     *probePaths
@@ -82,23 +82,41 @@ func (d *dryRun) deliver(q probe) (_ delivery, ok bool) {
 	if i < 0 || !d.Routes[i].forwardsAt(q.listener) {
 		return delivery{}, false
 	}
-	r := &d.Routes[i]
-	found := delivery{route: i, path: d.paths.rewritten(r, q.plain), guardians: []*Route{r}}
+	found := delivery{route: i, path: d.paths.rewritten(&d.Routes[i], q.plain), guardians: []*Route{&d.Routes[i]}}
+	q.route = i
 	for _, lookalike := range d.spellings.Find(&q, i) {
 		other := &d.Routes[lookalike.Rule]
 		if other.OnlyRefuses() {
 			return delivery{}, false
 		}
-		if q.listener.Decide != "" || d.sharesPool(i, lookalike.Rule) {
-			found.guardians = append(found.guardians, other)
+		if q.listener.Decide == "" && !d.sharesPool(i, lookalike.Rule) {
+			continue
 		}
+		if q.route == i { // The first one serves the request.
+			q.route, q.path = lookalike.Rule, lookalike.Path
+		}
+		found.guardians = append(found.guardians, other)
 	}
-	q.route = i
-	if d.internalSent.refuses(&q) {
-		return delivery{}, false
+	return found, !d.isClosed(&q)
+}
+
+// isClosed reports whether an internal route or judge: new_path refuses q, which has its route. It rewrites q.
+func (d *dryRun) isClosed(q *probe) bool {
+	if d.internalSent.refuses(q) {
+		return true
 	}
+	r := &d.Routes[q.route]
 	q.path, q.method = d.paths.rewritten(r, q.path), cmp.Or(r.Rewrite.Method, q.method)
-	return found, !d.internalRewritten.refuses(&q) && !d.isJudgedClosed(&q)
+	return d.internalRewritten.refuses(q) || d.isJudgedClosed(q)
+}
+
+// takes reports whether the route i takes q in its plain spelling, on one of its own listeners.
+func (d *dryRun) takes(i int, q probe) bool {
+	q.path, q.skipsPages = q.plain, true
+	if r := &d.Routes[i]; !r.isServedAt(q.listener.Name) {
+		q.listener = &Listener{Name: r.Match.Listeners[0]}
+	}
+	return d.table.Match(&q) == i
 }
 
 // forwardsAt reports whether r's requests on a listener go on to endpoints, through a pool or through another proxy.
@@ -127,8 +145,9 @@ func (d *dryRun) compileInternal(isRewritten bool) closedPaths {
 			rule.Hosts = nil
 		}
 		if isRewritten {
-			rule.Path = r.endpointPattern()
-			isInternal = isInternal && (rule.Path != "/*" || !r.Rewrite.ChangesPath())
+			var isKnown bool
+			rule, isKnown = r.EndpointRule(rule)
+			isInternal = isInternal && isKnown
 		}
 		all = append(all, rule)
 		if isInternal {

@@ -52,9 +52,6 @@ func (e *EndpointPaths) buildIndexes() {
 	}
 }
 
-// Pattern returns a pattern that matches at least the paths which a route sends to its endpoints.
-func (e *EndpointPaths) Pattern(i int) string { return e.patterns[i] }
-
 // ServersByRoute returns texts for each route's pools and servers. Routes that share a text may reach the same application.
 // The caller must not change the result.
 func (c *Config) ServersByRoute() [][]string {
@@ -281,6 +278,15 @@ func (r *Route) endpointPattern() string {
 		return "/*"
 	}
 	return pattern
+}
+
+// EndpointRule adapts r's rule to the requests that its endpoints get. isKnown is false if a rewrite may make any path.
+func (r *Route) EndpointRule(rule route.Rule) (_ route.Rule, isKnown bool) {
+	rule.Path = r.endpointPattern()
+	if r.Rewrite.Method != "" && rule.Methods != nil {
+		rule.Methods = []string{r.Rewrite.Method}
+	}
+	return rule, rule.Path != "/*" || !r.Rewrite.ChangesPath()
 }
 
 // rewritesOnto reports whether r's rewrite may lead to the paths that a narrower route sends to its endpoints.

@@ -42,7 +42,7 @@ func TestRouteToAPoolThatProtectedRoutesHaveLeft(t *testing.T) {
 		"a mounted application":               {mounted, onGreen(mounted) + alias, exposed},
 		"a path beside a mounted application": {mounted, onGreen(mounted) + strings.Replace(alias, "]}", "], path: '/b/*'}", 1), ""},
 		"a route for other paths":             {admin + site, onGreen(admin+site) + strings.Replace(alias, "]}", "], path: '/static/*'}", 1), ""},
-		"a site that rolls back alone":        {admin + site, onGreen(admin) + site, "no longer use the same servers"},
+		"a site that rolls back alone":        {admin + site, onGreen(admin) + site, "no longer use the same pool"},
 		"a new host with a guard":             {admin + site, onGreen(admin+site) + onAlias + alias, ""},
 		"a rollback":                          {admin + site, admin + site, ""},
 		"a rollback of two sites":             {admin + site + alias, admin + site + alias, ""},
@@ -200,14 +200,14 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 	}{
 		"its pool takes over the servers": {[]step{{main, admin + v1}, {deployed, admin + v1}}, "GET /v1/admin/example"},
 		"the path is refused there":       {[]step{{main, admin + closed + v1}, {deployed, admin + closed + v1}}, ""},
-		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "no longer use the same servers (for example, GET /v1/admin/example"},
+		"it stays behind":                 {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + onP(v1)}}, "no longer use the same pool (for example, GET /v1/admin/example"},
 		"it stays behind a refusal":       {[]step{{main, admin + onP(v1)}, {main, onGreen(admin) + closed + onP(v1)}}, ""},
 		"a page has replaced the routes": {
 			[]step{{main, admin}, {main, page}, {main, onGreen(admin)}, {main, onGreen(admin) + onP(v1)}}, "v1 can reach /admin/* on pool p",
 		},
 		"the site has retired":              {[]step{{main, admin}, {main, redirect}, {main, redirect + onP(v1)}}, "where the route admin used to protect it"},
 		"the path is gone for good":         {[]step{{main, admin + site}, {main, site}, {main, strings.Replace(site, "a.test", "a.test, b.test", 1)}}, ""},
-		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "no longer use the same servers (for example, GET /billing/ADMIN/example"},
+		"a service is split off":            {[]step{{main, billing + site}, {main, billing + service + site}}, "no longer use the same pool (for example, GET /billing/ADMIN/example"},
 		"a service without protected paths": {[]step{{main, admin + site}, {main, admin + service + site}}, ""},
 		"a service below a stripped prefix": {
 			[]step{{main, internal + site}, {main, internal + strings.Replace(service, "pool:", "rewrite: {strip_prefix: /billing}, pool:", 1) + site}},
@@ -254,7 +254,14 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 			[]step{{main, admin}, {main, onGreen(admin)}, {redeployed, onGreen(admin)}, {toOld(redeployed), onGreen(admin) + toOld(onP(v1))}},
 			"v1 can reach /admin/* on 127.0.0.1:10",
 		},
-		"a new protected service":         {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"a new protected service": {[]step{{main, site}, {main, onGreen(billing) + site}}, ""},
+		"the site comes back elsewhere": {
+			[]step{{main, admin + site}, {main, redirect}, {main, onGreen(site)}}, "site can reach /admin/* on the host a.test",
+		},
+		"it comes back elsewhere with its guard": {[]step{{main, admin + site}, {main, redirect}, {main, onGreen(admin + site)}}, ""},
+		"a site moves behind a redirect": {
+			[]step{{main, redirect + admin + site}, {main, redirect + admin + onGreen(site)}}, "no longer use the same pool",
+		},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
 		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
 		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},

@@ -89,7 +89,9 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an internal path that is widened":    {replace(ops, "/*", "/users/*") + site + alias, ops + site + alias, ""},
 		"an internal path that is published":  {ops + site, ops + site + replace(narrow, "static", "admin"), ""},
 		"a public alias of an internal site":  {replace(ops, ", path: '/admin/*'", ""), replace(ops, ", path: '/admin/*'", "") + alias, exposed},
-		"a guard beside a second site":        {site + alias, admin + site + alias, ""},
+		"a guard beside a second site":        {site + alias, admin + site + alias, "the new route admin protects /admin/* only on its own hosts"},
+		"a guard for both sites":              {site + alias, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
+		"a guard for a third site":            {admin + site + alias + third, admin + replace(onAlias, "b.test", "c.test") + site + alias + third, ""},
 	} {
 		t.Chdir(t.TempDir())
 		with := func(routes string) *Config {
@@ -205,5 +207,21 @@ func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).OpenedSince(before)
 	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes to check them all") {
 		t.Errorf("got %v", all)
+	}
+}
+
+func TestNewHostThatSkipsAPolicy(t *testing.T) {
+	const lab = "{name: lab, match: {hosts: [a.test], path: '/lab/*'}, pool: p, auth: {require: [key]}}, "
+	alias := strings.NewReplacer("name: lab", "name: alias", "a.test", "b.test").Replace(lab)
+	t.Chdir(t.TempDir())
+	with := func(routes, limited string) *Config {
+		policies := "policies: [{name: monthly, limit: 5, routes: [" + limited + "]}]"
+		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + routes + "]\n" + policies}.mustLoad(t)
+	}
+	before := with(lab, "lab")
+	for limited, want := range map[string][]string{"lab": {"without the policy monthly of the route lab"}, "lab, alias": nil} {
+		if all, _ := with(lab+alias, limited).OpenedSince(before); !slices.EqualFunc(all, want, says) {
+			t.Errorf("%s: got %v", limited, all)
+		}
 	}
 }

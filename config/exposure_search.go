@@ -1,6 +1,8 @@
 package config
 
 import (
+	"cmp"
+	"fmt"
 	"iter"
 	"net/http"
 	"slices"
@@ -24,7 +26,8 @@ type exposureSearch struct {
 	before, after func() *dryRun
 	everyRoute    func() *candidates
 	affected      func() *candidates
-	methods       func() []string
+	limits        func() map[string][]string
+	otherMethod   func() string
 
 	lastOfKind map[string]*Route
 	reported   map[exposedPath]bool
@@ -46,7 +49,7 @@ func (o *openings) findExposures() {
 	var damaged, lost, others []protection // A message about a lost guard says more than one about another route's path.
 	for _, p := range s.protections() {
 		switch {
-		case !s.isLost(&p):
+		case !p.isLost:
 			others = append(others, p)
 		case o.isInDamagedFile(p.at):
 			damaged = append(damaged, p)
@@ -82,7 +85,8 @@ func (o *openings) newExposureSearch() *exposureSearch {
 	s.after = sync.OnceValue(func() *dryRun { return o.now.newDryRun(s.paths) })
 	s.everyRoute = sync.OnceValue(func() *candidates { return s.index(func(int) bool { return true }) })
 	s.affected = sync.OnceValue(func() *candidates { return s.index(func(j int) bool { return s.isAffected[j] }) })
-	s.methods = sync.OnceValue(func() []string { return distinctMethods(o.was, o.now) })
+	s.limits = sync.OnceValue(o.now.limitsByRoute)
+	s.otherMethod = sync.OnceValue(func() string { return unnamedMethod(o.was, o.now) })
 	return s
 }
 
@@ -100,7 +104,7 @@ func (s *exposureSearch) index(counts func(route int) bool) *candidates {
 			continue
 		}
 		c.byMatch.addMatch(&r.Match, j)
-		c.byServer.add(slices.Concat(servers, without(s.formerServers(j), servers)), r.endpointPattern(), selector{}, j)
+		c.byServer.add(slices.Concat(s.now.placesOf(j), without(s.formerServers(j), servers)), r.endpointPattern(), selector{}, j)
 	}
 	return c
 }
@@ -124,8 +128,8 @@ func (s *exposureSearch) check(p *protection) {
 			if s.isSpent() {
 				return
 			}
-			if way := s.wayOf(q, j, p); way != noWay {
-				s.report(p, j, q, way)
+			if kind := s.exposureOf(q, j, p); kind != notExposed {
+				s.report(p, j, q, kind)
 				break
 			}
 		}
@@ -135,30 +139,35 @@ func (s *exposureSearch) check(p *protection) {
 // candidatesFor returns the routes that overlap p's guard, or that may send p's path to the application.
 func (s *exposureSearch) candidatesFor(p *protection) (found []int) {
 	index := s.affected
-	hasChanged := !p.isRetired() && (!s.isKept[p.at] || p.site != nil && without(p.movedTo, p.servers) != nil)
+	hasChanged := p.isPrevious() && !s.isKept[p.at] || p.hasNewServers() || p.isNew
 	if hasChanged {
 		index = s.everyRoute
 	}
 	servers := p.servers
-	if !p.isRetired() {
+	if p.isPrevious() {
 		found = index().byMatch.findMatch(&p.guard.Match)
 		s.trials += len(found)
 		servers = slices.Concat(servers, without(p.movedTo, servers))
 	}
-	if (hasChanged || index().byServer.hasAny(servers)) && s.isFirstOfKind(p, hasChanged) {
+	if index().byServer.hasAny(servers) && s.isFirstOfKind(p, hasChanged) {
 		others := index().byServer.find(servers, p.path, selector{})
 		s.trials += len(others)
-		found = append(found, slices.DeleteFunc(others, func(j int) bool { return s.now.Routes[j].namesAnotherSite(p.guard) })...)
+		found = append(found, slices.DeleteFunc(others, func(j int) bool { return !s.mayNewlyReach(j, p) })...)
 	}
 	slices.Sort(found)
 	return slices.Compact(found)
 }
 
+// mayNewlyReach reports whether the edit can matter to the current route j, although it may not overlap p's guard.
+// Internal paths and judge: new_path depend on routes for other hosts and paths.
+func (s *exposureSearch) mayNewlyReach(j int, p *protection) bool {
+	open, m := &s.now.Routes[j], &p.guard.Match
+	dependsOnGuard := open.Rewrite.Judge == "new_path" || m.Listeners != nil && (m.HasPath() || open.Rewrite.ChangesPath())
+	return (s.isAffected[j] || dependsOnGuard || p.hasNewServers() || p.isNew) && !open.namesAnotherSite(p.guard)
+}
+
 func (s *exposureSearch) isFirstOfKind(p *protection, hasChanged bool) bool {
-	kind := p.kind()
-	if hasChanged {
-		kind += " changed"
-	}
+	kind := fmt.Sprint(p.kind(), hasChanged)
 	if last := s.lastOfKind[kind]; last != nil && last.hasGuardsOf(p.guard) {
 		return false
 	}
@@ -173,20 +182,24 @@ func (s *exposureSearch) probes(p *protection, open *Route) iter.Seq[probe] {
 		if listeners == nil {
 			return
 		}
-		methods := open.Match.Methods
-		if methods == nil {
-			methods = s.methods()
-		}
-		hosts, conditions := hostsFor(p.guard, open), conditionsFor(p.guard, open)
+		hosts, methods, conditions := hostsFor(p.guard, open), s.methodsFor(p.guard, open), conditionsFor(p.guard, open)
 		q := probe{skipsPages: p.successor >= 0} // A page may have replaced a guard that is gone.
 		for _, q.plain = range s.pathsFor(p, open) {
-			for _, q.path = range sample.Spellings(q.plain) {
+			for _, q.path = range p.spellingsOf(q.plain) {
 				if !q.each(listeners, hosts, methods, conditions, yield) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// spellingsOf returns path, and its variants if p's guard protected them.
+func (p *protection) spellingsOf(path string) []string {
+	if m := &p.guard.Match; m.ExactSpelling || !m.HasPath() && p.path == "/*" {
+		return []string{path}
+	}
+	return sample.Spellings(path)
 }
 
 // each yields q with each combination of the values, and reports whether the caller wants more.
@@ -221,7 +234,7 @@ func (s *exposureSearch) listenersThatSkip(p *protection, open *Route) (found []
 }
 
 func (s *exposureSearch) pathsFor(p *protection, open *Route) (all []string) {
-	if !p.isRetired() {
+	if p.isPrevious() {
 		all = slices.Clone(s.paths.Common(p.guard.Match.Path, open.Match.Path))
 	}
 	var others []string
@@ -256,14 +269,22 @@ func conditionsFor(guard, open *Route) []conditions {
 	return []conditions{meeting(&guard.Match, &open.Match), meeting(&open.Match)}
 }
 
-// distinctMethods returns the methods that some route names, and one that stands for all others.
-func distinctMethods(configs ...*Config) (named []string) {
+// methodsFor returns the methods of open. If it takes all, they are GET, those of guard, and one that no route singles out.
+func (s *exposureSearch) methodsFor(guard, open *Route) []string {
+	if open.Match.Methods != nil {
+		return open.Match.Methods
+	}
+	return slices.Compact(slices.Concat([]string{http.MethodGet}, guard.Match.Methods, []string{s.otherMethod()}))
+}
+
+// unnamedMethod returns a method that no route names.
+func unnamedMethod(configs ...*Config) string {
+	methods := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions}
 	for _, c := range configs {
 		for i := range c.Routes {
-			named = append(named, without(c.Routes[i].Match.Methods, named)...)
+			r := &c.Routes[i]
+			methods = slices.DeleteFunc(methods, func(m string) bool { return m == r.Rewrite.Method || slices.Contains(r.Match.Methods, m) })
 		}
 	}
-	usual := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions, "PROPFIND"}
-	others := without(usual, named)
-	return append(named, others[:min(1, len(others))]...)
+	return cmp.Or(append(methods, "PROPFIND")...)
 }

@@ -35,6 +35,37 @@ func TestRemovalOfATiedRoute(t *testing.T) {
 	}
 }
 
+func TestDeletedFileOfAGuard(t *testing.T) {
+	const admin = "match: {path: '/admin/*'}, allow: [10.0.0.1]"
+	for _, c := range []struct{ other, guard, rest string }{
+		{"address: '127.0.0.1:1', decide: nginx", admin, "listeners: [other]"},
+		{"address: '10.0.0.5:1'", admin, "listeners: [other]"},
+		{"address: ':1'", `match: {path: '~^/api/v\d+/admin/'}, allow: [10.0.0.1]`, "path: '/api/v2/*'"},
+		{"address: ':1'", "match: {path: '/api/*'}, auth: {require: [key], optional: true, anonymous_plan: free}", ""},
+		{"address: ':1'", "match: {path: '/r/{id}'}, rewrite: {regex: '^/r/(.*)', to: '/my reports/$1'}, allow: [10.0.0.1]", ""},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{
+			"main.yaml":    withListener(c.other) + "plans: [{name: free}]\ntrusted_proxies: [127.0.0.1/32]",
+			"teams/a.yaml": "routes: [{name: a, pool: p, " + c.guard + "}]",
+			"teams/z.yaml": "routes: [{name: rest, match: {" + c.rest + "}, pool: p}]",
+		}.mustLoad(t)
+		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); len(suspect) != 1 {
+			t.Errorf("%+v: got %v", c, suspect)
+		}
+	}
+}
+
+func TestProtectedHostBesideManyRoutes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const staff = "routes: [{name: staff, match: {hosts: [staff.test], methods: [GET, POST, PUT]}, pool: p, allow: [10.0.0.1]}]"
+	public := "routes:\n" + numberedRoutes(10_000, "{name: r#, match: {hosts: [www.test], path: '/api/v1/r#/*'}, pool: p}")
+	before := folder{"main.yaml": withListener("address: ':1'"), "teams/a.yaml": staff, "teams/b.yaml": public}.mustLoad(t)
+	if all, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); all != nil || suspect != nil {
+		t.Errorf("got %v and %v", all, suspect)
+	}
+}
+
 func TestDenyFileThatLosesItsEnd(t *testing.T) {
 	const line = "10.0.0.12\n"
 	list := strings.Repeat(line, 20)
@@ -197,8 +228,8 @@ route_settings:
 func TestMoveToAnotherPoolFileByFile(t *testing.T) {
 	main := withGreenPool(withListener("address: '127.0.0.1:1'"))
 	for keys, want := range map[string]string{
-		"match: {path: /a, listeners: [other]}":                      "no longer use the same servers (for example, GET /a at the listener web)",
-		"match: {path: /a}, allow: [10.0.0.1]":                       "no longer use the same servers (for example, GET /A at the listener web)",
+		"match: {path: /a, listeners: [other]}":                      "no longer use the same pool (for example, GET /a at the listener web)",
+		"match: {path: /a}, allow: [10.0.0.1]":                       "no longer use the same pool (for example, GET /A at the listener web)",
 		"match: {path: /a, exact_spelling: true}, allow: [10.0.0.1]": "",
 		"match: {path: /a}":                                          "",
 	} {

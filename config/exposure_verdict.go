@@ -11,68 +11,85 @@ import (
 	"weir/gateway/route"
 )
 
-// way says how a request gets around a protection.
-type way int
+// exposureKind says how a request gets around a protection.
+type exposureKind int
 
 const (
-	noWay    way = iota
-	ownWay       // The guard matched the request, perhaps in another spelling.
-	otherWay     // The request has another host, method or path, or goes to servers that the guard has left.
+	notExposed   exposureKind = iota
+	fallThrough               // The guard took the request, perhaps in another spelling.
+	sideEntrance              // The request has another host, method or path, or goes to servers that the guard has left.
 )
 
-// wayOf says how the current route j newly exposes p to q.
-func (s *exposureSearch) wayOf(q probe, j int, p *protection) way {
+// exposureOf says how the current route j newly exposes p to q.
+func (s *exposureSearch) exposureOf(q probe, j int, p *protection) exposureKind {
 	now, isForwarded := s.after().deliver(q)
 	protects := func(r *Route) bool { return !s.skipsNow(r, p, q.listener) }
 	switch {
 	case !isForwarded || now.route != j || slices.ContainsFunc(now.guardians, protects) || s.isException(j, q, p):
-		return noWay
-	case s.opensOwnWay(q, now, p):
-		return ownWay
-	case s.opensOtherWay(q, now, p):
-		return otherWay
+		return notExposed
+	case s.fallsThrough(q, now, p):
+		return fallThrough
+	case s.entersFromTheSide(q, now, p):
+		return sideEntrance
 	}
-	return noWay
+	return notExposed
 }
 
 // skips reports whether r admits clients on a listener that guard keeps out.
 func (c *Config) skips(r, guard *Route, l *Listener) bool {
+	isInternal := l.Decide == "" && c.isInternalBeside(r, guard)
 	if guard.isServedAt(l.Name) {
-		return lackedGuard(r, guard) != "" && !c.isInternalBeside(r, guard)
+		return lackedGuard(r, guard) != "" && !isInternal
 	}
-	addsNobody := c.isPublic(guard) && (c.isLocal(l) || c.isInternalBeside(r, guard))
+	addsNobody := c.isPublic(guard) && (c.isLocal(l) || isInternal)
 	return guard.letsThrough() && !addsNobody
 }
 
 // skipsNow is skips for a current route. An edit of the guard's own access controls may extend to other routes.
 func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
-	if p.edited == nil {
-		return s.now.skips(r, p.guard, l)
+	if p.edited != nil {
+		if s.lackedLimit(r, p) != "" && !s.now.isInternalBeside(r, p.edited) {
+			return true
+		}
+		if !s.now.skips(r, p.edited, l) {
+			return false
+		}
 	}
-	plan := s.now.planWithout(p.edited)
-	skipsPlan := plan != "" && plan != s.now.planWithout(r) && !s.now.isInternalBeside(r, p.edited)
-	return skipsPlan || s.now.skips(r, p.guard, l) && s.now.skips(r, p.edited, l)
+	if p.isLost && p.guard.isServedAt(l.Name) { // It protected the path from internal clients too.
+		return lackedGuard(r, p.guard) != ""
+	}
+	return s.now.skips(r, p.guard, l)
+}
+
+// lackedLimit names a policy, price or plan that applies to p's current guard and not to r, or returns "".
+func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
+	if p.edited == nil || p.edited.OnlyRefuses() {
+		return ""
+	}
+	return cmp.Or(without(s.limits()[p.edited.Name], s.limits()[r.Name])...)
 }
 
 // isException reports whether the current route j singles out some requests beside a guard that is still there.
 // That is deliberate, or else a lasting warning says so.
 func (s *exposureSearch) isException(j int, q probe, p *protection) bool {
 	open := &s.now.Routes[j]
-	own := open.endpointPattern()
-	isPart := own != "/*" && encloses(p.path, own)
+	isPart := open.endpointPattern() != "/*" && encloses(p.path, open.endpointPattern())
 	if p.successor < 0 {
-		return isPart && p.isRetired() && p.path == "/*"
+		return isPart && p.isRetired() && p.path == "/*" // It publishes a part of an old version.
 	}
 	guard, table := &s.now.Routes[p.successor], s.now.routeTable()
+	if isPart && !guard.IsGuarded() { // The gateway lets any host publish a part of an internal path.
+		return true
+	}
 	hasHost := guard.Match.Hosts == nil || table.NamesHost(p.successor, q.host)
-	hasPartOfMatch := open.Match.HasPath() && encloses(p.guard.Match.Path, open.Match.Path)
-	isCovered := guard.Match.Listeners == nil && guard.Match.When == "" && j < p.successor && table.Covers(p.successor, j)
-	return isPart && !guard.IsGuarded() || hasHost && (isPart || hasPartOfMatch) || isCovered
+	hasNarrowerPath := isPart || open.Match.HasPath() && encloses(p.guard.Match.Path, open.Match.Path)
+	hasNarrowerMatch := guard.Match.Listeners == nil && guard.Match.When == "" && j < p.successor && table.Covers(p.successor, j)
+	return hasHost && hasNarrowerPath || hasNarrowerMatch
 }
 
-// opensOwnWay reports whether q is one of the guard's requests, and newly reaches the application.
-func (s *exposureSearch) opensOwnWay(q probe, now delivery, p *protection) bool {
-	if p.isRetired() || !s.tookPlainForm(q, p) || q.isVariant() && p.guard.Match.ExactSpelling {
+// fallsThrough reports whether q is one of the guard's requests, and newly reaches the application.
+func (s *exposureSearch) fallsThrough(q probe, now delivery, p *protection) bool {
+	if !p.isPrevious() || !s.before().takes(p.at, q) {
 		return false
 	}
 	isOutage := p.guard.OnlyRefuses() && p.guard.Respond.Status >= http.StatusInternalServerError
@@ -81,15 +98,6 @@ func (s *exposureSearch) opensOwnWay(q probe, now delivery, p *protection) bool 
 	}
 	_, wasOpen := s.wasOpen(q, now, p)
 	return !wasOpen
-}
-
-// tookPlainForm reports whether p's guard took q in its plain spelling, on one of its own listeners.
-func (s *exposureSearch) tookPlainForm(q probe, p *protection) bool {
-	q.path, q.skipsPages = q.plain, true
-	if !p.guard.isServedAt(q.listener.Name) {
-		q.listener = &Listener{Name: p.guard.Match.Listeners[0]}
-	}
-	return s.before().table.Match(&q) == p.at
 }
 
 // takesOver reports whether the route that now gets the guard's request q may lead to the same application.
@@ -101,7 +109,7 @@ func (s *exposureSearch) takesOver(now delivery, q probe, p *protection) bool {
 	case intersect(servers, p.servers): // A guard that is still there may have moved to another prefix, along with its site.
 		return p.successor < 0 || now.path == s.paths.rewritten(p.guard, q.plain)
 	}
-	return s.isLost(p) && intersect(servers, p.leftAlone) || intersect(s.sourceOf(now.route), p.servers)
+	return p.isLost && intersect(servers, p.leftAlone) || intersect(s.sourceOf(now.route), p.servers)
 }
 
 // sourceOf returns the servers that got the requests of the current route j. A new route for a path may split a service off them.
@@ -117,26 +125,41 @@ func (s *exposureSearch) sourceOf(j int) []string {
 	return s.was.ServersByRoute()[i]
 }
 
-// opensOtherWay reports whether q newly reaches p's path on the application's servers.
-func (s *exposureSearch) opensOtherWay(q probe, now delivery, p *protection) bool {
+// entersFromTheSide reports whether q newly reaches p's path on the application's servers.
+func (s *exposureSearch) entersFromTheSide(q probe, now delivery, p *protection) bool {
 	open := &s.now.Routes[now.route]
 	isSamePath := route.Loosen(s.paths.rewritten(open, q.path)) == route.Loosen(now.path)
-	if !isSamePath || !s.paths.Matches(p.path, now.path) || q.isVariant() && p.guard.Match.ExactSpelling {
+	if !isSamePath || !s.paths.Matches(p.path, now.path) {
 		return false
 	}
 	if !s.leadsToApplication(now.route, p) || open.namesAnotherSite(p.guard) || slices.ContainsFunc(now.guardians, p.isReplacedBy) {
 		return false
 	}
-	if p.isRetired() {
+	switch {
+	case p.isNew: // Lasting warnings cover the routes without hosts.
+		return open.Match.Hosts != nil && !s.now.routeTable().NamesHost(p.successor, q.host) && s.after().takes(p.successor, s.atGuard(q, now, p))
+	case p.isRetired():
 		return !s.hasReached(q, now, p) && !s.isGoneForGood(now.route, p)
 	}
 	return !s.hasReached(q, now, p) && !s.wasPublic(q, now, p)
 }
 
+// atGuard returns the request for the guard's own site that has the same effect as q.
+func (s *exposureSearch) atGuard(q probe, now delivery, p *protection) probe {
+	isGuardsHost := func(pattern string) bool { return strings.EqualFold(pattern, q.host) }
+	if hosts := p.guard.Match.Hosts; hosts != nil && !slices.ContainsFunc(hosts, isGuardsHost) {
+		q.host = sample.Host(hosts[0])
+	}
+	q.method = cmp.Or(s.now.Routes[now.route].Rewrite.Method, q.method)
+	q.plain = cmp.Or(s.paths.sources(p.guard, now.path)...)
+	q.path, q.skipsPages = q.plain, true
+	return q
+}
+
 // leadsToApplication reports whether the current route j uses servers of p's application, or has moved away from them.
 func (s *exposureSearch) leadsToApplication(j int, p *protection) bool {
 	servers := s.now.ServersByRoute()[j]
-	return intersect(servers, p.servers) || !p.isRetired() && (intersect(servers, p.movedTo) || intersect(s.formerServers(j), p.servers))
+	return intersect(s.now.placesOf(j), p.servers) || p.isPrevious() && (intersect(servers, p.movedTo) || intersect(s.formerServers(j), p.servers))
 }
 
 // namesAnotherSite reports whether r sends a Host header that is not one of guard's.
@@ -156,7 +179,7 @@ func (p *protection) isReplacedBy(r *Route) bool {
 	admitsOnlySome := r.Allow != nil || r.Auth != nil && !r.Auth.Optional
 	singlesOutPath := r.Match.hasPathOf(&p.guard.Match) || r.endpointPattern() == p.path
 	isStricterThanSite := p.guard.OnlyRefuses() && (p.site == nil || lackedGuard(p.site, r) != "")
-	return admitsOnlySome && (singlesOutPath || isStricterThanSite)
+	return admitsOnlySome && lackedGuard(r, p.guard) != "" && (singlesOutPath || isStricterThanSite)
 }
 
 // wasOpen reports whether the previous configuration forwarded q without p's access controls, or with those of the same routes
@@ -179,20 +202,13 @@ func (s *exposureSearch) hasReached(q probe, now delivery, p *protection) bool {
 
 // hasDestination reports whether a previous delivery went to the path of a current one, on the servers of p's application.
 func (s *exposureSearch) hasDestination(was, now delivery, p *protection) bool {
-	return was.path == now.path && intersect(s.was.ServersByRoute()[was.route], p.servers)
+	return was.path == now.path && intersect(s.was.placesOf(was.route), p.servers)
 }
 
 // wasPublic reports whether the guard's own site left such a request open, for example because it protects only some methods.
 func (s *exposureSearch) wasPublic(q probe, now delivery, p *protection) bool {
-	if hosts := p.guard.Match.Hosts; hosts != nil && !s.before().table.NamesHost(p.at, q.host) {
-		q.host = sample.Host(hosts[0])
-	}
 	open := &s.now.Routes[now.route]
-	q.method = cmp.Or(open.Rewrite.Method, q.method)
-	q.plain = cmp.Or(s.paths.sources(p.guard, now.path)...)
-	q.path = q.plain
-	q.skipsPages = true
-	was, isForwarded := s.before().deliver(q)
+	was, isForwarded := s.before().deliver(s.atGuard(q, now, p))
 	isStricter := func(r *Route) bool { return lackedGuard(open, r) != "" || !s.was.skips(r, p.guard, q.listener) }
 	return isForwarded && s.hasDestination(was, now, p) && !slices.ContainsFunc(was.guardians, isStricter)
 }
@@ -204,57 +220,43 @@ func (s *exposureSearch) isGoneForGood(j int, p *protection) bool {
 	return servedIt && (p.movedTo == nil || intersect(p.movedTo, p.servers))
 }
 
-// isLost reports whether the edit has removed p's guard, or has changed its match.
-func (s *exposureSearch) isLost(p *protection) bool {
-	if p.isRetired() || p.successor < 0 {
-		return !p.isRetired()
-	}
-	successor := &s.now.Routes[p.successor]
-	return !s.isKept[p.at] && (successor.Match.key() != p.guard.Match.key() || p.edited == nil && lackedGuard(successor, p.guard) != "")
-}
-
 // report says that the current route j exposes p to requests such as q, unless a message has said so before.
-func (s *exposureSearch) report(p *protection, j int, q probe, how way) {
+func (s *exposureSearch) report(p *protection, j int, q probe, kind exposureKind) {
 	key := exposedPath{route: j, path: p.path}
-	if s.reported[key] && (how == otherWay || !s.isLost(p)) {
+	if s.reported[key] && (kind == sideEntrance || !p.isLost) {
 		return
 	}
 	s.reported[key] = true
-	message := s.describe(p, j, how) + " (for example, " + s.now.describeProbe(q) + ")"
-	if s.isLost(p) {
+	message := s.describe(p, j, kind) + " (for example, " + q.describe(s.now) + ")"
+	if p.isLost {
 		s.addRoute(p.at, "%s", message)
 	} else {
 		s.add(&s.all, "", message)
 	}
 }
 
-func (s *exposureSearch) describe(p *protection, j int, how way) string {
-	open, servers := s.now.Routes[j].Name, s.now.ServersByRoute()[j]
+func (s *exposureSearch) describe(p *protection, j int, kind exposureKind) string {
+	open, servers := s.now.Routes[j].Name, s.now.placesOf(j)
 	if p.isRetired() {
 		server := p.servers[slices.IndexFunc(p.servers, func(s string) bool { return slices.Contains(servers, s) })]
 		return fmt.Sprintf("the route %s can reach %s on %s, where the route %s used to protect it", open, p.path, server, p.guard.Name)
+	}
+	if p.isNew {
+		return fmt.Sprintf("the new route %s protects %s only on its own hosts, and the route %s serves the same application", p.guard.Name, p.path, open)
+	}
+	lacked := "access controls"
+	if r := &s.now.Routes[j]; lackedGuard(r, p.guard) == "" && s.lackedLimit(r, p) != "" {
+		lacked = s.lackedLimit(r, p)
 	}
 	guard, cause := "the route "+p.guard.Name, ""
 	if _, exists := s.current[p.guard.Name]; !exists && p.successor < 0 {
 		guard = "the removed route " + p.guard.Name
 	}
 	if p.successor >= 0 && s.now.Routes[p.successor].letsThrough() && !s.now.sharesPool(p.successor, j) && intersect(s.sourceOf(j), p.servers) {
-		cause = ", because the two routes no longer use the same servers"
+		cause = ", because the two routes no longer use the same pool"
 	}
-	if how == ownWay {
-		return fmt.Sprintf("requests for %s can pass through the route %s without the original access controls%s", guard, open, cause)
+	if kind == fallThrough {
+		return fmt.Sprintf("requests for %s can pass through the route %s without the original %s%s", guard, open, lacked, cause)
 	}
-	return fmt.Sprintf("the route %s can now reach the application's %s without the access controls of %s%s", open, p.path, guard, cause)
-}
-
-// describeProbe names only the parts of q that matter in c.
-func (c *Config) describeProbe(q probe) string {
-	text := q.method + " " + q.path
-	if q.host != sample.OtherHost {
-		text += " on " + q.host
-	}
-	if len(c.Listeners) > 1 {
-		text += " at the listener " + q.listener.Name
-	}
-	return text
+	return fmt.Sprintf("the route %s can now reach the application's %s without the %s of %s%s", open, p.path, lacked, guard, cause)
 }

@@ -166,7 +166,7 @@ func (o *openings) findInRoutes() {
 func lostGuard(was, now *Route, isCut bool) string {
 	switch {
 	case now.OnlyRefuses():
-	case was.Auth != nil && now.Auth == nil && (!was.Auth.Optional || was.Auth.AnonymousPlan != ""):
+	case was.Auth.restrictsAnonymous() && now.Auth == nil:
 		return "its auth"
 	case was.Auth != nil && !was.Auth.Optional && now.Auth.Optional:
 		return "its auth requirement, because auth.optional is now true"

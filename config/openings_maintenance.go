@@ -12,13 +12,36 @@ import (
 // If it had replaced them, the protected ones may not have come back.
 
 // isMaintenancePage reports whether r only answers with a 5xx status, for a whole site or for the path of another route.
-// With any other path, it keeps that path from a broader route.
+// With any other path, it keeps that path from a broader route. A placeholder counts if it hides a protected route.
 func (c *Config) isMaintenancePage(r *Route) bool {
+	if r.isPlaceholder() {
+		c.source.placeholdersOnce.Do(func() { c.source.placeholders = c.placeholdersBeforeGuards() })
+		return c.source.placeholders[r.Name]
+	}
 	if !r.OnlyRefuses() || r.Respond.Status < http.StatusInternalServerError {
 		return false
 	}
 	servesPath := func(other Route) bool { return other.letsThrough() && other.Match.hasPathOf(&r.Match) }
 	return !r.Match.HasPath() || slices.ContainsFunc(c.Routes, servesPath)
+}
+
+// isPlaceholder reports whether r answers all paths itself for anybody, with a redirect or a page that is no error.
+func (r *Route) isPlaceholder() bool {
+	return (r.Redirect != nil || r.Respond != nil) && !r.IsGuarded() && !r.Match.HasPath() && r.Match.Listeners == nil
+}
+
+// placeholdersBeforeGuards returns the names of the placeholders that take all requests of a protected or internal route.
+func (c *Config) placeholdersBeforeGuards() map[string]bool {
+	names := map[string]bool{}
+	if c.routeTable() == nil {
+		return names
+	}
+	for i, by := range c.hiddenRoutes(c.routeTable()) {
+		if r := &c.Routes[i]; c.Routes[by].isPlaceholder() && r.letsThrough() && (r.IsGuarded() || r.Match.Listeners != nil) {
+			names[c.Routes[by].Name] = true
+		}
+	}
+	return names
 }
 
 // closesItsPaths reports whether r is guarded or internal, and is not a maintenance page.
@@ -30,7 +53,9 @@ func (c *Config) closesItsPaths(r *Route) bool {
 func (c *Config) PagesAddedSince(previous *Config) (names []string) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		isSame := func(was Route) bool { return was.Name == r.Name && was.OnlyRefuses() }
+		isSame := func(was Route) bool {
+			return was.Name == r.Name && (was.OnlyRefuses() || previous.isMaintenancePage(&was))
+		}
 		if c.isMaintenancePage(r) && !slices.ContainsFunc(previous.Routes, isSame) {
 			names = append(names, r.Name)
 		}

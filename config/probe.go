@@ -28,8 +28,26 @@ func (q *probe) SetPath(path string)               { q.path = path }
 func (q *probe) Header(name string) (string, bool) { return wantedValue(q.headers, name) }
 func (q *probe) Query(name string) (string, bool)  { return wantedValue(q.query, name) }
 
-// isVariant reports whether the path is spelled differently from the routes' paths.
-func (q *probe) isVariant() bool { return q.path != q.plain }
+// describe names the parts of q that matter in c. It omits the values of fields, which may be secrets.
+func (q *probe) describe(c *Config) string {
+	text := q.method + " " + q.path
+	if q.host != sample.OtherHost {
+		text += " on " + q.host
+	}
+	if len(c.Listeners) > 1 {
+		text += " at the listener " + q.listener.Name
+	}
+	for _, f := range q.headers {
+		text += ", with the header " + f.Name
+	}
+	for _, f := range q.query {
+		text += ", with the query parameter " + f.Name
+	}
+	if cmp.Or(q.expressions...) != "" {
+		text += ", if it meets the `when` condition"
+	}
+	return text
+}
 
 // conditions has the fields of a probe, and the expressions that are true for it. All other expressions are false.
 type conditions struct {
@@ -40,8 +58,8 @@ type conditions struct {
 // meeting returns conditions that satisfy the matches. Where they contradict each other, the first one wins.
 func meeting(matches ...*Match) (c conditions) {
 	for _, m := range matches {
-		c.headers = append(c.headers, withValues(m.Headers)...)
-		c.query = append(c.query, withValues(m.Query)...)
+		c.headers = withFields(c.headers, m.Headers)
+		c.query = withFields(c.query, m.Query)
 		c.expressions = append(c.expressions, m.When)
 	}
 	return c
@@ -51,12 +69,16 @@ func (c *conditions) holds(expression string) bool {
 	return expression == "" || slices.Contains(c.expressions, expression)
 }
 
-func withValues(fields []FieldMatch) []FieldMatch {
-	fields = slices.Clone(fields)
-	for i, f := range fields {
-		if f.Regex != "" {
-			fields[i].Value = cmp.Or(sample.Texts(f.Regex)...)
+// withFields adds a value for each wanted field that fields lacks.
+func withFields(fields, wanted []FieldMatch) []FieldMatch {
+	for _, f := range wanted {
+		if _, exists := wantedValue(fields, f.Name); exists {
+			continue
 		}
+		if f.Regex != "" {
+			f.Value = cmp.Or(sample.Texts(f.Regex)...)
+		}
+		fields = append(fields, f)
 	}
 	return fields
 }
@@ -144,6 +166,9 @@ func (p *probePaths) endpointPatterns(r *Route) (all []string) {
 		if !isKnown && route.ParsePath(pattern) == nil {
 			all = append(all, pattern)
 		}
+	}
+	if all == nil {
+		return []string{r.endpointPattern()}
 	}
 	return all
 }

@@ -8,34 +8,42 @@ import (
 
 // protection is a path of an application that a route has kept some clients from.
 type protection struct {
-	guard   *Route   // This is the previous route. For a retired path, it has no rewrite.
-	at      int      // This is guard's index, or -1 for a retired path.
+	guard   *Route   // For a retired path, it has no rewrite.
+	at      int      // This is guard's index in the previous configuration, or -1 for a retired path or a new guard.
+	isNew   bool     // The edit has added guard.
 	path    string   // This is a pattern for the paths that endpoints get.
 	servers []string // The application ran on these before the edit.
 	site    *Route   // If guard only refuses, this route served the rest of the application. It may be nil.
 
 	successor int      // This current route protects guard's requests, or it is -1.
 	edited    *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
+	isLost    bool     // The edit has removed guard, or has changed its match.
 	movedTo   []string // The application runs on these servers now.
 	leftAlone []string // It ran on these servers before guard left them.
 }
 
-func (p *protection) isRetired() bool { return p.at < 0 }
+func (p *protection) isPrevious() bool { return p.at >= 0 }
+func (p *protection) isRetired() bool  { return p.at < 0 && !p.isNew }
 
-// protects reports whether r keeps some clients from its paths. Optional auth doesn't.
+// protects reports whether r keeps some clients from its paths.
 func (c *Config) protects(r *Route) bool {
-	return c.closesItsPaths(r) && (!r.admitsAnyone() || r.Match.Listeners != nil)
+	return c.closesItsPaths(r) && (!r.admitsAnyone() || r.Match.Listeners != nil || r.Auth.restrictsAnonymous())
 }
 
-// protections returns what the previous routes protected, followed by the paths that they had left on other servers.
-// It omits a route that has only lost its access controls, because findInRoutes reports that.
+// restrictsAnonymous reports whether clients without a credential are refused, or get a plan. a may be nil.
+func (a *RouteAuth) restrictsAnonymous() bool {
+	return a != nil && (!a.Optional || a.AnonymousPlan != "")
+}
+
+// protections returns what the previous routes protected, the paths that they had left elsewhere, and new guards.
+// It omits a route that has only lost its access controls. That is either deliberate, or findInRoutes reports it.
 func (s *exposureSearch) protections() (all []protection) {
 	successors, byApplication := s.successors(), s.was.serversByApplication()
 	retired := s.retiredPaths()
-	leftAlone := map[string][]string{} // The keys are names of routes, and paths.
+	leftByRoute, leftByPath := map[string][]string{}, map[string][]string{}
 	for _, p := range retired {
-		leftAlone[p.guard.Name] = append(leftAlone[p.guard.Name], p.servers...)
-		leftAlone[p.path] = append(leftAlone[p.path], p.servers...)
+		leftByRoute[p.guard.Name] = append(leftByRoute[p.guard.Name], p.servers...)
+		leftByPath[p.path] = append(leftByPath[p.path], p.servers...)
 	}
 	for i := range s.was.Routes {
 		guard := &s.was.Routes[i]
@@ -43,19 +51,41 @@ func (s *exposureSearch) protections() (all []protection) {
 			continue
 		}
 		p := protection{guard: guard, at: i, successor: -1, servers: withApplication(s.was.serversBehind(i), byApplication)}
-		p.leftAlone = leftAlone[guard.Name]
+		p.leftAlone = leftByRoute[guard.Name]
 		if guard.Match.HasPath() {
-			p.leftAlone = slices.Concat(p.leftAlone, leftAlone[guard.Match.Path])
+			p.leftAlone = slices.Concat(p.leftAlone, leftByPath[guard.Match.Path])
 		}
-		if site := s.was.routeBehind(i); site >= 0 && site != i {
-			p.site = &s.was.Routes[site]
-		}
+		p.site = s.was.siteBehind(i)
 		s.setSuccessor(&p, successors[i])
 		for _, p.path = range s.paths.endpointPatterns(guard) {
 			all = append(all, p)
 		}
 	}
-	return append(all, retired...)
+	return slices.Concat(all, retired, s.newGuards(all))
+}
+
+// newGuards returns the paths that the edit begins to protect on some hosts. Other hosts may still reach them.
+func (s *exposureSearch) newGuards(previous []protection) (all []protection) {
+	known := map[string][]string{} // The keys are paths, and the values servers.
+	for _, p := range previous {
+		known[p.path] = append(known[p.path], p.servers...)
+	}
+	for _, left := range s.was.source.retired {
+		known[left.Path] = append(known[left.Path], left.Server)
+	}
+	for j, i := range s.predecessors {
+		r := &s.now.Routes[j]
+		if i >= 0 || r.Match.Hosts == nil || !r.Match.HasPath() || !s.now.protects(r) {
+			continue
+		}
+		p := protection{guard: r, at: -1, isNew: true, servers: s.now.serversBehind(j), site: s.now.siteBehind(j), successor: j, edited: r}
+		for _, p.path = range s.paths.endpointPatterns(r) {
+			if !intersect(p.servers, known[p.path]) {
+				all = append(all, p)
+			}
+		}
+	}
+	return all
 }
 
 // successors returns the current routes that take the requests of each previous one.
@@ -87,6 +117,12 @@ func (s *exposureSearch) setSuccessor(p *protection, candidates []int) {
 		} else if p.successor < 0 {
 			p.successor = j
 		}
+	}
+	p.isLost = p.successor < 0
+	if p.successor >= 0 && !s.isKept[p.at] {
+		successor := &s.now.Routes[p.successor]
+		isWeakerCopy := p.edited == nil && lackedGuard(successor, p.guard) != ""
+		p.isLost = isWeakerCopy || successor.Match.key() != p.guard.Match.key()
 	}
 }
 
@@ -125,7 +161,12 @@ func (s *exposureSearch) retiredPath(left retirement, byName map[string]int) pro
 // kind returns a text that is equal for protections of the same path and application. Many sites often protect the same path.
 func (p *protection) kind() string {
 	m := &p.guard.Match
-	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.servers, p.movedTo, p.isRetired())
+	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.servers, p.movedTo, p.isPrevious(), p.isNew, p.isLost)
+}
+
+// hasNewServers reports whether the application of a path that isn't retired runs on servers that it didn't before.
+func (p *protection) hasNewServers() bool {
+	return p.isPrevious() && len(without(p.movedTo, p.servers)) > 0
 }
 
 // routeBehind returns i, unless that route only refuses. Then it returns the route for the rest of its site, or -1.
@@ -134,6 +175,14 @@ func (c *Config) routeBehind(i int) int {
 		return c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
 	}
 	return i
+}
+
+// siteBehind returns the route for the rest of the site if route i only refuses, or else nil.
+func (c *Config) siteBehind(i int) *Route {
+	if site := c.routeBehind(i); site >= 0 && site != i {
+		return &c.Routes[site]
+	}
+	return nil
 }
 
 // serversBehind returns the servers that route i protects.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -13,7 +14,7 @@ const maxRetired = 10_000
 
 // retirement is a pool or server on which a route no longer protects its path.
 type retirement struct {
-	Server string `json:"server"` // This is a pool or an address, as in [Config.ServersByRoute].
+	Server string `json:"server"` // This is a pool, an address or a host, as in [Config.placesOf].
 	Path   string `json:"path"`   // This is the pattern as endpoints get it.
 	Route  string `json:"route"`
 }
@@ -41,7 +42,11 @@ func (c *Config) retirementsSince(previous *Config) (all []retirement) {
 		if !previous.protects(r) {
 			continue
 		}
-		for _, server := range without(withApplication(previous.serversBehind(i), was), inUse[i]) {
+		left := without(withApplication(previous.serversBehind(i), was), inUse[i])
+		if left != nil && inUse[i] == nil && c.hasPageFor(r, paths) { // The site may come back on other servers.
+			left = slices.Concat(left, hostPlaces(r))
+		}
+		for _, server := range left {
 			for _, path := range paths.endpointPatterns(r) {
 				all = append(all, retirement{Server: server, Path: path, Route: r.Name})
 			}
@@ -50,8 +55,35 @@ func (c *Config) retirementsSince(previous *Config) (all []retirement) {
 	return all
 }
 
+// hasPageFor reports whether a placeholder page or a redirect now answers the requests of a previous route.
+func (c *Config) hasPageFor(was *Route, paths *probePaths) bool {
+	if c.routeTable() == nil || was.Match.Hosts == nil && was.endpointPattern() == "/*" {
+		return false
+	}
+	i := c.routeTable().Match(sampleRequest{match: &was.Match, path: cmp.Or(paths.ownPaths(was)...)})
+	return i >= 0 && c.Routes[i].isPlaceholder()
+}
+
+// placesOf returns the servers of route i, followed by texts for its hosts.
+func (c *Config) placesOf(i int) []string {
+	if len(c.ServersByRoute()[i]) == 0 {
+		return nil
+	}
+	return slices.Concat(c.ServersByRoute()[i], hostPlaces(&c.Routes[i]))
+}
+
+func hostPlaces(r *Route) (all []string) {
+	if r.Match.Hosts == nil {
+		return []string{"any host"}
+	}
+	for _, host := range r.Match.Hosts {
+		all = append(all, "the host "+strings.ToLower(host))
+	}
+	return all
+}
+
 // dropsPathsOf reports whether route j is protected, but lacks some paths that the endpoints of its predecessor got. Narrowing a
-// route that protected a whole application doesn't count, because that can only be meant to publish the rest.
+// route that protected a whole application doesn't count, because that history would cause a warning about every later route.
 func (c *Config) dropsPathsOf(j int, predecessor *Route) bool {
 	if !c.protects(&c.Routes[j]) {
 		return false
@@ -101,7 +133,7 @@ func (c *Config) stillRetired(all []retirement) (open []retirement) {
 	for j := range c.Routes {
 		if r := &c.Routes[j]; c.protects(r) && r.Match.Methods == nil && !r.Match.isConditional() {
 			path := r.endpointPattern()
-			for _, server := range withApplication(c.ServersByRoute()[j], byApplication) {
+			for _, server := range withApplication(c.placesOf(j), byApplication) {
 				if isRetired[server] {
 					seen[place{server, path}] = true
 				}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"math"
 	"reflect"
 	"slices"
@@ -19,29 +20,44 @@ func (c *Config) routeChangesSince(previous *Config) routeChanges {
 		isKept:       make([]bool, len(previous.Routes)),
 		isAffected:   make([]bool, len(c.Routes)),
 	}
-	isSameEntrance := func(a, b Listener) bool { return a.Name == b.Name && a.Decide == b.Decide }
-	hasSameListeners := slices.EqualFunc(previous.Listeners, c.Listeners, isSameEntrance)
 	isReordered := reordered(changes.predecessors)
 	for j, i := range changes.predecessors {
-		isSame := i >= 0 && hasSameListeners && !isReordered[j] && previous.Routes[i].routesLike(&c.Routes[j]) &&
+		isSame := i >= 0 && !isReordered[j] && previous.Routes[i].routesLike(&c.Routes[j]) &&
 			slices.Equal(previous.ServersByRoute()[i], c.ServersByRoute()[j])
 		if isSame {
 			changes.isKept[i] = true
 		}
 		changes.isAffected[j] = !isSame
 	}
-	var vacated routeIndex
-	for i, isKept := range changes.isKept {
-		if !isKept {
-			vacated.addMatch(&previous.Routes[i].Match, i)
-		}
-	}
-	if slices.Contains(changes.isKept, false) {
+	if vacated := previous.indexOfChanged(changes.isKept); vacated != nil {
 		for j := range c.Routes {
 			changes.isAffected[j] = changes.isAffected[j] || vacated.findMatch(&c.Routes[j].Match) != nil
 		}
 	}
 	return changes
+}
+
+// indexOfChanged returns an index with one route that isn't kept for each path and selector, or nil if there is none.
+func (c *Config) indexOfChanged(isKept []bool) (index *routeIndex) {
+	type place struct {
+		path string
+		selector
+	}
+	seen := map[place]bool{}
+	for i := range c.Routes {
+		if isKept[i] {
+			continue
+		}
+		index = cmp.Or(index, new(routeIndex))
+		m := &c.Routes[i].Match
+		for _, sel := range m.selectors() {
+			if at := (place{m.Path, sel}); !seen[at] {
+				seen[at] = true
+				index.add(m.Path, sel, i)
+			}
+		}
+	}
+	return index
 }
 
 // routesLike reports whether r takes and forwards the same requests as another route, and has the same kinds of guards.

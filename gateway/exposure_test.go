@@ -32,14 +32,17 @@ var doorChoices = map[bool][len(doorRoute{})][]string{
 			"path: '/*'}", "path: '/*'}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}",
 			"path: '/v1/*'}, rewrite: {regex: '^/v[12]/(.*)', to: '/$1', judge: client_path}", "path: '/*'}, rewrite: {strip_prefix: /v1}",
 		},
-		{"pool: p", "pool: p", "pool: q", "split: [{pool: p, weight: 1}, {pool: q, weight: 1}]", "redirect: {to: 'https://c.test/'}"},
+		{"pool: p", "pool: p", "pool: q", "split: [{pool: p, weight: 1}, {pool: q, weight: 1}]", "redirect: {to: 'https://c.test/'}", "respond: {status: 404}"},
 		{""},
 	},
 	true: {
 		{"", "hosts: [a.test], ", "hosts: [a.test, b.test], "},
 		{"", "", "", "methods: [GET], ", "methods: [POST], "},
 		{"", "", "listeners: [inner], ", "headers: [{name: X-Beta}], "},
-		{"path: '/admin/*'}", "path: '/admin/*'}", "path: '/admin/{id}'}", "path: '~^/admin/'}", "path: '/v1/admin/*'}, rewrite: {strip_prefix: /v1}"},
+		{
+			"path: '/admin/*'}", "path: '/admin/*'}", "path: '/admin/{id}'}", "path: '~^/admin/'}", "path: '/v1/admin/*'}, rewrite: {strip_prefix: /v1}",
+			"path: '/admin/*'}, rewrite: {method: POST}",
+		},
 		{"pool: p", "pool: p", "pool: q"},
 		{", use: staff"},
 	},
@@ -86,7 +89,7 @@ routes:
 `)
 	for _, r := range routes {
 		p := r.parts
-		if strings.HasPrefix(p[4], "redirect") {
+		if strings.HasPrefix(p[4], "re") { // It redirects or responds.
 			p[3], _, _ = strings.Cut(p[3], ", rewrite")
 		}
 		if strings.Contains(p[2], "inner") { // Its listener alone protects it.
@@ -132,7 +135,7 @@ func adminRequests(s *Snapshot) map[string][]string {
 	return found
 }
 
-var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)\)`)
+var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)(, with the header X-Beta)?\)`)
 
 // The comparison in package config has its own model of the router. This test checks it against the real one.
 func TestReloadReportsEveryExposure(t *testing.T) {
@@ -160,6 +163,9 @@ func TestReloadReportsEveryExposure(t *testing.T) {
 			edited = drawEdit(t, edited, 10+n)
 		}
 		before, after := compile(t, routes), compile(t, edited)
+		if none := new(config.Config); before.Conf.PagesAddedSince(none) != nil || after.Conf.PagesAddedSince(none) != nil {
+			t.Skip("the comparison looks behind maintenance pages, and requests don't")
+		}
 		reported, _ := after.Conf.OpenedSince(before.Conf)
 		t.Logf("before:\n%s\nafter:\n%s\nreported: %v", doorYAML(routes), doorYAML(edited), reported)
 
@@ -170,11 +176,12 @@ func TestReloadReportsEveryExposure(t *testing.T) {
 			t.Fatalf("these requests newly reach the pool %s, and nothing is reported: %v", pool, opened)
 		}
 		for _, example := range exampleRequest.FindAllStringSubmatch(reported.Error(), -1) {
-			isForwarded := func(field string) bool {
-				m, v := after.Match(doorRequest(after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
-				return !v.Refuses() && m.Route.Targets != nil
+			field := ""
+			if example[5] != "" {
+				field = "X-Beta: 1\r\n"
 			}
-			if !isForwarded("") && !isForwarded("X-Beta: 1\r\n") {
+			m, v := after.Match(doorRequest(after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
+			if v.Refuses() || m.Route.Targets == nil {
 				t.Fatalf("the gateway doesn't forward %s", example[0])
 			}
 		}

@@ -61,7 +61,7 @@ func candidates(a, b string) (all []string) {
 	others := guesses(b)
 	for _, own := range guesses(a) {
 		for _, other := range others {
-			all = append(all, overlay(own, other))
+			all = append(all, overlay(own, other), overlay(other, own))
 		}
 		if isRegex(a) && len(others) > 0 { // It may be about the end of the path, as \.env$ is.
 			all = append(all, own, strings.TrimSuffix(others[0], "/"+Word)+own)

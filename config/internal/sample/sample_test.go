@@ -19,6 +19,8 @@ func TestCommonPaths(t *testing.T) {
 		{"/app/*", `~\.env$`, "/app/.env"},
 		{`~^/v[12]/users/\d+$`, "/v2/*", "/v2/users/1"},
 		{"~(?i)^/admin(/|$)", "~^/admin/logs", "/admin/logs"},
+		{`~^/api/v\d+/admin/`, "/api/v2/*", "/api/v2/admin/"},
+		{"/en/*", "~^/[a-z]{2}/admin", "/en/admin"},
 		{"/admin/*", "/shop/*", ""},
 		{"/admin", "/admin/{id}", ""},
 	} {

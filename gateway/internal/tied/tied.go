@@ -54,17 +54,14 @@ func Compile(c *config.Config, reader *request.Rules, routes []Route, rules []ro
 			return nil, err
 		}
 	}
-	rewritten := slices.Clone(sent)
-	paths := c.EndpointPaths()
+	rewritten := make([]route.Rule, len(sent))
 	for i, r := range routes {
 		p.byName[r.Conf.Name] = i
-		rewritten[i].Path = paths.Pattern(i)
-		if rewritten[i].Path == "/*" && r.Conf.Rewrite.ChangesPath() { // Its paths can't be told from others', so validate warns.
-			rewritten[i].When = func(route.Head) bool { return false }
+		rule, isKnown := r.Conf.EndpointRule(sent[i])
+		if !isKnown { // Its paths can't be told from others', so validate warns.
+			rule.When = func(route.Head) bool { return false }
 		}
-		if method := r.Conf.Rewrite.Method; method != "" && rewritten[i].Methods != nil {
-			rewritten[i].Methods = []string{method}
-		}
+		rewritten[i] = rule
 	}
 	if p.sent, err = p.compileSet(sent); err != nil {
 		return nil, err

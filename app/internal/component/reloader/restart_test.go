@@ -319,7 +319,7 @@ func TestInterruptedSync(t *testing.T) {
 
 func TestReloadDoesNotClearItsOwnWarning(t *testing.T) {
 	for _, c := range []struct{ file, from, to, want string }{
-		{"team-z.yaml", "pool: app", "pool: green", "no longer use the same servers"},
+		{"team-z.yaml", "pool: app", "pool: green", "no longer use the same pool"},
 		{"team-law.yaml", "use: [staff], ", "", "lost its auth"},
 	} {
 		f := startTeams(t, strings.Replace(teamsMain, "pools: [", "pools: [{name: green, endpoints: [{address: '127.0.0.1:10'}]}, ", 1))

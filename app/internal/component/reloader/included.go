@@ -27,6 +27,24 @@ type included struct {
 	copyErr   error                         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
 	misplaced config.Faults                 // These are warnings about relative paths.
 	opened    atomic.Pointer[config.Faults] // for the status
+
+	compared map[[2]*config.Config]losses // A reload needs each comparison several times. It is nil after a successful one.
+}
+
+// losses is the result of [config.Config.OpenedSince].
+type losses struct{ all, suspect config.Faults }
+
+// lostSince compares file with an earlier configuration. The caller may change the results.
+func (in *included) lostSince(file, earlier *config.Config) (all, suspect config.Faults) {
+	pair := [2]*config.Config{file, earlier}
+	found, isKnown := in.compared[pair]
+	if !isKnown {
+		found.all, found.suspect = file.OpenedSince(earlier)
+	}
+	if in.compared != nil {
+		in.compared[pair] = found
+	}
+	return slices.Clone(found.all), slices.Clone(found.suspect)
 }
 
 // follow watches the files of a load, and reports whether they are other files than before.
@@ -42,6 +60,7 @@ func (in *included) follow(inputs *config.Inputs) (differ bool) {
 func (in *included) load(source config.Source, previous *config.Config, confirms bool) (*config.Config, error) {
 	file, inputs, err := source.LoadWithInputs()
 	in.follow(inputs)
+	in.compared = map[[2]*config.Config]losses{}
 	if err != nil || confirms {
 		return file, err
 	}
@@ -66,7 +85,7 @@ func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*confi
 		if b.isMuted(file) || b.conf != previous && !awaitsFiles(previous, b.conf) {
 			continue
 		}
-		_, suspect := file.OpenedSince(b.conf)
+		_, suspect := in.lostSince(file, b.conf)
 		suspect = slices.DeleteFunc(suspect, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 		if len(suspect) > 0 {
 			guardedIn = append(guardedIn, b.conf)
@@ -79,13 +98,14 @@ func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*confi
 // remember returns the guards that are lost after a reload. They stay in the status until they are back, or a reload confirms
 // the loss. A reload doesn't confirm the losses that it causes itself: they stay until the next one, so the file's owner sees them.
 func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
+	defer func() { in.compared = nil }()
 	in.baselines = append(in.baselines, baseline{conf: previous})
 	if !confirms {
 		return in.compare(file)
 	}
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
-	if lost, _ := file.OpenedSince(previous); len(lost) > 0 {
+	if lost, _ := in.lostSince(file, previous); len(lost) > 0 {
 		guardedIn = append(guardedIn, previous)
 	}
 	wasDropped := !slices.ContainsFunc(in.baselines, func(b baseline) bool { return b.conf == previous })
@@ -116,7 +136,7 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 			muted++
 			continue
 		}
-		lost, _ := file.OpenedSince(b.conf)
+		lost, _ := in.lostSince(file, b.conf)
 		lost = slices.DeleteFunc(lost, func(f config.Fault) bool { return slices.Contains(opened, f) })
 		opened = append(opened, lost...)
 		if slices.Contains(awaited, b.conf) || len(lost) > 0 && len(needed) < maxBaselines+len(awaited)+muted {

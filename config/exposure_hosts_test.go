@@ -210,7 +210,7 @@ func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	}
 }
 
-func TestNewHostThatSkipsAPolicy(t *testing.T) {
+func TestNewRouteThatSkipsAPolicy(t *testing.T) {
 	const lab = "{name: lab, match: {hosts: [a.test], path: '/lab/*'}, pool: p, auth: {require: [key]}}, "
 	alias := strings.NewReplacer("name: lab", "name: alias", "a.test", "b.test").Replace(lab)
 	t.Chdir(t.TempDir())
@@ -219,9 +219,12 @@ func TestNewHostThatSkipsAPolicy(t *testing.T) {
 		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + routes + "]\n" + policies}.mustLoad(t)
 	}
 	before := with(lab, "lab")
-	for limited, want := range map[string][]string{"lab": {"without the policy monthly of the route lab"}, "lab, alias": nil} {
-		if all, _ := with(lab+alias, limited).OpenedSince(before); !slices.EqualFunc(all, want, says) {
-			t.Errorf("%s: got %v", limited, all)
+	reader := strings.NewReplacer("name: lab", "name: alias", "'}", "', methods: [GET]}").Replace(lab)
+	for _, routes := range []string{lab + alias, reader + lab} {
+		for limited, want := range map[string][]string{"lab": {"policy monthly"}, "lab, alias": nil} {
+			if all, _ := with(routes, limited).OpenedSince(before); !slices.EqualFunc(all, want, says) {
+				t.Errorf("%s with a policy for %s: got %v", routes, limited, all)
+			}
 		}
 	}
 }

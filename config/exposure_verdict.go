@@ -69,10 +69,17 @@ func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
 	return cmp.Or(without(s.limits()[p.edited.Name], s.limits()[r.Name])...)
 }
 
+func (s *exposureSearch) lacksOnlyALimit(r *Route, p *protection) bool {
+	return s.lackedLimit(r, p) != "" && p.edited.IsGuarded() && lackedGuard(r, p.edited) == ""
+}
+
 // isException reports whether the current route j singles out some requests beside a guard that is still there.
-// That is deliberate, or else a lasting warning says so.
+// That is deliberate, or else a lasting warning says so. A route that repeats the access controls but not a limit is a slip.
 func (s *exposureSearch) isException(j int, q probe, p *protection) bool {
 	open := &s.now.Routes[j]
+	if s.lacksOnlyALimit(open, p) {
+		return false
+	}
 	isPart := open.endpointPattern() != "/*" && encloses(p.path, open.endpointPattern())
 	if p.successor < 0 {
 		return isPart && p.isRetired() && p.path == "/*" // It publishes a part of an old version.
@@ -245,7 +252,7 @@ func (s *exposureSearch) describe(p *protection, j int, kind exposureKind) strin
 		return fmt.Sprintf("the new route %s protects %s only on its own hosts, and the route %s serves the same application", p.guard.Name, p.path, open)
 	}
 	lacked := "access controls"
-	if r := &s.now.Routes[j]; lackedGuard(r, p.guard) == "" && s.lackedLimit(r, p) != "" {
+	if r := &s.now.Routes[j]; s.lacksOnlyALimit(r, p) {
 		lacked = s.lackedLimit(r, p)
 	}
 	guard, cause := "the route "+p.guard.Name, ""

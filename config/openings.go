@@ -256,23 +256,6 @@ func (o *openings) findInKeys() {
 	}
 }
 
-// CustomersWithRemovedKeys names the first few of c's customers who have an API key that next lacks, or returns "".
-func (c *Config) CustomersWithRemovedKeys(next *Config) string {
-	kept := map[string]bool{}
-	for i := range next.Customers {
-		for _, k := range next.Customers[i].Keys {
-			kept[k.SHA256] = true
-		}
-	}
-	var names []string
-	for i := range c.Customers {
-		if slices.ContainsFunc(c.Customers[i].Keys, func(k CustomerKey) bool { return !kept[k.SHA256] }) {
-			names = append(names, c.Customers[i].Name)
-		}
-	}
-	return firstFew(names)
-}
-
 // findInListeners reports the listeners that have lost an address list.
 func (o *openings) findInListeners() {
 	for i := range o.was.Listeners {

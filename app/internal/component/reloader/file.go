@@ -120,6 +120,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, err
 
 	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
 	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
+	anew = append(anew, file.RenamedCustomers(previousFile)...)
 	r.logEach(deferred)
 	r.logEach(anew)
 	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)

@@ -29,7 +29,7 @@ type dryRun struct {
 type delivery struct {
 	route     int
 	path      string   // The endpoints get this path for the probe's plain one.
-	guardians []*Route // These routes' access controls apply.
+	guardians []*Route // These routes' access controls and limits apply.
 }
 
 // closedPaths has rules for requests that are refused, and exceptions to them.
@@ -51,7 +51,7 @@ func (c closedPaths) refuses(q *probe) bool {
 	return n >= 0 && c.isClosed[n] || c.spellings.Find(q, n) != nil
 }
 
-func (c *Config) newDryRun(paths *probePaths) *dryRun {
+func (c *Config) newDryRun(paths *probePaths, limits map[string][]string) *dryRun {
 	d := &dryRun{Config: c, paths: paths, endpointPaths: sync.OnceValue(c.EndpointPaths), judged: map[int]closedPaths{}}
 	for i := range c.Routes {
 		d.rules = append(d.rules, c.ruleForProbes(&c.Routes[i]))
@@ -59,7 +59,7 @@ func (c *Config) newDryRun(paths *probePaths) *dryRun {
 	d.table, _ = route.Compile(d.rules)
 	d.spellings = d.table.Spellings(func(i int) bool {
 		r := &c.Routes[i]
-		return r.IsGuarded() && !r.Match.ExactSpelling && r.Redirect == nil
+		return (r.IsGuarded() || limits[r.Name] != nil) && !r.Match.ExactSpelling && r.Redirect == nil
 	})
 	d.internalSent, d.internalRewritten = d.compileInternal(false), d.compileInternal(true)
 	return d

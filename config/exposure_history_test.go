@@ -262,6 +262,10 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 		"a site moves behind a redirect": {
 			[]step{{main, redirect + admin + site}, {main, redirect + admin + onGreen(site)}}, "no longer use the same pool",
 		},
+		"a closed site opens again": {
+			[]step{{main, admin + site}, {main, strings.Replace(site, "pool:", "allow: [10.0.0.1], pool:", 1)}, {main, site}},
+			"has lost its allow list\nthe route site can reach /admin/* on pool p",
+		},
 		"the site comes back":             {[]step{{main, admin + site}, {main, redirect}, {main, admin + site}}, ""},
 		"the path was published":          {[]step{{main, admin}, {main, public}, {main, public + onP(v1)}}, ""},
 		"the new version has other paths": {[]step{{main, admin}, {main, renamed}, {main, renamed + onP(v1)}}, "v1 can reach /admin/* on pool p"},
@@ -277,7 +281,7 @@ func TestOldVersionThatStaysReachable(t *testing.T) {
 			}
 			active = next
 		}
-		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) {
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1)+strings.Count(c.want, "\n") {
 			t.Errorf("%s: got %v", name, all)
 		}
 	}

@@ -228,3 +228,35 @@ func TestNewRouteThatSkipsAPolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestEditThatLiftsThePolicyOfAPublicRoute(t *testing.T) {
+	const data = "{name: data, match: {hosts: [a.test], path: '/d/*'}, pool: p}, "
+	const site = "{name: site, match: {hosts: [a.test]}, pool: p}, "
+	replace := func(text, old, with string) string { return strings.Replace(text, old, with, 1) }
+	part := func(name, path string) string { return replace(replace(data, "data", name), "/d/*", path) }
+	t.Chdir(t.TempDir())
+	with := func(routes string) *Config {
+		const policies = "policies: [{name: daily, limit: 5, routes: [data]}, {name: few, limit: 1, routes: [bulk]}]"
+		if !strings.Contains(routes, "name: bulk") {
+			routes = part("bulk", "/bulk/*") + routes
+		}
+		return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + routes + "]\n" + policies}.mustLoad(t)
+	}
+	before := with(data + site)
+	for routes, example := range map[string]string{
+		part("big", "/d/big/*") + data + site:                           "GET /d/big/example on a.test",
+		replace(data, "/*", "/{id}") + site:                             "GET /d/example/example on a.test",
+		replace(data, "'}", "', methods: [POST]}") + site:               "GET /d/example on a.test",
+		data + replace(site, "a.test", "a.test, b.test"):                "GET /d/example on b.test",
+		data + replace(site, "pool: p", "pool: green"):                  "GET /D/example on a.test",
+		part("health", "/d/health") + data + site:                       "",
+		part("bulk", "/d/bulk/*") + data + replace(site, "site", "web"): "",
+		data + part("news", "/news/*") + site:                           "",
+	} {
+		all, _ := with(routes).OpenedSince(before)
+		all = slices.DeleteFunc(all, func(f Fault) bool { return says(f, "policy few") }) // One case moves that route.
+		if !strings.Contains(all.Error(), example) || len(all) != min(len(example), 1) {
+			t.Errorf("%s: got %v", routes, all)
+		}
+	}
+}

@@ -22,12 +22,12 @@ const maxExposureTrials = 1_000_000
 type exposureSearch struct {
 	*openings
 	routeChanges
-	paths         *probePaths
-	before, after func() *dryRun
-	everyRoute    func() *candidates
-	affected      func() *candidates
-	limits        func() map[string][]string
-	otherMethod   func() string
+	paths             *probePaths
+	before, after     func() *dryRun
+	everyRoute        func() *candidates
+	affected          func() *candidates
+	hadLimits, limits map[string][]string // See [Config.limitsByRoute].
+	otherMethod       func() string
 
 	lastOfKind map[string]*Route
 	reported   map[exposedPath]bool
@@ -46,6 +46,7 @@ func (o *openings) findExposures() {
 	if !slices.Contains(s.isAffected, true) && !slices.Contains(s.isKept, false) || o.was.routeTable() == nil || o.now.routeTable() == nil {
 		return
 	}
+	s.hadLimits, s.limits = o.was.limitsByRoute(), o.now.limitsByRoute()
 	var damaged, lost, others []protection // A message about a lost guard says more than one about another route's path.
 	for _, p := range s.protections() {
 		switch {
@@ -81,11 +82,10 @@ func (o *openings) newExposureSearch() *exposureSearch {
 		lastOfKind:   map[string]*Route{},
 		reported:     map[exposedPath]bool{},
 	}
-	s.before = sync.OnceValue(func() *dryRun { return o.was.newDryRun(s.paths) })
-	s.after = sync.OnceValue(func() *dryRun { return o.now.newDryRun(s.paths) })
+	s.before = sync.OnceValue(func() *dryRun { return o.was.newDryRun(s.paths, s.hadLimits) })
+	s.after = sync.OnceValue(func() *dryRun { return o.now.newDryRun(s.paths, s.limits) })
 	s.everyRoute = sync.OnceValue(func() *candidates { return s.index(func(int) bool { return true }) })
 	s.affected = sync.OnceValue(func() *candidates { return s.index(func(j int) bool { return s.isAffected[j] }) })
-	s.limits = sync.OnceValue(o.now.limitsByRoute)
 	s.otherMethod = sync.OnceValue(func() string { return unnamedMethod(o.was, o.now) })
 	return s
 }

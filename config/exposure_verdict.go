@@ -61,16 +61,16 @@ func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
 	return s.now.skips(r, p.guard, l)
 }
 
-// lackedLimit names a policy, price or plan that applies to p's current guard and not to r, or returns "".
+// lackedLimit names a limit of p that r lacks, or returns "". Beside a public route, a single path or other limits are deliberate.
 func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
-	if p.edited == nil || p.edited.OnlyRefuses() {
+	if p.limits == nil || !p.edited.IsGuarded() && (isOnePath(r.Match.Path) || s.limits[r.Name] != nil) {
 		return ""
 	}
-	return cmp.Or(without(s.limits()[p.edited.Name], s.limits()[r.Name])...)
+	return cmp.Or(without(p.limits, s.limits[r.Name])...)
 }
 
 func (s *exposureSearch) lacksOnlyALimit(r *Route, p *protection) bool {
-	return s.lackedLimit(r, p) != "" && p.edited.IsGuarded() && lackedGuard(r, p.edited) == ""
+	return s.lackedLimit(r, p) != "" && lackedGuard(r, p.edited) == "" && r.keepsListenersOf(p.edited)
 }
 
 // isException reports whether the current route j singles out some requests beside a guard that is still there.
@@ -189,16 +189,26 @@ func (p *protection) isReplacedBy(r *Route) bool {
 	return admitsOnlySome && lackedGuard(r, p.guard) != "" && (singlesOutPath || isStricterThanSite)
 }
 
-// wasOpen reports whether the previous configuration forwarded q without p's access controls, or with those of the same routes
-// as now. A change of a route's own access controls is left to findInRoutes.
+// wasOpen reports whether the previous configuration forwarded q without what it now lacks, or with the access controls of the
+// same routes as now. An edit of those is deliberate, unless it removes them all.
 func (s *exposureSearch) wasOpen(q probe, now delivery, p *protection) (was delivery, ok bool) {
 	q.skipsPages = true
 	was, isForwarded := s.before().deliver(q)
 	protected := func(r *Route) bool {
-		stillApplies := slices.ContainsFunc(now.guardians, func(other *Route) bool { return other.Name == r.Name })
-		return !stillApplies && !s.was.skips(r, p.guard, q.listener)
+		isSame := func(current *Route) bool {
+			return current.Name == r.Name && (r.admitsAnyone() || !current.admitsAnyone())
+		}
+		return !slices.ContainsFunc(now.guardians, isSame) && s.hadWhatIsLacking(r, now, p, q.listener)
 	}
 	return was, isForwarded && !slices.ContainsFunc(was.guardians, protected)
+}
+
+// hadWhatIsLacking reports whether the previous route r had those limits or access controls of p that a current delivery lacks.
+func (s *exposureSearch) hadWhatIsLacking(r *Route, now delivery, p *protection, l *Listener) bool {
+	if open := &s.now.Routes[now.route]; s.lacksOnlyALimit(open, p) {
+		return r == p.guard || slices.Contains(s.hadLimits[r.Name], s.lackedLimit(open, p))
+	}
+	return !s.was.skips(r, p.guard, l) || p.isReplacedBy(r)
 }
 
 // hasReached reports whether q already reached the same path on the application's servers.
@@ -216,14 +226,18 @@ func (s *exposureSearch) hasDestination(was, now delivery, p *protection) bool {
 func (s *exposureSearch) wasPublic(q probe, now delivery, p *protection) bool {
 	open := &s.now.Routes[now.route]
 	was, isForwarded := s.before().deliver(s.atGuard(q, now, p))
-	isStricter := func(r *Route) bool { return lackedGuard(open, r) != "" || !s.was.skips(r, p.guard, q.listener) }
+	isStricter := func(r *Route) bool { return lackedGuard(open, r) != "" || s.hadWhatIsLacking(r, now, p, q.listener) }
 	return isForwarded && s.hasDestination(was, now, p) && !slices.ContainsFunc(was.guardians, isStricter)
 }
 
 // isGoneForGood reports whether the current route j already served a retired path that its guard has given up on all servers.
 // That was reported, and the application may no longer have the path.
 func (s *exposureSearch) isGoneForGood(j int, p *protection) bool {
-	servedIt := intersect(s.formerServers(j), p.servers) && encloses(s.was.Routes[s.predecessors[j]].endpointPattern(), p.path)
+	if !intersect(s.formerServers(j), p.servers) {
+		return false
+	}
+	former := &s.was.Routes[s.predecessors[j]]
+	servedIt := encloses(former.endpointPattern(), p.path) && !p.isReplacedBy(former)
 	return servedIt && (p.movedTo == nil || intersect(p.movedTo, p.servers))
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// protection is a path of an application that a route has kept some clients from.
+// protection is a path of an application that a route has kept some clients from, or has limited.
 type protection struct {
 	guard   *Route   // For a retired path, it has no rewrite.
 	at      int      // This is guard's index in the previous configuration, or -1 for a retired path or a new guard.
@@ -18,6 +18,7 @@ type protection struct {
 	successor int      // This current route protects guard's requests, or it is -1.
 	edited    *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
 	isLost    bool     // The edit has removed guard, or has changed its match.
+	limits    []string // These policies, prices and plans apply to edited.
 	movedTo   []string // The application runs on these servers now.
 	leftAlone []string // It ran on these servers before guard left them.
 }
@@ -47,7 +48,8 @@ func (s *exposureSearch) protections() (all []protection) {
 	}
 	for i := range s.was.Routes {
 		guard := &s.was.Routes[i]
-		if !s.was.protects(guard) || slices.ContainsFunc(successors[i], s.publishes) {
+		hasGuards := s.was.protects(guard)
+		if hasGuards && slices.ContainsFunc(successors[i], s.publishes) || !hasGuards && s.hadLimits[guard.Name] == nil {
 			continue
 		}
 		p := protection{guard: guard, at: i, successor: -1, servers: withApplication(s.was.serversBehind(i), byApplication)}
@@ -57,6 +59,9 @@ func (s *exposureSearch) protections() (all []protection) {
 		}
 		p.site = s.was.siteBehind(i)
 		s.setSuccessor(&p, successors[i])
+		if !hasGuards && p.limits == nil { // The policies and prices that named it were edited too.
+			continue
+		}
 		for _, p.path = range s.paths.endpointPatterns(guard) {
 			all = append(all, p)
 		}
@@ -108,11 +113,15 @@ func (s *exposureSearch) publishes(j int) bool {
 func (s *exposureSearch) setSuccessor(p *protection, candidates []int) {
 	for _, j := range candidates {
 		r := &s.now.Routes[j]
-		if !s.now.protects(r) {
+		hasName := r.Name == p.guard.Name
+		if hasName && r.letsThrough() {
+			p.limits = s.limits[r.Name]
+		}
+		if !s.now.protects(r) && (!hasName || p.limits == nil) {
 			continue
 		}
 		p.movedTo = append(p.movedTo, s.now.serversBehind(j)...)
-		if r.Name == p.guard.Name {
+		if hasName {
 			p.successor, p.edited = j, r
 		} else if p.successor < 0 {
 			p.successor = j
@@ -161,7 +170,7 @@ func (s *exposureSearch) retiredPath(left retirement, byName map[string]int) pro
 // kind returns a text that is equal for protections of the same path and application. Many sites often protect the same path.
 func (p *protection) kind() string {
 	m := &p.guard.Match
-	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.servers, p.movedTo, p.isPrevious(), p.isNew, p.isLost)
+	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.limits, p.servers, p.movedTo, p.isPrevious(), p.isNew, p.isLost)
 }
 
 // hasNewServers reports whether the application of a path that isn't retired runs on servers that it didn't before.

@@ -249,7 +249,7 @@ func TestEditThatLiftsThePolicyOfAPublicRoute(t *testing.T) {
 		replace(data, "'}", "', methods: [POST]}") + site:               "GET /d/example on a.test",
 		data + replace(site, "a.test", "a.test, b.test"):                "GET /d/example on b.test",
 		data + replace(site, "pool: p", "pool: green"):                  "GET /D/example on a.test",
-		part("health", "/d/health") + data + site:                       "",
+		part("health", "/d/health") + data + site:                       "GET /d/health on a.test",
 		part("bulk", "/d/bulk/*") + data + replace(site, "site", "web"): "",
 		data + part("news", "/news/*") + site:                           "",
 	} {

@@ -27,6 +27,7 @@ type exposureSearch struct {
 	everyRoute        func() *candidates
 	affected          func() *candidates
 	hadLimits, limits map[string][]string // See [Config.limitsByRoute].
+	policyKinds       func() map[string]string
 	otherMethod       func() string
 
 	lastOfKind map[string]*Route
@@ -86,6 +87,7 @@ func (o *openings) newExposureSearch() *exposureSearch {
 	s.after = sync.OnceValue(func() *dryRun { return o.now.newDryRun(s.paths, s.limits) })
 	s.everyRoute = sync.OnceValue(func() *candidates { return s.index(func(int) bool { return true }) })
 	s.affected = sync.OnceValue(func() *candidates { return s.index(func(j int) bool { return s.isAffected[j] }) })
+	s.policyKinds = sync.OnceValue(o.now.policyKinds)
 	s.otherMethod = sync.OnceValue(func() string { return unnamedMethod(o.was, o.now) })
 	return s
 }

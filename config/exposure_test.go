@@ -362,3 +362,17 @@ func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
 		t.Errorf("got %v", suspect)
 	}
 }
+
+func TestConditionThatNamesNoRouteOrPlan(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for policy, want := range map[string]string{
+		`when: 'route == "a" && plan in ["free", ""]'`:   "",
+		`when: 'route == "old"'`:                         `compares route with "old", but there is no such route`,
+		`overrides: [{when: 'plan != "old"', limit: 1}]`: `compares plan with "old", but there is no such plan`,
+	} {
+		c := folder{"main.yaml": doorMain + "plans: [{name: free}]", "teams/a.yaml": routeA + "policies: [{name: few, limit: 5, " + policy + "}]"}.mustLoad(t)
+		if got := c.collectWarnings(c.warnOfUnknownNames); !strings.Contains(got.Error(), want) || len(got) != min(len(want), 1) {
+			t.Errorf("%s: got %v", policy, got)
+		}
+	}
+}

@@ -61,12 +61,27 @@ func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
 	return s.now.skips(r, p.guard, l)
 }
 
-// lackedLimit names a limit of p that r lacks, or returns "". Beside a public route, a single path or other limits are deliberate.
+// lackedLimit names a limit of p that r lacks, or returns "". Beside a public route, a similar policy takes its place.
 func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
-	if p.limits == nil || !p.edited.IsGuarded() && (isOnePath(r.Match.Path) || s.limits[r.Name] != nil) {
-		return ""
+	for _, limit := range without(p.limits, s.limits[r.Name]) {
+		isSimilar := func(own string) bool {
+			return s.policyKinds()[own] != "" && s.policyKinds()[own] == s.policyKinds()[limit]
+		}
+		if p.edited.IsGuarded() || !slices.ContainsFunc(s.limits[r.Name], isSimilar) {
+			return limit
+		}
 	}
-	return cmp.Or(without(p.limits, s.limits[r.Name])...)
+	return ""
+}
+
+// policyKinds maps each policy's text in [Config.limitsByRoute] to one that is equal for policies which count the same thing.
+func (c *Config) policyKinds() map[string]string {
+	kinds := map[string]string{}
+	for i := range c.Policies {
+		p := &c.Policies[i]
+		kinds["policy "+p.Name] = fmt.Sprint(p.Algorithm, p.Dimensions, p.Mode)
+	}
+	return kinds
 }
 
 func (s *exposureSearch) lacksOnlyALimit(r *Route, p *protection) bool {

@@ -53,6 +53,7 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	c.warnOfShortcuts(warn)
 	c.warnOfOldPaths(warn)
 	c.warnOfUnlistedValues(warn)
+	c.warnOfUnknownNames(warn)
 	c.warnOfPublishedPools(warn)
 	c.warnOfMissingWeights(warn)
 	c.warnOfLiteralParameters(warn)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -37,19 +38,59 @@ func (c *Config) warnOfUnlistedValues(warn warnFunc) {
 
 // unlistedValue returns a string that an expression compares d with, and that d never has.
 func (c *Config) unlistedValue(d *Dimension, source string, kind expr.Kind) (value string, found bool) {
-	env := c.known.exprs.env
-	if env == nil || !strings.Contains(source, d.Name) {
-		return "", false
-	}
-	program, err := env.Compile(source, kind)
-	if err != nil {
-		return "", false
-	}
-	literals, _ := program.Compared(d.Name)
-	for _, literal := range literals {
+	for _, literal := range c.comparedWith(d.Name, source, kind) {
 		if literal != d.Default && !slices.Contains(*d.Values, literal) {
 			return literal, true
 		}
 	}
 	return "", false
+}
+
+// warnOfUnknownNames finds the policies whose conditions name a route or a plan that doesn't exist, as they do after a rename.
+func (c *Config) warnOfUnknownNames(warn warnFunc) {
+	known := map[string]nameSet{}
+	if !c.decides(DecideRLS) { // Envoy's calls have routes of their own.
+		known["route"] = namesOf(c.Routes, func(r *Route) string { return r.Name })
+	}
+	if slices.Contains(c.CallerDimensions(), "plan") && len(c.Plans) > 0 {
+		known["plan"] = namesOf(c.Plans, func(p *Plan) string { return p.Name })
+	}
+	for i := range c.Policies {
+		p := &c.Policies[i]
+		conditions := []string{p.When}
+		for _, o := range p.Overrides {
+			conditions = append(conditions, o.When)
+		}
+		for _, kind := range slices.Sorted(maps.Keys(known)) {
+			if name := c.unknownName(kind, known[kind], conditions); name != "" && p.Mode != "off" && !p.api {
+				warn(fmt.Sprintf("policies[%d]", i), "the policy %s compares %s with %q, but there is no such %[2]s: if it was renamed, "+
+					"use the new name", p.Name, kind, name)
+			}
+		}
+	}
+}
+
+func (c *Config) unknownName(dimension string, known nameSet, conditions []string) string {
+	for _, source := range conditions {
+		for _, name := range c.comparedWith(dimension, source, expr.Bool) {
+			if name != "" && !known.has(name) {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// comparedWith returns the strings that an expression compares a dimension with.
+func (c *Config) comparedWith(dimension, source string, kind expr.Kind) []string {
+	env := c.known.exprs.env
+	if env == nil || !strings.Contains(source, dimension) {
+		return nil
+	}
+	program, err := env.Compile(source, kind)
+	if err != nil {
+		return nil
+	}
+	literals, _ := program.Compared(dimension)
+	return literals
 }

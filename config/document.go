@@ -59,6 +59,8 @@ type document struct {
 	servers          [][]string
 	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
 	bypasses         []bypass
+	sitesOnce        sync.Once
+	sites            map[int]int
 	placeholdersOnce sync.Once
 	placeholders     map[string]bool
 	hiddenRoutesOnce sync.Once

@@ -27,9 +27,9 @@ type dryRun struct {
 
 // delivery says how a probe reaches the endpoints.
 type delivery struct {
-	route     int
-	path      string   // The endpoints get this path for the probe's plain one.
-	guardians []*Route // These routes' access controls and limits apply.
+	route   int
+	path    string   // The endpoints get this path for the probe's plain one.
+	applied []*Route // These routes' access controls and limits apply.
 }
 
 // closedPaths has rules for requests that are refused, and exceptions to them.
@@ -82,7 +82,7 @@ func (d *dryRun) deliver(q probe) (_ delivery, ok bool) {
 	if i < 0 || !d.Routes[i].forwardsAt(q.listener) {
 		return delivery{}, false
 	}
-	found := delivery{route: i, path: d.paths.rewritten(&d.Routes[i], q.plain), guardians: []*Route{&d.Routes[i]}}
+	found := delivery{route: i, path: d.paths.rewritten(&d.Routes[i], q.plain), applied: []*Route{&d.Routes[i]}}
 	q.route = i
 	for _, lookalike := range d.spellings.Find(&q, i) {
 		other := &d.Routes[lookalike.Rule]
@@ -95,7 +95,7 @@ func (d *dryRun) deliver(q probe) (_ delivery, ok bool) {
 		if q.route == i { // The first one serves the request.
 			q.route, q.path = lookalike.Rule, lookalike.Path
 		}
-		found.guardians = append(found.guardians, other)
+		found.applied = append(found.applied, other)
 	}
 	return found, !d.isClosed(&q)
 }

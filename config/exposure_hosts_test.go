@@ -90,6 +90,7 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an internal path that is published":  {ops + site, ops + site + replace(narrow, "static", "admin"), ""},
 		"a public alias of an internal site":  {replace(ops, ", path: '/admin/*'", ""), replace(ops, ", path: '/admin/*'", "") + alias, exposed},
 		"a guard beside a second site":        {site + alias, admin + site + alias, "the new route admin protects /admin/* only on its own hosts"},
+		"a refusal on a site with listeners":  {refusal + replace(site, "]}", "], listeners: [web]}"), refusal + replace(site, "]}", ", b.test], listeners: [web]}"), exposed},
 		"a guard for both sites":              {site + alias, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
 		"a guard for a third site":            {admin + site + alias + third, admin + replace(onAlias, "b.test", "c.test") + site + alias + third, ""},
 	} {

@@ -1,19 +1,14 @@
 package config
 
 import (
-	"cmp"
-	"fmt"
-	"iter"
-	"net/http"
 	"slices"
+	"strings"
 	"sync"
-
-	"weir/config/internal/sample"
 )
 
 // An edit exposes a protected path if some request now reaches that path of the application without the route's access controls,
-// and didn't before. This file pairs each protection with the routes that could take such a request, and makes up requests for
-// each pair. exposure_verdict.go decides by sending them through both configurations.
+// and didn't before. This file pairs each protection with the routes that could take such a request. exposure_probes.go makes up
+// requests for each pair, and exposure_verdict.go decides by sending them through both configurations.
 
 // maxExposureTrials bounds the pairs and probes of one comparison.
 const maxExposureTrials = 1_000_000
@@ -26,11 +21,12 @@ type exposureSearch struct {
 	before, after     func() *dryRun
 	everyRoute        func() *candidates
 	affected          func() *candidates
-	hadLimits, limits map[string][]string // See [Config.limitsByRoute].
+	hadLimits, limits map[string][]string // See [Config.activeLimits].
 	policyKinds       func() map[string]string
+	rewrittenHosts    func() map[string]bool
 	otherMethod       func() string
 
-	lastOfKind map[string]*Route
+	lastOfKind map[protectionKind]*Route
 	reported   map[exposedPath]bool
 	trials     int
 }
@@ -44,10 +40,11 @@ type exposedPath struct {
 // findExposures reports the requests that newly reach a protected path without its access controls.
 func (o *openings) findExposures() {
 	s := o.newExposureSearch()
-	if !slices.Contains(s.isAffected, true) && !slices.Contains(s.isKept, false) || o.was.routeTable() == nil || o.now.routeTable() == nil {
+	changesRoutes := slices.Contains(s.isAffected, true) || slices.Contains(s.isKept, false)
+	if !changesRoutes || o.was.routeTable() == nil || o.now.routeTable() == nil {
 		return
 	}
-	s.hadLimits, s.limits = o.was.limitsByRoute(), o.now.limitsByRoute()
+	s.hadLimits, s.limits = o.was.activeLimits(), o.now.activeLimits()
 	var damaged, lost, others []protection // A message about a lost guard says more than one about another route's path.
 	for _, p := range s.protections() {
 		switch {
@@ -80,7 +77,7 @@ func (o *openings) newExposureSearch() *exposureSearch {
 		openings:     o,
 		routeChanges: o.now.routeChangesSince(o.was),
 		paths:        newProbePaths(),
-		lastOfKind:   map[string]*Route{},
+		lastOfKind:   map[protectionKind]*Route{},
 		reported:     map[exposedPath]bool{},
 	}
 	s.before = sync.OnceValue(func() *dryRun { return o.was.newDryRun(s.paths, s.hadLimits) })
@@ -88,6 +85,7 @@ func (o *openings) newExposureSearch() *exposureSearch {
 	s.everyRoute = sync.OnceValue(func() *candidates { return s.index(func(int) bool { return true }) })
 	s.affected = sync.OnceValue(func() *candidates { return s.index(func(j int) bool { return s.isAffected[j] }) })
 	s.policyKinds = sync.OnceValue(o.now.policyKinds)
+	s.rewrittenHosts = sync.OnceValue(o.now.rewrittenHosts)
 	s.otherMethod = sync.OnceValue(func() string { return unnamedMethod(o.was, o.now) })
 	return s
 }
@@ -141,17 +139,17 @@ func (s *exposureSearch) check(p *protection) {
 // candidatesFor returns the routes that overlap p's guard, or that may send p's path to the application.
 func (s *exposureSearch) candidatesFor(p *protection) (found []int) {
 	index := s.affected
-	hasChanged := p.isPrevious() && !s.isKept[p.at] || p.hasNewServers() || p.isNew
+	hasChanged := p.origin == previousGuard && !s.isKept[p.at] || p.hasNewServers() || p.origin == newGuard
 	if hasChanged {
 		index = s.everyRoute
 	}
 	servers := p.servers
-	if p.isPrevious() {
+	if p.origin == previousGuard {
 		found = index().byMatch.findMatch(&p.guard.Match)
 		s.trials += len(found)
 		servers = slices.Concat(servers, without(p.movedTo, servers))
 	}
-	if index().byServer.hasAny(servers) && s.isFirstOfKind(p, hasChanged) {
+	if index().byServer.hasAny(servers) && s.takeKind(p, hasChanged) {
 		others := index().byServer.find(servers, p.path, selector{})
 		s.trials += len(others)
 		found = append(found, slices.DeleteFunc(others, func(j int) bool { return !s.mayNewlyReach(j, p) })...)
@@ -165,11 +163,31 @@ func (s *exposureSearch) candidatesFor(p *protection) (found []int) {
 func (s *exposureSearch) mayNewlyReach(j int, p *protection) bool {
 	open, m := &s.now.Routes[j], &p.guard.Match
 	dependsOnGuard := open.Rewrite.Judge == "new_path" || m.Listeners != nil && (m.HasPath() || open.Rewrite.ChangesPath())
-	return (s.isAffected[j] || dependsOnGuard || p.hasNewServers() || p.isNew) && !open.namesAnotherSite(p.guard)
+	return (s.isAffected[j] || dependsOnGuard || p.hasNewServers() || p.origin == newGuard) && !open.namesAnotherSite(p.guard)
 }
 
-func (s *exposureSearch) isFirstOfKind(p *protection, hasChanged bool) bool {
-	kind := fmt.Sprint(p.kind(), hasChanged)
+// protectionKind is equal for protections that the same other routes can expose. Many sites often protect the same path.
+type protectionKind struct {
+	origin                                  origin
+	path, methods, listeners, limits        string
+	servers, movedTo                        string
+	refuses, isConditional, isLost, changed bool
+	rewrittenHost                           string // A route that rewrites the Host header to this one exposes only its site.
+}
+
+// takeKind reports whether no protection like p was checked before, and notes that one now is.
+func (s *exposureSearch) takeKind(p *protection, hasChanged bool) bool {
+	m, text := &p.guard.Match, func(list []string) string { return strings.Join(list, " ") }
+	kind := protectionKind{
+		origin: p.origin, path: p.path, methods: text(m.Methods), listeners: text(m.Listeners), limits: text(p.limits),
+		servers: text(p.servers), movedTo: text(p.movedTo),
+		refuses: p.guard.OnlyRefuses(), isConditional: m.isConditional(), isLost: p.isLost, changed: hasChanged,
+	}
+	for _, host := range m.Hosts {
+		if isWildcardHost(host) || s.rewrittenHosts()[strings.ToLower(host)] {
+			kind.rewrittenHost += host
+		}
+	}
 	if last := s.lastOfKind[kind]; last != nil && last.hasGuardsOf(p.guard) {
 		return false
 	}
@@ -177,116 +195,12 @@ func (s *exposureSearch) isFirstOfKind(p *protection, hasChanged bool) bool {
 	return true
 }
 
-// probes yields requests that open may take, and that p's guard matched or that lead to p's path.
-func (s *exposureSearch) probes(p *protection, open *Route) iter.Seq[probe] {
-	return func(yield func(probe) bool) {
-		listeners := s.listenersThatSkip(p, open)
-		if listeners == nil {
-			return
-		}
-		hosts, methods, conditions := hostsFor(p.guard, open), s.methodsFor(p.guard, open), conditionsFor(p.guard, open)
-		q := probe{skipsPages: p.successor >= 0} // A page may have replaced a guard that is gone.
-		for _, q.plain = range s.pathsFor(p, open) {
-			for _, q.path = range p.spellingsOf(q.plain) {
-				if !q.each(listeners, hosts, methods, conditions, yield) {
-					return
-				}
-			}
-		}
+// rewrittenHosts returns the values of rewrite.host, without ports.
+func (c *Config) rewrittenHosts() map[string]bool {
+	hosts := map[string]bool{}
+	for i := range c.Routes {
+		host, _, _ := strings.Cut(c.Routes[i].Rewrite.Host, ":")
+		hosts[strings.ToLower(host)] = true
 	}
-}
-
-// spellingsOf returns path, and its variants if p's guard protected them.
-func (p *protection) spellingsOf(path string) []string {
-	if m := &p.guard.Match; m.ExactSpelling || !m.HasPath() && p.path == "/*" {
-		return []string{path}
-	}
-	return sample.Spellings(path)
-}
-
-// each yields q with each combination of the values, and reports whether the caller wants more.
-func (q *probe) each(listeners []*Listener, hosts, methods []string, all []conditions, yield func(probe) bool) bool {
-	for _, q.listener = range listeners {
-		for _, q.host = range hosts {
-			for _, q.method = range methods {
-				for _, q.conditions = range all {
-					if !yield(*q) {
-						return false
-					}
-				}
-			}
-		}
-	}
-	return true
-}
-
-// listenersThatSkip returns the listeners on which open alone would admit clients that p keeps out.
-func (s *exposureSearch) listenersThatSkip(p *protection, open *Route) (found []*Listener) {
-	for i := range s.now.Listeners {
-		l := &s.now.Listeners[i]
-		routesRequests := l.Decide != DecideRLS && !s.now.onlyRedirects(l)
-		if routesRequests && open.isServedAt(l.Name) && open.forwardsAt(l) && s.skipsNow(open, p, l) {
-			found = append(found, l)
-		}
-	}
-	if at := slices.IndexFunc(found, s.now.isOpenToAll); at > 0 { // It makes the best example.
-		found[0], found[at] = found[at], found[0]
-	}
-	return found
-}
-
-func (s *exposureSearch) pathsFor(p *protection, open *Route) (all []string) {
-	if p.isPrevious() {
-		all = slices.Clone(s.paths.Common(p.guard.Match.Path, open.Match.Path))
-	}
-	var others []string
-	for _, target := range s.paths.Common(p.path, open.endpointPattern()) {
-		others = append(others, s.paths.sources(open, target)...)
-	}
-	if open.hasOpaqueRegex() {
-		others = append(others, s.paths.ownPaths(open)...)
-	}
-	return append(all, without(others, all)...)
-}
-
-func hostsFor(guard, open *Route) (all []string) {
-	patterns := open.Match.Hosts
-	if open.Match.Hosts == nil || slices.ContainsFunc(patterns, isWildcardHost) {
-		patterns = slices.Concat(guard.Match.Hosts, patterns)
-	}
-	for _, pattern := range patterns {
-		all = append(all, sample.Host(pattern))
-	}
-	if open.Match.Hosts == nil {
-		all = append(all, sample.OtherHost)
-	}
-	return all
-}
-
-// conditionsFor returns conditions that satisfy open, with and without those of guard.
-func conditionsFor(guard, open *Route) []conditions {
-	if !guard.Match.isConditional() {
-		return []conditions{meeting(&open.Match)}
-	}
-	return []conditions{meeting(&guard.Match, &open.Match), meeting(&open.Match)}
-}
-
-// methodsFor returns the methods of open. If it takes all, they are GET, those of guard, and one that no route singles out.
-func (s *exposureSearch) methodsFor(guard, open *Route) []string {
-	if open.Match.Methods != nil {
-		return open.Match.Methods
-	}
-	return slices.Compact(slices.Concat([]string{http.MethodGet}, guard.Match.Methods, []string{s.otherMethod()}))
-}
-
-// unnamedMethod returns a method that no route names.
-func unnamedMethod(configs ...*Config) string {
-	methods := []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions}
-	for _, c := range configs {
-		for i := range c.Routes {
-			r := &c.Routes[i]
-			methods = slices.DeleteFunc(methods, func(m string) bool { return m == r.Rewrite.Method || slices.Contains(r.Match.Methods, m) })
-		}
-	}
-	return cmp.Or(append(methods, "PROPFIND")...)
+	return hosts
 }

@@ -41,6 +41,7 @@ func TestDeletedFileOfAGuard(t *testing.T) {
 		{"address: '127.0.0.1:1', decide: nginx", admin, "listeners: [other]"},
 		{"address: '10.0.0.5:1'", admin, "listeners: [other]"},
 		{"address: ':1'", `match: {path: '~^/api/v\d+/admin/'}, allow: [10.0.0.1]`, "path: '/api/v2/*'"},
+		{"address: ':1'", `match: {path: '~\.php$'}, allow: [10.0.0.1]`, "path: '~^/blog/'"},
 		{"address: ':1'", "match: {path: '/api/*'}, auth: {require: [key], optional: true, anonymous_plan: free}", ""},
 		{"address: ':1'", "match: {path: '/r/{id}'}, rewrite: {regex: '^/r/(.*)', to: '/my reports/$1'}, allow: [10.0.0.1]", ""},
 	} {
@@ -51,6 +52,28 @@ func TestDeletedFileOfAGuard(t *testing.T) {
 			"teams/z.yaml": "routes: [{name: rest, match: {" + c.rest + "}, pool: p}]",
 		}.mustLoad(t)
 		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); len(suspect) != 1 {
+			t.Errorf("%+v: got %v", c, suspect)
+		}
+	}
+}
+
+func TestDeletedFileBesideOtherHostsAndRewrites(t *testing.T) {
+	const v1 = "{name: v1, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1, judge: new_path%s}}"
+	const admin = "{name: %s, match: {hosts: [%[1]s.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
+	const api = "{name: api, match: {hosts: [www.test], path: '/api/*'}, pool: p}, "
+	for _, c := range []struct {
+		deleted, before, after string
+		isRefused              bool
+	}{
+		{deleted: "{name: a, match: {path: '/admin/*'}, respond: {status: 404}}", before: fmt.Sprintf(v1, ""), isRefused: true},
+		{deleted: fmt.Sprintf(admin, "a") + fmt.Sprintf(admin, "b"), before: fmt.Sprintf(v1, ", host: b.test"), isRefused: true},
+		{deleted: "{name: a, match: {path: '~[;%]'}, respond: {status: 400}}", before: "{name: rest, pool: p}", isRefused: true},
+		{deleted: "{name: a, match: {hosts: [staff.test]}, pool: p, allow: [10.0.0.1]}", before: api, after: strings.ReplaceAll(api, "api", "new")},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + c.deleted + "]", "teams/z.yaml": "routes: [" + c.before + "]"}.mustLoad(t)
+		after := folder{"teams/a.yaml": "-", "teams/z.yaml": "routes: [" + c.before + c.after + "]"}.mustLoad(t)
+		if _, suspect := after.OpenedSince(before); (suspect != nil) != c.isRefused {
 			t.Errorf("%+v: got %v", c, suspect)
 		}
 	}

@@ -2,8 +2,6 @@ package config
 
 import (
 	"cmp"
-	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -17,7 +15,7 @@ type exposureKind int
 const (
 	notExposed   exposureKind = iota
 	fallThrough               // The guard took the request, perhaps in another spelling.
-	sideEntrance              // The request has another host, method or path, or goes to servers that the guard has left.
+	otherRequest              // The request has another host, method or path, or goes to servers that the guard has left.
 )
 
 // exposureOf says how the current route j newly exposes p to q.
@@ -25,12 +23,12 @@ func (s *exposureSearch) exposureOf(q probe, j int, p *protection) exposureKind 
 	now, isForwarded := s.after().deliver(q)
 	protects := func(r *Route) bool { return !s.skipsNow(r, p, q.listener) }
 	switch {
-	case !isForwarded || now.route != j || slices.ContainsFunc(now.guardians, protects) || s.isException(j, q, p):
+	case !isForwarded || now.route != j || slices.ContainsFunc(now.applied, protects) || s.isException(j, q, p):
 		return notExposed
 	case s.fallsThrough(q, now, p):
 		return fallThrough
-	case s.entersFromTheSide(q, now, p):
-		return sideEntrance
+	case s.isOtherRequest(q, now, p):
+		return otherRequest
 	}
 	return notExposed
 }
@@ -45,7 +43,8 @@ func (c *Config) skips(r, guard *Route, l *Listener) bool {
 	return guard.letsThrough() && !addsNobody
 }
 
-// skipsNow is skips for a current route. An edit of the guard's own access controls may extend to other routes.
+// skipsNow is skips for a current route, and also compares limits. It is enough for r to have the guard's edited access controls,
+// as it does if both use the same shared settings.
 func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
 	if p.edited != nil {
 		if s.lackedLimit(r, p) != "" && !s.now.isInternalBeside(r, p.edited) {
@@ -61,44 +60,14 @@ func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
 	return s.now.skips(r, p.guard, l)
 }
 
-// lackedLimit names a limit of p that r lacks, or returns "". Beside a public route, a similar policy takes its place.
-func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
-	for _, limit := range without(p.limits, s.limits[r.Name]) {
-		isSimilar := func(own string) bool {
-			return s.policyKinds()[own] != "" && s.policyKinds()[own] == s.policyKinds()[limit]
-		}
-		if p.edited.IsGuarded() || !slices.ContainsFunc(s.limits[r.Name], isSimilar) {
-			return limit
-		}
-	}
-	return ""
-}
-
-// policyKinds maps each policy's text in [Config.limitsByRoute] to one that is equal for policies which count the same thing.
-func (c *Config) policyKinds() map[string]string {
-	kinds := map[string]string{}
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		kinds["policy "+p.Name] = fmt.Sprint(p.Algorithm, p.Dimensions, p.Mode)
-	}
-	return kinds
-}
-
-func (s *exposureSearch) lacksOnlyALimit(r *Route, p *protection) bool {
-	return s.lackedLimit(r, p) != "" && lackedGuard(r, p.edited) == "" && r.keepsListenersOf(p.edited)
-}
-
-// isException reports whether the current route j singles out some requests beside a guard that is still there.
-// That is deliberate, or else a lasting warning says so. A route that repeats the access controls but not a limit is a slip.
+// isException reports whether the current route j is a deliberate exception to a guard that is still there, as /admin/health
+// is to /admin/*. A route that repeats the guard's access controls and lacks only a limit is not.
 func (s *exposureSearch) isException(j int, q probe, p *protection) bool {
 	open := &s.now.Routes[j]
-	if s.lacksOnlyALimit(open, p) {
+	if p.successor < 0 || s.lacksOnlyALimit(open, p) {
 		return false
 	}
 	isPart := open.endpointPattern() != "/*" && encloses(p.path, open.endpointPattern())
-	if p.successor < 0 {
-		return isPart && p.isRetired() && p.path == "/*" // It publishes a part of an old version.
-	}
 	guard, table := &s.now.Routes[p.successor], s.now.routeTable()
 	if isPart && !guard.IsGuarded() { // The gateway lets any host publish a part of an internal path.
 		return true
@@ -111,11 +80,11 @@ func (s *exposureSearch) isException(j int, q probe, p *protection) bool {
 
 // fallsThrough reports whether q is one of the guard's requests, and newly reaches the application.
 func (s *exposureSearch) fallsThrough(q probe, now delivery, p *protection) bool {
-	if !p.isPrevious() || !s.before().takes(p.at, q) {
+	if p.origin != previousGuard || !s.before().takes(p.at, q) {
 		return false
 	}
-	isOutage := p.guard.OnlyRefuses() && p.guard.Respond.Status >= http.StatusInternalServerError
-	if isOutage && slices.ContainsFunc(now.guardians, (*Route).isProtected) || !s.takesOver(now, q, p) {
+	endsOutage := p.guard.reportsAnOutage() && slices.ContainsFunc(now.applied, (*Route).isProtected)
+	if endsOutage || !s.takesOver(now, q, p) {
 		return false
 	}
 	_, wasOpen := s.wasOpen(q, now, p)
@@ -131,11 +100,11 @@ func (s *exposureSearch) takesOver(now delivery, q probe, p *protection) bool {
 	case intersect(servers, p.servers): // A guard that is still there may have moved to another prefix, along with its site.
 		return p.successor < 0 || now.path == s.paths.rewritten(p.guard, q.plain)
 	}
-	return p.isLost && intersect(servers, p.leftAlone) || intersect(s.sourceOf(now.route), p.servers)
+	return p.isLost && intersect(servers, p.retiredFrom) || intersect(s.sourceServers(now.route), p.servers)
 }
 
-// sourceOf returns the servers that got the requests of the current route j. A new route for a path may split a service off them.
-func (s *exposureSearch) sourceOf(j int) []string {
+// sourceServers returns the servers that got the requests of the current route j. A new route for a path may split a service off them.
+func (s *exposureSearch) sourceServers(j int) []string {
 	m := &s.now.Routes[j].Match
 	if s.predecessors[j] >= 0 || !m.HasPath() {
 		return s.formerServers(j)
@@ -147,21 +116,23 @@ func (s *exposureSearch) sourceOf(j int) []string {
 	return s.was.ServersByRoute()[i]
 }
 
-// entersFromTheSide reports whether q newly reaches p's path on the application's servers.
-func (s *exposureSearch) entersFromTheSide(q probe, now delivery, p *protection) bool {
+// isOtherRequest reports whether q newly reaches p's path on the application's servers.
+func (s *exposureSearch) isOtherRequest(q probe, now delivery, p *protection) bool {
 	open := &s.now.Routes[now.route]
 	isSamePath := route.Loosen(s.paths.rewritten(open, q.path)) == route.Loosen(now.path)
 	if !isSamePath || !s.paths.Matches(p.path, now.path) {
 		return false
 	}
-	if !s.leadsToApplication(now.route, p) || open.namesAnotherSite(p.guard) || slices.ContainsFunc(now.guardians, p.isReplacedBy) {
+	publishesAPart := p.successor < 0 && p.path == "/*" && open.endpointPattern() != "/*" // The application may be gone.
+	isForOthers := open.namesAnotherSite(p.guard) || slices.ContainsFunc(now.applied, p.isReplacedBy)
+	if !s.leadsToApplication(now.route, p) || publishesAPart || isForOthers {
 		return false
 	}
 	switch {
-	case p.isNew: // Lasting warnings cover the routes without hosts.
+	case p.origin == newGuard: // Lasting warnings cover the routes without hosts.
 		return open.Match.Hosts != nil && !s.now.routeTable().NamesHost(p.successor, q.host) && s.after().takes(p.successor, s.atGuard(q, now, p))
-	case p.isRetired():
-		return !s.hasReached(q, now, p) && !s.isGoneForGood(now.route, p)
+	case p.origin == retiredPath:
+		return !s.hasReached(q, now, p) && !s.wasReported(now.route, p)
 	}
 	return !s.hasReached(q, now, p) && !s.wasPublic(q, now, p)
 }
@@ -181,7 +152,8 @@ func (s *exposureSearch) atGuard(q probe, now delivery, p *protection) probe {
 // leadsToApplication reports whether the current route j uses servers of p's application, or has moved away from them.
 func (s *exposureSearch) leadsToApplication(j int, p *protection) bool {
 	servers := s.now.ServersByRoute()[j]
-	return intersect(s.now.placesOf(j), p.servers) || p.isPrevious() && (intersect(servers, p.movedTo) || intersect(s.formerServers(j), p.servers))
+	followsMove := intersect(servers, p.movedTo) || intersect(s.formerServers(j), p.servers)
+	return intersect(s.now.placesOf(j), p.servers) || p.origin == previousGuard && followsMove
 }
 
 // namesAnotherSite reports whether r sends a Host header that is not one of guard's.
@@ -213,9 +185,9 @@ func (s *exposureSearch) wasOpen(q probe, now delivery, p *protection) (was deli
 		isSame := func(current *Route) bool {
 			return current.Name == r.Name && (r.admitsAnyone() || !current.admitsAnyone())
 		}
-		return !slices.ContainsFunc(now.guardians, isSame) && s.hadWhatIsLacking(r, now, p, q.listener)
+		return !slices.ContainsFunc(now.applied, isSame) && s.hadWhatIsLacking(r, now, p, q.listener)
 	}
-	return was, isForwarded && !slices.ContainsFunc(was.guardians, protected)
+	return was, isForwarded && !slices.ContainsFunc(was.applied, protected)
 }
 
 // hadWhatIsLacking reports whether the previous route r had those limits or access controls of p that a current delivery lacks.
@@ -242,57 +214,16 @@ func (s *exposureSearch) wasPublic(q probe, now delivery, p *protection) bool {
 	open := &s.now.Routes[now.route]
 	was, isForwarded := s.before().deliver(s.atGuard(q, now, p))
 	isStricter := func(r *Route) bool { return lackedGuard(open, r) != "" || s.hadWhatIsLacking(r, now, p, q.listener) }
-	return isForwarded && s.hasDestination(was, now, p) && !slices.ContainsFunc(was.guardians, isStricter)
+	return isForwarded && s.hasDestination(was, now, p) && !slices.ContainsFunc(was.applied, isStricter)
 }
 
-// isGoneForGood reports whether the current route j already served a retired path that its guard has given up on all servers.
+// wasReported reports whether the current route j already served a retired path that its guard has given up on all servers.
 // That was reported, and the application may no longer have the path.
-func (s *exposureSearch) isGoneForGood(j int, p *protection) bool {
+func (s *exposureSearch) wasReported(j int, p *protection) bool {
 	if !intersect(s.formerServers(j), p.servers) {
 		return false
 	}
 	former := &s.was.Routes[s.predecessors[j]]
 	servedIt := encloses(former.endpointPattern(), p.path) && !p.isReplacedBy(former)
 	return servedIt && (p.movedTo == nil || intersect(p.movedTo, p.servers))
-}
-
-// report says that the current route j exposes p to requests such as q, unless a message has said so before.
-func (s *exposureSearch) report(p *protection, j int, q probe, kind exposureKind) {
-	key := exposedPath{route: j, path: p.path}
-	if s.reported[key] && (kind == sideEntrance || !p.isLost) {
-		return
-	}
-	s.reported[key] = true
-	message := s.describe(p, j, kind) + " (for example, " + q.describe(s.now) + ")"
-	if p.isLost {
-		s.addRoute(p.at, "%s", message)
-	} else {
-		s.add(&s.all, "", message)
-	}
-}
-
-func (s *exposureSearch) describe(p *protection, j int, kind exposureKind) string {
-	open, servers := s.now.Routes[j].Name, s.now.placesOf(j)
-	if p.isRetired() {
-		server := p.servers[slices.IndexFunc(p.servers, func(s string) bool { return slices.Contains(servers, s) })]
-		return fmt.Sprintf("the route %s can reach %s on %s, where the route %s used to protect it", open, p.path, server, p.guard.Name)
-	}
-	if p.isNew {
-		return fmt.Sprintf("the new route %s protects %s only on its own hosts, and the route %s serves the same application", p.guard.Name, p.path, open)
-	}
-	lacked := "access controls"
-	if r := &s.now.Routes[j]; s.lacksOnlyALimit(r, p) {
-		lacked = s.lackedLimit(r, p)
-	}
-	guard, cause := "the route "+p.guard.Name, ""
-	if _, exists := s.current[p.guard.Name]; !exists && p.successor < 0 {
-		guard = "the removed route " + p.guard.Name
-	}
-	if p.successor >= 0 && s.now.Routes[p.successor].letsThrough() && !s.now.sharesPool(p.successor, j) && intersect(s.sourceOf(j), p.servers) {
-		cause = ", because the two routes no longer use the same pool"
-	}
-	if kind == fallThrough {
-		return fmt.Sprintf("requests for %s can pass through the route %s without the original %s%s", guard, open, lacked, cause)
-	}
-	return fmt.Sprintf("the route %s can now reach the application's %s without the %s of %s%s", open, p.path, lacked, guard, cause)
 }

@@ -18,7 +18,7 @@ func (c *Config) isMaintenancePage(r *Route) bool {
 		c.source.placeholdersOnce.Do(func() { c.source.placeholders = c.placeholdersBeforeGuards() })
 		return c.source.placeholders[r.Name]
 	}
-	if !r.OnlyRefuses() || r.Respond.Status < http.StatusInternalServerError {
+	if !r.reportsAnOutage() {
 		return false
 	}
 	servesPath := func(other Route) bool { return other.letsThrough() && other.Match.hasPathOf(&r.Match) }
@@ -49,18 +49,29 @@ func (c *Config) closesItsPaths(r *Route) bool {
 	return (r.IsGuarded() || r.Match.Listeners != nil) && !c.isMaintenancePage(r)
 }
 
-// PagesAddedSince returns the names of the maintenance pages that previous doesn't have.
+// PagesAddedSince returns the names of the maintenance pages that previous doesn't have. They include the routes that have
+// stopped forwarding, and now answer with a 5xx status.
 func (c *Config) PagesAddedSince(previous *Config) (names []string) {
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		isSame := func(was Route) bool {
-			return was.Name == r.Name && (was.OnlyRefuses() || previous.isMaintenancePage(&was))
+		isPage := c.isMaintenancePage(r)
+		if !isPage && !r.reportsAnOutage() {
+			continue
 		}
-		if c.isMaintenancePage(r) && !slices.ContainsFunc(previous.Routes, isSame) {
+		var was *Route
+		if at := slices.IndexFunc(previous.Routes, func(was Route) bool { return was.Name == r.Name }); at >= 0 {
+			was = &previous.Routes[at]
+		}
+		wasPage := was != nil && (was.OnlyRefuses() || previous.isMaintenancePage(was))
+		if isPage && !wasPage || was != nil && was.letsThrough() {
 			names = append(names, r.Name)
 		}
 	}
 	return names
+}
+
+func (r *Route) reportsAnOutage() bool {
+	return r.Respond != nil && r.Respond.Status >= http.StatusInternalServerError
 }
 
 // findAfterMaintenance reports the removed pages whose requests now go to a new route, while their site has no protected one.

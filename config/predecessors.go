@@ -17,7 +17,8 @@ func (c *Config) predecessorsIn(previous *Config) []int {
 	for j := range c.Routes {
 		r := &c.Routes[j]
 		i, exists := byName[r.Name]
-		if !exists || !reflect.DeepEqual(&previous.Routes[i].Match, &r.Match) || previous.isMaintenancePage(&previous.Routes[i]) {
+		hasSameMatch := exists && reflect.DeepEqual(&previous.Routes[i].Match, &r.Match)
+		if !hasSameMatch || previous.isMaintenancePage(&previous.Routes[i]) && !c.isMaintenancePage(r) {
 			i = search()(r)
 		}
 		all[j] = i

@@ -55,8 +55,8 @@ type conditions struct {
 	expressions    []string
 }
 
-// meeting returns conditions that satisfy the matches. Where they contradict each other, the first one wins.
-func meeting(matches ...*Match) (c conditions) {
+// conditionsMatching returns conditions that satisfy the matches. Where they contradict each other, the first one wins.
+func conditionsMatching(matches ...*Match) (c conditions) {
 	for _, m := range matches {
 		c.headers = withFields(c.headers, m.Headers)
 		c.query = withFields(c.query, m.Query)

@@ -1,30 +1,35 @@
 package config
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 )
 
 // protection is a path of an application that a route has kept some clients from, or has limited.
 type protection struct {
-	guard   *Route   // For a retired path, it has no rewrite.
-	at      int      // This is guard's index in the previous configuration, or -1 for a retired path or a new guard.
-	isNew   bool     // The edit has added guard.
+	guard   *Route // For a retired path, it has no rewrite.
+	origin  origin
+	at      int      // This is guard's index, if it is a previous route.
 	path    string   // This is a pattern for the paths that endpoints get.
 	servers []string // The application ran on these before the edit.
 	site    *Route   // If guard only refuses, this route served the rest of the application. It may be nil.
 
-	successor int      // This current route protects guard's requests, or it is -1.
-	edited    *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
-	isLost    bool     // The edit has removed guard, or has changed its match.
-	limits    []string // These policies, prices and plans apply to edited.
-	movedTo   []string // The application runs on these servers now.
-	leftAlone []string // It ran on these servers before guard left them.
+	successor   int      // This current route protects guard's requests, or it is -1.
+	edited      *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
+	isLost      bool     // The edit has removed guard, or has changed its match.
+	limits      []string // These policies, prices and plans apply to edited.
+	movedTo     []string // The application runs on these servers now.
+	retiredFrom []string // It ran on these servers before guard left them.
 }
 
-func (p *protection) isPrevious() bool { return p.at >= 0 }
-func (p *protection) isRetired() bool  { return p.at < 0 && !p.isNew }
+// origin says where a protection comes from.
+type origin int
+
+const (
+	previousGuard origin = iota // A route of the previous configuration has it.
+	retiredPath                 // An earlier edit has left the path unprotected on some servers.
+	newGuard                    // This edit adds the route.
+)
 
 // protects reports whether r keeps some clients from its paths.
 func (c *Config) protects(r *Route) bool {
@@ -53,12 +58,15 @@ func (s *exposureSearch) protections() (all []protection) {
 			continue
 		}
 		p := protection{guard: guard, at: i, successor: -1, servers: withApplication(s.was.serversBehind(i), byApplication)}
-		p.leftAlone = leftByRoute[guard.Name]
+		p.retiredFrom = leftByRoute[guard.Name]
 		if guard.Match.HasPath() {
-			p.leftAlone = slices.Concat(p.leftAlone, leftByPath[guard.Match.Path])
+			p.retiredFrom = slices.Concat(p.retiredFrom, leftByPath[guard.Match.Path])
 		}
 		p.site = s.was.siteBehind(i)
 		s.setSuccessor(&p, successors[i])
+		if p.isLost && guard.OnlyRefuses() {
+			p.servers = slices.Concat(p.servers, []string{judgedPlace})
+		}
 		if !hasGuards && p.limits == nil { // The policies and prices that named it were edited too.
 			continue
 		}
@@ -83,7 +91,7 @@ func (s *exposureSearch) newGuards(previous []protection) (all []protection) {
 		if i >= 0 || r.Match.Hosts == nil || !r.Match.HasPath() || !s.now.protects(r) {
 			continue
 		}
-		p := protection{guard: r, at: -1, isNew: true, servers: s.now.serversBehind(j), site: s.now.siteBehind(j), successor: j, edited: r}
+		p := protection{guard: r, origin: newGuard, servers: s.now.serversBehind(j), site: s.now.siteBehind(j), successor: j, edited: r}
 		for _, p.path = range s.paths.endpointPatterns(r) {
 			if !intersect(p.servers, known[p.path]) {
 				all = append(all, p)
@@ -147,7 +155,7 @@ func (s *exposureSearch) retiredPaths() (all []protection) {
 		key := retirement{Route: left.Route, Path: left.Path}
 		if _, exists := positions[key]; !exists {
 			positions[key] = len(all)
-			all = append(all, s.retiredPath(left, byName))
+			all = append(all, s.protectionOf(left, byName))
 		}
 		p := &all[positions[key]]
 		p.servers = append(p.servers, left.Server)
@@ -155,8 +163,8 @@ func (s *exposureSearch) retiredPaths() (all []protection) {
 	return all
 }
 
-// retiredPath returns a protection without servers. If the route is gone, one that refuses all requests stands for it.
-func (s *exposureSearch) retiredPath(left retirement, byName map[string]int) protection {
+// protectionOf returns a protection without servers. If the route is gone, one that refuses all requests stands for it.
+func (s *exposureSearch) protectionOf(left retirement, byName map[string]int) protection {
 	guard := Route{Name: left.Route, Respond: &Respond{Status: http.StatusNotFound}}
 	var movedTo []string
 	if i, exists := byName[left.Route]; exists && s.was.protects(&s.was.Routes[i]) {
@@ -164,26 +172,52 @@ func (s *exposureSearch) retiredPath(left retirement, byName map[string]int) pro
 		guard.Rewrite = Rewrite{Host: guard.Rewrite.Host}
 	}
 	guard.Match.Path = left.Path
-	return protection{guard: &guard, at: -1, path: left.Path, successor: -1, movedTo: movedTo}
-}
-
-// kind returns a text that is equal for protections of the same path and application. Many sites often protect the same path.
-func (p *protection) kind() string {
-	m := &p.guard.Match
-	return fmt.Sprint(p.path, m.Methods, m.Listeners, m.isConditional(), p.guard.OnlyRefuses(), p.limits, p.servers, p.movedTo, p.isPrevious(), p.isNew, p.isLost)
+	return protection{guard: &guard, origin: retiredPath, path: left.Path, successor: -1, movedTo: movedTo}
 }
 
 // hasNewServers reports whether the application of a path that isn't retired runs on servers that it didn't before.
 func (p *protection) hasNewServers() bool {
-	return p.isPrevious() && len(without(p.movedTo, p.servers)) > 0
+	return p.origin == previousGuard && len(without(p.movedTo, p.servers)) > 0
 }
 
 // routeBehind returns i, unless that route only refuses. Then it returns the route for the rest of its site, or -1.
 func (c *Config) routeBehind(i int) int {
-	if r := &c.Routes[i]; r.OnlyRefuses() && c.routeTable() != nil {
-		return c.routeTable().Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"})
+	if !c.Routes[i].OnlyRefuses() {
+		return i
 	}
-	return i
+	c.source.sitesOnce.Do(func() { c.source.sites = c.findSites() })
+	if site, exists := c.source.sites[i]; exists {
+		return site
+	}
+	return -1
+}
+
+// findSites maps each route that only refuses to its host's catch-all, or else to the first later route that overlaps it.
+func (c *Config) findSites() map[int]int {
+	sites, table := map[int]int{}, c.routeTable()
+	if table == nil {
+		return sites
+	}
+	overlaps := table.Overlap()
+	var later routeIndex
+	for i := range slices.Backward(c.Routes) {
+		r := &c.Routes[i]
+		if r.firstPool() != "" {
+			later.addMatch(&r.Match, i)
+		}
+		if !r.OnlyRefuses() {
+			continue
+		}
+		if all := table.Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"}); all >= 0 && c.Routes[all].firstPool() != "" {
+			sites[i] = all
+		} else if r.Match.HasPath() {
+			found := later.findMatch(&r.Match)
+			if at := slices.IndexFunc(found, func(j int) bool { return overlaps(i, j) }); at >= 0 {
+				sites[i] = found[at]
+			}
+		}
+	}
+	return sites
 }
 
 // siteBehind returns the route for the rest of the site if route i only refuses, or else nil.

@@ -64,12 +64,20 @@ func (c *Config) hasPageFor(was *Route, paths *probePaths) bool {
 	return i >= 0 && c.Routes[i].isPlaceholder()
 }
 
-// placesOf returns the servers of route i, followed by texts for its hosts.
+// judgedPlace stands for the routes with judge: new_path. A route that only refuses closes its path to them on any server.
+const judgedPlace = "judged rewrites"
+
+// placesOf returns the servers of route i, followed by other texts under which a protection may know it.
 func (c *Config) placesOf(i int) []string {
-	if len(c.ServersByRoute()[i]) == 0 {
+	r, servers := &c.Routes[i], c.ServersByRoute()[i]
+	if len(servers) == 0 {
 		return nil
 	}
-	return slices.Concat(c.ServersByRoute()[i], hostPlaces(&c.Routes[i]))
+	places := slices.Concat(servers, hostPlaces(r))
+	if r.Rewrite.Judge == "new_path" {
+		places = append(places, judgedPlace)
+	}
+	return places
 }
 
 func hostPlaces(r *Route) (all []string) {

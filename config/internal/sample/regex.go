@@ -77,10 +77,13 @@ const maxListed = 4
 
 // charactersOf returns some characters of a class, which lists the first and last character of each range.
 func charactersOf(ranges []rune) (all []string) {
-	for _, c := range "abcdefghijklmnopqrstuvwxyz1234567890ABCDEFGHIJKLMNOPQRSTUVWXYZ-_.~/" {
+	for _, c := range "abcdefghijklmnopqrstuvwxyz1234567890ABCDEFGHIJKLMNOPQRSTUVWXYZ-_.~/;:=@,+!$&'()*" {
 		if isInClass(ranges, c) {
 			all = append(all, string(c))
 		}
+	}
+	if all == nil && len(ranges) > 0 {
+		return []string{string(ranges[0])}
 	}
 	if len(all) > maxListed {
 		return all[:1]

@@ -45,7 +45,7 @@ func (p *Paths) Common(a, b string) []string {
 	if isCached {
 		return found
 	}
-	for _, path := range candidates(a, b) {
+	for _, path := range slices.Concat(candidates(a, b), candidates(b, a)) {
 		if !slices.Contains(found, path) && p.Matches(a, path) && p.Matches(b, path) {
 			found = append(found, path)
 		}
@@ -54,21 +54,17 @@ func (p *Paths) Common(a, b string) []string {
 	return found
 }
 
+// candidates returns guesses for a, adapted to b.
 func candidates(a, b string) (all []string) {
-	if isRegex(b) {
-		a, b = b, a
-	}
 	others := guesses(b)
 	for _, own := range guesses(a) {
 		for _, other := range others {
-			all = append(all, overlay(own, other), overlay(other, own))
+			all = append(all, overlay(own, other))
 		}
 		if isRegex(a) && len(others) > 0 { // It may be about the end of the path, as \.env$ is.
-			all = append(all, own, strings.TrimSuffix(others[0], "/"+Word)+own)
+			directory := strings.TrimSuffix(strings.TrimSuffix(others[0], Word), "/")
+			all = append(all, own, directory+own)
 		}
-	}
-	if isRegex(a) {
-		all = append(all, others...)
 	}
 	return all
 }

@@ -21,6 +21,8 @@ func TestCommonPaths(t *testing.T) {
 		{"~(?i)^/admin(/|$)", "~^/admin/logs", "/admin/logs"},
 		{`~^/api/v\d+/admin/`, "/api/v2/*", "/api/v2/admin/"},
 		{"/en/*", "~^/[a-z]{2}/admin", "/en/admin"},
+		{`~\.php$`, "~^/blog/", "/blog/.php"},
+		{"~[;%]", "", "/;"},
 		{"/admin/*", "/shop/*", ""},
 		{"/admin", "/admin/{id}", ""},
 	} {

@@ -49,19 +49,19 @@ func savedPages(data json.RawMessage) []string {
 }
 
 // awaitsFiles reports whether guarded routes of baseline have vanished from active without being exposed yet.
-func awaitsFiles(active, baseline *config.Config) bool {
+func (in *included) awaitsFiles(active, baseline *config.Config) bool {
 	if len(active.VanishedSince(baseline)) == 0 {
 		return false
 	}
-	_, exposed := active.OpenedSince(baseline)
+	_, exposed := in.lostSince(active, baseline)
 	return len(exposed) == 0
 }
 
 // withVanishedRoutes returns up to maxBaselines baselines that cover the guarded routes that have most recently vanished from file.
-func withVanishedRoutes(baselines []baseline, file *config.Config) (needed []*config.Config) {
+func (in *included) withVanishedRoutes(baselines []baseline, file *config.Config) (needed []*config.Config) {
 	covered := map[string]bool{}
 	for _, b := range baselines {
-		if b.isMuted(file) || !awaitsFiles(file, b.conf) {
+		if b.isMuted(file) || !in.awaitsFiles(file, b.conf) {
 			continue
 		}
 		before := len(covered)
@@ -73,7 +73,7 @@ func withVanishedRoutes(baselines []baseline, file *config.Config) (needed []*co
 		}
 	}
 	if len(needed) > maxBaselines {
-		return withVanishedRoutes(baselines[1:], file)
+		return in.withVanishedRoutes(baselines[1:], file)
 	}
 	return needed
 }

@@ -82,7 +82,7 @@ func refusal(exposed config.Faults, kept, file *config.Config) config.Faults {
 // exposedBy returns the routes of damaged files that file would newly expose, and the configurations that guarded them.
 func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*config.Config, exposed config.Faults) {
 	for _, b := range append(slices.Clone(in.baselines), baseline{conf: previous}) {
-		if b.isMuted(file) || b.conf != previous && !awaitsFiles(previous, b.conf) {
+		if b.isMuted(file) || b.conf != previous && !in.awaitsFiles(previous, b.conf) {
 			continue
 		}
 		_, suspect := in.lostSince(file, b.conf)
@@ -127,7 +127,7 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 // compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none,
 // unless a later reload could expose their routes.
 func (in *included) compare(file *config.Config) (opened config.Faults) {
-	awaited := withVanishedRoutes(in.baselines, file)
+	awaited := in.withVanishedRoutes(in.baselines, file)
 	var needed []baseline
 	muted := 0
 	for _, b := range in.baselines {

@@ -95,7 +95,7 @@ func (r *Reloader) repairFromAllLocked(file *config.Config, saved []savedVersion
 	var exposed config.Faults
 	last := len(saved) - 1
 	for i, version := range slices.Backward(saved) {
-		isAwaited := version.conf != nil && saved[last].conf != nil && awaitsFiles(saved[last].conf, version.conf)
+		isAwaited := version.conf != nil && saved[last].conf != nil && r.included.awaitsFiles(saved[last].conf, version.conf)
 		if i != last && !isAwaited {
 			continue
 		}

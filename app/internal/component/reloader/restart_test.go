@@ -102,6 +102,20 @@ func TestRetiredPoolIsRememberedAcrossReloadsAndRestarts(t *testing.T) {
 	f.expectLastingWarning("where the route law used to protect it")
 }
 
+func TestRouteThatReturnsFromItsOwnMaintenancePageWithoutItsGuard(t *testing.T) {
+	const guarded, page = "use: [staff], pool: app", "respond: {status: 503}"
+	for _, confirms := range []bool{false, true} {
+		f := start(t, openStore(t, nil), t.TempDir(), routes("a"))
+		must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: [{name: law, match: {path: /law}, "+guarded+"}]"), 0o600))
+		must(t, f.reload(teamsMain))
+		f.replaceIn("team-law.yaml", guarded, page)
+		_, err := f.reloadLocked(&api.Write{From: "api"}, confirms)
+		must(t, err)
+		f.replaceIn("team-law.yaml", page, "pool: app")
+		f.expectLastingWarning("the route law has lost")
+	}
+}
+
 func TestRefusedReloadNamesTheKeysThatStillWork(t *testing.T) {
 	f := startTeams(t, teamsMain)
 	customer := "customers: [{name: lab, keys: [{sha256: " + strings.Repeat("ab", 32) + "}]}]\n"

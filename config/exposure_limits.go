@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,13 +23,41 @@ func (c *Config) activeLimits() map[string][]string {
 	return limits
 }
 
+// limitsOfRemoved returns the limits of the removed route i that should still apply to its requests. They are those that still
+// exist, or all if its file has gone or is cut short.
+func (s *exposureSearch) limitsOfRemoved(i int) (kept []string) {
+	for _, limit := range s.hadLimits[s.was.Routes[i].Name] {
+		if s.isInDamagedFile(i) || s.existingLimits()[limit] {
+			kept = append(kept, limit)
+		}
+	}
+	return kept
+}
+
+// findExistingLimits returns the limits that single out some current route, and the plans that list routes.
+func (s *exposureSearch) findExistingLimits() map[string]bool {
+	exists := map[string]bool{}
+	for _, limits := range s.limits {
+		for _, limit := range limits {
+			exists[limit] = true
+		}
+	}
+	for _, plan := range s.now.Plans {
+		exists[planText+plan.Name] = len(plan.Routes) > 0
+	}
+	return exists
+}
+
+// planText begins the text of a plan in [Config.limitsByRoute].
+const planText = "plan "
+
 // lackedLimit names a limit of p that r lacks, or returns "". Beside a public route, a similar policy takes its place.
 func (s *exposureSearch) lackedLimit(r *Route, p *protection) string {
 	for _, limit := range without(p.limits, s.limits[r.Name]) {
 		isSimilar := func(own string) bool {
 			return s.policyKinds()[own] != "" && s.policyKinds()[own] == s.policyKinds()[limit]
 		}
-		if p.edited.IsGuarded() || !slices.ContainsFunc(s.limits[r.Name], isSimilar) {
+		if p.guard.IsGuarded() || !slices.ContainsFunc(s.limits[r.Name], isSimilar) {
 			return limit
 		}
 	}
@@ -46,5 +75,6 @@ func (c *Config) policyKinds() map[string]string {
 }
 
 func (s *exposureSearch) lacksOnlyALimit(r *Route, p *protection) bool {
-	return s.lackedLimit(r, p) != "" && lackedGuard(r, p.edited) == "" && r.keepsListenersOf(p.edited)
+	guard := cmp.Or(p.edited, p.guard)
+	return s.lackedLimit(r, p) != "" && lackedGuard(r, guard) == "" && r.keepsListenersOf(guard)
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // report says that the current route j exposes p to requests such as q, unless a message has said so before.
@@ -13,10 +14,15 @@ func (s *exposureSearch) report(p *protection, j int, q probe, kind exposureKind
 	}
 	s.reported[key] = true
 	message := s.describe(p, j, kind) + " (for example, " + q.describe(s.now) + ")"
-	if p.isLost {
-		s.addRoute(p.at, "%s", message)
-	} else {
+	open := &s.now.Routes[j]
+	switch {
+	case !p.isLost:
 		s.add(&s.all, "", message)
+	case s.lacksOnlyALimit(open, p) && !strings.HasPrefix(s.lackedLimit(open, p), planText): // A lost limit never refuses a reload.
+		file, _ := s.was.source.fileOf("routes", p.at)
+		s.add(&s.all, file, message)
+	default:
+		s.addRoute(p.at, "%s", message)
 	}
 }
 
@@ -32,6 +38,9 @@ func (s *exposureSearch) describe(p *protection, j int, kind exposureKind) strin
 	lacked := "access controls"
 	if r := &s.now.Routes[j]; s.lacksOnlyALimit(r, p) {
 		lacked = s.lackedLimit(r, p)
+	}
+	if strings.HasPrefix(lacked, planText) {
+		lacked = "exclusion from the " + lacked
 	}
 	guard, cause := "the route "+p.guard.Name, ""
 	if _, exists := s.current[p.guard.Name]; !exists && p.successor < 0 {

@@ -24,6 +24,7 @@ type exposureSearch struct {
 	hadLimits, limits map[string][]string // See [Config.activeLimits].
 	policyKinds       func() map[string]string
 	rewrittenHosts    func() map[string]bool
+	existingLimits    func() map[string]bool
 	otherMethod       func() string
 
 	lastOfKind map[protectionKind]*Route
@@ -86,6 +87,7 @@ func (o *openings) newExposureSearch() *exposureSearch {
 	s.affected = sync.OnceValue(func() *candidates { return s.index(func(j int) bool { return s.isAffected[j] }) })
 	s.policyKinds = sync.OnceValue(o.now.policyKinds)
 	s.rewrittenHosts = sync.OnceValue(o.now.rewrittenHosts)
+	s.existingLimits = sync.OnceValue(s.findExistingLimits)
 	s.otherMethod = sync.OnceValue(func() string { return unnamedMethod(o.was, o.now) })
 	return s
 }

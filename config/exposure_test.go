@@ -79,6 +79,28 @@ func TestDeletedFileBesideOtherHostsAndRewrites(t *testing.T) {
 	}
 }
 
+func TestLimitThatIsLostWithItsRoute(t *testing.T) {
+	const rest = "routes: [{name: rest, pool: p, auth: {require: [key]}}]\n"
+	const bulk = "routes: [{name: bulk, match: {path: /bulk}, pool: p, auth: {require: [key]}}]\n"
+	const policy = "policies: [{name: few, limit: 5, routes: [bulk]}]"
+	for _, c := range []struct {
+		own, others, edited, want string
+		isRefused                 bool
+	}{
+		{own: bulk + policy, others: rest, edited: "-", want: "without the original policy few"},
+		{own: bulk + policy, others: rest, edited: "routes: []"},
+		{own: bulk, others: rest + "plans: [{name: free, routes: [rest]}]", edited: "-", want: "exclusion from the plan free", isRefused: true},
+		{own: bulk, others: rest + "plans: [{name: free, routes: [rest]}]", edited: "routes: []", want: "exclusion from the plan free"},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": doorMain, "teams/a.yaml": c.own, "teams/z.yaml": c.others}.mustLoad(t)
+		all, suspect := folder{"teams/a.yaml": c.edited}.mustLoad(t).OpenedSince(before)
+		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) || (suspect != nil) != c.isRefused {
+			t.Errorf("%+v: got %v and %v", c, all, suspect)
+		}
+	}
+}
+
 func TestProtectedHostBesideManyRoutes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const staff = "routes: [{name: staff, match: {hosts: [staff.test], methods: [GET, POST, PUT]}, pool: p, allow: [10.0.0.1]}]"

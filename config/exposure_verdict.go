@@ -46,13 +46,11 @@ func (c *Config) skips(r, guard *Route, l *Listener) bool {
 // skipsNow is skips for a current route, and also compares limits. It is enough for r to have the guard's edited access controls,
 // as it does if both use the same shared settings.
 func (s *exposureSearch) skipsNow(r *Route, p *protection, l *Listener) bool {
-	if p.edited != nil {
-		if s.lackedLimit(r, p) != "" && !s.now.isInternalBeside(r, p.edited) {
-			return true
-		}
-		if !s.now.skips(r, p.edited, l) {
-			return false
-		}
+	if s.lackedLimit(r, p) != "" && !s.now.isInternalBeside(r, cmp.Or(p.edited, p.guard)) {
+		return true
+	}
+	if p.edited != nil && !s.now.skips(r, p.edited, l) {
+		return false
 	}
 	if p.isLost && p.guard.isServedAt(l.Name) { // It protected the path from internal clients too.
 		return lackedGuard(r, p.guard) != ""

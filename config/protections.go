@@ -17,7 +17,7 @@ type protection struct {
 	successor   int      // This current route protects guard's requests, or it is -1.
 	edited      *Route   // This is the successor if it has guard's name. Its access controls count as well as guard's.
 	isLost      bool     // The edit has removed guard, or has changed its match.
-	limits      []string // These policies, prices and plans apply to edited.
+	limits      []string // These policies, prices and plans single out its requests.
 	movedTo     []string // The application runs on these servers now.
 	retiredFrom []string // It ran on these servers before guard left them.
 }
@@ -66,6 +66,9 @@ func (s *exposureSearch) protections() (all []protection) {
 		s.setSuccessor(&p, successors[i])
 		if p.isLost && guard.OnlyRefuses() {
 			p.servers = slices.Concat(p.servers, []string{judgedPlace})
+		}
+		if _, exists := s.current[guard.Name]; !exists && guard.letsThrough() {
+			p.limits = s.limitsOfRemoved(i)
 		}
 		if !hasGuards && p.limits == nil { // The policies and prices that named it were edited too.
 			continue

@@ -186,10 +186,12 @@ func TestWarningsOfReach(t *testing.T) {
 
 func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
 	for _, c := range []struct{ kept, lost, want string }{
-		{"plans:\n- name: free\n", "  routes: [staff]\n", "the plan free now allows all routes"},
+		{"plans:\n- name: free\n", "  routes: [staff]\n", "the plan free has lost some of its settings (routes)"},
+		{"policies:\n- name: few\n  limit: 5\n  routes:\n  - staff\n", "  - rest\n", "the policy few has lost some of its settings (routes)"},
+		{"policies:\n- name: few\n  limit: 5\n", "  window: 24h\n", "the policy few has lost some of its settings (window"},
 		{
 			"customers:\n- name: acme\n  keys:\n  - sha256: " + strings.Repeat("ab", 32) + "\n", "    expires: 2020-01-01\n",
-			"an API key of the customer acme no longer expires",
+			"the customer acme has lost some of its settings (keys)",
 		},
 	} {
 		loadGuardedTeam(t)

@@ -29,8 +29,9 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findExposures()
 	o.findInLimits()
-	o.findInPlans()
-	o.findInKeys()
+	findCutItems(o, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
+	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
+	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
 	o.findInLists()
 	return o.all, o.suspect
 }
@@ -228,32 +229,34 @@ func (o *openings) findInLimits() {
 	}
 }
 
-// findInPlans reports the plans whose list of routes was lost with the end of a file.
-func (o *openings) findInPlans() {
-	for i, was := range o.was.Plans {
-		file, _ := o.was.source.fileOf("plans", i)
-		isUnrestricted := func(p Plan) bool { return p.Name == was.Name && len(p.Routes) == 0 }
-		if o.isCut(file) && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
-			o.add(&o.all, file, "the plan "+was.Name+" now allows all routes")
+// findCutItems reports the items of a section that have lost settings with the end of their file, such as a quota's scope.
+func findCutItems[T any](o *openings, section, kind string, was, now []T, nameOf func(*T) string) {
+	cut := map[string]int{}
+	for i := range was {
+		if file, _ := o.was.source.fileOf(section, i); o.isCut(file) {
+			cut[nameOf(&was[i])] = i
+		}
+	}
+	for j := range now {
+		i, isCut := cut[nameOf(&now[j])]
+		if !isCut {
+			continue
+		}
+		if keys := changedKeys(reflect.ValueOf(was[i]), reflect.ValueOf(now[j])); keys != nil {
+			file, _ := o.was.source.fileOf(section, i)
+			o.add(&o.all, file, fmt.Sprintf("the %s %s has lost some of its settings (%s)", kind, nameOf(&now[j]), firstFew(keys)))
 		}
 	}
 }
 
-// findInKeys reports the API keys whose expiry was lost with the end of a file.
-func (o *openings) findInKeys() {
-	isPermanent := map[string]bool{}
-	for i := range o.now.Customers {
-		for _, k := range o.now.Customers[i].Keys {
-			isPermanent[k.SHA256] = k.Expires == ""
+// changedKeys returns the keys whose values differ in two structs of one type.
+func changedKeys(a, b reflect.Value) (keys []string) {
+	for _, f := range layoutOf(a.Type()).fields {
+		if !reflect.DeepEqual(a.Field(f.index).Interface(), b.Field(f.index).Interface()) {
+			keys = append(keys, f.key)
 		}
 	}
-	lostExpiry := func(k CustomerKey) bool { return k.Expires != "" && isPermanent[k.SHA256] }
-	for i := range o.was.Customers {
-		was := &o.was.Customers[i]
-		if file, _ := o.was.source.fileOf("customers", i); o.isCut(file) && slices.ContainsFunc(was.Keys, lostExpiry) {
-			o.add(&o.all, file, "an API key of the customer "+was.Name+" no longer expires")
-		}
-	}
+	return keys
 }
 
 // findInListeners reports the listeners that have lost an address list.

@@ -50,11 +50,15 @@ func (k *Call) Ask(a *Request) error {
 	c := k.conn
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	size := c.enc.requestSize(a)
+	const maxQueued = mostHeads + 32<<10
+	size := a.sizeBound()
+	if size > min(int64(c.allows.headList), maxQueued-int64(len(c.out))) {
+		size = c.enc.requestSize(a)
+	}
 	switch {
 	case k.err != nil:
 		return k.err
-	case c.err != nil, c.gone, c.running+c.unheard >= c.limitLocked(), len(c.out) > 0 && int64(len(c.out))+size > mostHeads+32<<10:
+	case c.err != nil, c.gone, c.running+c.unheard >= c.limitLocked(), len(c.out) > 0 && int64(len(c.out))+size > maxQueued:
 		return ErrNotActedOn
 	case size > int64(c.allows.headList):
 		return ErrTooLong

@@ -176,16 +176,34 @@ func (e *encoder) requestSize(r *Request) int64 {
 	return int64(n)
 }
 
+// sizeBound returns at least what requestSize does, without classifying the fields.
+func (r *Request) sizeBound() int64 {
+	const added = 1 << 10 // This covers the pseudo-headers' names and overhead, content-length and te.
+	h := r.Head
+	n := added + len(h.Method()) + len(h.Target()) + len(r.Protocol)
+	for i := range h.Fields {
+		n += entryOverhead + len(h.Name(i)) + len(h.Value(i))
+	}
+	return int64(n)
+}
+
+var lowerCase = func() (t [256]byte) {
+	for c := range t {
+		t[c] = byte(c)
+		if 'A' <= c && c <= 'Z' {
+			t[c] |= 0x20
+		}
+	}
+	return t
+}()
+
 // field appends a field. Its name may be in any case.
 func (e *encoder) field(b, name, value []byte) []byte {
-	e.lower = e.lower[:0]
-	for _, c := range name {
-		if 'A' <= c && c <= 'Z' {
-			c |= 0x20
-		}
-		e.lower = append(e.lower, c)
+	e.lower = append(append(e.lower[:0], name...), value...)
+	lowerName := e.lower[:len(name)]
+	for i, c := range lowerName {
+		lowerName[i] = lowerCase[c]
 	}
-	e.lower = append(e.lower, value...)
 	n := len(name)
 	hash := uint32(maphash.Bytes(e.seed, e.lower))
 	if i := e.find(hash, n); i > 0 {

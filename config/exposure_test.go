@@ -174,7 +174,8 @@ func TestWarningsOfReach(t *testing.T) {
 		routeA + "plans: [{name: free, routes: [a]}]": "",
 		"plans: [{name: free}]":                       "",
 		staff + shop:                                  "for the hosts of the route shop, which",
-		staff + published + shop:                      "",
+		staff + strings.Replace(published, "'}", "', listeners: [other]}", 1) + shop: "",
+		staff + published + shop: "",
 	} {
 		t.Chdir(t.TempDir())
 		c := folder{"main.yaml": withListener("address: '127.0.0.1:1'"), "teams/a.yaml": keyed, "teams/b.yaml": text}.mustLoad(t)
@@ -199,6 +200,15 @@ func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
 		if all, _ := (folder{"teams/b.yaml": c.kept}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), c.want) {
 			t.Errorf("got %v, want %s", all, c.want)
 		}
+	}
+}
+
+func TestPolicyThatLosesItsLastRoute(t *testing.T) {
+	loadGuardedTeam(t)
+	before := folder{"teams/b.yaml": "policies: [{name: few, limit: 5, routes: [rest]}]"}.mustLoad(t)
+	all, _ := folder{"teams/b.yaml": "policies: [{name: few, limit: 5, routes: []}]"}.mustLoad(t).OpenedSince(before)
+	if !strings.Contains(all.Error(), "so it now limits all of them") {
+		t.Errorf("got %v", all)
 	}
 }
 

@@ -29,6 +29,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findExposures()
 	o.findInLimits()
+	o.findEmptiedPolicies()
 	findCutItems(o, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
 	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
@@ -225,6 +226,19 @@ func (o *openings) findInLimits() {
 		passes := !isRefused && (exists || admitsUnknown)
 		if o.damage[file] != "" && was.Suspended && passes {
 			o.add(&o.all, file, "the customer "+was.Name+" is no longer suspended")
+		}
+	}
+}
+
+// findEmptiedPolicies reports the policies that have lost their last route. Such a policy applies to all routes, not to none.
+func (o *openings) findEmptiedPolicies() {
+	hadRoutes := map[string]bool{}
+	for i := range o.was.Policies {
+		hadRoutes[o.was.Policies[i].Name] = len(o.was.Policies[i].Routes) > 0
+	}
+	for i := range o.now.Policies {
+		if p := &o.now.Policies[i]; hadRoutes[p.Name] && len(p.Routes) == 0 {
+			o.add(&o.all, "", "the policy "+p.Name+" no longer lists any routes, so it now limits all of them")
 		}
 	}
 }

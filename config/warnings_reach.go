@@ -72,6 +72,9 @@ func (c *Config) routeLosingPaths(i int, candidates []int) *Route {
 	for _, j := range candidates {
 		r := &c.Routes[j]
 		if slices.Equal(r.Match.Listeners, tied.Match.Listeners) {
+			for _, host := range r.Match.Hosts { // Another site may have the same internal path.
+				settled[host] = settled[host] || r.Match.Path == tied.Match.Path
+			}
 			continue
 		}
 		isBroad := r.Match.Path == "" || strings.HasSuffix(r.Match.Path, "/*")

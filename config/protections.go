@@ -42,7 +42,6 @@ func (a *RouteAuth) restrictsAnonymous() bool {
 }
 
 // protections returns what the previous routes protected, the paths that they had left elsewhere, and new guards.
-// It omits a route that has only lost its access controls. That is either deliberate, or findInRoutes reports it.
 func (s *exposureSearch) protections() (all []protection) {
 	successors, byApplication := s.successors(), s.was.serversByApplication()
 	retired := s.retiredPaths()
@@ -52,32 +51,39 @@ func (s *exposureSearch) protections() (all []protection) {
 		leftByPath[p.path] = append(leftByPath[p.path], p.servers...)
 	}
 	for i := range s.was.Routes {
-		guard := &s.was.Routes[i]
-		hasGuards := s.was.protects(guard)
-		if hasGuards && slices.ContainsFunc(successors[i], s.publishes) || !hasGuards && s.hadLimits[guard.Name] == nil {
+		p, ok := s.protectionOfRoute(i, successors[i], byApplication)
+		if !ok {
 			continue
 		}
-		p := protection{guard: guard, at: i, successor: -1, servers: withApplication(s.was.serversBehind(i), byApplication)}
-		p.retiredFrom = leftByRoute[guard.Name]
-		if guard.Match.HasPath() {
-			p.retiredFrom = slices.Concat(p.retiredFrom, leftByPath[guard.Match.Path])
+		p.retiredFrom = leftByRoute[p.guard.Name]
+		if p.guard.Match.HasPath() {
+			p.retiredFrom = slices.Concat(p.retiredFrom, leftByPath[p.guard.Match.Path])
 		}
-		p.site = s.was.siteBehind(i)
-		s.setSuccessor(&p, successors[i])
-		if p.isLost && guard.OnlyRefuses() {
-			p.servers = slices.Concat(p.servers, []string{judgedPlace})
-		}
-		if _, exists := s.current[guard.Name]; !exists && guard.letsThrough() {
-			p.limits = s.limitsOfRemoved(i)
-		}
-		if !hasGuards && p.limits == nil { // The policies and prices that named it were edited too.
-			continue
-		}
-		for _, p.path = range s.paths.endpointPatterns(guard) {
+		for _, p.path = range s.paths.endpointPatterns(p.guard) {
 			all = append(all, p)
 		}
 	}
 	return slices.Concat(all, retired, s.newGuards(all))
+}
+
+// protectionOfRoute returns the protection of the previous route i, without its path. It omits a route that has only lost its
+// access controls, because that is either deliberate, or findInRoutes reports it.
+func (s *exposureSearch) protectionOfRoute(i int, successors []int, byApplication map[string][]string) (p protection, ok bool) {
+	guard := &s.was.Routes[i]
+	hasGuards := s.was.protects(guard)
+	if hasGuards && slices.ContainsFunc(successors, s.publishes) || !hasGuards && s.hadLimits[guard.Name] == nil {
+		return p, false
+	}
+	p = protection{guard: guard, at: i, successor: -1, site: s.was.siteBehind(i)}
+	p.servers = withApplication(s.was.serversBehind(i), byApplication)
+	s.setSuccessor(&p, successors)
+	if p.isLost && guard.OnlyRefuses() {
+		p.servers = append(p.servers, judgedPlace)
+	}
+	if _, exists := s.current[guard.Name]; !exists && guard.letsThrough() {
+		p.limits = s.limitsOfRemoved(i)
+	}
+	return p, hasGuards || p.limits != nil
 }
 
 // newGuards returns the paths that the edit begins to protect on some hosts. Other hosts may still reach them.
@@ -158,7 +164,7 @@ func (s *exposureSearch) retiredPaths() (all []protection) {
 		key := retirement{Route: left.Route, Path: left.Path}
 		if _, exists := positions[key]; !exists {
 			positions[key] = len(all)
-			all = append(all, s.protectionOf(left, byName))
+			all = append(all, s.protectionOfRetired(left, byName))
 		}
 		p := &all[positions[key]]
 		p.servers = append(p.servers, left.Server)
@@ -166,8 +172,8 @@ func (s *exposureSearch) retiredPaths() (all []protection) {
 	return all
 }
 
-// protectionOf returns a protection without servers. If the route is gone, one that refuses all requests stands for it.
-func (s *exposureSearch) protectionOf(left retirement, byName map[string]int) protection {
+// protectionOfRetired returns a protection without servers. If the route is gone, one that refuses all requests stands for it.
+func (s *exposureSearch) protectionOfRetired(left retirement, byName map[string]int) protection {
 	guard := Route{Name: left.Route, Respond: &Respond{Status: http.StatusNotFound}}
 	var movedTo []string
 	if i, exists := byName[left.Route]; exists && s.was.protects(&s.was.Routes[i]) {
@@ -181,60 +187,4 @@ func (s *exposureSearch) protectionOf(left retirement, byName map[string]int) pr
 // hasNewServers reports whether the application of a path that isn't retired runs on servers that it didn't before.
 func (p *protection) hasNewServers() bool {
 	return p.origin == previousGuard && len(without(p.movedTo, p.servers)) > 0
-}
-
-// routeBehind returns i, unless that route only refuses. Then it returns the route for the rest of its site, or -1.
-func (c *Config) routeBehind(i int) int {
-	if !c.Routes[i].OnlyRefuses() {
-		return i
-	}
-	c.source.sitesOnce.Do(func() { c.source.sites = c.findSites() })
-	if site, exists := c.source.sites[i]; exists {
-		return site
-	}
-	return -1
-}
-
-// findSites maps each route that only refuses to its host's catch-all, or else to the first later route that overlaps it.
-func (c *Config) findSites() map[int]int {
-	sites, table := map[int]int{}, c.routeTable()
-	if table == nil {
-		return sites
-	}
-	overlaps := table.Overlap()
-	var later routeIndex
-	for i := range slices.Backward(c.Routes) {
-		r := &c.Routes[i]
-		if r.firstPool() != "" {
-			later.addMatch(&r.Match, i)
-		}
-		if !r.OnlyRefuses() {
-			continue
-		}
-		if all := table.Match(sampleRequest{match: &Match{Hosts: r.Match.Hosts}, path: "/*"}); all >= 0 && c.Routes[all].firstPool() != "" {
-			sites[i] = all
-		} else if r.Match.HasPath() {
-			found := later.findMatch(&r.Match)
-			if at := slices.IndexFunc(found, func(j int) bool { return overlaps(i, j) }); at >= 0 {
-				sites[i] = found[at]
-			}
-		}
-	}
-	return sites
-}
-
-// siteBehind returns the route for the rest of the site if route i only refuses, or else nil.
-func (c *Config) siteBehind(i int) *Route {
-	if site := c.routeBehind(i); site >= 0 && site != i {
-		return &c.Routes[site]
-	}
-	return nil
-}
-
-// serversBehind returns the servers that route i protects.
-func (c *Config) serversBehind(i int) []string {
-	if i = c.routeBehind(i); i < 0 {
-		return nil
-	}
-	return c.ServersByRoute()[i]
 }

@@ -203,12 +203,16 @@ func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
 	}
 }
 
-func TestPolicyThatLosesItsLastRoute(t *testing.T) {
-	loadGuardedTeam(t)
-	before := folder{"teams/b.yaml": "policies: [{name: few, limit: 5, routes: [rest]}]"}.mustLoad(t)
-	all, _ := folder{"teams/b.yaml": "policies: [{name: few, limit: 5, routes: []}]"}.mustLoad(t).OpenedSince(before)
-	if !strings.Contains(all.Error(), "so it now limits all of them") {
-		t.Errorf("got %v", all)
+func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
+	for text, want := range map[string]string{
+		"policies: [{name: few, limit: 5%s}]": "so it now limits all of them",
+		"plans: [{name: free%s}]":             "so it now allows all of them",
+	} {
+		loadGuardedTeam(t)
+		before := folder{"teams/b.yaml": fmt.Sprintf(text, ", routes: [rest]")}.mustLoad(t)
+		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), want) {
+			t.Errorf("got %v, want %q", all, want)
+		}
 	}
 }
 

@@ -30,6 +30,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findExposures()
 	o.findInLimits()
 	o.findEmptiedPolicies()
+	o.findUnrestrictedPlans()
 	findCutItems(o, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
 	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
@@ -239,6 +240,17 @@ func (o *openings) findEmptiedPolicies() {
 	for i := range o.now.Policies {
 		if p := &o.now.Policies[i]; hadRoutes[p.Name] && len(p.Routes) == 0 {
 			o.add(&o.all, "", "the policy "+p.Name+" no longer lists any routes, so it now limits all of them")
+		}
+	}
+}
+
+// findUnrestrictedPlans reports the plans that have lost their list of routes by an edit.
+func (o *openings) findUnrestrictedPlans() {
+	for i, was := range o.was.Plans {
+		file, _ := o.was.source.fileOf("plans", i)
+		isUnrestricted := func(p Plan) bool { return p.Name == was.Name && len(p.Routes) == 0 }
+		if !o.isCut(file) && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
+			o.add(&o.all, "", "the plan "+was.Name+" no longer lists any routes, so it now allows all of them")
 		}
 	}
 }

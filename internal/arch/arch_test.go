@@ -83,8 +83,9 @@ var floors = map[string][]string{
 	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
 	"config/internal/fileglob": {},
+	"config/internal/sample":   {"gateway/route"},
 
-	"config":    {"internal/...", "config/internal/fileglob", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
+	"config":    {"internal/...", "config/internal/fileglob", "config/internal/sample", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
 	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "tls/internal/dns01", "golang.org/x", "github.com/pires/go-proxyproto"},
 	"telemetry": {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/prometheus/client_golang"},
 	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset"},

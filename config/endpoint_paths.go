@@ -248,7 +248,7 @@ func (c *Config) limitsByRoute() map[string][]string {
 	for _, plan := range c.Plans {
 		for i := range c.Routes {
 			if r := &c.Routes[i]; len(plan.Routes) > 0 && r.Auth != nil && !slices.Contains(plan.Routes, r.Name) {
-				limits[r.Name] = append(limits[r.Name], "plan "+plan.Name)
+				limits[r.Name] = append(limits[r.Name], planText+plan.Name)
 			}
 		}
 	}
@@ -287,11 +287,6 @@ func (r *Route) EndpointRule(rule route.Rule) (_ route.Rule, isKnown bool) {
 		rule.Methods = []string{r.Rewrite.Method}
 	}
 	return rule, rule.Path != "/*" || !r.Rewrite.ChangesPath()
-}
-
-// rewritesOnto reports whether r's rewrite may lead to the paths that a narrower route sends to its endpoints.
-func (r *Route) rewritesOnto(other *Route) bool {
-	return r.Rewrite.ChangesPath() && other.endpointPattern() != "/*" && mayInclude(r.endpointPattern(), other.endpointPattern())
 }
 
 // patternOfResult returns a pattern for the paths that w's regular expression makes.

@@ -18,7 +18,9 @@ func (s *exposureSearch) probes(p *protection, open *Route) iter.Seq[probe] {
 		if listeners == nil {
 			return
 		}
-		hosts, methods, conditions := hostsFor(p.guard, open), s.methodsFor(p.guard, open), conditionsFor(p.guard, open)
+		hosts := hostsFor(p.guard, open)
+		methods := s.methodsFor(p.guard, open)
+		conditions := conditionsFor(p.guard, open)
 		q := probe{skipsPages: p.successor >= 0} // A page may have replaced a guard that is gone.
 		for _, q.plain = range s.pathsFor(p, open) {
 			for _, q.path = range p.spellingsOf(q.plain) {

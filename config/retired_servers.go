@@ -30,7 +30,9 @@ func (c *Config) RecordRetiredServers(previous *Config) {
 
 // retirementsSince returns the paths and servers that the protected routes of previous have left.
 func (c *Config) retirementsSince(previous *Config) (all []retirement) {
-	was, now, paths := previous.serversByApplication(), c.serversByApplication(), newProbePaths()
+	was := previous.serversByApplication()
+	now := c.serversByApplication()
+	paths := newProbePaths()
 	inUse := map[int][]string{} // The keys are previous routes.
 	for j, i := range c.predecessorsIn(previous) {
 		if i >= 0 && !c.dropsPathsOf(j, &previous.Routes[i]) {

@@ -176,11 +176,15 @@ func (k *Key) longWindow() time.Duration {
 	if !strings.HasSuffix(k.Algorithm, "_window") || k.PerSecond == 0 {
 		return 0
 	}
-	window := time.Duration(float64(k.Limit) / k.PerSecond * float64(time.Second)).Round(time.Millisecond)
-	if window < time.Minute {
-		return 0
+	if window := k.period(); window >= time.Minute {
+		return window
 	}
-	return window
+	return 0
+}
+
+// period returns the time that a rate's limit applies to.
+func (k *Key) period() time.Duration {
+	return time.Duration(float64(k.Limit) / k.PerSecond * float64(time.Second)).Round(time.Millisecond)
 }
 
 // advise says whether a key that is limited should be.
@@ -191,10 +195,14 @@ func (k *Key) advise(now time.Time) string {
 	if k.PerSecond == 0 {
 		return fmt.Sprintf("Demand exceeds the concurrency limit of %d.", k.Limit)
 	}
-	times, age := (k.Spent1m+k.Rate1m.Refused*k.Cost)/k.PerSecond, now.Sub(k.LimitedSince)
-	if window := k.longWindow(); window > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
-		times = float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
+	times := (k.Spent1m + k.Rate1m.Refused*k.Cost) / k.PerSecond
+	total := float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
+	if k.longWindow() > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
+		times = total
+	} else if k.period() > time.Minute && k.Refused > 0 { // One minute's burst need not go on for the whole period.
+		times = min(times, total)
 	}
+	age := now.Sub(k.LimitedSince)
 	asks := "Demand is " + number(times) + "× the limit"
 	switch {
 	case times > 10:

@@ -226,6 +226,17 @@ func TestBurstInALongWindowIsJudgedByItsCount(t *testing.T) {
 	}
 }
 
+func TestOneBurstAgainstAnHourlyLimitIsNoAttack(t *testing.T) {
+	for _, algorithm := range []string{"token_bucket", "fixed_window"} {
+		k := Key{Activity: policy.Activity{Algorithm: algorithm, Mode: "enforce", Limit: 36, PerSecond: 0.01, Cost: 1, Allowed: 36, Refused: 72,
+			Spent1m: 0.6, Rate1m: policy.Rates{Allowed: 0.6, Refused: 1.2}, Watched: noon, LimitedSince: noon}}
+		k.judge(noon.Add(2 * time.Minute))
+		if !strings.HasPrefix(k.Advice, "Demand is 3× the limit, and") {
+			t.Errorf("%s: %s", algorithm, k.Advice)
+		}
+	}
+}
+
 func TestWarningNamesTheOtherGateways(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":            "",

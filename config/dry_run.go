@@ -122,7 +122,7 @@ func (d *dryRun) takes(i int, q probe) bool {
 // forwardsAt reports whether r's requests on a listener go on to endpoints, through a pool or through another proxy.
 func (r *Route) forwardsAt(l *Listener) bool {
 	if l.Decide != "" {
-		return r.Redirect == nil && !r.OnlyRefuses()
+		return r.passesForwardAuth()
 	}
 	return r.firstPool() != ""
 }

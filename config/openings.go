@@ -29,8 +29,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findExposures()
 	o.findInLimits()
-	o.findEmptiedPolicies()
-	o.findUnrestrictedPlans()
+	o.findLostRouteLists()
 	findCutItems(o, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
 	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
@@ -231,28 +230,33 @@ func (o *openings) findInLimits() {
 	}
 }
 
-// findEmptiedPolicies reports the policies that have lost their last route. Such a policy applies to all routes, not to none.
-func (o *openings) findEmptiedPolicies() {
-	hadRoutes := map[string]bool{}
-	for i := range o.was.Policies {
-		hadRoutes[o.was.Policies[i].Name] = len(o.was.Policies[i].Routes) > 0
+// findLostRouteLists reports the policies and plans that have lost their last route, and so apply to all routes instead of none.
+func (o *openings) findLostRouteLists() {
+	ofPolicy := func(p *Policy) (string, []string) { return p.Name, p.Routes }
+	for _, i := range withoutRoutes(o.was.Policies, o.now.Policies, ofPolicy) {
+		o.add(&o.all, "", "the policy "+o.was.Policies[i].Name+" no longer lists any routes, so it now limits all of them")
 	}
-	for i := range o.now.Policies {
-		if p := &o.now.Policies[i]; hadRoutes[p.Name] && len(p.Routes) == 0 {
-			o.add(&o.all, "", "the policy "+p.Name+" no longer lists any routes, so it now limits all of them")
+	ofPlan := func(p *Plan) (string, []string) { return p.Name, p.Routes }
+	for _, i := range withoutRoutes(o.was.Plans, o.now.Plans, ofPlan) {
+		if file, _ := o.was.source.fileOf("plans", i); !o.isCut(file) { // Otherwise findCutItems reports it.
+			o.add(&o.all, "", "the plan "+o.was.Plans[i].Name+" no longer lists any routes, so it now allows all of them")
 		}
 	}
 }
 
-// findUnrestrictedPlans reports the plans that have lost their list of routes by an edit.
-func (o *openings) findUnrestrictedPlans() {
-	for i, was := range o.was.Plans {
-		file, _ := o.was.source.fileOf("plans", i)
-		isUnrestricted := func(p Plan) bool { return p.Name == was.Name && len(p.Routes) == 0 }
-		if !o.isCut(file) && len(was.Routes) > 0 && slices.ContainsFunc(o.now.Plans, isUnrestricted) {
-			o.add(&o.all, "", "the plan "+was.Name+" no longer lists any routes, so it now allows all of them")
+// withoutRoutes returns the indexes of the previous items that listed routes, and now list none.
+func withoutRoutes[T any](was, now []T, describe func(*T) (name string, routes []string)) (found []int) {
+	listsNone := map[string]bool{}
+	for j := range now {
+		name, routes := describe(&now[j])
+		listsNone[name] = len(routes) == 0
+	}
+	for i := range was {
+		if name, routes := describe(&was[i]); len(routes) > 0 && listsNone[name] {
+			found = append(found, i)
 		}
 	}
+	return found
 }
 
 // findCutItems reports the items of a section that have lost settings with the end of their file, such as a quota's scope.

@@ -291,6 +291,8 @@ func (r *Route) admitsAnyone() bool {
 // leavesToAProxy reports whether another proxy chooses the servers for the requests that r lets through.
 // Beside a listener that proxies, only a route without a pool is assumed to be meant for forward auth.
 func (c *Config) leavesToAProxy(r *Route) bool {
-	letsThrough := r.Redirect == nil && !r.OnlyRefuses()
-	return r.OnlyDecides() || letsThrough && c.hasForwardAuth() && !c.decides("")
+	return r.OnlyDecides() || r.passesForwardAuth() && c.hasForwardAuth() && !c.decides("")
 }
+
+// passesForwardAuth reports whether another proxy is told to forward the requests that r admits.
+func (r *Route) passesForwardAuth() bool { return r.Redirect == nil && !r.OnlyRefuses() }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"log/slog"
 	"regexp"
 	"slices"
@@ -22,12 +23,14 @@ import (
 // doorRoute has one value from each list of doorChoices.
 type doorRoute [6]string
 
+const doorCondition = `when: '"x-alpha" in request.headers', `
+
 // doorChoices has the choices for a public route, and those for a route that protects the application's /admin.
 var doorChoices = map[bool][len(doorRoute{})][]string{
 	false: {
 		{"", "hosts: [a.test], ", "hosts: [b.test], ", "hosts: [a.test, b.test], ", "hosts: ['*.test'], "},
 		{"", "", "methods: [GET], ", "methods: [GET, POST], "},
-		{"", "", "", "listeners: [web], ", "headers: [{name: X-Beta}], "},
+		{"", "", "", "listeners: [web], ", "headers: [{name: X-Beta}], ", doorCondition},
 		{
 			"path: '/*'}", "path: '/*'}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1}", "path: '/v1/*'}, rewrite: {strip_prefix: /v1, judge: new_path}",
 			"path: '/v1/*'}, rewrite: {regex: '^/v[12]/(.*)', to: '/$1', judge: client_path}", "path: '/*'}, rewrite: {strip_prefix: /v1}",
@@ -38,7 +41,7 @@ var doorChoices = map[bool][len(doorRoute{})][]string{
 	true: {
 		{"", "hosts: [a.test], ", "hosts: [a.test, b.test], "},
 		{"", "", "", "methods: [GET], ", "methods: [POST], "},
-		{"", "", "listeners: [inner], ", "headers: [{name: X-Beta}], "},
+		{"", "", "listeners: [inner], ", "headers: [{name: X-Beta}], ", doorCondition},
 		{
 			"path: '/admin/*'}", "path: '/admin/*'}", "path: '/admin/{id}'}", "path: '~^/admin/'}", "path: '/v1/admin/*'}, rewrite: {strip_prefix: /v1}",
 			"path: '/admin/*'}, rewrite: {method: POST}",
@@ -47,6 +50,8 @@ var doorChoices = map[bool][len(doorRoute{})][]string{
 		{", use: staff"},
 	},
 }
+
+var doorFields = []string{"", "X-Beta: 1\r\n", "X-Alpha: 1\r\n"}
 
 type namedRoute struct {
 	name    int
@@ -79,10 +84,11 @@ func drawEdit(t *rapid.T, routes []namedRoute, newName int) []namedRoute {
 	return routes
 }
 
-func doorYAML(routes []namedRoute) string {
+const proxyListeners = "listeners: [{name: web, address: ':8000'}, {name: inner, address: '127.0.0.1:8001'}]\n"
+
+func doorYAML(listeners string, routes []namedRoute) string {
 	var text strings.Builder
-	text.WriteString(`listeners: [{name: web, address: ':8000'}, {name: inner, address: '127.0.0.1:8001'}]
-pools: [{name: p, endpoints: [{address: '127.0.0.1:1'}]}, {name: q, endpoints: [{address: '127.0.0.1:2'}]}]
+	text.WriteString(listeners + `pools: [{name: p, endpoints: [{address: '127.0.0.1:1'}]}, {name: q, endpoints: [{address: '127.0.0.1:2'}]}]
 route_settings: {staff: {allow: [10.0.0.1]}}
 routes:
 - {name: status, use: staff, match: {path: /status}, respond: {body: ok}}
@@ -115,20 +121,31 @@ func outsiderReaches(s *Snapshot, r *request.Request) (pools []string, sent stri
 	return applicationsOf(a.Route.Conf, nil), string(a.Route.Transform.NewPath(r.NormalPath))
 }
 
-// adminRequests returns, by pool, the outsiders' requests that reach /admin/x there.
-func adminRequests(s *Snapshot) map[string][]string {
-	found := map[string][]string{}
-	for _, method := range []string{"GET", "POST", "DELETE"} {
-		for _, host := range []string{"a.test", "b.test", "c.test", "other"} {
-			for _, path := range []string{"/admin/x", "/Admin/x", "/v1/admin/x", "/v1/Admin/x"} {
-				for _, field := range []string{"", "X-Beta: 1\r\n"} {
-					pools, sent := outsiderReaches(s, doorRequest(s, "web", method, host, path, field))
-					for _, pool := range pools {
-						if route.Loosen(sent) == "/admin/x" {
-							found[pool] = append(found[pool], fmt.Sprintf("%s %s%s %q", method, host, path, field))
+// outsiderRequests yields a description and a request for each way in which an outsider may ask for /admin/x.
+func outsiderRequests(s *Snapshot) iter.Seq2[string, *request.Request] {
+	return func(yield func(string, *request.Request) bool) {
+		for _, method := range []string{"GET", "POST", "DELETE"} {
+			for _, host := range []string{"a.test", "b.test", "c.test", "other"} {
+				for _, path := range []string{"/admin/x", "/Admin/x", "/v1/admin/x", "/v1/Admin/x"} {
+					for _, field := range doorFields {
+						if !yield(fmt.Sprintf("%s %s%s %q", method, host, path, field), doorRequest(s, "web", method, host, path, field)) {
+							return
 						}
 					}
 				}
+			}
+		}
+	}
+}
+
+// adminRequests returns, by pool, the outsiders' requests that reach /admin/x there.
+func adminRequests(s *Snapshot) map[string][]string {
+	found := map[string][]string{}
+	for description, r := range outsiderRequests(s) {
+		pools, sent := outsiderReaches(s, r)
+		for _, pool := range pools {
+			if route.Loosen(sent) == "/admin/x" {
+				found[pool] = append(found[pool], description)
 			}
 		}
 	}
@@ -137,15 +154,23 @@ func adminRequests(s *Snapshot) map[string][]string {
 
 var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)(, with the header X-Beta)?\)`)
 
-// The comparison in package config has its own model of the router. This test checks it against the real one.
-func TestReloadReportsEveryExposure(t *testing.T) {
-	t.Parallel()
-	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
-	t.Cleanup(g.Close)
-	compile := func(t *rapid.T, routes []namedRoute) *Snapshot {
-		c, err := config.Parse("test.yaml", []byte(doorYAML(routes)), func(string) (string, bool) { return "", false })
+// doorEdit is a random edit, with the warnings about it.
+type doorEdit struct {
+	routes        []namedRoute // The first one is protected.
+	before, after *Snapshot
+	reported      config.Faults
+}
+
+func drawDoorEdit(t *rapid.T, g *Gateway, listeners string) doorEdit {
+	compile := func(routes []namedRoute) *Snapshot {
+		text := doorYAML(listeners, routes)
+		t.Log(text)
+		c, err := config.Parse("test.yaml", []byte(text), func(string) (string, bool) { return "", false })
 		if err != nil {
 			t.Fatal(err)
+		}
+		if c.PagesAddedSince(new(config.Config)) != nil {
+			t.Skip("the comparison looks behind maintenance pages, and requests don't")
 		}
 		s, err := g.Compile(c)
 		if err != nil {
@@ -153,36 +178,63 @@ func TestReloadReportsEveryExposure(t *testing.T) {
 		}
 		return s
 	}
-	rapid.Check(t, func(t *rapid.T) {
-		routes := []namedRoute{drawRoute(t, 0, true)}
-		for name := range rapid.IntRange(1, 3).Draw(t, "routes") {
-			routes = append(routes, drawRoute(t, name+1, rapid.IntRange(0, 5).Draw(t, "guard") == 5))
-		}
-		edited := routes
-		for n := range rapid.IntRange(1, 2).Draw(t, "edits") {
-			edited = drawEdit(t, edited, 10+n)
-		}
-		before, after := compile(t, routes), compile(t, edited)
-		if none := new(config.Config); before.Conf.PagesAddedSince(none) != nil || after.Conf.PagesAddedSince(none) != nil {
-			t.Skip("the comparison looks behind maintenance pages, and requests don't")
-		}
-		reported, _ := after.Conf.OpenedSince(before.Conf)
-		t.Logf("before:\n%s\nafter:\n%s\nreported: %v", doorYAML(routes), doorYAML(edited), reported)
+	routes := []namedRoute{drawRoute(t, 0, true)}
+	for name := range rapid.IntRange(1, 3).Draw(t, "routes") {
+		routes = append(routes, drawRoute(t, name+1, rapid.IntRange(0, 5).Draw(t, "guard") == 5))
+	}
+	edited := routes
+	for n := range rapid.IntRange(1, 2).Draw(t, "edits") {
+		edited = drawEdit(t, edited, 10+n)
+	}
+	e := doorEdit{routes: routes, before: compile(routes), after: compile(edited)}
+	e.reported, _ = e.after.Conf.OpenedSince(e.before.Conf)
+	t.Log("reported: ", e.reported)
+	return e
+}
 
-		pool := strings.TrimPrefix(routes[0].parts[4], "pool: ")
-		open := adminRequests(before)
-		wasOpen := open[pool] != nil || len(open) > 0 && len(before.Conf.Applications()) > 0 // A canary's pools run one application.
-		if opened := adminRequests(after)[pool]; !wasOpen && opened != nil && reported == nil {
+// The comparison in package config has its own model of the router. This test checks it against the real one.
+func TestReloadReportsEveryExposure(t *testing.T) {
+	t.Parallel()
+	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(g.Close)
+	rapid.Check(t, func(t *rapid.T) {
+		e := drawDoorEdit(t, g, proxyListeners)
+		pool := strings.TrimPrefix(e.routes[0].parts[4], "pool: ")
+		open := adminRequests(e.before)
+		wasOpen := open[pool] != nil || len(open) > 0 && len(e.before.Conf.Applications()) > 0 // A canary's pools run one application.
+		if opened := adminRequests(e.after)[pool]; !wasOpen && opened != nil && e.reported == nil {
 			t.Fatalf("these requests newly reach the pool %s, and nothing is reported: %v", pool, opened)
 		}
-		for _, example := range exampleRequest.FindAllStringSubmatch(reported.Error(), -1) {
+		for _, example := range exampleRequest.FindAllStringSubmatch(e.reported.Error(), -1) {
 			field := ""
 			if example[5] != "" {
 				field = "X-Beta: 1\r\n"
 			}
-			m, v := after.Match(doorRequest(after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
+			m, v := e.after.Match(doorRequest(e.after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
 			if v.Refuses() || m.Route.Targets == nil {
 				t.Fatalf("the gateway doesn't forward %s", example[0])
+			}
+		}
+	})
+}
+
+// With forward auth, another proxy chooses the servers. Any request that a protected route no longer keeps out is exposed.
+func TestReloadReportsEveryExposureToAnotherProxy(t *testing.T) {
+	t.Parallel()
+	listeners := strings.Replace(proxyListeners, "':8000'", "':8000', decide: traefik", 1) + "trusted_proxies: [127.0.0.1/32]\n"
+	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(g.Close)
+	rapid.Check(t, func(t *rapid.T) {
+		e := drawDoorEdit(t, g, listeners)
+		wasDenied := map[string]bool{}
+		for description, r := range outsiderRequests(e.before) {
+			wasDenied[description] = e.before.Admit(r, auth.Entrance{Decides: true}, new(Admission)).Detail == deniedAtRoute.Detail
+		}
+		for description, r := range outsiderRequests(e.after) {
+			var a Admission
+			passes := !e.after.Admit(r, auth.Entrance{Decides: true}, &a).Refuses() && !a.Route.turnsAway()
+			if passes && wasDenied[description] && e.reported == nil {
+				t.Fatalf("the proxy may now forward %s, and nothing is reported", description)
 			}
 		}
 	})

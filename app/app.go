@@ -118,6 +118,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		File:       file,
 		Gateway:    gw,
 		Fleet:      cluster,
+		Peers:      cluster,
 		Store:      store.Control(),
 		Quotas:     quotas,
 		Secret:     identity.Secret,
@@ -136,6 +137,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		return nil, err
 	}
 	countCheck := continuity.New(p, continuity.Sources{
+		Conf:      a.config.Conf,
 		Policies:  gw.Policies,
 		Fleet:     cluster,
 		Store:     store.Control(),
@@ -201,6 +203,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		CountCopy:    countCopy.Conditions,
 		LostCounts:   countCheck.Conditions,
 		MissingFiles: missingFiles.Conditions,
+		LostGuards:   a.config.HasLostProtection,
 		Outcomes:     gw.Outcomes,
 		PoolOutcomes: gw.SplitOutcomes,
 	})

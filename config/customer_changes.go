@@ -2,7 +2,9 @@ package config
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 )
 
 // CustomersWithRemovedKeys names the first few of c's customers who have an API key that next lacks, or returns "".
@@ -22,22 +24,36 @@ func (c *Config) CustomersWithRemovedKeys(next *Config) string {
 	return firstFew(names)
 }
 
-// RenamedCustomers warns about the customers of previous that c lacks, if one of their API keys now belongs to another customer.
-func (c *Config) RenamedCustomers(previous *Config) (warnings Faults) {
-	exists, owners := map[string]bool{}, map[string]string{}
+// keyOwnerDigits is how much of an API key's hash identifies it in [Config.KeyOwners].
+const keyOwnerDigits = 16
+
+// KeyOwners returns the name of the customer for the start of each API key's hash.
+func (c *Config) KeyOwners() map[string]string {
+	owners := map[string]string{}
 	for i := range c.Customers {
-		exists[c.Customers[i].Name] = true
 		for _, k := range c.Customers[i].Keys {
-			owners[k.SHA256] = c.Customers[i].Name
+			owners[strings.ToLower(k.SHA256[:min(len(k.SHA256), keyOwnerDigits)])] = c.Customers[i].Name
 		}
 	}
-	for i := range previous.Customers {
-		was := &previous.Customers[i]
-		moved := slices.IndexFunc(was.Keys, func(k CustomerKey) bool { return owners[k.SHA256] != "" })
-		if !exists[was.Name] && moved >= 0 && len(warnings) < maxOpenings {
-			warnings = append(warnings, Fault{Message: fmt.Sprintf("the customer %s has an API key of the removed customer %s, but not its "+
-				"quota counters, usage or invoices: restore the name %[2]s to keep them", owners[was.Keys[moved].SHA256], was.Name)})
+	return owners
+}
+
+// RenamedCustomers warns about the earlier [Config.KeyOwners] that c lacks, if one of their API keys now belongs to another customer.
+func (c *Config) RenamedCustomers(earlier map[string]string) (warnings Faults) {
+	if len(earlier) == 0 {
+		return nil
+	}
+	exists := namesOf(c.Customers, func(c *Customer) string { return c.Name })
+	heirs := map[string]string{}
+	for key, owner := range c.KeyOwners() {
+		if former := earlier[key]; former != "" && !exists.has(former) {
+			heirs[former] = max(heirs[former], owner) // The result must not depend on the order of the map.
 		}
+	}
+	for _, former := range slices.Sorted(maps.Keys(heirs))[:min(len(heirs), maxOpenings)] {
+		message := fmt.Sprintf("the customer %s has an API key of the removed customer %s, but not its quota counters, usage or "+
+			"invoices: restore the name %[2]s to keep them", heirs[former], former)
+		warnings = append(warnings, Fault{Message: message})
 	}
 	return warnings
 }

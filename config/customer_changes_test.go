@@ -17,7 +17,7 @@ func TestRenamedCustomers(t *testing.T) {
 		{[]Customer{{Name: "acme"}, keyed("globex")}, nil},
 		{[]Customer{{Name: "globex"}}, nil},
 	} {
-		if got := (&Config{Customers: c.customers}).RenamedCustomers(before); !slices.EqualFunc(got, c.want, says) {
+		if got := (&Config{Customers: c.customers}).RenamedCustomers(before.KeyOwners()); !slices.EqualFunc(got, c.want, says) {
 			t.Errorf("%v: got %v", c.customers, got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -99,14 +100,28 @@ func withNewPaths[V any](byPath map[string]V, newPaths map[string]string) map[st
 	return renamed
 }
 
-// SaveFiles returns a JSON copy of c's files, or nil if c has no include patterns, address lists or shared settings.
+// AdoptSaved turns another gateway's copy from [Config.SaveFiles] into one of c's main file, whatever its name is there.
+func (c *Config) AdoptSaved(data []byte) ([]byte, error) {
+	var saved savedInputs
+	if err := json.Unmarshal(data, &saved); err != nil {
+		return nil, err
+	}
+	saved.respell(c.Inputs().clone())
+	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
+	return json.Marshal(saved)
+}
+
+// NeedsHistory reports whether c has include patterns, address lists or shared settings, so that later edits are compared with it.
+func (c *Config) NeedsHistory() bool { return c.isComposed() || c.Inputs().HasIncludes() }
+
+// SaveFiles returns a JSON copy of c's files, or nil unless [Config.NeedsHistory] is true.
 func (c *Config) SaveFiles() []byte { return c.saveFilesWith(c.source.retired) }
 
 func (c *Config) saveFilesWith(retired []retirement) []byte {
-	s := c.source
-	if !c.isComposed() && !s.inputs.HasIncludes() {
+	if !c.NeedsHistory() {
 		return nil
 	}
+	s := c.source
 	saved := savedInputs{
 		Main:    s.inputs.main,
 		Text:    s.text,
@@ -135,18 +150,14 @@ func (c *Config) saveFilesWith(retired []retirement) []byte {
 	return data
 }
 
-// FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides.
-// It returns c if the copy belongs to another main file. If the files are unchanged, it returns c with the copy's retired servers.
+// FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides. The result is only for
+// comparisons, because it may lack credentials. It is c if the files are unchanged, or if the copy belongs to another main file.
 func (c *Config) FromSaved(data []byte) (*Config, error) {
 	saved, err := decodeSaved(data, c.Inputs())
 	if err != nil {
 		return nil, err
 	}
-	if saved.Main != c.Inputs().main {
-		return c, nil
-	}
-	if bytes.Equal(data, c.saveFilesWith(saved.Retired)) {
-		c.source.retired = saved.Retired
+	if saved.Main != c.Inputs().main || bytes.Equal(data, c.saveFilesWith(saved.Retired)) {
 		return c, nil
 	}
 	inputs := newInputs(saved.Main)
@@ -157,7 +168,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	previous, err := c.rebuild(new(parser), saved.Text, inputs)
+	previous, err := c.rebuild(&parser{onlyToCompare: true}, saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
@@ -166,6 +177,19 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	}
 	previous.source.retired = saved.Retired
 	return previous, nil
+}
+
+// uncomparedKeys matches the keys that hold credentials or a gateway's own settings. No comparison reads them.
+var uncomparedKeys = regexp.MustCompile(`^(node|admin|jwt|auth|cluster|control|usage|redis|telemetry|events|alerts)\b` +
+	`|^tls\.(certificates|acme|client_auth\.ca)\b` +
+	`|^(routes\[\d+\]|route_settings\..+)\.(request|response)\b` +
+	`|^pools\[\d+\]\.(tls|health|discovery\.kubernetes\.(token_file|ca|cert|key))\b`)
+
+// dropUncompared forgets the faults that don't matter to a comparison, such as the missing file of a replaced password.
+func (l *faultList) dropUncompared() {
+	if !l.full() { // A full list may have left out others.
+		l.list = slices.DeleteFunc(l.list, func(f Fault) bool { return uncomparedKeys.MatchString(f.Path) })
+	}
 }
 
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.

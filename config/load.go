@@ -32,6 +32,8 @@ type parser struct {
 	secrets  map[string]SecretFile // by key; their files are not read again
 	previous *document             // set for a renewal of its secrets
 
+	onlyToCompare bool // The result never becomes active, so it may lack credentials.
+
 	composition // its inputs must be set before read
 
 	text  []byte
@@ -91,7 +93,11 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	if c.Node.Name == "" {
 		c.Node.Name, _ = os.Hostname()
 	}
-	if check(&c, root, faults); faults.err() != nil {
+	check(&c, root, faults)
+	if p.onlyToCompare {
+		faults.dropUncompared()
+	}
+	if faults.err() != nil {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
 	}

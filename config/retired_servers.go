@@ -19,13 +19,25 @@ type retirement struct {
 	Route  string `json:"route"`
 }
 
-// RecordRetiredServers sets c's list of the pools and servers that protected routes have left, in previous or before it.
-// [Config.OpenedSince] then reports a later route that reaches their paths there. Call it before c is in use.
+// RecordRetiredServers adds to c's list of the pools and servers that protected routes have left, in previous or before it.
+// [Config.OpenedSince] then reports a later route that reaches their paths there. It must not run during a comparison of c.
 // Neither Config may have stored changes.
 func (c *Config) RecordRetiredServers(previous *Config) {
 	if previous.isComposed() {
-		c.source.retired = c.stillRetired(slices.Concat(c.retirementsSince(previous), c.withNewServers(previous.source.retired)))
+		c.addRetired(slices.Concat(c.retirementsSince(previous), c.withNewServers(previous.source.retired)))
 	}
+}
+
+// RestoreRetiredServers is [Config.RecordRetiredServers] for a copy from [Config.SaveFiles] whose files c has too, or that
+// can't be built. It ignores a copy that is damaged or belongs to another main file.
+func (c *Config) RestoreRetiredServers(data []byte) {
+	if saved, err := decodeSaved(data, c.Inputs()); err == nil && saved.Main == c.Inputs().main {
+		c.addRetired(c.withNewServers(saved.Retired))
+	}
+}
+
+func (c *Config) addRetired(older []retirement) {
+	c.source.retired = c.stillRetired(slices.Concat(c.source.retired, older))
 }
 
 // retirementsSince returns the paths and servers that the protected routes of previous have left.

@@ -188,3 +188,50 @@ func TestRoutesThatAMaintenancePageReplacesAreRemembered(t *testing.T) {
 		return strings.Contains(status, "requests for the removed route staff can pass through the route rest")
 	})
 }
+
+// TestRollingUpdateReportsAnExposedPath replaces each gateway by one with a new name, an empty disk and edited files.
+func TestRollingUpdateReportsAnExposedPath(t *testing.T) {
+	t.Parallel()
+	const (
+		warning = "requests for the route staff can pass through the route rest"
+		main    = `
+node: {name: "@node", data_dir: data}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+include: ["@teams/*.yaml"]
+alerts: {after: 0s, resolve_after: 1s}
+cluster: {enabled: true, bind: "@cluster", join: [@seeds], key: "` + fleetKey + `"}
+`
+	)
+	up := serve(t, say("ok")).addr
+	releases := map[string]string{"/staff/*": t.TempDir(), "/staff/new/*": t.TempDir()}
+	for path, dir := range releases {
+		routes := "routes: [{name: staff, match: {path: '" + path + "'}, pool: up, allow: [10.0.0.1]}, {name: rest, pool: up}]"
+		noError(t, os.WriteFile(filepath.Join(dir, "a.yaml"), []byte(routes), 0o644))
+	}
+	join := func(name, release, seed string) *weir {
+		return startWeir(t, main, map[string]string{"node": name, "up": up, "teams": releases[release], "seeds": seed})
+	}
+	seedOf := func(w *weir) string { return "'" + w.addr("cluster") + "'" }
+	awaitAlert := func(w *weir, want bool) {
+		eventually(t, time.Minute, fmt.Sprint("the alert fires: ", want), func() bool {
+			_, alerts := w.admin("GET", "/api/v1/alerts", "")
+			return (strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, "protection_lost")) == want
+		})
+	}
+
+	old := join("old", "/staff/*", "")
+	first := join("first", "/staff/new/*", seedOf(old))
+	old.stop()
+	second := join("second", "/staff/new/*", seedOf(first))
+	first.stop()
+	third := join("third", "/staff/new/*", seedOf(second))
+	third.awaitStatus(warning, true)
+	third.awaitStatus("The same warning is reported by third", true)
+	awaitAlert(third, true)
+
+	third.ctl(t, "reload", 0, warning)
+	second.awaitStatus(warning, false)
+	awaitAlert(second, false)
+}

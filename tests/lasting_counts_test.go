@@ -235,3 +235,29 @@ policies:
 		t.Errorf("%d counts of the deleted customer were dropped", reset.Buckets)
 	}
 }
+
+func TestStatusReportsARenamedCustomerOrQuota(t *testing.T) {
+	t.Parallel()
+	const (
+		customerRenamed = "the customer globex has an API key of the removed customer acme"
+		quotaRenamed    = "policy monthly: counters are reset"
+	)
+	config := func(customer, policy string) string {
+		return fmt.Sprintf("customers: [{name: %s, keys: [{sha256: '%s'}]}]\n", customer, strings.Repeat("ab", 32)) +
+			"policies: [{name: " + policy + ", dimensions: [user], algorithm: quota, limit: 10, window: month, scope: cluster}]\n"
+	}
+	old := joinLasting(t, config("acme", "calls"), "old", nil)
+	old.writeConfig(lastingConfig + lastingCluster + config("globex", "monthly"))
+	old.warns(customerRenamed, true)
+	old.warns(quotaRenamed, true)
+	old.writeConfig(lastingConfig + lastingCluster + config("acme", "calls"))
+	old.warns("removed customer", false)
+	old.warns("counters are reset", false)
+
+	replacement := joinLasting(t, config("globex", "calls"), "new", old)
+	old.stop()
+	replacement.warns(customerRenamed, true)
+	replacement.stop()
+	replacement.writeConfig(lastingConfig + lastingCluster + config("initech", "calls"))
+	replacement.again().warns("the customer initech has an API key of the removed customer globex", true)
+}

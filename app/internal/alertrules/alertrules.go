@@ -47,6 +47,7 @@ type Sources struct {
 	CountCopy    func() []alerts.Condition
 	LostCounts   func() []alerts.Condition
 	MissingFiles func() []alerts.Condition
+	LostGuards   func() bool // It reports whether an unconfirmed edit has removed an access control or limit.
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
@@ -83,12 +84,21 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
 	r.analytics()
+	r.guards(conf.Alerts.After)
 	return append(r.found, r.from.MissingFiles()...)
 }
 
 func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
+}
+
+// guards leaves the details to the status, because a chat room has more readers.
+func (r *Rules) guards(after time.Duration) {
+	if r.from.LostGuards() {
+		r.add("protection_lost", alerts.Warning, after, nil, "a configuration change has removed an access control or a limit: "+
+			"run weir status for details, and then revert the change or confirm it with weir reload")
+	}
 }
 
 // pools returns those that have no healthy endpoint.

@@ -1,4 +1,4 @@
-// Package continuity reports the counts that a start has not carried over: those that were lost, and those that an edit has left behind.
+// Package continuity reports the counts that were not carried over: those that a start has lost, and those that an edit has left behind.
 package continuity
 
 import (
@@ -19,6 +19,7 @@ import (
 	"weir/alerts"
 	"weir/app/internal/component"
 	"weir/app/internal/component/countcopy"
+	"weir/config"
 	"weir/control"
 	"weir/fleet"
 	"weir/gateway/policy"
@@ -39,14 +40,15 @@ const (
 
 // peerReply is a gateway's reply to outlinesMethod.
 type peerReply struct {
-	Started  bool            `json:"started"`
-	Policies []quota.Outline `json:"policies"`
+	outline
+	Started bool `json:"started"`
 }
 
 var outlinesMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
 
 // Sources are where a gateway learns of its fleet's past.
 type Sources struct {
+	Conf      func() *config.Config // It returns the active configuration.
 	Policies  *policy.Registry
 	Fleet     *fleet.Fleet
 	Store     *control.Store
@@ -59,17 +61,14 @@ type Check struct {
 	component.Base
 	process component.Process
 	from    Sources
-	result  atomic.Pointer[result] // nil before Start
+	loss    atomic.Pointer[string] // It says which counts the start has lost. It is nil before Start.
 
-	saving sync.Mutex
-	saved  []byte
-}
+	following sync.Mutex // It guards resets after Start.
+	resets    resets
 
-// result is what Start has found.
-type result struct {
-	before []quota.Outline
-	anew   []string
-	loss   string
+	saving  sync.Mutex
+	saved   *config.Config // The file has this configuration's outline.
+	content []byte         // This is what the file holds.
 }
 
 // evidence is what a start knows about earlier counts.
@@ -119,51 +118,71 @@ func (e evidence) refilledBuckets(policies []quota.Outline) string {
 
 // New returns the component.
 func New(p component.Process, from Sources) *Check {
-	c := &Check{process: p, from: from, saved: []byte("null")}
+	c := &Check{process: p, from: from, content: []byte(`{"policies":null}`)} // An empty outline needs no file.
 	rpc.Serve(from.Fleet, outlinesMethod, func(context.Context, rpc.None) (peerReply, error) {
-		return peerReply{Started: c.result.Load() != nil, Policies: from.Policies.Outlines()}, nil
+		if !c.hasStarted() {
+			return peerReply{}, nil
+		}
+		active, _ := c.current()
+		return peerReply{outline: active.outline, Started: true}, nil
 	})
 	return c
 }
 
 func isOwnQuota(o quota.Outline) bool { return o.Algorithm == "quota" && o.Scope != "strict" }
 
-// Start compares the active policies with those of the disk, or else of the peers, or else of the copy.
-func (c *Check) Start(ctx context.Context) error {
-	r := &result{before: c.load()}
-	defer c.result.Store(r)
-	now := c.from.Policies.Outlines()
-	if len(now) == 0 {
-		return nil
+func (c *Check) hasStarted() bool { return c.loss.Load() != nil }
+
+func (c *Check) describe(conf *config.Config) version {
+	return version{conf: conf, outline: outline{Policies: c.from.Policies.Outlines(), KeyOwners: conf.KeyOwners()}}
+}
+
+// current returns the active configuration, and the warnings about the counts that it has reset. Call it after Start.
+func (c *Check) current() (active version, warnings []string) {
+	c.following.Lock()
+	defer c.following.Unlock()
+	now := mono.Now()
+	if conf := c.from.Conf(); conf != c.resets.last.conf {
+		c.resets.follow(c.describe(conf), now)
 	}
+	return c.resets.last, c.resets.shown(now)
+}
+
+// Start compares the active policies and customers with those of the disk, or else of the peers, or else of the copy.
+func (c *Check) Start(ctx context.Context) error {
+	first := c.describe(c.from.Conf())
+	before := c.load()
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
-	e.knownDisk = r.before != nil
-	e.ranBefore = slices.ContainsFunc(r.before, isOwnQuota) || c.hasSharedCustomers()
-	if !e.disk {
+	e.knownDisk = before.Policies != nil
+	e.ranBefore = slices.ContainsFunc(before.Policies, isOwnQuota) || c.hasSharedCustomers()
+	if !e.disk && (len(first.Policies) > 0 || len(first.KeyOwners) > 0) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		for _, reply := range rpc.CallAll(ctx, c.from.Fleet, outlinesMethod, rpc.None{}) {
 			isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
 			e.peer = e.peer || reply.Value.Started || isOlder || reply.Err != nil && !e.empty
-			if len(quota.Anew(r.before, now)) == 0 && reply.Value.Started {
-				r.before = reply.Value.Policies
+			if reply.Value.Started && len(first.resetsSince(before)) == 0 {
+				before = reply.Value.outline
 			}
 		}
 	}
-	if r.before == nil {
-		r.before = e.copy.Policies
+	if before.Policies == nil {
+		before.Policies = e.copy.Policies
 	}
-	r.anew = quota.Anew(r.before, now)
-	for _, warning := range r.anew {
+	c.resets.last.outline = before
+	c.resets.follow(first, mono.Now())
+	for _, warning := range c.resets.warnings {
 		c.process.Log.Warn("the configuration has changed since the last run", "warning", warning)
 	}
-	if slices.ContainsFunc(now, isOwnQuota) {
-		r.loss = e.loss()
+	var loss string
+	if slices.ContainsFunc(first.Policies, isOwnQuota) {
+		loss = e.loss()
 	}
-	r.loss = cmp.Or(r.loss, e.refilledBuckets(now))
-	if r.loss != "" {
-		c.process.Log.Warn("some usage counters are missing", "warning", r.loss)
+	loss = cmp.Or(loss, e.refilledBuckets(first.Policies))
+	if loss != "" {
+		c.process.Log.Warn("some usage counters are missing", "warning", loss)
 	}
+	c.loss.Store(&loss)
 	return nil
 }
 
@@ -178,48 +197,55 @@ func (c *Check) hasSharedCustomers() bool {
 	return false
 }
 
-// Warnings names the policies whose counts an edit has left behind, for an hour or until that is fixed.
+// Warnings names the policies and customers whose counts an edit has left behind, for an hour or until that is fixed.
 func (c *Check) Warnings() []string {
-	r := c.result.Load()
-	if r == nil || len(r.anew) == 0 || mono.Now().Sub(0) > shownFor {
+	if !c.hasStarted() {
 		return nil
 	}
-	byReload := func(warning string) bool { return !slices.Contains(r.anew, warning) }
-	return slices.DeleteFunc(quota.Anew(r.before, c.from.Policies.Outlines()), byReload)
+	_, warnings := c.current()
+	return warnings
 }
 
 // Conditions reports a loss of counts for an hour.
 func (c *Check) Conditions() []alerts.Condition {
-	r := c.result.Load()
-	if r == nil || r.loss == "" || mono.Now().Sub(0) > shownFor {
+	loss := c.loss.Load()
+	if loss == nil || *loss == "" || mono.Now().Sub(0) > shownFor {
 		return nil
 	}
-	return []alerts.Condition{{Kind: "counts_lost", Severity: alerts.Warning, Labels: alerts.Labels{"store": "disk"}, Summary: r.loss}}
+	return []alerts.Condition{{Kind: "counts_lost", Severity: alerts.Warning, Labels: alerts.Labels{"store": "disk"}, Summary: *loss}}
 }
 
-// load returns the policies of the last run. The file serves only for warnings, so its errors are ignored.
-func (c *Check) load() (policies []quota.Outline) {
+// load returns the outline of the last run. The file serves only for warnings, so its errors are ignored.
+func (c *Check) load() (last outline) {
 	dir := c.process.Conf.Node.DataDir
 	var content []byte
 	read := func() { content, _ = os.ReadFile(filepath.Join(dir, fileName)) }
-	if dir == "" || !component.Within(timeout, read) || json.Unmarshal(content, &policies) != nil {
-		return nil
+	if dir == "" || !component.Within(timeout, read) || json.Unmarshal(content, &last) != nil {
+		return outline{}
 	}
-	c.saved = content
-	return policies
+	c.content = content
+	return last
 }
 
-// save writes the active policies if they have changed. A failure is retried; the files of the counts report a bad disk.
+// save writes the active outline if it has changed. A failure is retried; the files of the counts report a bad disk.
 func (c *Check) save() {
-	dir := c.process.Conf.Node.DataDir
-	if dir == "" || c.result.Load() == nil || !c.saving.TryLock() {
+	if !c.hasStarted() {
 		return
 	}
-	content, _ := json.Marshal(c.from.Policies.Outlines()) // strings and numbers always marshal
+	active, _ := c.current()
+	dir := c.process.Conf.Node.DataDir
+	if dir == "" || !c.saving.TryLock() {
+		return
+	}
 	component.Within(component.DiskGrace, func() {
 		defer c.saving.Unlock()
-		if !bytes.Equal(content, c.saved) && statefile.Replace(filepath.Join(dir, fileName), content) == nil {
-			c.saved = content
+		if active.conf == c.saved {
+			return
+		}
+		content, _ := json.Marshal(active.outline) // strings and numbers always marshal
+		if bytes.Equal(content, c.content) || statefile.Replace(filepath.Join(dir, fileName), content) == nil {
+			c.saved = active.conf
+			c.content = content
 		}
 	})
 }

@@ -89,8 +89,13 @@ func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
 // reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
 func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
 	r.loading.Lock()
-	defer r.loading.Unlock()
-	return r.reloadLocked(w, true)
+	done, err := r.reloadLocked(w, true)
+	confirmed := r.included.confirmed
+	r.loading.Unlock()
+	if err == nil {
+		r.shareConfirmation(confirmed) // A peer may be calling this gateway at the same time, so the lock must be free.
+	}
+	return done, err
 }
 
 func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, error) {
@@ -120,7 +125,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, err
 
 	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
 	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
-	anew = append(anew, file.RenamedCustomers(previousFile)...)
+	anew = append(anew, file.RenamedCustomers(previousFile.KeyOwners())...)
 	r.logEach(deferred)
 	r.logEach(anew)
 	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)

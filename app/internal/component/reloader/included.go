@@ -15,18 +15,24 @@ const (
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
 	exposedAdvice = "this reload has exposed the route, so restore the file unless that is intended"
 	copyProblem   = "cannot use the copy of the configuration files from the previous run"
+
+	uncheckedAdvice = "check that no file is missing or truncated, and run weir reload to clear this warning"
 )
 
-// included follows the included files and address lists. Reloader.loading guards all fields but opened.
+// included follows the included files and address lists. Reloader.loading guards all fields but the atomic ones.
 type included struct {
 	watcher *filewatch.Watcher
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has
 
-	baselines []baseline                    // earlier configurations with guards that are now lost, oldest first
-	copyErr   error                         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
-	misplaced config.Faults                 // These are warnings about relative paths.
+	baselines []baseline    // earlier configurations with guards that are now lost, oldest first
+	copyErr   error         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
+	peerErr   error         // It says why another gateway's copy is unusable, also until somebody asks for a reload.
+	misplaced config.Faults // These are warnings about relative paths.
+	confirmed config.Faults // The last reload has cleared some of these warnings, and shown the others.
+
 	opened    atomic.Pointer[config.Faults] // for the status
+	hasLosses atomic.Bool                   // Some of opened are about lost guards.
 
 	compared map[[2]*config.Config]losses // A reload needs each comparison several times. It is nil after a successful one.
 }
@@ -100,6 +106,7 @@ func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*confi
 func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
 	defer func() { in.compared = nil }()
 	in.baselines = append(in.baselines, baseline{conf: previous})
+	in.confirmed = nil
 	if !confirms {
 		return in.compare(file)
 	}
@@ -114,7 +121,11 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
 	in.copyErr = nil
+	in.peerErr = nil
 	lasting := in.compare(file) // The status shows these warnings.
+	if slices.ContainsFunc(opened, func(f config.Fault) bool { return !slices.Contains(lasting, f) }) {
+		in.confirmed = slices.Clone(opened)
+	}
 	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
 	for i, f := range others {
 		if !slices.Contains(lasting, f) {
@@ -146,14 +157,20 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	in.baselines = needed
 	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
 	if in.copyErr != nil {
-		message := fmt.Sprintf("%s, because %v: check that no file is missing or truncated, and run weir reload to clear this warning",
-			copyProblem, in.copyErr)
+		message := fmt.Sprintf("%s, because %v: %s", copyProblem, in.copyErr, uncheckedAdvice)
 		warnings = append(warnings, config.Fault{Message: message})
+	}
+	if in.peerErr != nil {
+		warnings = append(warnings, config.Fault{Message: in.peerErr.Error() + ": " + uncheckedAdvice + " on this gateway"})
 	}
 	warnings = append(warnings, in.misplaced...)
 	in.opened.Store(&warnings)
+	in.hasLosses.Store(len(opened) > 0)
 	return opened
 }
+
+// HasLostProtection reports whether the status warns about an access control or limit that an edit has removed.
+func (r *Reloader) HasLostProtection() bool { return r.included.hasLosses.Load() }
 
 // withOpened returns a function that adds the lost guards to warnings.
 func (in *included) withOpened(warnings func() config.Faults) func() config.Faults {

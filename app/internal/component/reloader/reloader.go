@@ -21,6 +21,7 @@ import (
 	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/filewatch"
+	"weir/internal/rpc"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -31,6 +32,7 @@ type Options struct {
 	File    os.FileInfo // of Source, from before it was loaded; may be nil
 	Gateway *gateway.Gateway
 	Fleet   *fleet.Fleet
+	Peers   Peers // This is Fleet, except in tests.
 	Store   *control.Store
 	Quotas  *quotadir.Dir
 	Secret  [16]byte // the node's
@@ -69,6 +71,9 @@ type Reloader struct {
 	saved    *copyFile
 	workDir  workDir
 
+	hadCopy    bool        // The disk or a peer has supplied the earlier files. Activate, Start and Run use it in turn.
+	hasStarted atomic.Bool // Start has returned.
+
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
 }
@@ -93,6 +98,8 @@ func New(p component.Process, o Options) *Reloader {
 	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
+	r.serveCopy()
+	rpc.Serve(o.Peers, confirmMethod, r.receiveConfirmation)
 	return r
 }
 
@@ -157,9 +164,13 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 	return v, nil
 }
 
-// Start activates the stored changes, and waits for the fleet's counts of their policies.
+// Start activates the stored changes, and waits for the fleet's counts of their policies and for a peer's copy of the files.
 func (r *Reloader) Start(ctx context.Context) error {
+	defer r.hasStarted.Store(true)
 	r.ApplyStore()
+	if r.Active().Base.NeedsHistory() { // A rolling update may stop the last old gateway as soon as this one is ready.
+		r.inherit(ctx)
+	}
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	r.options.Fleet.CatchUp(ctx)
@@ -172,6 +183,7 @@ func (r *Reloader) Run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { r.resealWhenDue(ctx) })
 	tasks.Go(func() { r.followIncluded(ctx) })
+	tasks.Go(func() { r.inheritLate(ctx) })
 	if source := r.options.Source; source.Text == nil {
 		tasks.Go(func() { config.Watch(ctx, source.Name, r.options.File, r.fileChanged) })
 	}

@@ -28,6 +28,7 @@ type fixture struct {
 	t       *testing.T
 	dataDir string
 	stop    func() // begins the shutdown
+	peer    peer
 
 	onPrepare func() error // runs when the other component prepares
 	steps     []string     // the other component's commits and undos
@@ -79,6 +80,7 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 	f.Reloader = New(p, Options{
 		Source:  source,
 		Gateway: gw,
+		Peers:   &f.peer,
 		Store:   store,
 		Quotas:  quotadir.New(p, gw, nil, identity),
 		Secret:  identity.Secret,

@@ -17,25 +17,37 @@ var (
 	errCopyOutdated   = errors.New("a variable, file or setting that it uses has changed (see the log)")
 )
 
-// saveIncludedLocked replaces the copy with a list of the baselines, followed by the active configuration.
+// saveIncludedLocked replaces the copy.
 func (r *Reloader) saveIncludedLocked() {
-	if r.saved.path == "" || r.included.copyErr != nil {
-		return
+	if r.saved.path != "" && r.included.copyErr == nil {
+		r.saved.save(r.versionsLocked())
 	}
-	var versions []json.RawMessage
+}
+
+// versionsLocked returns the files of the baselines, followed by those of the active configuration.
+func (r *Reloader) versionsLocked() (versions []json.RawMessage) {
 	for _, b := range r.included.baselines {
 		versions = append(versions, b.save())
 	}
 	if active := r.Active().Base.SaveFiles(); active != nil || versions != nil {
 		versions = append(versions, active)
 	}
-	r.saved.save(versions)
+	return versions
 }
 
-// savedVersion is one version of the files in the copy.
+// savedVersion is one version of the files in a copy.
 type savedVersion struct {
-	data []byte
-	conf *config.Config // It is nil if the files can no longer be loaded.
+	baseline // Its conf is nil if the files can no longer be loaded.
+	data     []byte
+}
+
+// passRetiredServers makes file remember the servers that protected routes had left in v, or have left since.
+func (v savedVersion) passRetiredServers(file *config.Config) {
+	if v.conf == nil || v.conf == file {
+		file.RestoreRetiredServers(v.data)
+	} else {
+		file.RecordRetiredServers(v.conf)
+	}
 }
 
 // loadCopyLocked makes the saved versions the baselines, and returns those that are not muted. The last one was active.
@@ -44,6 +56,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	if err != nil {
 		r.copyFailedLocked(errCopyUnreadable, err)
 	}
+	r.hadCopy = len(versions) > 0
 	for _, version := range versions {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
@@ -53,7 +66,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 			r.included.baselines = append(r.included.baselines, b)
 		}
 		if err != nil || !b.isMuted(file) {
-			saved = append(saved, savedVersion{data: version, conf: conf})
+			saved = append(saved, savedVersion{baseline: b, data: version})
 		}
 	}
 	return saved
@@ -121,8 +134,8 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if n := len(saved); n > 0 && saved[n-1].conf != nil {
-		file.RecordRetiredServers(saved[n-1].conf)
+	if n := len(saved); n > 0 {
+		saved[n-1].passRetiredServers(file)
 	}
 	if _, err := r.applyLocked(file); err != nil {
 		if len(suspect) > 0 {

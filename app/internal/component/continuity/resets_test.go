@@ -1,0 +1,48 @@
+package continuity
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/gateway/quota"
+	"weir/internal/mono"
+)
+
+func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
+	const (
+		policyRenamed   = "policy monthly: counters are reset, because they are stored under the old name calls"
+		customerRenamed = "the customer globex has an API key of the removed customer acme"
+	)
+	var r resets
+	for i, step := range []struct {
+		minute                   time.Duration
+		policy, former, customer string
+		want                     []string
+	}{
+		{minute: 0, policy: "calls", customer: "acme"},
+		{minute: 100, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
+		{minute: 101, policy: "calls", customer: "acme"},
+		{minute: 102, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
+		{minute: 130, policy: "monthly", customer: "globex", want: []string{policyRenamed, customerRenamed}},
+		{minute: 131, policy: "monthly", former: "calls", customer: "globex", want: []string{customerRenamed}},
+		{minute: 189, policy: "monthly", former: "calls", customer: "globex", want: []string{customerRenamed}},
+		{minute: 190, policy: "monthly", former: "calls", customer: "globex"},
+		{minute: 191, policy: "monthly", customer: "globex"},
+	} {
+		conf := &config.Config{Customers: []config.Customer{{Name: step.customer, Keys: []config.CustomerKey{{SHA256: "ab"}}}}}
+		policies := []quota.Outline{{Name: step.policy, FormerNames: []string{step.former}, Algorithm: "quota"}}
+		now := mono.Time(0).Add(step.minute * time.Minute)
+		r.follow(version{conf: conf, outline: outline{Policies: policies, KeyOwners: conf.KeyOwners()}}, now)
+		got := r.shown(now)
+		if len(got) != len(step.want) {
+			t.Fatalf("step %d: the warnings are %q", i, got)
+		}
+		for j, want := range step.want {
+			if !strings.HasPrefix(got[j], want) {
+				t.Errorf("step %d: got %q, want %q", i, got[j], want)
+			}
+		}
+	}
+}

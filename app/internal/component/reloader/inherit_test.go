@@ -1,0 +1,217 @@
+package reloader
+
+import (
+	"context"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/fleet"
+	"weir/internal/api"
+	"weir/internal/rpc"
+)
+
+// cluster has the gateways that can reach each other, by name.
+type cluster map[string]*fixture
+
+// peer implements Peers. The zero value is alone.
+type peer struct {
+	cluster  cluster
+	handlers map[string]func(context.Context, []byte) ([]byte, error)
+}
+
+func (p *peer) Handle(topic string, h func(context.Context, []byte) ([]byte, error)) {
+	if p.handlers == nil {
+		p.handlers = map[string]func(context.Context, []byte) ([]byte, error){}
+	}
+	p.handlers[topic] = h
+}
+
+func (p *peer) Ask(ctx context.Context, name, topic string, body []byte) ([]byte, error) {
+	if h := p.cluster[name].peer.handlers[topic]; h != nil {
+		return h(ctx, body)
+	}
+	return nil, rpc.ErrNoHandler
+}
+
+func (p *peer) AskAll(ctx context.Context, topic string, body []byte) (replies []fleet.Reply) {
+	for _, name := range slices.Sorted(maps.Keys(p.cluster)) {
+		if &p.cluster[name].peer != p {
+			reply, err := p.Ask(ctx, name, topic, body)
+			replies = append(replies, fleet.Reply{Node: name, Body: reply, Err: err})
+		}
+	}
+	return replies
+}
+
+const (
+	clusterKey  = ", key: 'c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q='"
+	clusterMain = teamsMain + "cluster: {enabled: true, bind: '127.0.0.1:7946'" + clusterKey + "}\n"
+
+	lawGuarded = "routes: [{name: law, use: [staff], match: {path: '/law/*'}, pool: app}]\n"
+	lawNarrow  = "routes: [{name: law, use: [staff], match: {path: '/law/new/*'}, pool: app}]\n"
+	lawExposed = "requests for the route law can pass through the route rest"
+)
+
+// join starts a gateway with an empty disk. Its main file has its name, and law is a team's file, unless it is empty.
+func (c cluster) join(t *testing.T, name, main, law string) *fixture {
+	t.Helper()
+	for _, older := range c {
+		older.began = older.began.Add(-time.Minute)
+	}
+	f := &fixture{t: t, dataDir: t.TempDir(), onPrepare: func() error { return nil }, peer: peer{cluster: c}}
+	dir := t.TempDir()
+	files := map[string]string{name + ".yaml": string(f.complete(main)), "team-law.yaml": law, "team-z.yaml": lastTeam}
+	for file, text := range files {
+		if text != "" {
+			must(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600))
+		}
+	}
+	must(t, f.boot(config.Source{Name: filepath.Join(dir, name+".yaml")}, openStore(t, nil)))
+	c[name] = f
+	must(t, f.Start(t.Context()))
+	return f
+}
+
+// expectLoss checks a warning that weir reload would clear. An empty text means that there must be none.
+func (f *fixture) expectLoss(want string) {
+	f.t.Helper()
+	got := f.Active().AccessWarnings().Error()
+	if !strings.Contains(got, want) || strings.Contains(got, "weir reload") != (want != "") {
+		f.t.Errorf("the warnings are %q, want %q", got, want)
+	}
+}
+
+func (f *fixture) confirm() {
+	f.t.Helper()
+	_, err := f.reloadAndConfirm(new(api.Write))
+	must(f.t, err)
+}
+
+func (f *fixture) editLaw(text string) {
+	f.t.Helper()
+	must(f.t, os.WriteFile(f.path("team-law.yaml"), []byte(text), 0o600))
+	_, err := f.Reload(&api.Write{From: byWatcher})
+	must(f.t, err)
+}
+
+func TestRollingUpdatePassesOnWhatAnEditHasExposed(t *testing.T) {
+	for name, c := range map[string]struct{ law, want string }{
+		"unchanged": {law: lawGuarded},
+		"harmless":  {law: strings.Replace(lawGuarded, "pool:", "timeout: 1m, pool:", 1)},
+		"narrowed":  {law: lawNarrow, want: lawExposed},
+		"no auth":   {law: strings.Replace(lawGuarded, "use: [staff], ", "", 1), want: "the route law has lost its auth"},
+		"deleted":   {want: "team-law.yaml is no longer included"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			gateways := cluster{}
+			gateways.join(t, "a", clusterMain, lawGuarded)
+			for _, step := range [][2]string{{"a", "b"}, {"b", "c"}} {
+				f := gateways.join(t, step[1], clusterMain, c.law)
+				delete(gateways, step[0])
+				f.expectLoss(c.want)
+				if f.HasLostProtection() != (c.want != "") {
+					t.Errorf("the alert's condition is %v", f.HasLostProtection())
+				}
+			}
+			must(t, gateways["c"].restart())
+			gateways["c"].expectLoss(c.want)
+			gateways["c"].editLaw(lawGuarded)
+			gateways["c"].expectLoss("")
+		})
+	}
+}
+
+func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
+	gateways := cluster{}
+	old := gateways.join(t, "old", clusterMain, lawGuarded)
+	old.began = old.began.Add(-time.Minute)
+	late := cluster{}.join(t, "late", clusterMain, lawNarrow)
+	late.expectLoss("")
+	gateways["late"] = late
+	late.peer.cluster = gateways
+	old.inherit(t.Context())
+	late.inherit(t.Context())
+	late.expectLoss(lawExposed)
+	if late.needsCopy() || !old.needsCopy() {
+		t.Error("only the younger gateway may take the other's copy")
+	}
+}
+
+func TestRollingUpdateRemembersRetiredPools(t *testing.T) {
+	main := strings.Replace(clusterMain, "pools: [", "pools: [{name: old, endpoints: [{address: '127.0.0.1:8'}]}, ", 1)
+	gateways := cluster{}
+	gateways.join(t, "a", main, strings.Replace(lawGuarded, "app", "old", 1))
+	gateways.join(t, "b", main, lawGuarded).confirm()
+	delete(gateways, "a")
+	last := gateways.join(t, "c", main, lawGuarded)
+	last.expectLoss("")
+	last.editLaw(strings.Replace(lawGuarded, "[{", "[{name: legacy, match: {hosts: [old.test]}, pool: old}, {", 1))
+	last.expectLoss("where the route law used to protect it")
+}
+
+func TestOneReloadClearsAWarningOnAllGatewaysThatShowIt(t *testing.T) {
+	gateways := cluster{}
+	gateways.join(t, "old", clusterMain, lawGuarded)
+	first := gateways.join(t, "first", clusterMain, lawNarrow)
+	second := gateways.join(t, "second", clusterMain, lawNarrow)
+	other := gateways.join(t, "other", clusterMain, "")
+	second.expectLoss(lawExposed)
+	first.confirm()
+	must(t, second.restart())
+	second.expectLoss("")
+	other.expectLoss("team-law.yaml is no longer included")
+	gateways.join(t, "third", clusterMain, lawNarrow).expectLoss("")
+}
+
+func TestReloadDoesNotClearItsOwnWarningOnOtherGateways(t *testing.T) {
+	gateways := cluster{}
+	first := gateways.join(t, "first", clusterMain, lawGuarded)
+	second := gateways.join(t, "second", clusterMain, lawGuarded)
+	second.editLaw(lawNarrow)
+	must(t, os.WriteFile(first.path("team-law.yaml"), []byte(lawNarrow), 0o600))
+	first.confirm()
+	second.expectLoss(lawExposed)
+}
+
+func TestPeersCopyThatCannotBeLoadedIsReported(t *testing.T) {
+	t.Setenv("AREA", "law")
+	gateways := cluster{}
+	gateways.join(t, "old", clusterMain, strings.Replace(lawGuarded, "/law", "/${AREA}", 1))
+	must(t, os.Unsetenv("AREA"))
+	gateways.join(t, "same", clusterMain, lawGuarded).expectLoss("")
+	delete(gateways, "same")
+	edited := gateways.join(t, "edited", clusterMain, lawNarrow)
+	edited.expectLoss("cannot compare the configuration files with those of old")
+	edited.confirm()
+	edited.expectLoss("")
+}
+
+func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
+	const (
+		admin  = "admin: {tokens: [{name: ops, role: admin, token: '${OLD_TOKEN}'}]}\n"
+		header = "request: {set: [{name: Authorization, value: '${OLD_TOKEN}'}]}"
+	)
+	t.Setenv("OLD_TOKEN", strings.Repeat("0123456789", 4))
+	gateways := cluster{}
+	main := strings.Replace(clusterMain, "{staff: {", "{staff: {"+header+", ", 1) + admin
+	old := gateways.join(t, "old", main, lawGuarded)
+	must(t, os.Unsetenv("OLD_TOKEN"))
+	gateways.join(t, "new", clusterMain, lawNarrow).expectLoss(lawExposed)
+	old.save(clusterMain)
+	must(t, old.restart())
+	old.expectLoss("")
+}
+
+func TestClusterWithoutAKeyHandsOutNoFiles(t *testing.T) {
+	gateways := cluster{}
+	open := gateways.join(t, "open", strings.Replace(clusterMain, clusterKey, "", 1), lawGuarded)
+	if files, err := rpc.Call(t.Context(), &open.peer, copyMethod, "open", rpc.None{}); err == nil {
+		t.Errorf("any program gets %s", files)
+	}
+}

@@ -203,7 +203,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		CountCopy:    countCopy.Conditions,
 		LostCounts:   countCheck.Conditions,
 		MissingFiles: missingFiles.Conditions,
-		LostGuards:   a.config.HasLostProtection,
+		LostGuards:   a.config.HasLostGuards,
 		Outcomes:     gw.Outcomes,
 		PoolOutcomes: gw.SplitOutcomes,
 	})

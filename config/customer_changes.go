@@ -44,15 +44,15 @@ func (c *Config) RenamedCustomers(earlier map[string]string) (warnings Faults) {
 		return nil
 	}
 	exists := namesOf(c.Customers, func(c *Customer) string { return c.Name })
-	heirs := map[string]string{}
+	newOwners := map[string]string{}
 	for key, owner := range c.KeyOwners() {
 		if former := earlier[key]; former != "" && !exists.has(former) {
-			heirs[former] = max(heirs[former], owner) // The result must not depend on the order of the map.
+			newOwners[former] = max(newOwners[former], owner) // The result must not depend on the order of the map.
 		}
 	}
-	for _, former := range slices.Sorted(maps.Keys(heirs))[:min(len(heirs), maxOpenings)] {
+	for _, former := range slices.Sorted(maps.Keys(newOwners))[:min(len(newOwners), maxOpenings)] {
 		message := fmt.Sprintf("the customer %s has an API key of the removed customer %s, but not its quota counters, usage or "+
-			"invoices: restore the name %[2]s to keep them", heirs[former], former)
+			"invoices: restore the name %[2]s to keep them", newOwners[former], former)
 		warnings = append(warnings, Fault{Message: message})
 	}
 	return warnings

@@ -44,7 +44,8 @@ type document struct {
 
 	otel otelNotes
 
-	retired []retirement // The latest comes first. See [Config.RecordRetiredServers].
+	retired    []retirement // The latest comes first. See [Config.RecordRetiredServers].
+	isFromPeer bool         // See [Config.IsFromPeer].
 
 	// For Warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline

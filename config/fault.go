@@ -54,12 +54,14 @@ type faultList struct {
 	list  Faults
 	paths map[string]bool // that have a fault already
 	body  *body           // what the text is to hold if it comes by the API; nil for a file
+
+	ignored *regexp.Regexp // It matches the paths whose faults are not recorded. It may be nil.
 }
 
 // add records a fault of the value at path. The message is one line, prefixed with the path.
 func (l *faultList) add(p place, path, format string, args ...any) {
 	l.mark(path)
-	if l.full() {
+	if l.full() || l.ignored != nil && l.ignored.MatchString(path) {
 		return
 	}
 	if l.spans == nil && l.lines > 0 && p.line > l.lines { // the library places what is missing at the end behind it

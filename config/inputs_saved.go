@@ -29,7 +29,13 @@ type savedInputs struct {
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
 	Guarded []savedRoute        `json:"guarded"`
-	Retired []retirement        `json:"retired,omitempty"` // See [Config.RecordRetiredServers].
+	history
+}
+
+// history is what a copy records about a configuration besides its files.
+type history struct {
+	Retired    []retirement `json:"retired,omitempty"`   // See [Config.RecordRetiredServers].
+	IsFromPeer bool         `json:"from_peer,omitempty"` // See [Config.IsFromPeer].
 }
 
 // savedRoute describes a guarded route of an included file, in case the saved files can't be loaded later.
@@ -108,16 +114,22 @@ func (c *Config) AdoptSaved(data []byte) ([]byte, error) {
 	}
 	saved.respell(c.Inputs().clone())
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
+	saved.IsFromPeer = true
 	return json.Marshal(saved)
 }
+
+// IsFromPeer reports whether c was built from the result of [Config.AdoptSaved], so that its files were never on this gateway.
+func (c *Config) IsFromPeer() bool { return c.source.isFromPeer }
 
 // NeedsHistory reports whether c has include patterns, address lists or shared settings, so that later edits are compared with it.
 func (c *Config) NeedsHistory() bool { return c.isComposed() || c.Inputs().HasIncludes() }
 
 // SaveFiles returns a JSON copy of c's files, or nil unless [Config.NeedsHistory] is true.
-func (c *Config) SaveFiles() []byte { return c.saveFilesWith(c.source.retired) }
+func (c *Config) SaveFiles() []byte {
+	return c.saveFilesWith(history{Retired: c.source.retired, IsFromPeer: c.source.isFromPeer})
+}
 
-func (c *Config) saveFilesWith(retired []retirement) []byte {
+func (c *Config) saveFilesWith(h history) []byte {
 	if !c.NeedsHistory() {
 		return nil
 	}
@@ -129,7 +141,7 @@ func (c *Config) saveFilesWith(retired []retirement) []byte {
 		Files:   map[string][]byte{},
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
-		Retired: retired,
+		history: h,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -157,7 +169,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if saved.Main != c.Inputs().main || bytes.Equal(data, c.saveFilesWith(saved.Retired)) {
+	if saved.Main != c.Inputs().main || bytes.Equal(data, c.saveFilesWith(saved.history)) {
 		return c, nil
 	}
 	inputs := newInputs(saved.Main)
@@ -168,7 +180,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	previous, err := c.rebuild(&parser{onlyToCompare: true}, saved.Text, inputs)
+	previous, err := c.rebuild(&parser{ignoredKeys: uncomparedKeys}, saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
@@ -176,21 +188,16 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 		return nil, err
 	}
 	previous.source.retired = saved.Retired
+	previous.source.isFromPeer = saved.IsFromPeer
 	return previous, nil
 }
 
-// uncomparedKeys matches the keys that hold credentials or a gateway's own settings. No comparison reads them.
+// uncomparedKeys matches the keys that hold credentials, pages or a gateway's own settings. A comparison doesn't need their
+// variables and files.
 var uncomparedKeys = regexp.MustCompile(`^(node|admin|jwt|auth|cluster|control|usage|redis|telemetry|events|alerts)\b` +
 	`|^tls\.(certificates|acme|client_auth\.ca)\b` +
-	`|^(routes\[\d+\]|route_settings\..+)\.(request|response)\b` +
+	`|^(routes\[\d+\]|route_settings\..+)\.(request|response|refusals|fallback\.respond|respond\.(file|body|headers)|auth\.(basic|forward))\b` +
 	`|^pools\[\d+\]\.(tls|health|discovery\.kubernetes\.(token_file|ca|cert|key))\b`)
-
-// dropUncompared forgets the faults that don't matter to a comparison, such as the missing file of a replaced password.
-func (l *faultList) dropUncompared() {
-	if !l.full() { // A full list may have left out others.
-		l.list = slices.DeleteFunc(l.list, func(f Fault) bool { return uncomparedKeys.MatchString(f.Path) })
-	}
-}
 
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.
 // It is less precise than [Config.OpenedSince], but also works if [Config.FromSaved] fails.

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -32,7 +33,7 @@ type parser struct {
 	secrets  map[string]SecretFile // by key; their files are not read again
 	previous *document             // set for a renewal of its secrets
 
-	onlyToCompare bool // The result never becomes active, so it may lack credentials.
+	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
 
 	composition // its inputs must be set before read
 
@@ -87,16 +88,13 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	if p.previous != nil {
 		c.source.renew(p.previous)
 	}
-	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans}
+	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)
 	if c.Node.Name == "" {
 		c.Node.Name, _ = os.Hostname()
 	}
 	check(&c, root, faults)
-	if p.onlyToCompare {
-		faults.dropUncompared()
-	}
 	if faults.err() != nil {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults

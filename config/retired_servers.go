@@ -28,8 +28,8 @@ func (c *Config) RecordRetiredServers(previous *Config) {
 	}
 }
 
-// RestoreRetiredServers is [Config.RecordRetiredServers] for a copy from [Config.SaveFiles] whose files c has too, or that
-// can't be built. It ignores a copy that is damaged or belongs to another main file.
+// RestoreRetiredServers is [Config.RecordRetiredServers] for a copy from [Config.SaveFiles] that matches c's files or cannot
+// be loaded. It ignores a copy that is damaged or belongs to another main file.
 func (c *Config) RestoreRetiredServers(data []byte) {
 	if saved, err := decodeSaved(data, c.Inputs()); err == nil && saved.Main == c.Inputs().main {
 		c.addRetired(c.withNewServers(saved.Retired))

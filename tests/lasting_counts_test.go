@@ -243,21 +243,22 @@ func TestStatusReportsARenamedCustomerOrQuota(t *testing.T) {
 		quotaRenamed    = "policy monthly: counters are reset"
 	)
 	config := func(customer, policy string) string {
-		return fmt.Sprintf("customers: [{name: %s, keys: [{sha256: '%s'}]}]\n", customer, strings.Repeat("ab", 32)) +
+		return lastingConfig + strings.Replace(lastingCluster, "}", ", key: '"+fleetKey+"'}", 1) +
+			fmt.Sprintf("customers: [{name: %s, keys: [{sha256: '%s'}]}]\n", customer, strings.Repeat("ab", 32)) +
 			"policies: [{name: " + policy + ", dimensions: [user], algorithm: quota, limit: 10, window: month, scope: cluster}]\n"
 	}
-	old := joinLasting(t, config("acme", "calls"), "old", nil)
-	old.writeConfig(lastingConfig + lastingCluster + config("globex", "monthly"))
+	old := startWeir(t, config("acme", "calls"), map[string]string{"node": "old", "seeds": ""})
+	old.writeConfig(config("globex", "monthly"))
 	old.warns(customerRenamed, true)
 	old.warns(quotaRenamed, true)
-	old.writeConfig(lastingConfig + lastingCluster + config("acme", "calls"))
+	old.writeConfig(config("acme", "calls"))
 	old.warns("removed customer", false)
 	old.warns("counters are reset", false)
 
-	replacement := joinLasting(t, config("globex", "calls"), "new", old)
+	replacement := startWeir(t, config("globex", "calls"), map[string]string{"node": "new", "seeds": "'" + old.addr("cluster") + "'"})
 	old.stop()
 	replacement.warns(customerRenamed, true)
 	replacement.stop()
-	replacement.writeConfig(lastingConfig + lastingCluster + config("initech", "calls"))
+	replacement.writeConfig(config("initech", "calls"))
 	replacement.again().warns("the customer initech has an API key of the removed customer globex", true)
 }

@@ -93,7 +93,7 @@ func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.La
 	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
 }
 
-// guards leaves the details to the status, because a chat room has more readers.
+// guards reports lost access controls. The alert omits route names, because more people read alerts than the status.
 func (r *Rules) guards(after time.Duration) {
 	if r.from.LostGuards() {
 		r.add("protection_lost", alerts.Warning, after, nil, "a configuration change has removed an access control or a limit: "+

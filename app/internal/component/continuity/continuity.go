@@ -40,11 +40,14 @@ const (
 
 // peerReply is a gateway's reply to outlinesMethod.
 type peerReply struct {
-	outline
-	Started bool `json:"started"`
+	Started  bool            `json:"started"`
+	Policies []quota.Outline `json:"policies"`
 }
 
 var outlinesMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
+
+// ownersMethod returns [config.Config.KeyOwners]. It has its own timeout, because its reply can be large.
+var ownersMethod = rpc.JSONMethod[rpc.None, map[string]string]("counts.key-owners")
 
 // Sources are where a gateway learns of its fleet's past.
 type Sources struct {
@@ -120,12 +123,13 @@ func (e evidence) refilledBuckets(policies []quota.Outline) string {
 func New(p component.Process, from Sources) *Check {
 	c := &Check{process: p, from: from, content: []byte(`{"policies":null}`)} // An empty outline needs no file.
 	rpc.Serve(from.Fleet, outlinesMethod, func(context.Context, rpc.None) (peerReply, error) {
-		if !c.hasStarted() {
-			return peerReply{}, nil
-		}
-		active, _ := c.current()
-		return peerReply{outline: active.outline, Started: true}, nil
+		return peerReply{Started: c.hasStarted(), Policies: from.Policies.Outlines()}, nil
 	})
+	if len(p.Conf.Cluster.ClusterKeys()) > 0 { // Otherwise any program on the machine could join, and check guessed API keys.
+		rpc.Serve(from.Fleet, ownersMethod, func(context.Context, rpc.None) (map[string]string, error) {
+			return from.Conf().KeyOwners(), nil
+		})
+	}
 	return c
 }
 
@@ -155,23 +159,26 @@ func (c *Check) Start(ctx context.Context) error {
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
 	e.knownDisk = before.Policies != nil
 	e.ranBefore = slices.ContainsFunc(before.Policies, isOwnQuota) || c.hasSharedCustomers()
-	if !e.disk && (len(first.Policies) > 0 || len(first.KeyOwners) > 0) {
+	if !e.disk && len(first.Policies) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		for _, reply := range rpc.CallAll(ctx, c.from.Fleet, outlinesMethod, rpc.None{}) {
 			isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
 			e.peer = e.peer || reply.Value.Started || isOlder || reply.Err != nil && !e.empty
-			if reply.Value.Started && len(first.resetsSince(before)) == 0 {
-				before = reply.Value.outline
+			if reply.Value.Started && len(quota.Anew(before.Policies, first.Policies)) == 0 {
+				before.Policies = reply.Value.Policies
 			}
 		}
 	}
 	if before.Policies == nil {
 		before.Policies = e.copy.Policies
 	}
+	if before.KeyOwners == nil && len(first.KeyOwners) > 0 {
+		before.KeyOwners = c.formerOwners(ctx, first.conf)
+	}
 	c.resets.last.outline = before
 	c.resets.follow(first, mono.Now())
-	for _, warning := range c.resets.warnings {
+	for _, warning := range c.resets.shown(mono.Now()) {
 		c.process.Log.Warn("the configuration has changed since the last run", "warning", warning)
 	}
 	var loss string
@@ -183,6 +190,18 @@ func (c *Check) Start(ctx context.Context) error {
 		c.process.Log.Warn("some usage counters are missing", "warning", loss)
 	}
 	c.loss.Store(&loss)
+	return nil
+}
+
+// formerOwners returns the owners of API keys on another gateway, if conf has renamed some of them.
+func (c *Check) formerOwners(ctx context.Context, conf *config.Config) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, c.from.Fleet, ownersMethod, rpc.None{}) {
+		if len(conf.RenamedCustomers(reply.Value)) > 0 {
+			return reply.Value
+		}
+	}
 	return nil
 }
 

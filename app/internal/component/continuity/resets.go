@@ -29,32 +29,50 @@ func (v version) resetsSince(earlier outline) []string {
 	return warnings
 }
 
-// resets tracks the counts that edits have left behind.
-type resets struct {
-	last     version
-	before   outline // This was active before the first edit that the warnings are about.
-	warnings []string
+// maxEdits bounds the edits that resets remembers. The oldest ones cover most of the later ones' resets too.
+const maxEdits = 8
+
+// edit is a change of the configuration that has reset some counts.
+type edit struct {
+	before   outline
+	warnings []string // These are the resets between before and the active configuration.
 	until    mono.Time
 }
 
-// follow notes a new configuration. It compares it with the one before the first reset, so that a revert is no new reset.
+// resets tracks the counts that edits have left behind.
+type resets struct {
+	last  version
+	edits []edit
+}
+
+// follow notes a new configuration. Reverting an edit is no new reset.
 func (r *resets) follow(next version, now mono.Time) {
-	if len(r.shown(now)) == 0 {
-		r.before = r.last.outline
-		r.warnings = nil
+	var open []edit
+	isRevert := false
+	for _, e := range r.edits {
+		if now >= e.until {
+			continue
+		}
+		warnings := next.resetsSince(e.before)
+		isRevert = isRevert || len(warnings) < len(e.warnings)
+		if len(warnings) > 0 {
+			open = append(open, edit{before: e.before, warnings: warnings, until: e.until})
+		}
 	}
-	warnings := next.resetsSince(r.before)
-	if slices.ContainsFunc(warnings, func(w string) bool { return !slices.Contains(r.warnings, w) }) {
-		r.until = now.Add(shownFor)
+	if warnings := next.resetsSince(r.last.outline); len(warnings) > 0 && !isRevert && len(open) < maxEdits {
+		open = append(open, edit{before: r.last.outline, warnings: warnings, until: now.Add(shownFor)})
 	}
-	r.warnings = warnings
+	r.edits = open
 	r.last = next
 }
 
-// shown returns the warnings until an hour after the last reset.
-func (r *resets) shown(now mono.Time) []string {
-	if now >= r.until {
-		return nil
+// shown returns the warnings about the last hour's edits.
+func (r *resets) shown(now mono.Time) (warnings []string) {
+	for _, e := range r.edits {
+		if now < e.until {
+			warnings = append(warnings, e.warnings...)
+		}
 	}
-	return r.warnings
+	slices.Sort(warnings)
+	return slices.Compact(warnings)
 }

@@ -46,3 +46,17 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 		}
 	}
 }
+
+func TestResetOfAPolicyThatIsYoungerThanAnotherReset(t *testing.T) {
+	var r resets
+	for _, periods := range [][]string{{"month"}, {"day"}, {"day", "month"}, {"day", "year"}} {
+		v := version{conf: new(config.Config)}
+		for i, period := range periods {
+			v.Policies = append(v.Policies, quota.Outline{Name: string(rune('a' + i)), Period: period})
+		}
+		r.follow(v, 0)
+	}
+	if got := r.shown(0); len(got) != 2 || !strings.HasPrefix(got[1], "policy b: counters are reset, because its window") {
+		t.Errorf("the warnings are %q", got)
+	}
+}

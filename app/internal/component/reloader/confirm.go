@@ -2,31 +2,41 @@ package reloader
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"weir/config"
+	"weir/fleet"
 	"weir/internal/rpc"
 )
 
 // A requested reload clears its warnings about lost guards on the other gateways too. It never reloads them.
 
-// confirmMethod carries the warnings that the operator has seen.
+// confirmMethod carries the cleared warnings.
 var confirmMethod = rpc.JSONMethod[[]string, rpc.None]("config.confirm")
 
-// shareConfirmation passes confirmed warnings on. A gateway that misses the call keeps its warnings, so the status still shows them.
-func (r *Reloader) shareConfirmation(confirmed config.Faults) {
-	if len(confirmed) == 0 {
-		return
-	}
+// shareConfirmation passes cleared warnings on. It returns a warning if some running gateways don't answer.
+func (r *Reloader) shareConfirmation(cleared config.Faults) config.Faults {
 	var texts []string
-	for _, warning := range confirmed {
+	for _, warning := range cleared {
 		texts = append(texts, r.portableText(warning))
 	}
 	ctx, cancel := context.WithTimeout(r.process.Stopping, peerTimeout)
 	defer cancel()
-	rpc.CallAll(ctx, r.options.Peers, confirmMethod, texts)
+	var silent []string
+	for _, reply := range rpc.CallAll(ctx, r.options.Peers, confirmMethod, texts) {
+		hasNoWarnings := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld) || errors.Is(reply.Err, fleet.ErrLost)
+		if reply.Err != nil && !hasNoWarnings {
+			silent = append(silent, reply.Node)
+		}
+	}
+	if silent == nil {
+		return nil
+	}
+	message := "gateways that did not answer (" + strings.Join(silent, ", ") + ") may still show the cleared warnings: run weir reload on them"
+	return config.Faults{{Message: message}}
 }
 
 // portableText returns a warning without the main file's directory, which may differ between gateways.
@@ -46,17 +56,21 @@ func (r *Reloader) receiveConfirmation(_ context.Context, confirmed []string) (r
 	file := r.Active().Base
 	isUnconfirmed := func(warning config.Fault) bool { return !slices.Contains(confirmed, r.portableText(warning)) }
 	var kept []baseline
-	cleared := 0
+	hasCleared := false
 	for _, b := range in.baselines {
 		lost, _ := in.lostSince(file, b.conf)
 		if b.isMuted(file) || len(lost) == 0 || slices.ContainsFunc(lost, isUnconfirmed) {
 			kept = append(kept, b)
 			continue
 		}
-		cleared++
+		hasCleared = true
 		kept = append(kept, confirm([]baseline{b}, file, file, nil)...) // It stays, muted, if maintenance pages hide more.
 	}
-	if cleared > 0 {
+	if warning := in.copyWarning(); warning != nil && !isUnconfirmed(warning[0]) {
+		in.forgetUnusableCopy()
+		hasCleared = true
+	}
+	if hasCleared {
 		in.baselines = kept
 		in.compare(file)
 		r.saveIncludedLocked()

@@ -74,8 +74,12 @@ func (r *Reloader) fileChanged() {
 	defer r.loading.Unlock()
 	text, err := textfile.ReadFile(r.options.Source.Name, maxFile)
 	if err != nil || r.lastFile != sha256.Sum256(text) {
-		_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // it has logged any error
+		r.reloadForWatcherLocked()
 	}
+}
+
+func (r *Reloader) reloadForWatcherLocked() {
+	_, _, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // It has logged any error.
 }
 
 // Reload loads the file and applies it. After an error, nothing has changed, and the error is logged.
@@ -83,22 +87,23 @@ func (r *Reloader) fileChanged() {
 func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
 	r.loading.Lock() // or an older file could become active last
 	defer r.loading.Unlock()
-	return r.reloadLocked(w, false)
+	done, _, err := r.reloadLocked(w, false)
+	return done, err
 }
 
 // reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
 func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
 	r.loading.Lock()
-	done, err := r.reloadLocked(w, true)
-	confirmed := r.included.confirmed
-	r.loading.Unlock()
-	if err == nil {
-		r.shareConfirmation(confirmed) // A peer may be calling this gateway at the same time, so the lock must be free.
+	done, cleared, err := r.reloadLocked(w, true)
+	r.loading.Unlock() // A peer may be sharing its own confirmation at the same time.
+	if len(cleared) > 0 {
+		done.Warnings = append(done.Warnings, r.shareConfirmation(cleared)...)
 	}
 	return done, err
 }
 
-func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, error) {
+// reloadLocked also returns the warnings that it has cleared.
+func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (_ *api.Reloaded, cleared config.Faults, _ error) {
 	source := r.options.Source
 	if text, err := textfile.ReadFile(source.Name, maxFile); err == nil {
 		r.lastFile = sha256.Sum256(text)
@@ -112,10 +117,11 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, err
 	}
 	if err != nil {
 		r.reloadFailed(w, err)
-		return nil, err
+		return nil, nil, err
 	}
 	deferred = append(deferred, r.checkPathsLocked()...)
-	deferred = append(deferred, r.included.remember(file, previousFile, confirms)...)
+	lost, cleared := r.included.remember(file, previousFile, confirms)
+	deferred = append(deferred, lost...)
 	r.saveIncludedLocked()
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
@@ -133,7 +139,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, err
 		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})
 	}
-	return done, nil
+	return done, cleared, nil
 }
 
 func (r *Reloader) reloadFailed(w *api.Write, err error) {

@@ -2,21 +2,19 @@ package reloader
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync/atomic"
 
 	"weir/config"
-	"weir/internal/api"
 	"weir/internal/filewatch"
 )
 
 const (
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
 	exposedAdvice = "this reload has exposed the route, so restore the file unless that is intended"
-	copyProblem   = "cannot use the copy of the configuration files from the previous run"
-
-	uncheckedAdvice = "check that no file is missing or truncated, and run weir reload to clear this warning"
+	copyProblem   = "cannot compare the configuration files with their earlier version"
 )
 
 // included follows the included files and address lists. Reloader.loading guards all fields but the atomic ones.
@@ -25,14 +23,13 @@ type included struct {
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has
 
-	baselines []baseline    // earlier configurations with guards that are now lost, oldest first
-	copyErr   error         // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
-	peerErr   error         // It says why another gateway's copy is unusable, also until somebody asks for a reload.
-	misplaced config.Faults // These are warnings about relative paths.
-	confirmed config.Faults // The last reload has cleared some of these warnings, and shown the others.
+	baselines []baseline        // earlier configurations with guards that are now lost, oldest first
+	copyErr   error             // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
+	unusable  []json.RawMessage // These versions didn't load. New gateways get them too, and so report the same problem.
+	misplaced config.Faults     // These are warnings about relative paths.
 
-	opened    atomic.Pointer[config.Faults] // for the status
-	hasLosses atomic.Bool                   // Some of opened are about lost guards.
+	opened        atomic.Pointer[config.Faults] // for the status
+	hasLostGuards atomic.Bool                   // Some of opened are about lost guards.
 
 	compared map[[2]*config.Config]losses // A reload needs each comparison several times. It is nil after a successful one.
 }
@@ -101,14 +98,14 @@ func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*confi
 	return guardedIn, exposed
 }
 
-// remember returns the guards that are lost after a reload. They stay in the status until they are back, or a reload confirms
-// the loss. A reload doesn't confirm the losses that it causes itself: they stay until the next one, so the file's owner sees them.
-func (in *included) remember(file, previous *config.Config, confirms bool) config.Faults {
+// remember returns the guards that are lost after a reload, and the warnings that it has cleared. A loss stays in the status until
+// the guard is back, or a reload confirms it. A reload doesn't confirm the losses that it causes itself: they stay until the next
+// one, so the file's owner sees them.
+func (in *included) remember(file, previous *config.Config, confirms bool) (warnings, cleared config.Faults) {
 	defer func() { in.compared = nil }()
 	in.baselines = append(in.baselines, baseline{conf: previous})
-	in.confirmed = nil
 	if !confirms {
-		return in.compare(file)
+		return in.compare(file), nil
 	}
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
@@ -120,19 +117,36 @@ func (in *included) remember(file, previous *config.Config, confirms bool) confi
 		in.baselines = append(in.baselines, baseline{conf: previous})
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
-	in.copyErr = nil
-	in.peerErr = nil
+	cleared = in.copyWarning()
+	in.forgetUnusableCopy()
 	lasting := in.compare(file) // The status shows these warnings.
-	if slices.ContainsFunc(opened, func(f config.Fault) bool { return !slices.Contains(lasting, f) }) {
-		in.confirmed = slices.Clone(opened)
-	}
-	others := slices.DeleteFunc(opened, func(f config.Fault) bool { return slices.Contains(exposed, f) })
-	for i, f := range others {
-		if !slices.Contains(lasting, f) {
-			others[i].Message += " (this reload has cleared the warning)"
+	warnings = withAdvice(exposed, exposedAdvice)
+	for _, f := range opened {
+		if slices.Contains(exposed, f) {
+			continue
 		}
+		if !slices.Contains(lasting, f) {
+			cleared = append(cleared, f)
+			f.Message += " (this reload has cleared the warning)"
+		}
+		warnings = append(warnings, f)
 	}
-	return append(withAdvice(exposed, exposedAdvice), others...)
+	return warnings, cleared
+}
+
+// copyWarning returns a warning if some earlier version can't be compared with.
+func (in *included) copyWarning() config.Faults {
+	if in.copyErr == nil {
+		return nil
+	}
+	message := fmt.Sprintf("%s, because %v: check that no file is missing or truncated, and run weir reload to clear this warning",
+		copyProblem, in.copyErr)
+	return config.Faults{{Message: message}}
+}
+
+func (in *included) forgetUnusableCopy() {
+	in.copyErr = nil
+	in.unusable = nil
 }
 
 // compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none,
@@ -156,21 +170,14 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	}
 	in.baselines = needed
 	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
-	if in.copyErr != nil {
-		message := fmt.Sprintf("%s, because %v: %s", copyProblem, in.copyErr, uncheckedAdvice)
-		warnings = append(warnings, config.Fault{Message: message})
-	}
-	if in.peerErr != nil {
-		warnings = append(warnings, config.Fault{Message: in.peerErr.Error() + ": " + uncheckedAdvice + " on this gateway"})
-	}
-	warnings = append(warnings, in.misplaced...)
+	warnings = slices.Concat(warnings, in.copyWarning(), in.misplaced)
 	in.opened.Store(&warnings)
-	in.hasLosses.Store(len(opened) > 0)
+	in.hasLostGuards.Store(len(opened) > 0)
 	return opened
 }
 
-// HasLostProtection reports whether the status warns about an access control or limit that an edit has removed.
-func (r *Reloader) HasLostProtection() bool { return r.included.hasLosses.Load() }
+// HasLostGuards reports whether the status warns about an access control or limit that an edit has removed.
+func (r *Reloader) HasLostGuards() bool { return r.included.hasLostGuards.Load() }
 
 // withOpened returns a function that adds the lost guards to warnings.
 func (in *included) withOpened(warnings func() config.Faults) func() config.Faults {
@@ -199,7 +206,7 @@ func (r *Reloader) followIncluded(ctx context.Context) {
 			return // the watcher calls again when the new files have settled too
 		}
 		if r.included.inputs.Changed() {
-			_, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // it has logged any error
+			r.reloadForWatcherLocked()
 		}
 	})
 }

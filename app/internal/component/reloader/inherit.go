@@ -20,7 +20,7 @@ import (
 
 const (
 	peerTimeout  = 3 * time.Second
-	fetchTimeout = 15 * time.Second // The peer may be in the middle of a reload.
+	fetchTimeout = 15 * time.Second // This is for all peers together. One may be in the middle of a reload.
 	inheritEvery = 5 * time.Second
 	inheritFor   = 10 * time.Minute // The first gateway of a cluster never finds an older one.
 )
@@ -34,9 +34,10 @@ type Peers interface {
 
 // peerSummary is what a new gateway needs to choose the source of its copy.
 type peerSummary struct {
-	Uptime  time.Duration `json:"uptime"`
-	Config  string        `json:"config"` // This is [Active.FleetHash].
-	HasCopy bool          `json:"has_copy"`
+	Uptime       time.Duration `json:"uptime"`
+	Config       string        `json:"config"` // This is [Active.FleetHash].
+	HasCopy      bool          `json:"has_copy"`
+	KnowsHistory bool          `json:"knows_history"` // Its copy goes back before its own start.
 }
 
 var (
@@ -63,8 +64,12 @@ func (r *Reloader) serveCopy() {
 			return peerSummary{}, errStarting
 		}
 		active := r.Active()
-		hasCopy := active.Base.NeedsHistory() || r.HasLostProtection()
-		return peerSummary{Uptime: time.Since(r.began), Config: active.FleetHash(), HasCopy: hasCopy}, nil
+		return peerSummary{
+			Uptime:       time.Since(r.began),
+			Config:       active.FleetHash(),
+			HasCopy:      active.Base.NeedsHistory() || r.HasLostGuards(),
+			KnowsHistory: r.knowsHistory.Load(),
+		}, nil
 	})
 	rpc.Serve(r.options.Peers, copyMethod, func(context.Context, rpc.None) ([]json.RawMessage, error) {
 		if !r.hasStarted.Load() {
@@ -76,38 +81,59 @@ func (r *Reloader) serveCopy() {
 	})
 }
 
+// inheritAtStart gets the copy before the gateway is ready, because a rolling update may then stop the last old gateway.
+func (r *Reloader) inheritAtStart(ctx context.Context) {
+	if !r.needsCopy() {
+		return
+	}
+	r.inherit(ctx)
+	if ctx.Err() == nil {
+		r.loading.Lock()
+		defer r.loading.Unlock()
+		r.saveIncludedLocked()
+	}
+}
+
 // inheritLate keeps asking for the copy, because the gateway may join its cluster after it has started.
 func (r *Reloader) inheritLate(ctx context.Context) {
-	r.inherit(ctx)
 	for r.needsCopy() && time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
 		r.inherit(ctx)
 	}
 }
 
-func (r *Reloader) needsCopy() bool { return !r.hadCopy && r.sharesCopy() }
+func (r *Reloader) needsCopy() bool { return !r.knowsHistory.Load() && r.sharesCopy() }
 
-// inherit fetches an older gateway's copy, unless this gateway has one already.
+// inherit fetches an older gateway's copy. The status says so if they have one, but none supplies it.
 func (r *Reloader) inherit(ctx context.Context) {
-	if !r.needsCopy() {
+	older := r.olderPeers(ctx)
+	if len(older) == 0 {
 		return
 	}
-	elders := r.olderPeers(ctx)
-	sources := slices.DeleteFunc(slices.Clone(elders), func(p rpc.Reply[peerSummary]) bool { return !p.Value.HasCopy })
-	r.hadCopy = len(elders) > 0 && len(sources) == 0 // There is nothing to inherit.
-	for _, peer := range sources {
-		versions, err := r.fetchCopy(ctx, peer.Node)
-		if err != nil {
-			r.process.Log.Warn("cannot get the configuration files of another gateway", "peer", peer.Node, "error", err)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	var failures []error
+	for _, peer := range older {
+		if !peer.Value.HasCopy {
 			continue
 		}
-		r.adopt(versions, peer)
-		r.hadCopy = true
-		return
+		versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
+		if err == nil {
+			r.adopt(versions, peer)
+			return
+		}
+		failures = append(failures, fmt.Errorf("%s: %w", peer.Node, err))
+	}
+	r.knowsHistory.Store(failures == nil)
+	if failures != nil {
+		r.loading.Lock()
+		defer r.loading.Unlock()
+		r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyUnfetched), errors.Join(failures...))
+		r.included.compare(r.Active().Base)
 	}
 }
 
-// olderPeers returns the gateways that started before this one, oldest first. Those with the same configuration come before the
-// others, because they know which of its warnings are confirmed.
+// olderPeers returns the gateways that started before this one, oldest first. Those that have the same configuration and
+// its history come before the others, because they know which of its warnings are confirmed.
 func (r *Reloader) olderPeers(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -115,7 +141,7 @@ func (r *Reloader) olderPeers(ctx context.Context) []rpc.Reply[peerSummary] {
 	peers := rpc.CallAll(ctx, r.options.Peers, summaryMethod, rpc.None{})
 	peers = slices.DeleteFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Err != nil || p.Value.Uptime <= uptime })
 	rank := func(p rpc.Reply[peerSummary]) int {
-		if p.Value.Config == r.Active().FleetHash() {
+		if p.Value.KnowsHistory && p.Value.Config == r.Active().FleetHash() {
 			return 0
 		}
 		return 1
@@ -126,27 +152,22 @@ func (r *Reloader) olderPeers(ctx context.Context) []rpc.Reply[peerSummary] {
 	return peers
 }
 
-func (r *Reloader) fetchCopy(ctx context.Context, peer string) ([]json.RawMessage, error) {
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
-	defer cancel()
-	return rpc.Call(ctx, r.options.Peers, copyMethod, peer, rpc.None{})
-}
-
 // adopt makes a peer's versions the oldest baselines, and reports the guards that the active configuration has lost since.
 func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
 	r.loading.Lock()
 	defer r.loading.Unlock()
+	if errors.Is(r.included.copyErr, errCopyUnfetched) {
+		r.included.copyErr = nil
+	}
 	file := r.Active().Base
 	var inherited []baseline
 	for i, data := range versions {
 		isActive := i == len(versions)-1
-		version, err := peerVersion(file, data)
-		if err != nil {
-			r.process.Log.Warn("cannot load the configuration files of another gateway", "peer", peer.Node, "error", err)
-		}
 		isUnedited := isActive && peer.Value.Config == r.Active().FleetHash()
+		version, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
-			r.included.peerErr = fmt.Errorf("cannot compare the configuration files with those of %s, because %w", peer.Node, errCopyOutdated)
+			r.copyFailedLocked(errCopyOutdated, fmt.Errorf("the copy from %s: %w", peer.Node, err))
+			r.included.unusable = append(r.included.unusable, data)
 		}
 		if err == nil && version.conf != file {
 			inherited = append(inherited, version.baseline)
@@ -155,6 +176,7 @@ func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]
 			version.passRetiredServers(file)
 		}
 	}
+	r.knowsHistory.Store(true)
 	r.included.baselines = append(inherited, r.included.baselines...)
 	r.process.Log.Info("compared the configuration files with those of another gateway", "peer", peer.Node)
 	r.logEach(r.included.compare(file))

@@ -2,12 +2,14 @@ package reloader
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"weir/config"
@@ -61,6 +63,14 @@ const (
 // join starts a gateway with an empty disk. Its main file has its name, and law is a team's file, unless it is empty.
 func (c cluster) join(t *testing.T, name, main, law string) *fixture {
 	t.Helper()
+	f := c.activate(t, name, main, law)
+	must(t, f.Start(t.Context()))
+	return f
+}
+
+// activate is the part of join before Start.
+func (c cluster) activate(t *testing.T, name, main, law string) *fixture {
+	t.Helper()
 	for _, older := range c {
 		older.began = older.began.Add(-time.Minute)
 	}
@@ -74,7 +84,6 @@ func (c cluster) join(t *testing.T, name, main, law string) *fixture {
 	}
 	must(t, f.boot(config.Source{Name: filepath.Join(dir, name+".yaml")}, openStore(t, nil)))
 	c[name] = f
-	must(t, f.Start(t.Context()))
 	return f
 }
 
@@ -115,8 +124,8 @@ func TestRollingUpdatePassesOnWhatAnEditHasExposed(t *testing.T) {
 				f := gateways.join(t, step[1], clusterMain, c.law)
 				delete(gateways, step[0])
 				f.expectLoss(c.want)
-				if f.HasLostProtection() != (c.want != "") {
-					t.Errorf("the alert's condition is %v", f.HasLostProtection())
+				if f.HasLostGuards() != (c.want != "") {
+					t.Errorf("the alert's condition is %v", f.HasLostGuards())
 				}
 			}
 			must(t, gateways["c"].restart())
@@ -135,6 +144,7 @@ func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
 	late.expectLoss("")
 	gateways["late"] = late
 	late.peer.cluster = gateways
+	gateways.join(t, "next", clusterMain, lawNarrow).expectLoss(lawExposed) // It must not rely on the gateway without a history.
 	old.inherit(t.Context())
 	late.inherit(t.Context())
 	late.expectLoss(lawExposed)
@@ -173,10 +183,14 @@ func TestReloadDoesNotClearItsOwnWarningOnOtherGateways(t *testing.T) {
 	gateways := cluster{}
 	first := gateways.join(t, "first", clusterMain, lawGuarded)
 	second := gateways.join(t, "second", clusterMain, lawGuarded)
-	second.editLaw(lawNarrow)
-	must(t, os.WriteFile(first.path("team-law.yaml"), []byte(lawNarrow), 0o600))
+	for _, f := range gateways {
+		f.editLaw(lawNarrow)
+	}
+	public := strings.Replace(lawNarrow, "use: [staff], ", "", 1)
+	second.editLaw(public)
+	must(t, os.WriteFile(first.path("team-law.yaml"), []byte(public), 0o600))
 	first.confirm()
-	second.expectLoss(lawExposed)
+	second.expectLoss("the route law has lost its auth")
 }
 
 func TestPeersCopyThatCannotBeLoadedIsReported(t *testing.T) {
@@ -186,10 +200,19 @@ func TestPeersCopyThatCannotBeLoadedIsReported(t *testing.T) {
 	must(t, os.Unsetenv("AREA"))
 	gateways.join(t, "same", clusterMain, lawGuarded).expectLoss("")
 	delete(gateways, "same")
-	edited := gateways.join(t, "edited", clusterMain, lawNarrow)
-	edited.expectLoss("cannot compare the configuration files with those of old")
-	edited.confirm()
-	edited.expectLoss("")
+	first := gateways.join(t, "first", clusterMain, lawNarrow)
+	delete(gateways, "old")
+	second := gateways.join(t, "second", clusterMain, lawNarrow)
+	must(t, first.restart())
+	first.began = second.began.Add(time.Second)
+	must(t, first.Start(t.Context()))
+	for _, f := range gateways {
+		f.expectLoss(copyProblem + ", because a variable")
+	}
+	second.confirm()
+	for _, f := range gateways {
+		f.expectLoss("")
+	}
 }
 
 func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
@@ -198,9 +221,12 @@ func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
 		header = "request: {set: [{name: Authorization, value: '${OLD_TOKEN}'}]}"
 	)
 	t.Setenv("OLD_TOKEN", strings.Repeat("0123456789", 4))
+	users := filepath.Join(t.TempDir(), "users")
+	must(t, os.WriteFile(users, []byte("ann:$2y$05$"+strings.Repeat("a", 53)+"\n"), 0o600))
 	gateways := cluster{}
-	main := strings.Replace(clusterMain, "{staff: {", "{staff: {"+header+", ", 1) + admin
-	old := gateways.join(t, "old", main, lawGuarded)
+	main := strings.Replace(clusterMain, "{auth: {require: [key]}", "{"+header+", auth: {require: [basic], basic: {file: "+users+"}}", 1)
+	old := gateways.join(t, "old", main+admin, lawGuarded)
+	must(t, os.Remove(users))
 	must(t, os.Unsetenv("OLD_TOKEN"))
 	gateways.join(t, "new", clusterMain, lawNarrow).expectLoss(lawExposed)
 	old.save(clusterMain)
@@ -211,7 +237,101 @@ func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
 func TestClusterWithoutAKeyHandsOutNoFiles(t *testing.T) {
 	gateways := cluster{}
 	open := gateways.join(t, "open", strings.Replace(clusterMain, clusterKey, "", 1), lawGuarded)
-	if files, err := rpc.Call(t.Context(), &open.peer, copyMethod, "open", rpc.None{}); err == nil {
-		t.Errorf("any program gets %s", files)
+	if files, err := rpc.Call(t.Context(), &open.peer, copyMethod, "open", rpc.None{}); !errors.Is(err, rpc.ErrNoHandler) {
+		t.Errorf("any program gets %s, %v", files, err)
 	}
+}
+
+func TestStartThatFailsLeavesNoCopyWithoutAHistory(t *testing.T) {
+	gateways := cluster{}
+	gateways.join(t, "old", clusterMain, lawGuarded)
+	f := gateways.activate(t, "new", clusterMain, lawNarrow)
+	must(t, f.restart())
+	must(t, f.Start(t.Context()))
+	f.expectLoss(lawExposed)
+}
+
+func TestRestartNeverRestoresAPeersFile(t *testing.T) {
+	main := strings.Replace(clusterMain, "team-*.yaml", "'team-[l-m]*.yaml'", 1)
+	gateways := cluster{}
+	gateways.join(t, "old", main, lawGuarded)
+	f := gateways.join(t, "new", main, "")
+	f.expectLoss("")
+	must(t, os.WriteFile(f.path("team-m.yaml"), []byte(lastTeam), 0o600))
+	must(t, f.restart())
+	f.expect("rest")
+	f.expectLoss("team-law.yaml is no longer included")
+}
+
+func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateways := cluster{}
+		for _, name := range []string{"a", "b", "c"} {
+			gateways.join(t, name, clusterMain, lawGuarded)
+		}
+		working := gateways["c"].peer.handlers[copyMethod.Topic]
+		for _, f := range gateways {
+			f.peer.Handle(copyMethod.Topic, func(ctx context.Context, _ []byte) ([]byte, error) {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			})
+		}
+		began := time.Now()
+		f := gateways.join(t, "new", clusterMain, lawNarrow)
+		if took := time.Since(began); took != fetchTimeout {
+			t.Errorf("the start took %v", took)
+		}
+		f.expectLoss("no other gateway has supplied that version")
+		gateways["a"].peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte("[{"), nil })
+		delete(gateways, "b")
+		gateways["c"].peer.Handle(copyMethod.Topic, working)
+		f.inheritLate(t.Context())
+		f.expectLoss(lawExposed)
+		if got := f.Active().AccessWarnings(); len(got) != 1 {
+			t.Errorf("the warnings are %q", got)
+		}
+	})
+}
+
+func TestOddCopyOfAPeer(t *testing.T) {
+	for _, reply := range []string{`null`, `[null]`, `[{}]`, `[1, "x"]`, `[{"main": "a.yaml", "text": "e30=", "matches": {"*": ["b"]}}]`} {
+		gateways := cluster{}
+		old := gateways.join(t, "old", clusterMain, lawGuarded)
+		old.peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte(reply), nil })
+		f := gateways.join(t, "new", clusterMain, lawNarrow)
+		f.expect("law rest")
+		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, copyProblem) == strings.Contains(reply, "null") {
+			t.Errorf("%s: the warnings are %q", reply, got)
+		}
+	}
+}
+
+func TestReloadNamesTheGatewaysThatKeepAWarning(t *testing.T) {
+	gateways := cluster{}
+	f := gateways.join(t, "first", clusterMain, lawGuarded)
+	gateways.join(t, "older-release", clusterMain, lawGuarded).peer.handlers = nil
+	gateways.activate(t, "starting", clusterMain, lawGuarded)
+	f.editLaw(lawNarrow)
+	done, err := f.reloadAndConfirm(new(api.Write))
+	must(t, err)
+	if got := done.Warnings.Error(); !strings.Contains(got, "gateways that did not answer (starting)") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestSharedConfirmationKeepsWhatAMaintenancePageHides(t *testing.T) {
+	const (
+		wiki = "{name: wiki, use: [staff], match: {path: '/wiki/*'}, pool: app}, "
+		page = "{name: wiki, match: {path: '/wiki/*'}, respond: {status: 503}}, "
+	)
+	gateways := cluster{}
+	first := gateways.join(t, "first", clusterMain, strings.Replace(lawGuarded, "[{", "["+wiki+"{", 1))
+	second := gateways.join(t, "second", clusterMain, strings.Replace(lawGuarded, "[{", "["+wiki+"{", 1))
+	for _, f := range gateways {
+		f.editLaw(strings.Replace(lawNarrow, "[{", "["+page+"{", 1))
+	}
+	first.confirm()
+	second.expectLoss("")
+	second.editLaw(lawNarrow)
+	second.expectLoss("requests for the removed route wiki")
 }

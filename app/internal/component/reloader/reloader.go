@@ -71,8 +71,8 @@ type Reloader struct {
 	saved    *copyFile
 	workDir  workDir
 
-	hadCopy    bool        // The disk or a peer has supplied the earlier files. Activate, Start and Run use it in turn.
-	hasStarted atomic.Bool // Start has returned.
+	knowsHistory atomic.Bool // The disk or an older gateway has supplied the earlier files, or shown that there are none.
+	hasStarted   atomic.Bool // Start has returned.
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -168,9 +168,7 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 func (r *Reloader) Start(ctx context.Context) error {
 	defer r.hasStarted.Store(true)
 	r.ApplyStore()
-	if r.Active().Base.NeedsHistory() { // A rolling update may stop the last old gateway as soon as this one is ready.
-		r.inherit(ctx)
-	}
+	r.inheritAtStart(ctx)
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	r.options.Fleet.CatchUp(ctx)

@@ -15,6 +15,7 @@ import (
 var (
 	errCopyUnreadable = errors.New("included.json in node.data_dir is unreadable or damaged")
 	errCopyOutdated   = errors.New("a variable, file or setting that it uses has changed (see the log)")
+	errCopyUnfetched  = errors.New("no other gateway has supplied that version (see the log)")
 )
 
 // saveIncludedLocked replaces the copy.
@@ -24,12 +25,13 @@ func (r *Reloader) saveIncludedLocked() {
 	}
 }
 
-// versionsLocked returns the files of the baselines, followed by those of the active configuration.
-func (r *Reloader) versionsLocked() (versions []json.RawMessage) {
+// versionsLocked returns the earlier versions of the files, followed by those of the active configuration.
+func (r *Reloader) versionsLocked() []json.RawMessage {
+	versions := slices.Clone(r.included.unusable)
 	for _, b := range r.included.baselines {
 		versions = append(versions, b.save())
 	}
-	if active := r.Active().Base.SaveFiles(); active != nil || versions != nil {
+	if active := r.Active().Base.SaveFiles(); active != nil || len(versions) > 0 {
 		versions = append(versions, active)
 	}
 	return versions
@@ -56,12 +58,13 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	if err != nil {
 		r.copyFailedLocked(errCopyUnreadable, err)
 	}
-	r.hadCopy = len(versions) > 0
+	r.knowsHistory.Store(len(versions) > 0)
 	for _, version := range versions {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
 		if err != nil {
 			r.copyFailedLocked(errCopyOutdated, err)
+			r.included.unusable = append(r.included.unusable, version)
 		} else if conf != file {
 			r.included.baselines = append(r.included.baselines, b)
 		}
@@ -104,12 +107,13 @@ func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*confi
 }
 
 // repairFromAllLocked repairs file from the last active version, and then from those whose files had vanished before it.
+// It never restores another gateway's files.
 func (r *Reloader) repairFromAllLocked(file *config.Config, saved []savedVersion) (*config.Config, config.Faults, error) {
 	var exposed config.Faults
 	last := len(saved) - 1
 	for i, version := range slices.Backward(saved) {
 		isAwaited := version.conf != nil && saved[last].conf != nil && r.included.awaitsFiles(saved[last].conf, version.conf)
-		if i != last && !isAwaited {
+		if i != last && (!isAwaited || version.conf.IsFromPeer()) {
 			continue
 		}
 		repaired, suspect, err := r.repairLocked(file, version)
@@ -147,6 +151,8 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk))
 	}
 	r.logEach(r.included.compare(file))
-	r.saveIncludedLocked()
+	if !r.needsCopy() { // Otherwise Start saves it, so that a start that fails before then doesn't leave a copy without a history.
+		r.saveIncludedLocked()
+	}
 	return nil
 }

@@ -26,6 +26,9 @@ type overlaps struct {
 
 	// These routes take some paths of a host that only another file's route names. The value is the first such route.
 	intruders map[int]int
+
+	// Forward auth lets the requests of these fixed pages through. The value is the first protected route that they get around.
+	pages map[int]int
 }
 
 // warnOfOverlaps finds the routes that expose a part of a protected route, or hide a part of another file's route.
@@ -42,6 +45,11 @@ func (c *Config) warnOfOverlaps(warn warnFunc) {
 		warn(fmt.Sprintf("routes[%d].match", i), "the route %s takes some requests for a host that it does not name, which are meant "+
 			"for %s: list the hosts that %[1]s should serve in its `match.hosts`, or move it to a file that is included later",
 			c.Routes[i].Name, c.listRoutes([]int{found.intruders[i]}))
+	}
+	for _, i := range slices.Sorted(maps.Keys(found.pages)) {
+		warn(fmt.Sprintf("routes[%d].respond", i), "forward auth treats a 2xx response as permission, so the proxy forwards the requests "+
+			"of the route %s without the access controls of %s: respond with an error status such as 503, or set `match.listeners` "+
+			"to the listeners that proxy", c.Routes[i].Name, c.listRoutes([]int{found.pages[i]}))
 	}
 	for _, i := range slices.Sorted(maps.Keys(found.broad)) {
 		o := found.broad[i]
@@ -94,7 +102,7 @@ func (c *Config) findOverlaps() overlaps {
 	}
 	s := overlapSearch{
 		Config:   c,
-		overlaps: overlaps{broad: map[int]overlap{}, exceptions: map[int]Neighbor{}, intruders: map[int]int{}},
+		overlaps: overlaps{broad: map[int]overlap{}, exceptions: map[int]Neighbor{}, intruders: map[int]int{}, pages: map[int]int{}},
 		starts:   c.fixedStarts(),
 		files:    make([]string, len(c.Routes)),
 		anyHost:  sync.OnceValue(c.tableWithoutHosts),
@@ -110,8 +118,9 @@ func (c *Config) findOverlaps() overlaps {
 				if !overlap(i, j) {
 					continue
 				}
+				s.notePage(i, j)
 				if _, isWhollyHidden := unreachable()[j]; isWhollyHidden { // That has its own warning.
-					break
+					continue
 				}
 				if c.Routes[i].letsThrough() {
 					s.compare(i, j)
@@ -120,7 +129,8 @@ func (c *Config) findOverlaps() overlaps {
 				}
 			}
 		}
-		if (r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses()) && !r.takesOnlyPreflights() {
+		mayTakeRequests := r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses() || r.showsAPage() && c.hasForwardAuth()
+		if mayTakeRequests && !r.takesOnlyPreflights() {
 			earlier.addMatch(&r.Match, j)
 		}
 	}
@@ -163,6 +173,7 @@ func (s *overlapSearch) compare(i, j int) {
 	if !first.sharesListenerWith(later) || later.OnlyRefuses() && s.isGuardedBefore(i, &later.Match) {
 		return
 	}
+	mayShareServers = mayShareServers || s.skipsAtForwardAuth(first, later)
 	lacks := ""
 	if mayShareServers && !later.admitsAnyone() {
 		lacks = lackedGuard(first, later)
@@ -193,6 +204,26 @@ func (s *overlapSearch) compare(i, j int) {
 		return
 	}
 	s.broad[i] = o
+}
+
+// notePage records a fixed page i that tells another proxy to forward some requests of the protected route j.
+// Without a listener that proxies, warnOfDecidedRoute reports every page.
+func (s *overlapSearch) notePage(i, j int) {
+	if _, isKnown := s.pages[i]; !isKnown && s.Routes[i].showsAPage() && s.decides("") && s.skipsAtForwardAuth(&s.Routes[i], &s.Routes[j]) {
+		s.pages[i] = j
+	}
+}
+
+// skipsAtForwardAuth reports whether r lacks access controls of a protected route, on a listener where another proxy chooses the
+// servers for both.
+func (c *Config) skipsAtForwardAuth(r, guard *Route) bool {
+	servesBoth := func(l Listener) bool { return l.ForwardAuth() && r.isServedAt(l.Name) && guard.isServedAt(l.Name) }
+	return slices.ContainsFunc(c.Listeners, servesBoth) && guard.isProtected() && !guard.admitsAnyone() && lackedGuard(r, guard) != ""
+}
+
+// showsAPage reports whether r answers with content of its own and a 2xx status.
+func (r *Route) showsAPage() bool {
+	return r.Respond != nil && r.Respond.Status < http.StatusMultipleChoices && (r.Respond.Body != "" || r.Respond.File != "")
 }
 
 // isGuardedBefore reports whether, on each host of route i, an earlier guarded route takes all requests for m's path.

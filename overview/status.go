@@ -250,7 +250,11 @@ func (f *facts) judgeGateways() {
 			if h.ReloadError != "" {
 				cause = "Cause: " + h.ReloadError
 			}
-			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, "The gateway is still using the previous configuration", cause)
+			effect := "The gateway is still using the previous configuration"
+			if h.IsRepaired {
+				effect = "The gateway has started with its saved copy of the damaged files, and has applied any changes to the other files"
+			}
+			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, effect, cause)
 		case f.refuserBeside(h) != "":
 			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
 			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")

@@ -104,6 +104,7 @@ type ConfigInfo struct {
 
 	ReloadError string // It says why the last reload failed.
 	WouldExpose bool   // The last reload failed because it would have exposed routes.
+	IsRepaired  bool   // The failure was at startup, and only the damaged files are from the previous configuration.
 }
 
 // ClusterStats is this gateway's view of the cluster.

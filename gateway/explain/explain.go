@@ -214,7 +214,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		e.Considered = append(e.Considered, Rule{c.Name, step.Matched, whyNot(s, &c.Match, step.Why)})
 	}
 	var m gateway.Admission
-	v := s.Admit(r, auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true}, &m)
+	proxies := func(l config.Listener) bool { return l.Name == q.Listener && l.Decide == "" }
+	by := auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true, NamesProxy: slices.ContainsFunc(s.Conf.Listeners, proxies)}
+	v := s.Admit(r, by, &m)
 	if !v.Refuses() && !m.Preflight {
 		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
 	}
@@ -254,10 +256,11 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	// Limits.
 	limits := s.Policies.Explain(r)
 	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
+	isForwardAuth := slices.ContainsFunc(s.Conf.Listeners, func(l config.Listener) bool { return l.Name == r.Listener && l.ForwardAuth() })
 	switch {
 	case m.LastHop:
 		e.Answer = "204, because Max-Forwards is 0"
-	case c.OnlyDecides():
+	case c.OnlyDecides(), isForwardAuth && c.Respond != nil && !c.OnlyRefuses():
 		e.Answer = "the calling proxy is allowed to forward the request"
 	case c.Usage:
 		e.Answer = "the caller's usage"

@@ -25,6 +25,7 @@ type Entrance struct {
 	ProofDecides bool // A field for a credential overrules Customer, even if its value is empty or unknown.
 	Looks        bool // the use of a key is not noted
 	Explains     bool // besides, no service is called, and no failure counted
+	NamesProxy   bool // The explanation is about a listener that proxies, so a route without a target gets 404.
 }
 
 // NamesCaller reports whether the asker has given a key or a customer.

@@ -94,16 +94,16 @@ func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
 // reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
 func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
 	r.loading.Lock()
-	done, cleared, err := r.reloadLocked(w, true)
+	done, confirmed, err := r.reloadLocked(w, true)
 	r.loading.Unlock() // A peer may be sharing its own confirmation at the same time.
-	if len(cleared) > 0 {
-		done.Warnings = append(done.Warnings, r.shareConfirmation(cleared)...)
+	if err == nil {
+		done.Warnings = append(done.Warnings, r.shareConfirmation(confirmed)...)
 	}
 	return done, err
 }
 
-// reloadLocked also returns the warnings that it has cleared.
-func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (_ *api.Reloaded, cleared config.Faults, _ error) {
+// reloadLocked also says which warnings it has cleared.
+func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, outcome, error) {
 	source := r.options.Source
 	if text, err := textfile.ReadFile(source.Name, maxFile); err == nil {
 		r.lastFile = sha256.Sum256(text)
@@ -116,11 +116,11 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (_ *api.Reloaded, c
 		deferred, err = r.applyLocked(file)
 	}
 	if err != nil {
-		r.reloadFailed(w, err)
-		return nil, nil, err
+		r.reloadFailed(w, err, r.LastReload().IsRepaired)
+		return nil, outcome{}, err
 	}
 	deferred = append(deferred, r.checkPathsLocked()...)
-	lost, cleared := r.included.remember(file, previousFile, confirms)
+	lost, confirmed := r.included.remember(file, previousFile, confirms)
 	deferred = append(deferred, lost...)
 	r.saveIncludedLocked()
 
@@ -139,10 +139,11 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (_ *api.Reloaded, c
 		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})
 	}
-	return done, cleared, nil
+	return done, confirmed, nil
 }
 
-func (r *Reloader) reloadFailed(w *api.Write, err error) {
+// reloadFailed records an error. isRepaired says that the active configuration has some files from the saved copy.
+func (r *Reloader) reloadFailed(w *api.Write, err error, isRepaired bool) {
 	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
 	firstLine, _, _ := strings.Cut(err.Error(), "\n")
 	forViewers := r.Active().Base.HideVariables(firstLine, r.included.inputs)
@@ -151,6 +152,7 @@ func (r *Reloader) reloadFailed(w *api.Write, err error) {
 		Hash:        r.LastReload().Hash,
 		ReloadError: printable.Cut(forViewers, maxCause),
 		WouldExpose: strings.HasSuffix(firstLine, restoreAdvice),
+		IsRepaired:  isRepaired,
 		ReloadedAt:  time.Now(),
 	})
 }

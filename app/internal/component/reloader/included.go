@@ -14,6 +14,7 @@ import (
 const (
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
 	exposedAdvice = "this reload has exposed the route, so restore the file unless that is intended"
+	clearedNote   = " (this reload has cleared the warning)"
 	copyProblem   = "cannot compare the configuration files with their earlier version"
 )
 
@@ -24,8 +25,8 @@ type included struct {
 	paths   []string       // what watcher has
 
 	baselines []baseline        // earlier configurations with guards that are now lost, oldest first
-	copyErr   error             // It says why the saved copy is unusable. The copy is kept until somebody asks for a reload.
-	unusable  []json.RawMessage // These versions didn't load. New gateways get them too, and so report the same problem.
+	copyErr   error             // It says why an earlier version is unusable, until somebody asks for a reload.
+	unusable  []json.RawMessage // These versions didn't load. They stay in the copy, so restarts and new gateways report them too.
 	misplaced config.Faults     // These are warnings about relative paths.
 
 	opened        atomic.Pointer[config.Faults] // for the status
@@ -101,11 +102,11 @@ func (in *included) exposedBy(file, previous *config.Config) (guardedIn []*confi
 // remember returns the guards that are lost after a reload, and the warnings that it has cleared. A loss stays in the status until
 // the guard is back, or a reload confirms it. A reload doesn't confirm the losses that it causes itself: they stay until the next
 // one, so the file's owner sees them.
-func (in *included) remember(file, previous *config.Config, confirms bool) (warnings, cleared config.Faults) {
+func (in *included) remember(file, previous *config.Config, confirms bool) (warnings config.Faults, o outcome) {
 	defer func() { in.compared = nil }()
 	in.baselines = append(in.baselines, baseline{conf: previous})
 	if !confirms {
-		return in.compare(file), nil
+		return in.compare(file), o
 	}
 	guardedIn, exposed := in.exposedBy(file, previous)
 	opened := in.compare(file)
@@ -117,21 +118,21 @@ func (in *included) remember(file, previous *config.Config, confirms bool) (warn
 		in.baselines = append(in.baselines, baseline{conf: previous})
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
-	cleared = in.copyWarning()
+	o.cleared = in.copyWarning()
 	in.forgetUnusableCopy()
-	lasting := in.compare(file) // The status shows these warnings.
+	o.lasting = in.compare(file)
 	warnings = withAdvice(exposed, exposedAdvice)
 	for _, f := range opened {
 		if slices.Contains(exposed, f) {
 			continue
 		}
-		if !slices.Contains(lasting, f) {
-			cleared = append(cleared, f)
-			f.Message += " (this reload has cleared the warning)"
+		if !slices.Contains(o.lasting, f) {
+			o.cleared = append(o.cleared, f)
+			f.Message += clearedNote
 		}
 		warnings = append(warnings, f)
 	}
-	return warnings, cleared
+	return warnings, o
 }
 
 // copyWarning returns a warning if some earlier version can't be compared with.
@@ -142,6 +143,12 @@ func (in *included) copyWarning() config.Faults {
 	message := fmt.Sprintf("%s, because %v: check that no file is missing or truncated, and run weir reload to clear this warning",
 		copyProblem, in.copyErr)
 	return config.Faults{{Message: message}}
+}
+
+func (in *included) keepUnusable(version json.RawMessage) {
+	if len(in.unusable) < maxBaselines {
+		in.unusable = append(in.unusable, version)
+	}
 }
 
 func (in *included) forgetUnusableCopy() {

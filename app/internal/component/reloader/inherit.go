@@ -166,8 +166,8 @@ func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]
 		isUnedited := isActive && peer.Value.Config == r.Active().FleetHash()
 		version, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
-			r.copyFailedLocked(errCopyOutdated, fmt.Errorf("the copy from %s: %w", peer.Node, err))
-			r.included.unusable = append(r.included.unusable, data)
+			r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyOutdated), fmt.Errorf("the copy from %s: %w", peer.Node, err))
+			r.included.keepUnusable(version.data)
 		}
 		if err == nil && version.conf != file {
 			inherited = append(inherited, version.baseline)
@@ -190,7 +190,7 @@ func peerVersion(file *config.Config, data json.RawMessage) (v savedVersion, err
 	}
 	v.pages = savedPages(data)
 	if v.data, err = file.AdoptSaved(data); err != nil {
-		return v, err
+		return savedVersion{data: data}, err
 	}
 	v.conf, err = file.FromSaved(v.data)
 	return v, err

@@ -204,7 +204,6 @@ func TestPeersCopyThatCannotBeLoadedIsReported(t *testing.T) {
 	delete(gateways, "old")
 	second := gateways.join(t, "second", clusterMain, lawNarrow)
 	must(t, first.restart())
-	first.began = second.began.Add(time.Second)
 	must(t, first.Start(t.Context()))
 	for _, f := range gateways {
 		f.expectLoss(copyProblem + ", because a variable")
@@ -334,4 +333,20 @@ func TestSharedConfirmationKeepsWhatAMaintenancePageHides(t *testing.T) {
 	second.expectLoss("")
 	second.editLaw(lawNarrow)
 	second.expectLoss("requests for the removed route wiki")
+}
+
+func TestReloadAtAGatewayWithoutTheWarningShowsAndClearsIt(t *testing.T) {
+	gateways := cluster{}
+	first := gateways.join(t, "first", clusterMain, lawGuarded)
+	second := gateways.join(t, "second", clusterMain, lawGuarded)
+	first.editLaw(lawNarrow)
+	first.confirm()
+	second.editLaw(lawNarrow)
+	second.expectLoss(lawExposed)
+	done, err := first.reloadAndConfirm(new(api.Write))
+	must(t, err)
+	if got := done.Warnings.Error(); !strings.Contains(got, "on the gateway second, in team-law.yaml, "+lawExposed) {
+		t.Errorf("the warnings are %q", got)
+	}
+	second.expectLoss("")
 }

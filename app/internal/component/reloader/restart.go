@@ -18,9 +18,10 @@ var (
 	errCopyUnfetched  = errors.New("no other gateway has supplied that version (see the log)")
 )
 
-// saveIncludedLocked replaces the copy.
+// saveIncludedLocked replaces the copy, unless the next start should try again to read it or to fetch it.
 func (r *Reloader) saveIncludedLocked() {
-	if r.saved.path != "" && r.included.copyErr == nil {
+	isMissing := errors.Is(r.included.copyErr, errCopyUnreadable) || errors.Is(r.included.copyErr, errCopyUnfetched)
+	if r.saved.path != "" && !isMissing {
 		r.saved.save(r.versionsLocked())
 	}
 }
@@ -64,7 +65,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 		b := baseline{conf: conf, pages: savedPages(version)}
 		if err != nil {
 			r.copyFailedLocked(errCopyOutdated, err)
-			r.included.unusable = append(r.included.unusable, version)
+			r.included.keepUnusable(version)
 		} else if conf != file {
 			r.included.baselines = append(r.included.baselines, b)
 		}
@@ -148,7 +149,7 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 		return err
 	}
 	if len(suspect) > 0 {
-		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk))
+		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk), true)
 	}
 	r.logEach(r.included.compare(file))
 	if !r.needsCopy() { // Otherwise Start saves it, so that a start that fails before then doesn't leave a copy without a history.

@@ -251,6 +251,23 @@ func TestUnusableCopyIsKept(t *testing.T) {
 	f.expectLastingWarning(copyProblem + ", because included.json")
 }
 
+func TestLaterFilesAreSavedBesideAVersionThatNoLongerLoads(t *testing.T) {
+	t.Setenv("AREA", "news")
+	f := startTeams(t, teamsMain+"routes: [{name: news, match: {path: '/${AREA}'}, pool: app}]\n")
+	must(t, os.Unsetenv("AREA"))
+	f.save(teamsMain)
+	must(t, f.restart())
+	must(t, os.WriteFile(f.path("team-pay.yaml"), []byte(strings.ReplaceAll(staffRoute, "law", "pay")), 0o600))
+	_, err := f.Reload(&api.Write{From: byWatcher})
+	must(t, err)
+	must(t, os.Remove(f.path("team-pay.yaml")))
+	must(t, f.restart())
+	f.expect("law pay rest")
+	if got := f.Active().AccessWarnings().Error(); !strings.Contains(got, copyProblem) || !f.LastReload().IsRepaired {
+		t.Errorf("the warnings are %q, and the last reload is %+v", got, f.LastReload())
+	}
+}
+
 func TestFileThatIsRenamedAndTruncated(t *testing.T) {
 	const head = "routes:\n- name: law\n  match: {path: /law}\n  pool: app\n  deny:\n  - 192.0.2.1\n"
 	const whole = head + "  - 192.0.2.2\n"

@@ -73,6 +73,7 @@ func (n *Notifier) Start() {
 			n.heard = n.started // the fleet may have a sender already
 		}
 		n.mu.Unlock()
+		n.exchange(false) // A fast rollout may replace every gateway before one of them becomes the sender and shares the ledger.
 		for ticks := time.Tick(tick); ; {
 			select {
 			case <-n.running.Done():

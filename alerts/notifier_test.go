@@ -131,6 +131,21 @@ func TestTakeover(t *testing.T) {
 	})
 }
 
+func TestAlertOutlastsAFastRollout(t *testing.T) {
+	inWorld(t, func(w *world) {
+		old := w.start("first")
+		w.expect("first firing api", 10, full("api"))
+		for _, name := range []string{"b", "c", "d"} {
+			next := w.start(name)
+			old.Close(0)
+			old = next
+			w.expect("", 1, full("api"))
+		}
+		w.expect("", 30, full("api"))
+		w.expect("d resolved api", 12)
+	})
+}
+
 func TestAFailingReceiverGetsEverythingInOrder(t *testing.T) {
 	inWorld(t, func(w *world) {
 		w.refuse = "api"

@@ -11,15 +11,14 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 
 	"weir/config/internal/fileglob"
 )
 
-// savedInputs is the stored form of a configuration's files. It omits the values of variables and secret files, except in
-// the addresses of Retired.
+// savedInputs is the stored form of a configuration's files. It omits the values of secret files, and of all variables
+// but those in comparedKeys.
 type savedInputs struct {
 	Main    string              `json:"main"`
 	AbsMain string              `json:"abs_main"`
@@ -29,6 +28,9 @@ type savedInputs struct {
 	Lists   map[string]string   `json:"lists"`
 	Denies  map[string]bool     `json:"denies"`
 	Guarded []savedRoute        `json:"guarded"`
+
+	Variables map[string]string `json:"variables,omitempty"`
+
 	history
 }
 
@@ -142,6 +144,8 @@ func (c *Config) saveFilesWith(h history) []byte {
 		Lists:   s.inputs.lists,
 		Denies:  s.denyFiles,
 		history: h,
+
+		Variables: s.compared,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -162,8 +166,9 @@ func (c *Config) saveFilesWith(h history) []byte {
 	return data
 }
 
-// FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's variables and overrides. The result is only for
-// comparisons, because it may lack credentials. It is c if the files are unchanged, or if the copy belongs to another main file.
+// FromSaved builds the configuration in a copy from [Config.SaveFiles], with c's overrides, and with c's variables where the
+// copy has none. The result is only for comparisons, because it may lack credentials. It is c if nothing has changed, or if the copy
+// belongs to another main file.
 func (c *Config) FromSaved(data []byte) (*Config, error) {
 	saved, err := decodeSaved(data, c.Inputs())
 	if err != nil {
@@ -180,7 +185,13 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	previous, err := c.rebuild(&parser{ignoredKeys: uncomparedKeys}, saved.Text, inputs)
+	env := func(name string) (string, bool) {
+		if value, isSaved := saved.Variables[name]; isSaved {
+			return value, true
+		}
+		return c.source.env(name)
+	}
+	previous, err := c.rebuild(&parser{env: env, ignoredKeys: uncomparedKeys}, saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}
@@ -191,13 +202,6 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	previous.source.isFromPeer = saved.IsFromPeer
 	return previous, nil
 }
-
-// uncomparedKeys matches the keys that hold credentials, pages or a gateway's own settings. A comparison doesn't need their
-// variables and files.
-var uncomparedKeys = regexp.MustCompile(`^(node|admin|jwt|auth|cluster|control|usage|redis|telemetry|events|alerts)\b` +
-	`|^tls\.(certificates|acme|client_auth\.ca)\b` +
-	`|^(routes\[\d+\]|route_settings\..+)\.(request|response|refusals|fallback\.respond|respond\.(file|body|headers)|auth\.(basic|forward))\b` +
-	`|^pools\[\d+\]\.(tls|health|discovery\.kubernetes\.(token_file|ca|cert|key))\b`)
 
 // GuardsLostSince lists the guarded routes in a copy that c has lost or weakened through a deleted or truncated file.
 // It is less precise than [Config.OpenedSince], but also works if [Config.FromSaved] fails.
@@ -299,12 +303,14 @@ func (in *Inputs) hasText(text []byte) bool {
 	return false
 }
 
-// rebuild uses p to build a configuration from the given files, with c's variables and overrides.
+// rebuild uses p to build a configuration from the given files, with c's overrides. Unless p has variables, it gets c's.
 func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error) {
 	s := c.source
 	p.path = s.dir
 	p.name = s.name
-	p.env = s.env
+	if p.env == nil {
+		p.env = s.env
+	}
 	p.inputs = inputs
 	if err := p.read(main); err != nil {
 		return nil, err

@@ -28,6 +28,32 @@ func TestWarningOfARouteThatExposesPartOfALaterOne(t *testing.T) {
 	warnsNot(t, first("path: /docs/drafts/about", "pool: app")+secrets)
 }
 
+func TestWarningOfRoutesThatForwardAuthLetsThrough(t *testing.T) {
+	const (
+		listeners = "listeners: [{name: web, address: ':8000'}, {name: asked, address: '127.0.0.1:8001', decide: nginx}]\n" +
+			"trusted_proxies: [127.0.0.1/32]\n" + twoPools
+		billing = "  - {name: billing, match: {path: '/billing/*'}, pool: app, allow: [10.0.0.1]}\n"
+		page    = "  - {name: first, match: {path: '/billing/old/*'}, respond: {body: back soon}}\n"
+		docs    = "  - {name: first, match: {methods: [GET]}, pool: other}\n"
+	)
+	t.Chdir(t.TempDir())
+	onWeb := strings.NewReplacer("match: {", "match: {listeners: [web], ").Replace
+	for first, want := range map[string]string{
+		page:        "the proxy forwards the requests of the route first without the access controls of the route billing",
+		docs:        "first matches some requests meant for the route billing, and lacks the same access controls",
+		onWeb(page): "",
+		onWeb(docs): "",
+		strings.Replace(page, "{body", "{status: 503, body", 1):       "",
+		strings.Replace(page, "soon}", "soon}, allow: [10.0.0.1]", 1): "",
+	} {
+		got := folder{"main.yaml": listeners + first + billing}.mustLoad(t).AccessWarnings().Error()
+		if !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s got %q, want %q", first, got, want)
+		}
+	}
+	warnsNot(t, twoPools+page+billing)
+}
+
 func TestWarningOfARewrittenPathThatClientsCanSend(t *testing.T) {
 	const admin = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki}}\n"
 	const site = "  - {name: site, pool: app}\n"

@@ -258,7 +258,19 @@ func TestStatusReportsARenamedCustomerOrQuota(t *testing.T) {
 	replacement := startWeir(t, config("globex", "calls"), map[string]string{"node": "new", "seeds": "'" + old.addr("cluster") + "'"})
 	old.stop()
 	replacement.warns(customerRenamed, true)
+	last := startWeir(t, config("globex", "calls"), map[string]string{"node": "last", "seeds": "'" + replacement.addr("cluster") + "'"})
 	replacement.stop()
-	replacement.writeConfig(config("initech", "calls"))
-	replacement.again().warns("the customer initech has an API key of the removed customer globex", true)
+	last.warns(customerRenamed, true)
+	last.stop()
+	last.writeConfig(config("initech", "calls"))
+	last.again().warns("the customer initech has an API key of the removed customer globex", true)
+}
+
+func TestClusterKeyThatIsReplacedInOneStepReportsLostCounts(t *testing.T) {
+	t.Parallel()
+	config := lastingConfig + strings.Replace(lastingCluster, "}", ", key: '@key'}", 1) +
+		"policies: [{name: calls, dimensions: [user], algorithm: quota, limit: 10, window: month, scope: cluster}]\n"
+	old := startWeir(t, config, map[string]string{"node": "old", "seeds": "", "key": fleetKey})
+	vars := map[string]string{"node": "new", "seeds": "'" + old.addr("cluster") + "'", "key": strings.Replace(fleetKey, "c2", "d2", 1)}
+	startWeir(t, config, vars).awaitStatus("the other gateways have a different cluster.key", true)
 }

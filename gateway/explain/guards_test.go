@@ -57,3 +57,26 @@ routes:
 		}
 	}
 }
+
+func TestExplanationAnswersForTheNamedListener(t *testing.T) {
+	g := newGateway(t, `
+listeners: [{name: web, address: '127.0.0.1:8000'}, {name: asked, address: '127.0.0.1:8001', decide: nginx}]
+trusted_proxies: [127.0.0.1/32]
+routes: [{name: page, match: {path: /page}, respond: {body: ok}}, {name: rest}]`)
+	const forwarded = "the calling proxy is allowed to forward the request"
+	for _, c := range []struct {
+		url, listener, answer string
+		status                int
+	}{
+		{"/page", "web", "respond 200", 0},
+		{"/page", "asked", forwarded, 0},
+		{"/other", "web", "", 404},
+		{"/other", "asked", forwarded, 0},
+		{"/other", "", forwarded, 0},
+	} {
+		e, err := Request(g, g.Snapshot(), Question{URL: c.url, Listener: c.listener, Remote: "127.0.0.1"})
+		if err != nil || e.Status != c.status || e.Answer != c.answer {
+			t.Errorf("%s at %q: got %+v and %v", c.url, c.listener, e, err)
+		}
+	}
+}

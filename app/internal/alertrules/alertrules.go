@@ -96,7 +96,7 @@ func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.La
 // guards reports lost access controls. The alert omits route names, because more people read alerts than the status.
 func (r *Rules) guards(after time.Duration) {
 	if r.from.LostGuards() {
-		r.add("protection_lost", alerts.Warning, after, nil, "a configuration change has removed an access control or a limit: "+
+		r.add("protection_lost", alerts.Warning, after, nil, "a configuration change may have removed an access control or a limit: "+
 			"run weir status for details, and then revert the change or confirm it with weir reload")
 	}
 }

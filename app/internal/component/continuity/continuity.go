@@ -38,16 +38,15 @@ const (
 	timeout   = time.Second // for the peers, and for the disk
 )
 
-// peerReply is a gateway's reply to outlinesMethod.
+// peerReply is a gateway's reply to startedMethod.
 type peerReply struct {
-	Started  bool            `json:"started"`
-	Policies []quota.Outline `json:"policies"`
+	Started bool `json:"started"`
 }
 
-var outlinesMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
+var startedMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
 
-// ownersMethod returns [config.Config.KeyOwners]. It has its own timeout, because its reply can be large.
-var ownersMethod = rpc.JSONMethod[rpc.None, map[string]string]("counts.key-owners")
+// resetsMethod has its own timeout, because its reply can be large.
+var resetsMethod = rpc.JSONMethod[rpc.None, resets]("counts.resets")
 
 // Sources are where a gateway learns of its fleet's past.
 type Sources struct {
@@ -66,7 +65,8 @@ type Check struct {
 	from    Sources
 	loss    atomic.Pointer[string] // It says which counts the start has lost. It is nil before Start.
 
-	following sync.Mutex // It guards resets after Start.
+	following sync.Mutex     // It guards conf and resets after Start.
+	conf      *config.Config // This configuration has the outline in resets.
 	resets    resets
 
 	saving  sync.Mutex
@@ -81,6 +81,7 @@ type evidence struct {
 	empty      bool // the gateway has no counts
 	ranBefore  bool
 	knownDisk  bool // An earlier run has listed its policies there.
+	stranger   bool // Some gateway answers, but has another cluster key or name.
 }
 
 // loss says which counts are lost, or returns "".
@@ -94,6 +95,9 @@ func (e evidence) loss() string {
 	case e.empty && e.copy.OtherNode != "":
 		return fmt.Sprintf("quotas start from zero because PostgreSQL has no usage counters for this gateway's name. "+
 			"This is expected for a new gateway; if this gateway replaces %s, restart it with node.name set to %[1]s", e.copy.OtherNode)
+	case e.empty && e.stranger:
+		return "quotas start from zero because the other gateways have a different cluster.key or cluster.name; " +
+			"to keep their usage counters, restore those settings, and add a new key to cluster.keys before you remove the old one"
 	case e.empty && e.ranBefore:
 		return "the usage counters were lost, so quotas start from zero: no copy was found in quota.db, on another gateway or in PostgreSQL; " +
 			"to recover the counters, restart with a backup of node.data_dir"
@@ -122,14 +126,19 @@ func (e evidence) refilledBuckets(policies []quota.Outline) string {
 // New returns the component.
 func New(p component.Process, from Sources) *Check {
 	c := &Check{process: p, from: from, content: []byte(`{"policies":null}`)} // An empty outline needs no file.
-	rpc.Serve(from.Fleet, outlinesMethod, func(context.Context, rpc.None) (peerReply, error) {
-		return peerReply{Started: c.hasStarted(), Policies: from.Policies.Outlines()}, nil
+	rpc.Serve(from.Fleet, startedMethod, func(context.Context, rpc.None) (peerReply, error) {
+		return peerReply{Started: c.hasStarted()}, nil
 	})
-	if len(p.Conf.Cluster.ClusterKeys()) > 0 { // Otherwise any program on the machine could join, and check guessed API keys.
-		rpc.Serve(from.Fleet, ownersMethod, func(context.Context, rpc.None) (map[string]string, error) {
-			return from.Conf().KeyOwners(), nil
-		})
-	}
+	rpc.Serve(from.Fleet, resetsMethod, func(context.Context, rpc.None) (resets, error) {
+		if !c.hasStarted() {
+			return resets{}, errors.New("the gateway is still starting")
+		}
+		_, state := c.current()
+		if len(p.Conf.Cluster.ClusterKeys()) == 0 { // Any program on the machine can join, and could check guessed API keys.
+			return state.withoutKeys(), nil
+		}
+		return state, nil
+	})
 	return c
 }
 
@@ -141,44 +150,42 @@ func (c *Check) describe(conf *config.Config) version {
 	return version{conf: conf, outline: outline{Policies: c.from.Policies.Outlines(), KeyOwners: conf.KeyOwners()}}
 }
 
-// current returns the active configuration, and the warnings about the counts that it has reset. Call it after Start.
-func (c *Check) current() (active version, warnings []string) {
+// current returns the active configuration, and the counts that it has reset. Call it after Start.
+func (c *Check) current() (*config.Config, resets) {
 	c.following.Lock()
 	defer c.following.Unlock()
-	now := mono.Now()
-	if conf := c.from.Conf(); conf != c.resets.last.conf {
-		c.resets.follow(c.describe(conf), now)
+	if conf := c.from.Conf(); conf != c.conf {
+		c.conf = conf
+		c.resets = c.resets.after(c.describe(conf), time.Now())
 	}
-	return c.resets.last, c.resets.shown(now)
+	return c.conf, c.resets
 }
 
 // Start compares the active policies and customers with those of the disk, or else of the peers, or else of the copy.
 func (c *Check) Start(ctx context.Context) error {
 	first := c.describe(c.from.Conf())
-	before := c.load()
+	saved := c.load()
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
-	e.knownDisk = before.Policies != nil
-	e.ranBefore = slices.ContainsFunc(before.Policies, isOwnQuota) || c.hasSharedCustomers()
+	e.knownDisk = saved.Policies != nil
+	e.ranBefore = slices.ContainsFunc(saved.Policies, isOwnQuota) || c.hasSharedCustomers()
+	e.stranger = len(c.from.Fleet.Strangers()) > 0
 	if !e.disk && len(first.Policies) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		defer cancel()
-		for _, reply := range rpc.CallAll(ctx, c.from.Fleet, outlinesMethod, rpc.None{}) {
-			isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
-			e.peer = e.peer || reply.Value.Started || isOlder || reply.Err != nil && !e.empty
-			if reply.Value.Started && len(quota.Anew(before.Policies, first.Policies)) == 0 {
-				before.Policies = reply.Value.Policies
-			}
+		e.peer = c.hasPeerWithCounts(ctx, e.empty)
+	}
+	earlier := []resets{saved}
+	if !e.disk && (len(first.Policies) > 0 || len(first.KeyOwners) > 0) {
+		earlier = append(earlier, c.resetsOfPeers(ctx)...)
+	}
+	if len(earlier) == 1 && !e.knownDisk {
+		earlier[0].Policies = e.copy.Policies
+	}
+	c.conf = first.conf
+	for _, state := range earlier {
+		if len(c.resets.Edits) == 0 {
+			c.resets = state.after(first, time.Now())
 		}
 	}
-	if before.Policies == nil {
-		before.Policies = e.copy.Policies
-	}
-	if before.KeyOwners == nil && len(first.KeyOwners) > 0 {
-		before.KeyOwners = c.formerOwners(ctx, first.conf)
-	}
-	c.resets.last.outline = before
-	c.resets.follow(first, mono.Now())
-	for _, warning := range c.resets.shown(mono.Now()) {
+	for _, warning := range c.resets.shown(time.Now()) {
 		c.process.Log.Warn("the configuration has changed since the last run", "warning", warning)
 	}
 	var loss string
@@ -193,16 +200,25 @@ func (c *Check) Start(ctx context.Context) error {
 	return nil
 }
 
-// formerOwners returns the owners of API keys on another gateway, if conf has renamed some of them.
-func (c *Check) formerOwners(ctx context.Context, conf *config.Config) map[string]string {
+// hasPeerWithCounts reports whether another gateway has supplied the counts. isEmpty says that this gateway has none.
+func (c *Check) hasPeerWithCounts(ctx context.Context, isEmpty bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for _, reply := range rpc.CallAll(ctx, c.from.Fleet, ownersMethod, rpc.None{}) {
-		if len(conf.RenamedCustomers(reply.Value)) > 0 {
-			return reply.Value
+	return slices.ContainsFunc(rpc.CallAll(ctx, c.from.Fleet, startedMethod, rpc.None{}), func(reply rpc.Reply[peerReply]) bool {
+		isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
+		return reply.Value.Started || isOlder || reply.Err != nil && !isEmpty
+	})
+}
+
+func (c *Check) resetsOfPeers(ctx context.Context) (all []resets) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, c.from.Fleet, resetsMethod, rpc.None{}) {
+		if reply.Err == nil {
+			all = append(all, reply.Value)
 		}
 	}
-	return nil
+	return all
 }
 
 // hasSharedCustomers reports whether a control store that outlives this gateway's disk has customers.
@@ -221,8 +237,8 @@ func (c *Check) Warnings() []string {
 	if !c.hasStarted() {
 		return nil
 	}
-	_, warnings := c.current()
-	return warnings
+	_, state := c.current()
+	return state.shown(time.Now())
 }
 
 // Conditions reports a loss of counts for an hour.
@@ -234,13 +250,13 @@ func (c *Check) Conditions() []alerts.Condition {
 	return []alerts.Condition{{Kind: "counts_lost", Severity: alerts.Warning, Labels: alerts.Labels{"store": "disk"}, Summary: *loss}}
 }
 
-// load returns the outline of the last run. The file serves only for warnings, so its errors are ignored.
-func (c *Check) load() (last outline) {
+// load returns the state of the last run. The file serves only for warnings, so its errors are ignored.
+func (c *Check) load() (last resets) {
 	dir := c.process.Conf.Node.DataDir
 	var content []byte
 	read := func() { content, _ = os.ReadFile(filepath.Join(dir, fileName)) }
 	if dir == "" || !component.Within(timeout, read) || json.Unmarshal(content, &last) != nil {
-		return outline{}
+		return resets{}
 	}
 	c.content = content
 	return last
@@ -251,19 +267,19 @@ func (c *Check) save() {
 	if !c.hasStarted() {
 		return
 	}
-	active, _ := c.current()
+	conf, state := c.current()
 	dir := c.process.Conf.Node.DataDir
 	if dir == "" || !c.saving.TryLock() {
 		return
 	}
 	component.Within(component.DiskGrace, func() {
 		defer c.saving.Unlock()
-		if active.conf == c.saved {
+		if conf == c.saved {
 			return
 		}
-		content, _ := json.Marshal(active.outline) // strings and numbers always marshal
+		content, _ := json.Marshal(state) // strings, numbers and times always marshal
 		if bytes.Equal(content, c.content) || statefile.Replace(filepath.Join(dir, fileName), content) == nil {
-			c.saved = active.conf
+			c.saved = conf
 			c.content = content
 		}
 	})

@@ -21,6 +21,7 @@ func TestEvidenceOfLoss(t *testing.T) {
 		{evidence{disk: true, ranBefore: true}, ""},
 		{evidence{peer: true, ranBefore: true}, ""},
 		{evidence{empty: true, ranBefore: true}, "the usage counters were lost"},
+		{evidence{empty: true, stranger: true}, "a different cluster.key"},
 		{evidence{copy: countcopy.Found{SavedAt: saved}}, "as of 2001-09-09"},
 		{evidence{copy: countcopy.Found{SavedAt: saved, Stopped: true}}, "the buckets of daily were"},
 		{evidence{empty: true, copy: countcopy.Found{OtherNode: "pod-1"}}, "node.name set to pod-1"},

@@ -1,12 +1,16 @@
 package continuity
 
 import (
+	"maps"
 	"slices"
+	"time"
 
 	"weir/config"
 	"weir/gateway/quota"
-	"weir/internal/mono"
 )
+
+// maxEdits bounds the edits that resets remembers. The oldest ones cover most of the later ones' resets too.
+const maxEdits = 8
 
 // outline is what the counts of a configuration depend on.
 type outline struct {
@@ -29,50 +33,58 @@ func (v version) resetsSince(earlier outline) []string {
 	return warnings
 }
 
-// maxEdits bounds the edits that resets remembers. The oldest ones cover most of the later ones' resets too.
-const maxEdits = 8
-
 // edit is a change of the configuration that has reset some counts.
 type edit struct {
-	before   outline
-	warnings []string // These are the resets between before and the active configuration.
-	until    mono.Time
+	Before   outline   `json:"before"`   // It has only the API keys that have changed hands.
+	Warnings []string  `json:"warnings"` // These are the resets between Before and the active configuration.
+	Until    time.Time `json:"until"`
 }
 
-// resets tracks the counts that edits have left behind.
+// resets has the active outline, and the recent edits that have left counts behind. It is immutable. It is saved, and passed
+// to new gateways.
 type resets struct {
-	last  version
-	edits []edit
+	outline
+	Edits []edit `json:"edits,omitempty"`
 }
 
-// follow notes a new configuration. Reverting an edit is no new reset.
-func (r *resets) follow(next version, now mono.Time) {
+// after returns the state for a new configuration. Reverting an edit is no new reset.
+func (r resets) after(next version, now time.Time) resets {
 	var open []edit
 	isRevert := false
-	for _, e := range r.edits {
-		if now >= e.until {
+	for _, e := range r.Edits {
+		if !now.Before(e.Until) {
 			continue
 		}
-		warnings := next.resetsSince(e.before)
-		isRevert = isRevert || len(warnings) < len(e.warnings)
+		warnings := next.resetsSince(e.Before)
+		isRevert = isRevert || len(warnings) < len(e.Warnings)
 		if len(warnings) > 0 {
-			open = append(open, edit{before: e.before, warnings: warnings, until: e.until})
+			open = append(open, edit{Before: e.Before, Warnings: warnings, Until: e.Until})
 		}
 	}
-	if warnings := next.resetsSince(r.last.outline); len(warnings) > 0 && !isRevert && len(open) < maxEdits {
-		open = append(open, edit{before: r.last.outline, warnings: warnings, until: now.Add(shownFor)})
+	if warnings := next.resetsSince(r.outline); len(warnings) > 0 && !isRevert && len(open) < maxEdits {
+		before := outline{Policies: r.Policies, KeyOwners: maps.Clone(r.KeyOwners)}
+		maps.DeleteFunc(before.KeyOwners, func(key, owner string) bool { return next.KeyOwners[key] == owner })
+		open = append(open, edit{Before: before, Warnings: warnings, Until: now.Add(shownFor)})
 	}
-	r.edits = open
-	r.last = next
+	return resets{outline: next.outline, Edits: open}
 }
 
 // shown returns the warnings about the last hour's edits.
-func (r *resets) shown(now mono.Time) (warnings []string) {
-	for _, e := range r.edits {
-		if now < e.until {
-			warnings = append(warnings, e.warnings...)
+func (r resets) shown(now time.Time) (warnings []string) {
+	for _, e := range r.Edits {
+		if now.Before(e.Until) {
+			warnings = append(warnings, e.Warnings...)
 		}
 	}
 	slices.Sort(warnings)
 	return slices.Compact(warnings)
+}
+
+// withoutKeys returns r without anything that is derived from API keys.
+func (r resets) withoutKeys() resets {
+	public := resets{outline: outline{Policies: r.Policies}, Edits: slices.Clone(r.Edits)}
+	for i := range public.Edits {
+		public.Edits[i].Before.KeyOwners = nil
+	}
+	return public
 }

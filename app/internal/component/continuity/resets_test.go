@@ -1,13 +1,13 @@
 package continuity
 
 import (
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
 
 	"weir/config"
 	"weir/gateway/quota"
-	"weir/internal/mono"
 )
 
 func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
@@ -33,9 +33,17 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 	} {
 		conf := &config.Config{Customers: []config.Customer{{Name: step.customer, Keys: []config.CustomerKey{{SHA256: "ab"}}}}}
 		policies := []quota.Outline{{Name: step.policy, FormerNames: []string{step.former}, Algorithm: "quota"}}
-		now := mono.Time(0).Add(step.minute * time.Minute)
-		r.follow(version{conf: conf, outline: outline{Policies: policies, KeyOwners: conf.KeyOwners()}}, now)
-		got := r.shown(now)
+		now := time.Unix(0, 0).Add(step.minute * time.Minute)
+		next := r.after(version{conf: conf, outline: outline{Policies: policies, KeyOwners: conf.KeyOwners()}}, now)
+		got := next.shown(now)
+		if public, _ := json.Marshal(next.withoutKeys()); strings.Contains(string(public), `"ab"`) {
+			t.Errorf("step %d: a cluster without a key gets %s", i, public)
+		}
+		saved, _ := json.Marshal(next) // Each step is a restart, or a new gateway.
+		r = resets{}
+		if err := json.Unmarshal(saved, &r); err != nil {
+			t.Fatal(err)
+		}
 		if len(got) != len(step.want) {
 			t.Fatalf("step %d: the warnings are %q", i, got)
 		}
@@ -54,9 +62,9 @@ func TestResetOfAPolicyThatIsYoungerThanAnotherReset(t *testing.T) {
 		for i, period := range periods {
 			v.Policies = append(v.Policies, quota.Outline{Name: string(rune('a' + i)), Period: period})
 		}
-		r.follow(v, 0)
+		r = r.after(v, time.Time{})
 	}
-	if got := r.shown(0); len(got) != 2 || !strings.HasPrefix(got[1], "policy b: counters are reset, because its window") {
+	if got := r.shown(time.Time{}); len(got) != 2 || !strings.HasPrefix(got[1], "policy b: counters are reset, because its window") {
 		t.Errorf("the warnings are %q", got)
 	}
 }

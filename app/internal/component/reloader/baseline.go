@@ -1,6 +1,7 @@
 package reloader
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 
@@ -37,6 +38,12 @@ func (b baseline) save() json.RawMessage {
 	members["pages"], _ = json.Marshal(b.pages) // Strings always encode, and so do the members.
 	files, _ = json.Marshal(members)
 	return files
+}
+
+// has reports whether one of the baselines equals b.
+func (in *included) has(b baseline) bool {
+	files := b.save()
+	return slices.ContainsFunc(in.baselines, func(own baseline) bool { return bytes.Equal(own.save(), files) })
 }
 
 // savedPages returns the pages of a saved baseline.

@@ -1,6 +1,7 @@
 package reloader
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -30,7 +31,7 @@ type included struct {
 	misplaced config.Faults     // These are warnings about relative paths.
 
 	opened        atomic.Pointer[config.Faults] // for the status
-	hasLostGuards atomic.Bool                   // Some of opened are about lost guards.
+	hasLostGuards atomic.Bool                   // Some of opened are about lost guards, or about a comparison that failed.
 
 	compared map[[2]*config.Config]losses // A reload needs each comparison several times. It is nil after a successful one.
 }
@@ -146,7 +147,8 @@ func (in *included) copyWarning() config.Faults {
 }
 
 func (in *included) keepUnusable(version json.RawMessage) {
-	if len(in.unusable) < maxBaselines {
+	isKnown := slices.ContainsFunc(in.unusable, func(kept json.RawMessage) bool { return bytes.Equal(kept, version) })
+	if !isKnown && len(in.unusable) < maxBaselines {
 		in.unusable = append(in.unusable, version)
 	}
 }
@@ -179,11 +181,11 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
 	warnings = slices.Concat(warnings, in.copyWarning(), in.misplaced)
 	in.opened.Store(&warnings)
-	in.hasLostGuards.Store(len(opened) > 0)
+	in.hasLostGuards.Store(len(opened) > 0 || in.copyErr != nil)
 	return opened
 }
 
-// HasLostGuards reports whether the status warns about an access control or limit that an edit has removed.
+// HasLostGuards reports whether the status warns about an access control or limit that an edit has removed, or may have.
 func (r *Reloader) HasLostGuards() bool { return r.included.hasLostGuards.Load() }
 
 // withOpened returns a function that adds the lost guards to warnings.

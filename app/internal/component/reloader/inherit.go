@@ -6,23 +6,25 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"weir/cluster"
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/backoff"
 	"weir/internal/rpc"
 )
 
-// A gateway with an empty disk gets the copy of the configuration files from an older gateway, so that a rolling update detects
-// lost guards as a restart does. It only compares that copy with its own files, and never runs it.
+// A gateway that starts gets the copy of the configuration files from older gateways, so that a rolling update detects lost guards
+// even on empty disks. It only compares those copies with its own files, and never runs them.
 
 const (
 	peerTimeout  = 3 * time.Second
 	fetchTimeout = 15 * time.Second // This is for all peers together. One may be in the middle of a reload.
 	inheritEvery = 5 * time.Second
-	inheritFor   = 10 * time.Minute // The first gateway of a cluster never finds an older one.
+	inheritFor   = 10 * time.Minute
 )
 
 // Peers calls the cluster's other gateways, as a [fleet.Fleet] does.
@@ -30,14 +32,22 @@ type Peers interface {
 	rpc.Server
 	rpc.Caller
 	rpc.Broadcaster[fleet.Reply]
+	Strangers() []cluster.Stranger
 }
 
-// peerSummary is what a new gateway needs to choose the source of its copy.
+// peerSummary is what a new gateway needs to choose whose copies to fetch.
 type peerSummary struct {
-	Uptime       time.Duration `json:"uptime"`
-	Config       string        `json:"config"` // This is [Active.FleetHash].
-	HasCopy      bool          `json:"has_copy"`
-	KnowsHistory bool          `json:"knows_history"` // Its copy goes back before its own start.
+	Uptime  time.Duration `json:"uptime"`
+	Config  string        `json:"config"` // This is [Active.FleetHash].
+	HasCopy bool          `json:"has_copy"`
+}
+
+// inheritance records where a gateway has got copies from. Activate, Start and Run use it in turn.
+type inheritance struct {
+	hadOwnCopy bool            // The disk had one at startup.
+	hasFailed  bool            // The status has reported a copy that could not be fetched.
+	peers      map[string]bool // These gateways need not be asked again.
+	configs    map[string]bool // A gateway with each of these configurations has supplied its copy.
 }
 
 var (
@@ -50,8 +60,8 @@ var (
 // sharesCopy reports whether the gateway is in a cluster with a key. The files may contain secrets, and without a key any
 // program on the machine can join.
 func (r *Reloader) sharesCopy() bool {
-	cluster := &r.process.Conf.Cluster
-	return cluster.Enabled && len(cluster.ClusterKeys()) > 0
+	c := &r.process.Conf.Cluster
+	return c.Enabled && len(c.ClusterKeys()) > 0
 }
 
 // serveCopy answers the calls of new gateways.
@@ -65,10 +75,9 @@ func (r *Reloader) serveCopy() {
 		}
 		active := r.Active()
 		return peerSummary{
-			Uptime:       time.Since(r.began),
-			Config:       active.FleetHash(),
-			HasCopy:      active.Base.NeedsHistory() || r.HasLostGuards(),
-			KnowsHistory: r.knowsHistory.Load(),
+			Uptime:  time.Since(r.began),
+			Config:  active.FleetHash(),
+			HasCopy: active.Base.NeedsHistory() || r.HasLostGuards(),
 		}, nil
 	})
 	rpc.Serve(r.options.Peers, copyMethod, func(context.Context, rpc.None) ([]json.RawMessage, error) {
@@ -81,9 +90,9 @@ func (r *Reloader) serveCopy() {
 	})
 }
 
-// inheritAtStart gets the copy before the gateway is ready, because a rolling update may then stop the last old gateway.
+// inheritAtStart gets the copies before the gateway is ready, because a rolling update may then stop the last old gateway.
 func (r *Reloader) inheritAtStart(ctx context.Context) {
-	if !r.needsCopy() {
+	if !r.sharesCopy() {
 		return
 	}
 	r.inherit(ctx)
@@ -94,61 +103,63 @@ func (r *Reloader) inheritAtStart(ctx context.Context) {
 	}
 }
 
-// inheritLate keeps asking for the copy, because the gateway may join its cluster after it has started.
+// inheritLate keeps looking for older gateways, because some may join or answer only after this one has started.
 func (r *Reloader) inheritLate(ctx context.Context) {
-	for r.needsCopy() && time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
+	for r.sharesCopy() && time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
 		r.inherit(ctx)
 	}
 }
 
-func (r *Reloader) needsCopy() bool { return !r.knowsHistory.Load() && r.sharesCopy() }
-
-// inherit fetches an older gateway's copy. The status says so if they have one, but none supplies it.
+// inherit fetches one copy for each configuration that older gateways run, because any of them may be the one that a rollout
+// replaces. The status says so if a copy exists, but can't be had.
 func (r *Reloader) inherit(ctx context.Context) {
 	older := r.olderPeers(ctx)
-	if len(older) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	var failures []error
+	from := &r.inherited
+	failures := map[string]error{} // The keys are configurations.
 	for _, peer := range older {
-		if !peer.Value.HasCopy {
-			continue
-		}
-		versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
-		if err == nil {
+		hash := peer.Value.Config
+		isKnown := from.configs[hash] || from.hadOwnCopy && hash == r.Active().FleetHash()
+		if peer.Value.HasCopy && !isKnown && !from.peers[peer.Node] {
+			versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
+			if err != nil {
+				failures[hash] = fmt.Errorf("%s: %w", peer.Node, err)
+				continue
+			}
 			r.adopt(versions, peer)
-			return
+			from.configs[hash] = true
+			delete(failures, hash)
 		}
-		failures = append(failures, fmt.Errorf("%s: %w", peer.Node, err))
+		from.peers[peer.Node] = true
 	}
-	r.knowsHistory.Store(failures == nil)
-	if failures != nil {
-		r.loading.Lock()
-		defer r.loading.Unlock()
-		r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyUnfetched), errors.Join(failures...))
-		r.included.compare(r.Active().Base)
+	err := errors.Join(slices.Collect(maps.Values(failures))...)
+	if len(r.options.Peers.Strangers()) > 0 && !r.hasStarted.Load() && !from.hadOwnCopy && r.Active().Base.NeedsHistory() {
+		err = errors.Join(err, errors.New("some gateways have a different cluster.key or cluster.name"))
 	}
+	r.noteFetch(err)
 }
 
-// olderPeers returns the gateways that started before this one, oldest first. Those that have the same configuration and
-// its history come before the others, because they know which of its warnings are confirmed.
+// noteFetch shows in the status that a fetch has failed, unless it does so already or an operator has confirmed that.
+func (r *Reloader) noteFetch(err error) {
+	if err == nil || r.inherited.hasFailed {
+		return
+	}
+	r.inherited.hasFailed = true
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyUnfetched), err)
+	r.included.compare(r.Active().Base)
+}
+
+// olderPeers returns the gateways that started before this one, oldest first.
 func (r *Reloader) olderPeers(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
 	uptime := time.Since(r.began)
 	peers := rpc.CallAll(ctx, r.options.Peers, summaryMethod, rpc.None{})
 	peers = slices.DeleteFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Err != nil || p.Value.Uptime <= uptime })
-	rank := func(p rpc.Reply[peerSummary]) int {
-		if p.Value.KnowsHistory && p.Value.Config == r.Active().FleetHash() {
-			return 0
-		}
-		return 1
-	}
-	slices.SortStableFunc(peers, func(a, b rpc.Reply[peerSummary]) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Value.Uptime, a.Value.Uptime))
-	})
+	slices.SortStableFunc(peers, func(a, b rpc.Reply[peerSummary]) int { return cmp.Compare(b.Value.Uptime, a.Value.Uptime) })
 	return peers
 }
 
@@ -158,6 +169,7 @@ func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]
 	defer r.loading.Unlock()
 	if errors.Is(r.included.copyErr, errCopyUnfetched) {
 		r.included.copyErr = nil
+		r.inherited.hasFailed = false
 	}
 	file := r.Active().Base
 	var inherited []baseline
@@ -169,14 +181,13 @@ func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]
 			r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyOutdated), fmt.Errorf("the copy from %s: %w", peer.Node, err))
 			r.included.keepUnusable(version.data)
 		}
-		if err == nil && version.conf != file {
+		if err == nil && version.conf != file && !r.included.has(version.baseline) {
 			inherited = append(inherited, version.baseline)
 		}
 		if isActive {
 			version.passRetiredServers(file)
 		}
 	}
-	r.knowsHistory.Store(true)
 	r.included.baselines = append(inherited, r.included.baselines...)
 	r.process.Log.Info("compared the configuration files with those of another gateway", "peer", peer.Node)
 	r.logEach(r.included.compare(file))

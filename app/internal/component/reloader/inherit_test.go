@@ -12,19 +12,21 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/cluster"
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/api"
 	"weir/internal/rpc"
 )
 
-// cluster has the gateways that can reach each other, by name.
-type cluster map[string]*fixture
+// gatewaySet has the gateways that can reach each other, by name.
+type gatewaySet map[string]*fixture
 
 // peer implements Peers. The zero value is alone.
 type peer struct {
-	cluster  cluster
-	handlers map[string]func(context.Context, []byte) ([]byte, error)
+	cluster   gatewaySet
+	strangers []cluster.Stranger
+	handlers  map[string]func(context.Context, []byte) ([]byte, error)
 }
 
 func (p *peer) Handle(topic string, h func(context.Context, []byte) ([]byte, error)) {
@@ -51,6 +53,8 @@ func (p *peer) AskAll(ctx context.Context, topic string, body []byte) (replies [
 	return replies
 }
 
+func (p *peer) Strangers() []cluster.Stranger { return p.strangers }
+
 const (
 	clusterKey  = ", key: 'c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q='"
 	clusterMain = teamsMain + "cluster: {enabled: true, bind: '127.0.0.1:7946'" + clusterKey + "}\n"
@@ -61,7 +65,7 @@ const (
 )
 
 // join starts a gateway with an empty disk. Its main file has its name, and law is a team's file, unless it is empty.
-func (c cluster) join(t *testing.T, name, main, law string) *fixture {
+func (c gatewaySet) join(t *testing.T, name, main, law string) *fixture {
 	t.Helper()
 	f := c.activate(t, name, main, law)
 	must(t, f.Start(t.Context()))
@@ -69,7 +73,7 @@ func (c cluster) join(t *testing.T, name, main, law string) *fixture {
 }
 
 // activate is the part of join before Start.
-func (c cluster) activate(t *testing.T, name, main, law string) *fixture {
+func (c gatewaySet) activate(t *testing.T, name, main, law string) *fixture {
 	t.Helper()
 	for _, older := range c {
 		older.began = older.began.Add(-time.Minute)
@@ -118,7 +122,7 @@ func TestRollingUpdatePassesOnWhatAnEditHasExposed(t *testing.T) {
 		"deleted":   {want: "team-law.yaml is no longer included"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			gateways := cluster{}
+			gateways := gatewaySet{}
 			gateways.join(t, "a", clusterMain, lawGuarded)
 			for _, step := range [][2]string{{"a", "b"}, {"b", "c"}} {
 				f := gateways.join(t, step[1], clusterMain, c.law)
@@ -137,10 +141,10 @@ func TestRollingUpdatePassesOnWhatAnEditHasExposed(t *testing.T) {
 }
 
 func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	old := gateways.join(t, "old", clusterMain, lawGuarded)
 	old.began = old.began.Add(-time.Minute)
-	late := cluster{}.join(t, "late", clusterMain, lawNarrow)
+	late := gatewaySet{}.join(t, "late", clusterMain, lawNarrow)
 	late.expectLoss("")
 	gateways["late"] = late
 	late.peer.cluster = gateways
@@ -148,14 +152,12 @@ func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
 	old.inherit(t.Context())
 	late.inherit(t.Context())
 	late.expectLoss(lawExposed)
-	if late.needsCopy() || !old.needsCopy() {
-		t.Error("only the younger gateway may take the other's copy")
-	}
+	old.expectLoss("")
 }
 
 func TestRollingUpdateRemembersRetiredPools(t *testing.T) {
 	main := strings.Replace(clusterMain, "pools: [", "pools: [{name: old, endpoints: [{address: '127.0.0.1:8'}]}, ", 1)
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	gateways.join(t, "a", main, strings.Replace(lawGuarded, "app", "old", 1))
 	gateways.join(t, "b", main, lawGuarded).confirm()
 	delete(gateways, "a")
@@ -166,7 +168,7 @@ func TestRollingUpdateRemembersRetiredPools(t *testing.T) {
 }
 
 func TestOneReloadClearsAWarningOnAllGatewaysThatShowIt(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	gateways.join(t, "old", clusterMain, lawGuarded)
 	first := gateways.join(t, "first", clusterMain, lawNarrow)
 	second := gateways.join(t, "second", clusterMain, lawNarrow)
@@ -176,11 +178,13 @@ func TestOneReloadClearsAWarningOnAllGatewaysThatShowIt(t *testing.T) {
 	must(t, second.restart())
 	second.expectLoss("")
 	other.expectLoss("team-law.yaml is no longer included")
+	delete(gateways, "old")
+	delete(gateways, "other")
 	gateways.join(t, "third", clusterMain, lawNarrow).expectLoss("")
 }
 
 func TestReloadDoesNotClearItsOwnWarningOnOtherGateways(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	first := gateways.join(t, "first", clusterMain, lawGuarded)
 	second := gateways.join(t, "second", clusterMain, lawGuarded)
 	for _, f := range gateways {
@@ -194,10 +198,10 @@ func TestReloadDoesNotClearItsOwnWarningOnOtherGateways(t *testing.T) {
 }
 
 func TestPeersCopyThatCannotBeLoadedIsReported(t *testing.T) {
-	t.Setenv("AREA", "law")
-	gateways := cluster{}
-	gateways.join(t, "old", clusterMain, strings.Replace(lawGuarded, "/law", "/${AREA}", 1))
-	must(t, os.Unsetenv("AREA"))
+	t.Setenv("WAIT", "30s")
+	gateways := gatewaySet{}
+	gateways.join(t, "old", clusterMain, strings.Replace(lawGuarded, "pool:", "timeout: '${WAIT}', pool:", 1))
+	must(t, os.Unsetenv("WAIT"))
 	gateways.join(t, "same", clusterMain, lawGuarded).expectLoss("")
 	delete(gateways, "same")
 	first := gateways.join(t, "first", clusterMain, lawNarrow)
@@ -222,7 +226,7 @@ func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
 	t.Setenv("OLD_TOKEN", strings.Repeat("0123456789", 4))
 	users := filepath.Join(t.TempDir(), "users")
 	must(t, os.WriteFile(users, []byte("ann:$2y$05$"+strings.Repeat("a", 53)+"\n"), 0o600))
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	main := strings.Replace(clusterMain, "{auth: {require: [key]}", "{"+header+", auth: {require: [basic], basic: {file: "+users+"}}", 1)
 	old := gateways.join(t, "old", main+admin, lawGuarded)
 	must(t, os.Remove(users))
@@ -234,7 +238,7 @@ func TestReplacedCredentialsDoNotPreventTheComparison(t *testing.T) {
 }
 
 func TestClusterWithoutAKeyHandsOutNoFiles(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	open := gateways.join(t, "open", strings.Replace(clusterMain, clusterKey, "", 1), lawGuarded)
 	if files, err := rpc.Call(t.Context(), &open.peer, copyMethod, "open", rpc.None{}); !errors.Is(err, rpc.ErrNoHandler) {
 		t.Errorf("any program gets %s, %v", files, err)
@@ -242,7 +246,7 @@ func TestClusterWithoutAKeyHandsOutNoFiles(t *testing.T) {
 }
 
 func TestStartThatFailsLeavesNoCopyWithoutAHistory(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	gateways.join(t, "old", clusterMain, lawGuarded)
 	f := gateways.activate(t, "new", clusterMain, lawNarrow)
 	must(t, f.restart())
@@ -252,7 +256,7 @@ func TestStartThatFailsLeavesNoCopyWithoutAHistory(t *testing.T) {
 
 func TestRestartNeverRestoresAPeersFile(t *testing.T) {
 	main := strings.Replace(clusterMain, "team-*.yaml", "'team-[l-m]*.yaml'", 1)
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	gateways.join(t, "old", main, lawGuarded)
 	f := gateways.join(t, "new", main, "")
 	f.expectLoss("")
@@ -264,7 +268,7 @@ func TestRestartNeverRestoresAPeersFile(t *testing.T) {
 
 func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gateways := cluster{}
+		gateways := gatewaySet{}
 		for _, name := range []string{"a", "b", "c"} {
 			gateways.join(t, name, clusterMain, lawGuarded)
 		}
@@ -294,7 +298,7 @@ func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 
 func TestOddCopyOfAPeer(t *testing.T) {
 	for _, reply := range []string{`null`, `[null]`, `[{}]`, `[1, "x"]`, `[{"main": "a.yaml", "text": "e30=", "matches": {"*": ["b"]}}]`} {
-		gateways := cluster{}
+		gateways := gatewaySet{}
 		old := gateways.join(t, "old", clusterMain, lawGuarded)
 		old.peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte(reply), nil })
 		f := gateways.join(t, "new", clusterMain, lawNarrow)
@@ -306,7 +310,7 @@ func TestOddCopyOfAPeer(t *testing.T) {
 }
 
 func TestReloadNamesTheGatewaysThatKeepAWarning(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	f := gateways.join(t, "first", clusterMain, lawGuarded)
 	gateways.join(t, "older-release", clusterMain, lawGuarded).peer.handlers = nil
 	gateways.activate(t, "starting", clusterMain, lawGuarded)
@@ -323,7 +327,7 @@ func TestSharedConfirmationKeepsWhatAMaintenancePageHides(t *testing.T) {
 		wiki = "{name: wiki, use: [staff], match: {path: '/wiki/*'}, pool: app}, "
 		page = "{name: wiki, match: {path: '/wiki/*'}, respond: {status: 503}}, "
 	)
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	first := gateways.join(t, "first", clusterMain, strings.Replace(lawGuarded, "[{", "["+wiki+"{", 1))
 	second := gateways.join(t, "second", clusterMain, strings.Replace(lawGuarded, "[{", "["+wiki+"{", 1))
 	for _, f := range gateways {
@@ -336,7 +340,7 @@ func TestSharedConfirmationKeepsWhatAMaintenancePageHides(t *testing.T) {
 }
 
 func TestReloadAtAGatewayWithoutTheWarningShowsAndClearsIt(t *testing.T) {
-	gateways := cluster{}
+	gateways := gatewaySet{}
 	first := gateways.join(t, "first", clusterMain, lawGuarded)
 	second := gateways.join(t, "second", clusterMain, lawGuarded)
 	first.editLaw(lawNarrow)
@@ -349,4 +353,38 @@ func TestReloadAtAGatewayWithoutTheWarningShowsAndClearsIt(t *testing.T) {
 		t.Errorf("the warnings are %q", got)
 	}
 	second.expectLoss("")
+}
+
+func TestRollbackToTheConfigurationOfALingeringGateway(t *testing.T) {
+	for _, hasBackup := range []bool{false, true} {
+		gateways := gatewaySet{}
+		f := gateways.join(t, "lingering", clusterMain, lawNarrow)
+		gateways.join(t, "updated", clusterMain, lawGuarded)
+		if hasBackup {
+			must(t, f.restart())
+			must(t, f.Start(t.Context()))
+		} else {
+			f = gateways.join(t, "new", clusterMain, lawNarrow)
+		}
+		f.expectLoss(lawExposed)
+	}
+}
+
+func TestLaterEditOfAnOlderGatewayIsNotInherited(t *testing.T) {
+	gateways := gatewaySet{}
+	older := gateways.join(t, "older", clusterMain, lawNarrow)
+	f := gateways.join(t, "new", clusterMain, lawNarrow)
+	older.editLaw(lawGuarded)
+	f.inherit(t.Context())
+	f.expectLoss("")
+}
+
+func TestGatewaysWithAnotherKeyCannotSupplyTheCopy(t *testing.T) {
+	f := gatewaySet{}.activate(t, "new", clusterMain, lawNarrow)
+	f.peer.strangers = []cluster.Stranger{{}}
+	must(t, f.Start(t.Context()))
+	f.expectLoss("no other gateway has supplied that version")
+	f.confirm()
+	f.inherit(t.Context())
+	f.expectLoss("")
 }

@@ -71,8 +71,8 @@ type Reloader struct {
 	saved    *copyFile
 	workDir  workDir
 
-	knowsHistory atomic.Bool // The disk or an older gateway has supplied the earlier files, or shown that there are none.
-	hasStarted   atomic.Bool // Start has returned.
+	inherited  inheritance
+	hasStarted atomic.Bool // Start has returned.
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -98,6 +98,7 @@ func New(p component.Process, o Options) *Reloader {
 	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
+	r.inherited = inheritance{peers: map[string]bool{}, configs: map[string]bool{}}
 	r.serveCopy()
 	rpc.Serve(o.Peers, confirmMethod, r.receiveConfirmation)
 	return r
@@ -164,7 +165,7 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 	return v, nil
 }
 
-// Start activates the stored changes, and waits for the fleet's counts of their policies and for a peer's copy of the files.
+// Start activates the stored changes, and waits for the fleet's counts of their policies and for the peers' copies of the files.
 func (r *Reloader) Start(ctx context.Context) error {
 	defer r.hasStarted.Store(true)
 	r.ApplyStore()

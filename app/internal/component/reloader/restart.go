@@ -18,10 +18,9 @@ var (
 	errCopyUnfetched  = errors.New("no other gateway has supplied that version (see the log)")
 )
 
-// saveIncludedLocked replaces the copy, unless the next start should try again to read it or to fetch it.
+// saveIncludedLocked replaces the copy, unless the next start should try again to read it.
 func (r *Reloader) saveIncludedLocked() {
-	isMissing := errors.Is(r.included.copyErr, errCopyUnreadable) || errors.Is(r.included.copyErr, errCopyUnfetched)
-	if r.saved.path != "" && !isMissing {
+	if r.saved.path != "" && !errors.Is(r.included.copyErr, errCopyUnreadable) {
 		r.saved.save(r.versionsLocked())
 	}
 }
@@ -59,7 +58,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	if err != nil {
 		r.copyFailedLocked(errCopyUnreadable, err)
 	}
-	r.knowsHistory.Store(len(versions) > 0)
+	r.inherited.hadOwnCopy = len(versions) > 0
 	for _, version := range versions {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
@@ -152,7 +151,7 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk), true)
 	}
 	r.logEach(r.included.compare(file))
-	if !r.needsCopy() { // Otherwise Start saves it, so that a start that fails before then doesn't leave a copy without a history.
+	if r.inherited.hadOwnCopy || !r.sharesCopy() { // Otherwise Start saves it, so that a start that fails before then doesn't leave a copy without a history.
 		r.saveIncludedLocked()
 	}
 	return nil

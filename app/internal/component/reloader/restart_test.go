@@ -189,7 +189,7 @@ func TestRestartWithoutRepair(t *testing.T) {
 	const (
 		open    = "routes:\n- name: law\n  match: {path: /law}\n  pool: app\n"
 		guarded = open + "  use: [staff]\n"
-		extra   = "- {name: extra, match: {path: '/${EXTRA}'}, pool: app, use: [slow]}\n"
+		extra   = "- {name: extra, match: {path: /extra}, timeout: '${EXTRA}', pool: app, use: [slow]}\n"
 	)
 	for name, c := range map[string]struct{ text, movedText, want string }{
 		"deleted":            {want: "team-law.yaml is no longer included"},
@@ -200,7 +200,7 @@ func TestRestartWithoutRepair(t *testing.T) {
 	} {
 		for _, copyLoads := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, "/", copyLoads), func(t *testing.T) {
-				t.Setenv("EXTRA", "extra")
+				t.Setenv("EXTRA", "5s")
 				f := startTeams(t, teamsMain)
 				must(t, os.WriteFile(f.path("team-law.yaml"), []byte(guarded+extra), 0o600))
 				must(t, f.reload(strings.Replace(teamsMain, "{staff:", "{slow: {timeout: 1m}, staff:", 1)))
@@ -252,9 +252,9 @@ func TestUnusableCopyIsKept(t *testing.T) {
 }
 
 func TestLaterFilesAreSavedBesideAVersionThatNoLongerLoads(t *testing.T) {
-	t.Setenv("AREA", "news")
-	f := startTeams(t, teamsMain+"routes: [{name: news, match: {path: '/${AREA}'}, pool: app}]\n")
-	must(t, os.Unsetenv("AREA"))
+	t.Setenv("WAIT", "5s")
+	f := startTeams(t, teamsMain+"routes: [{name: news, match: {path: /news}, timeout: '${WAIT}', pool: app}]\n")
+	must(t, os.Unsetenv("WAIT"))
 	f.save(teamsMain)
 	must(t, f.restart())
 	must(t, os.WriteFile(f.path("team-pay.yaml"), []byte(strings.ReplaceAll(staffRoute, "law", "pay")), 0o600))
@@ -265,6 +265,29 @@ func TestLaterFilesAreSavedBesideAVersionThatNoLongerLoads(t *testing.T) {
 	f.expect("law pay rest")
 	if got := f.Active().AccessWarnings().Error(); !strings.Contains(got, copyProblem) || !f.LastReload().IsRepaired {
 		t.Errorf("the warnings are %q, and the last reload is %+v", got, f.LastReload())
+	}
+}
+
+func TestEditThroughAVariable(t *testing.T) {
+	const law = "routes: [{name: law, use: [staff], auth: {optional: '${PUBLIC:-false}'}, match: {path: '${AREA}'}, pool: app, " +
+		"request: {set: [{name: Authorization, value: '${TOKEN}'}]}}]\n"
+	for variable, c := range map[string]struct{ value, want string }{
+		"AREA":   {"/law/new/*", "requests for the route law can pass through the route rest"},
+		"PUBLIC": {"true", "auth.optional is now true"},
+	} {
+		t.Run(variable, func(t *testing.T) {
+			t.Setenv("AREA", "/law/*")
+			t.Setenv("TOKEN", "zebra")
+			f := startTeams(t, teamsMain)
+			must(t, os.WriteFile(f.path("team-law.yaml"), []byte(law), 0o600))
+			f.confirm()
+			f.confirm()
+			if saved := string(f.Active().Base.SaveFiles()); strings.Contains(saved, "zebra") {
+				t.Errorf("the copy has a credential: %s", saved)
+			}
+			t.Setenv(variable, c.value)
+			f.expectLastingWarning(c.want)
+		})
 	}
 }
 

@@ -59,8 +59,7 @@ routes:
 }
 
 func TestExplanationAnswersForTheNamedListener(t *testing.T) {
-	g := newGateway(t, `
-listeners: [{name: web, address: '127.0.0.1:8000'}, {name: asked, address: '127.0.0.1:8001', decide: nginx}]
+	g := newGateway(t, `listeners: [{name: web, address: '127.0.0.1:8000'}, {name: asked, address: '127.0.0.1:8001', decide: nginx}]
 trusted_proxies: [127.0.0.1/32]
 routes: [{name: page, match: {path: /page}, respond: {body: ok}}, {name: rest}]`)
 	const forwarded = "the calling proxy is allowed to forward the request"

@@ -55,7 +55,7 @@ local function convert(b, from, to, full)
   if b.f > 0 then owed = owed + 1 end
   local was = owed
   owed = math.ceil(owed * on / op * np / nn * (1 + 2 ^ -40))
-  b.faster = owed < was
+  b.converted = owed < was
   if owed > was and owed > full + 1 then owed = math.min(owed, math.ceil(full + 1 + was * (1 - full / owed))) end
   b.tat, b.f = now + math.min(owed, LONGEST), 0
 end
@@ -158,7 +158,10 @@ function window.load(key, s)
   local v = redis.call('GET', key)
   if v then
     local start, stop, used = string.match(v, '^(%d+) (%d+) (%d+)$')
-    if start and tonumber(stop) > now then b.used, b.was = tonumber(used), tonumber(start) end
+    if start and tonumber(stop) > now then
+      b.used, b.was = tonumber(used), tonumber(start)
+      b.converted = s.per > 0 and tonumber(stop) ~= b.stop
+    end
   end
   b.used0 = b.used
   return b
@@ -240,6 +243,7 @@ function sliding.load(key, s)
   b.used, b.used0, b.newest = total, total, newest
   if v[3] ~= s.tag or newest > k + 1 then -- other numbers, or a clock set back: all of it counts as spent now
     b.anew, b.moved, b.newest = true, total, b.k
+    b.converted = v[3] ~= s.tag
   elseif newest > k then
     b.k = newest
   end
@@ -553,8 +557,10 @@ if refused > 0 then -- the others say how they stand with nothing spent
   end
   for i = 1, #steps do
     local b = buckets[steps[i].key]
-    if b.faster and mode == 'take' then
-      b.tat, b.f, b.faster = b.tat0, b.f0, false
+    if b.converted and mode == 'take' then -- It is stored under the new rate or window, with nothing spent.
+      b.tat, b.f = b.tat0, b.f0
+      b.used, b.added = b.used0, 0
+      b.converted = false
       save(b, steps[i])
     end
   end

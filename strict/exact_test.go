@@ -208,6 +208,34 @@ func TestNumbersChange(t *testing.T) {
 	f("sliding", windowOf(limiter.SlidingWindow, 10, second), windowOf(limiter.SlidingWindow, 20, time.Minute), 7, 13)
 }
 
+// TestWindowChangesWhileAKeyIsRefused: the new window applies although no request passes, so Retry-After is true.
+func TestWindowChangesWhileAKeyIsRefused(t *testing.T) {
+	r := newServer(t)
+	var clock atomic.Int64
+	s := opened(t, Config{Addresses: []string{r.addr()}}, clock.Load)
+	for _, c := range []struct {
+		algorithm   limiter.Algorithm
+		from, to    time.Duration
+		passesLater bool
+	}{
+		{limiter.FixedWindow, time.Minute, 1000 * time.Hour, false},
+		{limiter.SlidingWindow, time.Minute, 1000 * time.Hour, false},
+		{limiter.SlidingWindow, 1000 * time.Hour, time.Minute, true},
+	} {
+		clock.Store(start)
+		id := runs.Add(1)
+		take(t, s, Ask{Policy: policy(t, id, windowOf(c.algorithm, 5, c.from)), Key: key(1), N: 5})
+		edited := Ask{Policy: policy(t, id, windowOf(c.algorithm, 5, c.to)), Key: key(1), N: 1}
+		if take(t, s, edited).OK {
+			t.Errorf("%+v: the edit has reset the count", c)
+		}
+		clock.Add((2 * time.Minute).Microseconds())
+		if a := take(t, s, edited); a.OK != c.passesLater {
+			t.Errorf("%+v: two minutes later, the answer is %+v", c, a)
+		}
+	}
+}
+
 func windowOf(a limiter.Algorithm, n int64, per time.Duration) limiter.Spec {
 	return limiter.Spec{Algorithm: a, Rate: limiter.Rate{N: n, Per: per}, Parts: 10}
 }

@@ -1,6 +1,12 @@
 package config
 
-import "regexp"
+import (
+	"reflect"
+	"regexp"
+	"slices"
+
+	"weir/internal/credential"
+)
 
 // A saved copy is built again later, or on another gateway, where variables and files may have changed. This file says which
 // of those matter to a comparison.
@@ -18,12 +24,40 @@ var uncomparedKeys = regexp.MustCompile(`^(node|admin|jwt|auth|cluster|control|u
 	`|^(routes\[\d+\]|route_settings\..+)\.(request|response|refusals|fallback\.respond|respond\.(file|body|headers)|auth\.(basic|forward))\b` +
 	`|^pools\[\d+\]\.(tls|health|discovery\.kubernetes\.(token_file|ca|cert|key))\b`)
 
-// noteCompared records the variables in the value being decoded, if a comparison reads it.
-func (d *decoder) noteCompared(written string) {
-	if d.source == nil || d.source.compared == nil || !comparedKeys.MatchString(d.where()) {
+// variableUses says what a configuration uses variables for.
+type variableUses struct {
+	compared map[string]string // These are the values of the variables in comparedKeys, unless they are named like credentials.
+	visible  map[string]bool   // These variables have a use that is neither a secret nor in uncomparedKeys.
+}
+
+// noteUses records the variables in the value being decoded, which has the type t.
+func (d *decoder) noteUses(t reflect.Type, written string) {
+	if d.source == nil || d.source.uses.visible == nil || t == secretType || uncomparedKeys.MatchString(d.where()) {
 		return
 	}
-	for _, reference := range variable.FindAllStringSubmatch(written, -1) {
-		d.source.compared[reference[1]], _ = d.env(reference[1]) // An empty value selects the default, as a missing one does.
+	isCompared := comparedKeys.MatchString(d.where())
+	note := func(name string) (string, bool) {
+		value, _ := d.env(name)
+		d.source.uses.visible[name] = true
+		if isCompared && !credential.Named(name) {
+			d.source.uses.compared[name] = value // An empty value selects the default, as a missing one does.
+		}
+		return value, true
+	}
+	expand(written, note, "text")
+}
+
+// variablesFor returns the variables to build a copy with. Another gateway's copy gets only those that c's own routes, pools and
+// other visible settings use, so that it can't put a secret into a warning.
+func (c *Config) variablesFor(saved *savedInputs) func(string) (string, bool) {
+	return func(name string) (string, bool) {
+		if value, isSaved := saved.Variables[name]; isSaved {
+			return value, true
+		}
+		isInPattern := func(s Substitution) bool { return s.Written == "${"+name+"}" }
+		if saved.IsFromPeer && !c.source.uses.visible[name] && !slices.ContainsFunc(c.source.variables, isInPattern) {
+			return "", false
+		}
+		return c.source.env(name)
 	}
 }

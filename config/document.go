@@ -30,7 +30,7 @@ type document struct {
 	written  map[string]string // paths as the file has them, by where they were found
 
 	substitutions map[string][]Substitution // by top-level key
-	compared      map[string]string         // It has the variables in comparedKeys, by name.
+	uses          variableUses
 
 	// A renewal of secrets takes the other input files as they were, so that none can hold it up.
 	renewal  bool

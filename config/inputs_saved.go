@@ -18,7 +18,7 @@ import (
 )
 
 // savedInputs is the stored form of a configuration's files. It omits the values of secret files, and of all variables
-// but those in comparedKeys.
+// but those in [variableUses.compared].
 type savedInputs struct {
 	Main    string              `json:"main"`
 	AbsMain string              `json:"abs_main"`
@@ -145,7 +145,7 @@ func (c *Config) saveFilesWith(h history) []byte {
 		Denies:  s.denyFiles,
 		history: h,
 
-		Variables: s.compared,
+		Variables: s.uses.compared,
 	}
 	saved.AbsMain, _ = filepath.Abs(saved.Main) // After an error, only the same spelling matches.
 	for pattern, found := range s.inputs.searches {
@@ -185,13 +185,7 @@ func (c *Config) FromSaved(data []byte) (*Config, error) {
 	for path, text := range saved.Files {
 		inputs.files[path] = inputFile{text: text}
 	}
-	env := func(name string) (string, bool) {
-		if value, isSaved := saved.Variables[name]; isSaved {
-			return value, true
-		}
-		return c.source.env(name)
-	}
-	previous, err := c.rebuild(&parser{env: env, ignoredKeys: uncomparedKeys}, saved.Text, inputs)
+	previous, err := c.rebuild(&parser{env: c.variablesFor(&saved), ignoredKeys: uncomparedKeys}, saved.Text, inputs)
 	if len(inputs.searches) != len(saved.Matches) || len(inputs.lists) != len(saved.Lists) {
 		return nil, errors.New("a variable in an include pattern or in the path of an address list has changed")
 	}

@@ -73,7 +73,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		overrides: overrides,
 		expanded:  map[string]string{},
 		written:   map[string]string{},
-		compared:  map[string]string{},
+		uses:      variableUses{compared: map[string]string{}, visible: map[string]bool{}},
 		secrets:   map[string]SecretFile{},
 		found:     map[string]string{},
 		bodies:    map[string]string{},

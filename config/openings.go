@@ -34,7 +34,23 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
 	o.findInLists()
+	o.hideSecrets()
 	return o.all, o.suspect
+}
+
+// hideSecrets takes the secrets of both configurations out of the messages, because an example request may have one in its path.
+func (o *openings) hideSecrets() {
+	if len(o.all)+len(o.suspect) == 0 {
+		return
+	}
+	for _, c := range []*Config{o.was, o.now} {
+		hide := c.Secrets().Hider(c)
+		for _, list := range []Faults{o.all, o.suspect} {
+			for i := range list {
+				list[i].Message = hide(list[i].Message)
+			}
+		}
+	}
 }
 
 // isComposed reports whether c has included files, address lists or shared settings.
@@ -232,12 +248,12 @@ func (o *openings) findInLimits() {
 
 // findLostRouteLists reports the policies and plans that have lost their last route, and so apply to all routes instead of none.
 func (o *openings) findLostRouteLists() {
-	ofPolicy := func(p *Policy) (string, []string) { return p.Name, p.Routes }
-	for _, i := range withoutRoutes(o.was.Policies, o.now.Policies, ofPolicy) {
+	policyRoutes := func(p *Policy) (string, []string) { return p.Name, p.Routes }
+	for _, i := range withoutRoutes(o.was.Policies, o.now.Policies, policyRoutes) {
 		o.add(&o.all, "", "the policy "+o.was.Policies[i].Name+" no longer lists any routes, so it now limits all of them")
 	}
-	ofPlan := func(p *Plan) (string, []string) { return p.Name, p.Routes }
-	for _, i := range withoutRoutes(o.was.Plans, o.now.Plans, ofPlan) {
+	planRoutes := func(p *Plan) (string, []string) { return p.Name, p.Routes }
+	for _, i := range withoutRoutes(o.was.Plans, o.now.Plans, planRoutes) {
 		if file, _ := o.was.source.fileOf("plans", i); !o.isCut(file) { // Otherwise findCutItems reports it.
 			o.add(&o.all, "", "the plan "+o.was.Plans[i].Name+" no longer lists any routes, so it now allows all of them")
 		}

@@ -46,10 +46,14 @@ func (c *Config) warnOfOverlaps(warn warnFunc) {
 			"for %s: list the hosts that %[1]s should serve in its `match.hosts`, or move it to a file that is included later",
 			c.Routes[i].Name, c.listRoutes([]int{found.intruders[i]}))
 	}
+	otherwise := "remove `respond` if the requests are meant to pass"
+	if c.decides("") {
+		otherwise = "set `match.listeners` to the listeners that proxy"
+	}
 	for _, i := range slices.Sorted(maps.Keys(found.pages)) {
 		warn(fmt.Sprintf("routes[%d].respond", i), "forward auth treats a 2xx response as permission, so the proxy forwards the requests "+
-			"of the route %s without the access controls of %s: respond with an error status such as 503, or set `match.listeners` "+
-			"to the listeners that proxy", c.Routes[i].Name, c.listRoutes([]int{found.pages[i]}))
+			"of the route %s without the access controls of %s: respond with an error status such as 503, or "+otherwise,
+			c.Routes[i].Name, c.listRoutes([]int{found.pages[i]}))
 	}
 	for _, i := range slices.Sorted(maps.Keys(found.broad)) {
 		o := found.broad[i]
@@ -129,7 +133,7 @@ func (c *Config) findOverlaps() overlaps {
 				}
 			}
 		}
-		mayTakeRequests := r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses() || r.showsAPage() && c.hasForwardAuth()
+		mayTakeRequests := r.letsThrough() || s.files[j] != "" && !r.OnlyRefuses() || c.isForwardedPage(r)
 		if mayTakeRequests && !r.takesOnlyPreflights() {
 			earlier.addMatch(&r.Match, j)
 		}
@@ -207,9 +211,8 @@ func (s *overlapSearch) compare(i, j int) {
 }
 
 // notePage records a fixed page i that tells another proxy to forward some requests of the protected route j.
-// Without a listener that proxies, warnOfDecidedRoute reports every page.
 func (s *overlapSearch) notePage(i, j int) {
-	if _, isKnown := s.pages[i]; !isKnown && s.Routes[i].showsAPage() && s.decides("") && s.skipsAtForwardAuth(&s.Routes[i], &s.Routes[j]) {
+	if _, isKnown := s.pages[i]; !isKnown && s.isForwardedPage(&s.Routes[i]) && s.skipsAtForwardAuth(&s.Routes[i], &s.Routes[j]) {
 		s.pages[i] = j
 	}
 }
@@ -221,9 +224,12 @@ func (c *Config) skipsAtForwardAuth(r, guard *Route) bool {
 	return slices.ContainsFunc(c.Listeners, servesBoth) && guard.isProtected() && !guard.admitsAnyone() && lackedGuard(r, guard) != ""
 }
 
-// showsAPage reports whether r answers with content of its own and a 2xx status.
-func (r *Route) showsAPage() bool {
-	return r.Respond != nil && r.Respond.Status < http.StatusMultipleChoices && (r.Respond.Body != "" || r.Respond.File != "")
+// isForwardedPage reports whether r is meant to answer requests itself, although its status makes another proxy forward them.
+func (c *Config) isForwardedPage(r *Route) bool {
+	if r.Respond == nil || !r.passesForwardAuth() || !c.hasForwardAuth() {
+		return false
+	}
+	return r.Respond.Body != "" || r.Respond.File != "" || c.isMaintenancePage(r)
 }
 
 // isGuardedBefore reports whether, on each host of route i, an earlier guarded route takes all requests for m's path.
@@ -326,4 +332,6 @@ func (c *Config) leavesToAProxy(r *Route) bool {
 }
 
 // passesForwardAuth reports whether another proxy is told to forward the requests that r admits.
-func (r *Route) passesForwardAuth() bool { return r.Redirect == nil && !r.OnlyRefuses() }
+func (r *Route) passesForwardAuth() bool {
+	return r.Redirect == nil && (r.Respond == nil || r.Respond.Status < http.StatusMultipleChoices)
+}

@@ -52,6 +52,13 @@ func TestWarningOfRoutesThatForwardAuthLetsThrough(t *testing.T) {
 		}
 	}
 	warnsNot(t, twoPools+page+billing)
+	onlyDecides := strings.Replace(listeners, "{name: web, address: ':8000'}, ", "", 1)
+	for _, first := range []string{page, "  - {name: first, respond: {}}\n"} {
+		got := folder{"main.yaml": onlyDecides + first + billing}.mustLoad(t).AccessWarnings().Error()
+		if !strings.Contains(got, "such as 503, or remove `respond`") {
+			t.Errorf("%s got %q", first, got)
+		}
+	}
 }
 
 func TestWarningOfARewrittenPathThatClientsCanSend(t *testing.T) {

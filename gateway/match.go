@@ -86,7 +86,7 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 			"which is allowed only on routes with encoded_slash enabled", Close: true}
 	case m.Route == nil:
 		v = unrouted
-	case m.Route.onlyDecides && !by.Decides && (!by.Explains || by.NamesProxy):
+	case m.Route.onlyDecides && !by.Decides && (!by.Explains || by.AtProxyListener):
 		v = notProxied
 	case m.Preflight, m.Route.Targets == nil: // nothing is forwarded, so hops don't matter
 	case m.Route.Transform.Climbs(r.NormalPath):

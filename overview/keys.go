@@ -199,7 +199,7 @@ func (k *Key) advise(now time.Time) string {
 	total := float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
 	if k.longWindow() > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
 		times = total
-	} else if k.period() > time.Minute && k.Refused > 0 { // One minute's burst need not go on for the whole period.
+	} else if k.period() > time.Minute && k.Refused > 0 { // One minute's burst may not last.
 		times = min(times, total)
 	}
 	age := now.Sub(k.LimitedSince)

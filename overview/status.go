@@ -252,7 +252,7 @@ func (f *facts) judgeGateways() {
 			}
 			effect := "The gateway is still using the previous configuration"
 			if h.IsRepaired {
-				effect = "The gateway has started with its saved copy of the damaged files, and has applied any changes to the other files"
+				effect = "The gateway is using the files that it found at startup, with its saved copy in place of the damaged ones"
 			}
 			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, effect, cause)
 		case f.refuserBeside(h) != "":

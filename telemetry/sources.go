@@ -104,7 +104,7 @@ type ConfigInfo struct {
 
 	ReloadError string // It says why the last reload failed.
 	WouldExpose bool   // The last reload failed because it would have exposed routes.
-	IsRepaired  bool   // The failure was at startup, and only the damaged files are from the previous configuration.
+	IsRepaired  bool   // The active configuration is from the start, and has the saved copy of the damaged files.
 }
 
 // ClusterStats is this gateway's view of the cluster.

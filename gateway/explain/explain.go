@@ -215,7 +215,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	}
 	var m gateway.Admission
 	proxies := func(l config.Listener) bool { return l.Name == q.Listener && l.Decide == "" }
-	by := auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true, NamesProxy: slices.ContainsFunc(s.Conf.Listeners, proxies)}
+	by := auth.Entrance{Customer: q.Customer, APIKey: q.APIKey, Explains: true, AtProxyListener: slices.ContainsFunc(s.Conf.Listeners, proxies)}
 	v := s.Admit(r, by, &m)
 	if !v.Refuses() && !m.Preflight {
 		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
@@ -260,7 +260,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	switch {
 	case m.LastHop:
 		e.Answer = "204, because Max-Forwards is 0"
-	case c.OnlyDecides(), isForwardAuth && c.Respond != nil && !c.OnlyRefuses():
+	case c.OnlyDecides(), isForwardAuth && c.Respond != nil && c.Respond.Status < http.StatusMultipleChoices:
 		e.Answer = "the calling proxy is allowed to forward the request"
 	case c.Usage:
 		e.Answer = "the caller's usage"

@@ -61,7 +61,7 @@ routes:
 func TestExplanationAnswersForTheNamedListener(t *testing.T) {
 	g := newGateway(t, `listeners: [{name: web, address: '127.0.0.1:8000'}, {name: asked, address: '127.0.0.1:8001', decide: nginx}]
 trusted_proxies: [127.0.0.1/32]
-routes: [{name: page, match: {path: /page}, respond: {body: ok}}, {name: rest}]`)
+routes: [{name: page, match: {path: /page}, respond: {body: ok}}, {name: moved, match: {path: /moved}, respond: {status: 303}}, {name: rest}]`)
 	const forwarded = "the calling proxy is allowed to forward the request"
 	for _, c := range []struct {
 		url, listener, answer string
@@ -69,6 +69,7 @@ routes: [{name: page, match: {path: /page}, respond: {body: ok}}, {name: rest}]`
 	}{
 		{"/page", "web", "respond 200", 0},
 		{"/page", "asked", forwarded, 0},
+		{"/moved", "asked", "respond 303", 0},
 		{"/other", "web", "", 404},
 		{"/other", "asked", forwarded, 0},
 		{"/other", "", forwarded, 0},

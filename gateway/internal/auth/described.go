@@ -20,12 +20,12 @@ type Entrance struct {
 	APIKey   string // stands in for a key in the request
 	Customer string // the asker vouches for this caller, unless there is a key
 
-	Decides      bool // the asker sends the request on as it is, so nothing can be removed from it
-	NoPreflights bool // a CORS preflight is a request like any other
-	ProofDecides bool // A field for a credential overrules Customer, even if its value is empty or unknown.
-	Looks        bool // the use of a key is not noted
-	Explains     bool // besides, no service is called, and no failure counted
-	NamesProxy   bool // The explanation is about a listener that proxies, so a route without a target gets 404.
+	Decides         bool // the asker sends the request on as it is, so nothing can be removed from it
+	NoPreflights    bool // a CORS preflight is a request like any other
+	ProofDecides    bool // A field for a credential overrules Customer, even if its value is empty or unknown.
+	Looks           bool // the use of a key is not noted
+	Explains        bool // besides, no service is called, and no failure counted
+	AtProxyListener bool // The explanation is about a listener that proxies, so a route without a target gets 404.
 }
 
 // NamesCaller reports whether the asker has given a key or a customer.

@@ -19,6 +19,7 @@ import (
 	"weir/alerts"
 	"weir/app/internal/component"
 	"weir/app/internal/component/countcopy"
+	"weir/cluster"
 	"weir/config"
 	"weir/control"
 	"weir/fleet"
@@ -45,7 +46,7 @@ type peerReply struct {
 
 var startedMethod = rpc.Method[rpc.None, peerReply]{Topic: "counts.outlines", Request: rpc.Empty(), Response: rpc.JSON[peerReply]()}
 
-// resetsMethod has its own timeout, because its reply can be large.
+// resetsMethod is separate from startedMethod, because its reply can be large, and a slow one must not look like lost counts.
 var resetsMethod = rpc.JSONMethod[rpc.None, resets]("counts.resets")
 
 // Sources are where a gateway learns of its fleet's past.
@@ -168,7 +169,7 @@ func (c *Check) Start(ctx context.Context) error {
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
 	e.knownDisk = saved.Policies != nil
 	e.ranBefore = slices.ContainsFunc(saved.Policies, isOwnQuota) || c.hasSharedCustomers()
-	e.stranger = len(c.from.Fleet.Strangers()) > 0
+	e.stranger = slices.ContainsFunc(c.from.Fleet.Strangers(), cluster.Stranger.IsForeign)
 	if !e.disk && len(first.Policies) > 0 {
 		e.peer = c.hasPeerWithCounts(ctx, e.empty)
 	}

@@ -18,6 +18,37 @@ type outline struct {
 	KeyOwners map[string]string `json:"key_owners,omitempty"` // See [config.Config.KeyOwners].
 }
 
+// addReverts gives o the policies and API keys that next has as they were in an earlier outline. Their counts continue.
+func (o *outline) addReverts(earlier, next outline) {
+	named := func(list []quota.Outline, name string) int {
+		return slices.IndexFunc(list, func(p quota.Outline) bool { return p.Name == name })
+	}
+	for _, p := range next.Policies {
+		was := named(earlier.Policies, p.Name)
+		if was < 0 || resetsCounts(earlier.Policies[was], p) {
+			continue
+		}
+		mistaken := named(o.Policies, p.Name)
+		if mistaken < 0 { // The edit had renamed p.
+			mistaken = slices.IndexFunc(o.Policies, func(own quota.Outline) bool {
+				return named(earlier.Policies, own.Name) < 0 && named(next.Policies, own.Name) < 0 && resetsCounts(own, p)
+			})
+		}
+		if mistaken >= 0 {
+			o.Policies[mistaken] = p
+		}
+	}
+	for key, owner := range earlier.KeyOwners {
+		if next.KeyOwners[key] == owner {
+			delete(o.KeyOwners, key)
+		}
+	}
+}
+
+func resetsCounts(was, now quota.Outline) bool {
+	return quota.Anew([]quota.Outline{was}, []quota.Outline{now}) != nil
+}
+
 // version is an active configuration with its outline.
 type version struct {
 	outline
@@ -50,19 +81,17 @@ type resets struct {
 // after returns the state for a new configuration. Reverting an edit is no new reset.
 func (r resets) after(next version, now time.Time) resets {
 	var open []edit
-	isRevert := false
+	before := outline{Policies: slices.Clone(r.Policies), KeyOwners: maps.Clone(r.KeyOwners)}
 	for _, e := range r.Edits {
 		if !now.Before(e.Until) {
 			continue
 		}
-		warnings := next.resetsSince(e.Before)
-		isRevert = isRevert || len(warnings) < len(e.Warnings)
-		if len(warnings) > 0 {
+		before.addReverts(e.Before, next.outline)
+		if warnings := next.resetsSince(e.Before); len(warnings) > 0 {
 			open = append(open, edit{Before: e.Before, Warnings: warnings, Until: e.Until})
 		}
 	}
-	if warnings := next.resetsSince(r.outline); len(warnings) > 0 && !isRevert && len(open) < maxEdits {
-		before := outline{Policies: r.Policies, KeyOwners: maps.Clone(r.KeyOwners)}
+	if warnings := next.resetsSince(before); len(warnings) > 0 && len(open) < maxEdits {
 		maps.DeleteFunc(before.KeyOwners, func(key, owner string) bool { return next.KeyOwners[key] == owner })
 		open = append(open, edit{Before: before, Warnings: warnings, Until: now.Add(shownFor)})
 	}

@@ -30,6 +30,10 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 		{minute: 189, policy: "monthly", former: "calls", customer: "globex", want: []string{customerRenamed}},
 		{minute: 190, policy: "monthly", former: "calls", customer: "globex"},
 		{minute: 191, policy: "monthly", customer: "globex"},
+		{minute: 300, policy: "calls", former: "monthly", customer: "acme", want: []string{"the customer acme"}},
+		{minute: 400, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
+		{minute: 401, policy: "calls", customer: "globex", want: []string{customerRenamed}},
+		{minute: 402, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
 	} {
 		conf := &config.Config{Customers: []config.Customer{{Name: step.customer, Keys: []config.CustomerKey{{SHA256: "ab"}}}}}
 		policies := []quota.Outline{{Name: step.policy, FormerNames: []string{step.former}, Algorithm: "quota"}}

@@ -1,7 +1,7 @@
 package reloader
 
 import (
-	"bytes"
+	"crypto/sha256"
 	"encoding/json"
 	"slices"
 
@@ -40,10 +40,13 @@ func (b baseline) save() json.RawMessage {
 	return files
 }
 
-// has reports whether one of the baselines equals b.
-func (in *included) has(b baseline) bool {
-	files := b.save()
-	return slices.ContainsFunc(in.baselines, func(own baseline) bool { return bytes.Equal(own.save(), files) })
+// withoutKnown returns the candidates that equal none of the baselines.
+func withoutKnown(candidates, baselines []baseline) []baseline {
+	known := map[[sha256.Size]byte]bool{}
+	for _, b := range baselines {
+		known[sha256.Sum256(b.save())] = true
+	}
+	return slices.DeleteFunc(candidates, func(b baseline) bool { return known[sha256.Sum256(b.save())] })
 }
 
 // savedPages returns the pages of a saved baseline.

@@ -2,14 +2,12 @@ package reloader
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"weir/config"
-	"weir/fleet"
 	"weir/internal/rpc"
 )
 
@@ -17,6 +15,7 @@ import (
 
 // outcome says what a requested reload has done to the warnings in the status.
 type outcome struct {
+	active  *Active // This is what the reload has installed.
 	cleared config.Faults
 	lasting config.Faults // The reload has caused these itself.
 }
@@ -40,17 +39,16 @@ var confirmMethod = rpc.JSONMethod[confirmation, []string]("config.confirm")
 // shareConfirmation passes an outcome on. It returns the further warnings that this has cleared, and names the gateways that
 // may have missed it.
 func (r *Reloader) shareConfirmation(o outcome) (warnings config.Faults) {
-	if !r.process.Conf.Cluster.Enabled || len(o.cleared) == 0 && !r.Active().Base.NeedsHistory() {
+	if !r.process.Conf.Cluster.Enabled || len(o.cleared) == 0 && !o.active.Base.NeedsHistory() {
 		return nil
 	}
-	c := confirmation{Config: r.Active().FleetHash(), Cleared: r.portableTexts(o.cleared), Lasting: r.portableTexts(o.lasting)}
+	c := confirmation{Config: o.active.FleetHash(), Cleared: r.portableTexts(o.cleared), Lasting: r.portableTexts(o.lasting)}
 	ctx, cancel := context.WithTimeout(r.process.Stopping, peerTimeout)
 	defer cancel()
 	shown := slices.Clone(c.Cleared)
 	var silent []string
 	for _, reply := range rpc.CallAll(ctx, r.options.Peers, confirmMethod, c) {
-		hasNoWarnings := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld) || errors.Is(reply.Err, fleet.ErrLost)
-		if reply.Err != nil && !hasNoWarnings {
+		if reply.Err != nil && !isUnsupported(reply.Err) {
 			silent = append(silent, reply.Node)
 		}
 		for _, text := range reply.Value {
@@ -81,7 +79,7 @@ func (r *Reloader) receiveConfirmation(ctx context.Context, c confirmation) (cle
 	if !r.hasStarted.Load() {
 		return nil, errStarting
 	}
-	if len(*r.included.opened.Load()) == 0 { // This spares the caller the wait for a reload in progress.
+	if r.included.isClean.Load() { // This spares the caller the wait for a reload in progress.
 		return nil, nil
 	}
 	r.loading.Lock()
@@ -93,25 +91,29 @@ func (r *Reloader) receiveConfirmation(ctx context.Context, c confirmation) (cle
 	file := r.Active().Base
 	isUnconfirmed := func(warning string) bool { return !c.covers(warning, r.Active().FleetHash()) }
 	var kept []baseline
+	hasChanged := false
 	for _, b := range in.baselines {
 		lost, _ := in.lostSince(file, b.conf)
 		texts := r.portableTexts(lost)
-		if b.isMuted(file) || len(texts) == 0 || slices.ContainsFunc(texts, isUnconfirmed) {
+		isConfirmed := !slices.ContainsFunc(texts, isUnconfirmed) && (len(texts) > 0 || c.Config == r.Active().FleetHash())
+		if b.isMuted(file) || !isConfirmed {
 			kept = append(kept, b)
 			continue
 		}
+		hasChanged = true
 		cleared = append(cleared, texts...)
 		kept = append(kept, confirm([]baseline{b}, file, file, nil)...) // It stays, muted, if maintenance pages hide more.
 	}
-	if texts := r.portableTexts(in.copyWarning()); len(texts) > 0 && !isUnconfirmed(texts[0]) {
+	if texts := r.portableTexts(in.gaps.warning()); len(texts) > 0 && !isUnconfirmed(texts[0]) {
+		hasChanged = true
 		cleared = append(cleared, texts...)
-		in.forgetUnusableCopy()
+		in.gaps = gaps{}
 	}
-	if len(cleared) > 0 {
+	if hasChanged {
 		in.baselines = kept
 		in.compare(file)
 		r.saveIncludedLocked()
-		r.process.Log.Info("a reload on another gateway has cleared configuration warnings")
+		r.process.Log.Info("a reload on another gateway has confirmed the configuration", "cleared_warnings", len(cleared))
 	}
 	return cleared, nil
 }

@@ -121,6 +121,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, out
 	}
 	deferred = append(deferred, r.checkPathsLocked()...)
 	lost, confirmed := r.included.remember(file, previousFile, confirms)
+	confirmed.active = r.Active()
 	deferred = append(deferred, lost...)
 	r.saveIncludedLocked()
 

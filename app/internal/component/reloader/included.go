@@ -1,10 +1,7 @@
 package reloader
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"sync/atomic"
 
@@ -16,7 +13,6 @@ const (
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
 	exposedAdvice = "this reload has exposed the route, so restore the file unless that is intended"
 	clearedNote   = " (this reload has cleared the warning)"
-	copyProblem   = "cannot compare the configuration files with their earlier version"
 )
 
 // included follows the included files and address lists. Reloader.loading guards all fields but the atomic ones.
@@ -25,13 +21,13 @@ type included struct {
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has
 
-	baselines []baseline        // earlier configurations with guards that are now lost, oldest first
-	copyErr   error             // It says why an earlier version is unusable, until somebody asks for a reload.
-	unusable  []json.RawMessage // These versions didn't load. They stay in the copy, so restarts and new gateways report them too.
-	misplaced config.Faults     // These are warnings about relative paths.
+	baselines []baseline // earlier configurations with guards that are now lost, oldest first
+	gaps      gaps
+	misplaced config.Faults // These are warnings about relative paths.
 
 	opened        atomic.Pointer[config.Faults] // for the status
 	hasLostGuards atomic.Bool                   // Some of opened are about lost guards, or about a comparison that failed.
+	isClean       atomic.Bool                   // There is nothing that a reload could confirm.
 
 	compared map[[2]*config.Config]losses // A reload needs each comparison several times. It is nil after a successful one.
 }
@@ -119,8 +115,8 @@ func (in *included) remember(file, previous *config.Config, confirms bool) (warn
 		in.baselines = append(in.baselines, baseline{conf: previous})
 	}
 	in.baselines = confirm(in.baselines, file, previous, guardedIn)
-	o.cleared = in.copyWarning()
-	in.forgetUnusableCopy()
+	o.cleared = in.gaps.warning()
+	in.gaps = gaps{}
 	o.lasting = in.compare(file)
 	warnings = withAdvice(exposed, exposedAdvice)
 	for _, f := range opened {
@@ -134,28 +130,6 @@ func (in *included) remember(file, previous *config.Config, confirms bool) (warn
 		warnings = append(warnings, f)
 	}
 	return warnings, o
-}
-
-// copyWarning returns a warning if some earlier version can't be compared with.
-func (in *included) copyWarning() config.Faults {
-	if in.copyErr == nil {
-		return nil
-	}
-	message := fmt.Sprintf("%s, because %v: check that no file is missing or truncated, and run weir reload to clear this warning",
-		copyProblem, in.copyErr)
-	return config.Faults{{Message: message}}
-}
-
-func (in *included) keepUnusable(version json.RawMessage) {
-	isKnown := slices.ContainsFunc(in.unusable, func(kept json.RawMessage) bool { return bytes.Equal(kept, version) })
-	if !isKnown && len(in.unusable) < maxBaselines {
-		in.unusable = append(in.unusable, version)
-	}
-}
-
-func (in *included) forgetUnusableCopy() {
-	in.copyErr = nil
-	in.unusable = nil
 }
 
 // compare returns the baselines' guards that file has lost, and shows them in the status. It drops baselines that add none,
@@ -179,9 +153,10 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 	}
 	in.baselines = needed
 	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
-	warnings = slices.Concat(warnings, in.copyWarning(), in.misplaced)
+	warnings = slices.Concat(warnings, in.gaps.warning(), in.misplaced)
 	in.opened.Store(&warnings)
-	in.hasLostGuards.Store(len(opened) > 0 || in.copyErr != nil)
+	in.hasLostGuards.Store(len(opened) > 0 || in.gaps.warning() != nil)
+	in.isClean.Store(len(needed) == 0 && in.gaps.warning() == nil)
 	return opened
 }
 

@@ -6,13 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"weir/cluster"
 	"weir/config"
-	"weir/fleet"
 	"weir/internal/backoff"
 	"weir/internal/rpc"
 )
@@ -21,73 +19,29 @@ import (
 // even on empty disks. It only compares those copies with its own files, and never runs them.
 
 const (
-	peerTimeout  = 3 * time.Second
-	fetchTimeout = 15 * time.Second // This is for all peers together. One may be in the middle of a reload.
+	fetchTimeout = 7 * time.Second // The peer may be in the middle of a reload.
+	roundTimeout = 15 * time.Second
+	maxFetches   = 5 // A peer is tried this often.
 	inheritEvery = 5 * time.Second
 	inheritFor   = 10 * time.Minute
 )
 
-// Peers calls the cluster's other gateways, as a [fleet.Fleet] does.
-type Peers interface {
-	rpc.Server
-	rpc.Caller
-	rpc.Broadcaster[fleet.Reply]
-	Strangers() []cluster.Stranger
-}
-
-// peerSummary is what a new gateway needs to choose whose copies to fetch.
-type peerSummary struct {
-	Uptime  time.Duration `json:"uptime"`
-	Config  string        `json:"config"` // This is [Active.FleetHash].
-	HasCopy bool          `json:"has_copy"`
-}
-
-// inheritance records where a gateway has got copies from. Activate, Start and Run use it in turn.
+// inheritance records which peers have supplied a copy. It is never used concurrently.
 type inheritance struct {
-	hadOwnCopy bool            // The disk had one at startup.
-	hasFailed  bool            // The status has reported a copy that could not be fetched.
-	peers      map[string]bool // These gateways need not be asked again.
-	configs    map[string]bool // A gateway with each of these configurations has supplied its copy.
+	hadOwnCopy bool              // The disk had one at startup.
+	done       map[string]bool   // These peers need not be asked again.
+	fetches    map[string]int    // The keys are peers.
+	versionOf  map[string]string // The keys are peers. See [peerSummary.version].
+	supplied   map[string]bool   // The keys are versions.
 }
 
-var (
-	summaryMethod = rpc.JSONMethod[rpc.None, peerSummary]("config.summary")
-	copyMethod    = rpc.JSONMethod[rpc.None, []json.RawMessage]("config.copy")
-
-	errStarting = errors.New("the gateway is still starting")
-)
-
-// sharesCopy reports whether the gateway is in a cluster with a key. The files may contain secrets, and without a key any
-// program on the machine can join.
-func (r *Reloader) sharesCopy() bool {
-	c := &r.process.Conf.Cluster
-	return c.Enabled && len(c.ClusterKeys()) > 0
+func newInheritance() inheritance {
+	return inheritance{done: map[string]bool{}, fetches: map[string]int{}, versionOf: map[string]string{}, supplied: map[string]bool{}}
 }
 
-// serveCopy answers the calls of new gateways.
-func (r *Reloader) serveCopy() {
-	if !r.sharesCopy() {
-		return
-	}
-	rpc.Serve(r.options.Peers, summaryMethod, func(context.Context, rpc.None) (peerSummary, error) {
-		if !r.hasStarted.Load() {
-			return peerSummary{}, errStarting
-		}
-		active := r.Active()
-		return peerSummary{
-			Uptime:  time.Since(r.began),
-			Config:  active.FleetHash(),
-			HasCopy: active.Base.NeedsHistory() || r.HasLostGuards(),
-		}, nil
-	})
-	rpc.Serve(r.options.Peers, copyMethod, func(context.Context, rpc.None) ([]json.RawMessage, error) {
-		if !r.hasStarted.Load() {
-			return nil, errStarting
-		}
-		r.loading.Lock()
-		defer r.loading.Unlock()
-		return r.versionsLocked(), nil
-	})
+// needsNothingFrom reports whether a peer's copy is fetched or unnecessary.
+func (h *inheritance) needsNothingFrom(peer string) bool {
+	return h.done[peer] || h.supplied[h.versionOf[peer]]
 }
 
 // inheritAtStart gets the copies before the gateway is ready, because a rolling update may then stop the last old gateway.
@@ -95,100 +49,134 @@ func (r *Reloader) inheritAtStart(ctx context.Context) {
 	if !r.sharesCopy() {
 		return
 	}
-	r.inherit(ctx)
-	if ctx.Err() == nil {
-		r.loading.Lock()
-		defer r.loading.Unlock()
-		r.saveIncludedLocked()
+	replies := r.inherit(ctx)
+	if ctx.Err() != nil {
+		return
 	}
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	if !r.inherited.hadOwnCopy && len(r.inherited.supplied) == 0 && r.Active().Base.NeedsHistory() {
+		r.noteUnreachedLocked(replies)
+	}
+	r.saveIncludedLocked()
+}
+
+// noteUnreachedLocked reports the gateways that may have the only copy.
+func (r *Reloader) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
+	for _, peer := range replies {
+		if peer.Err != nil && !isUnsupported(peer.Err) {
+			r.noteSilentLocked(peer.Node, peer.Err)
+		}
+	}
+	if slices.ContainsFunc(r.options.Peers.Strangers(), cluster.Stranger.IsForeign) {
+		r.copyFailedLocked(errCopyUnfetched, unfetchedVersion, errors.New("some gateways have a different cluster.key or cluster.name"))
+		r.included.compare(r.Active().Base)
+	}
+}
+
+func (r *Reloader) noteSilentLocked(peer string, err error) {
+	r.process.Log.Warn(copyProblem, "peer", peer, "error", err)
+	r.included.gaps.silent = append(r.included.gaps.silent, peer)
+	r.included.compare(r.Active().Base)
 }
 
 // inheritLate keeps looking for older gateways, because some may join or answer only after this one has started.
 func (r *Reloader) inheritLate(ctx context.Context) {
-	for r.sharesCopy() && time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
+	if !r.sharesCopy() || !r.Active().Base.NeedsHistory() && r.included.isClean.Load() {
+		return
+	}
+	for time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
 		r.inherit(ctx)
 	}
 }
 
-// inherit fetches one copy for each configuration that older gateways run, because any of them may be the one that a rollout
-// replaces. The status says so if a copy exists, but can't be had.
-func (r *Reloader) inherit(ctx context.Context) {
-	older := r.olderPeers(ctx)
-	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+// inherit fetches one copy for each configuration that older gateways run, because a rollout may replace any of them.
+// It returns the peers' summaries.
+func (r *Reloader) inherit(ctx context.Context) []rpc.Reply[peerSummary] {
+	own := r.summary()
+	replies := r.askForSummaries(ctx)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	from := &r.inherited
-	failures := map[string]error{} // The keys are configurations.
-	for _, peer := range older {
-		hash := peer.Value.Config
-		isKnown := from.configs[hash] || from.hadOwnCopy && hash == r.Active().FleetHash()
-		if peer.Value.HasCopy && !isKnown && !from.peers[peer.Node] {
-			versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
-			if err != nil {
-				failures[hash] = fmt.Errorf("%s: %w", peer.Node, err)
-				continue
-			}
-			r.adopt(versions, peer)
-			from.configs[hash] = true
-			delete(failures, hash)
+	h := &r.inherited
+	for _, peer := range replies {
+		if peer.Value.Uptime == 0 || h.done[peer.Node] {
+			continue
 		}
-		from.peers[peer.Node] = true
+		h.versionOf[peer.Node] = peer.Value.version()
+		hasSameHistory := h.hadOwnCopy && peer.Value.Config == own.Config
+		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > own.Uptime && !hasSameHistory && !h.needsNothingFrom(peer.Node)
+		h.done[peer.Node] = !isNeeded || r.fetch(ctx, peer)
 	}
-	err := errors.Join(slices.Collect(maps.Values(failures))...)
-	if len(r.options.Peers.Strangers()) > 0 && !r.hasStarted.Load() && !from.hadOwnCopy && r.Active().Base.NeedsHistory() {
-		err = errors.Join(err, errors.New("some gateways have a different cluster.key or cluster.name"))
-	}
-	r.noteFetch(err)
+	r.forgetSilentPeers()
+	return replies
 }
 
-// noteFetch shows in the status that a fetch has failed, unless it does so already or an operator has confirmed that.
-func (r *Reloader) noteFetch(err error) {
-	if err == nil || r.inherited.hasFailed {
-		return
-	}
-	r.inherited.hasFailed = true
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyUnfetched), err)
-	r.included.compare(r.Active().Base)
-}
-
-// olderPeers returns the gateways that started before this one, oldest first.
-func (r *Reloader) olderPeers(ctx context.Context) []rpc.Reply[peerSummary] {
+// askForSummaries returns the replies of the other gateways, oldest first.
+func (r *Reloader) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	uptime := time.Since(r.began)
 	peers := rpc.CallAll(ctx, r.options.Peers, summaryMethod, rpc.None{})
-	peers = slices.DeleteFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Err != nil || p.Value.Uptime <= uptime })
 	slices.SortStableFunc(peers, func(a, b rpc.Reply[peerSummary]) int { return cmp.Compare(b.Value.Uptime, a.Value.Uptime) })
 	return peers
 }
 
-// adopt makes a peer's versions the oldest baselines, and reports the guards that the active configuration has lost since.
-func (r *Reloader) adopt(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
+// fetch reports whether it has adopted a peer's copy.
+func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool {
+	h := &r.inherited
+	h.fetches[peer.Node]++
+	if h.fetches[peer.Node] > maxFetches {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
+	versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	if errors.Is(r.included.copyErr, errCopyUnfetched) {
-		r.included.copyErr = nil
-		r.inherited.hasFailed = false
+	if err != nil {
+		if h.fetches[peer.Node] == 1 { // A later failure must not bring back a warning that is confirmed.
+			r.noteSilentLocked(peer.Node, err)
+		}
+		return false
 	}
+	r.adoptLocked(versions, peer)
+	h.supplied[peer.Value.version()] = true
+	return true
+}
+
+// forgetSilentPeers ends the warning about the peers that have now supplied their copies, or turn out to have none of their own.
+func (r *Reloader) forgetSilentPeers() {
+	if r.included.isClean.Load() {
+		return
+	}
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	g := &r.included.gaps
+	if slices.ContainsFunc(g.silent, r.inherited.needsNothingFrom) {
+		g.silent = slices.DeleteFunc(g.silent, r.inherited.needsNothingFrom)
+		r.included.compare(r.Active().Base)
+		r.saveIncludedLocked()
+	}
+}
+
+// adoptLocked makes a peer's versions the oldest baselines, and reports the guards that the active configuration has lost since.
+func (r *Reloader) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
 	file := r.Active().Base
 	var inherited []baseline
 	for i, data := range versions {
 		isActive := i == len(versions)-1
-		isUnedited := isActive && peer.Value.Config == r.Active().FleetHash()
+		isUnedited := isActive && peer.Value.version() == r.summary().version()
 		version, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
-			r.copyFailedLocked(cmp.Or(r.included.copyErr, errCopyOutdated), fmt.Errorf("the copy from %s: %w", peer.Node, err))
-			r.included.keepUnusable(version.data)
+			r.copyFailedLocked(errCopyOutdated, version.data, fmt.Errorf("the copy from %s: %w", peer.Node, err))
 		}
-		if err == nil && version.conf != file && !r.included.has(version.baseline) {
+		if err == nil && version.conf != file {
 			inherited = append(inherited, version.baseline)
 		}
 		if isActive {
 			version.passRetiredServers(file)
 		}
 	}
-	r.included.baselines = append(inherited, r.included.baselines...)
+	r.included.baselines = append(withoutKnown(inherited, r.included.baselines), r.included.baselines...)
 	r.process.Log.Info("compared the configuration files with those of another gateway", "peer", peer.Node)
 	r.logEach(r.included.compare(file))
 	r.saveIncludedLocked()

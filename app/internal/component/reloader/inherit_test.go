@@ -274,19 +274,15 @@ func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 		}
 		working := gateways["c"].peer.handlers[copyMethod.Topic]
 		for _, f := range gateways {
-			f.peer.Handle(copyMethod.Topic, func(ctx context.Context, _ []byte) ([]byte, error) {
-				<-ctx.Done()
-				return nil, ctx.Err()
-			})
+			f.peer.Handle(copyMethod.Topic, hang)
 		}
 		began := time.Now()
 		f := gateways.join(t, "new", clusterMain, lawNarrow)
-		if took := time.Since(began); took != fetchTimeout {
+		if took := time.Since(began); took != roundTimeout {
 			t.Errorf("the start took %v", took)
 		}
-		f.expectLoss("no other gateway has supplied that version")
-		gateways["a"].peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte("[{"), nil })
-		delete(gateways, "b")
+		f.expectLoss("it could not be fetched")
+		gateways["b"].peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte("[{"), nil })
 		gateways["c"].peer.Handle(copyMethod.Topic, working)
 		f.inheritLate(t.Context())
 		f.expectLoss(lawExposed)
@@ -294,6 +290,58 @@ func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 			t.Errorf("the warnings are %q", got)
 		}
 	})
+}
+
+func hang(ctx context.Context, _ []byte) ([]byte, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestOnlyOlderGatewayNeverAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateways := gatewaySet{}
+		gateways.join(t, "old", clusterMain, lawGuarded).peer.Handle(summaryMethod.Topic, hang)
+		first := gateways.join(t, "first", clusterMain, lawNarrow)
+		delete(gateways, "old")
+		must(t, first.restart())
+		must(t, first.Start(t.Context()))
+		gateways.join(t, "second", clusterMain, lawNarrow)
+		for _, f := range gateways {
+			f.expectLoss("it could not be fetched")
+		}
+	})
+}
+
+func TestCrashedGatewayBesideOneThatAnswersIsNoGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateways := gatewaySet{}
+		gateways.join(t, "well", clusterMain, lawGuarded)
+		gateways.join(t, "crashed", clusterMain, lawGuarded).peer.Handle(summaryMethod.Topic, hang)
+		gateways.join(t, "new", clusterMain, lawGuarded).expectLoss("")
+	})
+}
+
+func TestConfirmationCoversVanishedRoutesOnAllGateways(t *testing.T) {
+	main := strings.Replace(clusterMain, "team-*.yaml", "'team-[l-m]*.yaml'", 1)
+	gateways := gatewaySet{}
+	gateways.join(t, "old", main, lawGuarded)
+	first := gateways.join(t, "first", main, "")
+	second := gateways.join(t, "second", main, "")
+	first.confirm()
+	must(t, os.WriteFile(second.path("team-m.yaml"), []byte(lastTeam), 0o600))
+	_, err := second.Reload(&api.Write{From: byWatcher})
+	must(t, err)
+}
+
+func TestPeersCopyCannotReadSecretVariables(t *testing.T) {
+	t.Setenv("DATABASE", "zebra")
+	gateways := gatewaySet{}
+	gateways.join(t, "old", clusterMain, strings.Replace(lawGuarded, "name: law", "name: '${DATABASE}'", 1))
+	f := gateways.join(t, "new", clusterMain, lawNarrow)
+	f.expectLoss(copyProblem)
+	if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "zebra") {
+		t.Errorf("the warnings are %q", got)
+	}
 }
 
 func TestOddCopyOfAPeer(t *testing.T) {
@@ -383,7 +431,7 @@ func TestGatewaysWithAnotherKeyCannotSupplyTheCopy(t *testing.T) {
 	f := gatewaySet{}.activate(t, "new", clusterMain, lawNarrow)
 	f.peer.strangers = []cluster.Stranger{{}}
 	must(t, f.Start(t.Context()))
-	f.expectLoss("no other gateway has supplied that version")
+	f.expectLoss("it could not be fetched")
 	f.confirm()
 	f.inherit(t.Context())
 	f.expectLoss("")

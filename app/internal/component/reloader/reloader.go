@@ -98,7 +98,7 @@ func New(p component.Process, o Options) *Reloader {
 	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
-	r.inherited = inheritance{peers: map[string]bool{}, configs: map[string]bool{}}
+	r.inherited = newInheritance()
 	r.serveCopy()
 	rpc.Serve(o.Peers, confirmMethod, r.receiveConfirmation)
 	return r

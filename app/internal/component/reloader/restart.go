@@ -11,23 +11,16 @@ import (
 
 // This file keeps a copy of the configuration files in node.data_dir, so that a restart detects lost guards as a reload does.
 
-// The status shows only these causes, because the details in the log may quote variables.
-var (
-	errCopyUnreadable = errors.New("included.json in node.data_dir is unreadable or damaged")
-	errCopyOutdated   = errors.New("a variable, file or setting that it uses has changed (see the log)")
-	errCopyUnfetched  = errors.New("no other gateway has supplied that version (see the log)")
-)
-
 // saveIncludedLocked replaces the copy, unless the next start should try again to read it.
 func (r *Reloader) saveIncludedLocked() {
-	if r.saved.path != "" && !errors.Is(r.included.copyErr, errCopyUnreadable) {
+	if r.saved.path != "" && !errors.Is(r.included.gaps.cause, errCopyUnreadable) {
 		r.saved.save(r.versionsLocked())
 	}
 }
 
 // versionsLocked returns the earlier versions of the files, followed by those of the active configuration.
 func (r *Reloader) versionsLocked() []json.RawMessage {
-	versions := slices.Clone(r.included.unusable)
+	versions := r.included.gaps.versions()
 	for _, b := range r.included.baselines {
 		versions = append(versions, b.save())
 	}
@@ -56,15 +49,14 @@ func (v savedVersion) passRetiredServers(file *config.Config) {
 func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	versions, err := r.saved.load(file.Inputs().HasIncludes())
 	if err != nil {
-		r.copyFailedLocked(errCopyUnreadable, err)
+		r.copyFailedLocked(errCopyUnreadable, nil, err)
 	}
 	r.inherited.hadOwnCopy = len(versions) > 0
 	for _, version := range versions {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
 		if err != nil {
-			r.copyFailedLocked(errCopyOutdated, err)
-			r.included.keepUnusable(version)
+			r.copyFailedLocked(errCopyOutdated, version, err)
 		} else if conf != file {
 			r.included.baselines = append(r.included.baselines, b)
 		}
@@ -75,9 +67,9 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 	return saved
 }
 
-func (r *Reloader) copyFailedLocked(kind, err error) {
+func (r *Reloader) copyFailedLocked(cause error, version json.RawMessage, err error) {
 	r.process.Log.Warn(copyProblem, "copy", r.saved.path, "error", err)
-	r.included.copyErr = kind
+	r.included.gaps.add(cause, version)
 }
 
 // repairLocked restores the deleted and truncated files if they would expose routes, and lists those routes.
@@ -94,7 +86,7 @@ func (r *Reloader) repairLocked(file *config.Config, saved savedVersion) (*confi
 	}
 	repaired, err := file.Repaired(saved.data)
 	if err != nil {
-		r.copyFailedLocked(errCopyOutdated, err)
+		r.copyFailedLocked(errCopyOutdated, nil, err)
 		if len(exposed) > 0 {
 			return nil, nil, r.startRefusal(exposed)
 		}
@@ -151,7 +143,8 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 		r.reloadFailed(&api.Write{From: byWatcher}, refusal(suspect, file, onDisk), true)
 	}
 	r.logEach(r.included.compare(file))
-	if r.inherited.hadOwnCopy || !r.sharesCopy() { // Otherwise Start saves it, so that a start that fails before then doesn't leave a copy without a history.
+	// In a cluster, Start saves the first copy. If the start fails before then, the next one must still ask the peers for theirs.
+	if r.inherited.hadOwnCopy || !r.sharesCopy() {
 		r.saveIncludedLocked()
 	}
 	return nil

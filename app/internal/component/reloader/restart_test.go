@@ -270,7 +270,8 @@ func TestLaterFilesAreSavedBesideAVersionThatNoLongerLoads(t *testing.T) {
 
 func TestEditThroughAVariable(t *testing.T) {
 	const law = "routes: [{name: law, use: [staff], auth: {optional: '${PUBLIC:-false}'}, match: {path: '${AREA}'}, pool: app, " +
-		"request: {set: [{name: Authorization, value: '${TOKEN}'}]}}]\n"
+		"request: {set: [{name: Authorization, value: '${UPSTREAM}'}]}}, " +
+		"{name: hook, match: {path: '/hook/${TOKEN}'}, pool: app}]\n"
 	for variable, c := range map[string]struct{ value, want string }{
 		"AREA":   {"/law/new/*", "requests for the route law can pass through the route rest"},
 		"PUBLIC": {"true", "auth.optional is now true"},
@@ -278,6 +279,7 @@ func TestEditThroughAVariable(t *testing.T) {
 		t.Run(variable, func(t *testing.T) {
 			t.Setenv("AREA", "/law/*")
 			t.Setenv("TOKEN", "zebra")
+			t.Setenv("UPSTREAM", "zebra")
 			f := startTeams(t, teamsMain)
 			must(t, os.WriteFile(f.path("team-law.yaml"), []byte(law), 0o600))
 			f.confirm()
@@ -457,5 +459,16 @@ func TestPageStaysIfItHidesADeletedFile(t *testing.T) {
 	must(t, os.Remove(f.path("team-b.yaml")))
 	if _, err := f.Reload(&api.Write{From: byWatcher}); err == nil || !strings.Contains(err.Error(), "removed route law") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestExampleRequestHidesASecretPath(t *testing.T) {
+	t.Setenv("HOOK_SECRET", "zebra-0123456789")
+	f := startTeams(t, teamsMain)
+	f.editLaw(strings.Replace(staffRoute, "path: /law", "path: '/law/${HOOK_SECRET}'", 1))
+	f.confirm()
+	f.editLaw("routes: []")
+	if got := f.Active().AccessWarnings().Error(); !strings.Contains(got, "GET /law/") || strings.Contains(got, "zebra") {
+		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -19,21 +19,29 @@ type MissingFile struct {
 	Overdue bool   // It has been missing for longer than a rollout takes.
 }
 
-// MissingFiles returns, by gateway, one of this gateway's files that the other one lacks. It asks the other gateways, unless this
-// one has no file with protected routes.
-func (b *Board) MissingFiles() map[string]MissingFile {
+// Drift is how the other gateways' files differ from this one's.
+type Drift struct {
+	Missing   map[string]MissingFile // By gateway, it has one of this gateway's files that the other one lacks.
+	Differing []string               // These gateways run another configuration. They are sorted.
+}
+
+// Drift asks the other gateways, unless this one has no included file with protected routes.
+func (b *Board) Drift() Drift {
 	own := b.from.Health()
 	if len(own.ProtectedFiles) == 0 {
-		return nil
+		return Drift{}
 	}
 	holders := map[string]*Health{b.from.Node: &own}
-	missing := map[string]MissingFile{}
+	drift := Drift{Missing: map[string]MissingFile{}}
 	for node, h := range b.health.gather().current {
 		if file := fileMissingFrom(h, holders); file.Name != "" {
-			missing[node] = file
+			drift.Missing[node] = file
+		} else if h != nil && h.Config != own.Config {
+			drift.Differing = append(drift.Differing, node)
 		}
 	}
-	return missing
+	slices.Sort(drift.Differing)
+	return drift
 }
 
 // fileMissingFrom returns a file that h's gateway lacks and one of the others has, or the zero value. It prefers an overdue one.

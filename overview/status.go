@@ -259,7 +259,8 @@ func (f *facts) judgeGateways() {
 			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
 			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")
 		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
-			f.add(Notable, s, "is running a different configuration", time.Time{}, "Routes or limits may differ depending on which gateway receives a request")
+			f.add(Notable, s, "is running a different configuration", time.Time{},
+				"Routes, limits or API keys may differ depending on which gateway receives a request", "Give all gateways the same files and variables")
 		}
 	}
 }

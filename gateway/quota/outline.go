@@ -8,7 +8,7 @@ import (
 // Outline is what a policy's counts depend on. Comparing it with that of an earlier run shows the edits that have arrived by a restart.
 type Outline struct {
 	Name        string   `json:"name"`
-	FormerNames []string `json:"-"`
+	FormerNames []string `json:"former_names,omitempty"`
 	Algorithm   string   `json:"algorithm"`
 	Dimensions  uint64   `json:"dimensions"` // a hash of them and their sources
 	Period      string   `json:"period,omitempty"`
@@ -34,11 +34,20 @@ func Anew(before, now []Outline) (warnings []string) {
 			continue
 		}
 		if i := slices.IndexFunc(added, func(is Outline) bool { return was.changeTo(is) == "" }); i >= 0 {
-			warnings = append(warnings, RenameWarning(added[i].Name, was.Name))
+			warnings = append(warnings, was.renameWarning(added[i].Name))
 			added = slices.Delete(added, i, i+1)
 		}
 	}
 	return warnings
+}
+
+// renameWarning says what o loses with a new name. Going back to a former name usually means that a gateway has outdated files.
+func (o Outline) renameWarning(name string) string {
+	if slices.Contains(o.FormerNames, name) {
+		return fmt.Sprintf("policy %s: this is a former name of the policy %s, so usage since the rename may not count; "+
+			"check that this gateway's files are current", name, o.Name)
+	}
+	return RenameWarning(name, o.Name)
 }
 
 func (o Outline) precedes(next Outline) bool {

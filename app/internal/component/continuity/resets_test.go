@@ -31,7 +31,7 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 		{minute: 190, policy: "monthly", former: "calls", customer: "globex"},
 		{minute: 191, policy: "monthly", customer: "globex"},
 		{minute: 300, policy: "calls", former: "monthly", customer: "acme", want: []string{"the customer acme"}},
-		{minute: 400, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
+		{minute: 400, policy: "monthly", customer: "acme", want: []string{"policy monthly: this is a former name of the policy calls"}},
 		{minute: 401, policy: "calls", customer: "globex", want: []string{customerRenamed}},
 		{minute: 402, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
 	} {

@@ -13,34 +13,47 @@ import (
 	"weir/overview"
 )
 
-const compareFilesEvery = 3 * time.Second
+const (
+	compareFilesEvery = 3 * time.Second
+	slowRolloutTime   = 10 * time.Minute
+)
 
-// MissingFiles knows which gateways lack one of this gateway's files with protected routes. The zero value knows of none.
+// MissingFiles knows which gateways lack one of this gateway's files with protected routes, or have other versions of them.
+// The zero value knows of none.
 type MissingFiles struct {
-	byGateway atomic.Pointer[map[string]overview.MissingFile]
+	drift atomic.Pointer[overview.Drift]
 }
 
 // watch compares the gateways until ctx ends.
 func (m *MissingFiles) watch(ctx context.Context, board *overview.Board) {
 	for backoff.Sleep(ctx, compareFilesEvery) {
-		m.byGateway.Store(new(board.MissingFiles()))
+		m.drift.Store(new(board.Drift()))
 	}
 }
 
-// Conditions returns a condition for each of those gateways.
+// Conditions returns a condition for each gateway that lacks a file, and one for all that differ otherwise.
 func (m *MissingFiles) Conditions() (all []alerts.Condition) {
-	missing := m.byGateway.Load()
-	if missing == nil {
+	drift := m.drift.Load()
+	if drift == nil {
 		return nil
 	}
-	for _, node := range slices.Sorted(maps.Keys(*missing)) {
-		file := (*missing)[node]
+	for _, node := range slices.Sorted(maps.Keys(drift.Missing)) {
+		file := drift.Missing[node]
 		all = append(all, alerts.Condition{
 			Kind:     "file_missing",
 			Severity: alerts.Critical,
 			Labels:   alerts.Labels{"peer": node},
 			Summary:  "gateway " + node + " lacks " + printable.Text(file.Name) + ", so it may be exposing that file's protected routes",
 			Faint:    !file.Overdue, // A restart begins the wait again, and must not resolve the alert.
+		})
+	}
+	if len(drift.Differing) > 0 {
+		all = append(all, alerts.Condition{
+			Kind:     "config_differs",
+			Severity: alerts.Warning,
+			After:    slowRolloutTime,
+			Summary: "the gateways are running different configurations, so some may accept removed API keys or lack protected routes: " +
+				"run weir status to find them, and give all gateways the same files",
 		})
 	}
 	return all

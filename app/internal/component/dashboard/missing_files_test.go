@@ -9,7 +9,7 @@ import (
 
 func TestOnlyAnOverdueFileBeginsAnAlert(t *testing.T) {
 	var m MissingFiles
-	m.byGateway.Store(&map[string]overview.MissingFile{"a": {Name: "staff.yaml", Overdue: true}, "b": {Name: "staff.yaml"}})
+	m.drift.Store(&overview.Drift{Missing: map[string]overview.MissingFile{"a": {Name: "staff.yaml", Overdue: true}, "b": {Name: "staff.yaml"}}})
 	got := m.Conditions()
 	if len(got) != 2 || got[0].Faint || !got[1].Faint || got[1].Labels["peer"] != "b" {
 		t.Fatalf("the conditions are %+v", got)
@@ -17,5 +17,13 @@ func TestOnlyAnOverdueFileBeginsAnAlert(t *testing.T) {
 	expired := alerts.Condition{Kind: "certificate_expiring", Faint: true}
 	if kept := shown([]alerts.Held{{Condition: expired}, {Condition: got[1]}}); len(kept) != 1 || kept[0].Kind != "file_missing" {
 		t.Errorf("the status gets %+v", kept)
+	}
+}
+
+func TestDifferentConfigurationsAlertOnlyAfterASlowRollout(t *testing.T) {
+	var m MissingFiles
+	m.drift.Store(&overview.Drift{Differing: []string{"a", "b"}})
+	if got := m.Conditions(); len(got) != 1 || got[0].Kind != "config_differs" || got[0].After != slowRolloutTime {
+		t.Errorf("the conditions are %+v", got)
 	}
 }

@@ -24,6 +24,15 @@ func (b baseline) isMuted(file *config.Config) bool {
 	return len(b.pages) > 0 && !lacksAny(file.PagesAddedSince(b.conf), b.pages)
 }
 
+// advice says what to do about the baseline's losses.
+func (b baseline) advice() string {
+	const confirm = "if this is intended, run weir reload to clear this warning"
+	if b.conf.IsFromPeer() {
+		return "other gateways had this protection, so check that this gateway's files are current; " + confirm
+	}
+	return confirm
+}
+
 func lacksAny(names, wanted []string) bool {
 	return slices.ContainsFunc(wanted, func(name string) bool { return !slices.Contains(names, name) })
 }

@@ -64,6 +64,9 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 	if err := r.commit(change); err != nil {
 		return nil, err
 	}
+	if r.sharesCopy() {
+		r.lineage.Store(new(r.lineage.Load().next(file)))
+	}
 	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.Active().Hash(), ReloadOK: true, ReloadedAt: time.Now()})
 	return change.Warnings, nil
 }

@@ -137,6 +137,7 @@ func (in *included) remember(file, previous *config.Config, confirms bool) (warn
 func (in *included) compare(file *config.Config) (opened config.Faults) {
 	awaited := in.withVanishedRoutes(in.baselines, file)
 	var needed []baseline
+	var warnings config.Faults
 	muted := 0
 	for _, b := range in.baselines {
 		if b.isMuted(file) {
@@ -147,12 +148,12 @@ func (in *included) compare(file *config.Config) (opened config.Faults) {
 		lost, _ := in.lostSince(file, b.conf)
 		lost = slices.DeleteFunc(lost, func(f config.Fault) bool { return slices.Contains(opened, f) })
 		opened = append(opened, lost...)
+		warnings = append(warnings, withAdvice(lost, b.advice())...)
 		if slices.Contains(awaited, b.conf) || len(lost) > 0 && len(needed) < maxBaselines+len(awaited)+muted {
 			needed = append(needed, baseline{conf: b.conf})
 		}
 	}
 	in.baselines = needed
-	warnings := withAdvice(opened, "if this is intended, run weir reload to clear this warning")
 	warnings = slices.Concat(warnings, in.gaps.warning(), in.misplaced)
 	in.opened.Store(&warnings)
 	in.hasLostGuards.Store(len(opened) > 0 || in.gaps.warning() != nil)

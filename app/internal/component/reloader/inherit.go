@@ -31,7 +31,7 @@ type inheritance struct {
 	hadOwnCopy bool              // The disk had one at startup.
 	done       map[string]bool   // These peers need not be asked again.
 	fetches    map[string]int    // The keys are peers.
-	versionOf  map[string]string // The keys are peers. See [peerSummary.version].
+	versionOf  map[string]string // The keys are peers. See [lineage.version].
 	supplied   map[string]bool   // The keys are versions.
 }
 
@@ -93,8 +93,9 @@ func (r *Reloader) inheritLate(ctx context.Context) {
 // inherit fetches one copy for each configuration that older gateways run, because a rollout may replace any of them.
 // It returns the peers' summaries.
 func (r *Reloader) inherit(ctx context.Context) []rpc.Reply[peerSummary] {
-	own := r.summary()
+	uptime := time.Since(r.began)
 	replies := r.askForSummaries(ctx)
+	own := r.inheritLineage(replies)
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	h := &r.inherited
@@ -103,12 +104,26 @@ func (r *Reloader) inherit(ctx context.Context) []rpc.Reply[peerSummary] {
 			continue
 		}
 		h.versionOf[peer.Node] = peer.Value.version()
-		hasSameHistory := h.hadOwnCopy && peer.Value.Config == own.Config
-		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > own.Uptime && !hasSameHistory && !h.needsNothingFrom(peer.Node)
+		isCompared := h.hadOwnCopy && peer.Value.Shared == own.Shared || slices.Contains(own.Replaced, peer.Value.version())
+		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > uptime && !isCompared && !h.needsNothingFrom(peer.Node)
 		h.done[peer.Node] = !isNeeded || r.fetch(ctx, peer)
 	}
 	r.forgetSilentPeers()
 	return replies
+}
+
+// inheritLineage takes over the versions that the oldest gateway with the same files has replaced. Otherwise a gateway that lags
+// behind would bring back confirmed warnings on each one that starts. The peers must be oldest first.
+func (r *Reloader) inheritLineage(peers []rpc.Reply[peerSummary]) lineage {
+	own := *r.lineage.Load()
+	source := slices.IndexFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Value.version() == own.version() })
+	if source < 0 || r.hasStarted.Load() {
+		return own
+	}
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	r.lineage.Store(new(r.lineage.Load().replacing(peers[source].Value.Replaced...)))
+	return *r.lineage.Load()
 }
 
 // askForSummaries returns the replies of the other gateways, oldest first.
@@ -139,6 +154,7 @@ func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool 
 		return false
 	}
 	r.adoptLocked(versions, peer)
+	r.lineage.Store(new(r.lineage.Load().replacing(peer.Value.version())))
 	h.supplied[peer.Value.version()] = true
 	return true
 }
@@ -164,7 +180,7 @@ func (r *Reloader) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSu
 	var inherited []baseline
 	for i, data := range versions {
 		isActive := i == len(versions)-1
-		isUnedited := isActive && peer.Value.version() == r.summary().version()
+		isUnedited := isActive && peer.Value.version() == r.lineage.Load().version()
 		version, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
 			r.copyFailedLocked(errCopyOutdated, version.data, fmt.Errorf("the copy from %s: %w", peer.Node, err))

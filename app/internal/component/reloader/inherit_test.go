@@ -178,7 +178,6 @@ func TestOneReloadClearsAWarningOnAllGatewaysThatShowIt(t *testing.T) {
 	must(t, second.restart())
 	second.expectLoss("")
 	other.expectLoss("team-law.yaml is no longer included")
-	delete(gateways, "old")
 	delete(gateways, "other")
 	gateways.join(t, "third", clusterMain, lawNarrow).expectLoss("")
 }
@@ -435,4 +434,26 @@ func TestGatewaysWithAnotherKeyCannotSupplyTheCopy(t *testing.T) {
 	f.confirm()
 	f.inherit(t.Context())
 	f.expectLoss("")
+}
+
+func TestLaggingGatewayDoesNotBringBackAConfirmedWarning(t *testing.T) {
+	gateways := gatewaySet{}
+	gateways.join(t, "lagging", clusterMain, lawGuarded)
+	updated := []*fixture{gateways.join(t, "a", clusterMain, lawGuarded), gateways.join(t, "b", clusterMain, lawGuarded)}
+	for _, f := range updated {
+		f.editLaw(lawNarrow)
+	}
+	updated[0].confirm()
+	for _, f := range updated {
+		must(t, f.restart())
+		must(t, f.Start(t.Context()))
+		f.expectLoss("")
+	}
+	gateways.join(t, "new", clusterMain, lawNarrow).expectLoss("")
+}
+
+func TestOutdatedGatewayIsToldToCheckItsFiles(t *testing.T) {
+	gateways := gatewaySet{}
+	gateways.join(t, "current", clusterMain, lawNarrow).editLaw(lawGuarded)
+	gateways.join(t, "outdated", clusterMain, lawNarrow).expectLoss("check that this gateway's files are current")
 }

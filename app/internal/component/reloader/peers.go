@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"weir/cluster"
@@ -26,14 +25,10 @@ type Peers interface {
 
 // peerSummary is what a new gateway needs to choose whose copies to fetch. It is zero while the peer is starting.
 type peerSummary struct {
-	Uptime    time.Duration `json:"uptime"`
-	Config    string        `json:"config"`    // This is [Active.FleetHash].
-	Listeners string        `json:"listeners"` // It says which listeners have address lists, which Config leaves out.
-	HasCopy   bool          `json:"has_copy"`
+	lineage
+	Uptime  time.Duration `json:"uptime"`
+	HasCopy bool          `json:"has_copy"`
 }
-
-// version is equal for gateways whose active files need only one comparison.
-func (s peerSummary) version() string { return s.Config + s.Listeners }
 
 var (
 	summaryMethod = rpc.JSONMethod[rpc.None, peerSummary]("config.summary")
@@ -75,11 +70,6 @@ func (r *Reloader) serveCopy() {
 }
 
 func (r *Reloader) summary() peerSummary {
-	active := r.Active()
-	s := peerSummary{Uptime: time.Since(r.began), Config: active.FleetHash()}
-	s.HasCopy = active.Base.NeedsHistory() || !r.included.isClean.Load()
-	for _, l := range active.Base.Listeners {
-		s.Listeners += fmt.Sprintln(l.Name, l.Allow != nil, l.Deny != nil)
-	}
-	return s
+	hasCopy := r.Active().Base.NeedsHistory() || !r.included.isClean.Load()
+	return peerSummary{lineage: *r.lineage.Load(), Uptime: time.Since(r.began), HasCopy: hasCopy}
 }

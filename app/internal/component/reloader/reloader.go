@@ -72,7 +72,8 @@ type Reloader struct {
 	workDir  workDir
 
 	inherited  inheritance
-	hasStarted atomic.Bool // Start has returned.
+	lineage    atomic.Pointer[lineage] // It changes only while loading is held, and only if the gateway shares its copy.
+	hasStarted atomic.Bool             // Start has returned.
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -99,6 +100,7 @@ func New(p component.Process, o Options) *Reloader {
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
 	r.inherited = newInheritance()
+	r.lineage.Store(new(lineage))
 	r.serveCopy()
 	rpc.Serve(o.Peers, confirmMethod, r.receiveConfirmation)
 	return r

@@ -28,7 +28,8 @@ type fleet struct {
 	database *servers.Postgres // nil with the file
 	control  string            // connection string of a shared control store; only a fleet with customers has one
 
-	overloaded bool // the gateways guard an overloaded server, and have no policies
+	overloaded bool   // the gateways guard an overloaded server, and have no policies
+	staffPath  string // If it is set, gateways that start or reload protect this path.
 
 	members []*gateway // those that run, or will again
 	all     []*gateway // also those that are gone
@@ -65,6 +66,7 @@ func (f *fleet) start(gateways ...*gateway) {
 	f.history.note("start %v", gateways)
 	for _, g := range gateways {
 		g.binary, g.released = f.binary, f.released
+		g.staffPath = f.staffPath
 		g.join = nil
 		for _, m := range f.members {
 			g.join = append(g.join, m.gossip)

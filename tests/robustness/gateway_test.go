@@ -36,6 +36,7 @@ type gateway struct {
 	database           string // connection string; empty with the file
 	control            string // likewise, of the control store
 	overloaded         bool
+	staffPath          string
 
 	imported []*gateway // whose usage it has taken in
 	mended   []func()   // end the excuses that an import of its data directory ends
@@ -53,6 +54,9 @@ func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	payer, rest := "tenant", p.file(!g.released)
 	if g.control != "" {
 		payer, rest = "customer", p.sellingFile(g.control)
+	}
+	if g.staffPath != "" {
+		rest = withStaffRoute(rest, g.staffPath)
 	}
 	connections := "{}"
 	if g.overloaded {

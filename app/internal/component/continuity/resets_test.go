@@ -17,7 +17,7 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 	)
 	var r resets
 	for i, step := range []struct {
-		minute                   time.Duration
+		minute                   int
 		policy, former, customer string
 		want                     []string
 	}{
@@ -37,7 +37,7 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 	} {
 		conf := &config.Config{Customers: []config.Customer{{Name: step.customer, Keys: []config.CustomerKey{{SHA256: "ab"}}}}}
 		policies := []quota.Outline{{Name: step.policy, FormerNames: []string{step.former}, Algorithm: "quota"}}
-		now := time.Unix(0, 0).Add(step.minute * time.Minute)
+		now := time.Unix(0, 0).Add(time.Duration(step.minute) * time.Minute)
 		next := r.after(version{conf: conf, outline: outline{Policies: policies, KeyOwners: conf.KeyOwners()}}, now)
 		got := next.shown(now)
 		if public, _ := json.Marshal(next.withoutKeys()); strings.Contains(string(public), `"ab"`) {

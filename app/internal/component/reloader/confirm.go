@@ -111,8 +111,7 @@ func (r *Reloader) receiveConfirmation(ctx context.Context, c confirmation) (cle
 	}
 	if hasChanged {
 		in.baselines = kept
-		in.compare(file)
-		r.saveIncludedLocked()
+		r.historyChangedLocked()
 		r.process.Log.Info("a reload on another gateway has confirmed the configuration", "cleared_warnings", len(cleared))
 	}
 	return cleared, nil

@@ -58,7 +58,7 @@ func (r *Reloader) inheritAtStart(ctx context.Context) {
 	if !r.inherited.hadOwnCopy && len(r.inherited.supplied) == 0 && r.Active().Base.NeedsHistory() {
 		r.noteUnreachedLocked(replies)
 	}
-	r.saveIncludedLocked()
+	r.historyChangedLocked()
 }
 
 // noteUnreachedLocked reports the gateways that may have the only copy.
@@ -70,14 +70,13 @@ func (r *Reloader) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
 	}
 	if slices.ContainsFunc(r.options.Peers.Strangers(), cluster.Stranger.IsForeign) {
 		r.copyFailedLocked(errCopyUnfetched, unfetchedVersion, errors.New("some gateways have a different cluster.key or cluster.name"))
-		r.included.compare(r.Active().Base)
 	}
 }
 
 func (r *Reloader) noteSilentLocked(peer string, err error) {
 	r.process.Log.Warn(copyProblem, "peer", peer, "error", err)
 	r.included.gaps.silent = append(r.included.gaps.silent, peer)
-	r.included.compare(r.Active().Base)
+	r.historyChangedLocked()
 }
 
 // inheritLate keeps looking for older gateways, because some may join or answer only after this one has started.
@@ -169,8 +168,7 @@ func (r *Reloader) forgetSilentPeers() {
 	g := &r.included.gaps
 	if slices.ContainsFunc(g.silent, r.inherited.needsNothingFrom) {
 		g.silent = slices.DeleteFunc(g.silent, r.inherited.needsNothingFrom)
-		r.included.compare(r.Active().Base)
-		r.saveIncludedLocked()
+		r.historyChangedLocked()
 	}
 }
 

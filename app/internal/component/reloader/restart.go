@@ -18,6 +18,12 @@ func (r *Reloader) saveIncludedLocked() {
 	}
 }
 
+// historyChangedLocked updates the status and the copy after the baselines or gaps have changed without a reload.
+func (r *Reloader) historyChangedLocked() {
+	_ = r.included.compare(r.Active().Base) // The losses are not new, so they need no log line.
+	r.saveIncludedLocked()
+}
+
 // versionsLocked returns the earlier versions of the files, followed by those of the active configuration.
 func (r *Reloader) versionsLocked() []json.RawMessage {
 	versions := r.included.gaps.versions()

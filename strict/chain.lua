@@ -160,7 +160,8 @@ function window.load(key, s)
     local start, stop, used = string.match(v, '^(%d+) (%d+) (%d+)$')
     if start and tonumber(stop) > now then
       b.used, b.was = tonumber(used), tonumber(start)
-      b.converted = s.per > 0 and tonumber(stop) ~= b.stop
+      -- A refusal may end the count sooner. It extends only one that lies within this window, so that two lengths can't keep it forever.
+      b.converted = s.per > 0 and (b.stop < tonumber(stop) or b.stop > tonumber(stop) and b.was >= b.start)
     end
   end
   b.used0 = b.used
@@ -221,6 +222,20 @@ function sliding.args(s)
   if mode == 'give' then s.at = num() end
 end
 
+-- resample moves the cells from first to last, which are q/p microseconds wide, to the sub-windows of s that hold their middles.
+-- Unlike their ends, the middles don't drift while gateways with different windows take turns.
+local function resample(b, s, first, last, p, q, parts)
+  b.moved, b.used = {}, 0
+  for i, n in ipairs((cells(b.key, first, last, parts + 1))) do
+    local k = math.min(b.k, math.floor((first + i - 0.5) * q / p * s.p / s.q))
+    if n > 0 and k >= b.k - b.parts then
+      b.moved[k] = (b.moved[k] or 0) + n
+      b.used = math.min(b.used + n, TOP)
+    end
+  end
+  b.used0 = b.used
+end
+
 function sliding.load(key, s)
   local b = {key = key, parts = s.parts, k = part(s.p, s.q), used = 0, used0 = 0, added = 0, gone = {}}
   b.newest = b.k
@@ -241,9 +256,11 @@ function sliding.load(key, s)
   b.anew, b.based = total <= 0, v[4]
   if b.anew then return b end
   b.used, b.used0, b.newest = total, total, newest
-  if v[3] ~= s.tag or newest > k + 1 then -- other numbers, or a clock set back: all of it counts as spent now
-    b.anew, b.moved, b.newest = true, total, b.k
-    b.converted = v[3] ~= s.tag
+  if newest > k + 1 then -- the clock was set back: all of it counts as spent now
+    b.anew, b.moved, b.newest = true, {[b.k] = total}, b.k
+  elseif v[3] ~= s.tag then
+    b.anew, b.converted, b.newest = true, true, b.k
+    resample(b, s, math.max(k, newest) - parts, newest, tonumber(p), tonumber(q), parts)
   elseif newest > k then
     b.k = newest
   end
@@ -267,8 +284,8 @@ function sliding.save(key, b, s, former)
   if b.anew or b.used <= 0 then redis.call('DEL', key) end
   if b.used <= 0 then return end
   if not b.anew and #b.gone > 0 then redis.call('HDEL', key, unpack(b.gone)) end
-  local plus = b.added + (b.moved or 0)
-  if plus > 0 then redis.call('HINCRBY', key, string.format('%.0f', math.fmod(b.k, b.parts + 1)), text(plus)) end
+  for k, n in pairs(b.moved or {}) do redis.call('HINCRBY', key, text(math.fmod(k, b.parts + 1)), text(n)) end
+  if b.added > 0 then redis.call('HINCRBY', key, string.format('%.0f', math.fmod(b.k, b.parts + 1)), text(b.added)) end
   if b.less then redis.call('HINCRBY', key, b.cell, text(-b.less)) end
   redis.call('HSET', key, 'n', text(b.k), 't', text(b.used), 'v', s.tag)
   if not former then redis.call('PEXPIRE', key, s.life) end -- a former key must end some day
@@ -276,8 +293,13 @@ end
 
 -- latest is the newest sub-window in which anything counts.
 local function latest(b)
-  if b.moved then return b.k end
   local low = b.k - b.parts
+  if b.moved then
+    for k = b.k, low, -1 do
+      if b.moved[k] then return k end
+    end
+    return b.k
+  end
   for k = b.newest, low, -16 do
     local counts = cells(b.key, math.max(k - 15, low), k, b.parts + 1)
     for i = #counts, 1, -1 do
@@ -289,8 +311,14 @@ end
 
 -- room is the sub-window with which need units are back.
 local function room(b, need)
-  if b.moved then return b.k end
   local sum = 0
+  if b.moved then
+    for k = b.k - b.parts, b.k do
+      sum = sum + (b.moved[k] or 0)
+      if sum >= need then return k end
+    end
+    return b.k
+  end
   for k = b.k - b.parts, b.newest - 1, 64 do
     local counts = cells(b.key, k, math.min(k + 63, b.newest - 1), b.parts + 1)
     for i = 1, #counts do
@@ -400,6 +428,7 @@ function window.read(b) return {[0] = b.used} end
 function window.write(key, units, b) window.save(key, {start = b.start, stop = b.stop, used = units[0] or 0}) end
 
 function sliding.read(b)
+  if b.moved then return b.moved end
   if b.anew or b.used == 0 then return {[b.k] = b.used} end
   local units, first = {}, b.k - b.parts
   for i, n in ipairs((cells(b.key, first, b.newest, b.parts + 1))) do

@@ -6,7 +6,7 @@
 //
 // # The script
 //
-// chain.lua reads every step's bucket, decides in order, and writes only if no hard step rejected. Redis runs it atomically. Errors
+// chain.lua reads every step's bucket, decides in order, and spends only if no hard step rejected. Redis runs it atomically. Errors
 // such as a wrong key type or lack of memory occur before the first write. The script returns the buckets as it found them, and the
 // gateway derives Left, Wait, Retry and Reset. Tests compare the results with package limiter's.
 //
@@ -39,8 +39,8 @@
 // A count from a different but overlapping period is carried over.
 //
 // Sliding windows work as in package limiter. Instant t is in sub-window ⌊t·p/q⌋, so windows must be whole microseconds. A decision
-// costs one HMGET, plus one for newly expired cells. A rejection reads up to Parts cells to compute Retry. If the policy changes or
-// the clock steps back, all usage counts as spent now.
+// costs one HMGET, plus one for newly expired cells. A rejection reads up to Parts cells to compute Retry. If the window changes, usage
+// keeps its age to within half a cell. If the clock steps back, all usage counts as spent now.
 //
 // A seat has a lease, a minute by default, which its gateway renews three times per term. A crashed gateway's seats are free within
 // one lease. Renewals restore seats that Redis has lost. After an outage longer than a lease, occupied seats may look free until

@@ -220,7 +220,7 @@ func TestWindowChangesWhileAKeyIsRefused(t *testing.T) {
 	}{
 		{limiter.FixedWindow, time.Minute, 1000 * time.Hour, false},
 		{limiter.SlidingWindow, time.Minute, 1000 * time.Hour, false},
-		{limiter.SlidingWindow, 1000 * time.Hour, time.Minute, true},
+		{limiter.SlidingWindow, 5 * time.Minute, time.Minute, true},
 	} {
 		clock.Store(start)
 		id := runs.Add(1)
@@ -232,6 +232,48 @@ func TestWindowChangesWhileAKeyIsRefused(t *testing.T) {
 		clock.Add((2 * time.Minute).Microseconds())
 		if a := take(t, s, edited); a.OK != c.passesLater {
 			t.Errorf("%+v: two minutes later, the answer is %+v", c, a)
+		}
+	}
+}
+
+// TestUsageKeepsItsAgeWhenASlidingWindowChanges spends at 0 s of a window of 60 s, and asks again at 56 s with another one.
+func TestUsageKeepsItsAgeWhenASlidingWindowChanges(t *testing.T) {
+	var clock atomic.Int64
+	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, clock.Load)
+	for window, longestRetry := range map[time.Duration]time.Duration{40 * time.Second: 0, 70 * time.Second: 25 * time.Second} {
+		clock.Store(start)
+		id := runs.Add(1)
+		take(t, s, Ask{Policy: policy(t, id, windowOf(limiter.SlidingWindow, 5, time.Minute)), Key: key(1), N: 5})
+		clock.Add((56 * time.Second).Microseconds())
+		edited := Ask{Policy: policy(t, id, windowOf(limiter.SlidingWindow, 5, window)), Key: key(1), N: 1}
+		a := take(t, s, edited)
+		if a.OK != (longestRetry == 0) || a.Retry > longestRetry {
+			t.Errorf("%v: the answer is %+v", window, a)
+		}
+		clock.Add(a.Retry.Microseconds())
+		if !take(t, s, edited).OK {
+			t.Errorf("%v: the request is refused after %v", window, a.Retry)
+		}
+	}
+}
+
+// TestTwoWindowLengthsTakeTurns has gateways with two versions of a policy, and a client that is within both limits.
+func TestTwoWindowLengthsTakeTurns(t *testing.T) {
+	var clock atomic.Int64
+	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, clock.Load)
+	for algorithm, mayRefuse := range map[limiter.Algorithm]int{limiter.SlidingWindow: 0, limiter.FixedWindow: 10} {
+		clock.Store(start)
+		id := runs.Add(1)
+		refused := 0
+		for i := range 100 {
+			window := []time.Duration{10 * time.Second, 12 * time.Second}[i%2]
+			if !take(t, s, Ask{Policy: policy(t, id, windowOf(algorithm, 5, window)), Key: key(1), N: 1}).OK {
+				refused++
+			}
+			clock.Add((4 * time.Second).Microseconds())
+		}
+		if refused > mayRefuse {
+			t.Errorf("%v: %d of 100 requests are refused", algorithm, refused)
 		}
 	}
 }

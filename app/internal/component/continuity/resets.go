@@ -25,7 +25,7 @@ func (o *outline) addReverts(earlier, next outline) {
 	}
 	for _, p := range next.Policies {
 		was := named(earlier.Policies, p.Name)
-		if was < 0 || resetsCounts(earlier.Policies[was], p) {
+		if was < 0 || !restores(earlier.Policies[was], p) {
 			continue
 		}
 		mistaken := named(o.Policies, p.Name)
@@ -45,6 +45,12 @@ func (o *outline) addReverts(earlier, next outline) {
 	}
 }
 
+// restores reports whether a policy is as it was, with all of its former names.
+func restores(was, now quota.Outline) bool {
+	isDropped := func(name string) bool { return !slices.Contains(now.FormerNames, name) }
+	return !resetsCounts(was, now) && !slices.ContainsFunc(was.FormerNames, isDropped)
+}
+
 func resetsCounts(was, now quota.Outline) bool {
 	return quota.Anew([]quota.Outline{was}, []quota.Outline{now}) != nil
 }
@@ -57,11 +63,17 @@ type version struct {
 
 // resetsSince returns a warning for each policy and customer that doesn't continue the counts that it had in an earlier outline.
 func (v version) resetsSince(earlier outline) []string {
-	warnings := quota.Anew(earlier.Policies, v.Policies)
+	warnings := quota.Anew(slices.DeleteFunc(slices.Clone(earlier.Policies), v.hasWithoutOutline), v.Policies)
 	for _, renamed := range v.conf.RenamedCustomers(earlier.KeyOwners) {
 		warnings = append(warnings, renamed.Message)
 	}
 	return warnings
+}
+
+// hasWithoutOutline reports whether an earlier policy still exists, but no longer saves its counts. It has not been renamed.
+func (v version) hasWithoutOutline(was quota.Outline) bool {
+	hasOutline := slices.ContainsFunc(v.Policies, func(p quota.Outline) bool { return p.Name == was.Name })
+	return !hasOutline && slices.ContainsFunc(v.conf.Policies, func(p config.Policy) bool { return p.Name == was.Name && p.Mode != "off" })
 }
 
 // edit is a change of the configuration that has reset some counts.

@@ -32,11 +32,14 @@ func TestResetsAreShownForAnHourOrUntilTheyAreFixed(t *testing.T) {
 		{minute: 191, policy: "monthly", customer: "globex"},
 		{minute: 300, policy: "calls", former: "monthly", customer: "acme", want: []string{"the customer acme"}},
 		{minute: 400, policy: "monthly", customer: "acme", want: []string{"policy monthly: this is a former name of the policy calls"}},
-		{minute: 401, policy: "calls", customer: "globex", want: []string{customerRenamed}},
-		{minute: 402, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
+		{minute: 401, policy: "calls", former: "monthly", customer: "globex", want: []string{customerRenamed}},
+		{minute: 402, policy: "calls", former: "monthly", customer: "acme"},
+		{minute: 500, policy: "monthly", former: "calls", customer: "acme"},
+		{minute: 501, policy: "calls", customer: "acme", want: []string{"policy calls: this is a former name"}},
+		{minute: 502, policy: "monthly", customer: "acme", want: []string{policyRenamed}},
 	} {
 		conf := &config.Config{Customers: []config.Customer{{Name: step.customer, Keys: []config.CustomerKey{{SHA256: "ab"}}}}}
-		policies := []quota.Outline{{Name: step.policy, FormerNames: []string{step.former}, Algorithm: "quota"}}
+		policies := []quota.Outline{{Name: step.policy, FormerNames: strings.Fields(step.former), Algorithm: "quota"}}
 		now := time.Unix(0, 0).Add(time.Duration(step.minute) * time.Minute)
 		next := r.after(version{conf: conf, outline: outline{Policies: policies, KeyOwners: conf.KeyOwners()}}, now)
 		got := next.shown(now)
@@ -69,6 +72,15 @@ func TestResetOfAPolicyThatIsYoungerThanAnotherReset(t *testing.T) {
 		r = r.after(v, time.Time{})
 	}
 	if got := r.shown(time.Time{}); len(got) != 2 || !strings.HasPrefix(got[1], "policy b: counters are reset, because its window") {
+		t.Errorf("the warnings are %q", got)
+	}
+}
+
+func TestPolicyWithAShorterWindowIsNotRenamed(t *testing.T) {
+	conf := &config.Config{Policies: []config.Policy{{Name: "a"}, {Name: "b"}}}
+	r := resets{outline: outline{Policies: []quota.Outline{{Name: "a"}}}}
+	swapped := version{conf: conf, outline: outline{Policies: []quota.Outline{{Name: "b"}}}}
+	if got := r.after(swapped, time.Time{}).shown(time.Time{}); got != nil {
 		t.Errorf("the warnings are %q", got)
 	}
 }

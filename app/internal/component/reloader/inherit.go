@@ -23,25 +23,53 @@ const (
 	roundTimeout = 15 * time.Second
 	maxFetches   = 5 // A peer is tried this often.
 	inheritEvery = 5 * time.Second
-	inheritFor   = 10 * time.Minute
 )
 
 // inheritance records which peers have supplied a copy. It is never used concurrently.
 type inheritance struct {
-	hadOwnCopy bool              // The disk had one at startup.
-	done       map[string]bool   // These peers need not be asked again.
-	fetches    map[string]int    // The keys are peers.
-	versionOf  map[string]string // The keys are peers. See [lineage.version].
-	supplied   map[string]bool   // The keys are versions.
+	hadOwnCopy bool                   // The disk had one at startup.
+	peers      map[string]*peerRecord // It has the members of the cluster that have answered.
+	supplied   map[string]bool        // The keys are versions. See [lineage.version].
+}
+
+// peerRecord says how far a gateway has got with a peer's current files.
+type peerRecord struct {
+	version  string
+	isEdited bool // The peer had other files when it first answered.
+	fetches  int
+	isDone   bool // Its copy is fetched or unnecessary.
 }
 
 func newInheritance() inheritance {
-	return inheritance{done: map[string]bool{}, fetches: map[string]int{}, versionOf: map[string]string{}, supplied: map[string]bool{}}
+	return inheritance{peers: map[string]*peerRecord{}, supplied: map[string]bool{}}
+}
+
+// note updates the records from the replies of all peers.
+func (h *inheritance) note(replies []rpc.Reply[peerSummary]) {
+	members := map[string]*peerRecord{}
+	for _, peer := range replies {
+		record := h.peers[peer.Node]
+		if peer.Value.Uptime > 0 && (record == nil || record.version != peer.Value.version()) {
+			record = &peerRecord{version: peer.Value.version(), isEdited: record != nil}
+		}
+		members[peer.Node] = record
+	}
+	h.peers = members
 }
 
 // needsNothingFrom reports whether a peer's copy is fetched or unnecessary.
 func (h *inheritance) needsNothingFrom(peer string) bool {
-	return h.done[peer] || h.supplied[h.versionOf[peer]]
+	record := h.peers[peer]
+	return record != nil && (record.isDone || h.supplied[record.version])
+}
+
+// isCompared reports whether files with the lineage own have been compared with a peer's, or will be by a reload.
+func (h *inheritance) isCompared(own lineage, peer rpc.Reply[peerSummary]) bool {
+	theirs := peer.Value.lineage
+	if h.peers[peer.Node].isEdited { // An edit that replaces this gateway's files is about to arrive here too.
+		return own.covers(theirs) || theirs.covers(own)
+	}
+	return h.hadOwnCopy && theirs.Shared == own.Shared || slices.Contains(own.Replaced, theirs.version())
 }
 
 // inheritAtStart gets the copies before the gateway is ready, because a rolling update may then stop the last old gateway.
@@ -79,13 +107,13 @@ func (r *Reloader) noteSilentLocked(peer string, err error) {
 	r.historyChangedLocked()
 }
 
-// inheritLate keeps looking for older gateways, because some may join or answer only after this one has started.
+// inheritLate keeps following the older gateways. Some may answer only after this one has started, and those of an earlier
+// release may be edited while both releases run.
 func (r *Reloader) inheritLate(ctx context.Context) {
-	if !r.sharesCopy() || !r.Active().Base.NeedsHistory() && r.included.isClean.Load() {
-		return
-	}
-	for time.Since(r.began) < inheritFor && backoff.Sleep(ctx, inheritEvery) {
-		r.inherit(ctx)
+	for r.sharesCopy() && backoff.Sleep(ctx, inheritEvery) {
+		if r.summary().HasCopy {
+			r.inherit(ctx)
+		}
 	}
 }
 
@@ -98,14 +126,13 @@ func (r *Reloader) inherit(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	h := &r.inherited
+	h.note(replies)
 	for _, peer := range replies {
-		if peer.Value.Uptime == 0 || h.done[peer.Node] {
+		if peer.Value.Uptime == 0 || h.needsNothingFrom(peer.Node) {
 			continue
 		}
-		h.versionOf[peer.Node] = peer.Value.version()
-		isCompared := h.hadOwnCopy && peer.Value.Shared == own.Shared || slices.Contains(own.Replaced, peer.Value.version())
-		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > uptime && !isCompared && !h.needsNothingFrom(peer.Node)
-		h.done[peer.Node] = !isNeeded || r.fetch(ctx, peer)
+		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > uptime && !h.isCompared(own, peer)
+		h.peers[peer.Node].isDone = !isNeeded || r.fetch(ctx, peer)
 	}
 	r.forgetSilentPeers()
 	return replies
@@ -136,9 +163,9 @@ func (r *Reloader) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary]
 
 // fetch reports whether it has adopted a peer's copy.
 func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool {
-	h := &r.inherited
-	h.fetches[peer.Node]++
-	if h.fetches[peer.Node] > maxFetches {
+	record := r.inherited.peers[peer.Node]
+	record.fetches++
+	if record.fetches > maxFetches {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
@@ -147,14 +174,14 @@ func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool 
 	r.loading.Lock()
 	defer r.loading.Unlock()
 	if err != nil {
-		if h.fetches[peer.Node] == 1 { // A later failure must not bring back a warning that is confirmed.
+		if record.fetches == 1 { // A later failure must not bring back a warning that is confirmed.
 			r.noteSilentLocked(peer.Node, err)
 		}
 		return false
 	}
 	r.adoptLocked(versions, peer)
 	r.lineage.Store(new(r.lineage.Load().replacing(peer.Value.version())))
-	h.supplied[peer.Value.version()] = true
+	r.inherited.supplied[record.version] = true
 	return true
 }
 

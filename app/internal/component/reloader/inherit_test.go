@@ -283,7 +283,9 @@ func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 		f.expectLoss("it could not be fetched")
 		gateways["b"].peer.Handle(copyMethod.Topic, func(context.Context, []byte) ([]byte, error) { return []byte("[{"), nil })
 		gateways["c"].peer.Handle(copyMethod.Topic, working)
-		f.inheritLate(t.Context())
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		f.inheritLate(ctx)
 		f.expectLoss(lawExposed)
 		if got := f.Active().AccessWarnings(); len(got) != 1 {
 			t.Errorf("the warnings are %q", got)
@@ -456,4 +458,17 @@ func TestOutdatedGatewayIsToldToCheckItsFiles(t *testing.T) {
 	gateways := gatewaySet{}
 	gateways.join(t, "current", clusterMain, lawNarrow).editLaw(lawGuarded)
 	gateways.join(t, "outdated", clusterMain, lawNarrow).expectLoss("check that this gateway's files are current")
+}
+
+func TestProtectionThatTheOldReleaseGainsBesideTheNewOne(t *testing.T) {
+	gateways := gatewaySet{}
+	blue := gateways.join(t, "blue", clusterMain, lawNarrow)
+	green := gateways.join(t, "green", clusterMain, strings.Replace(lawNarrow, "pool:", "timeout: 1m, pool:", 1))
+	green.expectLoss("")
+	blue.editLaw(lawGuarded)
+	green.inherit(t.Context())
+	green.expectLoss(lawExposed)
+	green.confirm()
+	green.inherit(t.Context())
+	green.expectLoss("")
 }

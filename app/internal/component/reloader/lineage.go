@@ -3,6 +3,7 @@ package reloader
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"weir/config"
 )
@@ -26,6 +27,12 @@ func (l lineage) next(file *config.Config) lineage {
 		next.Listeners += fmt.Sprintln(listener.Name, listener.Allow != nil, listener.Deny != nil)
 	}
 	return next.replacing(l.version())
+}
+
+// covers reports whether l has the other gateway's shared settings, or has replaced them.
+func (l lineage) covers(other lineage) bool {
+	hasSettings := func(version string) bool { return strings.HasPrefix(version, other.Shared) }
+	return l.Shared == other.Shared || slices.ContainsFunc(l.Replaced, hasSettings)
 }
 
 // replacing returns l with more versions that it has been compared with.

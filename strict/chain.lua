@@ -223,11 +223,13 @@ function sliding.args(s)
 end
 
 -- resample moves the cells from first to last, which are q/p microseconds wide, to the sub-windows of s that hold their middles.
--- Unlike their ends, the middles don't drift while gateways with different windows take turns.
+-- Unlike their ends, the middles don't drift while gateways with different windows take turns. A much wider cell goes by its
+-- end instead, so that recent usage can't vanish.
 local function resample(b, s, first, last, p, q, parts)
+  local width = q / p * s.p / s.q -- in sub-windows of s
   b.moved, b.used = {}, 0
   for i, n in ipairs((cells(b.key, first, last, parts + 1))) do
-    local k = math.min(b.k, math.floor((first + i - 0.5) * q / p * s.p / s.q))
+    local k = math.min(b.k, math.floor((first + i) * width - math.min(width / 2, 1)))
     if n > 0 and k >= b.k - b.parts then
       b.moved[k] = (b.moved[k] or 0) + n
       b.used = math.min(b.used + n, TOP)
@@ -489,7 +491,7 @@ local function inherit(b, s)
   local function same(c) return c.used == b.used and c.newest == b.newest and not c.anew end
   for i, key in ipairs(baseKeys) do
     bases[i] = kind.load(key, s)
-    if kind == sliding and i > 1 and not counts[i].based then bases[i].used = 0 end -- the key has expired since, and is back
+    if kind == sliding and i > 1 and not counts[i].based then bases[i].used, bases[i].moved = 0, nil end -- the key has expired since, and is back
     equal = equal and same(counts[i]) and same(bases[i])
   end
   if not equal then

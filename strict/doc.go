@@ -40,7 +40,7 @@
 //
 // Sliding windows work as in package limiter. Instant t is in sub-window ⌊t·p/q⌋, so windows must be whole microseconds. A decision
 // costs one HMGET, plus one for newly expired cells. A rejection reads up to Parts cells to compute Retry. If the window changes, usage
-// keeps its age to within half a cell. If the clock steps back, all usage counts as spent now.
+// keeps its age to within a cell. If the clock steps back, all usage counts as spent now.
 //
 // A seat has a lease, a minute by default, which its gateway renews three times per term. A crashed gateway's seats are free within
 // one lease. Renewals restore seats that Redis has lost. After an outage longer than a lease, occupied seats may look free until

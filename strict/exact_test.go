@@ -278,6 +278,25 @@ func TestTwoWindowLengthsTakeTurns(t *testing.T) {
 	}
 }
 
+// TestVeryDifferentWindowsStillLimit has a client that is far over both limits, for a minute.
+func TestVeryDifferentWindowsStillLimit(t *testing.T) {
+	var clock atomic.Int64
+	clock.Store(start)
+	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, clock.Load)
+	id := runs.Add(1)
+	passed := 0
+	for i := range 600 {
+		window := []time.Duration{10 * time.Second, 10 * time.Minute}[i%2]
+		if take(t, s, Ask{Policy: policy(t, id, windowOf(limiter.SlidingWindow, 5, window)), Key: key(1), N: 1}).OK {
+			passed++
+		}
+		clock.Add((100 * time.Millisecond).Microseconds())
+	}
+	if passed < 5 || passed > 30 {
+		t.Errorf("%d requests pass, but the shorter window allows 30", passed)
+	}
+}
+
 func windowOf(a limiter.Algorithm, n int64, per time.Duration) limiter.Spec {
 	return limiter.Spec{Algorithm: a, Rate: limiter.Rate{N: n, Per: per}, Parts: 10}
 }

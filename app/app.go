@@ -184,7 +184,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		return nil, err
 	}
 	secretFiles := secrets.New(log, a.config, store.CheckSecrets, requests, usage, store)
-	missingFiles := new(dashboard.MissingFiles)
+	drift := new(dashboard.Drift)
 	rules := alertrules.New(alertrules.Sources{
 		Conf:         a.config.Conf,
 		Gateway:      gw,
@@ -202,7 +202,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		ACMEFailure:  certificates.ACMEFailure,
 		CountCopy:    countCopy.Conditions,
 		LostCounts:   countCheck.Conditions,
-		MissingFiles: missingFiles.Conditions,
+		Drift:        drift.Conditions,
 		LostGuards:   a.config.HasLostGuards,
 		Outcomes:     gw.Outcomes,
 		PoolOutcomes: gw.SplitOutcomes,
@@ -223,7 +223,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Forecasts:  analysis.Forecasts(),
 		TopUps:     callers.Checkpoints,
 		Conditions: alerts.Holding,
-		Files:      missingFiles,
+		Drift:      drift,
 		Warnings: []func() []string{
 			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
 			quotas.Warnings, buckets.Warnings, countCheck.Warnings, certificates.Warnings,

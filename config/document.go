@@ -53,6 +53,8 @@ type document struct {
 	emptyGuards map[string]string // the warning for each of them
 	weakHashes  map[string]string // the warning about each password file that has some
 
+	hiderOnce        sync.Once
+	hider            func(string) string // Only a configuration without stored changes sets it.
 	tableOnce        sync.Once
 	table            *route.Table
 	applicationsOnce sync.Once

@@ -44,10 +44,10 @@ func (o *openings) hideSecrets() {
 		return
 	}
 	for _, c := range []*Config{o.was, o.now} {
-		hide := c.Secrets().Hider(c)
+		c.source.hiderOnce.Do(func() { c.source.hider = c.Secrets().Hider(c) })
 		for _, list := range []Faults{o.all, o.suspect} {
 			for i := range list {
-				list[i].Message = hide(list[i].Message)
+				list[i].Message = c.source.hider(list[i].Message)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ type MissingFile struct {
 
 // Drift is how the other gateways' files differ from this one's.
 type Drift struct {
-	Missing   map[string]MissingFile // By gateway, it has one of this gateway's files that the other one lacks.
+	Missing   map[string]MissingFile // It maps each gateway to one of this gateway's files that it lacks.
 	Differing []string               // These gateways run another configuration. They are sorted.
 }
 
@@ -31,17 +31,26 @@ func (b *Board) Drift() Drift {
 	if len(own.ProtectedFiles) == 0 {
 		return Drift{}
 	}
-	holders := map[string]*Health{b.from.Node: &own}
+	return driftOf(b.health.gather().current, b.from.Node, &own)
+}
+
+func driftOf(others map[string]*Health, node string, own *Health) Drift {
+	holders := map[string]*Health{node: own}
 	drift := Drift{Missing: map[string]MissingFile{}}
-	for node, h := range b.health.gather().current {
+	for node, h := range others {
 		if file := fileMissingFrom(h, holders); file.Name != "" {
 			drift.Missing[node] = file
-		} else if h != nil && h.Config != own.Config {
+		} else if h != nil && h.differsFrom(own) {
 			drift.Differing = append(drift.Differing, node)
 		}
 	}
 	slices.Sort(drift.Differing)
 	return drift
+}
+
+// differsFrom reports whether two gateways run different configurations. A change takes a moment to reach all of them.
+func (h *Health) differsFrom(other *Health) bool {
+	return h.Config != other.Config && min(h.ConfigAge, other.ConfigAge) > usableFor
 }
 
 // fileMissingFrom returns a file that h's gateway lacks and one of the others has, or the zero value. It prefers an overdue one.

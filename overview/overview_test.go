@@ -226,6 +226,16 @@ func TestBurstInALongWindowIsJudgedByItsCount(t *testing.T) {
 	}
 }
 
+func TestDriftIgnoresAChangeThatIsStillSpreading(t *testing.T) {
+	own := &Health{Config: "a", ConfigAge: time.Hour}
+	others := map[string]*Health{
+		"same":    {Config: "a", ConfigAge: time.Hour},
+		"changed": {Config: "b", ConfigAge: time.Second},
+		"lagging": {Config: "c", ConfigAge: time.Hour},
+	}
+	expect(t, "[lagging]", driftOf(others, "own", own).Differing)
+}
+
 func TestOneBurstAgainstAnHourlyLimitIsNoAttack(t *testing.T) {
 	for _, algorithm := range []string{"token_bucket", "fixed_window"} {
 		k := Key{Activity: policy.Activity{Algorithm: algorithm, Mode: "enforce", Limit: 36, PerSecond: 0.01, Cost: 1, Allowed: 36, Refused: 72,

@@ -258,7 +258,7 @@ func (f *facts) judgeGateways() {
 		case f.refuserBeside(h) != "":
 			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
 			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")
-		case h.Config != own.Config && min(h.ConfigAge, own.ConfigAge) > usableFor: // a change takes a moment to reach all
+		case h.differsFrom(own):
 			f.add(Notable, s, "is running a different configuration", time.Time{},
 				"Routes, limits or API keys may differ depending on which gateway receives a request", "Give all gateways the same files and variables")
 		}

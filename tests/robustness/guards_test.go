@@ -80,17 +80,21 @@ func (f *fleet) expectStaffPath(warns bool) {
 			return (resp.StatusCode == http.StatusForbidden) == (f.staffPath == wholeStaffPath)
 		})
 	}
+	text := "weir reload"
+	if warns {
+		text = "requests for the route staff can pass through the route rest"
+	}
 	for _, g := range f.members {
-		eventually(f.t, fmt.Sprintf("%s warns: %v", g, warns), func() bool { return g.warnsOfALostGuard(f.t) == warns })
+		eventually(f.t, fmt.Sprintf("%s warns: %v", g, warns), func() bool { return g.warns(f.t, text) == warns })
 	}
 }
 
-// warnsOfALostGuard reports whether g's own warnings include one that weir reload would clear.
-func (g *gateway) warnsOfALostGuard(t *testing.T) bool {
+// warns reports whether one of g's own warnings contains a text.
+func (g *gateway) warns(t *testing.T, text string) bool {
 	var status struct{ Problems []struct{ Text, Why string } }
 	must(t, g.api("GET", "/api/v1/status", nil, &status))
 	return slices.ContainsFunc(status.Problems, func(p struct{ Text, Why string }) bool {
 		words := strings.FieldsFunc(p.Text+" "+p.Why, func(r rune) bool { return strings.ContainsRune(" ,.", r) })
-		return strings.Contains(p.Why, "weir reload") && slices.Contains(words, g.name)
+		return strings.Contains(p.Why, text) && slices.Contains(words, g.name)
 	})
 }

@@ -46,7 +46,7 @@ type Sources struct {
 	Journals     map[string]func() []string // the warnings of each journal, by its name
 	CountCopy    func() []alerts.Condition
 	LostCounts   func() []alerts.Condition
-	MissingFiles func() []alerts.Condition
+	Drift        func() []alerts.Condition
 	LostGuards   func() bool // It reports whether an unconfirmed edit has removed an access control or limit.
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
@@ -85,7 +85,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.certificates(conf)
 	r.analytics()
 	r.guards(conf.Alerts.After)
-	return append(r.found, r.from.MissingFiles()...)
+	return append(r.found, r.from.Drift()...)
 }
 
 func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {

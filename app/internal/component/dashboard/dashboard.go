@@ -33,7 +33,7 @@ type Sources struct {
 	Config     *reloader.Reloader
 	Forecasts  *outlook.Outlook
 	TopUps     *customers.Checkpoints
-	Files      *MissingFiles // The dashboard keeps it up to date.
+	Drift      *Drift // The dashboard keeps it up to date.
 	Store      func() api.ControlGateway
 	Conditions func() []alerts.Held // that hold at this gateway
 	Warnings   []func() []string    // none may use the disk or the network
@@ -89,7 +89,7 @@ func (d *Dashboard) health() overview.Health {
 // Run implements component.Component.
 func (d *Dashboard) Run(ctx context.Context) {
 	var watching sync.WaitGroup
-	watching.Go(func() { d.from.Files.watch(ctx, d.board) })
+	watching.Go(func() { d.from.Drift.watch(ctx, d.board) })
 	d.board.Run(ctx)
 	watching.Wait()
 }

@@ -18,22 +18,22 @@ const (
 	slowRolloutTime   = 10 * time.Minute
 )
 
-// MissingFiles knows which gateways lack one of this gateway's files with protected routes, or have other versions of them.
+// Drift knows which gateways lack one of this gateway's files with protected routes, or have other versions of them.
 // The zero value knows of none.
-type MissingFiles struct {
-	drift atomic.Pointer[overview.Drift]
+type Drift struct {
+	latest atomic.Pointer[overview.Drift]
 }
 
 // watch compares the gateways until ctx ends.
-func (m *MissingFiles) watch(ctx context.Context, board *overview.Board) {
+func (d *Drift) watch(ctx context.Context, board *overview.Board) {
 	for backoff.Sleep(ctx, compareFilesEvery) {
-		m.drift.Store(new(board.Drift()))
+		d.latest.Store(new(board.Drift()))
 	}
 }
 
 // Conditions returns a condition for each gateway that lacks a file, and one for all that differ otherwise.
-func (m *MissingFiles) Conditions() (all []alerts.Condition) {
-	drift := m.drift.Load()
+func (d *Drift) Conditions() (all []alerts.Condition) {
+	drift := d.latest.Load()
 	if drift == nil {
 		return nil
 	}

@@ -8,9 +8,9 @@ import (
 )
 
 func TestOnlyAnOverdueFileBeginsAnAlert(t *testing.T) {
-	var m MissingFiles
-	m.drift.Store(&overview.Drift{Missing: map[string]overview.MissingFile{"a": {Name: "staff.yaml", Overdue: true}, "b": {Name: "staff.yaml"}}})
-	got := m.Conditions()
+	var d Drift
+	d.latest.Store(&overview.Drift{Missing: map[string]overview.MissingFile{"a": {Name: "staff.yaml", Overdue: true}, "b": {Name: "staff.yaml"}}})
+	got := d.Conditions()
 	if len(got) != 2 || got[0].Faint || !got[1].Faint || got[1].Labels["peer"] != "b" {
 		t.Fatalf("the conditions are %+v", got)
 	}
@@ -21,9 +21,9 @@ func TestOnlyAnOverdueFileBeginsAnAlert(t *testing.T) {
 }
 
 func TestDifferentConfigurationsAlertOnlyAfterASlowRollout(t *testing.T) {
-	var m MissingFiles
-	m.drift.Store(&overview.Drift{Differing: []string{"a", "b"}})
-	if got := m.Conditions(); len(got) != 1 || got[0].Kind != "config_differs" || got[0].After != slowRolloutTime {
+	var d Drift
+	d.latest.Store(&overview.Drift{Differing: []string{"a", "b"}})
+	if got := d.Conditions(); len(got) != 1 || got[0].Kind != "config_differs" || got[0].After != slowRolloutTime {
 		t.Errorf("the conditions are %+v", got)
 	}
 }

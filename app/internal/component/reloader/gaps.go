@@ -17,25 +17,44 @@ const copyProblem = "cannot compare the configuration files with their earlier v
 var (
 	errCopyUnreadable = errors.New("included.json in node.data_dir is unreadable or damaged")
 	errCopyOutdated   = errors.New("a variable, file or setting that it uses has changed (see the log)")
-	errCopyUnfetched  = errors.New("it could not be fetched from the other gateways (see the log)")
+	errCopyUnfetched  = errors.New("it could not be fetched from the other gateways")
 )
 
-// unfetchedVersion stands in a copy for the versions that a peer has not supplied.
-var unfetchedVersion = json.RawMessage(`"unfetched"`)
+// unfetched is a placeholder in a copy for the versions that a peer has not supplied.
+type unfetched struct {
+	Peer *string `json:"unfetched"`
+}
 
-// gaps records the earlier versions of the files that can't be compared with, until a reload confirms that. They stay in the
-// copy, so restarts and new gateways report them too. The zero value has none.
+// gaps records the earlier versions of the files that can't be compared with, until a reload confirms that. Unless the copy
+// itself is unreadable, they stay in it, so restarts and new gateways report them too. The zero value has none.
 type gaps struct {
 	cause    error
 	unusable []json.RawMessage
-	silent   []string // These peers may still supply their copies.
+	silent   []string // These peers may still supply their copies. The name is empty for gateways that can't join.
+}
+
+// takePlaceholders records the silent peers that a copy names, apart from self, and returns its real versions.
+func (g *gaps) takePlaceholders(versions []json.RawMessage, self string) []json.RawMessage {
+	return slices.DeleteFunc(versions, func(data json.RawMessage) bool {
+		var u unfetched
+		if json.Unmarshal(data, &u) != nil || u.Peer == nil {
+			return false
+		}
+		if *u.Peer != self {
+			g.addSilent(*u.Peer)
+		}
+		return true
+	})
+}
+
+func (g *gaps) addSilent(peer string) {
+	if !slices.Contains(g.silent, peer) {
+		g.silent = append(g.silent, peer)
+	}
 }
 
 // add records why a version doesn't load. version may be nil.
 func (g *gaps) add(cause error, version json.RawMessage) {
-	if bytes.Equal(version, unfetchedVersion) {
-		cause = errCopyUnfetched
-	}
 	g.cause = cmp.Or(g.cause, cause)
 	isKnown := slices.ContainsFunc(g.unusable, func(kept json.RawMessage) bool { return bytes.Equal(kept, version) })
 	if version != nil && !isKnown && len(g.unusable) < maxBaselines {
@@ -46,8 +65,9 @@ func (g *gaps) add(cause error, version json.RawMessage) {
 // versions returns the gaps' part of a copy.
 func (g *gaps) versions() []json.RawMessage {
 	all := slices.Clone(g.unusable)
-	if len(g.silent) > 0 {
-		all = append(all, unfetchedVersion)
+	for _, peer := range g.silent {
+		placeholder, _ := json.Marshal(unfetched{Peer: &peer}) // A string always encodes.
+		all = append(all, placeholder)
 	}
 	return all
 }

@@ -29,19 +29,19 @@ const (
 type inheritance struct {
 	hadOwnCopy bool                   // The disk had one at startup.
 	peers      map[string]*peerRecord // It has the members of the cluster that have answered.
-	supplied   map[string]bool        // The keys are versions. See [lineage.version].
+	supplied   map[version]bool
 }
 
 // peerRecord says how far a gateway has got with a peer's current files.
 type peerRecord struct {
-	version  string
+	version  version
 	isEdited bool // The peer had other files when it first answered.
 	fetches  int
 	isDone   bool // Its copy is fetched or unnecessary.
 }
 
 func newInheritance() inheritance {
-	return inheritance{peers: map[string]*peerRecord{}, supplied: map[string]bool{}}
+	return inheritance{peers: map[string]*peerRecord{}, supplied: map[version]bool{}}
 }
 
 // note updates the records from the replies of all peers.
@@ -49,8 +49,8 @@ func (h *inheritance) note(replies []rpc.Reply[peerSummary]) {
 	members := map[string]*peerRecord{}
 	for _, peer := range replies {
 		record := h.peers[peer.Node]
-		if peer.Value.Uptime > 0 && (record == nil || record.version != peer.Value.version()) {
-			record = &peerRecord{version: peer.Value.version(), isEdited: record != nil}
+		if peer.Value.hasStarted() && (record == nil || record.version != peer.Value.Version) {
+			record = &peerRecord{version: peer.Value.Version, isEdited: record != nil}
 		}
 		members[peer.Node] = record
 	}
@@ -69,7 +69,7 @@ func (h *inheritance) isCompared(own lineage, peer rpc.Reply[peerSummary]) bool 
 	if h.peers[peer.Node].isEdited { // An edit that replaces this gateway's files is about to arrive here too.
 		return own.covers(theirs) || theirs.covers(own)
 	}
-	return h.hadOwnCopy && theirs.Shared == own.Shared || slices.Contains(own.Replaced, theirs.version())
+	return h.hadOwnCopy && theirs.Version.Shared == own.Version.Shared || slices.Contains(own.Replaced, theirs.Version)
 }
 
 // inheritAtStart gets the copies before the gateway is ready, because a rolling update may then stop the last old gateway.
@@ -77,7 +77,9 @@ func (r *Reloader) inheritAtStart(ctx context.Context) {
 	if !r.sharesCopy() {
 		return
 	}
-	replies := r.inherit(ctx)
+	replies := r.askForSummaries(ctx)
+	r.inheritLineage(replies)
+	r.inherit(ctx, replies)
 	if ctx.Err() != nil {
 		return
 	}
@@ -97,66 +99,71 @@ func (r *Reloader) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
 		}
 	}
 	if slices.ContainsFunc(r.options.Peers.Strangers(), cluster.Stranger.IsForeign) {
-		r.copyFailedLocked(errCopyUnfetched, unfetchedVersion, errors.New("some gateways have a different cluster.key or cluster.name"))
+		r.noteSilentLocked("", errors.New("some gateways have a different cluster.key or cluster.name"))
 	}
 }
 
 func (r *Reloader) noteSilentLocked(peer string, err error) {
 	r.process.Log.Warn(copyProblem, "peer", peer, "error", err)
-	r.included.gaps.silent = append(r.included.gaps.silent, peer)
+	r.included.gaps.addSilent(peer)
 	r.historyChangedLocked()
 }
 
-// inheritLate keeps following the older gateways. Some may answer only after this one has started, and those of an earlier
-// release may be edited while both releases run.
+// inheritLate keeps following the older gateways. Some may answer only after this one has started, and their files
+// may be edited during a rollout.
 func (r *Reloader) inheritLate(ctx context.Context) {
 	for r.sharesCopy() && backoff.Sleep(ctx, inheritEvery) {
 		if r.summary().HasCopy {
-			r.inherit(ctx)
+			r.inherit(ctx, r.askForSummaries(ctx))
 		}
 	}
 }
 
-// inherit fetches one copy for each configuration that older gateways run, because a rollout may replace any of them.
-// It returns the peers' summaries.
-func (r *Reloader) inherit(ctx context.Context) []rpc.Reply[peerSummary] {
-	uptime := time.Since(r.began)
-	replies := r.askForSummaries(ctx)
-	own := r.inheritLineage(replies)
+// inherit fetches one copy for each configuration that older gateways run, because a rollout may replace any of them. It also
+// fetches the copies of silent peers, and of a peer that has the same files but knows of losses.
+func (r *Reloader) inherit(ctx context.Context, replies []rpc.Reply[peerSummary]) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	h := &r.inherited
 	h.note(replies)
+	own := *r.lineage.Load()
+	silent := r.silentPeers()
 	for _, peer := range replies {
-		if peer.Value.Uptime == 0 || h.needsNothingFrom(peer.Node) {
+		record := h.peers[peer.Node]
+		if !peer.Value.hasStarted() || record.isDone {
 			continue
 		}
-		isNeeded := peer.Value.HasCopy && peer.Value.Uptime > uptime && !h.isCompared(own, peer)
-		h.peers[peer.Node].isDone = !isNeeded || r.fetch(ctx, peer)
+		isEarlier := peer.Value.isOlder || slices.Contains(silent, peer.Node)
+		hasOtherFiles := isEarlier && !h.supplied[record.version] && !h.isCompared(own, peer)
+		knowsMore := record.version == own.Version && !record.isEdited && peer.Value.HasLostGuards && !r.HasLostGuards()
+		isNeeded := peer.Value.HasCopy && (hasOtherFiles || knowsMore)
+		record.isDone = !isNeeded || r.fetch(ctx, peer)
 	}
-	r.forgetSilentPeers()
-	return replies
+	if slices.ContainsFunc(r.silentPeers(), h.needsNothingFrom) {
+		r.forgetSilentPeers()
+	}
 }
 
 // inheritLineage takes over the versions that the oldest gateway with the same files has replaced. Otherwise a gateway that lags
 // behind would bring back confirmed warnings on each one that starts. The peers must be oldest first.
-func (r *Reloader) inheritLineage(peers []rpc.Reply[peerSummary]) lineage {
-	own := *r.lineage.Load()
-	source := slices.IndexFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Value.version() == own.version() })
-	if source < 0 || r.hasStarted.Load() {
-		return own
-	}
+func (r *Reloader) inheritLineage(peers []rpc.Reply[peerSummary]) {
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	r.lineage.Store(new(r.lineage.Load().replacing(peers[source].Value.Replaced...)))
-	return *r.lineage.Load()
+	own := r.lineage.Load()
+	if i := slices.IndexFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Value.Version == own.Version }); i >= 0 {
+		r.lineage.Store(new(own.replacing(peers[i].Value.Replaced...)))
+	}
 }
 
 // askForSummaries returns the replies of the other gateways, oldest first.
 func (r *Reloader) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
+	uptime := time.Since(r.began)
 	peers := rpc.CallAll(ctx, r.options.Peers, summaryMethod, rpc.None{})
+	for i := range peers {
+		peers[i].Value.isOlder = peers[i].Value.Uptime > uptime
+	}
 	slices.SortStableFunc(peers, func(a, b rpc.Reply[peerSummary]) int { return cmp.Compare(b.Value.Uptime, a.Value.Uptime) })
 	return peers
 }
@@ -180,41 +187,45 @@ func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool 
 		return false
 	}
 	r.adoptLocked(versions, peer)
-	r.lineage.Store(new(r.lineage.Load().replacing(peer.Value.version())))
+	r.lineage.Store(new(r.lineage.Load().replacing(peer.Value.Version)))
 	r.inherited.supplied[record.version] = true
 	return true
 }
 
-// forgetSilentPeers ends the warning about the peers that have now supplied their copies, or turn out to have none of their own.
-func (r *Reloader) forgetSilentPeers() {
-	if r.included.isClean.Load() {
-		return
+func (r *Reloader) silentPeers() []string {
+	if !r.HasLostGuards() { // This spares the lock on an ordinary day.
+		return nil
 	}
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	g := &r.included.gaps
-	if slices.ContainsFunc(g.silent, r.inherited.needsNothingFrom) {
-		g.silent = slices.DeleteFunc(g.silent, r.inherited.needsNothingFrom)
-		r.historyChangedLocked()
-	}
+	return slices.Clone(r.included.gaps.silent)
+}
+
+// forgetSilentPeers ends the warning about the peers whose copies are now fetched or unnecessary.
+func (r *Reloader) forgetSilentPeers() {
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	r.included.gaps.silent = slices.DeleteFunc(r.included.gaps.silent, r.inherited.needsNothingFrom)
+	r.historyChangedLocked()
 }
 
 // adoptLocked makes a peer's versions the oldest baselines, and reports the guards that the active configuration has lost since.
 func (r *Reloader) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
 	file := r.Active().Base
+	versions = r.included.gaps.takePlaceholders(versions, file.Node.Name)
 	var inherited []baseline
 	for i, data := range versions {
 		isActive := i == len(versions)-1
-		isUnedited := isActive && peer.Value.version() == r.lineage.Load().version()
-		version, err := peerVersion(file, data)
+		isUnedited := isActive && peer.Value.Version == r.lineage.Load().Version
+		loaded, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
-			r.copyFailedLocked(errCopyOutdated, version.data, fmt.Errorf("the copy from %s: %w", peer.Node, err))
+			r.copyFailedLocked(errCopyOutdated, loaded.data, fmt.Errorf("the copy from %s: %w", peer.Node, err))
 		}
-		if err == nil && version.conf != file {
-			inherited = append(inherited, version.baseline)
+		if err == nil && loaded.conf != file {
+			inherited = append(inherited, loaded.baseline)
 		}
 		if isActive {
-			version.passRetiredServers(file)
+			loaded.passRetiredServers(file)
 		}
 	}
 	r.included.baselines = append(withoutKnown(inherited, r.included.baselines), r.included.baselines...)

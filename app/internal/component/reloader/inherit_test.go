@@ -78,7 +78,7 @@ func (c gatewaySet) activate(t *testing.T, name, main, law string) *fixture {
 	for _, older := range c {
 		older.began = older.began.Add(-time.Minute)
 	}
-	f := &fixture{t: t, dataDir: t.TempDir(), onPrepare: func() error { return nil }, peer: peer{cluster: c}}
+	f := &fixture{t: t, name: name, dataDir: t.TempDir(), onPrepare: func() error { return nil }, peer: peer{cluster: c}}
 	dir := t.TempDir()
 	files := map[string]string{name + ".yaml": string(f.complete(main)), "team-law.yaml": law, "team-z.yaml": lastTeam}
 	for file, text := range files {
@@ -99,6 +99,8 @@ func (f *fixture) expectLoss(want string) {
 		f.t.Errorf("the warnings are %q, want %q", got, want)
 	}
 }
+
+func (f *fixture) poll() { f.inherit(f.t.Context(), f.askForSummaries(f.t.Context())) }
 
 func (f *fixture) confirm() {
 	f.t.Helper()
@@ -149,8 +151,8 @@ func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
 	gateways["late"] = late
 	late.peer.cluster = gateways
 	gateways.join(t, "next", clusterMain, lawNarrow).expectLoss(lawExposed) // It must not rely on the gateway without a history.
-	old.inherit(t.Context())
-	late.inherit(t.Context())
+	old.poll()
+	late.poll()
 	late.expectLoss(lawExposed)
 	old.expectLoss("")
 }
@@ -424,7 +426,7 @@ func TestLaterEditOfAnOlderGatewayIsNotInherited(t *testing.T) {
 	older := gateways.join(t, "older", clusterMain, lawNarrow)
 	f := gateways.join(t, "new", clusterMain, lawNarrow)
 	older.editLaw(lawGuarded)
-	f.inherit(t.Context())
+	f.poll()
 	f.expectLoss("")
 }
 
@@ -434,7 +436,7 @@ func TestGatewaysWithAnotherKeyCannotSupplyTheCopy(t *testing.T) {
 	must(t, f.Start(t.Context()))
 	f.expectLoss("it could not be fetched")
 	f.confirm()
-	f.inherit(t.Context())
+	f.poll()
 	f.expectLoss("")
 }
 
@@ -466,9 +468,42 @@ func TestProtectionThatTheOldReleaseGainsBesideTheNewOne(t *testing.T) {
 	green := gateways.join(t, "green", clusterMain, strings.Replace(lawNarrow, "pool:", "timeout: 1m, pool:", 1))
 	green.expectLoss("")
 	blue.editLaw(lawGuarded)
-	green.inherit(t.Context())
+	green.poll()
 	green.expectLoss(lawExposed)
 	green.confirm()
-	green.inherit(t.Context())
+	green.poll()
 	green.expectLoss("")
+}
+
+func TestSilentPeerThatRestartsStillSuppliesItsCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gateways := gatewaySet{}
+		old := gateways.join(t, "old", clusterMain, lawGuarded)
+		old.peer.Handle(summaryMethod.Topic, hang)
+		first := gateways.join(t, "first", clusterMain, lawNarrow)
+		second := gateways.join(t, "second", clusterMain, lawNarrow)
+		must(t, old.restart())
+		must(t, old.Start(t.Context()))
+		old.expectLoss("")
+		time.Sleep(time.Second)
+		for _, f := range []*fixture{first, second} {
+			f.poll()
+			f.expectLoss(lawExposed)
+			if got := f.Active().AccessWarnings(); len(got) != 1 {
+				t.Errorf("the warnings are %q", got)
+			}
+		}
+	})
+}
+
+func TestGatewayThatStartsFirstLearnsOfLossesFromALaterOne(t *testing.T) {
+	gateways := gatewaySet{}
+	kept := gateways.join(t, "kept", clusterMain, lawGuarded)
+	kept.editLaw(lawNarrow)
+	delete(gateways, "kept")
+	empty := gateways.join(t, "empty", clusterMain, lawNarrow)
+	empty.began = empty.began.Add(-time.Hour)
+	gateways["kept"] = kept
+	empty.poll()
+	empty.expectLoss(lawExposed)
 }

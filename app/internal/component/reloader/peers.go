@@ -26,9 +26,14 @@ type Peers interface {
 // peerSummary is what a new gateway needs to choose whose copies to fetch. It is zero while the peer is starting.
 type peerSummary struct {
 	lineage
-	Uptime  time.Duration `json:"uptime"`
-	HasCopy bool          `json:"has_copy"`
+	Uptime        time.Duration `json:"uptime"`
+	HasCopy       bool          `json:"has_copy"`
+	HasLostGuards bool          `json:"has_lost_guards"`
+
+	isOlder bool // The caller sets it if the peer started first.
 }
+
+func (s peerSummary) hasStarted() bool { return s.Uptime > 0 }
 
 var (
 	summaryMethod = rpc.JSONMethod[rpc.None, peerSummary]("config.summary")
@@ -71,5 +76,5 @@ func (r *Reloader) serveCopy() {
 
 func (r *Reloader) summary() peerSummary {
 	hasCopy := r.Active().Base.NeedsHistory() || !r.included.isClean.Load()
-	return peerSummary{lineage: *r.lineage.Load(), Uptime: time.Since(r.began), HasCopy: hasCopy}
+	return peerSummary{lineage: *r.lineage.Load(), Uptime: time.Since(r.began), HasCopy: hasCopy, HasLostGuards: r.HasLostGuards()}
 }

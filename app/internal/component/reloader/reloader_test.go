@@ -1,6 +1,7 @@
 package reloader
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -26,6 +27,7 @@ import (
 type fixture struct {
 	*Reloader
 	t       *testing.T
+	name    string // The default is "here".
 	dataDir string
 	stop    func() // begins the shutdown
 	peer    peer
@@ -111,7 +113,8 @@ func routes(names ...string) string {
 
 // complete adds the sections that every file needs.
 func (f *fixture) complete(file string) []byte {
-	return fmt.Appendf(nil, "node: {name: here, data_dir: %q}\nlisteners: [{name: web, address: \"127.0.0.1:8000\"}]\n%s", f.dataDir, file)
+	const format = "node: {name: %s, data_dir: %q}\nlisteners: [{name: web, address: \"127.0.0.1:8000\"}]\n%s"
+	return fmt.Appendf(nil, format, cmp.Or(f.name, "here"), f.dataDir, file)
 }
 
 func (f *fixture) save(file string) {

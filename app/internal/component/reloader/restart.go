@@ -58,7 +58,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 		r.copyFailedLocked(errCopyUnreadable, nil, err)
 	}
 	r.inherited.hadOwnCopy = len(versions) > 0
-	for _, version := range versions {
+	for _, version := range r.included.gaps.takePlaceholders(versions, file.Node.Name) {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
 		if err != nil {

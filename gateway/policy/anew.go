@@ -27,9 +27,13 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			}
 		}
 		if was == nil {
-			if from := old.renamedTo(p, whole); from != "" && p.resumes() {
+			switch from := old.renamedTo(p, whole); {
+			case from == "":
+			case slices.Contains(old.byName[from].FormerNames, p.Name):
+				warn("%s", quota.FormerNameWarning(p.Name, from))
+			case p.resumes():
 				warn("policy %s: the policy's earlier counters are restored, excluding usage under the name %s", p.Name, from)
-			} else if from != "" {
+			default:
 				warn("%s", quota.RenameWarning(p.Name, from))
 			}
 			continue

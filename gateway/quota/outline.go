@@ -41,11 +41,15 @@ func Anew(before, now []Outline) (warnings []string) {
 	return warnings
 }
 
-// renameWarning says what o loses with a new name. Going back to a former name usually means that a gateway has outdated files.
+// FormerNameWarning says that a policy has gone back to a name that the later policy listed in former_names.
+func FormerNameWarning(name, later string) string {
+	return fmt.Sprintf("policy %s: this is a former name of the policy %s, so some usage since the rename may not count; "+
+		"unless you are rolling back, check that this gateway's files are current", name, later)
+}
+
 func (o Outline) renameWarning(name string) string {
 	if slices.Contains(o.FormerNames, name) {
-		return fmt.Sprintf("policy %s: this is a former name of the policy %s, so usage since the rename may not count; "+
-			"check that this gateway's files are current", name, o.Name)
+		return FormerNameWarning(name, o.Name)
 	}
 	return RenameWarning(name, o.Name)
 }

@@ -118,7 +118,6 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		File:       file,
 		Gateway:    gw,
 		Fleet:      cluster,
-		Peers:      cluster,
 		Store:      store.Control(),
 		Quotas:     quotas,
 		Secret:     identity.Secret,

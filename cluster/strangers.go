@@ -23,9 +23,6 @@ type Stranger struct {
 	Seen    time.Time // when it last answered
 }
 
-// IsForeign reports whether s has another key or belongs to another cluster.
-func (s Stranger) IsForeign() bool { return s.Twin == "" }
-
 // strangers remembers the nodes that were refused, or that refused this one.
 type strangers struct {
 	mu     sync.Mutex

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"weir/cluster"
@@ -99,6 +100,11 @@ func (f *Fleet) Strangers() []cluster.Stranger {
 		return nil
 	}
 	return f.joined.Load().Strangers()
+}
+
+// HasForeignPeers reports whether some gateways answer, but have another cluster key or name.
+func (f *Fleet) HasForeignPeers() bool {
+	return slices.ContainsFunc(f.Strangers(), func(s cluster.Stranger) bool { return s.Twin == "" })
 }
 
 // Rejoin tries the addresses of cluster.join that are no members, and waits until that is done or ctx ends.

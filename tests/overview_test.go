@@ -31,7 +31,7 @@ func TestOverviewOfAFleet(t *testing.T) {
 		})
 	}
 	c := dial(t, busy.addr("web"))
-	for range 20 {
+	for range 60 {
 		c.ask("GET / HTTP/1.1\r\nHost: a\r\nX-Token: hunter2\r\n\r\n")
 	}
 	shows("keys?policy=plan", "a loop or an attack")

@@ -19,7 +19,6 @@ import (
 	"weir/alerts"
 	"weir/app/internal/component"
 	"weir/app/internal/component/countcopy"
-	"weir/cluster"
 	"weir/config"
 	"weir/control"
 	"weir/fleet"
@@ -169,7 +168,7 @@ func (c *Check) Start(ctx context.Context) error {
 	e := evidence{disk: c.from.HadCounts, copy: c.from.Copy(), empty: c.from.Policies.Counts.Status().Empty}
 	e.knownDisk = saved.Policies != nil
 	e.ranBefore = slices.ContainsFunc(saved.Policies, isOwnQuota) || c.hasSharedCustomers()
-	e.stranger = slices.ContainsFunc(c.from.Fleet.Strangers(), cluster.Stranger.IsForeign)
+	e.stranger = c.from.Fleet.HasForeignPeers()
 	if !e.disk && len(first.Policies) > 0 {
 		e.peer = c.hasPeerWithCounts(ctx, e.empty)
 	}

@@ -3,7 +3,6 @@ package reloader
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -38,16 +37,16 @@ var confirmMethod = rpc.JSONMethod[confirmation, []string]("config.confirm")
 
 // shareConfirmation passes an outcome on. It returns the further warnings that this has cleared, and names the gateways that
 // may have missed it.
-func (r *Reloader) shareConfirmation(o outcome) (warnings config.Faults) {
-	if !r.process.Conf.Cluster.Enabled || len(o.cleared) == 0 && !o.active.Base.NeedsHistory() {
+func (s *sharing) shareConfirmation(o outcome) (warnings config.Faults) {
+	if !s.process.Conf.Cluster.Enabled || len(o.cleared) == 0 && !o.active.Base.NeedsHistory() {
 		return nil
 	}
-	c := confirmation{Config: o.active.FleetHash(), Cleared: r.portableTexts(o.cleared), Lasting: r.portableTexts(o.lasting)}
-	ctx, cancel := context.WithTimeout(r.process.Stopping, peerTimeout)
+	c := confirmation{Config: o.active.FleetHash(), Cleared: s.portableTexts(o.cleared), Lasting: s.portableTexts(o.lasting)}
+	ctx, cancel := context.WithTimeout(s.process.Stopping, peerTimeout)
 	defer cancel()
 	shown := slices.Clone(c.Cleared)
 	var silent []string
-	for _, reply := range rpc.CallAll(ctx, r.options.Peers, confirmMethod, c) {
+	for _, reply := range rpc.CallAll(ctx, s.peers, confirmMethod, c) {
 		if reply.Err != nil && !isUnsupported(reply.Err) {
 			silent = append(silent, reply.Node)
 		}
@@ -66,36 +65,35 @@ func (r *Reloader) shareConfirmation(o outcome) (warnings config.Faults) {
 }
 
 // portableTexts returns warnings without the main file's directory, which may differ between gateways.
-func (r *Reloader) portableTexts(warnings config.Faults) (texts []string) {
-	dir, _ := filepath.Split(r.options.Source.Name)
+func (s *sharing) portableTexts(warnings config.Faults) (texts []string) {
 	for _, w := range warnings {
-		texts = append(texts, strings.Replace(w.Message, dir, "", 1))
+		texts = append(texts, strings.Replace(w.Message, s.dir, "", 1))
 	}
 	return texts
 }
 
 // receiveConfirmation drops the baselines whose losses are all confirmed, and returns those losses.
-func (r *Reloader) receiveConfirmation(ctx context.Context, c confirmation) (cleared []string, err error) {
-	if !r.hasStarted.Load() {
+func (s *sharing) receiveConfirmation(ctx context.Context, c confirmation) (cleared []string, err error) {
+	if !s.hasStarted.Load() {
 		return nil, errStarting
 	}
-	if r.included.isClean.Load() { // This spares the caller the wait for a reload in progress.
+	if s.included.isClean.Load() { // This spares the caller the wait for a reload in progress.
 		return nil, nil
 	}
-	r.loading.Lock()
-	defer r.loading.Unlock()
+	s.loading.Lock()
+	defer s.loading.Unlock()
 	if err := ctx.Err(); err != nil { // Nobody would see what is cleared.
 		return nil, err
 	}
-	in := &r.included
-	file := r.Active().Base
-	isUnconfirmed := func(warning string) bool { return !c.covers(warning, r.Active().FleetHash()) }
+	in := s.included
+	file := s.active().Base
+	isUnconfirmed := func(warning string) bool { return !c.covers(warning, s.active().FleetHash()) }
 	var kept []baseline
 	hasChanged := false
 	for _, b := range in.baselines {
 		lost, _ := in.lostSince(file, b.conf)
-		texts := r.portableTexts(lost)
-		isConfirmed := !slices.ContainsFunc(texts, isUnconfirmed) && (len(texts) > 0 || c.Config == r.Active().FleetHash())
+		texts := s.portableTexts(lost)
+		isConfirmed := !slices.ContainsFunc(texts, isUnconfirmed) && (len(texts) > 0 || c.Config == s.active().FleetHash())
 		if b.isMuted(file) || !isConfirmed {
 			kept = append(kept, b)
 			continue
@@ -104,15 +102,15 @@ func (r *Reloader) receiveConfirmation(ctx context.Context, c confirmation) (cle
 		cleared = append(cleared, texts...)
 		kept = append(kept, confirm([]baseline{b}, file, file, nil)...) // It stays, muted, if maintenance pages hide more.
 	}
-	if texts := r.portableTexts(in.gaps.warning()); len(texts) > 0 && !isUnconfirmed(texts[0]) {
+	if texts := s.portableTexts(in.gaps.warning()); len(texts) > 0 && !isUnconfirmed(texts[0]) {
 		hasChanged = true
 		cleared = append(cleared, texts...)
 		in.gaps = gaps{}
 	}
 	if hasChanged {
 		in.baselines = kept
-		r.historyChangedLocked()
-		r.process.Log.Info("a reload on another gateway has confirmed the configuration", "cleared_warnings", len(cleared))
+		_ = s.included.update(s.active().Base)
+		s.process.Log.Info("a reload on another gateway has confirmed the configuration", "cleared_warnings", len(cleared))
 	}
 	return cleared, nil
 }

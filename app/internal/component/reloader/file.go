@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -64,9 +65,7 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 	if err := r.commit(change); err != nil {
 		return nil, err
 	}
-	if r.sharesCopy() {
-		r.lineage.Store(new(r.lineage.Load().next(file)))
-	}
+	r.sharing.installedLocked(file)
 	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.Active().Hash(), ReloadOK: true, ReloadedAt: time.Now()})
 	return change.Warnings, nil
 }
@@ -100,7 +99,7 @@ func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
 	done, confirmed, err := r.reloadLocked(w, true)
 	r.loading.Unlock() // A peer may be sharing its own confirmation at the same time.
 	if err == nil {
-		done.Warnings = append(done.Warnings, r.shareConfirmation(confirmed)...)
+		done.Warnings = append(done.Warnings, r.sharing.shareConfirmation(confirmed)...)
 	}
 	return done, err
 }
@@ -126,7 +125,7 @@ func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, out
 	lost, confirmed := r.included.remember(file, previousFile, confirms)
 	confirmed.active = r.Active()
 	deferred = append(deferred, lost...)
-	r.saveIncludedLocked()
+	r.included.save(file)
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
 	r.process.Log.Info("reloaded", "by", cmp.Or(w.Who, w.From), "config", done.Hash,
@@ -213,8 +212,10 @@ func (r *Reloader) logWarnings(conf *config.Config) config.Faults {
 	return warnings
 }
 
-func (r *Reloader) logEach(warnings config.Faults) {
+func (r *Reloader) logEach(warnings config.Faults) { logFaults(r.process.Log, warnings) }
+
+func logFaults(log *slog.Logger, warnings config.Faults) {
 	for _, w := range warnings {
-		r.process.Log.Warn("configuration warning", "warning", w.Error())
+		log.Warn("configuration warning", "warning", w.Error())
 	}
 }

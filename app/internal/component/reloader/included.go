@@ -17,6 +17,7 @@ const (
 
 // included follows the included files and address lists. Reloader.loading guards all fields but the atomic ones.
 type included struct {
+	saved   *copyFile
 	watcher *filewatch.Watcher
 	inputs  *config.Inputs // from the last load, even if it failed
 	paths   []string       // what watcher has

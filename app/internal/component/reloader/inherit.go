@@ -5,11 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
-	"weir/cluster"
 	"weir/config"
 	"weir/internal/backoff"
 	"weir/internal/rpc"
@@ -73,61 +71,61 @@ func (h *inheritance) isCompared(own lineage, peer rpc.Reply[peerSummary]) bool 
 }
 
 // inheritAtStart gets the copies before the gateway is ready, because a rolling update may then stop the last old gateway.
-func (r *Reloader) inheritAtStart(ctx context.Context) {
-	if !r.sharesCopy() {
+func (s *sharing) inheritAtStart(ctx context.Context) {
+	if !s.sharesCopy() {
 		return
 	}
-	replies := r.askForSummaries(ctx)
-	r.inheritLineage(replies)
-	r.inherit(ctx, replies)
+	replies := s.askForSummaries(ctx)
+	s.inheritLineage(replies)
+	s.inherit(ctx, replies)
 	if ctx.Err() != nil {
 		return
 	}
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	if !r.inherited.hadOwnCopy && len(r.inherited.supplied) == 0 && r.Active().Base.NeedsHistory() {
-		r.noteUnreachedLocked(replies)
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	if !s.inherited.hadOwnCopy && len(s.inherited.supplied) == 0 && s.active().Base.NeedsHistory() {
+		s.noteUnreachedLocked(replies)
 	}
-	r.historyChangedLocked()
+	_ = s.included.update(s.active().Base)
 }
 
 // noteUnreachedLocked reports the gateways that may have the only copy.
-func (r *Reloader) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
+func (s *sharing) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
 	for _, peer := range replies {
 		if peer.Err != nil && !isUnsupported(peer.Err) {
-			r.noteSilentLocked(peer.Node, peer.Err)
+			s.noteSilentLocked(peer.Node, peer.Err)
 		}
 	}
-	if slices.ContainsFunc(r.options.Peers.Strangers(), cluster.Stranger.IsForeign) {
-		r.noteSilentLocked("", errors.New("some gateways have a different cluster.key or cluster.name"))
+	if s.peers.HasForeignPeers() {
+		s.noteSilentLocked("", errors.New("some gateways have a different cluster.key or cluster.name"))
 	}
 }
 
-func (r *Reloader) noteSilentLocked(peer string, err error) {
-	r.process.Log.Warn(copyProblem, "peer", peer, "error", err)
-	r.included.gaps.addSilent(peer)
-	r.historyChangedLocked()
+func (s *sharing) noteSilentLocked(peer string, err error) {
+	s.process.Log.Warn(copyProblem, "peer", peer, "error", err)
+	s.included.gaps.addSilent(peer)
+	_ = s.included.update(s.active().Base)
 }
 
 // inheritLate keeps following the older gateways. Some may answer only after this one has started, and their files
 // may be edited during a rollout.
-func (r *Reloader) inheritLate(ctx context.Context) {
-	for r.sharesCopy() && backoff.Sleep(ctx, inheritEvery) {
-		if r.summary().HasCopy {
-			r.inherit(ctx, r.askForSummaries(ctx))
+func (s *sharing) inheritLate(ctx context.Context) {
+	for s.sharesCopy() && backoff.Sleep(ctx, inheritEvery) {
+		if s.summary().HasCopy {
+			s.inherit(ctx, s.askForSummaries(ctx))
 		}
 	}
 }
 
 // inherit fetches one copy for each configuration that older gateways run, because a rollout may replace any of them. It also
 // fetches the copies of silent peers, and of a peer that has the same files but knows of losses.
-func (r *Reloader) inherit(ctx context.Context, replies []rpc.Reply[peerSummary]) {
+func (s *sharing) inherit(ctx context.Context, replies []rpc.Reply[peerSummary]) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	h := &r.inherited
+	h := &s.inherited
 	h.note(replies)
-	own := *r.lineage.Load()
-	silent := r.silentPeers()
+	own := *s.lineage.Load()
+	silent := s.silentPeers()
 	for _, peer := range replies {
 		record := h.peers[peer.Node]
 		if !peer.Value.hasStarted() || record.isDone {
@@ -135,32 +133,32 @@ func (r *Reloader) inherit(ctx context.Context, replies []rpc.Reply[peerSummary]
 		}
 		isEarlier := peer.Value.isOlder || slices.Contains(silent, peer.Node)
 		hasOtherFiles := isEarlier && !h.supplied[record.version] && !h.isCompared(own, peer)
-		knowsMore := record.version == own.Version && !record.isEdited && peer.Value.HasLostGuards && !r.HasLostGuards()
+		knowsMore := record.version == own.Version && !record.isEdited && peer.Value.HasLostGuards && !s.included.hasLostGuards.Load()
 		isNeeded := peer.Value.HasCopy && (hasOtherFiles || knowsMore)
-		record.isDone = !isNeeded || r.fetch(ctx, peer)
+		record.isDone = !isNeeded || s.fetch(ctx, peer)
 	}
-	if slices.ContainsFunc(r.silentPeers(), h.needsNothingFrom) {
-		r.forgetSilentPeers()
+	if slices.ContainsFunc(s.silentPeers(), h.needsNothingFrom) {
+		s.forgetSilentPeers()
 	}
 }
 
 // inheritLineage takes over the versions that the oldest gateway with the same files has replaced. Otherwise a gateway that lags
 // behind would bring back confirmed warnings on each one that starts. The peers must be oldest first.
-func (r *Reloader) inheritLineage(peers []rpc.Reply[peerSummary]) {
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	own := r.lineage.Load()
+func (s *sharing) inheritLineage(peers []rpc.Reply[peerSummary]) {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	own := s.lineage.Load()
 	if i := slices.IndexFunc(peers, func(p rpc.Reply[peerSummary]) bool { return p.Value.Version == own.Version }); i >= 0 {
-		r.lineage.Store(new(own.replacing(peers[i].Value.Replaced...)))
+		s.lineage.Store(new(own.replacing(peers[i].Value.Replaced...)))
 	}
 }
 
 // askForSummaries returns the replies of the other gateways, oldest first.
-func (r *Reloader) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary] {
+func (s *sharing) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary] {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	uptime := time.Since(r.began)
-	peers := rpc.CallAll(ctx, r.options.Peers, summaryMethod, rpc.None{})
+	uptime := time.Since(s.began)
+	peers := rpc.CallAll(ctx, s.peers, summaryMethod, rpc.None{})
 	for i := range peers {
 		peers[i].Value.isOlder = peers[i].Value.Uptime > uptime
 	}
@@ -169,57 +167,58 @@ func (r *Reloader) askForSummaries(ctx context.Context) []rpc.Reply[peerSummary]
 }
 
 // fetch reports whether it has adopted a peer's copy.
-func (r *Reloader) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool {
-	record := r.inherited.peers[peer.Node]
+func (s *sharing) fetch(ctx context.Context, peer rpc.Reply[peerSummary]) bool {
+	record := s.inherited.peers[peer.Node]
 	record.fetches++
 	if record.fetches > maxFetches {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	versions, err := rpc.Call(ctx, r.options.Peers, copyMethod, peer.Node, rpc.None{})
-	r.loading.Lock()
-	defer r.loading.Unlock()
+	versions, err := rpc.Call(ctx, s.peers, copyMethod, peer.Node, rpc.None{})
+	s.loading.Lock()
+	defer s.loading.Unlock()
 	if err != nil {
 		if record.fetches == 1 { // A later failure must not bring back a warning that is confirmed.
-			r.noteSilentLocked(peer.Node, err)
+			s.noteSilentLocked(peer.Node, err)
 		}
 		return false
 	}
-	r.adoptLocked(versions, peer)
-	r.lineage.Store(new(r.lineage.Load().replacing(peer.Value.Version)))
-	r.inherited.supplied[record.version] = true
+	s.adoptLocked(versions, peer)
+	s.lineage.Store(new(s.lineage.Load().replacing(peer.Value.Version)))
+	s.inherited.supplied[record.version] = true
 	return true
 }
 
-func (r *Reloader) silentPeers() []string {
-	if !r.HasLostGuards() { // This spares the lock on an ordinary day.
+func (s *sharing) silentPeers() []string {
+	if !s.included.hasLostGuards.Load() { // This spares the lock on an ordinary day.
 		return nil
 	}
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	return slices.Clone(r.included.gaps.silent)
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	return slices.Clone(s.included.gaps.silent)
 }
 
 // forgetSilentPeers ends the warning about the peers whose copies are now fetched or unnecessary.
-func (r *Reloader) forgetSilentPeers() {
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	r.included.gaps.silent = slices.DeleteFunc(r.included.gaps.silent, r.inherited.needsNothingFrom)
-	r.historyChangedLocked()
+func (s *sharing) forgetSilentPeers() {
+	s.loading.Lock()
+	defer s.loading.Unlock()
+	s.included.gaps.silent = slices.DeleteFunc(s.included.gaps.silent, s.inherited.needsNothingFrom)
+	_ = s.included.update(s.active().Base)
 }
 
 // adoptLocked makes a peer's versions the oldest baselines, and reports the guards that the active configuration has lost since.
-func (r *Reloader) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
-	file := r.Active().Base
-	versions = r.included.gaps.takePlaceholders(versions, file.Node.Name)
+func (s *sharing) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSummary]) {
+	file := s.active().Base
+	versions = s.included.gaps.takePlaceholders(versions, file.Node.Name)
 	var inherited []baseline
 	for i, data := range versions {
 		isActive := i == len(versions)-1
-		isUnedited := isActive && peer.Value.Version == r.lineage.Load().Version
+		isUnedited := isActive && peer.Value.Version == s.lineage.Load().Version
 		loaded, err := peerVersion(file, data)
 		if err != nil && !isUnedited {
-			r.copyFailedLocked(errCopyOutdated, loaded.data, fmt.Errorf("the copy from %s: %w", peer.Node, err))
+			s.process.Log.Warn(copyProblem, "peer", peer.Node, "error", err)
+			s.included.gaps.add(errCopyOutdated, loaded.data)
 		}
 		if err == nil && loaded.conf != file {
 			inherited = append(inherited, loaded.baseline)
@@ -228,10 +227,9 @@ func (r *Reloader) adoptLocked(versions []json.RawMessage, peer rpc.Reply[peerSu
 			loaded.passRetiredServers(file)
 		}
 	}
-	r.included.baselines = append(withoutKnown(inherited, r.included.baselines), r.included.baselines...)
-	r.process.Log.Info("compared the configuration files with those of another gateway", "peer", peer.Node)
-	r.logEach(r.included.compare(file))
-	r.saveIncludedLocked()
+	s.included.baselines = append(withoutKnown(inherited, s.included.baselines), s.included.baselines...)
+	s.process.Log.Info("compared the configuration files with those of another gateway", "peer", peer.Node)
+	logFaults(s.process.Log, s.included.update(file))
 }
 
 // peerVersion loads a version from a peer's copy as if it had been one of file.

@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/cluster"
 	"weir/config"
 	"weir/fleet"
 	"weir/internal/api"
@@ -24,9 +23,9 @@ type gatewaySet map[string]*fixture
 
 // peer implements Peers. The zero value is alone.
 type peer struct {
-	cluster   gatewaySet
-	strangers []cluster.Stranger
-	handlers  map[string]func(context.Context, []byte) ([]byte, error)
+	cluster     gatewaySet
+	seesForeign bool
+	handlers    map[string]func(context.Context, []byte) ([]byte, error)
 }
 
 func (p *peer) Handle(topic string, h func(context.Context, []byte) ([]byte, error)) {
@@ -53,7 +52,7 @@ func (p *peer) AskAll(ctx context.Context, topic string, body []byte) (replies [
 	return replies
 }
 
-func (p *peer) Strangers() []cluster.Stranger { return p.strangers }
+func (p *peer) HasForeignPeers() bool { return p.seesForeign }
 
 const (
 	clusterKey  = ", key: 'c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q='"
@@ -76,7 +75,7 @@ func (c gatewaySet) join(t *testing.T, name, main, law string) *fixture {
 func (c gatewaySet) activate(t *testing.T, name, main, law string) *fixture {
 	t.Helper()
 	for _, older := range c {
-		older.began = older.began.Add(-time.Minute)
+		older.sharing.began = older.sharing.began.Add(-time.Minute)
 	}
 	f := &fixture{t: t, name: name, dataDir: t.TempDir(), onPrepare: func() error { return nil }, peer: peer{cluster: c}}
 	dir := t.TempDir()
@@ -100,7 +99,7 @@ func (f *fixture) expectLoss(want string) {
 	}
 }
 
-func (f *fixture) poll() { f.inherit(f.t.Context(), f.askForSummaries(f.t.Context())) }
+func (f *fixture) poll() { f.sharing.inherit(f.t.Context(), f.sharing.askForSummaries(f.t.Context())) }
 
 func (f *fixture) confirm() {
 	f.t.Helper()
@@ -145,7 +144,7 @@ func TestRollingUpdatePassesOnWhatAnEditHasExposed(t *testing.T) {
 func TestGatewayThatJoinsLateStillGetsTheCopy(t *testing.T) {
 	gateways := gatewaySet{}
 	old := gateways.join(t, "old", clusterMain, lawGuarded)
-	old.began = old.began.Add(-time.Minute)
+	old.sharing.began = old.sharing.began.Add(-time.Minute)
 	late := gatewaySet{}.join(t, "late", clusterMain, lawNarrow)
 	late.expectLoss("")
 	gateways["late"] = late
@@ -287,7 +286,7 @@ func TestPeerThatDoesNotSupplyItsCopy(t *testing.T) {
 		gateways["c"].peer.Handle(copyMethod.Topic, working)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		f.inheritLate(ctx)
+		f.sharing.inheritLate(ctx)
 		f.expectLoss(lawExposed)
 		if got := f.Active().AccessWarnings(); len(got) != 1 {
 			t.Errorf("the warnings are %q", got)
@@ -432,7 +431,7 @@ func TestLaterEditOfAnOlderGatewayIsNotInherited(t *testing.T) {
 
 func TestGatewaysWithAnotherKeyCannotSupplyTheCopy(t *testing.T) {
 	f := gatewaySet{}.activate(t, "new", clusterMain, lawNarrow)
-	f.peer.strangers = []cluster.Stranger{{}}
+	f.peer.seesForeign = true
 	must(t, f.Start(t.Context()))
 	f.expectLoss("it could not be fetched")
 	f.confirm()
@@ -502,7 +501,7 @@ func TestGatewayThatStartsFirstLearnsOfLossesFromALaterOne(t *testing.T) {
 	kept.editLaw(lawNarrow)
 	delete(gateways, "kept")
 	empty := gateways.join(t, "empty", clusterMain, lawNarrow)
-	empty.began = empty.began.Add(-time.Hour)
+	empty.sharing.began = empty.sharing.began.Add(-time.Hour)
 	gateways["kept"] = kept
 	empty.poll()
 	empty.expectLoss(lawExposed)

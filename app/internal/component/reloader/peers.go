@@ -4,14 +4,16 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"weir/cluster"
+	"weir/app/internal/component"
+	"weir/config"
 	"weir/fleet"
 	"weir/internal/rpc"
 )
-
-// This file answers the calls of gateways that want the copy of the configuration files.
 
 const peerTimeout = 3 * time.Second
 
@@ -20,7 +22,43 @@ type Peers interface {
 	rpc.Server
 	rpc.Caller
 	rpc.Broadcaster[fleet.Reply]
-	Strangers() []cluster.Stranger
+	HasForeignPeers() bool
+}
+
+// sharing exchanges the history of the configuration files with the cluster's other gateways. This file answers their calls,
+// inherit.go fetches their copies, and confirm.go spreads confirmations.
+type sharing struct {
+	process component.Process
+	peers   Peers
+	dir     string // This is the main file's directory.
+	began   time.Time
+
+	loading  sync.Locker // It guards included.
+	included *included
+	active   func() *Active
+
+	inherited  inheritance
+	lineage    atomic.Pointer[lineage] // It changes only while loading is held.
+	hasStarted atomic.Bool             // Reloader.Start has returned.
+}
+
+func newSharing(p component.Process, o Options, in *included, loading sync.Locker, active func() *Active) *sharing {
+	s := &sharing{process: p, peers: o.Peers, began: time.Now(), loading: loading, included: in, active: active, inherited: newInheritance()}
+	if s.peers == nil {
+		s.peers = o.Fleet
+	}
+	s.dir, _ = filepath.Split(o.Source.Name)
+	s.lineage.Store(new(lineage))
+	s.serveCopy()
+	rpc.Serve(s.peers, confirmMethod, s.receiveConfirmation)
+	return s
+}
+
+// installedLocked notes that a file has become active.
+func (s *sharing) installedLocked(file *config.Config) {
+	if s.sharesCopy() {
+		s.lineage.Store(new(s.lineage.Load().next(file)))
+	}
 }
 
 // peerSummary is what a new gateway needs to choose whose copies to fetch. It is zero while the peer is starting.
@@ -33,7 +71,7 @@ type peerSummary struct {
 	isOlder bool // The caller sets it if the peer started first.
 }
 
-func (s peerSummary) hasStarted() bool { return s.Uptime > 0 }
+func (p peerSummary) hasStarted() bool { return p.Uptime > 0 }
 
 var (
 	summaryMethod = rpc.JSONMethod[rpc.None, peerSummary]("config.summary")
@@ -49,32 +87,32 @@ func isUnsupported(err error) bool {
 
 // sharesCopy reports whether the gateway is in a cluster with a key. The files may contain secrets, and without a key any
 // program on the machine can join.
-func (r *Reloader) sharesCopy() bool {
-	c := &r.process.Conf.Cluster
+func (s *sharing) sharesCopy() bool {
+	c := &s.process.Conf.Cluster
 	return c.Enabled && len(c.ClusterKeys()) > 0
 }
 
-func (r *Reloader) serveCopy() {
-	if !r.sharesCopy() {
+func (s *sharing) serveCopy() {
+	if !s.sharesCopy() {
 		return
 	}
-	rpc.Serve(r.options.Peers, summaryMethod, func(context.Context, rpc.None) (peerSummary, error) {
-		if !r.hasStarted.Load() {
+	rpc.Serve(s.peers, summaryMethod, func(context.Context, rpc.None) (peerSummary, error) {
+		if !s.hasStarted.Load() {
 			return peerSummary{}, nil
 		}
-		return r.summary(), nil
+		return s.summary(), nil
 	})
-	rpc.Serve(r.options.Peers, copyMethod, func(context.Context, rpc.None) ([]json.RawMessage, error) {
-		if !r.hasStarted.Load() {
+	rpc.Serve(s.peers, copyMethod, func(context.Context, rpc.None) ([]json.RawMessage, error) {
+		if !s.hasStarted.Load() {
 			return nil, errStarting
 		}
-		r.loading.Lock()
-		defer r.loading.Unlock()
-		return r.versionsLocked(), nil
+		s.loading.Lock()
+		defer s.loading.Unlock()
+		return s.included.versions(s.active().Base), nil
 	})
 }
 
-func (r *Reloader) summary() peerSummary {
-	hasCopy := r.Active().Base.NeedsHistory() || !r.included.isClean.Load()
-	return peerSummary{lineage: *r.lineage.Load(), Uptime: time.Since(r.began), HasCopy: hasCopy, HasLostGuards: r.HasLostGuards()}
+func (s *sharing) summary() peerSummary {
+	hasCopy := s.active().Base.NeedsHistory() || !s.included.isClean.Load()
+	return peerSummary{lineage: *s.lineage.Load(), Uptime: time.Since(s.began), HasCopy: hasCopy, HasLostGuards: s.included.hasLostGuards.Load()}
 }

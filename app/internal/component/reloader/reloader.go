@@ -21,7 +21,6 @@ import (
 	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/filewatch"
-	"weir/internal/rpc"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -32,7 +31,7 @@ type Options struct {
 	File    os.FileInfo // of Source, from before it was loaded; may be nil
 	Gateway *gateway.Gateway
 	Fleet   *fleet.Fleet
-	Peers   Peers // This is Fleet, except in tests.
+	Peers   Peers // The default is Fleet.
 	Store   *control.Store
 	Quotas  *quotadir.Dir
 	Secret  [16]byte // the node's
@@ -68,12 +67,8 @@ type Reloader struct {
 	untold   config.Faults     // counts that started anew in a reload that nobody waited for
 
 	included included
-	saved    *copyFile
+	sharing  *sharing
 	workDir  workDir
-
-	inherited  inheritance
-	lineage    atomic.Pointer[lineage] // It changes only while loading is held, and only if the gateway shares its copy.
-	hasStarted atomic.Bool             // Start has returned.
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -95,14 +90,11 @@ type Active struct {
 func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
 	r.included.watcher = filewatch.New()
-	r.saved = newCopyFile(p.Conf.Node.DataDir, p.Log)
+	r.included.saved = newCopyFile(p.Conf.Node.DataDir, p.Log)
 	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
-	r.inherited = newInheritance()
-	r.lineage.Store(new(lineage))
-	r.serveCopy()
-	rpc.Serve(o.Peers, confirmMethod, r.receiveConfirmation)
+	r.sharing = newSharing(p, o, &r.included, &r.loading, r.Active)
 	return r
 }
 
@@ -169,9 +161,9 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 
 // Start activates the stored changes, and waits for the fleet's counts of their policies and for the peers' copies of the files.
 func (r *Reloader) Start(ctx context.Context) error {
-	defer r.hasStarted.Store(true)
+	defer r.sharing.hasStarted.Store(true)
 	r.ApplyStore()
-	r.inheritAtStart(ctx)
+	r.sharing.inheritAtStart(ctx)
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	r.options.Fleet.CatchUp(ctx)
@@ -184,7 +176,7 @@ func (r *Reloader) Run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { r.resealWhenDue(ctx) })
 	tasks.Go(func() { r.followIncluded(ctx) })
-	tasks.Go(func() { r.inheritLate(ctx) })
+	tasks.Go(func() { r.sharing.inheritLate(ctx) })
 	if source := r.options.Source; source.Text == nil {
 		tasks.Go(func() { config.Watch(ctx, source.Name, r.options.File, r.fileChanged) })
 	}
@@ -225,7 +217,7 @@ func (r *Reloader) Shutdown() []component.Step {
 			return fmt.Errorf("a reload was in progress and %w", component.ErrStuck)
 		}
 	}}, {In: component.Save, Do: func(component.Deadline) error {
-		component.Within(component.DiskGrace, r.saved.flush)
+		component.Within(component.DiskGrace, r.included.saved.flush)
 		return nil
 	}}}
 }

@@ -91,7 +91,7 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 		},
 		Validate: func(*config.Config) (config.Faults, error) { return nil, nil },
 	})
-	t.Cleanup(f.saved.flush)
+	t.Cleanup(f.included.saved.flush)
 	f.OnChange(func(subject, _ string, _ overlay.Change) { f.reported = append(f.reported, subject) })
 	return f.Activate()
 }

@@ -11,27 +11,27 @@ import (
 
 // This file keeps a copy of the configuration files in node.data_dir, so that a restart detects lost guards as a reload does.
 
-// saveIncludedLocked replaces the copy, unless the next start should try again to read it.
-func (r *Reloader) saveIncludedLocked() {
-	if r.saved.path != "" && !errors.Is(r.included.gaps.cause, errCopyUnreadable) {
-		r.saved.save(r.versionsLocked())
+// save replaces the copy, unless the next start should try again to read it.
+func (in *included) save(active *config.Config) {
+	if in.saved.path != "" && !errors.Is(in.gaps.cause, errCopyUnreadable) {
+		in.saved.save(in.versions(active))
 	}
 }
 
-// historyChangedLocked updates the status and the copy after the baselines or gaps have changed without a reload.
-func (r *Reloader) historyChangedLocked() {
-	_ = r.included.compare(r.Active().Base) // The losses are not new, so they need no log line.
-	r.saveIncludedLocked()
+// update renews the status and the copy after the baselines or gaps have changed without a reload. It returns the losses.
+func (in *included) update(active *config.Config) config.Faults {
+	defer in.save(active)
+	return in.compare(active)
 }
 
-// versionsLocked returns the earlier versions of the files, followed by those of the active configuration.
-func (r *Reloader) versionsLocked() []json.RawMessage {
-	versions := r.included.gaps.versions()
-	for _, b := range r.included.baselines {
+// versions returns the earlier versions of the files, followed by those of the active configuration.
+func (in *included) versions(active *config.Config) []json.RawMessage {
+	versions := in.gaps.versions()
+	for _, b := range in.baselines {
 		versions = append(versions, b.save())
 	}
-	if active := r.Active().Base.SaveFiles(); active != nil || len(versions) > 0 {
-		versions = append(versions, active)
+	if files := active.SaveFiles(); files != nil || len(versions) > 0 {
+		versions = append(versions, files)
 	}
 	return versions
 }
@@ -53,11 +53,11 @@ func (v savedVersion) passRetiredServers(file *config.Config) {
 
 // loadCopyLocked makes the saved versions the baselines, and returns those that are not muted. The last one was active.
 func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
-	versions, err := r.saved.load(file.Inputs().HasIncludes())
+	versions, err := r.included.saved.load(file.Inputs().HasIncludes())
 	if err != nil {
 		r.copyFailedLocked(errCopyUnreadable, nil, err)
 	}
-	r.inherited.hadOwnCopy = len(versions) > 0
+	r.sharing.inherited.hadOwnCopy = len(versions) > 0
 	for _, version := range r.included.gaps.takePlaceholders(versions, file.Node.Name) {
 		conf, err := file.FromSaved(version)
 		b := baseline{conf: conf, pages: savedPages(version)}
@@ -74,7 +74,7 @@ func (r *Reloader) loadCopyLocked(file *config.Config) (saved []savedVersion) {
 }
 
 func (r *Reloader) copyFailedLocked(cause error, version json.RawMessage, err error) {
-	r.process.Log.Warn(copyProblem, "copy", r.saved.path, "error", err)
+	r.process.Log.Warn(copyProblem, "copy", r.included.saved.path, "error", err)
 	r.included.gaps.add(cause, version)
 }
 
@@ -126,7 +126,7 @@ func (r *Reloader) repairFromAllLocked(file *config.Config, saved []savedVersion
 
 // startRefusal returns the error for damaged files that keep the gateway from starting.
 func (r *Reloader) startRefusal(exposed config.Faults) error {
-	return withAdvice(exposed, "restore the file and the settings that it uses, or remove "+r.saved.path+" if this is intended")
+	return withAdvice(exposed, "restore the file and the settings that it uses, or remove "+r.included.saved.path+" if this is intended")
 }
 
 // activateLocked applies the first file as an automatic reload would after the last run.
@@ -150,8 +150,8 @@ func (r *Reloader) activateLocked(onDisk *config.Config) error {
 	}
 	r.logEach(r.included.compare(file))
 	// In a cluster, Start saves the first copy. If the start fails before then, the next one must still ask the peers for theirs.
-	if r.inherited.hadOwnCopy || !r.sharesCopy() {
-		r.saveIncludedLocked()
+	if r.sharing.inherited.hadOwnCopy || !r.sharing.sharesCopy() {
+		r.included.save(file)
 	}
 	return nil
 }

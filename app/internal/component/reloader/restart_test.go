@@ -39,7 +39,7 @@ func (f *fixture) replaceIn(name, from, to string) {
 }
 
 func (f *fixture) restart() error {
-	f.saved.flush()
+	f.included.saved.flush()
 	return f.boot(f.options.Source, f.options.Store)
 }
 
@@ -180,7 +180,7 @@ func TestRestartRestoresOnlyDamagedFiles(t *testing.T) {
 	}
 
 	f.onPrepare = func() error { return errors.New("the port is taken") }
-	if err := f.restart(); err == nil || !strings.Contains(err.Error(), "or remove "+f.saved.path) {
+	if err := f.restart(); err == nil || !strings.Contains(err.Error(), "or remove "+f.included.saved.path) {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -216,11 +216,11 @@ func TestRestartWithoutRepair(t *testing.T) {
 				}
 				if c.want != "" {
 					for range 2 {
-						if got := fmt.Sprint(f.restart()); !strings.Contains(got, c.want) || !strings.Contains(got, "remove "+f.saved.path) {
+						if got := fmt.Sprint(f.restart()); !strings.Contains(got, c.want) || !strings.Contains(got, "remove "+f.included.saved.path) {
 							t.Fatalf("the error is %s", got)
 						}
 					}
-					must(t, os.Remove(f.saved.path))
+					must(t, os.Remove(f.included.saved.path))
 				}
 				must(t, f.restart())
 			})
@@ -246,8 +246,8 @@ func TestOnlyTheAPIConfirmsDamage(t *testing.T) {
 
 func TestUnusableCopyIsKept(t *testing.T) {
 	f := startTeams(t, teamsMain)
-	f.saved.flush()
-	must(t, os.WriteFile(f.saved.path, []byte("[{"), 0o600))
+	f.included.saved.flush()
+	must(t, os.WriteFile(f.included.saved.path, []byte("[{"), 0o600))
 	f.expectLastingWarning(copyProblem + ", because included.json")
 }
 

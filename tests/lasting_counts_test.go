@@ -148,7 +148,10 @@ func TestSharedSlowBucketOutlastsItsGateways(t *testing.T) {
 	a.expectAbout("slow", 960, tolerance)
 	b = b.again()
 	b.expectAbout("slow", 960, tolerance)
-	a.passes("", "acme", 60)
+	for range 60 { // A gateway reserves units for the rate that it sees, and a fast burst would reserve more than the tolerance.
+		a.passes("", "acme", 1)
+		time.Sleep(20 * time.Millisecond)
+	}
 	b.expectAbout("slow", 900, tolerance)
 	b.stop()
 	a.stop()

@@ -70,7 +70,7 @@ func (f *Fleet) callCounts(ctx context.Context, c escrow.Call) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	reply, err := f.Reach(ctx, c.To, countsTopic, c.Message)
-	older := isOlder(err)
+	older := IsOlder(err)
 	if older || err == nil {
 		f.older.set(c.To, older)
 	}

@@ -29,8 +29,8 @@ const (
 // ID returns the number by which frames name a gateway.
 func ID(name string) uint64 { return cluster.ID(name) }
 
-// isOlder reports whether a call about counts has failed because the gateway's version lacks them.
-func isOlder(err error) bool { return errors.Is(err, ErrOld) || errors.Is(err, ErrNoHandler) }
+// IsOlder reports whether a call has failed because the other gateway's release lacks it.
+func IsOlder(err error) bool { return errors.Is(err, ErrOld) || errors.Is(err, ErrNoHandler) }
 
 // olderGateways is the set of members that don't know the counts' topic.
 type olderGateways struct {

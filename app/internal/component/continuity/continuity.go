@@ -205,8 +205,7 @@ func (c *Check) hasPeerWithCounts(ctx context.Context, isEmpty bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return slices.ContainsFunc(rpc.CallAll(ctx, c.from.Fleet, startedMethod, rpc.None{}), func(reply rpc.Reply[peerReply]) bool {
-		isOlder := errors.Is(reply.Err, rpc.ErrNoHandler) || errors.Is(reply.Err, fleet.ErrOld)
-		return reply.Value.Started || isOlder || reply.Err != nil && !isEmpty
+		return reply.Value.Started || fleet.IsOlder(reply.Err) || reply.Err != nil && !isEmpty
 	})
 }
 

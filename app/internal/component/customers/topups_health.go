@@ -43,7 +43,7 @@ func (h *topUpHealth) findOlder(ctx context.Context) {
 	defer cancel()
 	var names []string
 	for _, reply := range rpc.CallAll(ctx, h.fleet, reservedMethod, reservedQuery{}) {
-		if isOlder(reply.Err) {
+		if fleet.IsOlder(reply.Err) {
 			names = append(names, reply.Node)
 		}
 	}
@@ -89,7 +89,7 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 
 	var doubtful []string
 	for _, reply := range replies {
-		mayLackRename := reply.Err != nil && !isOlder(reply.Err) && name == p.Name
+		mayLackRename := reply.Err != nil && !fleet.IsOlder(reply.Err) && name == p.Name
 		if mayLackRename || reply.Value.Names != nil && !slices.Contains(reply.Value.Names, name) {
 			doubtful = append(doubtful, reply.Node)
 		}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/fleet"
 	"weir/internal/rpc"
 )
 
@@ -47,7 +48,7 @@ func (s *sharing) shareConfirmation(o outcome) (warnings config.Faults) {
 	shown := slices.Clone(c.Cleared)
 	var silent []string
 	for _, reply := range rpc.CallAll(ctx, s.peers, confirmMethod, c) {
-		if reply.Err != nil && !isUnsupported(reply.Err) {
+		if reply.Err != nil && !fleet.IsOlder(reply.Err) {
 			silent = append(silent, reply.Node)
 		}
 		for _, text := range reply.Value {
@@ -109,7 +110,7 @@ func (s *sharing) receiveConfirmation(ctx context.Context, c confirmation) (clea
 	}
 	if hasChanged {
 		in.baselines = kept
-		_ = s.included.update(s.active().Base)
+		_ = in.update(file)
 		s.process.Log.Info("a reload on another gateway has confirmed the configuration", "cleared_warnings", len(cleared))
 	}
 	return cleared, nil

@@ -87,21 +87,23 @@ func (r *Reloader) reloadForWatcherLocked() {
 // Reload loads the file and applies it. After an error, nothing has changed, and the error is logged.
 // It refuses to expose the routes of a deleted or truncated file.
 func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
-	r.loading.Lock() // or an older file could become active last
-	defer r.loading.Unlock()
-	done, _, err := r.reloadLocked(w, false)
+	done, _, err := r.lockAndReload(w, false)
 	return done, err
 }
 
 // reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
 func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
-	r.loading.Lock()
-	done, confirmed, err := r.reloadLocked(w, true)
-	r.loading.Unlock() // A peer may be sharing its own confirmation at the same time.
-	if err == nil {
+	done, confirmed, err := r.lockAndReload(w, true)
+	if err == nil { // The lock must be free, because a peer may be sharing its own confirmation at the same time.
 		done.Warnings = append(done.Warnings, r.sharing.shareConfirmation(confirmed)...)
 	}
 	return done, err
+}
+
+func (r *Reloader) lockAndReload(w *api.Write, confirms bool) (*api.Reloaded, outcome, error) {
+	r.loading.Lock() // or an older file could become active last
+	defer r.loading.Unlock()
+	return r.reloadLocked(w, confirms)
 }
 
 // reloadLocked also says which warnings it has cleared.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/fleet"
 	"weir/internal/backoff"
 	"weir/internal/rpc"
 )
@@ -78,21 +79,23 @@ func (s *sharing) inheritAtStart(ctx context.Context) {
 	replies := s.askForSummaries(ctx)
 	s.inheritLineage(replies)
 	s.inherit(ctx, replies)
-	if ctx.Err() != nil {
+	hasSavedCopy := s.inherited.hadOwnCopy || len(s.inherited.supplied) > 0
+	if hasSavedCopy || ctx.Err() != nil {
 		return
 	}
 	s.loading.Lock()
 	defer s.loading.Unlock()
-	if !s.inherited.hadOwnCopy && len(s.inherited.supplied) == 0 && s.active().Base.NeedsHistory() {
+	file := s.active().Base
+	if file.NeedsHistory() {
 		s.noteUnreachedLocked(replies)
 	}
-	_ = s.included.update(s.active().Base)
+	s.included.save(file)
 }
 
 // noteUnreachedLocked reports the gateways that may have the only copy.
 func (s *sharing) noteUnreachedLocked(replies []rpc.Reply[peerSummary]) {
 	for _, peer := range replies {
-		if peer.Err != nil && !isUnsupported(peer.Err) {
+		if peer.Err != nil && !fleet.IsOlder(peer.Err) {
 			s.noteSilentLocked(peer.Node, peer.Err)
 		}
 	}

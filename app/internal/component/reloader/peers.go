@@ -80,11 +80,6 @@ var (
 	errStarting = errors.New("the gateway is still starting")
 )
 
-// isUnsupported reports whether a call has failed because the peer runs an older release.
-func isUnsupported(err error) bool {
-	return errors.Is(err, rpc.ErrNoHandler) || errors.Is(err, fleet.ErrOld)
-}
-
 // sharesCopy reports whether the gateway is in a cluster with a key. The files may contain secrets, and without a key any
 // program on the machine can join.
 func (s *sharing) sharesCopy() bool {

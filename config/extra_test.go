@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.yaml.in/yaml/v3"
+
+	"weir/internal/system"
 )
 
 // withBase is a file that policies of the API are added to.
@@ -248,6 +250,16 @@ func FuzzWith(f *testing.F) {
 	})
 }
 
+// cpuTime returns the processor time of this process. Unlike the clock, it does not advance while other processes run.
+func cpuTime(t *testing.T) time.Duration {
+	t.Helper()
+	used, err := system.CPUTime()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return used
+}
+
 // TestWithIsNeverLong gives texts that are as much work as their size allows.
 func TestWithIsNeverLong(t *testing.T) {
 	c, err := Parse("x", largeFile(10_000), noEnv)
@@ -267,17 +279,17 @@ func TestWithIsNeverLong(t *testing.T) {
 		"same route":      fill("{name: x, limit: 1, routes: [", "route-1,", "]}"),
 	}
 	for name, text := range texts {
-		begin := time.Now()
+		begin := cpuTime(t)
 		_, err := c.With(bodies(text))
-		took := time.Since(begin)
+		took := cpuTime(t) - begin
 		if (err == nil) != (name == "overrides") || took > 10*time.Second {
 			t.Errorf("%s: took %v, %.100v", name, took, err)
 		}
 	}
-	begin := time.Now()
+	begin := cpuTime(t)
 	_, err = c.With(bodies(fill("{name: a, limit: 100, overrides: [", "{when: 'true', limit: 1},", "]}"),
 		fill("{name: b, parent: a, overrides: [", "{when: 'true', limit: 1%},", "]}"), fill("{name: c, parent: b, overrides: [", "{when: 'true', limit: 1%},", "]}")))
-	if took := time.Since(begin); err == nil || took > 10*time.Second {
+	if took := cpuTime(t) - begin; err == nil || took > 10*time.Second {
 		t.Errorf("took %v, %.100v", took, err)
 	}
 }

@@ -72,6 +72,7 @@ func TestFeedIdle(t *testing.T) {
 // TestFeedDrain: event streams end in the second half of the time that draining has, as if the endpoint had ended them, and they are
 // counted while they live.
 func TestFeedDrain(t *testing.T) {
+	t.Parallel()
 	up := endpoint(t, "http1", events("text/event-stream"))
 	g := newGateway(t, poolYAML("", up)+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
 	p := pair{&http.Client{Transport: &http.Transport{}}, "http://" + front(t, g)}
@@ -82,13 +83,13 @@ func TestFeedDrain(t *testing.T) {
 	if _, err := io.ReadFull(resp.Body, head); err != nil {
 		t.Fatal(err)
 	}
-	if s := &g.hub.Route("all").EventStreams; s.Out.Bytes.Value() != 32 || s.Out.Messages.Value() != 2 {
-		t.Errorf("%d bytes, %d events", s.Out.Bytes.Value(), s.Out.Messages.Value())
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-	defer cancel()
+	s := &g.hub.Route("all").EventStreams
+	eventually(t, func() bool { return s.Out.Bytes.Value() == 32 && s.Out.Messages.Value() == 2 })
+	const drain = 5 * time.Second // The stream may end late in the drain, and the rest must outlast a stall of the machine.
 	begin := time.Now()
-	if left := g.Drain(ctx); left != 0 || time.Since(begin) < 500*time.Millisecond || time.Since(begin) > 990*time.Millisecond {
+	ctx, cancel := context.WithTimeout(t.Context(), drain)
+	defer cancel()
+	if left := g.Drain(ctx); left != 0 || time.Since(begin) < drain/2 || time.Since(begin) > drain*99/100 {
 		t.Errorf("%d left after %v", left, time.Since(begin))
 	}
 	if b, err := io.ReadAll(resp.Body); len(b) != 2 || err != nil {

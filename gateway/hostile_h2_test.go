@@ -40,6 +40,13 @@ func (h *hostile) say(id uint32, end bool, fields ...string) {
 	h.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: h.fields(fields...), EndHeaders: true, EndStream: end}) //nolint:errcheck // the client tells
 }
 
+// hangUp ends the endpoint's direction of the connection. A full close would reset the connection if a frame is still unread,
+// and the gateway could then fail on a write before it has read the answer.
+func (h *hostile) hangUp() {
+	h.c.(*net.TCPConn).CloseWrite() //nolint:errcheck // the client tells
+	io.Copy(io.Discard, h.c)        //nolint:errcheck // as above
+}
+
 // hostileEndpoint serves until the test ends.
 func hostileEndpoint(t *testing.T, script func(h *hostile, id uint32)) (address string) {
 	t.Helper()
@@ -111,13 +118,13 @@ func TestHostileEndpoints(t *testing.T) {
 	f("closed", "200 cut", func(h *hostile, id uint32) {
 		h.say(id, false, ":status", "200")
 		data(h, id, false, "hello")
-		h.c.Close()
+		h.hangUp()
 	})
 	f("goaway, then closed", "200 cut", func(h *hostile, id uint32) {
 		h.say(id, false, ":status", "200")
 		data(h, id, false, "hello")
 		h.WriteGoAway(id, http2.ErrCodeNo, nil) //nolint:errcheck // the client tells
-		h.c.Close()
+		h.hangUp()
 	})
 	f("goaway, then the rest", "200 hello", func(h *hostile, id uint32) {
 		h.say(id, false, ":status", "200")
@@ -131,7 +138,7 @@ func TestHostileEndpoints(t *testing.T) {
 		h.say(id, false, ":status", "200")
 		data(h, id, false, "hello")
 		h.WriteGoAway(0, http2.ErrCodeInternal, nil) //nolint:errcheck // the client tells
-		h.c.Close()
+		h.hangUp()
 	})
 	f("shorter than declared", "200 cut", func(h *hostile, id uint32) {
 		h.say(id, false, ":status", "200", "content-length", "10")

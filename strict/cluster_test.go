@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"weir/limiter"
 )
 
@@ -126,7 +128,7 @@ func slotMoves(t *testing.T, s *Store, p *Policy, k limiter.Key) {
 	}
 	take(t, s, a) // MOVED
 	if got := take(t, s, a); got.Left != 995 {
-		t.Errorf("%d are left, want 995", got.Left)
+		t.Errorf("wrong count: %d are left, want 995", got.Left)
 	}
 	if s.Stats().Redirects < 2 {
 		t.Errorf("%d redirects", s.Stats().Redirects)
@@ -157,13 +159,14 @@ func failover(t *testing.T, s *Store, nodes []*server) {
 	var answers [1]Answer
 	failed, slow := 0, 0
 	began := time.Now()
+	now := stopwatch(t)
 	for back := false; !back; {
 		take(t, s, others)
-		start := time.Now()
+		start := now()
 		_, err := s.Take(context.Background(), []Ask{its}, answers[:])
 		if back = err == nil; !back {
 			failed++
-			if !errors.Is(err, errOpen) && time.Since(start) > 20*time.Millisecond {
+			if !errors.Is(err, errOpen) && now()-start > 20*time.Millisecond {
 				slow++
 			}
 			time.Sleep(time.Millisecond)
@@ -196,7 +199,17 @@ func TestSentinel(t *testing.T) {
 	}
 	a := Ask{Policy: policy(t, 1, windowOf(limiter.FixedWindow, 100, 24*time.Hour)), Key: key(1), N: 10}
 	take(t, s, a)
-	time.Sleep(1500 * time.Millisecond) // the sentinels find each other, and the replica
+	must(t, master.client().Set(t.Context(), "last write", 1, 0).Err())
+	copied := replica.client()
+	until(t, 30*time.Second, "the replica has every write", func() bool { return copied.Exists(t.Context(), "last write").Val() == 1 })
+	for _, addr := range addrs {
+		sentinel := redis.NewSentinelClient(&redis.Options{Addr: addr, Protocol: 2, DisableIdentity: true})
+		until(t, 30*time.Second, "a sentinel knows the other two and the replica", func() bool {
+			known := sentinel.Master(t.Context(), "m").Val()
+			return known["num-other-sentinels"] == "2" && known["num-slaves"] == "1"
+		})
+		must(t, sentinel.Close())
+	}
 	master.kill()
 	var answers [1]Answer
 	d := until(t, 20*time.Second, "the replica is asked", func() bool {

@@ -87,11 +87,11 @@ func TestForgetKeepsTheEstimatesOfRunningRequests(t *testing.T) {
 			s.Release(&ask, &running.Mark)
 		})
 		if left := take(t, s, look).Left; left != 20-c.cost {
-			t.Errorf("case %d: a cost of %d leaves %d of 20 units", i, c.cost, left)
+			t.Errorf("wrong count: case %d: a cost of %d leaves %d of 20 units", i, c.cost, left)
 		}
 		must(t, s.Forget(t.Context(), c.reset, look.Key, limiter.Key{}))
 		if left := take(t, s, look).Left; left != 20 {
-			t.Errorf("case %d: a reset without running requests leaves %d of 20 units", i, left)
+			t.Errorf("wrong count: case %d: a reset without running requests leaves %d of 20 units", i, left)
 		}
 	}
 }
@@ -104,6 +104,6 @@ func TestFlushWaitsForCorrections(t *testing.T) {
 	}
 	s.Flush(t.Context())
 	if left := take(t, s, look).Left; left != 3000 {
-		t.Errorf("%d units are left, want 3000", left)
+		t.Errorf("wrong count: %d units are left, want 3000", left)
 	}
 }

@@ -153,19 +153,19 @@ func wholeChains(t *testing.T, s *Store, grouped bool) {
 		for _, p := range []*Policy{narrow, own} {
 			got := p.spec.Rate.N - take(t, s, Ask{Policy: p, Key: key(base + uint64(g)), Group: group}).Left
 			if got != admitted[g] || admitted[g] > 40 {
-				t.Errorf("policy %d of %d: %d units are spent, by %d requests", p.id, g, got, admitted[g])
+				t.Errorf("wrong count: policy %d of %d: %d units are spent, by %d requests", p.id, g, got, admitted[g])
 			}
 		}
 	}
 	if left := take(t, s, Ask{Policy: wide, Key: key(base + 2000), Group: group}).Left; sum != 900 && !s.view.Load().cluster() || left != 900-sum {
-		t.Errorf("%d were admitted, and %d of 900 are left", sum, left)
+		t.Errorf("wrong count: %d were admitted, and %d of 900 are left", sum, left)
 	}
 	both := int64(0)
 	for i := range uint64(2) {
 		both += 1000 - take(t, s, Ask{Policy: middle, Key: key(base + 1000 + i), Group: group}).Left
 	}
 	if both != sum {
-		t.Errorf("the middle policy has spent %d, want %d", both, sum)
+		t.Errorf("wrong count: the middle policy has spent %d, want %d", both, sum)
 	}
 }
 
@@ -293,7 +293,7 @@ func TestVeryDifferentWindowsStillLimit(t *testing.T) {
 		clock.Add((100 * time.Millisecond).Microseconds())
 	}
 	if passed < 5 || passed > 30 {
-		t.Errorf("%d requests pass, but the shorter window allows 30", passed)
+		t.Errorf("wrong count: %d requests pass, but the shorter window allows 30", passed)
 	}
 }
 
@@ -352,7 +352,7 @@ func TestClocksApart(t *testing.T) {
 			s.view.Load().nodes[0].offset.Store(off.Microseconds())
 			got := take(t, s, a)
 			if want := int64(9 - i); got.Left != want {
-				t.Errorf("%s, %v off: %d are left, want %d", period, off, got.Left, want)
+				t.Errorf("wrong count: %s, %v off: %d are left, want %d", period, off, got.Left, want)
 			}
 			_, end := spec.Calendar.Around(time.Now())
 			if d := got.Reset - time.Until(end); d.Abs() > time.Minute {

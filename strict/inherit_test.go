@@ -109,7 +109,7 @@ func (u *upgrade) wantLeft(p *Policy, want int64) {
 	_, err := u.store.Peek(context.Background(), []Ask{{Policy: p, Key: u.key}}, answers[:])
 	must(u.t, err)
 	if answers[0].Left != want {
-		u.t.Fatalf("%d units are left, want %d", answers[0].Left, want)
+		u.t.Fatalf("wrong count: %d units are left, want %d", answers[0].Left, want)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestInheritCountsOnce(t *testing.T) {
 		u.take(p, 8)
 		u.oldTake(2, 10)
 		if u.take(p, 41).OK || !u.take(p, 40).OK {
-			u.t.Fatal("exactly 40 units should have been left")
+			u.t.Fatal("wrong count: exactly 40 units should have been left")
 		}
 		u.forget(p)
 		u.wantLeft(p, 100)
@@ -164,7 +164,7 @@ func TestInheritedCountStaysWithoutTheFormerID(t *testing.T) {
 	upgrades(t, windows, func(u *upgrade) {
 		u.oldTake(2, 100)
 		if u.take(u.policy(1, 2), 1).OK {
-			u.t.Fatal("the limit was refilled")
+			u.t.Fatal("wrong count: the limit was refilled")
 		}
 		u.wantLeft(u.policy(1), 0)
 		u.forget(u.policy(1))
@@ -244,7 +244,7 @@ func TestReleasedGatewaySeesTheWholeCount(t *testing.T) {
 		u.take(p, 50)
 		u.refund(p, u.take(p, 10))
 		if u.oldTake(2, 21).OK || !u.oldTake(2, 20).OK {
-			u.t.Fatal("exactly 20 units should have been left")
+			u.t.Fatal("wrong count: exactly 20 units should have been left")
 		}
 		u.wantLeft(p, 0)
 	})
@@ -293,11 +293,11 @@ func formerIDsInCluster(t *testing.T, s *Store) {
 			take(t, s, old)
 			a := Ask{Policy: heir(t, spec, 41, 42, 43), Key: old.Key, Group: group, N: 1}
 			if got := take(t, s, a).Left; got != 69 {
-				t.Errorf("%v: %d units are left, want 69", spec.Algorithm, got)
+				t.Errorf("wrong count: %v: %d units are left, want 69", spec.Algorithm, got)
 			}
 			must(t, s.Forget(context.Background(), a.Policy, a.Key, group))
 			if got := take(t, s, old).Left; got != 70 {
-				t.Errorf("%v: %d units are left after Forget, want 70", spec.Algorithm, got)
+				t.Errorf("wrong count: %v: %d units are left after Forget, want 70", spec.Algorithm, got)
 			}
 		}
 	}

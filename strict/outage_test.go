@@ -24,14 +24,15 @@ type load struct {
 }
 
 func (l *load) run(t *testing.T, s *Store, p *Policy, goroutines int) {
+	now := stopwatch(t)
 	for g := range goroutines {
 		l.wg.Go(func() {
 			var answers [1]Answer
 			asks := []Ask{{Policy: p, Key: key(uint64(g)), N: 1}}
 			for !l.stop.Load() {
-				start := time.Now()
+				start := now()
 				_, err := s.Take(context.Background(), asks, answers[:])
-				d := time.Since(start)
+				d := now() - start
 				if int64(d) > l.longest.Load() {
 					l.longest.Store(int64(d))
 				}
@@ -64,10 +65,11 @@ func TestKilledUnderLoad(t *testing.T) {
 	var l load
 	l.run(t, s, p, 32)
 	defer l.end()
-	until(t, 10*time.Second, "it runs", func() bool { return l.ok.Load() > 1000 })
+	until(t, 30*time.Second, "it runs", func() bool { return l.ok.Load() > 1000 })
 	l.longest.Store(0)
+	l.slow.Store(0)
 	r.kill()
-	until(t, 5*time.Second, "it is noticed", func() bool { return !s.Up() && l.away.Load() > 1000 })
+	until(t, 30*time.Second, "it is noticed", func() bool { return !s.Up() && l.away.Load() > 1000 })
 	if l.slow.Load() > 32 {
 		t.Errorf("%d calls of 32 goroutines waited", l.slow.Load())
 	}
@@ -78,13 +80,15 @@ func TestKilledUnderLoad(t *testing.T) {
 		time.Duration(l.longest.Load()), s.Trouble())
 	time.Sleep(2 * time.Second)
 	r.start()
-	back := until(t, 5*time.Second, "the return is noticed", s.Up)
+	now := stopwatch(t)
+	until(t, 5*time.Second, "the return is noticed", s.Up)
+	back := now()
 	t.Logf("back: noticed after %v", back)
 	if back > probeMax+outageTimeout {
 		t.Errorf("the return was noticed after %v", back)
 	}
 	ok := l.ok.Load()
-	until(t, 5*time.Second, "it runs again", func() bool { return l.ok.Load() > ok+1000 })
+	until(t, 30*time.Second, "it runs again", func() bool { return l.ok.Load() > ok+1000 })
 }
 
 // TestStoppedUnderLoad: a server that hangs costs as much.
@@ -95,10 +99,11 @@ func TestStoppedUnderLoad(t *testing.T) {
 	var l load
 	l.run(t, s, p, 32)
 	defer l.end()
-	until(t, 10*time.Second, "it runs", func() bool { return l.ok.Load() > 1000 })
+	until(t, 30*time.Second, "it runs", func() bool { return l.ok.Load() > 1000 })
 	l.longest.Store(0)
+	l.slow.Store(0)
 	must(t, r.cmd.Process.Signal(syscall.SIGSTOP))
-	until(t, 5*time.Second, "it is noticed", func() bool { return !s.Up() && l.away.Load() > 1000 })
+	until(t, 30*time.Second, "it is noticed", func() bool { return !s.Up() && l.away.Load() > 1000 })
 	if l.slow.Load() > 32*tolerated {
 		t.Errorf("%d calls of 32 goroutines waited", l.slow.Load())
 	}
@@ -138,7 +143,7 @@ func TestScriptForgotten(t *testing.T) {
 		settled(t, s, 1, func() { s.Correct(&a, &Mark{}, 2) })
 	}
 	if a.N = 0; take(t, s, a).Left != 91 {
-		t.Errorf("%d are left, want 91: spent more or less than once", take(t, s, a).Left)
+		t.Errorf("wrong count: %d are left, want 91: spent more or less than once", take(t, s, a).Left)
 	}
 	if s.Stats().Scripts == 0 {
 		t.Error("nobody noticed")
@@ -214,7 +219,7 @@ func TestKeysVanish(t *testing.T) {
 	got := take(t, s, seats)
 	c, ctx := r.client(), context.Background()
 	for _, k := range c.Keys(ctx, "*").Val() {
-		if c.PTTL(ctx, k).Val() <= 0 {
+		if c.PTTL(ctx, k).Val() == -1 { // A key that has expired since the listing returns -2.
 			t.Errorf("key %s stays", k)
 		}
 	}

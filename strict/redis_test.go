@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,7 +117,7 @@ func (s *server) launch(args ...string) {
 		_ = cmd.Wait()
 		close(done)
 	}(s.cmd, s.done)
-	until(s.t, 5*time.Second, "redis-server listens", func() bool {
+	until(s.t, 30*time.Second, "redis-server listens", func() bool {
 		c, err := net.Dial("tcp", s.addr())
 		if err == nil {
 			_ = c.Close()
@@ -151,6 +152,22 @@ func until(t testing.TB, most time.Duration, what string, cond func() bool) time
 		time.Sleep(2 * time.Millisecond)
 	}
 	return time.Since(start)
+}
+
+// stopwatch starts a clock that stands still while the machine stalls this process. It returns a function that reads the clock.
+func stopwatch(t testing.TB) (now func() time.Duration) {
+	const longestStep = 5 * time.Millisecond
+	var elapsed atomic.Int64
+	var ticking sync.WaitGroup
+	ticking.Go(func() {
+		for t.Context().Err() == nil {
+			start := time.Now()
+			time.Sleep(time.Millisecond)
+			elapsed.Add(int64(min(time.Since(start), longestStep)))
+		}
+	})
+	t.Cleanup(ticking.Wait)
+	return func() time.Duration { return time.Duration(elapsed.Load()) }
 }
 
 // completed fills in the defaults of c. Unless the test sets a timeout, it gets one that no busy machine reaches. That one is

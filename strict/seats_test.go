@@ -37,13 +37,13 @@ func TestSeatsComeBack(t *testing.T) {
 			want = 3
 		}
 		if left := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left; left != want {
-			t.Fatalf("after %v, %d seats are free, want %d", passed, left, want)
+			t.Fatalf("wrong count: after %v, %d seats are free, want %d", passed, left, want)
 		}
 		lives.view.Load().nodes[0].renew()
 	}
 	settled(t, lives, 1, func() { lives.Release(&asks, &got.Mark); lives.Release(&asks, &got.Mark) })
 	if left := take(t, lives, Ask{Policy: asks.Policy, Key: asks.Key}).Left; left != 4 {
-		t.Errorf("%d seats are free, want 4", left)
+		t.Errorf("wrong count: %d seats are free, want 4", left)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestSeatsAreCounted(t *testing.T) {
 	}
 	wg.Wait()
 	if most.Load() > 7 {
-		t.Errorf("%d of 7 seats were in use", most.Load())
+		t.Errorf("wrong count: %d of 7 seats were in use", most.Load())
 	}
 	until(t, 5*time.Second, "all seats are free", func() bool { return take(t, s, Ask{Policy: asks.Policy, Key: asks.Key}).Left == 7 })
 	if s.Stats().Held != 0 {

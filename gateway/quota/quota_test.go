@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -188,7 +189,9 @@ func quick(t *testing.T, what string, f func()) {
 }
 
 // TestHungDisk: with a disk that does not answer, everything but what needs it goes on, and what needs it says so in time.
-func TestHungDisk(t *testing.T) {
+func TestHungDisk(t *testing.T) { synctest.Test(t, hungDisk) }
+
+func hungDisk(t *testing.T) {
 	s := newFakeStore()
 	g := keeping(t, s, "q")
 	hang := make(chan struct{})
@@ -230,7 +233,9 @@ func TestHungDisk(t *testing.T) {
 }
 
 // TestHungDiskFailsAtOnce: once it is known that the disk hangs, nobody waits for it any more.
-func TestHungDiskFailsAtOnce(t *testing.T) {
+func TestHungDiskFailsAtOnce(t *testing.T) { synctest.Test(t, hungDiskFailsAtOnce) }
+
+func hungDiskFailsAtOnce(t *testing.T) {
 	s := newFakeStore()
 	g := keeping(t, s, "q")
 	hang := make(chan struct{})

@@ -4,7 +4,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/system"
 )
+
+// cpuTime returns the processor time of this process. Unlike the clock, it does not advance while other processes run.
+func cpuTime(t *testing.T) time.Duration {
+	t.Helper()
+	used, err := system.CPUTime()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return used
+}
 
 // No shape of JSON makes an evaluation long: the meter ends it.
 func TestCostIsMetered(t *testing.T) {
@@ -23,13 +35,13 @@ func TestCostIsMetered(t *testing.T) {
 	resp := &response{json: map[string]any{"n": numbers, "w": words, "l": lists}}
 	f := func(src, want string) {
 		t.Helper()
-		start := time.Now()
+		start := cpuTime(t)
 		_, err := compileSettle(t, src).Cost(newRequest(), resp)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want an error with %q", src, err, want)
 		}
-		if d := time.Since(start); d > 2*time.Second { // a hundredth of one when alone
-			t.Errorf("%s took %v", src, d)
+		if d := cpuTime(t) - start; d > 2*time.Second { // a hundredth of one when alone
+			t.Errorf("%s took %v of CPU", src, d)
 		}
 	}
 	const meter = "cost limit exceeded"

@@ -110,7 +110,7 @@ func (m *model) ask(b usage.Books, q usage.Query) error {
 		}
 	}
 	if !maps.Equal(got, want) || len(sums) != len(want) {
-		m.Fatalf("%+v: %d sums (-want +got):\n%s", q, len(sums), cmp.Diff(want, got))
+		m.Fatalf("wrong count: %+v: %d sums (-want +got):\n%s", q, len(sums), cmp.Diff(want, got))
 	}
 	clear(got)
 	err = b.(books.Scanner).Scan(m.Context(), q, func(part usage.Sum) {
@@ -119,7 +119,7 @@ func (m *model) ask(b usage.Books, q usage.Query) error {
 		got[line] = part.Counts
 	})
 	if err == nil && !maps.Equal(got, want) {
-		m.Fatalf("%+v: the scan (-want +got):\n%s", q, cmp.Diff(want, got))
+		m.Fatalf("wrong count: %+v: the scan (-want +got):\n%s", q, cmp.Diff(want, got))
 	}
 	return err
 }

@@ -68,7 +68,7 @@ func (s site) take(b *Books, refusal string) {
 func (s site) holds(schema, requests string) {
 	s.Helper()
 	if got := s.db.SQL("SELECT sum(requests) FROM " + schema + ".weir_usage_monthly"); got != requests {
-		s.Errorf("%s has %s requests, want %s", schema, got, requests)
+		s.Errorf("wrong count: %s has %s requests, want %s", schema, got, requests)
 	}
 }
 

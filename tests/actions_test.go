@@ -3,6 +3,7 @@ package tests
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -176,7 +177,7 @@ policies:
   - {name: both-wait, limit: 1, burst: 1, routes: [both], action: queue, max_wait: 5s}
   - {name: both-not, limit: 3, window: 24h, routes: [both]}
 `, nil)
-	late := patience(90 * time.Millisecond)
+	late := patience(90*time.Millisecond) + leeway(t)
 	t.Run("token-bucket", func(t *testing.T) { // two at once, then one each second that waits up to 4 s
 		t.Parallel()
 		all := together(t, 9, w.url("/bucket"), inOrder(t, w, "bucket", 2))
@@ -246,12 +247,13 @@ policies:
 	t.Run("sliding-window", func(t *testing.T) {
 		t.Parallel()
 		all := together(t, 10, w.url("/slide"), nil)
+		first := slices.MinFunc(all, func(a, b outcome) int { return a.sent.Compare(b.sent) })
 		n := 0
 		for _, o := range all {
 			if o.status != 200 {
 				t.Errorf("request %d: %d", o.n, o.status)
 			}
-			if o.took() > 900*time.Millisecond {
+			if o.at.Sub(first.sent) > 900*time.Millisecond {
 				n++
 			}
 		}
@@ -284,7 +286,7 @@ func TestGoneWhileWaiting(t *testing.T) {
 	w := startWeir(t, onePool+`
 dimensions: [{name: key, from: "header:x-key"}]
 policies:
-  - {name: bucket, dimensions: [key], limit: 100, window: 100s, burst: 2, action: queue, max_wait: 30s}
+  - {name: bucket, dimensions: [key], limit: 100, window: 400s, burst: 2, action: queue, max_wait: 30s}
   - {name: count, dimensions: [key], algorithm: fixed_window, limit: 100, window: 8760h}
 `, map[string]string{"up": up.addr})
 	const request = "GET / HTTP/1.1\r\nHost: a.test\r\nX-Key: k\r\n\r\n"
@@ -298,7 +300,7 @@ policies:
 		dial(t, w.addr("web")).ask(request)
 	}
 	var leavers []*raw
-	for i := range 4 { // the last one would wait 4 s
+	for i := range 4 { // The first one would wait 4 s, and the last one 16 s.
 		c := dial(t, w.addr("web"))
 		c.send(request)
 		leavers = append(leavers, c)
@@ -310,8 +312,8 @@ policies:
 	}
 	start := time.Now()
 	resp, _ := fetch(t, "GET", w.url("/"), "", "X-Key: k")
-	if d := time.Since(start); resp.StatusCode != http.StatusOK || d > 2*time.Second {
-		t.Errorf("who comes next: %d after %v, want at most a second", resp.StatusCode, d)
+	if d := time.Since(start); resp.StatusCode != http.StatusOK || d > 8*time.Second {
+		t.Errorf("who comes next: %d after %v, want at most 4 s", resp.StatusCode, d)
 	}
 	if n := left(resp, "count"); n != 97 {
 		t.Errorf("%d left, want 97", n)

@@ -77,7 +77,7 @@ func (g bodyGateway) leaves(body, pool string, units int, headers ...string) {
 	g.t.Helper()
 	resp := g.post("/", body, 200, headers...) //nolint:bodyclose // fetch has closed it
 	if resp.Header.Get("Pool") != pool || left(resp, "tokens") != units {
-		g.t.Errorf("%.99s: %v, want pool %s and %d left", body, resp.Header, pool, units)
+		wrongCount(g.t, "%.99s: %v, want pool %s and %d left", body, resp.Header, pool, units)
 	}
 }
 

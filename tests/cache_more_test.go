@@ -60,11 +60,15 @@ func TestCacheHTTP2(t *testing.T) {
 	f("GET", "/a"+minute+"&l", "answer 2"+strings.Repeat("x", 300_000), "fwd=uri-miss")
 	f("GET", "/a"+minute+"&l", "answer 2"+strings.Repeat("x", 300_000), "hit")
 	c.o.set(func() { c.o.wait = make(chan struct{}) })
+	decided := c.metric("weir_limiter_decisions_total")
 	var all sync.WaitGroup
 	for range 50 {
 		all.Go(func() { f("GET", "/b"+minute, "answer 3", "fwd=uri-miss") })
 	}
-	time.Sleep(500 * time.Millisecond)
+	eventually(t, 10*time.Second, "all requests have arrived", func() bool {
+		return c.metric("weir_limiter_decisions_total") >= decided+50
+	})
+	time.Sleep(500 * time.Millisecond) // No metric shows the step from the policy to the cache.
 	close(c.o.wait)
 	all.Wait()
 	if n := c.o.count(); n != 3 {

@@ -267,7 +267,10 @@ func TestCacheCoalesce(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(time.Second)
+	eventually(t, 10*time.Second, "all clients have connected", func() bool {
+		return c.metric("weir_connections_accepted_total") >= 100
+	})
+	time.Sleep(time.Second) // No metric shows a request that waits in the cache.
 	close(c.o.wait)
 	clients.Wait()
 	if n := c.o.count(); n != 1 {

@@ -69,7 +69,9 @@ func TestSilentGatewayHoldsItsPartAndShows(t *testing.T) {
 		}
 		return resp.StatusCode == 429 && resp.Header.Get("Retry-After") != "1"
 	})
-	if passed != 8 {
+	if passed > 8 {
+		wrongCount(t, "%d passed a limit of 8", passed)
+	} else if passed < 8 {
 		t.Errorf("%d of 8 passed before a final refusal", passed)
 	}
 }

@@ -40,6 +40,7 @@ routes: [{name: all, pool: up, timeout: 20s}]
 		if resp.StatusCode != 504 || reasonOf(resp) != "upstream_timeout" || took < 250*time.Millisecond || took > patience(2*time.Second) {
 			t.Errorf("%s: %d %s after %v", field, resp.StatusCode, reasonOf(resp), took)
 		}
+		eventually(t, 10*time.Second, "the endpoint has the request", func() bool { return len(told) > 0 })
 		if got := <-told; !strings.HasSuffix(got, sent) || got == "" {
 			t.Errorf("%s: the endpoint is told %q", field, got)
 		}

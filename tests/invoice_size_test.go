@@ -153,7 +153,7 @@ func (w *weir) measureInvoices(t *testing.T, store, step string, payers int) str
 	noError(t, err)
 	count := func(daily int) int { return bytes.Count(out, fmt.Appendf(nil, ",%d.00,EUR", *invoiceDays*daily)) }
 	if own, plain := count(80), count(40); own != payers/10 || own+plain != payers {
-		t.Errorf("%s, %s: %d invoices at their own price, %d at the general one", store, step, own, plain)
+		wrongCount(t, "%s, %s: %d invoices at their own price, %d at the general one", store, step, own, plain)
 	}
 	return fmt.Sprintf("| %s | %s | %.1f | %.1f | %d |\n", store, step, time.Since(began).Seconds(), (w.cpu() - cpu).Seconds(), peak/1e6)
 }

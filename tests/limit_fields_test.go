@@ -46,16 +46,35 @@ policies:
 	f := func(name, policy string, retries bool) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if name == "fixed_window" { // not over an edge
-				time.Sleep(time.Until(time.Now().Truncate(1500 * time.Millisecond).Add(1520 * time.Millisecond)))
-			}
 			url := w.url("/" + name)
-			for i := range 3 {
-				resp, _ := fetch(t, "GET", url, "")
+			var (
+				admitted [3]*http.Response
+				resp     *http.Response
+				body     string
+				asked    time.Time
+			)
+			// A unit returns after 500 ms. If the requests take longer, the test lets the limit refill and sends them again.
+			eventually(t, time.Minute, "four requests are answered before a unit returns", func() bool {
+				const window = 1500 * time.Millisecond
+				start := time.Now()
+				if name == "fixed_window" { // not over an edge
+					start = start.Truncate(window).Add(window + 20*time.Millisecond)
+					time.Sleep(time.Until(start))
+				}
+				for i := range admitted {
+					admitted[i], _ = fetch(t, "GET", url, "")
+				}
+				asked = time.Now() // the wait counts from the refusal, however late its response is read
+				resp, body = fetch(t, "GET", url, "")
+				if !retries || time.Since(start) < window/3 {
+					return true
+				}
+				time.Sleep(2 * window)
+				return false
+			})
+			for i, resp := range admitted {
 				match(t, resp, 200, map[string]string{"RateLimit-Policy": policy, "RateLimit": fmt.Sprintf(`"%s";r=%d;t=\d+`, name, 2-i), "Retry-After": "", "Weir-Reason": ""})
 			}
-			asked := time.Now() // the wait counts from the refusal, however late its response is read
-			resp, body := fetch(t, "GET", url, "")
 			match(t, resp, 429, map[string]string{"RateLimit-Policy": policy, "RateLimit": fmt.Sprintf(`"%s";r=0;t=\d+`, name), "Retry-After": `\d+`, "Weir-Reason": fmt.Sprintf(`limited; policy="%s"`, name)})
 			ms, after := number(body, `"retry_after_ms":\s*(\d+)`), number(resp.Header.Get("Retry-After"), `^(\d+)$`)
 			if ms <= 0 || after*1000 < ms || !strings.Contains(body, "quota-exceeded") {

@@ -117,7 +117,7 @@ func TestPolicies(t *testing.T) {
 	t.Run("the-tightest-is-named", func(t *testing.T) {
 		ok, last := count(6, "GET", "/pair", "X-Tenant: acme")
 		if ok != 3 || !strings.Contains(last.Header.Get("Weir-Reason"), `"narrow"`) {
-			t.Errorf("%d of 6, %v", ok, last.Header)
+			wrongCount(t, "%d of 6, %v", ok, last.Header)
 		}
 		if got := last.Header.Get("RateLimit"); !strings.HasPrefix(got, `"narrow"`) {
 			t.Errorf("RateLimit %q, want the tightest first", got)
@@ -131,12 +131,12 @@ func TestPolicies(t *testing.T) {
 	})
 	t.Run("default-value", func(t *testing.T) {
 		if ok, _ := count(5, "GET", "/pair"); ok != 3 {
-			t.Errorf("%d of 5 without a tenant", ok)
+			wrongCount(t, "%d of 5 without a tenant", ok)
 		}
 	})
 	t.Run("shadow", func(t *testing.T) {
 		if ok, _ := count(5, "GET", "/shadow"); ok != 5 {
-			t.Errorf("%d of 5 pass a shadow policy", ok)
+			wrongCount(t, "%d of 5 pass a shadow policy", ok)
 		}
 		if n := w.metric("weir_limiter_decisions_total", `policy="watched"`, `mode="shadow"`); n != 5 {
 			t.Errorf("%v decisions are counted", n)
@@ -144,24 +144,32 @@ func TestPolicies(t *testing.T) {
 	})
 	t.Run("when", func(t *testing.T) {
 		if ok, _ := count(5, "GET", "/other"); ok != 5 {
-			t.Errorf("%d of 5 GETs", ok)
+			wrongCount(t, "%d of 5 GETs", ok)
 		}
 		if ok, _ := count(5, "POST", "/other"); ok != 1 {
-			t.Errorf("%d of 5 POSTs", ok)
+			wrongCount(t, "%d of 5 POSTs", ok)
 		}
 	})
 	t.Run("refill", func(t *testing.T) {
 		start := time.Now()
 		ok := 0
+		var stalled time.Duration // A full bucket loses the units that arrive while the client is stalled.
 		for time.Since(start) < 2*time.Second {
+			sent := time.Now()
 			if resp, _ := fetch(t, "GET", w.url("/slow"), ""); resp.StatusCode == 200 {
 				ok++
 			}
 			time.Sleep(10 * time.Millisecond)
+			if took := time.Since(sent); took > 100*time.Millisecond {
+				stalled += took
+			}
 		}
 		most := 5 + int(10*time.Since(start).Seconds()) + 1
-		if ok > most || ok < most-5 {
-			t.Errorf("%d pass in 2 s, want about %d and no more", ok, most)
+		if ok > most {
+			wrongCount(t, "%d pass, want at most %d", ok, most)
+		}
+		if least := most - 5 - int(10*stalled.Seconds()); ok < least {
+			t.Errorf("%d pass, want at least %d", ok, least)
 		}
 	})
 	t.Run("retry-after-is-true", func(t *testing.T) {
@@ -208,8 +216,11 @@ policies: [{name: exact, limit: 200, window: 24h}]
 		})
 	}
 	wg.Wait()
+	if ok+refused != 400 {
+		t.Errorf("%d of 400 requests got 200 or 429", ok+refused)
+	}
 	if ok != 200 || refused != 200 {
-		t.Errorf("%d pass and %d are refused, want 200 and 200", ok, refused)
+		wrongCount(t, "%d pass and %d are refused, want 200 and 200", ok, refused)
 	}
 }
 

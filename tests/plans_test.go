@@ -171,7 +171,7 @@ func TestPlansThroughRestartsAndEdits(t *testing.T) {
 	expect := func(what string, want int) {
 		t.Helper()
 		if n := passesWithKey(t, key, "/", 12, w); n != want {
-			t.Errorf("%s: %d pass, want %d", what, n, want)
+			wrongCount(t, "%s: %d pass, want %d", what, n, want)
 		}
 	}
 	if resp, body := fetch(t, "GET", w.url("/export"), "", "X-Api-Key: "+key); resp.StatusCode != 403 || reasonOf(resp) != "forbidden" {

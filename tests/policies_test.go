@@ -79,7 +79,7 @@ policies:
 		t.Helper()
 		resp := get(tenant, user)
 		if resp.StatusCode != status || left(resp, "user-in-tenant") != userLeft || left(resp, "tenant-plan") != tenantLeft || violated(resp) != by {
-			t.Errorf("%s of %s: %d, %v; want %d, %d left of the user's, %d of the tenant's, refused by %q", user, tenant, resp.StatusCode, resp.Header, status, userLeft, tenantLeft, by)
+			wrongCount(t, "%s of %s: %d, %v; want %d, %d left of the user's, %d of the tenant's, refused by %q", user, tenant, resp.StatusCode, resp.Header, status, userLeft, tenantLeft, by)
 		}
 	}
 	t.Run("together", func(t *testing.T) {
@@ -130,7 +130,7 @@ policies:
 			}
 			for d, limit := range limits {
 				if n := left(resp, fmt.Sprint("d", d)); n != limit-spent {
-					t.Errorf("request %d: d%d has %d left, want %d", i, d, n, limit-spent)
+					wrongCount(t, "request %d: d%d has %d left, want %d", i, d, n, limit-spent)
 				}
 			}
 		}
@@ -195,7 +195,7 @@ policies:
 		}
 		resp, _ := fetch(t, method, w.url("/"+path), "", fields...)
 		if resp.StatusCode != status || left(resp, path) != after {
-			t.Errorf("%s %s, %q units: %d, %v; want %d and %d left", method, path, units, resp.StatusCode, resp.Header, status, after)
+			wrongCount(t, "%s %s, %q units: %d, %v; want %d and %d left", method, path, units, resp.StatusCode, resp.Header, status, after)
 		}
 		return resp
 	}

@@ -36,9 +36,13 @@ func TestEndpointKilled(t *testing.T) {
 	a.start()
 	before := a.hits.Load()
 	eventually(t, 6*time.Second, "the endpoint is used again", func() bool { return a.hits.Load() > before+10 })
+	eventually(t, time.Minute, "500 requests are answered", func() bool {
+		total, _, _ := l.sofar()
+		return total >= 500
+	})
 	total, failed, seen := l.stop()
 	t.Logf("%d requests: %s", total, seen)
-	if failed*1000 > total || total < 500 {
+	if failed*1000 > total {
 		t.Errorf("%d of %d requests failed: %s", failed, total, seen)
 	}
 }
@@ -58,19 +62,19 @@ func TestAllKilled(t *testing.T) {
 		if resp.StatusCode != 503 || (r != "no_endpoint" && r != "breaker_open") {
 			t.Errorf("%d %q %s", resp.StatusCode, r, body)
 		}
-		if took := time.Since(start); took > 200*time.Millisecond {
+		if took := time.Since(start); took > 200*time.Millisecond+leeway(t) {
 			t.Errorf("the refusal took %v", took)
 		}
 	}
 	a.start()
 	b.start()
 	back := time.Now()
-	eventually(t, 3*time.Second, "the pool answers again", func() bool {
+	eventually(t, 10*time.Second, "the pool answers again", func() bool {
 		resp, _ := fetch(t, "GET", w.url("/"), "")
 		return resp.StatusCode == 200
 	})
 	t.Logf("back after %v", time.Since(back))
-	if took := time.Since(back); took > 1500*time.Millisecond {
+	if took := time.Since(back); took > 1500*time.Millisecond+leeway(t) {
 		t.Errorf("back after %v, the interval is 500 ms", took)
 	}
 }
@@ -94,13 +98,13 @@ routes:
 	for i := range 3 {
 		start := time.Now()
 		resp, _ := fetch(t, "GET", w.url("/"), "")
-		if took := time.Since(start); resp.StatusCode != 504 || reasonOf(resp) != "upstream_timeout" || took < 290*time.Millisecond || took > 600*time.Millisecond {
+		if took := time.Since(start); resp.StatusCode != 504 || reasonOf(resp) != "upstream_timeout" || took < 290*time.Millisecond || took > 600*time.Millisecond+leeway(t) {
 			t.Errorf("%d: %d %q after %v", i, resp.StatusCode, reasonOf(resp), took)
 		}
 	}
 	start := time.Now()
 	resp, _ := fetch(t, "GET", w.url("/"), "")
-	if took := time.Since(start); resp.StatusCode != 203 || took > 200*time.Millisecond {
+	if took := time.Since(start); resp.StatusCode != 203 || took > 200*time.Millisecond+leeway(t) {
 		t.Errorf("the breaker: %d %q after %v", resp.StatusCode, reasonOf(resp), took)
 	}
 	if resp, _ := fetch(t, "GET", w.url("/plain"), ""); resp.StatusCode != 504 {

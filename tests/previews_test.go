@@ -153,7 +153,7 @@ func TestExemptions(t *testing.T) {
 	w.ctl(t, "customers show acme", 0, "daily=unlimited until")
 	noError(t, json.Unmarshal([]byte(w.expectCall(201, "POST api-keys", `{"customer": "acme"}`)), &issued))
 	if passed := passesWithKey(t, issued.Key, "/paid", 5, w); passed != 5 {
-		t.Errorf("%d of an exempt customer's 5 requests pass", passed)
+		wrongCount(t, "%d of an exempt customer's 5 requests pass", passed)
 	}
 	w.expectCall(422, "PATCH customers/acme", `{"limits": {"daily": {"limit": -2}}}`)
 

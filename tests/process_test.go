@@ -32,6 +32,7 @@ type weir struct {
 	exited chan struct{}
 	ended  bool   // the test has ended the process itself
 	in     *space // network namespace of the process; nil: this one's
+	slow   bool   // Calls of the admin API compute for seconds, so they use slowClient.
 }
 
 // base is the part of a config that tests do not care about.
@@ -89,6 +90,9 @@ func (w *weir) launch(argv ...string) {
 func (w *weir) client() *http.Client {
 	if w.in != nil {
 		return w.in.client
+	}
+	if w.slow {
+		return slowClient
 	}
 	return plainClient
 }
@@ -301,6 +305,9 @@ var plainClient = &http.Client{
 	Transport:     &http.Transport{DisableKeepAlives: true, DisableCompression: true},
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
+
+// slowClient is for calls that take seconds of CPU, which a busy machine stretches beyond plainClient's timeout.
+var slowClient = &http.Client{Timeout: 2 * time.Minute, Transport: plainClient.Transport}
 
 var nextPort atomic.Uint32
 

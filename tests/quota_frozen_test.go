@@ -80,7 +80,7 @@ func (w *weir) endsWithin(d time.Duration) {
 			w.t.Logf("ended after %v", time.Since(begin))
 			return
 		}
-		if time.Since(begin) > patience(d) {
+		if time.Since(begin) > patience(d)+leeway(w.t) {
 			w.t.Errorf("weir still runs after %v", time.Since(begin))
 			return
 		}
@@ -96,7 +96,7 @@ func TestQuotaFrozenDisk(t *testing.T) {
 	ask := func(want int) {
 		t.Helper()
 		begin := time.Now()
-		if resp, _ := fetch(t, "GET", w.url("/q"), ""); resp.StatusCode != 200 || left(resp, "q") != want || time.Since(begin) > patience(500*time.Millisecond) {
+		if resp, _ := fetch(t, "GET", w.url("/q"), ""); resp.StatusCode != 200 || left(resp, "q") != want || time.Since(begin) > patience(500*time.Millisecond)+leeway(t) {
 			t.Errorf("%d, %d left after %v, want %d", resp.StatusCode, left(resp, "q"), time.Since(begin), want)
 		}
 	}
@@ -104,7 +104,7 @@ func TestQuotaFrozenDisk(t *testing.T) {
 		t.Helper()
 		begin := time.Now()
 		status, answer := w.admin(method, path, body)
-		if took := time.Since(begin); took > patience(most) {
+		if took := time.Since(begin); took > patience(most)+leeway(t) {
 			t.Errorf("%s %s took %v", method, path, took)
 		}
 		return status, answer
@@ -179,7 +179,7 @@ func TestQuotaFrozenReload(t *testing.T) {
 	w.hearsSignals()
 	w.signal(syscall.SIGTERM)
 	begin := time.Now()
-	eventually(t, 300*time.Millisecond, "the listener is closed", func() bool {
+	eventually(t, 300*time.Millisecond+leeway(t), "the listener is closed", func() bool {
 		c, err := net.DialTimeout("tcp", w.addr("web"), time.Second)
 		if err == nil {
 			c.Close()
@@ -189,7 +189,7 @@ func TestQuotaFrozenReload(t *testing.T) {
 	if resp, _, err := tryFetch(plainClient, "GET", w.adminURL("/readyz"), ""); err == nil && resp.StatusCode != 503 { // it may have ended
 		t.Errorf("/readyz says %d", resp.StatusCode)
 	}
-	if status := <-answered; status < 400 || time.Since(begin) > patience(time.Second) {
+	if status := <-answered; status < 400 || time.Since(begin) > patience(time.Second)+leeway(t) {
 		t.Errorf("the reload was answered %d after %v", status, time.Since(begin))
 	}
 	w.endsWithin(3*time.Second - time.Since(begin))

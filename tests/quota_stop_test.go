@@ -44,6 +44,9 @@ func hold(t *testing.T, addr, upgrade string, cut func()) {
 			fmt.Fprintf(c, "GET /q HTTP/1.1\r\nHost: a.test\r\n%s\r\n", upgrade)
 			for b, got := make([]byte, 64<<10), 0; ; {
 				n, err := c.Read(b)
+				if upgrade != "" && got == 0 {
+					fmt.Fprint(c, "!") // The endpoint waits for this byte.
+				}
 				if got += n; got >= pieces {
 					once()
 				}
@@ -78,7 +81,7 @@ func TestQuotaCutAtStop(t *testing.T) {
 				}
 				defer c.Close()
 				c.Write([]byte("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: stream\r\n\r\n"))
-				time.Sleep(50 * time.Millisecond) // what comes with the head is not counted
+				c.Read(make([]byte, 1)) // Bytes that arrive with the head are not counted, so wait until the client has the head.
 				c.Write(make([]byte, pieces))
 				<-over
 			})
@@ -125,18 +128,18 @@ func TestQuotaGrantsAtStop(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(500 * time.Millisecond)
+	eventually(t, time.Minute, "100 checks are granted", func() bool { return granted.Load() >= 100 })
 	silent, err := net.Dial("tcp", w.addr("admin")) // who says nothing does not hold the end up
 	noError(t, err)
 	defer silent.Close()
 	begin := time.Now()
 	w.stop()
-	if took := time.Since(begin); took > patience(2*time.Second) {
+	if took := time.Since(begin); took > patience(2*time.Second)+leeway(t) {
 		t.Errorf("the end took %v", took)
 	}
 	all.Wait()
 	w = w.again()
-	if spent := int64(limit - quotaLeft(w)); spent < granted.Load() || spent > granted.Load()+unknown.Load() || granted.Load() < 100 {
-		t.Errorf("%d spent after the restart; %d were granted, and %d had no answer", spent, granted.Load(), unknown.Load())
+	if spent := int64(limit - quotaLeft(w)); spent < granted.Load() || spent > granted.Load()+unknown.Load() {
+		wrongCount(t, "%d spent after the restart; %d were granted, and %d had no answer", spent, granted.Load(), unknown.Load())
 	}
 }

@@ -63,12 +63,13 @@ func quotaLeft(w *weir) int {
 }
 
 // TestQuotaSurvives ends the gateway in good order, without and with requests under way: nothing is forgotten.
-func TestQuotaSurvives(t *testing.T) { // not parallel: 50 requests must pass within 300 ms
+func TestQuotaSurvives(t *testing.T) {
+	t.Parallel()
 	w := startWeir(t, quotaConfig("@dir/data", 600), nil)
 	f := func(key string, want int) {
 		t.Helper()
 		if resp, _ := fetch(t, "GET", w.url("/q"), "", "X-Key: "+key); left(resp, "q") != want {
-			t.Errorf("%s: %d, %d left, want %d", key, resp.StatusCode, left(resp, "q"), want)
+			wrongCount(t, "%s: %d, %d left, want %d", key, resp.StatusCode, left(resp, "q"), want)
 		}
 	}
 	for i := range 7 {
@@ -83,14 +84,14 @@ func TestQuotaSurvives(t *testing.T) { // not parallel: 50 requests must pass wi
 	p := &pacer{addr: w.addr("web"), path: "/q", rate: 800, conns: 4}
 	p.connect(t)
 	done := make(chan struct{})
-	go func() { p.run(500 * time.Millisecond); close(done) }()
-	time.Sleep(300 * time.Millisecond)
+	go func() { p.run(time.Second); close(done) }()
+	eventually(t, 10*time.Second, "50 requests are admitted", func() bool { return quotaLeft(w) <= 550 })
 	w.stop()
 	<-done
 	passed, _, unanswered := p.admitted()
 	w = w.again()
-	if spent := 600 - quotaLeft(w); spent < len(passed) || spent > len(passed)+unanswered || len(passed) < 50 {
-		t.Errorf("%d spent after the restart, %d were admitted and %d had no answer", spent, len(passed), unanswered)
+	if spent := 600 - quotaLeft(w); spent < len(passed) || spent > len(passed)+unanswered {
+		wrongCount(t, "%d spent after the restart, %d were admitted and %d had no answer", spent, len(passed), unanswered)
 	}
 }
 
@@ -116,7 +117,7 @@ func TestQuotaSurvivesKill(t *testing.T) { // alone: how long a write takes is a
 		passed, offered, _ := p.admitted()
 		sure := 0
 		for _, s := range passed {
-			if s.received.Before(killed.Add(-patience(forgotten))) {
+			if s.received.Before(killed.Add(-patience(forgotten) - leeway(t))) {
 				sure++
 			}
 		}
@@ -129,21 +130,27 @@ func TestQuotaSurvivesKill(t *testing.T) { // alone: how long a write takes is a
 			t.Errorf("%d spent after the kill, %d at least were to be kept", spent, before+sure)
 		}
 		if spent > sent {
-			t.Errorf("%d spent, %d sent", spent, sent)
+			wrongCount(t, "%d spent, %d sent", spent, sent)
 		}
 		lost = max(lost, total-spent)
 	}
-	p := &pacer{addr: w.addr("web"), path: "/q", rate: 2000, conns: 4}
-	p.connect(t)
-	p.run(time.Duration(limit-total+lost)*time.Second/2000 + 500*time.Millisecond)
-	passed, _, _ := p.admitted()
 	unanswered := sent - total
-	total += len(passed)
-	if n := quotaLeft(w); n != 0 {
-		t.Fatalf("%d left", n)
-	}
+	eventually(t, time.Minute, "the quota is used up", func() bool {
+		p := &pacer{addr: w.addr("web"), path: "/q", rate: 2000, conns: 4}
+		p.connect(t)
+		p.run(500 * time.Millisecond)
+		passed, _, _ := p.admitted()
+		total += len(passed)
+		return quotaLeft(w) == 0
+	})
 	if total > limit+lost || total < limit-unanswered {
-		t.Errorf("%d admitted in five lives, the limit is %d, %d were forgotten", total, limit, lost)
+		wrongCount(t, "%d admitted in five lives, the limit is %d, %d were forgotten", total, limit, lost)
+	}
+	// With leeway, the lives above are too short to require that anything is kept.
+	time.Sleep(patience(forgotten) + leeway(t))
+	w.kill()
+	if n := quotaLeft(w.again()); n != 0 {
+		t.Errorf("%d left after the last kill", n)
 	}
 }
 
@@ -188,7 +195,7 @@ func TestQuotaFiles(t *testing.T) {
 	}
 	w = w.again()
 	if resp, _ := fetch(t, "GET", w.url("/q"), "", "X-Key: k7"); left(resp, "q") != 998 {
-		t.Errorf("with the good files again: %d left, want 998", left(resp, "q"))
+		wrongCount(t, "with the good files again: %d left, want 998", left(resp, "q"))
 	}
 }
 

@@ -30,7 +30,7 @@ func TestReload(t *testing.T) {
 	says := func(want string) func() bool {
 		return func() bool { _, text := fetch(t, "GET", w.url("/text"), ""); return text == want }
 	}
-	eventually(t, time.Second, "one", says("one"))
+	eventually(t, 10*time.Second, "one", says("one"))
 
 	w.writeConfig(answering("two"))
 	eventually(t, 5*time.Second, "a changed file is picked up", says("two"))
@@ -156,7 +156,7 @@ policies: [{name: few, limit: 3, window: 1h, routes: [all]}]
 	c.ask("GET / HTTP/1.1\r\nHost: a.test\r\n\r\n")
 	waiting := dial(t, w.addr("web"))
 	waiting.send("GET /wait HTTP/1.1\r\nHost: a.test\r\n\r\n")
-	eventually(t, 2*time.Second, "it waits", func() bool { return up.hits.Load() == 2 })
+	eventually(t, 10*time.Second, "it waits", func() bool { return up.hits.Load() == 2 })
 	w.writeConfig(config(", {name: more, pool: up}"))
 	if status, body := w.admin("POST", "/api/v1/config/reload", ""); status != 200 {
 		t.Fatalf("%d %s", status, body)

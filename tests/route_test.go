@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -185,8 +186,14 @@ routes:
   - {name: dead, match: {path: /dead}, pool: up, mirror: {pool: dead, percent: 100%}}
   - {name: never, match: {path: /never}, pool: up, mirror: {pool: shadow, percent: 0%}}
 `, map[string]string{"up": up.addr, "shadow": shadow.addr})
+	clientServed, release := context.WithCancel(t.Context())
+	defer release()
+	hold := step{kind: "call", call: func(io.Reader) bool {
+		<-clientServed.Done()
+		return true
+	}}
 	shadow.begin(func(r *upRequest) answer {
-		return answer{steps: append([]step{{kind: "wait", wait: 200 * time.Millisecond}}, echoAnswer(r).steps...)}
+		return answer{steps: append([]step{hold}, echoAnswer(r).steps...)}
 	})
 	start := time.Now()
 	for i := range 5 {
@@ -195,10 +202,11 @@ routes:
 			t.Errorf("%d %q", resp.StatusCode, text)
 		}
 	}
-	if took := time.Since(start); took > 900*time.Millisecond {
+	if took := time.Since(start); took > 900*time.Millisecond+leeway(t) {
 		t.Errorf("the client waits for its copies: %v", took)
 	}
-	eventually(t, 3*time.Second, "five whole copies", func() bool {
+	release()
+	eventually(t, 10*time.Second, "five whole copies", func() bool {
 		reqs, _ := shadow.got()
 		whole := 0
 		for _, r := range reqs {

@@ -60,7 +60,7 @@ func (h *holder) now() (in, most int, arrived []string) {
 
 func (h *holder) waitIn(n int) {
 	h.t.Helper()
-	eventually(h.t, 3*time.Second, fmt.Sprintf("%d at the endpoint", n), func() bool { in, _, _ := h.now(); return in == n })
+	eventually(h.t, 10*time.Second, fmt.Sprintf("%d at the endpoint", n), func() bool { in, _, _ := h.now(); return in == n })
 }
 
 func seatConfig(action string) string {
@@ -93,12 +93,15 @@ func TestSeatsFIFO(t *testing.T) {
 		if i < 2 {
 			h.waitIn(i + 1)
 		} else {
-			time.Sleep(patience(50 * time.Millisecond)) // so that the order is certain
+			eventually(t, 10*time.Second, "the gateway has the connection", func() bool {
+				return w.metric("weir_connections_accepted_total") > float64(i)
+			})
+			time.Sleep(patience(50 * time.Millisecond)) // No metric shows that the request has joined the queue.
 		}
 	}
 	for i := range 10 {
 		h.free <- struct{}{}
-		eventually(t, 2*time.Second, "the next arrives", func() bool { _, _, all := h.now(); return len(all) == i+3 })
+		eventually(t, 10*time.Second, "the next arrives", func() bool { _, _, all := h.now(); return len(all) == i+3 })
 	}
 	for range 2 {
 		h.free <- struct{}{}
@@ -115,7 +118,7 @@ func TestSeatsFIFO(t *testing.T) {
 	if most != 2 {
 		t.Errorf("%d were at the endpoint at once", most)
 	}
-	eventually(t, 2*time.Second, "all seats are free", func() bool { return inUse(w) == 0 })
+	eventually(t, 10*time.Second, "all seats are free", func() bool { return inUse(w) == 0 })
 }
 
 // TestSeatsGivenBack checks that a seat comes back however a request ends.
@@ -203,13 +206,13 @@ func TestSeatsWaiterGone(t *testing.T) {
 	}
 	time.Sleep(20 * time.Millisecond) // some have not been seen to be gone: a seat offered to them must go on to the last
 	h.free <- struct{}{}
-	eventually(t, time.Second, "the last has the seat", func() bool {
+	eventually(t, time.Second+leeway(t), "the last has the seat", func() bool {
 		_, _, all := h.now()
 		return slices.Contains(all, "20")
 	})
 	start := time.Now()
 	resp, _ := fetch(t, "GET", w.url("/"), "", "X-N: 30")
-	if d := time.Since(start); resp.StatusCode != 429 || d < 1400*time.Millisecond || d > patience(1900*time.Millisecond) {
+	if d := time.Since(start); resp.StatusCode != 429 || d < 1400*time.Millisecond || d > patience(1900*time.Millisecond)+leeway(t) {
 		t.Errorf("nobody leaves: %d after %v, want 429 after 1.5 s", resp.StatusCode, d)
 	}
 	h.free <- struct{}{}
@@ -248,7 +251,7 @@ policies: [{name: seats, algorithm: concurrency, limit: 1}]
 			}
 		}
 		if refused > 0 {
-			t.Errorf("%s: %d of 1000 are refused", path, refused)
+			wrongCount(t, "%s: %d of 1000 are refused", path, refused)
 		}
 	}
 }

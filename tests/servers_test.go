@@ -50,7 +50,7 @@ func serve(t testing.TB, h http.HandlerFunc) *server {
 func (s *server) start() {
 	s.t.Helper()
 	var l net.Listener
-	eventually(s.t, 2*time.Second, "listen on "+s.addr, func() (ok bool) {
+	eventually(s.t, 10*time.Second, "listen on "+s.addr, func() (ok bool) {
 		var err error
 		l, err = net.Listen("tcp", s.addr)
 		return err == nil

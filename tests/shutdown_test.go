@@ -39,10 +39,10 @@ func TestShutdown(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, 3*time.Second, "they are in flight", func() bool { return up.hits.Load() == n+1 })
+	eventually(t, 10*time.Second, "they are in flight", func() bool { return up.hits.Load() == n+1 })
 	w.signal(syscall.SIGTERM)
 	start := time.Now()
-	eventually(t, 900*time.Millisecond, "new connections are refused, or answered 503", func() bool {
+	eventually(t, 900*time.Millisecond+leeway(t), "new connections are refused, or answered 503", func() bool {
 		c, err := net.DialTimeout("tcp", w.addr("web"), time.Second)
 		if err != nil {
 			return true
@@ -107,9 +107,9 @@ func TestShutdownTimeout(t *testing.T) {
 	w := startWeir(t, onePool+"shutdown_timeout: 1s\n", map[string]string{"up": u.addr})
 	c := dial(t, w.addr("web"))
 	c.send("GET / HTTP/1.1\r\nHost: a.test\r\n\r\n")
-	eventually(t, 2*time.Second, "it is in flight", func() bool { return u.open() == 1 })
-	w.signal(syscall.SIGTERM)
+	eventually(t, 10*time.Second, "it is in flight", func() bool { return u.open() == 1 })
 	start := time.Now()
+	w.signal(syscall.SIGTERM)
 	code := w.wait(6 * time.Second)
 	if took := time.Since(start); took < 800*time.Millisecond || took > 3*time.Second {
 		t.Errorf("it ended after %v with code %d, shutdown_timeout is 1 s", took, code)

@@ -91,7 +91,8 @@ func TestBodiesBeyondTheirLimit(t *testing.T) {
 		{"changes", "json", `{"policies": [` + strings.Repeat("{},", 10_000) + "{}]}", 409, "at most 10000 policies"},
 		{"policies", "json", strings.Repeat(" ", 65<<10), 413, "64 KiB"},
 	} {
-		resp, answer := fetch(t, "POST", w.adminURL("/api/v1/"+c.path), c.body, "Content-Type: application/"+c.media)
+		resp, answer, err := tryFetch(slowClient, "POST", w.adminURL("/api/v1/"+c.path), c.body, "Content-Type: application/"+c.media)
+		noError(t, err)
 		if resp.StatusCode != c.status || !strings.Contains(answer, c.want) {
 			t.Errorf("%s: %d %.300s, want %d %q", c.path, resp.StatusCode, answer, c.status, c.want)
 		}
@@ -114,6 +115,7 @@ func TestLargeConfigurationLoads(t *testing.T) {
 func TestLargeStoreLoads(t *testing.T) {
 	// It runs alone, because the restore keeps a core busy for seconds.
 	w := startWeirAs(t, sizeConfig, nil, capped(t, 1024, 15)...)
+	w.slow = true
 	entries := numberedText(10_000, `{"key": "policy/p#", "value": "{\"limit\":5,\"mode\":\"off\"}", "revision": 1, "created": 1},`) +
 		numberedText(90_000, `{"key": "later-kind/#", "value": "x", "revision": 1, "created": 1},`) +
 		`{"key": "policy/surplus", "value": "{\"limit\":5}", "revision": 1, "created": 2}`

@@ -69,7 +69,12 @@ policies: [` + policies + `]
 
 func startStrict(t *testing.T, r *redisServer, policies string) *weir {
 	t.Helper()
-	w := startWeir(t, strictConfig(policies), map[string]string{"redis": r.addr})
+	return startWithRedis(t, r, strictConfig(policies))
+}
+
+func startWithRedis(t *testing.T, r *redisServer, config string) *weir {
+	t.Helper()
+	w := startWeir(t, config, map[string]string{"redis": r.addr})
 	eventually(t, 10*time.Second, "the store's state", func() bool { return strings.Contains(w.metrics(), "weir_redis_up 1") })
 	return w
 }
@@ -109,15 +114,17 @@ func TestStrictIsExact(t *testing.T) {
 	r := startRedis(t)
 	const policies = `{name: exact, dimensions: [user], limit: 50, window: 1h, scope: strict},
 		{name: near, dimensions: [user], limit: 30, window: 1h, burst: 30}, {name: watch, dimensions: [user], limit: 10, window: 1h, scope: strict, mode: shadow}`
-	a, b := startStrict(t, r, policies), startStrict(t, r, policies)
+	// A call that times out is decided locally, so this test uses the longest timeout that weir allows.
+	config := strings.Replace(strictConfig(policies), "timeout: 500ms", "timeout: 5s", 1)
+	a, b := startWithRedis(t, r, config), startWithRedis(t, r, config)
 	if n := spendAt(t, 120, "ann", a, b); n != 50 {
-		t.Errorf("two gateways let in %d, want 50: 30 at most at each, and 50 in all", n)
+		wrongCount(t, "two gateways let in %d, want 50: 30 at most at each, and 50 in all", n)
 	}
 	if n := spendAt(t, 60, "bob", a); n != 30 {
-		t.Errorf("one gateway let in %d, want the 30 of its own limit", n)
+		wrongCount(t, "one gateway let in %d, want the 30 of its own limit", n)
 	}
 	if n := spendAt(t, 60, "bob", b); n != 20 {
-		t.Errorf("the other let in %d, want the 20 that the store still had", n)
+		wrongCount(t, "the other let in %d, want the 20 that the store still had", n)
 	}
 	resp, _ := fetch(t, "GET", "http://"+a.vars["web"]+"/", "", "X-User: ann")
 	if violated := violated(resp); !strings.Contains(resp.Header.Get("Weir-Reason"), `policy="`) {
@@ -125,7 +132,7 @@ func TestStrictIsExact(t *testing.T) {
 	}
 	resp, _ = fetch(t, "GET", "http://"+a.vars["web"]+"/", "", "X-User: eve")
 	if got := left(resp, "exact"); got != 49 {
-		t.Errorf("%d left of exact, want 49: %v", got, resp.Header["Ratelimit"])
+		wrongCount(t, "%d left of exact, want 49: %v", got, resp.Header["Ratelimit"])
 	}
 	if _, text := fetch(t, "GET", "http://"+a.vars["admin"]+"/api/v1/metrics?key=eve", ""); !regexp.MustCompile(`"policy": "exact"[^{}]*"allowed": 1,\s*"refused": 0,`).MatchString(text) {
 		t.Errorf("the key's use does not show what the store let in: %s", text)

@@ -81,7 +81,8 @@ func (w *weir) awaitInvoice(t *testing.T, want string) (ids []string) {
 			ids = append(ids, g.ID)
 		}
 		if s.Complete && got != want {
-			t.Fatalf("a complete invoice is wrong: %s", body)
+			wrongCount(t, "a complete invoice is wrong: %s", body)
+			t.FailNow()
 		}
 		return got == want
 	})
@@ -250,6 +251,6 @@ func TestLongStopOnAFullDisk(t *testing.T) {
 	_, body := w.again().admin("GET", "/api/v1/usage?by=total", "")
 	noError(t, json.Unmarshal([]byte(body), &r))
 	if len(r.Gaps) != 1 || r.Rows[0].Requests+r.Gaps[0].Requests != 2010 {
-		t.Errorf("the report and its gap should have 2010 requests: %s", body)
+		wrongCount(t, "the report and its gap should have 2010 requests: %s", body)
 	}
 }

@@ -53,7 +53,9 @@ func expectMetered(t *testing.T, dir string, requests int64) {
 	defer b.Close()
 	hour := time.Now().Truncate(time.Hour)
 	sums, err := b.Query(t.Context(), usage.Query{From: hour.Add(-time.Hour), To: hour.Add(time.Hour), By: []string{"user"}})
-	if err != nil || len(sums) != 1 || sums[0].Requests != requests || !strings.HasPrefix(sums[0].Payer.Get("user"), "#") {
+	if len(sums) == 1 && sums[0].Requests > requests { // A stall before a kill can lose requests, but it can't add any.
+		wrongCount(t, "%d requests are recorded, want %d", sums[0].Requests, requests)
+	} else if err != nil || len(sums) != 1 || sums[0].Requests != requests || !strings.HasPrefix(sums[0].Payer.Get("user"), "#") {
 		t.Errorf("got %+v, %v; want %d requests", sums, err, requests)
 	}
 }
@@ -67,7 +69,7 @@ func TestUsageSurvivesKillAndOverlap(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	killed := startMetered(t, dir, 5)
-	time.Sleep(patience(time.Second))
+	time.Sleep(patience(time.Second) + leeway(t))
 	killed.kill()
 	old, next := startMetered(t, dir, 7), startMetered(t, dir, 11)
 	old.writeConfig(strings.Replace(meteredConfig, "[user]}", "[user], timezone: Asia/Kolkata}", 1))

@@ -148,7 +148,7 @@ func TestLongUsageSoak(t *testing.T) {
 				exact++
 			} else if !certain[tenant].atMost(got) || !got.atMost(most) {
 				if wrong++; wrong <= 3 {
-					t.Errorf("%s, %s: %+v, want from %+v to %+v", name, tenant, got, certain[tenant], most)
+					wrongCount(t, "%s, %s: %+v, want from %+v to %+v", name, tenant, got, certain[tenant], most)
 				}
 			}
 		}

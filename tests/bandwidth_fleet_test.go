@@ -8,7 +8,6 @@ import (
 	"math"
 	"net"
 	"net/http"
-	"os"
 	"strings"
 	"sync"
 	"syscall"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"weir/gateway/pace"
+	"weir/tests/servers"
 )
 
 const sharedShapingConfig = `
@@ -248,17 +248,33 @@ func TestLongFleetBandwidthThroughFailures(t *testing.T) {
 	f.expect(3*time.Second, flow, total)
 }
 
-// An earlier release knows no scope. It applies the rule to its own traffic, and the other gateways share theirs.
+// A gateway of the last release shares the rules with three of this version. Once its rules are local, it applies them to its own
+// traffic, and the other gateways still share theirs.
 func TestLongFleetBandwidthWithEarlierRelease(t *testing.T) {
-	earlier := os.Getenv("WEIR_EARLIER_BINARY")
-	if earlier == "" {
-		t.Skip("WEIR_EARLIER_BINARY is not set")
-	}
+	released := servers.LastRelease(t)
 	f := startShapedFleet(t)
 	vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}
-	f.nodes = append(f.nodes, startWeirAs(t, strings.ReplaceAll(f.config, ", scope: cluster", ""), vars, earlier))
-	eventually(t, 15*time.Second, "the earlier release has joined", func() bool { return f.view(0).complete(4) })
+	earlier := startWeirAs(t, f.config, vars, released)
+	f.nodes = append(f.nodes, earlier)
+	for i := range f.nodes {
+		eventually(t, 15*time.Second, "the earlier release has joined", func() bool { return f.view(i).complete(4) })
+	}
+	f.expect(5*time.Second,
+		wantedRate{"a flow at both releases", f.download("/each", "a", 0, 1, 2, 3), mib},
+		wantedRate{"under a total, a flow at this release", f.download("/total", "a", 0, 1, 2), 1.5 * mib},
+		wantedRate{"under a total, a flow at the earlier release", f.download("/total", "b", 3), 1.5 * mib})
+	for i := range f.nodes {
+		if v := f.downloadView(i, "each"); v.Gateways != 4 || v.Unshared != "" {
+			t.Errorf("gateway %d has the view %+v", i, v)
+		}
+	}
+
+	earlier.writeConfig(strings.ReplaceAll(f.config, ", scope: cluster", ""))
+	earlier.signal(syscall.SIGHUP)
+	eventually(t, 15*time.Second, "this release says that the rule is not shared", func() bool {
+		return strings.Contains(f.downloadView(0, "each").Unshared, "on earlier")
+	})
 	f.expect(3*time.Second,
-		wantedRate{"this release", f.download("/each", "a", 0, 1, 2), mib},
-		wantedRate{"the earlier release", f.download("/each", "a", 3), mib})
+		wantedRate{"this release", f.download("/each", "b", 0, 1, 2), mib},
+		wantedRate{"the earlier release", f.download("/each", "b", 3), mib})
 }

@@ -239,17 +239,57 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 	f.has(names...)
 }
 
-// A gateway without a control store shares a limit with three that agree by Raft.
 func TestLongControlMixedVersions(t *testing.T) {
+	released := servers.LastRelease(t)
+	t.Parallel()
+	t.Run("the upgrade adds a store", func(t *testing.T) {
+		if admitted := upgradeToRaft(t, released, "separate (file)"); admitted != 100 {
+			t.Errorf("%d requests admitted, the limit is 100", admitted)
+		}
+	})
+	t.Run("both versions are Raft members", func(t *testing.T) { upgradeRaftMembers(t, released) })
+}
+
+// The first release has no control store, and shares limits only approximately.
+func TestLongControlBesideTheFirstRelease(t *testing.T) {
 	earlier := os.Getenv("WEIR_EARLIER_BINARY")
 	if earlier == "" {
 		t.Skip("part of make bench-control")
 	}
 	t.Parallel()
+	admitted := upgradeToRaft(t, earlier, "unreachable")
+	record(t, "Rolling upgrade of three out of four gateways", "shared limit | offered | admitted", 100, 220, admitted)
+	if admitted < 95 || admitted > 104 {
+		t.Errorf("%d requests admitted, the limit is 100", admitted)
+	}
+}
+
+// upgradeRaftMembers upgrades three Raft members one at a time. After each step, every member takes a change and has all the others.
+func upgradeRaftMembers(t *testing.T, earlier string) {
+	f := startControlFleetOf(t, nil, raftMembers, earlier)
+	names := []string{"before"}
+	f.create(0, "before")
+	for upgraded := range f.nodes {
+		f.unload(upgraded)
+		f.nodes[upgraded].stop()
+		f.start(upgraded)
+		for i := range f.nodes {
+			name := fmt.Sprintf("step%d-node%d", upgraded, i)
+			f.create(i, name)
+			names = append(names, name)
+		}
+		f.agree()
+		f.has(names...)
+	}
+}
+
+// upgradeToRaft upgrades three of four gateways, and gives them a Raft store. The fourth stays outside that store, and
+// weir control status must show it as fourthStore.
+// Meanwhile all four get 220 requests under a shared limit of 100. It returns how many they admitted.
+func upgradeToRaft(t *testing.T, earlier, fourthStore string) (admitted int) {
 	const policy = "policies: [{name: shared, dimensions: [user], algorithm: fixed_window, limit: 100, window: 8760h, scope: cluster}]\n"
 	all := startFleetOf(t, nil, fleetConfig+policy, earlier, earlier, earlier, earlier)
 	f := &controlFleet{fleet: all, t: t}
-	admitted := 0
 	spend := func(rounds int) {
 		f.until(controlPatience, "all gateways hear each other", f.together)
 		for i := range 4 * rounds {
@@ -264,11 +304,8 @@ func TestLongControlMixedVersions(t *testing.T) {
 		f.start(i)
 	}
 	spend(40)
-	record(t, "Rolling upgrade of three out of four gateways", "shared limit | offered | admitted", 100, 220, admitted)
-	if admitted < 95 || admitted > 104 {
-		t.Errorf("%d requests admitted, the limit is 100", admitted)
-	}
 	f.create(0, "a")
 	f.agree()
-	f.nodes[0].ctl(t, "control status", 0, "node-3   unreachable")
+	f.nodes[0].ctl(t, "control status", 0, "node-3   "+fourthStore)
+	return admitted
 }

@@ -30,13 +30,19 @@ const controlPatience = 40 * time.Second
 
 func startControlFleet(t *testing.T, nw *network, control string) *controlFleet {
 	t.Helper()
+	return startControlFleetOf(t, nw, control, weirBin)
+}
+
+// startControlFleetOf is startControlFleet with another binary. A gateway that starts again runs this version.
+func startControlFleetOf(t *testing.T, nw *network, control, binary string) *controlFleet {
+	t.Helper()
 	config := strings.Replace(fleetConfig, `data_dir: ""`, "data_dir: data", 1) + "control: " + control + "\n"
 	routes := "routes: ["
 	for i := range spareRoutes {
 		routes += fmt.Sprintf("{name: r%d, match: {path: /r%[1]d}, respond: {body: ok}}, ", i)
 	}
 	config = strings.Replace(config, "routes: [", routes, 1)
-	f := &controlFleet{fleet: startFleetOf(t, nw, config, weirBin, weirBin, weirBin), t: t}
+	f := &controlFleet{fleet: startFleetOf(t, nw, config, binary, binary, binary), t: t}
 	for i := range f.nodes {
 		f.load(i)
 	}

@@ -4,11 +4,11 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"weir/tests/servers"
 )
 
 const meteredPlans = `
@@ -71,23 +71,8 @@ events: {webhooks: [{name: billing, url: "http://@hook", types: [invoice.closed,
 	awaitEvent(`"details":{"tax_number":"DE1"}`)
 }
 
-// buildRelease builds a released commit. It skips the test in a checkout without that commit.
-func buildRelease(t *testing.T, commit string) string {
-	t.Helper()
-	dir := t.TempDir()
-	if exec.Command("git", "-C", "..", "archive", "-o", filepath.Join(dir, "source.tar"), commit).Run() != nil {
-		t.Skip("the checkout lacks the commit " + commit)
-	}
-	build := exec.Command("sh", "-c", "tar -xf source.tar && go build -pgo=off -buildvcs=false -o weir .")
-	build.Dir = dir
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s: %v\n%s", commit, err, out)
-	}
-	return filepath.Join(dir, "weir")
-}
-
 func TestLongInvoiceThroughARollingUpgrade(t *testing.T) {
-	released := buildRelease(t, "1fe6e86")
+	released := servers.Release(t, "1fe6e86")
 	awayFromMidnight()
 	config := strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", meteredPlans).Replace(fleetConfig)
 	f := startFleetOf(t, nil, config+"customers:\n"+plannedCustomer("acme", "plan: metered"), released, released)

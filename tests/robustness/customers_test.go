@@ -78,7 +78,7 @@ func (p plan) sellingFile(control string) string {
 	sold := p.find(soldPolicy)
 	plain := sold
 	plain.members = nil
-	text := strings.ReplaceAll(p.with(plain).file(true), "pool: app}", "pool: app, auth: {require: [key]}}")
+	text := strings.ReplaceAll(p.with(plain).file(), "pool: app}", "pool: app, auth: {require: [key]}}")
 	text = strings.Replace(text, "routes: ["+soldPolicy+"], dimensions: [tenant]", "routes: ["+soldPolicy+"], dimensions: [customer]", 1)
 	text = withCredit(text)
 	return text + fmt.Sprintf(`control: {postgres: %q}

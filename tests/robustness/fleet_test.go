@@ -23,7 +23,6 @@ type fleet struct {
 	plan     plan
 	endPlan  func()
 	binary   string // for gateways that start from now on
-	released bool
 	store    store
 	database *servers.Postgres // nil with the file
 	control  string            // connection string of a shared control store; only a fleet with customers has one
@@ -65,7 +64,7 @@ func (f *fleet) shuffled() []*gateway {
 func (f *fleet) start(gateways ...*gateway) {
 	f.history.note("start %v", gateways)
 	for _, g := range gateways {
-		g.binary, g.released = f.binary, f.released
+		g.binary = f.binary
 		g.staffPath = f.staffPath
 		g.join = nil
 		for _, m := range f.members {
@@ -137,7 +136,7 @@ func (f *fleet) edit(p policy) {
 	endOld := f.endPlan
 	defer endOld()
 	f.plan = f.plan.with(p)
-	f.endPlan = f.history.begin(event{kind: mayApply, plan: f.plan, text: p.yaml(true)})
+	f.endPlan = f.history.begin(event{kind: mayApply, plan: f.plan, text: p.yaml()})
 	oneFirst := f.random.IntN(2) == 0
 	for i, g := range f.shuffled() {
 		if p.byAPI {

@@ -31,7 +31,6 @@ type gateway struct {
 	name, dir          string
 	web, admin, gossip string
 	binary             string
-	released           bool // binary is of an earlier release
 	join               []string
 	database           string // connection string; empty with the file
 	control            string // likewise, of the control store
@@ -51,7 +50,7 @@ func (g *gateway) logFile() string   { return filepath.Join(g.dir, "log") }
 
 func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	t.Helper()
-	payer, rest := "tenant", p.file(!g.released)
+	payer, rest := "tenant", p.file()
 	if g.control != "" {
 		payer, rest = "customer", p.sellingFile(g.control)
 	}
@@ -82,7 +81,7 @@ func (g *gateway) applyPolicies(t *testing.T, p plan) {
 	var files []map[string]string
 	for _, q := range p {
 		if q.byAPI {
-			files = append(files, map[string]string{"file": q.name + ".yaml", "text": q.yaml(!g.released)})
+			files = append(files, map[string]string{"file": q.name + ".yaml", "text": q.yaml()})
 		}
 	}
 	must(t, g.api("POST", "/api/v1/changes", map[string]any{"policies": files}, nil))

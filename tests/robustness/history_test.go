@@ -60,7 +60,6 @@ const (
 	apart    eventKind = "apart"    // the gateways count separately
 	mayApply eventKind = "plan"     // some gateway may have the plan
 	noted    eventKind = "step"     // for the reader only
-	upgrades eventKind = "upgrades" // released gateways serve, so calls count but aren't judged
 	mayLack  eventKind = "may lack" // invoices may have gaps in a gateway's usage
 )
 
@@ -72,9 +71,7 @@ type event struct {
 	policy  string // of apart; empty means all
 	plan    plan
 	text    string
-
-	keepsDisks bool     // of upgrades
-	gaps       []string // of mayLack: their kinds
+	gaps    []string // of mayLack: their kinds
 }
 
 // history is the record of a run. Invariants read it once the load has stopped.

@@ -24,9 +24,6 @@ func judge(h *history) (violations []string) {
 	for _, invariant := range invariants {
 		for _, calls := range h.calls {
 			for _, c := range calls {
-				if len(h.during(upgrades, c.span)) > 0 {
-					continue
-				}
 				if wrong := invariant.check(h, c); wrong != "" {
 					violations = append(violations, fmt.Sprintf("%v\n\tbreaks %q: %s", c, invariant.name, wrong))
 					break

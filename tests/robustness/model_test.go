@@ -3,7 +3,6 @@ package robustness
 import (
 	"math"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -42,30 +41,6 @@ func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.
 	return known
 }
 
-// upgradeErrors returns how many units of c's counter an upgrade may have lost, and how many it may have added. They are what
-// CHANGELOG.md lists under "Upgrading a fleet".
-func (h *history) upgradeErrors(c call) (lost, added int64) {
-	calls, p := h.calls[c.counter], firstPlan().find(c.policy)
-	for _, e := range h.during(upgrades, span{0, c.to}) {
-		if strings.Contains(p.algorithm, "_window") {
-			lost = p.higherLimit() / 20
-		}
-		for _, o := range calls {
-			switch {
-			case o.from > e.to || o.outcome != granted:
-			case strings.Contains(p.algorithm, "sliding"):
-				added += o.used / 2
-			case !e.keepsDisks && o.from < calls[0].to+newsTime: // the key was new
-				lost += o.used
-			}
-			if o.from <= e.to && o.outcome == granted && !e.keepsDisks {
-				added += max(0, o.cost-o.used)
-			}
-		}
-	}
-	return lost, added
-}
-
 // atLeast sums the grants of c's counter that had ended at its gateway by own, and at the others by others.
 func (h *history) atLeast(c call, own, others time.Duration) (units int64) {
 	for _, o := range h.calls[c.counter] {
@@ -74,8 +49,7 @@ func (h *history) atLeast(c call, own, others time.Duration) (units int64) {
 			units += o.used
 		}
 	}
-	lost, _ := h.upgradeErrors(c)
-	return units - lost
+	return units
 }
 
 // atMost sums whatever can have been charged to c's counter by the end of c. Only grants that ended by settled count as refunded.
@@ -89,6 +63,5 @@ func (h *history) atMost(c call, settled time.Duration) (units int64) {
 			units += o.cost
 		}
 	}
-	_, added := h.upgradeErrors(c)
-	return units + added
+	return units
 }

@@ -75,9 +75,6 @@ func rollingRestart(f *fleet) {
 func rollingUpdate(f *fleet) {
 	for _, g := range f.shuffled() {
 		f.start(f.create())
-		if g.released {
-			time.Sleep(newsTime) // the new one gets its API policies only once it is ready, and must then ask for their counts
-		}
 		f.retire(g)
 		f.serve()
 	}

@@ -62,8 +62,8 @@ func (p policy) limitOf(tenant string) int64 {
 	return p.limit
 }
 
-// yaml is the policy in flow style. Releases before named overrides get none.
-func (p policy) yaml(named bool) string {
+// yaml is the policy in flow style.
+func (p policy) yaml() string {
 	scope := "cluster"
 	if p.local {
 		scope = "local"
@@ -88,23 +88,20 @@ func (p policy) yaml(named bool) string {
 		overrides = append(overrides, fmt.Sprintf("{when: %s, limit: %d}", when, p.higherLimit()))
 	}
 	if p.gold {
-		override := fmt.Sprintf("when: %s, limit: %d", reword(`plan == "gold"`), p.higherLimit())
-		if named {
-			override += ", name: gold"
-		}
-		overrides = append(overrides, "{"+override+"}")
+		when := reword(`plan == "gold"`)
+		overrides = append(overrides, fmt.Sprintf("{when: %s, limit: %d, name: gold}", when, p.higherLimit()))
 	}
 	fields = append(fields, "overrides: ["+strings.Join(overrides, ", ")+"]")
 	return "{" + strings.Join(fields, ", ") + "}"
 }
 
 // file is the part of a configuration file that the plan decides.
-func (p plan) file(named bool) string {
+func (p plan) file() string {
 	var routes, policies strings.Builder
 	for _, q := range p {
 		fmt.Fprintf(&routes, "  - {name: %s, match: {path: /%[1]s}, pool: app}\n", q.name)
 		if !q.byAPI {
-			fmt.Fprintf(&policies, "  - %s\n", q.yaml(named))
+			fmt.Fprintf(&policies, "  - %s\n", q.yaml())
 		}
 	}
 	return "routes:\n" + routes.String() + "policies:\n" + policies.String()

@@ -20,9 +20,6 @@ import (
 const (
 	operationsPerSeed = 7
 	maxViolations     = 12 // that a failure prints
-
-	// lastRelease is the commit that TestRollingUpgrade starts from.
-	lastRelease = "c28d375"
 )
 
 // binaries is a directory for what the tests build.
@@ -59,11 +56,11 @@ func TestRobustness(t *testing.T) {
 	}
 }
 
-// TestRollingUpgrade replaces the last release under load. That release isn't exact, so only what happens after the upgrade is
-// judged, but against all that was ever granted. One upgrade has the file and the other PostgreSQL; the next seed swaps them.
+// TestRollingUpgrade replaces the last release under load. Every invariant holds before, during and after the upgrade.
+// One upgrade has the file and the other PostgreSQL; the next seed swaps them.
 func TestRollingUpgrade(t *testing.T) {
 	prepare(t)
-	released := releasedBinary(t)
+	released := servers.LastRelease(t)
 	t.Parallel()
 	for i, upgrade := range []operation{{name: "kept disks", run: rollingRestart}, {name: "new names and empty disks", run: rollingUpdate}} {
 		t.Run(upgrade.name, func(t *testing.T) {
@@ -71,16 +68,13 @@ func TestRollingUpgrade(t *testing.T) {
 			seed := number(t, "SEED", 1)
 			f := newFleet(t, seed, storeOf(seed+uint64(i)))
 			current := f.binary
-			upgraded := f.history.begin(event{kind: upgrades, keepsDisks: upgrade.name == "kept disks"})
-			f.binary, f.released = released, true
+			f.binary = released
 			f.start(f.create(), f.create(), f.create())
 			f.load.start(seed, 8)
 			time.Sleep(3 * time.Second)
 
-			f.binary, f.released = current, false
+			f.binary = current
 			f.do(upgrade)
-			time.Sleep(newsTime)
-			upgraded()
 			f.do(operation{name: "ask each gateway", run: askEach})
 			f.do(operation{name: "ask for the invoices", run: askForInvoice})
 			f.do(operation{name: "rolling restart", run: rollingRestart})
@@ -222,28 +216,6 @@ var currentBinary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(binaries, "weir")
 	return path, command("go", "build", "-pgo=off", "-o", path, "weir")
 })
-
-// releasedBinary is WEIR_RELEASED_BIN, or else lastRelease, built from the repository's history.
-func releasedBinary(t *testing.T) string {
-	if path := os.Getenv("WEIR_RELEASED_BIN"); path != "" {
-		path, err := filepath.Abs(path)
-		must(t, err)
-		return path
-	}
-	if command("git", "rev-parse", "--verify", lastRelease+"^{commit}") != nil {
-		t.Skipf("this checkout lacks commit %s: fetch the whole history, or name its binary in WEIR_RELEASED_BIN", lastRelease)
-	}
-	source := t.TempDir()
-	path := filepath.Join(source, "weir")
-	for _, argv := range [][]string{
-		{"git", "clone", "--shared", "--no-checkout", "../..", source},
-		{"git", "-C", source, "checkout", lastRelease},
-		{"go", "build", "-C", source, "-pgo=off", "-o", path, "."},
-	} {
-		must(t, command(argv...))
-	}
-	return path
-}
 
 func command(argv ...string) error {
 	if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {

@@ -23,7 +23,18 @@ import (
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375", "1fe6e86"}
+var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3"}
+
+// releasedBilling has the values that depend on when write.sh filled a release's billing directory.
+type releasedBilling struct {
+	release, month string
+	lastUsed       [3]string // when the keys of acme, bob and carol were last used
+}
+
+var releasedBillings = []releasedBilling{
+	{"1fe6e86", "2026-12", [3]string{"2026-12-26T23:06:23Z", "2026-12-26T23:06:23Z", "2026-12-26T23:06:25Z"}},
+	{"d5005b3", "2026-12", [3]string{"2026-12-30T08:13:56Z", "2026-12-30T08:13:56Z", "2026-12-30T08:13:58Z"}},
+}
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
 var releasedCallers = []struct {
@@ -81,9 +92,15 @@ func TestReleasedData(t *testing.T) {
 			}
 		})
 	}
-	t.Run("1fe6e86-billing", func(t *testing.T) {
+	for _, stored := range releasedBillings {
+		t.Run(stored.release+"-billing", func(t *testing.T) {
+			t.Parallel()
+			openReleasedBilling(t, stored)
+		})
+	}
+	t.Run("d5005b3-credit", func(t *testing.T) {
 		t.Parallel()
-		openReleasedBilling(t, "1fe6e86", "2026-12")
+		openReleasedCredit(t, "d5005b3", "2026-12")
 	})
 }
 
@@ -94,10 +111,10 @@ listeners: [{name: web, address: "@web"}]
 events: {webhooks: [{name: billing, url: "http://@hook", types: [limit.reached]}]}
 `
 
-// openReleasedBilling starts a gateway on the data directory that write.sh has filled in that month, and checks what each file holds.
-func openReleasedBilling(t *testing.T, release, month string) {
+// openReleasedBilling starts a gateway on the data directory that write.sh has filled, and checks what each file holds.
+func openReleasedBilling(t *testing.T, stored releasedBilling) {
 	data := t.TempDir()
-	noError(t, os.CopyFS(data, os.DirFS(filepath.Join("testdata", "released", release, "billing"))))
+	noError(t, os.CopyFS(data, os.DirFS(filepath.Join("testdata", "released", stored.release, "billing"))))
 	noError(t, os.RemoveAll(filepath.Join(data, "usage-journal"))) // it would refill a usage.db that was not understood
 	moveQuotasToThisMonth(t, filepath.Join(data, "quota.db"))
 	moveRunsToYesterday(t, filepath.Join(data, "usage-runs", "ledger.json"))
@@ -110,10 +127,10 @@ func openReleasedBilling(t *testing.T, release, month string) {
 	config := releasedBillingConfig + readPage(t, "testdata/released/billing.yaml")
 	w := startWeir(t, config, map[string]string{"data": data, "hook": hook.addr})
 
-	checkReleasedBilling(t, w, month)
+	checkReleasedBilling(t, w, stored)
 	w.stop()
 	w = w.again()
-	checkReleasedBilling(t, w, month)
+	checkReleasedBilling(t, w, stored)
 
 	call := func(customer, tenant string, want int) {
 		t.Helper()
@@ -139,29 +156,35 @@ func openReleasedBilling(t *testing.T, release, month string) {
 	}
 }
 
+// listAt returns some fields of each object in a list of an admin API response, in sorted rows. A field may be a path with dots.
+func (w *weir) listAt(path, list, fields string) string {
+	w.t.Helper()
+	_, _, text := w.api("GET", "/api/v1/"+path, "", 200)
+	var body any
+	noError(w.t, json.Unmarshal([]byte(text), &body))
+	objects, _ := valueAt(body, list).([]any)
+	var rows []string
+	for _, object := range objects {
+		var values []string
+		for field := range strings.FieldsSeq(fields) {
+			values = append(values, fmt.Sprint(valueAt(object, field)))
+		}
+		rows = append(rows, strings.Join(values, " "))
+	}
+	slices.Sort(rows)
+	return strings.Join(rows, ", ")
+}
+
 // checkReleasedBilling reads the stored data through the admin API, and changes none of it.
-func checkReleasedBilling(t *testing.T, w *weir, month string) {
+func checkReleasedBilling(t *testing.T, w *weir, stored releasedBilling) {
 	t.Helper()
-	// expect compares some fields of each object in a list of the response. A field may be a path with dots.
 	expect := func(file, path, list, fields, want string) {
 		t.Helper()
-		_, _, text := w.api("GET", "/api/v1/"+path, "", 200)
-		var body any
-		noError(t, json.Unmarshal([]byte(text), &body))
-		objects, _ := valueAt(body, list).([]any)
-		var rows []string
-		for _, object := range objects {
-			var values []string
-			for field := range strings.FieldsSeq(fields) {
-				values = append(values, fmt.Sprint(valueAt(object, field)))
-			}
-			rows = append(rows, strings.Join(values, " "))
-		}
-		slices.Sort(rows)
-		if got := strings.Join(rows, ", "); got != want {
+		if got := w.listAt(path, list, fields); got != want {
 			t.Errorf("%s: GET %s has %q, want %q", file, path, got, want)
 		}
 	}
+	month, used := stored.month, stored.lastUsed
 	recently := fmt.Sprintf("from=%s&to=%s",
 		time.Now().AddDate(0, 0, -3).Format(time.DateOnly), time.Now().AddDate(0, 0, 2).Format(time.DateOnly))
 
@@ -173,7 +196,7 @@ func checkReleasedBilling(t *testing.T, w *weir, month string) {
 		"acme gold false, bob free false, carol free false, dave free true")
 	expect("control.db", "blocks", "", "dimension value note", "tenant mallory scraper")
 	expect("control.db and key-uses", "api-keys", "keys", "customer state last_used",
-		"acme active 2026-12-26T23:06:23Z, bob active 2026-12-26T23:06:23Z, carol active 2026-12-26T23:06:25Z, dave active <nil>")
+		fmt.Sprintf("acme active %s, bob active %s, carol active %s, dave active <nil>", used[0], used[1], used[2]))
 	expect("usage-runs", "usage?"+recently, "accepted", "gateway kind accepted.note", "billing killed killed on purpose")
 	expect("invoices", "invoice?month="+month, "invoices", "payer.customer number total",
 		fmt.Sprintf("acme %[1]s-000001 2.00, bob %[1]s-000002 0.50, carol %[1]s-000003 0.50", month))

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # write.sh BINARY COMMIT stores what two gateways of a release leave on their disks and in Redis, and the whole data directory
-# of a third one that bills customers. released_data_test.go opens them.
+# of a third one that bills customers. A fourth one sells credit, and leaves its files and a dump of PostgreSQL.
+# released_data_test.go opens them.
 set -euo pipefail
 binary=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
 out=$here/$2
 work=$(mktemp -d)
 cd "$work"
-trap 'kill $(jobs -p) 2>/dev/null; rm -rf "$work"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null; wait; rm -rf "$work"' EXIT
 
 redis-server --bind 127.0.0.1 --port 9700 --save '' >/dev/null &
 for n in 1 2; do
@@ -92,6 +93,7 @@ call acme 7
 sleep 3
 kill -9 $gateway # leaves a gap in usage-runs/
 wait $gateway || true
+rm -f billing/usage-runs/*.idle # Without its idle mark, the run counts as killed while it was busy.
 
 start
 weir usage accept "$(weir usage gaps --json | grep -om1 '"id": *"[0-9a-f]*' | grep -o '[0-9a-f]*$')" --note "killed on purpose"
@@ -106,3 +108,97 @@ weir invoice close --month "$(date -u +%Y-%m)" --early
 kill $gateway
 wait $gateway
 cp -r billing "$out"
+
+# A gateway that sells credit, with its stores in PostgreSQL. Releases before d5005b3 have no top-ups.
+[[ $("$binary" customers --help) == *cancel-top-up* ]] || exit 0
+programs=$(dirname "$(printf '%s\n' /usr/lib/postgresql/*/bin/initdb | tail -1)")
+dsn="postgres://weir@127.0.0.1:9750/postgres?sslmode=disable"
+unprivileged=()
+mkdir postgres
+if ((EUID == 0)); then # PostgreSQL refuses to run as root.
+  unprivileged=(setpriv --reuid 65534 --regid 65534 --clear-groups)
+  chmod 711 .
+  chown 65534 postgres
+fi
+"${unprivileged[@]}" "$programs/initdb" -D postgres -U weir -A trust -E UTF8 --no-locale --no-sync >/dev/null
+start_postgres() {
+  "${unprivileged[@]}" "$programs/postgres" -D postgres -h 127.0.0.1 -p 9750 -k '' >>postgres.log 2>&1 &
+  postgres=$!
+  for _ in {1..100}; do "$programs/pg_isready" -qd "$dsn" && return || sleep 0.2; done
+  return 1
+}
+start_postgres
+
+# The upstream holds a request for /slow until the file "respond" exists. That request then costs 40 units.
+python3 - <<'UPSTREAM' 2>/dev/null &
+import http.server, os, time
+
+class Upstream(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        slow = self.path == "/slow"
+        while slow and not os.path.exists("respond"):
+            time.sleep(0.1)
+        self.send_response(204)
+        self.send_header("x-cost", "40" if slow else "1")
+        self.end_headers()
+
+http.server.ThreadingHTTPServer(("127.0.0.1", 9741), Upstream).serve_forever()
+UPSTREAM
+
+# The gateway shares the certificate that it finds in acme/. It lasts for a century, so the gateway orders no other.
+mkdir -p credit/acme
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 36500 -set_serial 4711 -subj /CN=api.weir.test \
+  -addext subjectAltName=DNS:api.weir.test -keyout key.pem -out cert.pem 2>/dev/null
+cat key.pem cert.pem >credit/acme/api.weir.test
+
+cat - "$here/credit.yaml" >credit.yaml <<CONFIG
+node: {name: credit, data_dir: credit}
+admin: {address: "127.0.0.1:9714"}
+listeners: [{name: web, address: "127.0.0.1:9724"}, {name: secure, address: "127.0.0.1:9725", tls: true}]
+cluster: {enabled: true, bind: "127.0.0.1:9734", key: c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q=}
+pools: [{name: app, endpoints: [{address: "127.0.0.1:9741"}]}]
+control: {postgres: "$dsn"}
+usage: {by: [customer], postgres: "$dsn"}
+CONFIG
+"$binary" run -c credit.yaml >credit.log 2>&1 &
+gateway=$!
+sleep 5
+weir() { "$binary" "$@" --admin 127.0.0.1:9714; }
+call() { curl -fsS --fail-early --rate 20/s -H "x-api-key: $1-0123456789abcdef" "127.0.0.1:9724$2" >/dev/null; } # call KEY PATH
+
+cat >keys.csv <<KEYS
+customer,plan,key
+acme,trial,acme-0123456789abcdef
+bob,trial,bob-0123456789abcdef
+carol,trial,carol-0123456789abcdef
+KEYS
+weir api-keys import keys.csv
+weir customers set acme --limit credit=+50 --id payment-1
+weir customers set acme --limit credit=+7 --id payment-2
+weir customers cancel-top-up acme payment-2 --note refunded
+call acme '/api?[1-3]'
+weir customers set acme --plan prepaid
+sleep 2
+call acme '/api?[1-5]'
+call bob '/local?[1-4]'
+call bob '/cluster?[1-6]'
+
+# carol's request runs through a downgrade, and ends while PostgreSQL is down. That leaves late-costs.json.
+weir customers set carol --limit credit=+20 --id payment-3
+call carol /slow &
+slow=$!
+sleep 1
+weir customers set carol --plan prepaid
+sleep 7
+kill -INT $postgres
+wait $postgres
+touch respond
+wait $slow
+kill $gateway
+wait $gateway || true # It can't deliver its last usage.
+
+mkdir -p "$out/credit"
+cp credit/{buckets.state,counted-policies.json,late-costs.json,quota.db,secret} "$out/credit"
+start_postgres
+# The dump has plain statements only, without comments or settings that belong to one version of PostgreSQL.
+"$programs/pg_dump" --inserts --no-owner "$dsn" | grep -Ev '^(--|\\|SET |$)' >"$out/credit.sql"

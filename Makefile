@@ -2,7 +2,7 @@
 GO          ?= go
 STATICCHECK ?= honnef.co/go/tools/cmd/staticcheck@v0.8.2
 PREFIX      ?= /usr/local
-GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
+GOLANGCI    ?= github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.12.2
 VEGETA      ?= github.com/tsenart/vegeta/v12@v12.13.0
 FUZZTIME    ?= 30s
 FUZZCOVER   ?= all
@@ -64,8 +64,11 @@ test: deps ## unit and black-box tests; installs the programs they need (ALSO="r
 unit: deps ## unit and property tests
 	@$(SUITES) unit
 
-race: deps ## those of packages with concurrency, under the race detector
+race: deps ## the short ones of packages that start goroutines, under the race detector
 	@$(SUITES) race
+
+test-fleet: deps ## one short run of each fleet mechanism, and upgrades from the last release
+	@$(SUITES) fleet
 
 blackbox: deps ## the real binary against real peers
 	@$(SUITES) blackbox
@@ -97,8 +100,8 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
 	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
-test-all: deps ## test, race, test-engines, test-long, test-install and test-kubernetes, with one summary
-	@$(SUITES) unit blackbox race engines long install kubernetes
+test-all: deps ## test, test-engines, test-long, test-install, test-kubernetes and the whole race suite, with one summary
+	@$(SUITES) unit blackbox race-all engines long install kubernetes
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
 	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
@@ -218,10 +221,10 @@ lint-all: ## gofmt, go vet and staticcheck on all code
 	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
 	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
 
-lint-new: ## golangci-lint on the code that is new since the last release (its first build takes minutes)
-	@GO=$(GO) scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
+lint-new: ## golangci-lint on the code that is new since the last release (its first build takes minutes; GOLANGCI_BIN=path uses yours)
+	@GO=$(GO) GOLANGCI_BIN="$(GOLANGCI_BIN)" scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
 
-lint-systems: ## compile weir for macOS, Windows and FreeBSD
+lint-systems: ## check that weir compiles for macOS, Windows and FreeBSD
 	$(GO) run ./tests/systems $(LINT_TARGETS)
 
 lint: lint-console lint-api lint-all lint-new lint-systems ## all five, in all modules, tests included

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Runs golangci-lint on the lines that are new since a commit: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...
+# GOLANGCI_BIN names a binary to use, which saves building the package.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 usage='usage: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...'
@@ -15,13 +16,22 @@ fi
 
 # Its cache keeps the paths of findings. Shared with another checkout, it would name files that the diff lacks, and hide them.
 export GOLANGCI_LINT_CACHE=$PWD/bin/golangci-cache
-GOBIN=$PWD/bin "${GO:-go}" install "$linter"
+if [ -z "${GOLANGCI_BIN:-}" ]; then
+  GOBIN=$PWD/bin "${GO:-go}" install "$linter"
+  GOLANGCI_BIN=$PWD/bin/golangci-lint
+fi
 
-root=$PWD
+# Only a package with a changed file can have new lines.
+changed=$({ git diff --name-only "$since" -- '*.go'; git ls-files --others --exclude-standard -- '*.go'; } | xargs -r dirname | sort -u)
+
+root=$(pwd -P)
 status=0
 for module in "$@"; do
+  mapfile -t packages < <("${GO:-go}" -C "$module" list -e -f '{{.Dir}}' ./... | xargs -d '\n' realpath |
+    grep -Fx -f <(xargs -r realpath -m <<<"$changed"))
+  ((${#packages[@]} > 0)) || continue
   echo "golangci-lint $module"
-  (cd "$module" && "$root/bin/golangci-lint" run --config "$root/.golangci.yml" --new-from-rev "$since" \
-    --allow-parallel-runners --show-stats=false ./...) || status=1
+  (cd "$module" && "$GOLANGCI_BIN" run --config "$root/.golangci.yml" --new-from-rev "$since" \
+    --allow-parallel-runners --show-stats=false "${packages[@]}") || status=1
 done
 exit "$status"

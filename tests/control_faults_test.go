@@ -244,7 +244,7 @@ func TestLongControlMixedVersions(t *testing.T) {
 	t.Parallel()
 	t.Run("the upgrade adds a store", func(t *testing.T) {
 		if admitted := upgradeToRaft(t, released, "separate (file)"); admitted != 100 {
-			t.Errorf("%d requests admitted, the limit is 100", admitted)
+			wrongCount(t, "%d requests admitted, the limit is 100", admitted)
 		}
 	})
 	t.Run("both versions are Raft members", func(t *testing.T) { upgradeRaftMembers(t, released) })

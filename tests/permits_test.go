@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/servers"
 )
 
 // permitSettings configure gateways in front of one database.
@@ -400,13 +401,10 @@ func TestPermitsIdlePools(t *testing.T) {
 	}
 }
 
-// TestPermitsBesideAnOlderGateway has a gateway that knows no shared permits in the cluster, with the first name.
+// TestLongPermitsBesideAnOlderGateway has a gateway that knows no shared permits in the cluster, with the first name.
 // It keeps permits of its own, the others share theirs, and their status asks for the upgrade.
-func TestPermitsBesideAnOlderGateway(t *testing.T) {
-	released := os.Getenv("WEIR_RELEASED_BIN")
-	if released == "" {
-		t.Skip("WEIR_RELEASED_BIN names no binary of an earlier release")
-	}
+func TestLongPermitsBesideAnOlderGateway(t *testing.T) {
+	released := servers.Release(t, "1fe6e86")
 	t.Parallel()
 	steadily(t, func(r *trial) {
 		const long = 2 * time.Second

@@ -150,7 +150,7 @@ func (f *fleet) verdict(seed uint64) {
 	t := f.t
 	violations := slices.Concat(judgeCustomers(f.history), judgeBills(f.history), judgeOverload(f.history), judge(f.history))
 	for _, v := range violations[:min(len(violations), maxViolations)] {
-		t.Error(v)
+		t.Error("wrong count:", v) // With these words, the runner does not try the test again.
 	}
 	for _, g := range f.all {
 		log, _ := os.ReadFile(g.logFile()) // it may never have started

@@ -26,6 +26,10 @@ const (
 		`SlowReaders|SilentUpload|ProxyProtocol|ALPN)`
 	smokeTests = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
 	socketSoak = `^TestLongRawSockets$` // a long test whose subject is that of the engines suite
+
+	// These long tests are the fleet suite. The blackbox suite has the fleet's other mechanisms.
+	fleetTests      = `^Test(FleetSpendsAQuotaExactly|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease)$`
+	robustnessTests = `^Test(Robustness|RollingUpgrade)$`
 )
 
 // longPackages hold nothing but long simulations.
@@ -58,11 +62,8 @@ func runSuites(r *runner, names []string) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.Index(names, "due"); i >= 0 {
-		names = slices.Replace(names, i, i+1, dueSuites(r.out)...)
-	}
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
-		return fmt.Errorf("name one or more suites: %s, or due (got %q)", strings.Join(slices.Sorted(maps.Keys(suites)), ", "), names)
+		return fmt.Errorf("name one or more suites: %s (got %q)", strings.Join(slices.Sorted(maps.Keys(suites)), ", "), names)
 	}
 	for _, name := range names {
 		r.runSuite(name, suites[name])
@@ -84,7 +85,19 @@ func findSuites() (map[string][]job, error) {
 			unit = append(unit, pkg)
 		}
 	}
-	concurrent, err := withConcurrency(unit)
+	concurrent, err := withCode(unit, isConcurrent)
+	if err != nil {
+		return nil, err
+	}
+	withGoroutines, err := withCode(unit, startsGoroutine)
+	if err != nil {
+		return nil, err
+	}
+	withProcesses, err := withCode(unit, startsProcess)
+	if err != nil {
+		return nil, err
+	}
+	_, propertyTests, err := findTests(withGoroutines, func(string) bool { return true }, "rapid")
 	if err != nil {
 		return nil, err
 	}
@@ -100,33 +113,48 @@ func findSuites() (map[string][]job, error) {
 	}
 
 	// Black-box tests mostly wait, so more of them run at once than there are cores.
-	blackbox := func(reruns int, flags ...string) job {
-		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: reruns, binary: true}
+	blackbox := func(flags ...string) job {
+		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: everyPackage, binary: true}
 	}
-	fasthttp := blackbox(8, "-run="+connectionTests)
+	unitTests := func(packages []string, flags ...string) job {
+		atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
+		hasProcesses := func(pkg string) bool { return slices.Contains(withProcesses, pkg) }
+		return job{packages: packages, flags: append(flags, atOnce), reruns: hasProcesses}
+	}
+	robustness := func(seeds string, flags ...string) job {
+		j := job{packages: []string{"./tests/robustness"}, flags: append(flags, "-count=1"), reruns: everyPackage, binary: true}
+		j.env = []string{"SEEDS=" + seeds}
+		return j
+	}
+	fasthttp := blackbox("-run=" + connectionTests)
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
-	portable := blackbox(8, "-run="+smokeTests)
+	portable := blackbox("-run=" + smokeTests)
 	portable.env = []string{"WEIR_TAGS=portable"}
-	robustness := job{packages: []string{"./tests/robustness"}, flags: []string{"-count=1"}, env: []string{"SEEDS=3"}, binary: true}
 	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	kubernetes := job{packages: []string{"./tests/kubernetes"}, flags: []string{"-count=1", "-parallel=8"}, env: []string{"TEST_KUBERNETES=1"}, binary: true}
-	atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
+
+	// Optimizing takes longer than these tests run.
+	race := unitTests(withGoroutines, "-race", "-short", "-gcflags=all=-N -l -dwarf=false", "-skip="+propertyTests)
 	suites := map[string][]job{
-		"quick":      {{packages: quick, flags: []string{"-short", "-skip=" + slowTests, atOnce}}, blackbox(8, "-run="+smokeTests)},
-		"unit":       {{packages: unit, flags: []string{"-skip=" + longSimulations.String(), atOnce}}},
-		"race":       {{packages: concurrent, flags: []string{"-race", "-skip=" + simulationTests.String(), atOnce}}},
-		"blackbox":   {blackbox(8, "-skip="+longTests+"|"+installTests)},
-		"long":       {blackbox(4, "-run="+longTests), {packages: simulations}, simulated, counts, robustness},
-		"engines":    {fasthttp, portable, blackbox(4, "-run="+socketSoak)},
-		"install":    {blackbox(0, "-run="+installTests)},
+		"quick":      {unitTests(quick, "-short", "-skip="+slowTests), blackbox("-run=" + smokeTests)},
+		"unit":       {unitTests(unit, "-skip="+longSimulations.String())},
+		"race":       {race},
+		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
+		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
+		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=3")},
+		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, robustness("3")},
+		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
+		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTests, "-count=1", "-parallel=10"}, binary: true}},
 		"kubernetes": {kubernetes},
 	}
 	for _, dir := range testModules() {
-		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: 8})
+		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: everyPackage})
 	}
 	return suites, nil
 }
+
+func everyPackage(string) bool { return true }
 
 // testModules returns the directories under tests/ that have tests and a go.mod of their own.
 func testModules() (dirs []string) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"go/ast"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,18 +25,20 @@ func TestVerdicts(t *testing.T) {
 	}
 	for _, c := range []struct {
 		body   string // n counts the earlier runs
-		reruns int
+		reruns func(string) bool
 		green  bool
 		want   string
 	}{
-		{`if n == 0 { t.Fail() }`, 4, true, "TestX failed once"},
-		{`if n == 0 { t.Fail() }`, 0, false, "FAILED:\n  m TestX"},
-		{`if n%3 == 0 { t.Fail() }`, 4, false, "again when run alone"},
-		{`if n == 0 { panic("oops") }`, 4, false, "oops"},
-		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, 4, false, "last words"},
-		{`nonsense()`, 4, false, "undefined: nonsense"},
-		{`t.Log("once more: a stall"); t.SkipNow()`, 4, true, "1 skipped, 1 flaky"},
-		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, 0, true, "m TestX/a: x_test.go:7: no caddy"},
+		{`if n == 0 { t.Fail() }`, everyPackage, true, "TestX failed once (output above), then passed 2 times alone"},
+		{`if n == 0 { t.Fail() }`, nil, false, "FAILED:\n  m TestX"},
+		{`if n == 0 { t.Fail() }`, func(pkg string) bool { return pkg != "m" }, false, "FAILED:\n  m TestX"},
+		{`if n%2 == 0 { t.Fail() }`, everyPackage, false, "again when run alone"},
+		{`if n == 0 { t.Error("wrong count: 7 passed") }`, everyPackage, false, "a wrong count"},
+		{`if n == 0 { panic("oops") }`, everyPackage, false, "oops"},
+		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, everyPackage, false, "last words"},
+		{`nonsense()`, everyPackage, false, "undefined: nonsense"},
+		{`t.Log("once more: a stall"); t.SkipNow()`, everyPackage, true, "1 skipped, 1 flaky"},
+		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, nil, true, "m TestX/a: x_test.go:7: no caddy"},
 	} {
 		dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
 			import ("os"; "testing")
@@ -77,5 +80,23 @@ func TestRaceSensitive(t *testing.T) {
 	}))
 	if fmt.Sprint(got) != "[TestDirect TestHelped TestQueueSimulation TestTagged]" || err != nil {
 		t.Error(got, err)
+	}
+}
+
+func TestPackagesAreChosenByTheirCode(t *testing.T) {
+	for source, want := range map[string][3]bool{
+		`func f() { go f() }`:      {true, true, false},
+		`func f() { group.Go(f) }`: {true, true, false},
+		`import "sync"`:            {false, true, false},
+		`import "os/exec"`:         {false, false, true},
+		`import "weir/tests/servers"; func f() { gone() }`: {false, false, true},
+	} {
+		t.Chdir(writeFiles(t, map[string]string{"a_test.go": "package p; " + source}))
+		for i, matches := range []func(ast.Node) bool{startsGoroutine, isConcurrent, startsProcess} {
+			having, err := withCode([]string{"weir"}, matches)
+			if got := len(having) == 1; got != want[i] || err != nil {
+				t.Errorf("%s: rule %d matches: %v, want %v (%v)", source, i, got, want[i], err)
+			}
+		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,11 +20,20 @@ type job struct {
 	packages, flags []string
 	env             []string
 	binary          bool // its tests build weir
-	reruns          int  // how many times in a row a failed test must pass alone; with 0, a failure is final
+
+	// reruns reports whether a package's failed tests run again, because they use real processes. If it is nil, failures are final.
+	reruns func(pkg string) bool
 }
 
-// maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
-const maxFlaky = 4
+const (
+	// passesAlone is how many times in a row a failed test must pass alone.
+	passesAlone = 2
+	// maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
+	maxFlaky = 4
+)
+
+// finalFailure matches the output of a test that no busy machine can excuse.
+var finalFailure = regexp.MustCompile(`wrong count:|DATA RACE|panic:|fatal error:`)
 
 // testID names a test, or with an empty name a package.
 type testID struct{ pkg, name string }
@@ -57,8 +67,10 @@ func (r *runner) runSuite(name string, jobs []job) {
 func (j job) compile() time.Duration {
 	began := time.Now()
 	args := []string{"list", "-export", "-test", "-deps"}
-	if slices.Contains(j.flags, "-race") {
-		args = append(args, "-race")
+	for _, flag := range j.flags {
+		if flag == "-race" || strings.HasPrefix(flag, "-gcflags=") {
+			args = append(args, flag)
+		}
 	}
 	cmd := exec.Command("go", append(args, j.packages...)...)
 	cmd.Dir = j.dir
@@ -81,22 +93,22 @@ func (r *runner) run(j job) {
 		r.failed = append(r.failed, err.Error())
 	}
 	for _, id := range failures {
-		if err != nil || j.reruns == 0 || len(failures) > maxFlaky {
+		if err != nil || j.reruns == nil || !j.reruns(id.pkg) || len(failures) > maxFlaky {
 			r.failed = append(r.failed, id.String())
 			continue
 		}
-		fmt.Fprintf(r.out, "%s failed; it must now pass %d times in a row\n", id, j.reruns)
-		again, err := r.goTest(j, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", j.reruns), "-failfast", id.pkg}))
+		fmt.Fprintf(r.out, "%s failed; it must now pass %d times in a row\n", id, passesAlone)
+		again, err := r.goTest(j, slices.Concat(j.flags, []string{"-run=^" + id.name + "$", fmt.Sprint("-count=", passesAlone), "-failfast", id.pkg}))
 		if _, skipped := r.skipped[id]; err != nil || len(again) > 0 || skipped {
 			r.failed = append(r.failed, id.String()+", and again when run alone")
 		} else {
-			r.flaky = append(r.flaky, fmt.Sprintf("%s failed once (output above), then passed %d times alone", id, j.reruns))
+			r.flaky = append(r.flaky, fmt.Sprintf("%s failed once (output above), then passed %d times alone", id, passesAlone))
 		}
 	}
 }
 
 // goTest runs go test, prints a line for each package and the output of failed tests, and returns those tests. The error
-// reports what no rerun can excuse: a build failure, panic, data race or timeout, or a pattern that matches no test.
+// reports what no rerun can excuse: a build failure, wrong count, panic, data race or timeout, or a pattern that matches no test.
 func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	if r.seconds == nil {
 		r.seconds = map[testID]float64{}
@@ -163,8 +175,8 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 				text := strings.Join(lines, "")
 				fmt.Fprint(r.out, text)
 				failures = append(failures, id)
-				if strings.Contains(text, "DATA RACE") || strings.Contains(text, "panic:") || strings.Contains(text, "fatal error:") {
-					fatal = fmt.Errorf("%s: a panic or data race", id)
+				if finalFailure.MatchString(text) {
+					fatal = fmt.Errorf("%s: a wrong count, panic or data race", id)
 				}
 			}
 

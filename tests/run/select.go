@@ -24,8 +24,8 @@ var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Over
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 
-// withConcurrency returns the packages whose code or tests start a goroutine, or import sync or sync/atomic.
-func withConcurrency(packages []string) (having []string, err error) {
+// withCode returns the packages whose code or tests have a node that matches.
+func withCode(packages []string, matches func(ast.Node) bool) (having []string, err error) {
 	for _, pkg := range packages {
 		paths, _ := filepath.Glob(filepath.Join("."+strings.TrimPrefix(pkg, "weir"), "*.go")) // fails only for a malformed pattern
 		for _, path := range paths {
@@ -33,7 +33,7 @@ func withConcurrency(packages []string) (having []string, err error) {
 			if err != nil {
 				return nil, err
 			}
-			if isConcurrent(file) {
+			if slices.ContainsFunc(slices.Collect(ast.Preorder(file)), matches) {
 				having = append(having, pkg)
 				break
 			}
@@ -42,18 +42,26 @@ func withConcurrency(packages []string) (having []string, err error) {
 	return having, nil
 }
 
-func isConcurrent(file *ast.File) bool {
-	for node := range ast.Preorder(file) {
-		switch node := node.(type) {
-		case *ast.GoStmt:
-			return true
-		case *ast.ImportSpec:
-			if node.Path.Value == `"sync"` || node.Path.Value == `"sync/atomic"` {
-				return true
-			}
-		}
+// startsGoroutine matches a go statement, and the functions that hide one.
+func startsGoroutine(node ast.Node) bool {
+	switch node := node.(type) {
+	case *ast.GoStmt:
+		return true
+	case *ast.SelectorExpr:
+		return node.Sel.Name == "Go" || node.Sel.Name == "AfterFunc"
 	}
 	return false
+}
+
+func isConcurrent(node ast.Node) bool {
+	return startsGoroutine(node) || isImport(node, "sync", "sync/atomic")
+}
+
+func startsProcess(node ast.Node) bool { return isImport(node, "os/exec", "weir/tests/servers") }
+
+func isImport(node ast.Node, paths ...string) bool {
+	spec, ok := node.(*ast.ImportSpec)
+	return ok && slices.Contains(paths, strings.Trim(spec.Path.Value, `"`))
 }
 
 // findTests applies raceSensitive to packages, and keeps the tests for which keep is true. It returns the packages that

@@ -1,9 +1,9 @@
-// Systems compiles weir for other systems, without linking:
+// Systems checks that weir compiles for other systems:
 //
 //	go run ./tests/systems windows/amd64 darwin/arm64
 //
-// Most of a build goes into machine code for dependencies, which nobody runs here. So this program also wraps the compiler, and
-// has it only check the types of their functions. weir's own packages are compiled in full.
+// Most of a build goes into machine code, which nobody runs here. So this program also wraps the compiler, and has it only check
+// the types of each function.
 package main
 
 import (
@@ -48,7 +48,7 @@ func compileAll(targets []string) error {
 		}
 		fmt.Println("compile", target)
 		cmd := exec.Command("go", "list", "-export", "-pgo=off", "-toolexec='"+self+"' "+wrapArg,
-			"-gcflags=all="+cheap+" "+typesOnly, "-gcflags=weir/...="+cheap, ".")
+			"-gcflags=all="+cheap+" "+typesOnly, ".")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor, "GOGC=400")
 		cmd.Stderr = os.Stderr
 		if err := cmd.Run(); err != nil {

@@ -64,7 +64,7 @@ test: deps ## unit and black-box tests; installs the programs they need (ALSO="r
 unit: deps ## unit and property tests
 	@$(SUITES) unit
 
-race: deps ## the short ones of packages that start goroutines, under the race detector
+race: deps ## the short ones of the request path, the fleet and the stores, under the race detector
 	@$(SUITES) race
 
 test-fleet: deps ## one short run of each fleet mechanism, and upgrades from the last release

@@ -38,6 +38,10 @@ var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
 // waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
 var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
 
+// slowToRace are the packages above the request path. They take minutes to compile and to load configurations under the race
+// detector, so only the race-all suite has them.
+var slowToRace = regexp.MustCompile(`^weir/(admin|alerts|analytics|app|cli|config|demo|overlay|overview|simulate|tests|internal/(api|billing))(/|$)`)
+
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now()}
 	if err := runSuites(r, os.Args[1:]); err != nil {
@@ -89,7 +93,7 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	withGoroutines, err := withCode(unit, startsGoroutine)
+	withGoroutines, err := withCode(slices.DeleteFunc(slices.Clone(unit), slowToRace.MatchString), startsGoroutine)
 	if err != nil {
 		return nil, err
 	}
@@ -134,12 +138,10 @@ func findSuites() (map[string][]job, error) {
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	kubernetes := job{packages: []string{"./tests/kubernetes"}, flags: []string{"-count=1", "-parallel=8"}, env: []string{"TEST_KUBERNETES=1"}, binary: true}
 
-	// Optimizing takes longer than these tests run.
-	race := unitTests(withGoroutines, "-race", "-short", "-gcflags=all=-N -l -dwarf=false", "-skip="+propertyTests)
 	suites := map[string][]job{
 		"quick":      {unitTests(quick, "-short", "-skip="+slowTests), blackbox("-run=" + smokeTests)},
 		"unit":       {unitTests(unit, "-skip="+longSimulations.String())},
-		"race":       {race},
+		"race":       {unitTests(withGoroutines, "-race", "-short", "-skip="+propertyTests)},
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
 		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=3")},

@@ -67,10 +67,8 @@ func (r *runner) runSuite(name string, jobs []job) {
 func (j job) compile() time.Duration {
 	began := time.Now()
 	args := []string{"list", "-export", "-test", "-deps"}
-	for _, flag := range j.flags {
-		if flag == "-race" || strings.HasPrefix(flag, "-gcflags=") {
-			args = append(args, flag)
-		}
+	if slices.Contains(j.flags, "-race") {
+		args = append(args, "-race")
 	}
 	cmd := exec.Command("go", append(args, j.packages...)...)
 	cmd.Dir = j.dir

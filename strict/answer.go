@@ -34,9 +34,11 @@ type Mark struct {
 	tat   span  // a bucket's, after the spending
 	given span  // of a bucket: what had been given back before
 	born  int64 // of a bucket: since when marks have their meaning
-	at    int64 // when; the start of a window, the number of a sub-window
+	at    int64 // the start of a window, the number of a sub-window
 	n     int64 // units spent
 	seat  uint64
+
+	charged int64 // This is the server's time of the charge, in microseconds.
 }
 
 // Covering turns the mark of a step of 0 units into one under which the key's last n units can be given back. Of a sliding window,
@@ -51,6 +53,15 @@ func seatID(n uint64) string { return processID + strconv.FormatUint(n, 36) }
 
 // decide is the answer to n units of a bucket that the script found as raw.
 func (p *Policy) decide(raw *[stride]int64, n, now int64) limiter.Decision {
+	d := p.decideCounted(raw, n, now)
+	if !d.OK && p.estimates != nil && p.fitsWithoutEstimates(raw, n, now) {
+		d.Retry = limiter.Soon
+	}
+	return d
+}
+
+// decideCounted treats estimates like final costs.
+func (p *Policy) decideCounted(raw *[stride]int64, n, now int64) limiter.Decision {
 	switch p.kind {
 	case 't':
 		return p.decideBucket(span{raw[0], uint64(raw[1])}, n, now)
@@ -59,11 +70,7 @@ func (p *Policy) decide(raw *[stride]int64, n, now int64) limiter.Decision {
 		if p.spec.Calendar.Renews() {
 			rest = time.Duration(raw[1]-now) * time.Microsecond
 		}
-		d := decideWindow(p.spec.Rate.N, raw[2], n, rest)
-		if !d.OK && p.fitsWithoutEstimates(raw, n) {
-			d.Retry = limiter.Soon
-		}
-		return d
+		return decideWindow(p.spec.Rate.N, raw[2], n, rest)
 	case 's':
 		return p.decideSliding(raw, n, now)
 	}
@@ -88,11 +95,11 @@ func (p *Policy) mark(raw *[stride]int64, n, now int64, seat uint64) Mark {
 				next = tat
 			}
 		}
-		return Mark{tat: next, given: span{raw[2], uint64(raw[3])}, born: raw[4], at: now, n: n}
+		return Mark{tat: next, given: span{raw[2], uint64(raw[3])}, born: raw[4], charged: now, n: n, seat: seat}
 	case 'c':
 		return Mark{seat: seat, n: n}
 	}
-	return Mark{at: raw[0], n: n, seat: seat}
+	return Mark{at: raw[0], charged: now, n: n, seat: seat}
 }
 
 // left is how many units there are: none if more is owed than the burst, or if the next request would wait too long.

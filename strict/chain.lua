@@ -1,10 +1,10 @@
 -- One chain of strict limits, or one correction: doc.go of the package derives what is done here.
 --
 --   KEYS  for each step its key, the keys under its former ids, and then, for windows that have former ids, the base of each,
---         and last the key of a quota's estimates
+--         and last the keys of its estimates and of its lengths
 --   ARGV  mode, now in microseconds ('' is the server's own), then the steps one after another: kind, flags, n, and what the kind reads
 --   flags 1: soft, 2: never fits, 32: the first former key is created if it is missing, 64: there is a key of estimates,
---         plus 4 for each former id
+--         128: there is a key of lengths, plus 4 for each former id
 --   mode  take | peek | give | charge | renew | forget
 --   gives now, the step that refused (-1: none; -2: now is in no period that was passed), and five numbers a step: see raw
 --
@@ -60,14 +60,14 @@ local function convert(b, from, to, full)
   b.tat, b.f = now + math.min(owed, LONGEST), 0
 end
 
-function gcra.load(key, s)
+function gcra.decode(v, s)
   local b = {tat = now, f = 0, g = 0, gf = 0, born = now}
-  local v = redis.call('GET', key)
   if v then
     local tat, f, last, g, gf, born, tag = string.match(v, '^(%d+) (%d+) (%d+) (%d+) (%d+) (%d+) (%d+/%d+)$')
     if tat then
       b.tat, b.f, b.g, b.gf, b.born = tonumber(tat), tonumber(f), tonumber(g), tonumber(gf), tonumber(born)
       last = tonumber(last)
+      b.tag, b.written = tag, math.min(last, now)
       if last > now then b.tat, b.born = b.tat - (last - now), now end -- the clock was set back
       if tag ~= s.tag then convert(b, tag, s.tag, s.full) end
       if b.tat < now then b.tat, b.f = now, 0 end
@@ -76,6 +76,9 @@ function gcra.load(key, s)
   b.tat0, b.f0 = b.tat, b.f
   return b
 end
+
+function gcra.encode(b, s) return text(b.tat, b.f, now, b.g, b.gf, b.born) .. ' ' .. s.tag end
+function gcra.load(key, s) return gcra.decode(redis.call('GET', key), s) end
 
 function gcra.fits(b, s, first)
   local tat, f = first and b.tat0 or b.tat, first and b.f0 or b.f
@@ -126,12 +129,15 @@ function gcra.give(b, s)
 end
 
 function gcra.save(key, b, s)
-  redis.call('SET', key, text(b.tat, b.f, now, b.g, b.gf, b.born) .. ' ' .. s.tag, 'PX', ttl(math.max(b.tat - now, 0)))
+  redis.call('SET', key, gcra.encode(b, s), 'PX', ttl(math.max(b.tat - now, 0)))
 end
 
 function gcra.raw(b, s, ok, first)
   return first and b.tat0 or b.tat, first and b.f0 or b.f, b.g, b.gf, b.born
 end
+
+-- ends is the time at which a unit that has just been spent no longer counts.
+function gcra.ends(b) return b.tat end
 
 -- Fixed windows and quotas: start, end, and what was spent in between.
 
@@ -139,7 +145,7 @@ local window, skewed = {}, false
 
 function window.args(s)
   s.limit, s.per, s.from, s.mid, s.till = num(), num(), num(), num(), num()
-  if s.estimates then s.estimate, s.lease, s.id = num() == 1, num(), arg() end
+  if s.per > 0 then s.p, s.q, s.parts, s.tag = 1, s.per, 0, string.format('1 %.0f 0', s.per) end
   if mode == 'give' then s.at = num() end
 end
 
@@ -160,8 +166,9 @@ function window.load(key, s)
     local start, stop, used = string.match(v, '^(%d+) (%d+) (%d+)$')
     if start and tonumber(stop) > now then
       b.used, b.was = tonumber(used), tonumber(start)
-      -- A refusal may end the count sooner. It extends only one that lies within this window, so that two lengths can't keep it forever.
-      b.converted = s.per > 0 and (b.stop < tonumber(stop) or b.stop > tonumber(stop) and b.was >= b.start)
+      b.tag = s.tag
+      b.converted = s.per > 0 and (b.was ~= b.start or tonumber(stop) ~= b.stop)
+      if b.converted and tonumber(stop) > b.was then b.tag = text(1, stop - start, 0) end
     end
   end
   b.used0 = b.used
@@ -181,22 +188,18 @@ function window.save(key, b)
   redis.call('SET', key, text(b.start, b.stop, b.used), 'PX', ttl(b.stop - now))
 end
 
-local seats = {} -- A quota holds the estimates of running requests as seats, which are defined below.
-
-function window.raw(b, s, ok, first)
-  local estimated = 0
-  if s.estimates and not ok then estimated = seats.load(s.estimates, s).used end
-  return b.start, b.stop, first and b.used0 or b.used, estimated, 0
-end
+function window.raw(b, s, ok, first) return b.start, b.stop, first and b.used0 or b.used, 0, 0 end
+function window.ends(b) return b.stop end
 
 -- Sliding windows: a hash of the counters of sub-windows, with n the newest, t the total and v the numbers of the window.
 
 local sliding = {}
 
--- part is the number of the sub-window that now is in, floor(now * p / q), p <= q, q < 2^51.
-local function part(p, q)
-  local r = math.fmod(now, q)
-  local whole = (now - r) / q * p
+-- part is the number of the sub-window that t is in, floor(t * p / q), p <= q, q < 2^51. The default for t is now.
+local function part(p, q, t)
+  t = t or now
+  local r = math.fmod(t, q)
+  local whole = (t - r) / q * p
   if r * p <= TOP then return whole + (r * p - math.fmod(r * p, q)) / q end
   local k, left = 0, 0
   for i = 9, 0, -1 do -- p < 2^10, bit by bit
@@ -223,7 +226,7 @@ function sliding.args(s)
 end
 
 -- resample moves the cells from first to last, which are q/p microseconds wide, to the sub-windows of s that hold their middles.
--- Unlike their ends, the middles don't drift while gateways with different windows take turns. A much wider cell goes by its
+-- Unlike their ends, the middles don't drift if a count is converted again and again. A much wider cell goes by its
 -- end instead, so that recent usage can't vanish.
 local function resample(b, s, first, last, p, q, parts)
   local width = q / p * s.p / s.q -- in sub-windows of s
@@ -257,6 +260,7 @@ function sliding.load(key, s)
   end
   b.anew, b.based = total <= 0, v[4]
   if b.anew then return b end
+  b.tag = v[3]
   b.used, b.used0, b.newest = total, total, newest
   if newest > k + 1 then -- the clock was set back: all of it counts as spent now
     b.anew, b.moved, b.newest = true, {[b.k] = total}, b.k
@@ -340,7 +344,11 @@ function sliding.raw(b, s, ok, first)
   return b.k, used, last, back, 0
 end
 
+function sliding.ends(b, s) return math.ceil((b.k + b.parts + 1) * s.q / s.p) end
+
 -- Seats: a sorted set of holders by when they expire, and '#', whose score is -(seats in use). A holder is id:seats.
+
+local seats = {}
 
 function seats.args(s) s.limit, s.lease, s.id = num(), num(), arg() end
 
@@ -357,7 +365,7 @@ end
 function seats.fits(b, s, first) return s.n + b.inherited <= s.limit - (first and b.used0 or b.used) end
 function seats.spend(b, s)
   b.used = b.used + s.n
-  b.new[#b.new + 1] = s.id .. ':' .. text(s.n)
+  b.new[s.id .. ':' .. text(s.n)] = math.min(now + s.lease, s.ends or TOP)
 end
 
 -- held reports whether a holder has its seats.
@@ -373,7 +381,7 @@ end
 
 function seats.save(key, b, s)
   for i = 1, #b.old, 1000 do redis.call('ZREM', key, unpack(b.old, i, math.min(i + 999, #b.old))) end
-  for i = 1, #b.new do redis.call('ZADD', key, text(now + s.lease), b.new[i]) end
+  for who, expiry in pairs(b.new) do redis.call('ZADD', key, text(expiry), who) end
   if b.used <= 0 then return redis.call('DEL', key) end
   redis.call('ZADD', key, text(-b.used), '#')
   redis.call('PEXPIRE', key, ttl(s.lease))
@@ -381,11 +389,11 @@ end
 
 function seats.raw(b, s, ok, first) return (first and b.used0 or b.used) + b.inherited, 0, 0, 0, 0 end
 
-if mode == 'renew' then -- now, lease, then id and seats of each holder
+if mode == 'renew' then -- now, lease, then the id, the seats and the latest expiry of each holder
   local s = {lease = num()}
   local b = seats.load(KEYS[1], s)
   while at < #ARGV do
-    s.id, s.n = arg(), num()
+    s.id, s.n, s.ends = arg(), num(), num()
     if held(b, s.id .. ':' .. text(s.n)) then b.used = b.used - s.n end
     seats.spend(b, s)
   end
@@ -508,8 +516,164 @@ end
 
 window.inherit, sliding.inherit = inherit, inherit
 
-local function save(b, s)
+-- Lengths. A step's key holds the count of the length that wrote it last, and a bucket's tag names the length that was found there.
+-- While several lengths are in use, a second key has a copy of the count of each, one a line: tag|since|expiry|own|state.
+--
+--   since   A refund reaches the copy only if its charge was made at this time or later.
+--   expiry  The copy is dropped at this time, unless its length is used again.
+--   own     A token bucket would be full at this time if only its own gateways had charged it.
+--
+-- Each kind has four functions. shape turns a tag into a step that can load the count. copy fills a copy from a bucket, and
+-- restore writes it back to the step's key. change adds n units that another length has charged at a time, or refunds them if n < 0.
+
+function gcra.shape(tag) return {tag = tag} end
+
+function gcra.copy(c, b, s)
+  c.own = c.own and math.min(b.tat, math.max(c.own, now) + b.tat - b.tat0) or b.tat
+  c.state = gcra.encode(b, s)
+  b.tat0 = b.tat
+end
+
+-- A faster rate admits more than this bucket can hold. Its charges may empty the bucket, but they leave no debt beyond that.
+function gcra.restore(c, s)
+  local b = gcra.decode(c.state, s)
+  local most = math.max(c.own, (b.written or now) + s.full + 1, now)
+  if b.tat > most then b.tat, b.f = most, 0 end
+  gcra.save(s.key, b, s)
+end
+
+function gcra.change(c, n)
+  local s = gcra.shape(c.tag)
+  local b = gcra.decode(c.state, s)
+  local per, ticks = string.match(c.tag, '^(%d+)/(%d+)$')
+  local cost = math.ceil(math.abs(n) * per / ticks)
+  if n > 0 then
+    b.tat = math.min(b.tat + cost, now + LONGEST)
+  else
+    local back = math.max(0, math.min(cost, b.tat - math.max(c.own, now)))
+    b.tat, b.g = b.tat - back, b.g + back
+  end
+  c.state = gcra.encode(b, s)
+end
+
+-- The state of a window is a list of sub-windows and their units. A fixed window is a single sub-window.
+
+function sliding.shape(tag)
+  local p, q, parts = string.match(tag, '^(%d+) (%d+) (%d+)$')
+  return {tag = tag, p = tonumber(p), q = tonumber(q), parts = tonumber(parts), per = tonumber(q)}
+end
+
+local function encodeCells(units)
+  local list = {}
+  for k, n in pairs(units) do
+    if n > 0 then list[#list + 1] = string.format('%.0f %.0f', k, n) end
+  end
+  return table.concat(list, ' ')
+end
+
+-- decodeCells returns the sub-windows that still count, and the number of the current one.
+local function decodeCells(state, s)
+  local units, current = {}, part(s.p, s.q)
+  for name, n in string.gmatch(state, '(%d+) (%d+)') do
+    local k = math.min(tonumber(name), current) -- The clock may have been set back.
+    if k >= current - s.parts then units[k] = (units[k] or 0) + n end
+  end
+  return units, current
+end
+
+function window.copy(c, b, s) c.state = encodeCells({[part(s.p, s.q)] = b.used}) end
+function sliding.copy(c, b, s) c.state = encodeCells(sliding.read(sliding.load(b.key, s))) end
+
+function window.restore(c, s)
+  local units, k = decodeCells(c.state, s)
+  window.save(s.key, {start = k * s.per, stop = (k + 1) * s.per, used = units[k] or 0})
+end
+
+function sliding.restore(c, s)
+  local units, k = decodeCells(c.state, s)
+  sliding.write(s.key, units, {k = k, parts = s.parts}, s)
+end
+
+function sliding.change(c, n, charged)
+  local s = sliding.shape(c.tag)
+  local units, k = decodeCells(c.state, s), part(s.p, s.q, charged)
+  units[k] = math.min((units[k] or 0) + n, TOP)
+  c.state = encodeCells(units)
+end
+
+window.shape, window.change = sliding.shape, sliding.change
+
+local copiesOf = {} -- For each key with several lengths, this holds the copies by tag.
+
+local function lastExpiry(copies)
+  local last = now
+  for _, c in pairs(copies) do last = math.max(last, c.expiry) end
+  return last
+end
+
+-- keep updates the copy of s's length from b. The copy lasts as long as the others, so that it isn't converted from them again.
+local function keep(copies, kind, b, s)
+  local c = copies[s.tag] or {tag = s.tag, since = now, expiry = now}
+  copies[s.tag] = c
+  kind.copy(c, b, s)
+  local spare = kind == window and s.per or 0 -- The next fixed window must count from its start.
+  c.expiry = math.max(kind.ends(b, s) + spare, lastExpiry(copies))
+end
+
+local function saveCopies(copies, s)
+  local lines, others = {}, false
+  for tag, c in pairs(copies) do
+    lines[#lines + 1] = string.format('%s|%.0f|%.0f|%.0f|%s', tag, c.since, c.expiry, c.own or 0, c.state)
+    others = others or tag ~= s.tag
+  end
+  if not others then return redis.call('SET', s.lengths, '', 'PX', 1) end -- The user may have no permission for DEL.
+  redis.call('SET', s.lengths, table.concat(lines, '\n'), 'PX', ttl(lastExpiry(copies) - now))
+end
+
+-- open loads a step's bucket. If the key holds the count of another length, open copies that count and restores the step's own.
+-- A length that has no copy yet starts with the count that load has converted.
+local function open(s)
+  local kind = s.kind
+  local b = kind.load(s.key, s)
+  if not s.lengths then return b end
+  local stored = redis.call('GET', s.lengths) or ''
+  local foreign = b.tag and b.tag ~= s.tag
+  if stored == '' and not foreign then return b end
+
+  local copies = {}
+  copiesOf[s.key] = copies
+  for tag, since, expiry, own, state in string.gmatch(stored, '([%d /]+)|(%d+)|(%d+)|(%d+)|([%d /]*)') do
+    if tonumber(expiry) > now then
+      copies[tag] = {tag = tag, since = tonumber(since), expiry = tonumber(expiry), own = tonumber(own), state = state}
+    end
+  end
+  if foreign then
+    local other = kind.shape(b.tag)
+    keep(copies, kind, kind.load(s.key, other), other)
+    saveCopies(copies, s)
+  end
+  if copies[s.tag] and b.tag ~= s.tag then
+    kind.restore(copies[s.tag], s)
+    b = kind.load(s.key, s)
+    b.converted = true -- Even a refusal shows that the length is still in use.
+  end
+  return b
+end
+
+-- share passes the units that a saved bucket has gained or lost on to the other lengths.
+local function share(copies, b, s, units)
+  local charged = units < 0 and s.charged or now
+  for tag, c in pairs(copies) do
+    if tag ~= s.tag and units ~= 0 and (units > 0 or charged >= c.since) then s.kind.change(c, units, charged) end
+  end
+  keep(copies, s.kind, b, s)
+  saveCopies(copies, s)
+end
+
+-- save stores a bucket that has been charged with units, or refunded if they are negative.
+local function save(b, s, units)
   s.kind.save(s.key, b, s)
+  if copiesOf[s.key] then share(copiesOf[s.key], b, s, units) end
   if not b.formers then return end
   for _, key in ipairs(b.formers) do s.kind.save(key, b, s, true) end
   for _, key in ipairs(b.bases or {}) do s.kind.save(key, b, s) end
@@ -527,7 +691,7 @@ while taken < #KEYS do
   local kind = kinds[arg()]
   local flags, n = num(), num()
   local s = {kind = kind, key = KEYS[taken], soft = flags % 2 == 1, never = flags % 4 >= 2, n = n}
-  local hasEstimates = flags >= 64
+  local hasEstimates, hasLengths = flags % 128 >= 64, flags >= 128
   s.mirror = flags % 64 >= 32
   flags = flags % 32
   if flags >= 4 then
@@ -535,16 +699,22 @@ while taken < #KEYS do
     if kind == window or kind == sliding then s.bases = keys(#s.formers + 1) end
   end
   if hasEstimates then s.estimates = keys(1)[1] end
+  if hasLengths then s.lengths = keys(1)[1] end
   kind.args(s)
-  if not buckets[s.key] then buckets[s.key] = kind.load(s.key, s) end
+  if hasEstimates then s.estimate, s.lease, s.id = num() == 1, num(), arg() end
+  if hasLengths and mode == 'give' then s.charged = num() end
+  if not buckets[s.key] then buckets[s.key] = open(s) end
   steps[#steps + 1] = s
 end
 if skewed then return {now, -2} end
 for i = 1, #steps do
   local s = steps[i]
   if s.formers and not buckets[s.key].heir then
-    buckets[s.key] = s.kind.inherit(buckets[s.key], s)
-    buckets[s.key].heir = true
+    local own = buckets[s.key]
+    local b = s.kind.inherit(own, s)
+    b.converted = b.converted or own.converted -- A refusal must still store the copy of a new length.
+    b.heir = true
+    buckets[s.key] = b
   end
 end
 
@@ -553,24 +723,29 @@ if mode == 'give' or mode == 'charge' then
     local s = steps[i]
     local b = buckets[s.key]
     if mode == 'give' then s.kind.give(b, s) else s.kind.spend(b, s) end
-    save(b, s)
+    save(b, s, mode == 'give' and -s.n or s.n)
   end
   return {now, -1}
 end
 
 local out, refused = {now, -1}, -1
 local estimated = {} -- These steps have spent an estimate.
-local function put(i, ...)
-  for j = 1, 5 do out[2 + 5 * (i - 1) + j] = select(j, ...) end
+
+-- put writes the five numbers of step i. If the step doesn't fit, the last one is the sum of its estimates.
+local function put(i, ok, first)
+  local s = steps[i]
+  local raw = {s.kind.raw(buckets[s.key], s, ok, first)}
+  if not ok then raw[5] = s.estimates and seats.load(s.estimates, s).used or 0 end
+  for j = 1, 5 do out[2 + 5 * (i - 1) + j] = raw[j] end
 end
 for i = 1, #steps do
   local s = steps[i]
   local b = buckets[s.key]
   local ok = s.n == 0 or not s.never and s.kind.fits(b, s)
-  put(i, s.kind.raw(b, s, ok))
+  put(i, ok)
   if ok and s.n > 0 then
     s.kind.spend(b, s)
-    b.by = s
+    b.by, b.spent = s, (b.spent or 0) + s.n
     if s.estimate then estimated[#estimated + 1] = s end
   elseif not ok and not s.soft then
     refused = i
@@ -583,7 +758,7 @@ if refused > 0 then -- the others say how they stand with nothing spent
     local s = steps[i]
     local b = buckets[s.key]
     if i ~= refused then
-      put(i, s.kind.raw(b, s, s.n == 0 or not s.never and s.kind.fits(b, s, true), true))
+      put(i, s.n == 0 or not s.never and s.kind.fits(b, s, true), true)
     end
   end
   for i = 1, #steps do
@@ -592,17 +767,18 @@ if refused > 0 then -- the others say how they stand with nothing spent
       b.tat, b.f = b.tat0, b.f0
       b.used, b.added = b.used0, 0
       b.converted = false
-      save(b, steps[i])
+      save(b, steps[i], 0)
     end
   end
 elseif mode == 'take' then
   for _, s in ipairs(estimated) do -- They come first, so that an error here charges nothing.
     local b = seats.load(s.estimates, s)
+    s.ends = s.kind.ends(buckets[s.key], s)
     seats.spend(b, s)
     seats.save(s.estimates, b, s)
   end
   for _, b in pairs(buckets) do
-    if b.by then save(b, b.by) end
+    if b.by then save(b, b.by, b.spent) end
   end
 end
 return out

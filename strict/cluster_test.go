@@ -71,6 +71,7 @@ func TestCluster(t *testing.T) {
 	t.Run("a slot with former ids moves", func(t *testing.T) {
 		slotMoves(t, s, heir(t, windowOf(limiter.FixedWindow, 1000, 24*time.Hour), 22, 23), key(78))
 	})
+	t.Run("two lengths", func(t *testing.T) { lengthsInCluster(t, s) })
 	t.Run("estimates", func(t *testing.T) { estimateOverSlots(t, s) })
 	t.Run("a slot with estimates moves", func(t *testing.T) { slotMoves(t, s, creditOf(t, 32, 1000), key(79)) })
 	t.Run("failover", func(t *testing.T) { failover(t, s, nodes) })

@@ -46,11 +46,25 @@
 // one lease. Renewals restore seats that Redis has lost. After an outage longer than a lease, occupied seats may look free until
 // the next renewal.
 //
-// A quota can also hold the estimates of running requests as seats, in a second key ([Policy.TrackEstimates]). The count includes
-// them either way. They decide whether a rejected request should retry soon, and what stays charged after [Store.Forget].
+// The other algorithms can hold the estimates of running requests as seats, in a second key ([Policy.TrackEstimates]). The count
+// includes them either way. They decide whether a rejected request should retry soon, and what stays charged in a quota after
+// [Store.Forget]. Such a seat ends early if its units leave the count, because a refund would then free nothing.
 //
 // Counts stay below 2^52. A key expires a second after its bucket is full, its window is over, or its lease ends.
 // The keys of a quota that never renews have no expiry.
+//
+// # Several lengths
+//
+// During a canary or a rolling reload, gateways use one key with different lengths: another window, other sub-windows, or another
+// rate of a bucket. Converting one count back and forth would let the shorter length erase what the longer one must remember.
+// So the script keeps a copy of each length's count in a second key, and swaps the caller's copy into the count's own key. That key
+// keeps its format, so older gateways with the same length share it. With one length, the second key is missing and costs one GET.
+//
+// A length starts with the converted count of the length that wrote last. From then on every charge and refund reaches all
+// copies, and each gateway holds the fleet's traffic against its own limit. Other rates can empty a bucket but not put it in debt,
+// and their refunds never return its own charges. A copy outlives its own gateways' usage, and is dropped if they stay away.
+//
+// Older gateways, and calls during the move of a cluster slot, convert the count without making a copy.
 //
 // # Former ids
 //

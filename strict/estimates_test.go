@@ -67,6 +67,60 @@ func TestEstimatesRejectOnlyForNow(t *testing.T) {
 	expect("after a crash", 2, limiter.Never)
 }
 
+// estimating runs test for each algorithm with a short and a long window, and for a quota. The limit is five units.
+func estimating(t *testing.T, test func(u *upgrade, estimate Ask)) {
+	specs := []limiter.Spec{{Algorithm: limiter.Quota, Rate: limiter.Rate{N: 5}, Calendar: limiter.Calendar{Period: "hour"}}}
+	for _, a := range rateAlgorithms {
+		specs = append(specs, fivePer(a, 10*time.Second), fivePer(a, time.Hour))
+	}
+	upgrades(t, specs, func(u *upgrade) {
+		p := u.policy(1)
+		p.TrackEstimates()
+		test(u, Ask{Policy: p, Key: u.key, N: 3, Estimate: true})
+	})
+}
+
+// wantTrueRetry checks that a request gets the Retry of a policy that does not track estimates.
+func (u *upgrade) wantTrueRetry(p *Policy, n int64) {
+	u.t.Helper()
+	if got, want := u.take(p, n), u.take(u.policy(1), n); got.OK || got.Retry != want.Retry {
+		u.t.Errorf("%d units get %+v, want a retry after %v", n, got.Decision, want.Retry)
+	}
+}
+
+func TestEveryAlgorithmTellsEstimatesFromFinalCosts(t *testing.T) {
+	estimating(t, func(u *upgrade, estimate Ask) {
+		p := estimate.Policy
+		u.take(p, 2)
+		running := take(u.t, u.store, estimate)
+		if got := u.take(p, 3); got.OK || got.Retry != limiter.Soon {
+			u.t.Fatalf("beside an estimate, the answer is %+v", got.Decision)
+		}
+		u.wantTrueRetry(p, 4)
+		u.wantTrueRetry(p, 6)
+		settled(u.t, u.store, 1, func() { u.store.Release(&estimate, &running.Mark) })
+		u.wantTrueRetry(p, 1)
+		u.forget(p)
+		u.wantLeft(p, 5)
+	})
+}
+
+func TestEstimateThatNoLongerCountsShortensNoRetry(t *testing.T) {
+	estimating(t, func(u *upgrade, estimate Ask) {
+		running := take(u.t, u.store, estimate)
+		u.wait(running.Reset - time.Second)
+		u.store.view.Load().nodes[0].renew()
+		if got := u.take(estimate.Policy, 5); got.Retry != limiter.Soon {
+			u.t.Errorf("while the estimate counts, the answer is %+v", got.Decision)
+		}
+		u.wait(time.Second)
+		u.wantPassed(estimate.Policy, 5)
+		u.wantTrueRetry(estimate.Policy, 1)
+		u.store.view.Load().nodes[0].renew()
+		u.wantTrueRetry(estimate.Policy, 1)
+	})
+}
+
 func TestForgetKeepsTheEstimatesOfRunningRequests(t *testing.T) {
 	s := opened(t, Config{Addresses: []string{newServer(t).addr()}}, func() int64 { return time.Now().UnixMicro() })
 	plain := creditOf(t, 1, 20)

@@ -64,10 +64,13 @@ func (p *Policy) appendKeys(keys []any, own string, former []uint64) []any {
 	return keys
 }
 
-// forgetCommand deletes own and its former keys. The base of own stays, so that a later merge with a former key that p doesn't
-// inherit sees the reset as a loss, and doesn't bring the count back.
+// forgetCommand deletes own, its lengths and its former keys. The base of own stays, so that a later merge with a former key that p
+// doesn't inherit sees the reset as a loss, and doesn't bring the count back.
 func (p *Policy) forgetCommand(own string) []any {
 	args := p.appendKeys([]any{"del"}, own, p.former)
+	if p.hasLengths() {
+		args = append(args, own+lengthsSuffix)
+	}
 	return slices.DeleteFunc(args, func(key any) bool { return key == own+baseSuffix })
 }
 
@@ -86,8 +89,9 @@ func (c *call) dropInherited(err error) (dropped bool) {
 		return false
 	}
 	for i := range c.steps {
-		dropped = dropped || len(c.steps[i].inherited()) > 0 || c.steps[i].readsEstimates()
-		c.steps[i].alone = true
+		s := &c.steps[i]
+		dropped = dropped || len(s.inherited()) > 0 || s.readsEstimates() || s.readsLengths()
+		s.alone = true
 	}
 	return dropped
 }

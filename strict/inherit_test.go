@@ -72,7 +72,7 @@ func (u *upgrade) limited(limit int64) *Policy {
 func (u *upgrade) released(mode string, id uint64, n int64, mark Mark) (reply, *Policy) {
 	u.t.Helper()
 	p := u.policy(id)
-	st := step{Ask: Ask{Policy: p, N: n}, key: p.key("weir", u.key, limiter.Key{}), mark: mark}
+	st := step{Ask: Ask{Policy: p, N: n}, key: p.key("weir", u.key, limiter.Key{}), mark: mark, alone: true}
 	args := command(nil, mode, u.clock.Load(), []step{st}, u.clock.Load(), time.Minute.Microseconds())
 	args[0], args[1] = "eval", releasedScript
 	got, err := u.client.Do(context.Background(), args...).Result()

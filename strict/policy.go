@@ -24,7 +24,7 @@ type Policy struct {
 	spec   limiter.Spec
 	kind   byte // of the script: t, w, s, c
 
-	estimates *Policy // It holds a quota's estimates as seats. See TrackEstimates.
+	estimates *Policy // It holds the estimates as seats. See TrackEstimates.
 
 	// token and leaky buckets
 	unitCost

@@ -4,7 +4,7 @@
 
 local kinds, text, hash, set = ARGV[1], KEYS[1], KEYS[2], KEYS[3]
 local t = redis.call('TIME')
-if kinds:find('[tw]') then
+if kinds:find('[tws]') then
   redis.call('SET', text, 1, 'PX', 1000)
   redis.call('GET', text)
 end

@@ -40,23 +40,39 @@ type step struct {
 	Ask
 	key   string
 	mark  Mark // modeGive: of what is given back; else only the seat's id
-	alone bool // the policy's former ids are left out
+	alone bool // The script gets only the step's own key.
 
 	estimatesKey string // It is set if the policy tracks estimates, except in corrections.
 }
 
 // appendArgs appends what the script reads of a step. now is about the server's, in microseconds.
 func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any {
-	p, n, flags := s.Policy, s.N, 4*int64(len(s.inherited()))
+	flags := 4 * int64(len(s.inherited()))
 	if s.Soft {
 		flags++
 	}
-	if p.mirror && mode != modePeek {
+	if s.Policy.mirror && mode != modePeek {
 		flags += 32
 	}
 	if s.readsEstimates() {
 		flags += 64
 	}
+	if s.readsLengths() {
+		flags += 128
+	}
+	args = s.appendKindArgs(args, mode, flags, now, lease)
+	if s.readsEstimates() {
+		args = append(args, s.Estimate, lease, seatID(s.mark.seat))
+	}
+	if s.readsLengths() && mode == modeGive {
+		args = append(args, s.mark.charged)
+	}
+	return args
+}
+
+// appendKindArgs appends the kind, the flags, the units and what the step's algorithm reads.
+func (s *step) appendKindArgs(args []any, mode string, flags, now, lease int64) []any {
+	p, n := s.Policy, s.N
 	switch p.kind {
 	case 't':
 		if n > p.spec.Rate.Burst && mode != modeGive && mode != modeCharge {
@@ -67,7 +83,7 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 		args = append(args, p.middle...)
 		if mode == modeGive {
 			m := &s.mark
-			first, rest := p.add(span{us: m.at}, cost), int64(0)
+			first, rest := p.add(span{us: m.charged}, cost), int64(0)
 			if n != m.n {
 				rest = 1
 			}
@@ -83,9 +99,6 @@ func (s *step) appendArgs(args []any, mode string, now int64, lease int64) []any
 			args = append(args, p.spec.Rate.N, int64(0), from, mid, till)
 		} else {
 			args = append(args, p.middle...)
-		}
-		if s.readsEstimates() {
-			args = append(args, s.Estimate, lease, seatID(s.mark.seat))
 		}
 	case 's':
 		args = append(args, "s", flags, n)
@@ -106,6 +119,9 @@ func command(args []any, mode string, at any, steps []step, now, lease int64) []
 		args = s.Policy.appendKeys(args, s.key, s.inherited())
 		if s.readsEstimates() {
 			args = append(args, s.estimatesKey)
+		}
+		if s.readsLengths() {
+			args = append(args, s.key+lengthsSuffix)
 		}
 	}
 	args[first-1] = len(args) - first

@@ -138,9 +138,7 @@ func (n *node) post(batch []*call) {
 			}
 		}
 		if c.dropInherited(err) {
-			asking := c.asking
-			c.again()
-			c.asking = asking
+			c.again() // Without ASKING, the slot's target redirects to its source, which may still have the count.
 			if n.enqueue(c) {
 				continue
 			}
@@ -172,7 +170,7 @@ func (n *node) renew() {
 			c := acquireCall(modeRenew)
 			c.args = append(c.args, "evalsha", scriptSHA, 1, key, modeRenew, n.store.at(), n.store.config.Lease.Microseconds())
 			for _, h := range some {
-				c.args = append(c.args, seatID(h.seat), h.n)
+				c.args = append(c.args, seatID(h.seat), h.n, h.ends)
 			}
 			if batch = append(batch, c); len(batch) == settleBatch {
 				n.post(batch)
@@ -195,11 +193,12 @@ type holder struct {
 	seat uint64
 	key  string
 	n    int64
+	ends int64 // No renewal extends the lease beyond this time, in the server's microseconds.
 }
 
-func (h *heldSeats) add(seat uint64, key string, n int64) {
+func (h *heldSeats) add(s holder) {
 	h.mu.Lock()
-	h.seats[seat] = holder{seat, key, n}
+	h.seats[s.seat] = s
 	h.mu.Unlock()
 }
 

@@ -1,7 +1,6 @@
 package strict
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -161,10 +160,14 @@ func (t *chainCall) await(c *call, n *node) (*call, error) {
 		}
 		to, asking := c.moved, c.asking
 		c.again() // of a quota: the offset of the clocks is known now
-		c.asking = asking
-		if to != "" {
+		switch {
+		case to != "":
+			c.asking = asking
 			t.s.stats.redirects.Add(1)
 			n = t.s.moved(to, !asking)
+		case asking:
+			// Redis 6 sends a call to the slot's target if any key is missing. The count itself may still be at the source.
+			n = t.s.nodeOf(t.v, c.steps[0].key)
 		}
 		if err := t.submit(c, n); err != nil {
 			releaseCall(c)
@@ -188,7 +191,7 @@ func (t *chainCall) fill(c *call, refused int) {
 		if a.OK && (st.N > 0 || st.Policy.kind != 'c') && c.mode == modeTake && refused < 0 {
 			a.Mark = st.Policy.mark(raw, st.N, c.reply.now, st.mark.seat)
 			if st.seatPolicy() != nil && st.N > 0 {
-				t.s.held.add(st.mark.seat, cmp.Or(st.estimatesKey, st.key), st.N)
+				t.s.held.add(st.holder(c.reply.now, a.Reset))
 			}
 		}
 	}
@@ -282,8 +285,8 @@ func (t *chainCall) abandon(before, behind []*call) {
 	}
 }
 
-// Forget deletes k's bucket for p, and those under the ids that p inherits. Seats in use reappear at their next renewal. With
-// [Policy.TrackEstimates], the estimates of running requests stay charged. It blocks until Redis replies or ctx ends.
+// Forget deletes k's bucket for p, and those under the ids that p inherits. Seats in use reappear at their next renewal. In a
+// quota with [Policy.TrackEstimates], the estimates of running requests stay charged. It blocks until Redis replies or ctx ends.
 func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) error {
 	v := s.view.Load()
 	if v == nil {
@@ -295,7 +298,7 @@ func (s *Store) Forget(ctx context.Context, p *Policy, k, group limiter.Key) err
 		return errOpen
 	}
 	args := p.forgetCommand(key)
-	if p.estimates != nil {
+	if p.estimates != nil && p.spec.Algorithm == limiter.Quota {
 		if err := n.client.Do(ctx, "script", "load", script).Err(); err != nil { // The documented ACL does not allow EVAL.
 			return answered(err)
 		}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"weir/internal/escrow"
+	"weir/internal/keyowner"
 	"weir/internal/mono"
 )
 
@@ -14,13 +15,14 @@ import (
 // units as spent, and one that queues behind them reduces the refund. So add the narrowest limit first: user, then tenant, then
 // global.
 //
-// A step of a shared CountTable may have to wait for the other nodes. See Waiting.
+// A step of a shared CountTable, or of a limiter whose keys have owners, may have to wait for other nodes. See Waiting.
 type Charge struct {
 	state     chargeState
 	open      bool // some step holds seats or an estimate
 	waited    bool
 	refusedBy int // the step, if refused or waiting
 	waiter    *escrow.Waiter
+	asking    *keyowner.Waiter // It replaces waiter if the step waits for its key's owner.
 	steps     []step
 	decisions []Decision
 }
@@ -42,8 +44,8 @@ func (c *Charge) Add(l *Limiter, k Key, n int64) { c.plan(l, k, n, false) }
 // AddSoft plans a step that never rejects. It is counted and reported like any other, and charged if it fits.
 func (c *Charge) AddSoft(l *Limiter, k Key, n int64) { c.plan(l, k, n, true) }
 
-// Estimate says that the cost of the step that was added last will be corrected. Until then, a CountTable tells the requests
-// that don't fit beside it to retry Soon.
+// Estimate says that the cost of the step that was added last will be corrected. Until then, the requests that don't fit
+// beside it are told to retry Soon.
 func (c *Charge) Estimate() { c.steps[len(c.steps)-1].estimate = true }
 
 // Under gives the step that was added last the numbers of a tier.
@@ -75,10 +77,14 @@ func (c *Charge) Waiting() <-chan struct{} {
 	if c.state != waiting {
 		return nil
 	}
+	if c.asking != nil {
+		return c.asking.Done
+	}
 	return c.waiter.Done
 }
 
-// Resume continues a Take that is Waiting, with the same result. A step whose wait has not ended rejects with Soon.
+// Resume continues a Take that is Waiting, with the same result. If the step's wait has not ended, a count rejects with Soon, and
+// a key with an owner gets this node's part of the burst.
 func (c *Charge) Resume(now mono.Time) (refusedBy int) {
 	switch c.state {
 	case waiting:
@@ -89,8 +95,12 @@ func (c *Charge) Resume(now mono.Time) (refusedBy int) {
 	}
 	i := c.refusedBy
 	p := &c.steps[i]
-	p.limiter.count.finish(p, c.waiter, now, &c.decisions[i])
-	c.waiter = nil
+	if c.asking != nil {
+		p.owned.finish(p, c.asking, now, &c.decisions[i])
+	} else {
+		p.limiter.count.finish(p, c.waiter, now, &c.decisions[i])
+	}
+	c.waiter, c.asking = nil, nil
 	if !c.accept(i, now) {
 		return i
 	}
@@ -101,8 +111,14 @@ func (c *Charge) Resume(now mono.Time) (refusedBy int) {
 func (c *Charge) proceed(now mono.Time) (refusedBy int) {
 	for i := len(c.decisions); i < len(c.steps); i++ {
 		c.decisions = append(c.decisions, Decision{})
-		if w := c.steps[i].take(now, &c.decisions[i]); w != nil {
-			c.wait(i, w)
+		p := &c.steps[i]
+		if p.findOwners() {
+			p.tentative = c.mayWaitAfter(i)
+			if !p.owned.try(p, now, &c.decisions[i]) {
+				return c.askOwner(i, now)
+			}
+		} else if c.waiter = p.take(now, &c.decisions[i]); c.waiter != nil {
+			c.wait(i)
 			return i
 		}
 		if !c.accept(i, now) {
@@ -112,23 +128,62 @@ func (c *Charge) proceed(now mono.Time) (refusedBy int) {
 	for i := range c.steps {
 		p := &c.steps[i]
 		if p.n > 0 {
-			p.decided(p.spent)
+			p.decided(p.spent, now)
+		}
+		if p.tentative {
+			p.ownedHold.Confirm(now)
 		}
 		if c.waited && !p.estimate && !p.seats {
-			p.close()
+			p.close(now)
 		}
 	}
 	c.state = charged
 	return -1
 }
 
+// mayWaitAfter reports whether a step after i may wait for other nodes, and then reject.
+func (c *Charge) mayWaitAfter(i int) bool {
+	for j := i + 1; j < len(c.steps); j++ {
+		if p := &c.steps[j]; !p.soft && p.n > 0 && p.limiter.Shared() {
+			return true
+		}
+	}
+	return false
+}
+
+// askOwner has step i wait for its key's owner, and returns i. If a later step is sure to reject, it returns that step instead, so
+// that a flood causes no messages about the keys that it has not exhausted.
+func (c *Charge) askOwner(i int, now mono.Time) (refusedBy int) {
+	p := &c.steps[i]
+	for j := i + 1; j < len(c.steps); j++ {
+		later := &c.steps[j]
+		if !later.isSureToReject(now) || !p.stands(now).OK {
+			continue
+		}
+		d := later.stands(now)
+		if d.OK {
+			continue // Units have come back just now.
+		}
+		c.decisions = append(c.decisions, make([]Decision, j-i)...)
+		c.decisions[j] = d
+		if later.owned == nil {
+			later.limiter.Count(later.key, false, now)
+		}
+		c.accept(j, now)
+		return j
+	}
+	c.asking = p.owned.ask(p, now)
+	c.wait(i)
+	return i
+}
+
 // wait stops at step i. The units of the earlier steps are open meanwhile, so that no other request is refused for good for them.
-func (c *Charge) wait(i int, w *escrow.Waiter) {
+// At an owner they are tentative already.
+func (c *Charge) wait(i int) {
 	c.state, c.refusedBy = waiting, i
-	c.waiter = w
 	c.waited = true
 	for j := range c.steps[:i] {
-		if p := &c.steps[j]; p.spent && p.limiter.count != nil {
+		if p := &c.steps[j]; p.spent && p.limiter.count != nil && p.owned == nil {
 			p.limiter.count.table.Reopen(&p.hold, p.n)
 		}
 	}
@@ -138,7 +193,7 @@ func (c *Charge) wait(i int, w *escrow.Waiter) {
 func (c *Charge) accept(i int, now mono.Time) bool {
 	p, d := &c.steps[i], &c.decisions[i]
 	if !d.OK && !p.soft {
-		p.decided(false)
+		p.decided(false, now)
 		c.back(i, now)
 		c.state, c.refusedBy = refused, i
 		return false
@@ -181,7 +236,7 @@ func (c *Charge) Decline(i int, now mono.Time) {
 		}
 		p.back(true, now)
 		if j == i {
-			p.decided(false)
+			p.decided(false, now)
 		}
 	}
 	c.back(i, now)
@@ -242,7 +297,7 @@ func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	case n > p.n:
 		p.charge(n-p.n, now)
 	}
-	p.close()
+	p.close(now)
 	p.n, p.spent = n, n > 0
 }
 
@@ -278,7 +333,7 @@ func (c *Charge) Settle(now mono.Time) {
 		if p := &c.steps[i]; p.seats {
 			p.back(false, now)
 		} else {
-			p.close()
+			p.close(now)
 		}
 	}
 }

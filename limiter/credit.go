@@ -3,10 +3,14 @@ package limiter
 import "weir/internal/mono"
 
 // Credit gives k back up to n units that earlier requests spent, for callers that no longer have their Charge. The key never ends up
-// with more than its limit. A shared rate returns only what was spent through this node. Seats are ignored.
+// with more than its limit. A rate that is shared by gossip returns only what was spent through this node. Seats are ignored.
 func (l *Limiter) Credit(k Key, n int64, now mono.Time) {
 	checkUnits(n)
 	if n == 0 {
+		return
+	}
+	if o := l.owners(); o != nil {
+		o.credit(k, n, now)
 		return
 	}
 	if l.count != nil {

@@ -55,6 +55,13 @@ func ownBucket(m meter) *gcra {
 
 // Debts returns what keys owe to buckets that take SlowRefill or more to refill. It leaves out the overflow bucket.
 func (l *Limiter) Debts(now mono.Time) (debts []Debt) {
+	if g := l.ownedBuckets(); g != nil {
+		debts = g.Debts(now)
+		for i := range debts {
+			debts[i].Shared = true
+		}
+		return debts
+	}
 	l.eachSlow(func(s *shard, e *entry) {
 		m := s.meterOf(e)
 		d := Debt{Key: e.key, Tier: s.tierOf(e).numbers()}
@@ -76,6 +83,9 @@ func (l *Limiter) Debts(now mono.Time) (debts []Debt) {
 
 // ShareDebts has the fleet told of the slow buckets that only this node knows, and reports whether there are any.
 func (l *Limiter) ShareDebts(now mono.Time) (found bool) {
+	if o := l.owners(); o != nil {
+		return o.shareDebts(now)
+	}
 	l.eachSlow(func(s *shard, e *entry) {
 		if m, ok := s.meterOf(e).(*shares); ok && m.n > 1 && e.last != hot && !m.idle(&e.bucket, now) {
 			found = true
@@ -90,6 +100,10 @@ func (l *Limiter) ShareDebts(now mono.Time) (found bool) {
 func (l *Limiter) RestoreDebt(d Debt, wall time.Time, now mono.Time) bool {
 	owed := time.UnixMilli(d.FullAt).Sub(wall).Seconds() * d.Refill
 	if l.count != nil || !(owed > 0) {
+		return true
+	}
+	if o := l.owners(); o != nil {
+		o.restoreDebt(d.Key, d.Tier, owed, d.Size, d.Shared, now)
 		return true
 	}
 	s, h := l.shard(d.Key)

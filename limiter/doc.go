@@ -97,6 +97,9 @@
 //
 // # Shared limits
 //
+// With [Limiter.UseOwners], each key has a node that runs the algorithms above on it, so the limit is exact. Package keyowner has
+// that protocol. The rest of this section is about the alternative, which is gossip.
+//
 // A [Fleet] enforces one limit on N nodes, and no request waits for the network. It is made for rates: buckets, and windows of
 // less than a minute. A [CountTable] keeps exact counts. The code uses these terms:
 //

@@ -248,7 +248,7 @@ func (c *cell) convert(m *shares, now mono.Time) {
 // Cold reports whether the limit is shared, but k is too far from it for the nodes to tell each other. Peek then shows only what
 // was spent through this node.
 func (l *Limiter) Cold(k Key) bool {
-	if l.count != nil {
+	if l.count != nil || l.HasOwners() {
 		return false
 	}
 	s, h := l.shard(k)

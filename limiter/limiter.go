@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"weir/internal/escrow"
+	"weir/internal/keyowner"
 	"weir/internal/mono"
 )
 
@@ -59,6 +60,49 @@ type Limiter struct {
 
 	waiters *waiters
 	count   *count // if set, it does the counting, and there are no shards
+
+	owned atomic.Pointer[owners]
+}
+
+// owners decide a limiter's keys in place of its shards or its count. See UseOwners. Most methods are those of a step or a Limiter.
+type owners interface {
+	// try decides a step if that needs no other node. Otherwise ask and finish follow.
+	try(p *step, now mono.Time, d *Decision) (decided bool)
+	ask(p *step, now mono.Time) *keyowner.Waiter
+	finish(p *step, w *keyowner.Waiter, now mono.Time, d *Decision)
+	isFlooded(p *step, now mono.Time) bool
+	give(p *step, n int64, now mono.Time)
+	charge(p *step, n int64, now mono.Time)
+
+	peek(k Key, t *Tier, n int64, now mono.Time) Decision
+	stands(k Key, t *Tier, n int64, now mono.Time) Decision
+	credit(k Key, n int64, now mono.Time)
+	noteReset(k Key, now mono.Time)
+	shareDebts(now mono.Time) (found bool)
+	restoreDebt(k Key, tier Rate, owed, oldBurst float64, shared bool, now mono.Time)
+
+	// buckets returns the local limiter that has this node's buckets. It is nil for a concurrency limit.
+	buckets() *Limiter
+	// release ends the use of owners. Seats that are still in use move to the count.
+	release(now mono.Time)
+}
+
+func (l *Limiter) owners() owners {
+	if o := l.owned.Load(); o != nil {
+		return *o
+	}
+	return nil
+}
+
+// HasOwners reports whether the owners of the keys decide. Peek then shows what this node knows, and AskOwner what is true.
+func (l *Limiter) HasOwners() bool { return l.owned.Load() != nil }
+
+// ownedBuckets returns the limiter that has the buckets while keys have owners, or nil.
+func (l *Limiter) ownedBuckets() *Limiter {
+	if o := l.owners(); o != nil {
+		return o.buckets()
+	}
+	return nil
 }
 
 // New returns a limiter with all buckets full.
@@ -211,6 +255,9 @@ func (l *Limiter) SetMaxBytes(n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.max.Store(n)
+	if g := l.ownedBuckets(); g != nil {
+		g.SetMaxBytes(n)
+	}
 	if l.retired || l.count != nil {
 		return
 	}
@@ -225,6 +272,9 @@ func (l *Limiter) SetMaxBytes(n int64) {
 
 // Retire returns the limiter's memory to the budget. Requests in flight may still use the limiter.
 func (l *Limiter) Retire() {
+	if o := l.owners(); o != nil {
+		o.release(0)
+	}
 	if l.fleet != nil {
 		l.fleet.retire(l)
 	}
@@ -245,10 +295,10 @@ func (l *Limiter) Retire() {
 
 // Take spends n ≥ 0 units of k's budget, or nothing if it rejects. n = 0 always succeeds. A now before the bucket's last change
 // counts as the time of that change. It takes expected O(1) under one shard's mutex. Where a Charge would wait for other nodes, it
-// rejects with Soon.
+// decides as [Charge.Resume] does without their answer.
 func (l *Limiter) Take(k Key, n int64, now mono.Time) (d Decision) {
 	checkUnits(n)
-	if l.count != nil {
+	if l.count != nil || l.HasOwners() {
 		var c Charge
 		c.Add(l, k, n)
 		c.Take(now)
@@ -272,6 +322,9 @@ func (l *Limiter) PeekUnder(t *Tier, k Key, n int64, now mono.Time) Decision {
 	if t.closed() {
 		return closedDecision(n)
 	}
+	if o := l.owners(); o != nil {
+		return o.peek(k, t, n, now)
+	}
 	if l.count != nil {
 		return l.count.peek(k, t, n, now)
 	}
@@ -283,6 +336,10 @@ func (l *Limiter) PeekUnder(t *Tier, k Key, n int64, now mono.Time) Decision {
 func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 	if l.count != nil {
 		l.count.table.Note(escrow.Key(k), allowed)
+		return
+	}
+	if g := l.ownedBuckets(); g != nil {
+		g.Count(k, allowed, now)
 		return
 	}
 	s, h := l.shard(k)
@@ -304,6 +361,15 @@ func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 // Reset clears k's usage and reports whether there was any. Seats in use and charges to the overflow bucket stay. It voids the
 // refunds of requests in flight in the same shard.
 func (l *Limiter) Reset(k Key, now mono.Time) bool {
+	cleared := l.reset(k, now)
+	if o := l.owners(); o != nil && o.buckets() != nil {
+		cleared = o.buckets().reset(k, now)
+		o.noteReset(k, now)
+	}
+	return cleared
+}
+
+func (l *Limiter) reset(k Key, now mono.Time) bool {
 	if l.count != nil {
 		return l.count.table.Reset(new(l.count.request(k, nil, 0, now)))
 	}
@@ -333,6 +399,9 @@ func (l *Limiter) Reset(k Key, now mono.Time) bool {
 func (l *Limiter) Counts(k Key) (allowed, refused uint32, ok bool) {
 	if l.count != nil {
 		return l.count.table.Decisions(escrow.Key(k))
+	}
+	if g := l.ownedBuckets(); g != nil {
+		return g.Counts(k)
 	}
 	s, h := l.shard(k)
 	s.mu.Lock()
@@ -438,7 +507,11 @@ func (l *Limiter) Stats() Stats {
 	if l.count != nil {
 		return l.count.stats(l.max.Load())
 	}
-	st := Stats{MaxBytes: l.max.Load()}
+	var st Stats
+	if g := l.ownedBuckets(); g != nil {
+		st = g.Stats()
+	}
+	st.MaxBytes = l.max.Load()
 	for i := range l.shards {
 		s := &l.shards[i]
 		st.Allowed += s.allowed.Load()
@@ -476,7 +549,7 @@ func (l *Limiter) Excess() (bound, seen float64) {
 	if l.count != nil {
 		return 0, float64(l.count.table.Excess())
 	}
-	if l.fleet == nil {
+	if l.fleet == nil || l.HasOwners() {
 		return 0, 0
 	}
 	if l.split {

@@ -44,6 +44,8 @@ type shard struct {
 	tiers map[*entry]*tierMeter // of the keys that have other numbers than the limiter's
 	heard *tierMeter            // the last that a peer has sent
 
+	reserved map[Key]int64 // units of the estimates that have not been corrected yet
+
 	bytes, limit int64 // of chunks, index and rings: there are, there may be
 	budget       *Budget
 
@@ -229,7 +231,30 @@ func (s *shard) take(k Key, h uint64, tier *Tier, n int64, now mono.Time, d *Dec
 	if sp != nil {
 		sp.tier = t
 	}
+	if !d.OK {
+		s.shortenRetryLocked(k, n, d)
+	}
 	s.mu.Unlock()
+}
+
+// reserve adds to the units of k's estimates.
+func (s *shard) reserve(k Key, n int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reserved == nil {
+		s.reserved = map[Key]int64{}
+	}
+	s.reserved[k] += n
+	if s.reserved[k] == 0 {
+		delete(s.reserved, k)
+	}
+}
+
+// shortenRetryLocked tells a request for n units to retry Soon if the units that it lacks are only reserved.
+func (s *shard) shortenRetryLocked(k Key, n int64, d *Decision) {
+	if s.reserved[k] > 0 && d.Retry != Never && n-d.Left <= s.reserved[k] {
+		d.Retry = min(d.Retry, Soon)
+	}
 }
 
 // takeAlone is take of a limit that is not shared. The shard is locked, and e is k's entry or nil.
@@ -313,6 +338,7 @@ func (s *shard) stands(k Key, h uint64, tier *Tier, n int64, now mono.Time) Deci
 	e := s.findLocked(k, h)
 	d, rest := s.peekLocked(e, tier, n, now), s.peekLocked(e, tier, 0, now)
 	d.Left, d.Reset = rest.Left, rest.Reset
+	s.shortenRetryLocked(k, n, &d)
 	return d
 }
 
@@ -320,7 +346,9 @@ func (s *shard) stands(k Key, h uint64, tier *Tier, n int64, now mono.Time) Deci
 func (s *shard) peek(k Key, h uint64, tier *Tier, n int64, now mono.Time) Decision {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.peekLocked(s.findLocked(k, h), tier, n, now)
+	d := s.peekLocked(s.findLocked(k, h), tier, n, now)
+	s.shortenRetryLocked(k, n, &d)
+	return d
 }
 
 func (s *shard) peekLocked(e *entry, tier *Tier, n int64, now mono.Time) (d Decision) {
@@ -412,9 +440,8 @@ func (s *shard) count(ok bool) {
 	}
 }
 
-// uncount takes back that a refusal of k was counted.
+// uncount takes a refusal out of k's Counts.
 func (s *shard) uncount(k Key, h uint64) {
-	s.refused.Add(^uint64(0))
 	s.mu.Lock()
 	if e := s.findLocked(k, h); e != nil && e.refused > 0 && e.refused < math.MaxUint32 {
 		e.refused--

@@ -44,14 +44,16 @@ func (w *waiters) removeLocked(k Key, i int) {
 	w.keys[k] = list
 }
 
-// wake tells the first who waits for k. It costs one load when nobody waits for anything.
-func (w *waiters) wake(k Key) {
+// wake signals the first request that waits for k, and reports whether there is one. It costs one load when no request waits.
+func (w *waiters) wake(k Key) (found bool) {
 	if w.n.Load() == 0 {
-		return
+		return false
 	}
 	w.mu.Lock()
+	defer w.mu.Unlock()
+	found = len(w.keys[k]) > 0
 	w.wakeLocked(k)
-	w.mu.Unlock()
+	return found
 }
 
 func (w *waiters) wakeLocked(k Key) {

@@ -38,6 +38,7 @@ var floors = map[string][]string{
 	"internal/arch":              {},
 	"gateway/internal/websocket": {},
 	"internal/escrow":            {},
+	"internal/keyowner":          {"internal/mono"},
 	"internal/bandwidth":         {"internal/mono"},
 	"internal/identity":          {},
 	"internal/textfile":          {},

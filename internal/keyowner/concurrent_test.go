@@ -1,0 +1,101 @@
+package keyowner_test
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/internal/keyowner"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// TestConcurrentRequests runs requests, steps and streams on goroutines of their own, as a gateway does.
+func TestConcurrentRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const units, seats = 300, 2
+		began := time.Now()
+		now := func() mono.Time { return mono.Time(time.Hour + time.Since(began)) }
+		ctx, cancel := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		defer running.Wait()
+		defer cancel()
+
+		f := newFleet(t, 1, 0, bucket(units, 8760*time.Hour), permits(seats))
+		for range 3 {
+			f.create()
+		}
+		var joined []<-chan struct{}
+		for i, g := range f.gateways {
+			joined = append(joined, g.node.Join(g.name, g.peers(), now()))
+			running.Go(func() { step(ctx, g.node, now) })
+			for _, other := range f.gateways[:i] {
+				here, there := g.node.Connect(other.name, now()), other.node.Connect(g.name, now())
+				running.Go(func() { carry(ctx, t, g.node, here, other.node, there, now) })
+				running.Go(func() { carry(ctx, t, other.node, there, g.node, here, now) })
+			}
+		}
+		for _, done := range joined {
+			<-done
+		}
+
+		var passed, inUse atomic.Int64
+		var clients sync.WaitGroup
+		for client := range 12 {
+			clients.Go(func() {
+				for range 400 {
+					var c limiter.Charge
+					for i, l := range f.gateways[client%3].limiters {
+						c.Add(l, keyOf(i), 1)
+					}
+					refusedBy := c.Take(now())
+					for ; c.Waiting() != nil; refusedBy = c.Resume(now()) {
+						<-c.Waiting()
+					}
+					if c.Decisions() == nil || refusedBy < 0 && inUse.Add(1) > seats {
+						t.Error("the charge has no decisions, or has taken a permit too many")
+					}
+					time.Sleep(time.Millisecond)
+					if refusedBy < 0 {
+						passed.Add(1)
+						inUse.Add(-1)
+					}
+					c.Settle(now())
+				}
+			})
+		}
+		clients.Wait()
+		if passed.Load() != units {
+			t.Errorf("%d requests passed, want %d", passed.Load(), units)
+		}
+	})
+}
+
+func step(ctx context.Context, n *keyowner.Node, now func() mono.Time) {
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-n.Wake():
+		case <-time.After(n.Step(now()).Sub(now())):
+		}
+	}
+}
+
+// carry passes on the messages of one direction of a stream.
+func carry(ctx context.Context, t *testing.T, from *keyowner.Node, out *keyowner.Link, to *keyowner.Node, in *keyowner.Link, now func() mono.Time) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-out.Wake():
+		}
+		if message := from.Flush(out, nil, now()); message != nil {
+			if err := to.Receive(in, message, now()); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}

@@ -47,6 +47,8 @@ type Config struct {
 	Handler func(topic string) Handler
 	// Streams does the same for Open. It may be nil, and needs Handler.
 	Streams func(topic string) StreamHandler
+	// OwnsKeys tells the other nodes that this one can own the keys of shared limits. They see it in Member.OwnsKeys.
+	OwnsKeys bool
 
 	Log *slog.Logger // nil discards
 }

@@ -126,6 +126,7 @@ type meta struct {
 	leaving  bool   // it goes on purpose: memberlist itself does not tell a leave from a death
 	calls    bool   // it answers Ask
 	streams  bool   // it accepts streams
+	ownsKeys bool   // See Config.OwnsKeys.
 	instance uint64 // drawn at each start: frames and states of another one with that name are refused
 	cluster  string
 	zone     string
@@ -136,6 +137,7 @@ const (
 	flagLeaving = 1 << iota
 	flagCalls
 	flagStreams
+	flagOwnsKeys
 )
 
 var errMeta = errors.New("the peer is not a weir gateway")
@@ -150,6 +152,9 @@ func (m *meta) encode() []byte {
 	}
 	if m.streams {
 		flags |= flagStreams
+	}
+	if m.ownsKeys {
+		flags |= flagOwnsKeys
 	}
 	b := binary.BigEndian.AppendUint64([]byte{wireVersion, flags}, m.instance)
 	for _, s := range []string{m.cluster, m.zone, m.version} {
@@ -166,6 +171,7 @@ func decodeMeta(b []byte) (m meta, err error) {
 	}
 	m.leaving, m.calls = b[1]&flagLeaving != 0, b[1]&flagCalls != 0
 	m.streams = b[1]&flagStreams != 0
+	m.ownsKeys = b[1]&flagOwnsKeys != 0
 	m.instance = binary.BigEndian.Uint64(b[2:])
 	b = b[10:]
 	for _, s := range []*string{&m.cluster, &m.zone, &m.version} {

@@ -54,6 +54,9 @@ type Member struct {
 	State   State
 	Since   time.Time // when it became a member, died or left, on this node's wall clock; suspicion does not count
 
+	// OwnsKeys is the node's Config.OwnsKeys. It is false for older versions.
+	OwnsKeys bool
+
 	// FirstSeen is when this node learned the name. A restart or a rejoin does not change it. It is zero for this node.
 	FirstSeen time.Time
 
@@ -331,7 +334,7 @@ func (t *table) members(now mono.Time) []Member {
 		m := Member{
 			Name: name, ID: ID(name), Address: p.address(), Zone: p.meta.zone, Version: p.meta.version, Streams: p.meta.streams,
 			State: p.state, Since: p.since.Wall(), FirstSeen: p.first.Wall(), RTT: p.rtt,
-			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost,
+			Silent: now.Sub(p.heard), Frames: p.frames, Lost: p.lost, OwnsKeys: p.meta.ownsKeys,
 		}
 		if p.state == Alive {
 			m.Lag = now.Sub(max(p.frame, p.since))

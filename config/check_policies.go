@@ -182,7 +182,10 @@ func (b *policySet) checkAlgorithm(i int) {
 		b.fault(i, "max_wait", "is missing; the `queue` action requires a maximum wait, for example `max_wait: 500ms`")
 	}
 	if p.OnLostGateway != usual.OnLostGateway && !p.Counts() {
-		b.fault(i, "on_lost_gateway", "%s per %v is a rate limit, and rate limits never wait for an unresponsive gateway: remove on_lost_gateway", p.Algorithm, p.Window)
+		b.fault(i, "on_lost_gateway", "%s per %v is a rate limit, and rate limits reserve no units for an unresponsive gateway: remove on_lost_gateway", p.Algorithm, p.Window)
+	}
+	if p.Sharing != usual.Sharing && p.Counts() {
+		b.fault(i, "sharing", "quotas, concurrency limits and windows of a minute or more are always exact: remove `sharing`")
 	}
 	if p.SharedCount && !p.Counts() {
 		b.fault(i, "shared_count", "%s per %v is a rate limit, so it has no usage counter to share between overrides: remove shared_count, "+

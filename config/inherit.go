@@ -187,6 +187,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
 	unless(p.Counts(), "on_lost_gateway", func() { p.OnLostGateway = usual.OnLostGateway })
+	unless(!p.Counts(), "sharing", func() { p.Sharing = usual.Sharing })
 	unless(p.Counts(), "shared_count", func() { p.SharedCount = false })
 	// Counting from zero during an outage would give away all that a customer ever had.
 	isStrictCredit := p.Scope == "strict" && !p.Window.Renews() && p.Parent == ""

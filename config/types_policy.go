@@ -17,7 +17,7 @@ type Policy struct {
 	Limit       Amount     `yaml:"limit" required:"unless parent" min:"1" max:"1000000000000000" doc:"units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set"`
 	Window      Window     `yaml:"window" default:"1s" min:"1ms" max:"8760h" doc:"period that the limit applies to: a duration or, for a quota, hour, day, week, month, year or never. Ignored by the concurrency algorithm"`
 	Burst       Amount     `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'. Applies to token_bucket, leaky_bucket and adaptive"`
-	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"where the limit is enforced. With 'local', each gateway keeps its own counters. With 'cluster', gateways share the limit; quotas, concurrency limits and windows of a minute or more are exact, and other limits have a small error bound that the API reports. With 'strict', the limit is exact, and every request calls Redis"`
+	Scope       string     `yaml:"scope" default:"local" enum:"local,cluster,strict" doc:"where the limit is enforced. With 'local', each gateway keeps its own counters. With 'cluster', gateways share one exact limit without a database. With 'strict', they share it through Redis, which every request calls"`
 	OnOutage    string     `yaml:"on_outage" default:"cluster" enum:"cluster,local,open,closed" doc:"what a strict policy does while Redis is down. 'cluster' falls back to cluster scope (or local scope if there is no cluster). 'local' enforces the limit on each gateway separately. 'open' allows all requests. 'closed' rejects all requests with 503, and is the default if 'window' is 'never'"`
 	Routes      []string   `yaml:"routes" doc:"names of the routes that this applies to; default: all routes"`
 	When        string     `yaml:"when" doc:"CEL condition; the policy applies only to requests that meet it"`
@@ -36,6 +36,7 @@ type Policy struct {
 
 	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 previous names of the policy, so that usage counters survive a rename. Not inherited"`
 	PathSpellings string   `yaml:"path_spellings" default:"auto" enum:"auto,together,apart" sparse:"view" doc:"whether a policy keyed by path treats /a, /A and /a/ as the same path. With 'auto', these variants share one counter, except that quotas keep separate counters and produce a warning"`
+	Sharing       string   `yaml:"sharing" default:"exact" enum:"exact,approximate" sparse:"view" doc:"how a cluster shares a bucket, or a window shorter than a minute. With 'exact', a request near the limit waits for one round trip to another gateway. With 'approximate', requests never wait, but the limit has an error bound that the API reports; use it for gateways in distant regions"`
 	OnLostGateway string   `yaml:"on_lost_gateway" default:"auto" enum:"auto,allow,wait" sparse:"view" doc:"what to do when the remaining units of a shared limit may be held by an unresponsive gateway. 'allow' grants the units anyway, which can exceed the limit by a bounded amount. 'wait' returns 429 for a few seconds. 'auto' means 'wait' for concurrency limits and quotas that never renew, and 'allow' for other policies"`
 
 	Depth int // how many ancestors it has: 0 for a policy without parent

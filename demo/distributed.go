@@ -1,8 +1,5 @@
 package demo
 
-// sharedBurst is a burst of 30, and as much again for the excess that gossip allows.
-const sharedBurst = 60
-
 func distributed(s *stage) {
 	fleet, _ := s.startFleet(`
 pools: [{name: api, endpoints: [{address: "%s"}]}]
@@ -19,11 +16,11 @@ policies:
 	r := s.send(3, load{URLs: urls("separate", fleet...), Rate: 300, Keys: 1})
 	s.checkLimit("admitted", r.Admitted, r, 3*60, 3*30)
 
-	s.say("With `scope: cluster`, the gateways share the limit by gossip. No request waits for another gateway.")
+	s.say("With `scope: cluster`, the gateways enforce one limit together, without a database.")
 	r = s.send(5, load{URLs: urls("shared", fleet...), Rate: 300, Keys: 1})
-	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+	s.checkLimit("admitted", r.Admitted, r, 60, 30)
 
 	s.say("The user moves to gateway-3. That gateway now gets the user's whole limit, not just a third.")
 	r = s.send(4, load{URLs: urls("shared", fleet[2]), Rate: 300, Keys: 1})
-	s.checkLimit("admitted", r.Admitted, r, 60, sharedBurst)
+	s.checkLimit("admitted", r.Admitted, r, 60, 30)
 }

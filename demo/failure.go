@@ -8,6 +8,9 @@ import (
 	"weir/internal/api"
 )
 
+// sharedBurst is a burst of 30, and as much again for the excess that gossip allows.
+const sharedBurst = 60
+
 func failure(s *stage) {
 	fleet, network := s.startFleet(`
 pools: [{name: api, endpoints: [{address: "%s"}]}]
@@ -25,7 +28,8 @@ routes: [{name: api, pool: api}]`, s.serve(0).address)
 	}
 
 	s.say("A shared limit of 60 requests per second is created through the API and saved in the gateways' control store.")
-	s.createPolicy(fleet, "shared", `"dimensions": ["user"], "limit": 60, "window": "1s", "burst": 30, "scope": "cluster"`)
+	s.say("It has `sharing: approximate`, so a partition does not give each side the whole limit.")
+	s.createPolicy(fleet, "shared", `"dimensions": ["user"], "limit": 60, "window": "1s", "burst": 30, "scope": "cluster", "sharing": "approximate"`)
 
 	s.say("The control store becomes unreachable. The gateways keep enforcing the limit from their local copies.")
 	began := time.Now()

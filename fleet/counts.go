@@ -82,18 +82,22 @@ func (f *Fleet) callCounts(ctx context.Context, c escrow.Call) {
 	g.Counts.Replied(c.To, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence
 }
 
-// HandOver gives the other gateways the last counts, and takes theirs for the disk. Call it once no request is in progress.
+// HandOver gives the other gateways the last counts and the keys that this one owns, and takes their counts for the disk. Call it
+// once no request is in progress.
 func (f *Fleet) HandOver(timeout time.Duration) error {
 	if f == nil || f.joined.Load() == nil {
 		return nil
 	}
 	f.tellOlder(f.gw.Snapshot().Policies.OlderTallies())
-	select {
-	case <-f.policies.Counts.Leave():
-		return nil
-	case <-time.After(timeout):
-		return errors.New("some gateways have not acknowledged this gateway's final usage counters")
+	deadline := time.After(timeout)
+	for _, done := range []<-chan struct{}{f.policies.Counts.Leave(), f.policies.Owners.Leave(mono.Now())} {
+		select {
+		case <-done:
+		case <-deadline:
+			return errors.New("some gateways have not acknowledged this gateway's final usage counters")
+		}
 	}
+	return nil
 }
 
 // Unshared says why shared counts may not be exact.

@@ -17,6 +17,7 @@ import (
 	"weir/gateway"
 	"weir/gateway/load"
 	"weir/gateway/policy"
+	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/internal/permits"
 	"weir/limiter"
@@ -36,7 +37,8 @@ type Fleet struct {
 	membersChanged chan struct{} // has room for one
 	older          olderGateways
 	carrier        *permitCarrier
-	sharing        sync.WaitGroup // the goroutines that carry permits and bandwidth
+	owners         *ownerCarrier  // nil until Join
+	sharing        sync.WaitGroup // the goroutines that carry permits, keys and bandwidth
 	stopSharing    context.CancelFunc
 
 	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
@@ -81,8 +83,10 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	}
 	conf := f.conf
 	conf.Handler = f.handler
-	conf.Streams = f.carrier.handler
+	conf.Streams = f.streamHandler
+	conf.OwnsKeys = true
 	f.gw, f.policies = gw, gw.Policies
+	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
 	f.Handle(countsTopic, answerCounts(gw.Policies))
 	if f.node, err = cluster.Start(ctx, conf, replica{f}); err != nil {
 		return err
@@ -94,10 +98,20 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.carrier.open(f.Peers())
 	f.sharing.Go(func() { f.carrier.run(sharing, f.node, f.Peers) })
 	f.sharing.Go(func() { f.shareBandwidth(sharing) })
+	var joining sync.WaitGroup
+	joining.Go(func() { f.joinOwners(ctx, sharing) })
 	f.joinCounts(ctx, life)
+	joining.Wait()
 	f.carrier.awaitPermits(ctx)
 	go f.bridgeOlder(life)
 	return nil
+}
+
+func (f *Fleet) streamHandler(topic string) cluster.StreamHandler {
+	if topic == keyowner.Topic {
+		return f.owners.handler()
+	}
+	return f.carrier.handler(topic)
 }
 
 // Purge sends a cache purge to the other gateways.
@@ -166,6 +180,7 @@ func (f *Fleet) Leave(timeout time.Duration) error {
 		return nil
 	}
 	f.carrier.leave(timeout / 4)
+	f.policies.Owners.Stop(mono.Now())
 	f.stopSharing()
 	f.sharing.Wait()
 	for _, b := range f.Limits.Leave(mono.Now()) {
@@ -253,8 +268,6 @@ func (r replica) Merge(state []byte) {
 func (r replica) Members(alive, left []uint64) {
 	r.Limits.Members(alive, left, mono.Now())
 	r.carrier.noteMembers()
-	select {
-	case r.membersChanged <- struct{}{}:
-	default:
-	}
+	signal(r.owners.membersChanged)
+	signal(r.membersChanged)
 }

@@ -3,27 +3,22 @@ package fleet
 import (
 	"bufio"
 	"context"
-	"encoding/binary"
-	"errors"
 	"io"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"weir/cluster"
-	"weir/internal/backoff"
 	"weir/internal/mono"
 	"weir/internal/permits"
 )
 
 const (
-	firstPermits = 3 * time.Second        // Join waits no longer for them
-	redialMost   = 500 * time.Millisecond // between attempts to open a link
-	linkQueue    = 4096                   // messages that may wait for a stream; a peer that reads none is lost long before
+	firstPermits = 3 * time.Second // Join waits no longer for them
+	linkQueue    = 4096            // messages that may wait for a stream; a peer that reads none is lost long before
 )
 
-// permitCarrier carries the messages of a permits.Node over the cluster's streams. Each follows its length, in four bytes.
+// permitCarrier carries the messages of a permits.Node over the cluster's streams.
 type permitCarrier struct {
 	node           *permits.Node
 	log            *slog.Logger
@@ -62,12 +57,7 @@ func (c *permitCarrier) handler(topic string) cluster.StreamHandler {
 	}
 }
 
-func (c *permitCarrier) noteMembers() {
-	select {
-	case c.membersChanged <- struct{}{}:
-	default:
-	}
-}
+func (c *permitCarrier) noteMembers() { signal(c.membersChanged) }
 
 // open lets the carrier accept streams. Call run next.
 func (c *permitCarrier) open(peers []permits.Peer) {
@@ -90,31 +80,20 @@ func (c *permitCarrier) awaitPermits(ctx context.Context) {
 func (c *permitCarrier) run(ctx context.Context, members *cluster.Cluster, peers func() []permits.Peer) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	dialers := map[string]chan struct{}{}
-	ended := make(chan string)
-	c.noteMembers()
+	d := dialer{topic: permits.Topic, members: members, candidates: c.node.Candidates}
+	d.serve = func(peer string, stream io.ReadWriteCloser) { c.serve(c.node.Dialed, peer, stream) }
+	running.Go(func() {
+		d.run(ctx, c.membersChanged, func() {
+			c.node.SetPeers(peers())
+			c.step()
+		})
+	})
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-c.node.Wake():
 		case <-c.timer.C:
-		case name := <-ended:
-			delete(dialers, name)
-			c.noteMembers()
-		case <-c.membersChanged:
-			c.node.SetPeers(peers())
-			for _, name := range c.node.Candidates() {
-				if dialers[name] == nil {
-					again := make(chan struct{}, 1)
-					dialers[name] = again
-					running.Go(func() { c.dial(ctx, members, name, again, ended) })
-				}
-				select {
-				case dialers[name] <- struct{}{}:
-				default:
-				}
-			}
 		}
 		c.step()
 	}
@@ -135,32 +114,6 @@ func (f *Fleet) Peers() (peers []permits.Peer) {
 	return peers
 }
 
-// dial keeps a link to a gateway for as long as it is a candidate, and then sends its name to ended. again cuts a pause short.
-func (c *permitCarrier) dial(ctx context.Context, members *cluster.Cluster, name string, again <-chan struct{}, ended chan<- string) {
-	pause := backoff.Backoff{Min: redialMost / 8, Max: redialMost}
-	for slices.Contains(c.node.Candidates(), name) {
-		opening, cancel := context.WithTimeout(ctx, callTimeout)
-		stream, err := members.Open(opening, name, permits.Topic)
-		cancel()
-		if err == nil {
-			stop := context.AfterFunc(ctx, func() { stream.Close() })
-			opened := time.Now()
-			c.serve(c.node.Dialed, name, stream)
-			stop()
-			if time.Since(opened) > redialMost {
-				pause.Reset()
-			}
-		}
-		if !backoff.SleepOrWake(ctx, pause.Next(), again) {
-			return
-		}
-	}
-	select {
-	case ended <- name:
-	case <-ctx.Done():
-	}
-}
-
 // serve passes a stream's messages to the node until the stream ends. add makes its link.
 func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, stream io.ReadWriteCloser) {
 	queue := make(chan []byte, linkQueue)
@@ -176,7 +129,7 @@ func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, 
 	c.mu.Unlock()
 
 	for in := bufio.NewReader(stream); ; {
-		message, err := readMessage(in)
+		message, err := readMessage(in, nil)
 		if err != nil {
 			break
 		}
@@ -191,27 +144,12 @@ func (c *permitCarrier) serve(add func(peer string) *permits.Link, peer string, 
 	stream.Close()
 }
 
-func readMessage(in *bufio.Reader) ([]byte, error) {
-	var header [4]byte
-	if _, err := io.ReadFull(in, header[:]); err != nil {
-		return nil, err
-	}
-	length := binary.BigEndian.Uint32(header[:])
-	if length > cluster.MaxCall {
-		return nil, errors.New("the message is too large")
-	}
-	message := make([]byte, length)
-	_, err := io.ReadFull(in, message)
-	return message, err
-}
-
 // write sends the queue's messages, and closes the stream after the last one or an error.
 func write(stream io.WriteCloser, queue <-chan []byte) {
 	defer stream.Close()
 	out := bufio.NewWriter(stream)
 	for message := range queue {
-		_, _ = out.Write(binary.BigEndian.AppendUint32(out.AvailableBuffer(), uint32(len(message))))
-		_, _ = out.Write(message) // Flush returns the error
+		writeMessage(out, message)
 		if len(queue) == 0 && out.Flush() != nil {
 			return
 		}

@@ -16,7 +16,7 @@ type View struct {
 	Nodes   int          `json:"nodes" doc:"The number of gateways that share rate limits, including this one."`
 	Heard   int          `json:"heard" doc:"The number of gateways that this gateway is in contact with, including itself."`
 	Share   float64      `json:"share" doc:"The multiplier applied to this gateway's share of each rate limit. It is below 1 if the gateway can reach only a minority of the cluster."`
-	HotKeys int          `json:"hot_keys" doc:"The number of keys that are busy enough for gateways to exchange their usage."`
+	HotKeys int          `json:"hot_keys" doc:"The number of keys that are busy enough for gateways to gossip their usage. It counts only limits that are shared approximately."`
 	Members []MemberView `json:"members" doc:"The known gateways, including those that died or left in the last ten minutes."`
 	Sent    trafficView  `json:"sent" doc:"The cluster traffic that this gateway has sent."`
 	Recv    trafficView  `json:"received" doc:"The cluster traffic that this gateway has received."`
@@ -112,6 +112,8 @@ func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 		NamesTaken: net.Conflicts, Refused: net.Refused}
 	counts := f.policies.Counts.Status()
 	s.CountWaits, s.CountRetries = counts.Waited, counts.Busy
+	owners := f.policies.Owners.Stats()
+	s.OwnerWaits, s.OwnerTimeouts, s.OwnerRecords = owners.Asked, owners.TimedOut, owners.Records
 	s.CountSilent = len(counts.Silent)
 	for _, m := range slices.DeleteFunc(f.node.Members(), func(m cluster.Member) bool { return m.Self || m.State > cluster.Suspect }) {
 		s.Lag = append(s.Lag, telemetry.PeerLag{Node: m.Name, Lag: m.Lag})

@@ -115,7 +115,11 @@ var (
 	clusterDropped = desc("cluster_frames_dropped_total", "Messages from other gateways that were dropped because they arrived faster than they could be processed.")
 	clusterRefused = desc("cluster_refused_total", "Refused gateway announcements: name_taken (a live gateway has that name) or not_allowed (another cluster or version).", "reason")
 	clusterShare   = desc("cluster_share", "Multiplier applied to this gateway's share of each shared rate limit. Below 1 while the gateway can reach less than half of the cluster.")
-	clusterHotKeys = desc("cluster_hot_keys", "Rate limit keys whose usage is exchanged between gateways because the keys are close to their limit.")
+	clusterHotKeys = desc("cluster_hot_keys", "Keys of approximately shared limits whose usage is exchanged between gateways because the keys are close to their limit.")
+
+	clusterOwnerWaits    = desc("cluster_owner_waits_total", "Requests that waited for the gateway that owns their key in a shared rate or concurrency limit.")
+	clusterOwnerTimeouts = desc("cluster_owner_timeouts_total", "Requests that this gateway decided alone, because the owner of their key did not answer in time.")
+	clusterOwnerRecords  = desc("cluster_owner_records_total", "Questions, answers and reports about keys that this gateway sent to other gateways. One message can carry many of them.")
 
 	clusterCountWaits   = desc("cluster_count_waits_total", "Requests that waited for other gateways to grant units of a shared limit.")
 	clusterCountRetries = desc("cluster_count_retries_total", "Requests that waited for units of a shared limit and were told to retry, because the wait timed out or an unresponsive gateway holds the units.")

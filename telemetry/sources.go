@@ -117,6 +117,8 @@ type ClusterStats struct {
 	Dropped                    uint64 // frames
 	NamesTaken                 uint64 // announcements of a living member's name with another address
 	Refused                    uint64 // announcements of nodes that may not join
+	OwnerWaits, OwnerTimeouts  uint64 // requests that waited for their key's owner, and those that got no answer in time
+	OwnerRecords               uint64 // records about keys that were sent to other gateways
 	CountWaits, CountRetries   uint64 // requests that waited for a shared count, and those then told to retry
 	CountSilent                int    // members that exchange no counts
 	Lag                        []PeerLag

@@ -15,7 +15,7 @@ func TestFleetKill(t *testing.T) {
 	const killed, back = 5 * time.Second, 18 * time.Second
 	long := lasting(28*time.Second, time.Minute)
 	twice(t, func() (problems []string, stall time.Duration) {
-		f := startFleet(t, 3, nil, fleetPolicy)
+		f := startFleet(t, 3, nil, gossipPolicy)
 		var up atomic.Bool
 		up.Store(true)
 		d := &drive{nodes: f.nodes, field: "x-user", users: []string{"a"}, rate: func(node int, _ time.Duration) float64 {
@@ -92,7 +92,7 @@ func (f *fleet) together() bool {
 // countedPolicy is a limit in which nothing comes back: what nodes have told each other can be compared with what clients were given.
 const countedLimit = 4200
 
-var splitPolicies = fleetPolicy + fmt.Sprintf(`  - {name: counted, dimensions: [counted], algorithm: fixed_window, limit: %d, window: 8760h, scope: cluster}
+var splitPolicies = gossipPolicy + fmt.Sprintf(`  - {name: counted, dimensions: [counted], algorithm: fixed_window, limit: %d, window: 8760h, scope: cluster}
 `, countedLimit)
 
 // counted is what is left of the counted limit, as node i sees it.
@@ -258,7 +258,7 @@ func TestFleetFarAway(t *testing.T) {
 	twice(t, func() (problems []string, stall time.Duration) {
 		nw := newNetwork(t, 3)
 		nw.rule(-1, -1, rule{loss: 0.05, delay: 50 * time.Millisecond})
-		f := startFleet(t, 3, nw, fleetPolicy)
+		f := startFleet(t, 3, nw, gossipPolicy)
 		time.Sleep(2 * time.Second) // round trips are measured
 		long := lasting(12*time.Second, 30*time.Second)
 		drives := make([]*drive, len(loads))

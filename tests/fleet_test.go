@@ -149,6 +149,9 @@ policies:
   - {name: shared, dimensions: [user], algorithm: token_bucket, limit: %d, window: 1s, burst: %d, scope: cluster}
 `, fleetRate, fleetBurst)
 
+// gossipPolicy is fleetPolicy for gateways that never wait for each other.
+var gossipPolicy = strings.Replace(fleetPolicy, "scope: cluster", "scope: cluster, sharing: approximate", 1)
+
 // movingSpot gives nine tenths of a load to one of three nodes, another one each second.
 func movingSpot(total float64) func(int, time.Duration) float64 {
 	return func(node int, at time.Duration) float64 {
@@ -176,8 +179,13 @@ var fleetDemands = []struct {
 // TestFleetAccuracy has clients with one limit at three gateways: what they are given in the long run is what one gateway alone would
 // give, within 0.1 % and a unit, however the demand is spread.
 func TestFleetAccuracy(t *testing.T) {
+	t.Run("exact", func(t *testing.T) { measureAccuracy(t, "Three connected gateways", fleetPolicy) })
+	t.Run("approximate", func(t *testing.T) { measureAccuracy(t, "Three connected gateways that never wait", gossipPolicy) })
+}
+
+func measureAccuracy(t *testing.T, table, policy string) {
 	twice(t, func() (problems []string, stall time.Duration) {
-		f := startFleet(t, 3, nil, fleetPolicy)
+		f := startFleet(t, 3, nil, policy)
 		drives := make([]*drive, len(fleetDemands))
 		var wg sync.WaitGroup
 		for i, l := range fleetDemands {
@@ -191,7 +199,7 @@ func TestFleetAccuracy(t *testing.T) {
 			o := d.tally(fleetBurst, fleetRate)
 			stall = max(stall, d.stall)
 			answers += o.admitted + o.refused
-			record(t, "Three connected gateways", accuracyColumns, fleetDemands[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
+			record(t, table, accuracyColumns, fleetDemands[i].name, o.offered, o.admitted, o.ideal, percent(o.err()),
 				fmt.Sprintf("%+.1f", o.over), fmt.Sprintf("%+.1f", o.apparent), bound, seen)
 			if o.faults > 0 {
 				problems = append(problems, fmt.Sprintf("%s: %d requests without an answer", fleetDemands[i].name, o.faults))

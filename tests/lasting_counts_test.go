@@ -138,7 +138,14 @@ func joinLasting(t *testing.T, config, name string, seed *weir) *weir {
 func TestSharedSlowBucketOutlastsItsGateways(t *testing.T) {
 	t.Parallel()
 	const config = "policies: [{name: slow, dimensions: [user], limit: 1000, window: 8760h, scope: cluster}]\n"
-	const tolerance = 15 // shared rates are not exact
+	t.Run("exact", func(t *testing.T) { outlastGateways(t, config, 0) })
+	t.Run("approximate", func(t *testing.T) {
+		outlastGateways(t, strings.Replace(config, "}]", ", sharing: approximate}]", 1), 15)
+	})
+}
+
+func outlastGateways(t *testing.T, config string, tolerance int) {
+	t.Parallel()
 	a := joinLasting(t, config, "a", nil)
 	b := joinLasting(t, config, "b", a)
 	f := &fleet{t: t, nodes: []*weir{a, b}}

@@ -25,8 +25,14 @@ policies: [{name: q, algorithm: quota, dimensions: [key], limit: %d, window: mon
 // again runs weir once more with the same config and addresses, after it has ended.
 func (w *weir) again() *weir {
 	w.t.Helper()
+	return w.againAs(weirBin)
+}
+
+// againAs is again with another binary.
+func (w *weir) againAs(binary string) *weir {
+	w.t.Helper()
 	n := &weir{t: w.t, dir: w.dir, config: w.config, vars: w.vars, in: w.in, exited: make(chan struct{})}
-	n.launch(weirBin)
+	n.launch(binary)
 	n.waitReady()
 	return n
 }

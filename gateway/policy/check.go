@@ -358,6 +358,14 @@ func (s *Set) peek(u use, n int64, now mono.Time) limiter.Decision {
 	if u.v.exempt && u.v.uncounted {
 		return limiter.Decision{OK: true}
 	}
+	if w := u.v.limiter.AskOwner(u.v.tier, u.key, n, now); w != nil {
+		select {
+		case <-w.Done:
+		case <-time.After(s.conf.Cluster.MaxWait):
+		}
+		d, _ := w.Finish(mono.Now())
+		return limiter.Decision(d)
+	}
 	return u.v.peek(u.key, n, now)
 }
 

@@ -154,7 +154,7 @@ func (s *Set) syncCounts() {
 	}
 }
 
-// takeFrom runs c.Take, and waits for the other gateways if a shared count needs that. It returns the step that refused, or -1.
+// takeFrom runs c.Take, and waits for the other gateways if a shared limit needs that. It returns the step that refused, or -1.
 func (b *Bill) takeFrom(c *limiter.Charge, now mono.Time) (refused int) {
 	refused = c.Take(now)
 	if c.Waiting() == nil {

@@ -262,7 +262,7 @@ func (h *Hit) findOverdraft(now mono.Time) {
 		}
 		if !u.v.uncounted && !h.PaysAfter {
 			u.v = s.copies.get(u.v.listed, config.Numbers{Limit: u.v.Limit + 1, Burst: u.v.Burst + 1})
-			if s.peek(u, 0, now).Left > 0 {
+			if leftAfterLook(s, u, now) > 0 {
 				continue
 			}
 		}
@@ -271,6 +271,14 @@ func (h *Hit) findOverdraft(now mono.Time) {
 			h.refused = i
 		}
 	}
+}
+
+// leftAfterLook returns what a key has left. Its owner has just answered a look, and asking again could miss the deadline.
+func leftAfterLook(s *Set, u use, now mono.Time) int64 {
+	if u.v.limiter.HasOwners() && !u.v.inStore() {
+		return u.v.peek(u.key, 0, now).Left
+	}
+	return s.peek(u, 0, now).Left
 }
 
 // credit gives the hits back. It follows a take of 0 units.
@@ -316,6 +324,7 @@ func (h *Hit) overdraw(now mono.Time) {
 	defer bills.Put(rest)
 	defer rest.Reset()
 	rest.set = h.bill.set
+	rest.deadline = h.bill.deadline
 	for _, u := range h.bill.uses {
 		u.n = 0
 		rest.uses = append(rest.uses, u)

@@ -52,7 +52,7 @@ func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string
 		if p.when != nil && !holds(p.when, r, true) {
 			// The condition may hold for the caller's other requests. Its bucket shows that it has.
 			_, _, used := u.v.limiter.Counts(u.key)
-			if p.Scope == "strict" || p.Scope == "cluster" && p.Counts() { // all gateways must agree
+			if p.Scope == "strict" || p.Scope == "cluster" && (p.Counts() || u.v.limiter.HasOwners()) { // all gateways must agree
 				used = d.Left < u.v.Burst
 			}
 			if !used || len(p.dims) == 0 || !p.when.ReadsRequest() && !slices.ContainsFunc(p.when.Uses(), s.perRequest) {

@@ -3,7 +3,7 @@
 // A [Registry] holds the counts, which survive reloads. It compiles each configuration into a [Set], and a [Bill] charges one
 // request against that. A request is charged by all policies that apply to it, or by none. A condition that can't be evaluated
 // never lifts a limit. Charging in memory allocates nothing; only policies with scope: strict do I/O, and a shared
-// count may wait for the other gateways.
+// limit may wait for the other gateways.
 package policy
 
 import (

@@ -18,6 +18,7 @@ import (
 	"weir/gateway/request"
 	"weir/internal/customer"
 	"weir/internal/escrow"
+	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/predict"
@@ -35,6 +36,7 @@ const (
 // Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
 type Registry struct {
 	Counts  *escrow.Node    // with a fleet, its owner calls StepCounts and carries the calls
+	Owners  *keyowner.Node  // It is idle until a fleet joins it, carries its messages and calls UseOwners.
 	Quotas  *quota.Keeper   // the caller opens and closes its store
 	Meter   *usage.Meter    // the caller flushes it
 	HashKey string          // stands in for usage.hash_key; set it before Compile
@@ -71,8 +73,9 @@ type Registry struct {
 	retiring sync.WaitGroup
 
 	adaptedAt mono.Time              // belongs to Tick
-	mu        sync.Mutex             // guards adaptive, and changes to current and to the limiters' numbers
+	mu        sync.Mutex             // guards the fields below, and changes to current and to the limiters' numbers
 	adaptive  map[string]*adaptation // by identity
+	useOwners bool
 }
 
 // Set is the policies of one configuration. It is immutable once installed.
@@ -124,6 +127,7 @@ func NewRegistry(hub *telemetry.Hub, log *slog.Logger, fleet *limiter.Fleet) *Re
 	g.Quotas = quota.New(log, g.budget, g.epoch)
 	g.Counts = escrow.NewNode(rand.Uint64(), g.budget.ForCounts())
 	g.Quotas.Keep(g.Counts)
+	g.Owners = limiter.NewOwners(g.budget, g.epoch, rand.Uint64())
 	g.Meter = usage.NewMeter()
 	g.Customers = new(customer.Directory)
 	g.life, g.stop = context.WithCancel(context.Background())
@@ -166,6 +170,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	g.Quotas.Install(nil)
 	g.budget.Set(s.tableBytes())
 
+	g.Owners.SetMaxWait(s.conf.Cluster.MaxWait)
 	g.installCounts(s)
 	g.installTapes(s)
 
@@ -200,6 +205,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			if err := v.limiter.SetSpec(spec, now); err != nil {
 				g.log.Error("BUG: a policy passed validation and cannot be changed", "policy", p.Name, "error", err)
 			}
+			g.shareLocked(v, now)
 		}
 	}
 	g.current.Store(s)
@@ -223,6 +229,34 @@ func (g *Registry) Install(s *Set) (retire func()) {
 		if store := old.store; store != nil && store != s.store {
 			g.retiring.Go(func() { retireStore(g.life, store) })
 		}
+	}
+}
+
+// UseOwners says whether every gateway of the fleet can own keys. If so, their owners decide shared rates and concurrency limits.
+func (g *Registry) UseOwners(use bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if use == g.useOwners {
+		return
+	}
+	g.useOwners = use
+	for _, v := range g.current.Load().variants {
+		g.shareLocked(v, mono.Now())
+	}
+}
+
+// shareLocked gives a variant's limiter the protocol that it needs now.
+func (g *Registry) shareLocked(v *variant, now mono.Time) {
+	p := v.policy
+	if g.fleet == nil || !p.gossips() || p.Counts() && !p.seats {
+		return
+	}
+	owners := g.Owners
+	if !g.useOwners || p.Sharing == "approximate" {
+		owners = nil
+	}
+	if err := v.limiter.UseOwners(owners, p.WaitsForLostGateway(), now); err != nil {
+		g.log.Error("BUG: a policy passed validation and cannot be shared", "policy", p.Name, "error", err)
 	}
 }
 
@@ -293,6 +327,7 @@ func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
 				v.limiter.ScaleTiers(f, burst)
 				if v.limiter.SetSpec(spec, now) == nil { // a rate too extreme to scale stays as it is
 					a.applied, a.burst = f, burst
+					g.shareLocked(v, now)
 				}
 			}
 		}

@@ -165,9 +165,9 @@ func (s *Set) read(ref KeyRef, now mono.Time) (part KeyPart) {
 	return part
 }
 
-// sharesRate reports whether gateways share v as a rate. Unlike with a count, no single one of them may know what is left.
+// sharesRate reports whether gateways share v by gossip. No single one of them may know what is left then.
 func (v *variant) sharesRate() bool {
-	return v.strict == nil && v.limiter.Shared() && !v.policy.Counts() && !v.uncounted
+	return v.strict == nil && v.limiter.Shared() && !v.limiter.HasOwners() && !v.policy.Counts() && !v.uncounted
 }
 
 // addUp describes a bucket from the parts of the gateways, by name.

@@ -91,15 +91,14 @@ func (l sharedLimit) Rule() string {
 type sharedScene struct {
 	path, about string
 	verify      func(wrkResult) error
-	hot         int // keys that must be told
 }
 
 var sharedScenes = []sharedScene{
-	{"/quota", "proxied, far below three quotas", noErrors, 0},
-	{"/cold", "proxied, far below three token buckets (no updates sent)", noErrors, 0},
-	{"/hot", "proxied, three hot keys (using the other gateways' unused shares)", noErrors, 3},
-	{"/short", "direct response, three hot keys", noErrors, 3},
-	{"/refused", "refused, one hot key", nearlyAllRefused, 1},
+	{"/quota", "proxied, far below three quotas", noErrors},
+	{"/cold", "proxied, far below three token buckets", noErrors},
+	{"/hot", "proxied, at two thirds of three token buckets", noErrors},
+	{"/short", "direct response, at two thirds of three token buckets", noErrors},
+	{"/refused", "refused, a flood of one key", nearlyAllRefused},
 }
 
 // sharedRow is a scene's figures.
@@ -156,7 +155,7 @@ func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 					err = sc.verify(res)
 				}
 				if err == nil && l == shared {
-					err = hasHotKeys(admin, sc.hot)
+					err = hearsAll(admin)
 				}
 				return err
 			})
@@ -166,7 +165,7 @@ func measureShared(ctx context.Context, opt *options) ([]sharedRow, error) {
 		}
 		fmt.Fprintf(os.Stderr, "%-9s local %.2f µs, cluster %.2f µs\n", sc.path, stats.Of(row.local.cpu).Median, stats.Of(row.shared.cpu).Median)
 		rows = append(rows, row)
-		time.Sleep(2 * time.Second) // hot keys become cold
+		time.Sleep(2 * time.Second) // the buckets refill
 	}
 	return rows, nil
 }
@@ -223,9 +222,8 @@ func (r *rig) sharing(ctx context.Context, n int, scope string, limits []sharedL
 
 // sharedView is what GET /api/v1/cluster answers, as far as it is needed.
 type sharedView struct {
-	Nodes   int `json:"nodes"`
-	Heard   int `json:"heard"`
-	HotKeys int `json:"hot_keys"`
+	Nodes int `json:"nodes"`
+	Heard int `json:"heard"`
 }
 
 func fleetView(admin string) (v sharedView, err error) {
@@ -237,14 +235,11 @@ func fleetView(admin string) (v sharedView, err error) {
 	return v, json.NewDecoder(resp.Body).Decode(&v)
 }
 
-// hasHotKeys says so if a gateway does not tell as many keys as a scene is about.
-func hasHotKeys(admin string, n int) error {
+// hearsAll returns an error if a gateway has lost touch with another one.
+func hearsAll(admin string) error {
 	v, err := fleetView(admin)
 	if err == nil && v.Nodes != v.Heard {
 		err = fmt.Errorf("hears %d of %d gateways", v.Heard, v.Nodes)
-	}
-	if err == nil && (v.HotKeys < n || n == 0 && v.HotKeys > 0) {
-		err = fmt.Errorf("%d hot keys, want %d", v.HotKeys, n)
 	}
 	return err
 }

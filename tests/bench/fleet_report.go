@@ -12,6 +12,14 @@ import (
 
 // fleetAbout says of each table of the tests what was done.
 var fleetAbout = map[string]string{
+	"Everyday limits": "Gateways run on loopback. Each cell shows how many requests passed, for 20 new clients. " +
+		"A bucket refills during a long burst, so the test bounds each client by the time that its requests took.",
+	"A gateway that owns keys fails": "200 clients have used up a bucket of 5 an hour at three gateways. " +
+		"They keep sending requests to two gateways while the third one fails. `cluster.max_wait` is the default of 500 ms.",
+	"The cost of sharing a bucket": "The same three gateways proxy requests under `scope: local` and `scope: cluster`, in turn. " +
+		"Times are medians of 1,500 requests, and CPU figures are means of 60 rounds of 4,000 requests.",
+	"Three connected gateways that never wait": "This table and the next four are for `sharing: approximate`. " +
+		"The load is the same as for three connected gateways above.",
 	"Three connected gateways": "Three gateways run on loopback. " +
 		"Each row is one client, limited by a token bucket of 400/s with a burst of 80. " +
 		"All clients run concurrently for one minute.",
@@ -42,8 +50,9 @@ var fleetAbout = map[string]string{
 }
 
 // fleetOrder is the order of the tables; one that is not in it comes first.
-var fleetOrder = []string{"Failed assertions", "Exhausting a quota", "A quota with many keys", "A quota after 100 gateway replacements",
-	"Three connected gateways", "Gateways 50 ms apart with 5 % packet loss", "One of three gateways crashes and restarts",
+var fleetOrder = []string{"Failed assertions", "Everyday limits", "Three connected gateways", "A gateway that owns keys fails",
+	"The cost of sharing a bucket", "Exhausting a quota", "A quota with many keys", "A quota after 100 gateway replacements",
+	"Three connected gateways that never wait", "Gateways 50 ms apart with 5 % packet loss", "One of three gateways crashes and restarts",
 	"Temporary network failures", "Traffic between gateways"}
 
 // renderFleet is the report as Markdown.

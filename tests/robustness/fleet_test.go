@@ -129,7 +129,11 @@ func (f *fleet) retire(g *gateway) {
 // serve lets the load run for up to half a second.
 func (f *fleet) serve() { time.Sleep(time.Duration(f.random.IntN(500)) * time.Millisecond) }
 
-func (f *fleet) pickPolicy() policy { return f.plan[f.random.IntN(len(f.plan))] }
+// pickPolicy returns a policy to edit. It leaves out the bucket, whose usage does not follow a lower limit, an override or a scope.
+func (f *fleet) pickPolicy() policy {
+	counts := slices.DeleteFunc(slices.Clone(f.plan), func(p policy) bool { return p.bucket })
+	return counts[f.random.IntN(len(counts))]
+}
 
 // edit brings a changed policy to every gateway, by file or by API. Half of the time one gateway has it a second earlier.
 func (f *fleet) edit(p policy) {

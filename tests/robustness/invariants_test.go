@@ -43,7 +43,7 @@ func noUnitBeyondTheLimit(h *history, c call) string {
 		return ""
 	}
 	_, limit := h.limits(c)
-	if spent := h.atLeast(c, c.to, h.horizon(c, c.to, apart)); spent > limit {
+	if spent := h.atLeast(c, c.to, h.horizon(c, c.to, apart)); spent > limit+h.regained(c) {
 		return fmt.Sprintf("clients have got %d of %d", spent, limit)
 	}
 	return ""
@@ -58,7 +58,7 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 	var seats int64
 	for _, o := range h.calls[c.counter] {
 		holds := o.outcome == granted && o.held.from <= c.held.from && c.held.from < o.held.to
-		if holds && (together || o.gateway == c.gateway) && !h.forgiven(o, killLoses) {
+		if holds && (together || o.gateway == c.gateway) && !h.forgiven(o, killLoses) && !h.wasPaused(o) {
 			seats++
 		}
 	}
@@ -70,7 +70,7 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 
 // A refused seat always comes with Retry-After: 1, so fillSeats checks that seats come free.
 func noRefusalWhileUnitsAreLeft(h *history, c call) string {
-	if c.outcome != refused || isSeats(c) {
+	if c.outcome != refused || isSeats(c) || h.wasGossiped(c) {
 		return ""
 	}
 	limit, _ := h.limits(c)
@@ -81,13 +81,16 @@ func noRefusalWhileUnitsAreLeft(h *history, c call) string {
 }
 
 func saysWhatIsLeft(h *history, c call) string {
-	if c.remaining < 0 && c.outcome != unheard || isSeats(c) {
+	if c.remaining < 0 && c.outcome != unheard || isSeats(c) || h.wasGossiped(c) {
 		return ""
 	}
 	low, high := h.limits(c)
 	known := h.horizon(c, c.from-newsTime, apart, stalled)
 	least := max(0, low-h.atMost(c, known-settleTime))
-	most := max(0, high-h.atLeast(c, c.from, known))
+	most := max(0, high+h.regained(c)-h.atLeast(c, c.from, known))
+	if c.outcome == granted && firstPlan().find(c.policy).bucket {
+		most++ // The owner tells the other gateways of every second unit.
+	}
 	if c.outcome == unheard {
 		c.remaining = high
 	}
@@ -128,6 +131,12 @@ func TestJudge(t *testing.T) {
 		c.policy, c.held = "seats", c.span
 		return c
 	}
+	drop := func(ms int, cost int64) call { // of 12
+		c := units(ms, "b", cost, granted)
+		c.policy = "bucket"
+		return c
+	}
+	kill := event{kind: killed, gateway: "a", span: at(500)}
 	spent := units(0, "a", 600, granted)
 	for _, c := range []struct {
 		name   string
@@ -154,6 +163,9 @@ func TestJudge(t *testing.T) {
 		{name: "says too little", calls: []call{says(0, 599)}, broken: true},
 		{name: "seats in turn", calls: []call{seat(0), seat(5), seat(10)}},
 		{name: "three seats", calls: []call{seat(0), seat(5), seat(9)}, broken: true},
+		{name: "a bucket one over", calls: []call{drop(0, 12), drop(100, 1)}, event: kill, broken: true},
+		{name: "a burst after a kill", calls: []call{drop(0, 12), drop(900, 12)}, event: kill},
+		{name: "more than a burst after a kill", calls: []call{drop(0, 12), drop(900, 13)}, event: kill, broken: true},
 		{name: "no answer", calls: []call{units(0, "a", 1, unknown)}, broken: true},
 	} {
 		h := newHistory()

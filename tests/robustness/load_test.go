@@ -143,6 +143,9 @@ func drawOrder(random *rand.Rand, largest int64) order {
 	if p.seats {
 		return order{policy: p.name, cost: 1, used: 1, hold: time.Duration(random.IntN(200)) * time.Millisecond}
 	}
+	if p.bucket {
+		return order{policy: p.name, cost: 1, used: 1}
+	}
 	cost := 1 + random.Int64N(min(8, largest))
 	if random.IntN(50) == 0 {
 		cost = 1 + random.Int64N(largest)

@@ -28,6 +28,11 @@ func (h *history) forgiven(c call, after time.Duration) bool {
 	return slices.ContainsFunc(kills, func(e *event) bool { return e.gateway == c.gateway })
 }
 
+// wasPaused reports whether c's gateway was paused during c. If it owned the key, nobody else knew of the seat that c held.
+func (h *history) wasPaused(c call) bool {
+	return slices.ContainsFunc(h.during(stalled, c.span), func(e *event) bool { return e.gateway == c.gateway && c.from <= e.from+settleTime })
+}
+
 // horizon returns the time up to which c's gateway must know what the others did: known, or earlier if an event of one of the
 // kinds keeps the news from it.
 func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.Duration {
@@ -39,6 +44,24 @@ func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.
 		}
 	}
 	return known
+}
+
+// regained returns how many units c's counter may have got back by the end of c: a burst of a bucket for each gateway that failed.
+func (h *history) regained(c call) (units int64) {
+	p := firstPlan().find(c.policy)
+	for _, kind := range []eventKind{killed, stalled, apart, gossips} {
+		for _, e := range h.during(kind, span{0, c.to}) {
+			if p.bucket && e.policy == "" {
+				units += p.limit
+			}
+		}
+	}
+	return units
+}
+
+// wasGossiped reports whether c's counter is a bucket that was shared by gossip, which also counts units that nobody has spent.
+func (h *history) wasGossiped(c call) bool {
+	return firstPlan().find(c.policy).bucket && len(h.during(gossips, span{0, c.to})) > 0
 }
 
 // atLeast sums the grants of c's counter that had ended at its gateway by own, and at the others by others.

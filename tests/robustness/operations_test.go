@@ -142,7 +142,7 @@ func (f *fleet) pause(kind eventKind, d time.Duration) {
 	f.awaitWhole()
 }
 
-// shortPause ends before the others give the gateway up, so limits hold exactly.
+// shortPause ends before the others give the gateway up, so counts hold exactly. Its keys get other owners meanwhile.
 func shortPause(f *fleet) { f.pause(stalled, time.Second) }
 
 // longPause has the others declare the gateway dead, which makes it a split.

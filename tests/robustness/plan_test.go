@@ -19,6 +19,7 @@ type policy struct {
 	byAPI     bool
 	settles   bool
 	seats     bool
+	bucket    bool // It refills too slowly to matter in a run, so it is judged like a count.
 }
 
 // plan is the policies at one time. An edit makes a new plan.
@@ -35,6 +36,7 @@ func firstPlan() plan {
 		{name: "fixed", algorithm: "algorithm: fixed_window, window: 24h", limit: 800, members: []string{"t2"}},
 		{name: "sliding", algorithm: "algorithm: sliding_window, window: 1h", limit: 800, members: []string{"t4"}},
 		{name: "seats", algorithm: "algorithm: concurrency", limit: 2, members: []string{"t1"}, seats: true},
+		{name: "bucket", algorithm: "window: 8760h", limit: 12, bucket: true},
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	socketSoak = `^TestLongRawSockets$` // a long test whose subject is that of the engines suite
 
 	// These long tests are the fleet suite. The blackbox suite has the fleet's other mechanisms.
-	fleetTests      = `^Test(FleetSpendsAQuotaExactly|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease)$`
+	fleetTests      = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade)$`
 )
 
@@ -135,6 +135,7 @@ func findSuites() (map[string][]job, error) {
 	portable := blackbox("-run=" + smokeTests)
 	portable.env = []string{"WEIR_TAGS=portable"}
 	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
+	owners := job{packages: []string{"./internal/keyowner"}, flags: []string{"-count=1", "-run=^TestAgainstOneLimiter$"}, env: []string{"SEEDS=500"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	kubernetes := job{packages: []string{"./tests/kubernetes"}, flags: []string{"-count=1", "-parallel=8"}, env: []string{"TEST_KUBERNETES=1"}, binary: true}
 
@@ -145,7 +146,7 @@ func findSuites() (map[string][]job, error) {
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
 		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=3")},
-		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, robustness("3")},
+		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, owners, robustness("3")},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
 		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTests, "-count=1", "-parallel=10"}, binary: true}},
 		"kubernetes": {kubernetes},

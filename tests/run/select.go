@@ -20,7 +20,7 @@ var longSimulations = regexp.MustCompile(`^Test(.*Simulation|Detector|Forecaster
 // slow them down, so the race suite leaves them out. So does the quick suite.
 var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Overload|FullQueue|Loop|Priorities|` +
 	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|` +
-	`AgainstOneCounter|ReplacedGatewaysLeaveOneLine)$`)
+	`AgainstOneCounter|AgainstOneLimiter|ARequestCostsFewRecordsAtAnySize|ReplacedGatewaysLeaveOneLine)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 

@@ -101,9 +101,11 @@ func (k *Keeper) restoreLocked() {
 	}
 	withoutRoom := 0
 	k.each(func(l *limiter.Limiter, ids []uint64) {
+		// If the fleet kept running, the file would undo the resets and refunds that came after it.
+		isOutdated := l.KeptByPeersSince(now.Add(k.pending.At.Sub(wall)))
 		for _, id := range ids {
 			for _, d := range k.pending.Debts[id] {
-				if !l.RestoreDebt(d, wall, now) {
+				if !isOutdated && !l.RestoreDebt(d, wall, now) {
 					withoutRoom++
 				}
 			}

@@ -1,0 +1,158 @@
+package fleet
+
+import (
+	"bufio"
+	"context"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"weir/cluster"
+	"weir/gateway/policy"
+	"weir/internal/keyowner"
+	"weir/internal/mono"
+	"weir/internal/permits"
+)
+
+// ownerCarrier carries the messages of a keyowner.Node over the cluster's streams.
+type ownerCarrier struct {
+	name           string
+	policies       *policy.Registry
+	log            *slog.Logger
+	members        func() []cluster.Member
+	membersChanged chan struct{} // has room for one
+	joined         atomic.Bool
+}
+
+// handler is the cluster's Config.Streams for keyowner.Topic.
+func (c *ownerCarrier) handler() cluster.StreamHandler {
+	if !c.joined.Load() {
+		return nil
+	}
+	return c.serve
+}
+
+// join returns a channel that is closed once this gateway has its keys. Call step and dial next.
+func (c *ownerCarrier) join() <-chan struct{} {
+	peers, _ := c.peers()
+	done := c.policies.Owners.Join(c.name, peers, mono.Now())
+	c.joined.Store(true)
+	c.followMembers()
+	return done
+}
+
+// peers returns the other gateways that are up and can own keys, and reports whether some are up that can't.
+func (c *ownerCarrier) peers() (names []string, hasOlder bool) {
+	for _, m := range c.members() {
+		switch {
+		case m.Self || m.State > cluster.Suspect:
+		case m.OwnsKeys:
+			names = append(names, m.Name)
+		default:
+			hasOlder = true
+		}
+	}
+	return names, hasOlder
+}
+
+func (c *ownerCarrier) followMembers() {
+	peers, hasOlder := c.peers()
+	c.policies.Owners.SetPeers(peers, mono.Now())
+
+	// An older gateway would not hear of what the owners grant, so all gateways share limits as it does.
+	c.policies.UseOwners(!hasOlder)
+}
+
+// step lets the node do what is due, until ctx ends.
+func (c *ownerCarrier) step(ctx context.Context) {
+	node := c.policies.Owners
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-node.Wake():
+		case <-timer.C:
+		}
+		timer.Reset(node.Step(mono.Now()).Sub(mono.Now()))
+	}
+}
+
+// serve carries a stream's messages until the stream ends or the node closes its link.
+func (c *ownerCarrier) serve(peer string, stream io.ReadWriteCloser) {
+	node := c.policies.Owners
+	link := node.Connect(peer, mono.Now())
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { c.write(link, stream) })
+	running.Go(func() {
+		<-link.Done()
+		stream.Close() // This also ends a read or write that is blocked.
+	})
+	defer func() { node.Closed(link, mono.Now()) }()
+
+	in := bufio.NewReader(stream)
+	var message []byte
+	for {
+		var err error
+		if message, err = readMessage(in, message); err != nil {
+			return
+		}
+		if err := node.Receive(link, message, mono.Now()); err != nil {
+			c.log.Warn("received an invalid message about shared limits from another gateway", "node", peer, "error", err)
+			return
+		}
+	}
+}
+
+func (c *ownerCarrier) write(link *keyowner.Link, stream io.Writer) {
+	node := c.policies.Owners
+	out := bufio.NewWriter(stream)
+	var spare []byte
+	for {
+		select {
+		case <-link.Done():
+			return
+		case <-link.Wake():
+		}
+		message := node.Flush(link, spare, mono.Now())
+		if message == nil {
+			continue
+		}
+		writeMessage(out, message)
+		if out.Flush() != nil {
+			node.Closed(link, mono.Now())
+			return
+		}
+		spare = message
+	}
+}
+
+// ownerCandidates returns the gateways that this one dials. That includes lost ones, which may be on the other side of a partition.
+func (f *Fleet) ownerCandidates() (names []string) {
+	peers := f.Peers()
+	for _, m := range f.members() {
+		isPeer := slices.ContainsFunc(peers, func(p permits.Peer) bool { return p.Name == m.Name })
+		if isPeer && m.OwnsKeys && m.Name < f.conf.Name {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// joinOwners takes part in the ownership of keys until life ends. It returns once this gateway has its keys, or ctx ends.
+func (f *Fleet) joinOwners(ctx, life context.Context) {
+	c := f.owners
+	joined := c.join()
+	d := dialer{topic: keyowner.Topic, members: f.node, candidates: f.ownerCandidates, serve: c.serve}
+	f.sharing.Go(func() { d.run(life, c.membersChanged, c.followMembers) })
+	f.sharing.Go(func() { c.step(life) })
+	select {
+	case <-joined:
+	case <-ctx.Done():
+	}
+}

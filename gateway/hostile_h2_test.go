@@ -43,8 +43,8 @@ func (h *hostile) say(id uint32, end bool, fields ...string) {
 // hangUp ends the endpoint's direction of the connection. A full close would reset the connection if a frame is still unread,
 // and the gateway could then fail on a write before it has read the answer.
 func (h *hostile) hangUp() {
-	h.c.(*net.TCPConn).CloseWrite() //nolint:errcheck // the client tells
-	io.Copy(io.Discard, h.c)        //nolint:errcheck // as above
+	h.c.(*net.TCPConn).CloseWrite()
+	io.Copy(io.Discard, h.c)
 }
 
 // hostileEndpoint serves until the test ends.

@@ -62,7 +62,11 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 			seats++
 		}
 	}
-	if _, limit := h.limits(c); seats > limit {
+	_, limit := h.limits(c)
+	if h.meetsTheSwitch(c) {
+		limit *= 2
+	}
+	if seats > limit {
 		return fmt.Sprintf("the upstream had %d requests at once, of %d", seats, limit)
 	}
 	return ""

@@ -28,6 +28,18 @@ func (h *history) forgiven(c call, after time.Duration) bool {
 	return slices.ContainsFunc(kills, func(e *event) bool { return e.gateway == c.gateway })
 }
 
+// meetsTheSwitch reports whether c ran while the gateways changed to owners, which they do as the last older one stops.
+// They don't all do so at the same instant, so both protocols grant seats for a moment.
+func (h *history) meetsTheSwitch(c call) bool {
+	for _, upgrade := range h.during(gossips, span{0, c.to}) {
+		if stops := h.during(stopped, upgrade.span); len(stops) > 0 {
+			last := stops[len(stops)-1]
+			return c.overlaps(span{last.from, last.to + newsTime})
+		}
+	}
+	return false
+}
+
 // wasPaused reports whether c's gateway was paused during c. If it owned the key, nobody else knew of the seat that c held.
 func (h *history) wasPaused(c call) bool {
 	return slices.ContainsFunc(h.during(stalled, c.span), func(e *event) bool { return e.gateway == c.gateway && c.from <= e.from+settleTime })

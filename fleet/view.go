@@ -113,7 +113,9 @@ func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 	counts := f.policies.Counts.Status()
 	s.CountWaits, s.CountRetries = counts.Waited, counts.Busy
 	owners := f.policies.Owners.Stats()
-	s.OwnerWaits, s.OwnerTimeouts, s.OwnerRecords = owners.Asked, owners.TimedOut, owners.Records
+	s.OwnerWaits = owners.Asked
+	s.OwnerTimeouts = owners.TimedOut
+	s.OwnerRecords = owners.Records
 	s.CountSilent = len(counts.Silent)
 	for _, m := range slices.DeleteFunc(f.node.Members(), func(m cluster.Member) bool { return m.Self || m.State > cluster.Suspect }) {
 		s.Lag = append(s.Lag, telemetry.PeerLag{Node: m.Name, Lag: m.Lag})

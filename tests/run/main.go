@@ -101,7 +101,8 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, propertyTests, err := findTests(withGoroutines, func(string) bool { return true }, "rapid")
+	everyTest := func(string) bool { return true }
+	_, propertyTests, err := findTests(withGoroutines, everyTest, "rapid")
 	if err != nil {
 		return nil, err
 	}

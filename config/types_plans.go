@@ -10,6 +10,8 @@ type Plan struct {
 	Priority string               `yaml:"priority" enum:"critical,high,normal,low" doc:"queue priority, which overrides the route's priority; a policy's priority may raise it"`
 	Weight   *int                 `yaml:"weight" min:"1" max:"1000" doc:"queue weight for each customer on this plan; overrides backpressure.queue.default_weight"`
 
+	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" sparse:"view" doc:"time within which responses to this plan should begin, which overrides the route's latency_target"`
+
 	Fee            *Fee    `yaml:"fee" doc:"monthly fee, prorated by day"`
 	Prices         []Price `yaml:"prices" doc:"usage prices for this plan, which take precedence over the top-level prices"`
 	WholeAllowance bool    `yaml:"whole_allowance" sparse:"view" doc:"if true, a customer that joins mid-month gets the full included usage; the fee is still prorated"`

@@ -99,6 +99,8 @@ type Connections struct {
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
 	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"how long an idle connection stays open"`
 	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"timeout for the TCP and TLS handshakes"`
+
+	OnDisconnect string `yaml:"on_disconnect" default:"cancel" enum:"cancel,finish" sparse:"view" doc:"what happens to a request whose client leaves. 'cancel' closes its connection and frees its permit. 'finish' keeps both until the server answers or times out, which suits servers that don't notice a cancellation"`
 }
 
 // PoolTimeout bounds an endpoint's response time.
@@ -126,13 +128,16 @@ type Route struct {
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards that pool's responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers" doc:"how long a request counts as in flight: until the response ends ('body'), or until the response begins ('headers'), which suits event streams"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 
 	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from the 'split' list"`
 	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in the 'split' list, on every gateway"`
 	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON. Dimensions that read the JSON body use their default, and request.json is empty"`
+
+	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" words:"off=0" default:"off" sparse:"view" doc:"time within which a response should begin. A request that would miss it because of the pool's queue gets 503 at once. A plan's latency_target overrides it"`
+	Preemptible   bool     `yaml:"preemptible" sparse:"view" doc:"if true, the route's newest request is cancelled when a request of higher priority finds the pool full. The cancelled request gets 503 and is not charged"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients authenticate; if omitted, the route is public"`
 

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
+	"weir/internal/mono"
 	"weir/shaping"
 )
 
@@ -22,6 +23,9 @@ type Result struct {
 	Fault  Fault
 	Sent   bool      // bytes of the request may have reached the endpoint
 	Code   grpc.Code // see HeadCode
+
+	UploadEnd  mono.Time // when a streamed request body ended: 0 if there was none, and mono.Never if it had not ended
+	ClientLeft bool      // the client stopped waiting before the response began
 
 	rests bool // the endpoint asked to be left alone for a while
 }

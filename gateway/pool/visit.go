@@ -1,10 +1,7 @@
 package pool
 
 import (
-	"errors"
 	"math/rand/v2"
-	"net/http"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -147,20 +144,6 @@ func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	return verdict.Verdict{}
 }
 
-// queue waits for a seat.
-func (v *Visit) queue(class shaping.Class) verdict.Verdict {
-	p, since := v.Pool, mono.Now()
-	v.Request.Enter(request.StageQueue, since)
-	seat, refusal := p.gate.Enter(shaping.Ask{Class: class, Due: v.latest(), Client: v.Client}, since)
-	v.seat, v.Begun = seat, mono.Now()
-	v.Queued += v.Begun.Sub(since)
-	p.queueWaits.Waited(v.Begun.Sub(since))
-	if timedOut := refusal == shaping.QueueTimeout || refusal == shaping.TooLate; timedOut && p.gateConf.MaxLength == 0 {
-		refusal = shaping.QueueFull // it has only waited for the coordinator's answer
-	}
-	return queueVerdicts[refusal]
-}
-
 // Lease begins an attempt and returns its endpoint. It can refuse only the first attempt in a pool, as Retry picks the later
 // endpoints. hasFallback says that the route's fallback would answer if all breakers were open.
 func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
@@ -198,68 +181,6 @@ func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 		v.next, miss = v.Pool.balancer.Lease(v.hash, &v.tried, now)
 	}
 	return miss
-}
-
-// Report records how the attempt ended. response must stay valid until Retry has returned. After a fault it is not used, and the
-// lease ends here.
-func (v *Visit) Report(r Result, response *http1.Head) {
-	v.HeadAt = mono.Now()
-	if r.Fault == FaultReset && v.TimeoutField == http1.GRPCTimeout && v.HeadAt >= v.Due {
-		r.Fault = FaultTimeout // A gRPC endpoint resets the stream at the deadline that it was given.
-	}
-	v.Result = r
-	v.response = response
-	v.Sent = v.Sent || r.Sent
-	if v.Request.Trace.Recording {
-		s := v.Request.Stage()
-		s.Status, s.Code, s.Fault, s.Error = r.Status, r.Code, faults[r.Fault].name, r.Error
-		v.Request.Enter(request.StageResponse, v.HeadAt)
-	}
-	took := v.HeadAt.Sub(v.Begun)
-	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
-		v.lease.ServerError()
-	}
-	if r.Code != grpc.Awaited {
-		v.lease.Report(v.outcome(), took, v.HeadAt)
-	}
-	if r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable { // a 429 speaks to the client, not to the gateway
-		if d, ok := restAsked(response, r.Code); ok {
-			v.lease.Rest(d, v.HeadAt)
-			v.Result.rests = d > 0
-		}
-	}
-	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
-	if r.Fault != NoFault {
-		v.lease.Done(v.HeadAt)
-	} else if v.Pool.readsLoad {
-		v.observeHead(response)
-	}
-}
-
-// outcome is what the balancer learns from the last attempt. Statuses 502 to 504 and their gRPC equivalents count against the
-// endpoint. A 500 does not: it is usually the request's own fault.
-func (v *Visit) outcome() balancer.Outcome {
-	switch r := &v.Result; {
-	case v.clientTimedOut():
-		return balancer.Ignore
-	case r.Fault != NoFault:
-		return faults[r.Fault].outcome
-	case r.Status >= 502 && r.Status <= 504 || r.Code.Unhealthy():
-		return balancer.Failure
-	}
-	return balancer.Success
-}
-
-// clientTimedOut reports whether the last attempt failed on the client's own, shorter deadline, which says nothing about the
-// endpoint. A gRPC endpoint knows that deadline, and may report it.
-func (v *Visit) clientTimedOut() bool {
-	switch {
-	case !v.ByClient:
-		return false
-	case v.Result.Fault == NoFault:
-		return v.Result.Code == grpc.DeadlineExceeded
-	}
-	return v.HeadAt >= v.Due && v.Result.Fault == FaultTimeout
 }
 
 // Retry decides whether to repeat the last attempt, waits out the backoff, and picks the next endpoint. method is the one that
@@ -337,41 +258,6 @@ func Idempotent(method string) bool {
 	return false
 }
 
-// CallPiece notes that a piece of the response has arrived. A gRPC call counts as a success from then on: a stream that runs for
-// hours must not keep the permit of a half-open breaker. CallPiece, CallEnd and CallCut do nothing unless a status is awaited.
-func (v *Visit) CallPiece() {
-	if v.Result.Code == grpc.Awaited {
-		v.lease.Report(balancer.Success, v.HeadAt.Sub(v.Begun), v.HeadAt)
-	}
-}
-
-// CallEnd judges a gRPC call by its trailers, which may be nil, and sets Result.Code. It takes the load report from the
-// trailers of any response.
-func (v *Visit) CallEnd(trailers *http1.Head) {
-	if trailers != nil && len(trailers.Fields) > 0 && v.Pool.readsLoad {
-		v.observeReport(trailers, mono.Now())
-	}
-	if v.Result.Code != grpc.Awaited {
-		return
-	}
-	v.Result.Code = grpcStatus(trailers)
-	v.Request.NoteCallStatus(v.Result.Code)
-	outcome, now := v.outcome(), mono.Now()
-	if v.lease.Report(outcome, v.HeadAt.Sub(v.Begun), now); outcome == balancer.Failure {
-		v.lease.Broke(now)
-	}
-}
-
-// CallCut judges a gRPC call whose response broke off. Neither a timeout nor the client's deadline counts against the endpoint.
-func (v *Visit) CallCut(err error) {
-	now := mono.Now()
-	if v.Result.Code != grpc.Awaited || errors.Is(err, os.ErrDeadlineExceeded) || v.ByClient && now >= v.Due {
-		return
-	}
-	v.lease.Report(balancer.Fault, v.HeadAt.Sub(v.Begun), now)
-	v.lease.Broke(now)
-}
-
 // TakeSlot takes one of the pool's tunnel slots until Leave, in place of any that the request holds.
 func (v *Visit) TakeSlot() verdict.Verdict {
 	v.leaveSlot()
@@ -408,34 +294,6 @@ func (v *Visit) leaveSlot() {
 		v.slot.Add(-1)
 		v.slot = nil
 	}
-}
-
-// LeaveSeat gives back the seat, if the request has one.
-func (v *Visit) LeaveSeat(now mono.Time) {
-	v.work.End(now)
-	switch r := &v.Result; {
-	case v.seat == shaping.Seat{}:
-	case (r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable) && v.Client.Replayable(): // uploads are no samples
-		// The earlier attempts held the seat too, and were probably refused as quickly.
-		v.seat.LeaveRefused(v.sample(), v.HeadAt.Sub(v.Begun)*time.Duration(v.Tries), now)
-	default:
-		v.seat.Leave(v.sample(), v.HeadAt.Sub(v.Begun), now)
-	}
-}
-
-// sample is what the last attempt says about the endpoints' load. A 503 counts only if it asks for a rest, as others may be about
-// the request; the gate judges those by their pattern.
-// Streamed uploads are ignored: their duration depends mostly on the client.
-func (v *Visit) sample() shaping.Sample {
-	switch r := &v.Result; {
-	case v.HeadAt == 0 || !r.Sent || v.clientTimedOut() || !v.Client.Replayable():
-		return shaping.Ignore
-	case r.Fault == FaultTimeout || r.Fault == FaultReset || r.rests:
-		return shaping.Drop
-	case r.Fault != NoFault || r.Status == http.StatusServiceUnavailable || r.Code.Unserved():
-		return shaping.Ignore
-	}
-	return shaping.Success
 }
 
 // Release gives back the lease and the seat, once the endpoint has done its part.

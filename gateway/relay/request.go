@@ -5,6 +5,7 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -322,7 +323,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		case r.Request.Method() == "HEAD" && r.SentMethod() != "HEAD":
 			u.SkipBody()
 		}
-		result := pool.Result{Status: h.Status, Sent: true}
+		result := pool.Result{Status: h.Status, Sent: true, UploadEnd: r.upload.end()}
 		if u.HTTP2() {
 			result.Code = pool.HeadCode(h, u.Body.Left() != 0)
 		}
@@ -344,7 +345,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 
 // failed ends an attempt that got no response, and says whose fault that is.
 func (r *Relay) failed(err error) (pool.Result, error) {
-	result := pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}
+	result := pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error(), UploadEnd: r.upload.end()}
 	switch _, malformed := errors.AsType[http1.Fault](err); {
 	case malformed, err == errInterims, err == errSwitched:
 		result.Fault = pool.FaultProtocol
@@ -356,6 +357,7 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 		result.Fault, result.Sent, result.Client = pool.FaultClient, false, verdict.Verdict{Reason: verdict.TooLarge, Status: 431, Detail: err.Error()}
 	case errors.Is(err, conn.ErrAborted), err == errClientLeft:
 		result.Fault = pool.FaultClient
+		result.ClientLeft = true
 	case errors.Is(err, io.EOF):
 		result.Error = pool.FaultReset.String()
 	}
@@ -417,9 +419,9 @@ func (r *Relay) detach() *upstream.Conn {
 // upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read
 // everything. It owns the client's reader and Relay.kept until done is closed.
 type upload struct {
-	done    chan struct{}
-	allRead atomic.Bool   // only the last write is left
-	clock   atomic.Uint32 // which side has set the deadline for reading the response; 0: neither
+	done   chan struct{}
+	readAt atomic.Int64  // the mono.Time at which the client's last byte was read; 0 before that
+	clock  atomic.Uint32 // which side has set the deadline for reading the response; 0: neither
 
 	// Valid after done.
 	wrong verdict.Verdict // what the client did wrong
@@ -431,6 +433,14 @@ const (
 	clockOfUpload = 1 + iota
 	clockOfResponse
 )
+
+// end returns the value of [pool.Result.UploadEnd]. u may be nil.
+func (u *upload) end() mono.Time {
+	if u == nil {
+		return 0
+	}
+	return cmp.Or(mono.Time(u.readAt.Load()), mono.Never)
+}
 
 // await waits for the end of the upload for at most d, and reports whether it came.
 func (u *upload) await(d time.Duration) bool {
@@ -482,7 +492,9 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 		if keeping = keeping && len(r.kept)+len(piece) <= SmallBody; keeping {
 			r.kept = append(r.kept, piece...)
 		}
-		up.allRead.Store(c.Done())
+		if c.Done() {
+			up.readAt.CompareAndSwap(0, int64(mono.Now()))
+		}
 	}
 	if err != nil && err != io.EOF {
 		up.wrong = c.Fault(err)

@@ -79,7 +79,7 @@ func (r *Relay) Deliver() {
 	}
 	r.watchWeb(from)
 	if up := r.upload; up != nil {
-		if up.await(0) || up.allRead.Load() && up.await(lastPiece) {
+		if up.await(0) || up.readAt.Load() != 0 && up.await(lastPiece) {
 			r.stopUpload()
 		} else {
 			r.Client.CloseAfter() // the rest of the body would be taken for the next request

@@ -21,7 +21,7 @@ type Backpressure struct {
 type Signals struct {
 	CPU        Percent  `yaml:"cpu" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"CPU usage that counts as full load, as a percentage of the CPU available to this process"`
 	Memory     Percent  `yaml:"memory" default:"90%" min:"1%" max:"100%" words:"off=0" doc:"memory usage that counts as full load, as a percentage of the memory available to this process"`
-	QueueDelay Duration `yaml:"queue_delay" default:"50ms" min:"1ms" max:"1m" words:"off=0" doc:"queue delay that counts as full load, measured as the shortest recent wait in a pool's queue; a higher value tolerates bursts but adds latency"`
+	QueueDelay Duration `yaml:"queue_delay" default:"auto" min:"1ms" max:"1m" words:"auto=-1,off=0" doc:"delay in a pool's standing queue that counts as full load; a higher value tolerates bursts but adds latency. 'auto' is twice the service time, from 50ms up to max_wait, and sheds nothing until the queue has stood for four times max_wait"`
 	InFlight   int      `yaml:"inflight" default:"auto" min:"1" max:"10000000" words:"auto=0,off=-1" doc:"number of in-flight and queued requests that counts as full load; 'auto' is the capacity of all pools and their queues"`
 
 	Network          Size   `yaml:"network" default:"off" min:"1KiB" words:"off=0" sparse:"view" doc:"link capacity in bytes per second in each direction, such as 119MiB for 1 Gbit/s. Linux only"`
@@ -29,6 +29,9 @@ type Signals struct {
 
 	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report through ORCA, as vLLM and gRPC servers do. The pool's load_metric selects the metric. The reports are removed from responses to clients"`
 }
+
+// AutoQueueDelay is the value of Signals.QueueDelay that is written auto.
+const AutoQueueDelay Duration = -1
 
 // LoadShedding is how requests are shed.
 type LoadShedding struct {
@@ -45,7 +48,7 @@ type PriorityLevel struct {
 // Concurrency is how many requests a pool has in progress. Initial is 0 for auto.
 type Concurrency struct {
 	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"how the concurrency limit is set. 'fixed' (the default) allows connections.max requests per endpoint. 'gradient' adapts to response times, 'vegas' to the upstream's queue length, and 'aimd' to failures only"`
-	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. The limit drops below the default minimum only if the server returns 503 when overloaded"`
+	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. The limit drops below the default minimum only if the server is too small for it: it returns 503, or clients give up"`
 	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"initial concurrency limit, between 'min' and 'max'; ignored by the 'fixed' algorithm"`
 	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local' (the default), each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting"`

@@ -119,6 +119,9 @@ func (d Dispatcher) Observe(o Observation, requests int) {
 	}
 }
 
+// Tick is Gate.Tick. full says that requests wait while all permits are in use.
+func (d Dispatcher) Tick(full bool, now mono.Time) { d.Gate.tick(full, now) }
+
 // Crowding returns the flows for which Gate.Crowds is true. Of a band with more than most such flows, it lists most and sets many.
 func (d Dispatcher) Crowding(most int) (flows [Bands][]uint64, many [Bands]bool) {
 	g := d.Gate

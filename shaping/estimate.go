@@ -12,8 +12,11 @@ type Sample uint8
 
 const (
 	Success Sample = iota // answered: its latency counts
-	Ignore                // says nothing: it never reached the upstream, or its client left
+	Ignore                // says nothing: it never reached the upstream
 	Drop                  // a sign of overload: a timeout, a reset, or a 503 with Retry-After
+
+	// Abandoned is a request whose client stopped waiting for the response. The gate judges those, and an Estimator gets Ignore.
+	Abandoned
 )
 
 // Observation describes a request that has released its seat.
@@ -24,6 +27,8 @@ type Observation struct {
 	Now      mono.Time
 	Refused  bool   // see Seat.LeaveRefused; estimators go by Sample alone
 	Flow     uint64 // of the request, if the gate shares time and knows it; otherwise 0
+
+	Held time.Duration // from getting the permit to its release, if that is longer than RTT
 }
 
 // Estimator finds how many concurrent requests an upstream can handle. It reads no clock. Not safe for concurrent use.

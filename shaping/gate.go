@@ -274,30 +274,35 @@ func (g *Gate) restLocked() {
 
 // Leave releases the seat and reports k and rtt to the estimator. Under contention the estimator may miss successes, but never
 // drops. Further calls do nothing. It does not allocate, and locks only for waiters or an estimator.
-func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) { s.giveBack(k, false, rtt, now) }
+func (s *Seat) Leave(k Sample, rtt time.Duration, now mono.Time) {
+	s.giveBack(Observation{Sample: k, RTT: rtt, Now: now})
+}
+
+// LeaveAfter is Leave for a request that has held the permit for longer than rtt, as an upload or a stream does.
+func (s *Seat) LeaveAfter(held time.Duration, k Sample, rtt time.Duration, now mono.Time) {
+	s.giveBack(Observation{Sample: k, RTT: rtt, Now: now, Held: held})
+}
 
 // LeaveRefused is Leave for a request that the upstream refused, as it would when it is full. Such refusals cap an adaptive
 // limit at the upstream's size, even below the estimator's minimum.
 func (s *Seat) LeaveRefused(k Sample, rtt time.Duration, now mono.Time) {
-	s.giveBack(k, true, rtt, now)
+	s.giveBack(Observation{Sample: k, RTT: rtt, Now: now, Refused: true})
 }
 
-func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time) {
+func (s *Seat) giveBack(o Observation) {
 	g := s.gate
 	if g == nil {
 		return
 	}
 	s.gate = nil
-	var used int
-	var flow uint64
 	if s.timed {
-		flow = s.class.Flow
-		used = g.releaseSlow(&s.class, now)
+		o.Flow = s.class.Flow
+		o.InFlight = g.releaseSlow(&s.class, o.Now)
 	} else {
-		used = g.release(now)
+		o.InFlight = g.release(o.Now)
 	}
 	if t := g.tuner.Load(); t != nil {
-		g.observe(t, Observation{RTT: rtt, InFlight: used, Sample: k, Now: now, Refused: refused, Flow: flow})
+		g.observe(t, o)
 	}
 }
 
@@ -369,7 +374,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.floor = c.Floor
-		t.limit = t.ceiling.limit(t.resume.limit(c.Estimator.Limit()), t.floor)
+		t.limit = t.wanted()
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -13,6 +13,7 @@ type tuner struct {
 	estimator Estimator
 	relays    atomic.Bool // the gate is leased, so the estimator only passes observations on
 	resume    resume
+	slowStart slowStart
 	ceiling   ceiling
 	mix       *mix // nil until an observation has a flow
 	floor     int
@@ -25,7 +26,7 @@ func (g *Gate) observe(t *tuner, o Observation) {
 		t.estimator.Observe(o)
 		return
 	}
-	if o.Sample == Drop {
+	if o.Sample == Drop || o.Sample == Abandoned {
 		t.mu.Lock()
 	} else if !t.mu.TryLock() {
 		return
@@ -36,17 +37,56 @@ func (g *Gate) observe(t *tuner, o Observation) {
 
 // observeLocked is observe for a caller that holds t's mutex.
 func (g *Gate) observeLocked(t *tuner, o Observation) {
+	raw := o
+	raw.Held = max(o.Held, o.RTT)
+	scale := 1.0
 	if o.Flow != 0 && o.Sample == Success {
 		if t.mix == nil {
 			t.mix = new(mix)
 		}
-		o.RTT = t.mix.even(o.Flow, o.RTT, o.Now)
+		even := t.mix.even(o.Flow, o.RTT, o.Now)
+		scale = float64(even) / float64(max(1, o.RTT))
+		o.RTT = even
 	}
 	t.ceiling.observe(o)
-	if limit := t.ceiling.limit(t.resume.observe(t.estimator, o, t.limit), t.floor); limit != t.limit {
+	e, adapts := t.estimator.(adjustable)
+	if adapts {
+		t.slowStart.observe(e, raw, scale, t.limit)
+	}
+	if o.Sample == Abandoned {
+		o.Sample = Ignore
+	}
+	if t.slowStart.limit == 0 { // another limit would falsify the estimator's experiments
+		t.resume.observe(t.estimator, o, t.limit)
+	}
+	if limit := t.wanted(); limit != t.limit {
 		t.limit = limit
 		g.follow(t, o.Now)
 	}
+}
+
+// wanted returns the limit that the parts of t arrive at.
+func (t *tuner) wanted() int {
+	limit := t.slowStart.active(t.resume.limit(t.estimator.Limit()))
+	if t.slowStart.cut {
+		limit = max(limit, t.floor)
+	}
+	return t.ceiling.limit(limit, t.floor)
+}
+
+// Tick lets an adaptive limit act while no request ends. Call it every 100 ms.
+func (g *Gate) Tick(now mono.Time) {
+	w := gateState(g.word.Load())
+	g.tick(w&waiting != 0 && !w.room(), now)
+}
+
+// tick is Tick for a caller that knows whether requests wait while all permits are in use.
+func (g *Gate) tick(full bool, now mono.Time) {
+	g.withTuner(func(t *tuner) {
+		if e, adapts := t.estimator.(adjustable); adapts {
+			t.slowStart.tick(e, t.limit, full, now)
+		}
+	}, now)
 }
 
 // follow puts t's limit in force, if t is still the gate's. The caller holds t's mutex.
@@ -72,7 +112,7 @@ func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f(t)
-	t.limit = t.ceiling.limit(t.resume.limit(t.estimator.Limit()), t.floor)
+	t.limit = t.wanted()
 	g.follow(t, now)
 	return true
 }

@@ -1,6 +1,7 @@
 package shaping
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"iter"
@@ -73,6 +74,9 @@ type LoadConfig struct {
 	Global     bool          // the fleet's mean pressure counts
 	Network    float64       // bytes per second
 	Endpoints  float64       // share, at most 1
+
+	// AutoDelay makes QueueDelay a lower bound. The caller takes the value from [Backlog.Tolerance], for [Meter.SetTolerance].
+	AutoDelay bool `json:",omitzero"`
 }
 
 // Validate checks c. Its errors use the configuration's key names.
@@ -139,6 +143,7 @@ type Load struct {
 	Own   float64 // Level without Peers; this is sent to peers
 	Worst Signal  // the signal that sets Level
 	Known bool    // at least one signal is known
+	Burst bool    // the queue may still empty by itself, so it is no reason to shed
 	Parts [Signals]Part
 
 	Network   Part
@@ -192,7 +197,11 @@ type Meter struct {
 
 	network   Reading
 	endpoints Reading
+	tolerance Tolerance
 }
+
+// SetTolerance gives the queue's tolerance to the following ticks. It counts only with AutoDelay.
+func (m *Meter) SetTolerance(t Tolerance) { m.tolerance = t }
 
 // SetNetwork gives the reading of Network to the following ticks.
 func (m *Meter) SetNetwork(r Reading) { m.network = r }
@@ -223,7 +232,7 @@ func (m *Meter) Reshape(c LoadConfig) error {
 func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	elapsed := max(0, now.Sub(m.at))
 	m.at = now
-	var l Load
+	l := Load{Burst: m.config.AutoDelay && !m.tolerance.Lasting}
 	worst := 0.0
 	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Endpoints, Peers} {
 		p := &m.parts[s]
@@ -231,6 +240,9 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 		if full == 0 {
 			*p = Part{}
 			continue
+		}
+		if s == QueueDelay && m.config.AutoDelay {
+			full = max(full, m.tolerance.Delay.Seconds())
 		}
 		p.On = true
 		switch s {
@@ -296,6 +308,12 @@ type Backlog struct {
 
 	// A slow upstream frees no seat in most ticks, so its rate is measured since the older of two marks.
 	older, newer grantMark
+
+	// These are for Tolerance.
+	rate       float64   // permits given a second, as of the last tick with a queue
+	stoodSince mono.Time // when the present queue began; 0 if there is none
+	stoodAt    mono.Time // the last tick with a queue
+	lasting    bool
 }
 
 // grantMark is how many seats had been given at a time.
@@ -323,8 +341,11 @@ func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
 	}
 	if idle {
 		b.seats = 0
+		b.stoodSince = 0
 		return Reading{}
 	}
+	b.stoodSince = cmp.Or(b.stoodSince, now)
+	b.stoodAt = now
 	if first || elapsed <= 0 {
 		return Reading{Value: q.Standing.Seconds()}
 	}
@@ -339,6 +360,7 @@ func (b *Backlog) Tick(now mono.Time, q QueueState) Reading {
 	if rate == 0 {
 		return Reading{Value: q.Standing.Seconds()} // nobody gets a seat
 	}
+	b.rate = rate
 	return Reading{Value: float64(q.Waiting) / rate}
 }
 

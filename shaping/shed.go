@@ -145,6 +145,11 @@ func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
 			continue
 		}
 		known = true
+		if l.Burst && signal != Endpoints { // a pool's other signals all measure queues
+			s.delay = l.Parts[QueueDelay].Value
+			worst = max(worst, leastExcess)
+			continue
+		}
 		if signal == QueueDelay {
 			worst = max(worst, s.queueLocked(p, aim, ticks))
 			continue

@@ -25,6 +25,9 @@ const (
 	FrameEvery = 500 * time.Millisecond
 )
 
+// leastQueueDelay is the lowest value of queue_delay: auto. Clients hardly notice it.
+const leastQueueDelay = 50 * time.Millisecond
+
 // Features is a set of features that can be switched off under load.
 type Features uint32
 
@@ -88,6 +91,10 @@ func Compile(conf *config.Config) (*Settings, error) {
 	s := &Settings{enabled: true, onlySwitches: conf.Backpressure == nil, hints: b.Global,
 		node: shaping.LoadConfig{CPU: float64(b.Signals.CPU), Memory: float64(b.Signals.Memory), InFlight: max(0, b.Signals.InFlight), Global: global},
 		pool: shaping.LoadConfig{QueueDelay: b.Signals.QueueDelay, Global: global}}
+	if b.Signals.QueueDelay == config.AutoQueueDelay {
+		s.pool.QueueDelay = leastQueueDelay
+		s.pool.AutoDelay = true
+	}
 	s.node.Network = float64(b.Signals.Network)
 	s.pool.Endpoints = float64(b.Signals.Endpoints)
 	s.networkInterface = b.Signals.NetworkInterface
@@ -212,6 +219,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	// A pool's load is how long its queue delays newcomers, how full its seats and queue are, and what its endpoints report.
 	requests, worst, signal := 0, 0.0, ""
 	for _, p := range s.pools {
+		p.gate.Tick(now)
 		st := p.gate.Stats()
 		requests += st.InFlight + st.Waiting
 		r := p.readQueueLocked(&st, now)

@@ -60,13 +60,21 @@ func (p *Pool) reportWork(now mono.Time) {
 // readQueueLocked returns the readings of the pool's queue. own is the state of its gate.
 func (p *Pool) readQueueLocked(own *shaping.GateStats, now mono.Time) (r shaping.Readings) {
 	if s := p.fleet(); s != nil {
+		p.gauge.tolerate(s.Tolerance)
 		r[shaping.QueueDelay].Value = s.Backlog
 		r[shaping.InFlight].Value = permits.Occupancy(s.Running+s.Waiting, s.Limit, s.MaxLength)
 		return r
 	}
 	r[shaping.QueueDelay] = p.backlog.Tick(now, shaping.QueueState{Standing: p.gate.Delay(now), Waiting: own.Waiting, Waited: own.Waited})
+	p.gauge.tolerate(p.backlog.Tolerance(p.gate))
 	r[shaping.InFlight].Value = permits.Occupancy(own.InFlight+own.Waiting, own.Limit, own.MaxLength)
 	return r
+}
+
+func (g *gauge) tolerate(t shaping.Tolerance) {
+	if g.meter != nil {
+		g.meter.SetTolerance(t)
+	}
 }
 
 func (p *Pool) tickLocked(now mono.Time, r *shaping.Readings) shaping.Load {

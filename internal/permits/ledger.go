@@ -227,6 +227,9 @@ func (led *ledger) step(tick bool, now mono.Time) {
 	if tick || led.contended || led.prompt {
 		led.estimate(led.roundTrip, now)
 	}
+	if tick {
+		led.queue.Tick(led.short && led.held >= led.queue.Limit(), now)
+	}
 	led.shrink()
 	led.dispatch(now)
 	led.chooseMode(now)

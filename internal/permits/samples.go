@@ -62,6 +62,7 @@ func (r *recorder) Observe(o shaping.Observation) int {
 	if o.Sample == shaping.Ignore && !o.Refused {
 		return r.Limit()
 	}
+	o.Held = max(o.Held, o.RTT)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch last := len(r.records) - 1; {
@@ -69,6 +70,7 @@ func (r *recorder) Observe(o shaping.Observation) int {
 		sum := &r.records[last]
 		sum.requests++
 		sum.RTT += o.RTT
+		sum.Held += o.Held
 		sum.InFlight += o.InFlight
 		if sum.Flow != o.Flow {
 			sum.Flow = 0
@@ -86,6 +88,9 @@ func (r *recorder) Observe(o shaping.Observation) int {
 func alarms(kind shaping.Sample, refused bool) bool { return refused || kind == shaping.Drop }
 
 // take returns the samples since the last call. They are valid until the next.
+//
+// Two things have no field on the wire, so they take forms that the coordinator of release d5005b3 passes over. An abandoned request is
+// of kind Ignore and not refused. A sample of no requests gives the time for which those of the next sample held their permits.
 func (r *recorder) take(now mono.Time) []sample {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -101,6 +106,13 @@ func (r *recorder) take(now mono.Time) []sample {
 		}
 		if sum.Flow != 0 {
 			s.flow = max(1, uint8(sum.Flow))
+		}
+		if sum.Sample == shaping.Abandoned {
+			s.kind = shaping.Ignore
+			s.refused = false
+		}
+		if sum.Sample == shaping.Success && sum.Held > sum.RTT+sum.RTT/8 {
+			r.taken = append(r.taken, sample{kind: shaping.Ignore, latency: sum.Held / time.Duration(sum.requests)})
 		}
 		r.taken = append(r.taken, s)
 	}
@@ -128,7 +140,12 @@ func (led *ledger) collect(h *holder, samples []sample, now mono.Time) {
 	if led.estimator == nil {
 		return
 	}
+	var held time.Duration
 	for _, s := range samples {
+		if s.requests == 0 {
+			held = s.latency
+			continue
+		}
 		o := shaping.Observation{
 			RTT:      s.latency,
 			InFlight: s.inFlight + led.running - h.running,
@@ -136,6 +153,11 @@ func (led *ledger) collect(h *holder, samples []sample, now mono.Time) {
 			Now:      now.Add(-s.age),
 			Refused:  s.refused,
 			Flow:     uint64(s.flow),
+			Held:     held,
+		}
+		held = 0
+		if s.kind == shaping.Ignore && !s.refused {
+			o.Sample = shaping.Abandoned
 		}
 		if led.short { // permits on their way between members are in use too
 			o.InFlight = max(o.InFlight, led.held)

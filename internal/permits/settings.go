@@ -86,6 +86,8 @@ type Summary struct {
 	Backlog   float64            `json:"backlog,omitzero"` // the reading of shaping.QueueDelay
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 
+	Tolerance shaping.Tolerance `json:"tolerance,omitzero"`
+
 	Shedding     shaping.ShedStats       `json:"shedding,omitzero"`
 	Crowding     [shaping.Bands][]uint64 `json:"crowding,omitzero"` // see shaping.Dispatcher.Crowding
 	ManyCrowding [shaping.Bands]bool     `json:"many_crowding,omitzero"`

@@ -20,12 +20,13 @@ const (
 
 // reporter is the part of a ledger that measures the load, decides what is shed, and tells the members.
 type reporter struct {
-	backlog  shaping.Backlog
-	reading  float64 // of backlog
-	meter    *shaping.Meter
-	shedder  *shaping.Shedder // nil: nothing is shed
-	forecast predict.Gate
-	need     predict.Need // measured since the last summary
+	backlog   shaping.Backlog
+	reading   float64           // of backlog
+	tolerance shaping.Tolerance // of backlog
+	meter     *shaping.Meter
+	shedder   *shaping.Shedder // nil: nothing is shed
+	forecast  predict.Gate
+	need      predict.Need // measured since the last summary
 
 	last     []byte
 	lastAt   mono.Time
@@ -98,9 +99,11 @@ func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 	var r shaping.Readings
 	r[shaping.QueueDelay] = led.backlog.Tick(now, shaping.QueueState{Standing: stats.Delay, Waiting: stats.Waiting, Waited: stats.Waited})
 	led.reading = r[shaping.QueueDelay].Value
+	led.tolerance = led.backlog.Tolerance(led.queue.Gate)
 	if led.shedder == nil {
 		return
 	}
+	led.meter.SetTolerance(led.tolerance)
 	r[shaping.InFlight].Value = Occupancy(led.running+stats.Waiting, stats.Limit, led.settings.MaxLength)
 	led.meter.SetEndpoints(led.utilization())
 	load := led.meter.Tick(now, &r)
@@ -128,6 +131,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		MaxLength:   led.settings.MaxLength,
 		Delay:       stats.Delay,
 		Backlog:     led.reading,
+		Tolerance:   led.tolerance,
 		Pace:        led.queue.Pace(),
 		Forecast:    led.forecast.View(),
 		Need:        led.need,
@@ -148,7 +152,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		if h.load != nil {
 			s.Work = s.Work.Add(h.load.Work)
 		}
-		if h.settings != led.settings {
+		if h.settings.written() != led.settings.written() {
 			s.Differing = append(s.Differing, h.session.name)
 		}
 		for _, t := range h.calls[min(len(h.calls), h.idle()):] {
@@ -169,6 +173,12 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	slices.Sort(s.Differing)
 	slices.Sort(s.Local)
 	slices.Sort(s.Renamed)
+	return s
+}
+
+// written returns s as a gateway of release d5005b3 would send it for the same file.
+func (s Settings) written() Settings {
+	s.Signals.AutoDelay = false
 	return s
 }
 

@@ -1,0 +1,374 @@
+package shaping
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"weir/internal/mono"
+)
+
+// slowStart moves an adaptive limit by factors of two, as TCP's slow start and BBR's startup do. The estimators count responses and
+// take small steps, which suits a steady flood. A spike or an incident is over before they have moved.
+//
+// Let N be the limit and B the latency before a search. By Little's law, an upstream that completes X requests a second works on
+// X·B of them at once; its queue adds nothing to that. While the limit is reached, each step of a search ends in one of three ways:
+//
+//	X·B ≥ ¾·N             The upstream keeps up, so N doubles. This takes one response time.
+//	latency is still B    Long polls, streams or bursts take the permits, so N doubles. This takes three response times.
+//	otherwise             The upstream queues, and X·B is its size. The estimator goes on from there.
+//
+// X can't exceed the upstream's capacity, so a search overshoots its size by a factor of 2.7 at most. A search that finds nothing
+// makes the next one wait four times as long, unless throughput changes.
+//
+// When clients give up because the upstream is overloaded (see [abandonment]), the limit is cut. It falls until latency is back at
+// the baseline, and a search then raises it again. The zero value leaves the limit to the estimator.
+type slowStart struct {
+	limit int  // overrides the estimator's limit; 0 if it doesn't
+	cut   bool // the override began with a cut
+	spare int  // permits that were added because none came back
+
+	latency  meanLatency // B, which stands still during a search
+	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
+	step     searchStep
+
+	from         int       // the limit before the search; 0 if there is no search
+	began, ended mono.Time // of the latest search; a cut also ends one
+	pause        int       // response times from a search to the next
+	resumeAt     mono.Time // no search begins before this, while throughput stays near capacity
+	capacity     float64   // responses per ns at the end of the last search
+
+	releasedAt mono.Time     // the end of the latest request, or when the latest spare permit was added
+	stallWait  time.Duration // how long after that another is added
+	busyAt     mono.Time     // when the limit was last reached or cut
+
+	abandonment abandonment
+}
+
+const (
+	keepsUp      = 0.75 // of the limit
+	cutFactor    = 4
+	leastStep    = 5 * time.Millisecond // stands in for a shorter response time, which a scheduler's pause would hide
+	stepTimes    = 3                    // response times until latency shows a new limit
+	leastSample  = 16                   // responses to judge latency by
+	patientStep  = 10                   // response times after which fewResponses will do
+	fewResponses = 4
+
+	flatLatency  = 1.15 // times B, plus two standard errors
+	fullLatency  = 1.5  // times B means a queue, whatever the noise
+	baselineRise = 1.1  // in a step that has permits to spare
+
+	firstPause, lastPause = 8, 64 // response times between searches
+
+	firstStall = 200 * time.Millisecond
+	cutLasts   = 16 // times the wait of the abandoned requests, while the limit isn't reached
+)
+
+// searchStep sums up the responses under one limit.
+type searchStep struct {
+	began     mono.Time
+	reached   bool          // all permits were in use
+	abandoned bool          // a client gave up
+	repeated  bool          // the step before had the same limit, and no result
+	full      int           // responses that found all permits in use
+	held      time.Duration // the sum of the times for which they held their permits
+	latency   meanLatency
+}
+
+func (s *searchStep) add(latency float64, held time.Duration, full bool) {
+	s.latency.add(latency, math.MaxInt)
+	s.held += held
+	if full {
+		s.full++
+	}
+}
+
+// adjustable is an estimator that a search can move.
+type adjustable interface {
+	Estimator
+	learner
+	within(limit float64) float64
+}
+
+func lowest(e adjustable) int  { return int(e.within(0)) }
+func highest(e adjustable) int { return int(e.within(maxSeats)) }
+
+// active returns the limit to apply, given the one that would apply otherwise.
+func (s *slowStart) active(own int) int { return cmp.Or(s.limit, own) + s.spare }
+
+// observe takes the end of a request, at a time when the given limit applied. scale is the factor of [mix] for its flow.
+func (s *slowStart) observe(e adjustable, o Observation, scale float64, limit int) {
+	s.releasedAt = o.Now
+	s.stallWait = 0
+	if o.InFlight > limit && o.Now.Add(-o.Held) < s.ended { // the upstream has yet to get the lower limit
+		s.step = searchStep{began: o.Now}
+	}
+	if o.InFlight >= limit {
+		s.reach(o.Now)
+	}
+	switch o.Sample {
+	case Success:
+		s.abandonment.respond(o)
+		s.respond(o, scale, limit)
+	case Abandoned:
+		s.step.abandoned = true
+		if s.abandonment.abandon(o, limit, s.baseline) {
+			s.cutTo(min(limit, o.InFlight)/cutFactor, o.Now)
+		}
+	case Drop:
+		s.drop(e, o.Now)
+	}
+	s.judge(e, limit, o.Now)
+}
+
+// tick acts on the time that has passed. full says that requests wait, and that all permits are in use.
+func (s *slowStart) tick(e adjustable, limit int, full bool, now mono.Time) {
+	if full {
+		s.reach(now)
+		s.addSpare(e, limit, now)
+	} else if s.stallWait == 0 {
+		s.releasedAt = now
+	}
+	s.judge(e, limit, now)
+}
+
+func (s *slowStart) reach(now mono.Time) {
+	s.busyAt = now
+	if !s.step.reached && s.from == 0 { // the responses before this moment had fewer permits
+		s.step = searchStep{began: now}
+	}
+	s.step.reached = true
+}
+
+func (s *slowStart) respond(o Observation, scale float64, limit int) {
+	sent := o.Now.Add(-o.Held)
+	if sent < s.ended { // it has met the queue of a higher limit
+		return
+	}
+	latency := scale * float64(o.Held)
+	if o.Now >= s.step.began { // a fleet reports late while it has permits to spare
+		s.step.add(latency, o.Held, o.InFlight >= limit)
+	}
+
+	// The first responses are those of the shortest requests, so a new mean needs the slower ones that were sent with them.
+	memory := max(4*leastSample, limit)
+	straggler := s.latency.count < memory && sent < s.began
+	if s.from == 0 || straggler {
+		s.latency.add(latency, memory)
+	}
+	if s.ended == 0 && s.latency.count <= 2*leastSample {
+		s.baseline = s.latency.mean
+	}
+}
+
+func (s *slowStart) responseTime() time.Duration {
+	return max(leastStep, time.Duration(min(s.latency.mean, float64(time.Hour))))
+}
+
+// addSpare adds a permit if none has come back for a long time. The response to its request shows whether the upstream
+// has stalled, or whether long polls hold the others.
+func (s *slowStart) addSpare(e adjustable, limit int, now mono.Time) {
+	s.releasedAt = cmp.Or(s.releasedAt, now)
+	wait := max(firstStall, stepTimes*s.responseTime(), s.stallWait)
+	if s.cut {
+		wait = max(wait, 2*s.abandonment.wait)
+	}
+	if now.Sub(s.releasedAt) < wait || limit >= highest(e) {
+		return
+	}
+	s.spare++
+	s.releasedAt = now
+	s.stallWait = wait + wait/2
+}
+
+// judge ends the step if there is a result.
+func (s *slowStart) judge(e adjustable, limit int, now mono.Time) {
+	step := s.step
+	seen := &step.latency
+	elapsed := now.Sub(step.began)
+	busy := float64(step.held) / float64(max(elapsed, s.responseTime()))
+	working := busy * min(1, s.latency.mean/max(1, seen.mean))
+	mayGrow := step.reached && limit < highest(e) && s.maySearch(limit, now)
+	if mayGrow && working >= keepsUp*float64(limit) && (s.from == 0 || working*(1-seen.noise()) >= keepsUp*float64(limit)) {
+		s.double(e, limit, now)
+		if seen.count >= fewResponses { // B may have included a queue that has drained since
+			s.latency.mean = min(s.latency.mean, seen.high()*max(1, float64(limit)/busy))
+		}
+		return
+	}
+	if !s.isOver(limit, elapsed) {
+		return
+	}
+
+	s.learn()
+	flat := seen.mean <= s.latency.mean*min(flatLatency+2*s.noise(), fullLatency)
+	noise := s.noise()
+	s.step = searchStep{began: now}
+	steady := float64(step.full) >= fullShare*float64(seen.count)
+	rate := float64(seen.count) / float64(elapsed)
+	switch {
+	case !step.reached && (!step.abandoned || flat || s.from == 0):
+		s.rest(e, flat, now)
+	case s.from == 0 && !(flat && mayGrow):
+		s.hold(rate, seen.count, flat)
+	case s.from > 0 && !step.repeated && flat == steady: // latency lags behind a queue, and a burst's last responses are its slowest
+		s.step.repeated = true
+	case flat && mayGrow:
+		s.double(e, limit, now)
+	default:
+		s.capacity = rate
+		s.settle(e, max(working, float64(limit)*s.latency.mean/(fullLatency*seen.mean)), noise, now)
+	}
+}
+
+// isOver reports whether the step has lasted long enough to judge it by its latency.
+func (s *slowStart) isOver(limit int, elapsed time.Duration) bool {
+	enough := min(leastSample, max(limit, fewResponses))
+	switch {
+	case elapsed < stepTimes*s.responseTime():
+		return false
+	case !s.step.reached:
+		return true
+	case elapsed >= patientStep*s.responseTime():
+		enough = fewResponses
+	}
+	return s.step.latency.count >= enough
+}
+
+// learn updates B and the baseline at the end of a step.
+func (s *slowStart) learn() {
+	seen := &s.step.latency
+	if margin := flatLatency + 2*s.noise(); seen.count >= fewResponses {
+		faster := seen.mean*margin < s.latency.mean
+		slower := seen.mean > s.latency.mean*margin && s.from == 0
+		if faster || slower {
+			s.latency = *seen
+		}
+	}
+	if !s.step.reached && !s.step.abandoned && seen.count > 0 {
+		s.baseline *= baselineRise
+	}
+	if s.latency.count >= fewResponses {
+		s.baseline = min(s.baseline, s.latency.high())
+	}
+}
+
+// queues reports whether latency is well above the baseline.
+func (s *slowStart) queues() bool { return s.latency.mean > fullLatency*s.baseline }
+
+func (s *slowStart) maySearch(limit int, now mono.Time) bool {
+	return s.from > 0 || now >= s.resumeAt && s.latency.count >= min(limit, fewResponses)
+}
+
+// noise returns the standard error of the ratio between the step's latency and B.
+func (s *slowStart) noise() float64 { return math.Hypot(s.latency.noise(), s.step.latency.noise()) }
+
+func (s *slowStart) double(e adjustable, limit int, now mono.Time) {
+	if s.from == 0 {
+		s.from = max(1, limit-s.spare)
+		s.began = now
+	}
+	s.limit = min(2*limit, highest(e))
+	s.spare = 0
+	s.step = searchStep{began: now}
+}
+
+// rest follows a step in which permits were left over.
+func (s *slowStart) rest(e adjustable, flat bool, now mono.Time) {
+	if s.from > 0 && flat {
+		s.baseline = s.latency.mean
+	}
+	switch {
+	case s.from > 0 && s.limit >= e.Limit():
+		s.handOver(e, float64(s.limit), float64(s.limit)/gain, now)
+	case s.cut && now.Sub(s.busyAt) > cutLasts*s.abandonment.wait:
+		s.limit = 0
+		s.cut = false
+	}
+	s.from = 0
+	s.spare = 0
+}
+
+// hold follows a step between two searches, in which the limit was reached.
+func (s *slowStart) hold(rate float64, responses int, flat bool) {
+	margin := 2 / math.Sqrt(float64(responses))
+	if rate > s.capacity*(gain+margin) || rate*(fullLatency+margin) < s.capacity {
+		s.resumeAt = 0
+	}
+	if !flat { // otherwise the spare permits are needed until the next search
+		s.spare = 0
+	}
+}
+
+// settle ends a search at which the upstream worked on size requests at once, if each takes B.
+func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
+	gained := size > float64(s.from)*(flatLatency+2*noise)
+	shrunk := !gained && s.queues()
+	if gained {
+		s.baseline = s.latency.mean
+	} else if shrunk {
+		size *= s.baseline / s.latency.mean
+	}
+	switch {
+	case s.cut && gain*size < float64(lowest(e)): // the estimator's minimum would overload this upstream again
+		s.limit = int(math.Ceil(gain * size))
+	case s.cut || gained || shrunk:
+		s.handOver(e, math.Ceil(size), size, now)
+	default:
+		s.limit = 0
+	}
+	s.holdOff(gained, now)
+}
+
+// handOver makes the estimator go on from limit. The gradient takes knee instead, because it runs above that much of the time.
+func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
+	if _, twoLevels := e.(*gradient); twoLevels {
+		limit = knee
+	}
+	e.adopt(Learned{Seats: limit, Baseline: time.Duration(min(s.latency.mean, s.baseline)), Settled: true}, now)
+	s.limit = 0
+	s.cut = false
+}
+
+// holdOff ends the search, and sets when the next may begin.
+func (s *slowStart) holdOff(gained bool, now mono.Time) {
+	s.pause = min(max(4*s.pause, firstPause), lastPause)
+	if gained {
+		s.pause = firstPause
+	}
+	s.resumeAt = now.Add(time.Duration(s.pause) * s.responseTime())
+	s.ended = now
+	s.from = 0
+	s.spare = 0
+	s.step = searchStep{began: now}
+}
+
+// drop leaves a timeout or a refusal to the estimator, and begins no search while they go on.
+func (s *slowStart) drop(e adjustable, now mono.Time) {
+	passed := s.limit / 2
+	switch {
+	case s.from == 0:
+		s.resumeAt = max(s.resumeAt, now.Add(stepTimes*s.responseTime()))
+		return
+	case s.cut:
+		s.limit = max(s.from, passed)
+	case passed > s.from:
+		s.handOver(e, float64(passed), float64(passed)/gain, now)
+	default:
+		s.limit = 0
+	}
+	s.holdOff(false, now)
+}
+
+// cutTo lowers the limit. The latencies so far include the upstream's queue, so they are forgotten.
+func (s *slowStart) cutTo(limit int, now mono.Time) {
+	overshot := s.from > 0
+	s.limit = max(1, limit)
+	s.cut = true
+	s.busyAt = now
+	s.holdOff(true, now)
+	s.latency.count = 0
+	if !overshot {
+		s.resumeAt = 0
+	}
+}

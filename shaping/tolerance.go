@@ -1,0 +1,38 @@
+package shaping
+
+import "time"
+
+// Tolerance says how much queueing is normal for a pool.
+type Tolerance struct {
+	Delay   time.Duration `json:"delay,omitzero"`   // the queue delay that counts as full load
+	Lasting bool          `json:"lasting,omitzero"` // the queue has stood for too long to be a burst
+}
+
+const (
+	toleratedServices = 2 // service times of delay keep the upstream busy although requests arrive at random
+	burstWaits        = 4 // a queue is a burst until it has stood for so many times the longest wait
+	burstServices     = 4 // and for so many service times, in which an adaptive limit can grow
+)
+
+// Tolerance returns the tolerance at the last Tick, for the queue of g. Call it after each Tick.
+//
+// Shedding a burst gains nothing, because the queue refuses by itself what would wait too long. Under a lasting overload, the same
+// number of requests is refused either way, and shedding spares the others their wait.
+func (b *Backlog) Tolerance(g *Gate) Tolerance {
+	g.mu.Lock()
+	maxWait := g.config.MaxWait
+	g.mu.Unlock()
+	limit := gateState(g.word.Load()).limit()
+
+	service := maxWait
+	if b.rate > 0 {
+		service = time.Duration(min(float64(limit)/b.rate, time.Hour.Seconds()) * float64(time.Second))
+	}
+	switch {
+	case b.stoodSince != 0 && b.at.Sub(b.stoodSince) > max(burstWaits*maxWait, burstServices*service):
+		b.lasting = true
+	case b.at.Sub(b.stoodAt) > max(time.Second, toleratedServices*service): // shedding empties the queue now and then
+		b.lasting = false
+	}
+	return Tolerance{Delay: min(toleratedServices*service, maxWait), Lasting: b.lasting}
+}

@@ -24,6 +24,7 @@ type morning struct {
 	workers int
 	slower  float64 // share by which the service time is longer than usual
 	pause   int     // the second at which the upstream stops for 300 ms; 0 is never
+	hasty   bool    // requests wait 50 ms in the queue, not 500 ms
 }
 
 // outcome counts requests. Slow ones spent over twice the service time at the upstream.
@@ -34,7 +35,7 @@ const (
 	simLimit = 300 // requests a second, with a burst of a fifth
 )
 
-// play runs a gateway that has just started. control is "limit", or the algorithm of a gate with a queue of 500 ms.
+// play runs a gateway that has just started. control is "limit", or the algorithm of a gate.
 func (d morning) play(m *Memory, control string, date int, seed uint64, out *outcome) {
 	type job struct {
 		seat     shaping.Seat
@@ -53,6 +54,10 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 		tokens, latencies float64
 		answers           float64
 	)
+	conf.MaxWait = 500 * time.Millisecond
+	if d.hasty {
+		conf.MaxWait = 50 * time.Millisecond
+	}
 	if a, err := shaping.ParseAlgorithm(control); err == nil {
 		conf.Estimator, _ = shaping.NewEstimator(shaping.EstimatorConfig{Algorithm: a})
 	}
@@ -62,7 +67,7 @@ func (d morning) play(m *Memory, control string, date int, seed uint64, out *out
 	}
 	admit := func() {
 		for ; len(queue) > 0; queue = queue[1:] {
-			if now.Sub(queue[0]) > 500*time.Millisecond {
+			if now.Sub(queue[0]) > conf.MaxWait {
 				out.refused++
 				continue
 			}
@@ -148,6 +153,7 @@ func TestSimulation(t *testing.T) {
 		m := learn(control)
 		for _, d := range []morning{usualMorning,
 			{name: "right, ramp of 30 s", peak: 550, ramp: 30, workers: 250},
+			{name: "right, no ramp, queue of 50 ms", peak: 550, ramp: 0.001, workers: 250, hasty: true},
 			{name: "right, pause of 300 ms in the ramp", peak: 550, ramp: 3, workers: 250, pause: 7},
 			{name: "too high: a third of the demand", peak: 180, ramp: 3, workers: 250},
 			{name: "too low: twice the demand", peak: 1100, ramp: 3, workers: 250},

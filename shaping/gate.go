@@ -374,6 +374,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.floor = c.Floor
+		t.slowStart.forecast.maxWait = c.MaxWait
 		t.limit = t.wanted()
 	}
 	g.mu.Lock()

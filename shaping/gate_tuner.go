@@ -12,7 +12,6 @@ type tuner struct {
 	mu        sync.Mutex
 	estimator Estimator
 	relays    atomic.Bool // the gate is leased, so the estimator only passes observations on
-	resume    resume
 	slowStart slowStart
 	ceiling   ceiling
 	mix       *mix // nil until an observation has a flow
@@ -56,8 +55,9 @@ func (g *Gate) observeLocked(t *tuner, o Observation) {
 	if o.Sample == Abandoned {
 		o.Sample = Ignore
 	}
+	t.slowStart.forecast.count(o, t.limit)
 	if t.slowStart.limit == 0 { // another limit would falsify the estimator's experiments
-		t.resume.observe(t.estimator, o, t.limit)
+		t.estimator.Observe(o)
 	}
 	if limit := t.wanted(); limit != t.limit {
 		t.limit = limit
@@ -67,7 +67,7 @@ func (g *Gate) observeLocked(t *tuner, o Observation) {
 
 // wanted returns the limit that the parts of t arrive at.
 func (t *tuner) wanted() int {
-	limit := t.slowStart.active(t.resume.limit(t.estimator.Limit()))
+	limit := t.slowStart.active(t.estimator.Limit())
 	if t.slowStart.cut {
 		limit = max(limit, t.floor)
 	}

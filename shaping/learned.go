@@ -77,6 +77,21 @@ func (g *gradient) learned() Learned {
 	return l
 }
 
+// skipSearch stands in for the first pair of rounds, because the upstream has just failed to keep up with twice the limit.
+func (g *gradient) skipSearch() {
+	if g.begun > 0 {
+		return
+	}
+	if g.descending {
+		g.knee = g.within(g.knee * (1 - descent))
+	}
+	g.begun++
+	g.low = false
+	g.fresh = false
+	g.searching = false
+	g.begin(2 * g.limit)
+}
+
 func (g *gradient) adopt(l Learned, now mono.Time) {
 	g.knee = g.within(l.Seats)
 	g.limit = int(g.knee)
@@ -90,6 +105,10 @@ func (g *gradient) adopt(l Learned, now mono.Time) {
 	g.early = earlyAnswers
 	if l.Settled {
 		g.begun = startPairs
-		g.halt(g.knee, 0)
+		g.starting = false
+		g.descending = false
+		g.fresh = false
+		g.searching = false
+		g.begin(g.limit)
 	}
 }

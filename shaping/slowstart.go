@@ -32,6 +32,7 @@ type slowStart struct {
 	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
 	step     searchStep
 
+	passed int // the limit of the step before
 	from         int       // the limit before the search; 0 if there is no search
 	began, ended mono.Time // of the latest search; a cut also ends one
 	pause        int       // response times from a search to the next
@@ -43,6 +44,7 @@ type slowStart struct {
 	busyAt     mono.Time     // when the limit was last reached or cut
 
 	abandonment abandonment
+	forecast forecast
 }
 
 const (
@@ -207,8 +209,8 @@ func (s *slowStart) judge(e adjustable, limit int, now mono.Time) {
 	steady := float64(step.full) >= fullShare*float64(seen.count)
 	rate := float64(seen.count) / float64(elapsed)
 	switch {
-	case !step.reached && (!step.abandoned || flat || s.from == 0):
-		s.rest(e, flat, now)
+	case !step.reached && (flat || s.from == 0):
+		s.rest(e, now)
 	case s.from == 0 && !(flat && mayGrow):
 		s.hold(rate, seen.count, flat)
 	case s.from > 0 && !step.repeated && flat == steady: // latency lags behind a queue, and a burst's last responses are its slowest
@@ -216,7 +218,7 @@ func (s *slowStart) judge(e adjustable, limit int, now mono.Time) {
 	case flat && mayGrow:
 		s.double(e, limit, now)
 	default:
-		s.capacity = rate
+		s.capacity = max(rate, float64(s.passed)*keepsUp/s.latency.mean)
 		s.settle(e, max(working, float64(limit)*s.latency.mean/(fullLatency*seen.mean)), noise, now)
 	}
 }
@@ -248,13 +250,10 @@ func (s *slowStart) learn() {
 	if !s.step.reached && !s.step.abandoned && seen.count > 0 {
 		s.baseline *= baselineRise
 	}
-	if s.latency.count >= fewResponses {
+	if s.latency.count >= leastSample || s.cut && s.latency.count >= fewResponses {
 		s.baseline = min(s.baseline, s.latency.high())
 	}
 }
-
-// queues reports whether latency is well above the baseline.
-func (s *slowStart) queues() bool { return s.latency.mean > fullLatency*s.baseline }
 
 func (s *slowStart) maySearch(limit int, now mono.Time) bool {
 	return s.from > 0 || now >= s.resumeAt && s.latency.count >= min(limit, fewResponses)
@@ -268,14 +267,15 @@ func (s *slowStart) double(e adjustable, limit int, now mono.Time) {
 		s.from = max(1, limit-s.spare)
 		s.began = now
 	}
-	s.limit = min(2*limit, highest(e))
+	s.passed = limit
+	s.limit = min(max(2*limit, s.forecast.next(limit, s.responseTime())), highest(e))
 	s.spare = 0
 	s.step = searchStep{began: now}
 }
 
 // rest follows a step in which permits were left over.
-func (s *slowStart) rest(e adjustable, flat bool, now mono.Time) {
-	if s.from > 0 && flat {
+func (s *slowStart) rest(e adjustable, now mono.Time) {
+	if s.from > 0 {
 		s.baseline = s.latency.mean
 	}
 	switch {
@@ -303,11 +303,14 @@ func (s *slowStart) hold(rate float64, responses int, flat bool) {
 // settle ends a search at which the upstream worked on size requests at once, if each takes B.
 func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 	gained := size > float64(s.from)*(flatLatency+2*noise)
-	shrunk := !gained && s.queues()
+	shrunk := !gained && s.latency.mean > congested*s.baseline
+	if size*fullLatency < float64(s.forecast.Seats) {
+		s.forecast.cancel()
+	}
 	if gained {
 		s.baseline = s.latency.mean
 	} else if shrunk {
-		size *= s.baseline / s.latency.mean
+		size *= gain * s.baseline / s.latency.mean
 	}
 	switch {
 	case s.cut && gain*size < float64(lowest(e)): // the estimator's minimum would overload this upstream again
@@ -316,6 +319,9 @@ func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 		s.handOver(e, math.Ceil(size), size, now)
 	default:
 		s.limit = 0
+		if g, ok := e.(*gradient); ok {
+			g.skipSearch()
+		}
 	}
 	s.holdOff(gained, now)
 }
@@ -332,7 +338,7 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 
 // holdOff ends the search, and sets when the next may begin.
 func (s *slowStart) holdOff(gained bool, now mono.Time) {
-	s.pause = min(max(4*s.pause, firstPause), lastPause)
+	s.pause = min(4*max(s.pause, firstPause), lastPause)
 	if gained {
 		s.pause = firstPause
 	}
@@ -345,15 +351,14 @@ func (s *slowStart) holdOff(gained bool, now mono.Time) {
 
 // drop leaves a timeout or a refusal to the estimator, and begins no search while they go on.
 func (s *slowStart) drop(e adjustable, now mono.Time) {
-	passed := s.limit / 2
 	switch {
 	case s.from == 0:
 		s.resumeAt = max(s.resumeAt, now.Add(stepTimes*s.responseTime()))
 		return
 	case s.cut:
-		s.limit = max(s.from, passed)
-	case passed > s.from:
-		s.handOver(e, float64(passed), float64(passed)/gain, now)
+		s.limit = s.passed
+	case s.passed > s.from:
+		s.handOver(e, float64(s.passed), float64(s.passed)/gain, now)
 	default:
 		s.limit = 0
 	}
@@ -365,6 +370,7 @@ func (s *slowStart) cutTo(limit int, now mono.Time) {
 	overshot := s.from > 0
 	s.limit = max(1, limit)
 	s.cut = true
+	s.forecast.cancel()
 	s.busyAt = now
 	s.holdOff(true, now)
 	s.latency.count = 0

@@ -105,7 +105,7 @@ func TestLongPredictDays(t *testing.T) {
 			if noise := sent[1] / 33; refused[1]+slow[1] > refused[0]+slow[0]+noise {
 				t.Errorf("%s, %s: fewer requests were served in time with the forecast", control, d.name)
 			}
-			if d.name == "right" && refused[1] >= refused[0] {
+			if d.name == "right" && refused[1] >= max(1, refused[0]) {
 				t.Errorf("%s: the forecast saved no refusals", control)
 			}
 		}

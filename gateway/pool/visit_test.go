@@ -56,7 +56,9 @@ func TestSeatsAreSamples(t *testing.T) {
 	f(shaping.Drop, false, Result{Status: 503, Sent: true, rests: true})
 	f(shaping.Drop, false, Result{Fault: FaultTimeout, Sent: true})
 	f(shaping.Drop, false, Result{Fault: FaultReset, Sent: true})
-	f(shaping.Ignore, true, Result{Fault: FaultTimeout, Sent: true})
+	f(shaping.Abandoned, true, Result{Fault: FaultTimeout, Sent: true})
+	f(shaping.Abandoned, false, Result{Fault: FaultClient, Sent: true, ClientLeft: true})
+	f(shaping.Abandoned, false, Result{Status: 200, Sent: true, ClientLeft: true})
 	f(shaping.Ignore, false, Result{Fault: FaultConnect})
 	f(shaping.Ignore, false, Result{Fault: FaultClient, Sent: true})
 	f(shaping.Ignore, false, Result{Fault: FaultProtocol, Sent: true})
@@ -65,9 +67,11 @@ func TestSeatsAreSamples(t *testing.T) {
 		f(want, false, Result{Status: 200, Sent: true, Code: c})
 	}
 	f(shaping.Drop, false, Result{Status: 200, Sent: true, Code: grpc.Unavailable, rests: true})
-	v := Visit{Client: client{streamed: true}, Begun: 1, HeadAt: 100, Result: Result{Status: 200, Sent: true}}
-	if got := v.sample(); got != shaping.Ignore {
-		t.Errorf("a streamed upload: %v", got)
+	f(shaping.Ignore, false, Result{Status: 200, Sent: true, UploadEnd: mono.Never})
+	f(shaping.Ignore, false, Result{Fault: FaultClient, Sent: true, ClientLeft: true, UploadEnd: mono.Never})
+	v := Visit{Client: client{streamed: true}, Begun: 1, HeadAt: 100, Result: Result{Status: 200, Sent: true, UploadEnd: 70}}
+	if got := v.sample(); got != shaping.Success || v.waited() != 30 {
+		t.Errorf("a streamed upload is sample %v of %v, want a success of 30ns", got, v.waited())
 	}
 }
 

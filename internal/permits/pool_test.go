@@ -284,8 +284,8 @@ func TestForecastSurvivesTheCoordinator(t *testing.T) {
 				}
 				tick()
 			}
-			s := w.offer(queues, 200, flow{band: normal, load: 0.4, work: usual})
-			w.run(20 * time.Second)
+			s := w.offer(queues, 800, flow{band: normal, load: 0.4, work: 10 * usual})
+			w.run(40 * time.Second)
 
 			// The night passes, and the estimator starts from the beginning.
 			for _, settings := range []Settings{fixed(1), adaptive(shaping.AIMD)} {
@@ -297,7 +297,7 @@ func TestForecastSurvivesTheCoordinator(t *testing.T) {
 			w.gateways[0].draining = true
 			day = day.AddDate(0, 0, 1)
 			w.stop(w.gateways[0])
-			s.measure(4 * time.Second)
+			s.measure(8 * time.Second)
 			served = s.served(0)
 		})
 		return served

@@ -1,0 +1,81 @@
+package shaping
+
+import (
+	"time"
+
+	"weir/internal/mono"
+)
+
+// Expectation is what an upstream usually handles. The zero value expects nothing.
+type Expectation struct {
+	Seats   int
+	Latency time.Duration
+}
+
+// Served sums up the responses that a gate's estimator was offered.
+type Served struct {
+	Answers  int
+	Full     int           // of them, when no seat was free
+	Latency  time.Duration // their sum
+	Strained bool          // a request was dropped, or latency contradicted the expectation
+}
+
+// Served returns the sums since its last call.
+func (g *Gate) Served(now mono.Time) (s Served) {
+	g.withTuner(func(t *tuner) {
+		f := &t.slowStart.forecast
+		s = f.served
+		f.served = Served{}
+	}, now)
+	return s
+}
+
+// Expect lets an adaptive limit grow faster up to e.Seats, within the estimator's bounds. A sign of overload cancels that at
+// once. Further calls then do nothing until Served has reported it.
+// Expect reports whether the gate's algorithm takes expectations.
+func (g *Gate) Expect(e Expectation, now mono.Time) (ok bool) {
+	g.withTuner(func(t *tuner) {
+		_, ok = t.estimator.(adjustable)
+		if f := &t.slowStart.forecast; ok && !f.served.Strained {
+			f.Expectation = e
+		}
+	}, now)
+	return ok
+}
+
+// forecast speeds up a search where the queue can't bridge its steps, because a response takes longer than a request may wait.
+type forecast struct {
+	Expectation
+	maxWait time.Duration
+	served  Served
+}
+
+// forecastFactor is by how much a step raises the limit towards an Expectation.
+const forecastFactor = 4
+
+// count adds an observation made under limit to the sums.
+func (f *forecast) count(o Observation, limit int) {
+	switch o.Sample {
+	case Drop:
+		f.cancel()
+	case Success:
+		f.served.Answers++
+		f.served.Latency += o.RTT
+		if o.InFlight >= limit {
+			f.served.Full++
+		}
+	}
+}
+
+func (f *forecast) cancel() {
+	f.Seats = 0
+	f.served.Strained = true
+}
+
+// next returns the limit that may follow one which the upstream has kept up with, or 0.
+func (f *forecast) next(limit int, responseTime time.Duration) int {
+	if responseTime <= f.maxWait || float64(responseTime) > fullLatency*float64(f.Latency) {
+		return 0
+	}
+	return min(f.Seats, forecastFactor*limit)
+}

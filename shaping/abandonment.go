@@ -30,6 +30,7 @@ const (
 	leastAbandoned = 4    // requests, or the whole limit if that is less
 	abandonedShare = 0.25 // of the responses at least
 	silentGaps     = 5    // times the mean gap without a response is unusual
+	leastSilence   = time.Second
 )
 
 // respond takes a response.
@@ -67,7 +68,7 @@ func (a *abandonment) abandon(o Observation, limit int, baseline float64) bool {
 	}
 
 	wait := a.abandoned.mean()
-	silent := float64(o.Now.Sub(a.respondedAt)) > max(wait/2, silentGaps*a.gap, baseline)
+	silent := float64(o.Now.Sub(a.respondedAt)) > max(float64(leastSilence), wait/2, silentGaps*a.gap, baseline)
 	slow := a.answered.count >= 2 && a.answered.mean() > fullLatency*baseline && wait > baseline
 	many := a.abandoned.count >= abandonedShare*a.answered.count
 	if !silent && !(slow && many) {

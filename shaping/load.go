@@ -314,6 +314,7 @@ type Backlog struct {
 	stoodSince mono.Time // when the present queue began; 0 if there is none
 	stoodAt    mono.Time // the last tick with a queue
 	lasting    bool
+	lowest     int // the lowest limit since the queue began
 }
 
 // grantMark is how many seats had been given at a time.

@@ -20,7 +20,14 @@ type day struct {
 	shares    bool          // the server runs all requests at once, instead of queueing them
 	traffic   string        // steady, spike, batches, stall or retries
 	load      float64       // the work that clients ask for, as a share of the capacity
-	impatient float64       // the load of a second tenant, which gives up after a third of the service time
+	others    others
+}
+
+// others are the clients of a second tenant, whose requests don't count.
+type others struct {
+	load    float64       // as if their requests took the usual service time
+	work    time.Duration // they take this long, without using a worker
+	timeout time.Duration
 }
 
 func (d day) String() string {
@@ -52,7 +59,7 @@ func (d day) changes() (stall, final time.Duration) {
 type call struct {
 	Ticket
 	work      time.Duration
-	impatient bool
+	other     bool
 	counts    bool
 	retries   int
 	due, sent mono.Time
@@ -96,14 +103,15 @@ type world struct {
 	working  calendar // by the progress at which each request is done
 	progress float64
 
-	from, until  mono.Time // requests that are first sent in this time count
+	settles      time.Duration // after the last change, until requests count
+	from, until  mono.Time     // requests that are first sent in this time count
 	sent, served int
-	trace        func(*world)
+	lowest       int // of the limit
 }
 
 // newWorld returns a world with the recommended settings. The oracle has the server's size as a fixed limit, and sheds nothing.
 func newWorld(d day, oracle bool) *world {
-	w := &world{day: d, now: 1, size: d.workers, random: newSimRandom(d.seed), dice: newSimRandom(^d.seed)}
+	w := &world{day: d, now: 1, size: d.workers, settles: 10 * d.service, lowest: math.MaxInt, random: newSimRandom(d.seed), dice: newSimRandom(^d.seed)}
 	conf := GateConfig{Limit: d.workers, MaxLength: 1024, MaxWait: d.maxWait()}
 	if !oracle {
 		conf.Limit = DefaultMax
@@ -119,12 +127,12 @@ func (w *world) after(d time.Duration, do func()) {
 	heap.Push(&w.calendar, appointment{float64(w.now) + float64(d), do})
 }
 
-// run returns the percentage of requests that were served in time, from ten response times after the last change.
+// run returns the percentage of requests that were served in time.
 func (w *world) run() float64 {
 	stall, final := w.changes()
 	capacity := float64(w.workers) / w.service.Seconds()
 	length := max(30*w.service, 2*w.timeout(), time.Duration(1000/capacity*float64(time.Second)))
-	w.from = mono.Time(final + 10*w.service)
+	w.from = mono.Time(final + w.settles)
 	if stall > 0 { // the requests of the stall are still waiting or being repeated
 		w.from = w.from.Add(w.timeout())
 		w.after(stall, func() { w.size = max(1, w.workers/10) })
@@ -132,7 +140,7 @@ func (w *world) run() float64 {
 	}
 	w.until = w.from.Add(length)
 	w.arrive(false)
-	if w.impatient > 0 {
+	if w.others.load > 0 {
 		w.arrive(true)
 	}
 	w.tick()
@@ -159,13 +167,13 @@ func (w *world) step() {
 	w.work()
 }
 
-func (w *world) arrive(impatient bool) {
+func (w *world) arrive(other bool) {
 	if w.now > w.until {
 		return
 	}
 	load := w.load
-	if _, final := w.changes(); impatient {
-		load = w.impatient
+	if _, final := w.changes(); other {
+		load = w.others.load
 	} else if w.traffic == "spike" && w.now < mono.Time(final) {
 		load /= 10
 	}
@@ -177,7 +185,7 @@ func (w *world) arrive(impatient bool) {
 	}
 	for range count {
 		work := lognormal(w.service, w.spread)(w.random)
-		c := &call{work: work, impatient: impatient, counts: w.now >= w.from && !impatient}
+		c := &call{work: work, other: other, counts: w.now >= w.from && !other}
 		if w.traffic == "retries" {
 			c.retries = 2
 		}
@@ -187,14 +195,14 @@ func (w *world) arrive(impatient bool) {
 		w.send(c)
 		w.dispatch()
 	}
-	w.after(time.Duration(pause), func() { w.arrive(impatient) })
+	w.after(time.Duration(pause), func() { w.arrive(other) })
 }
 
 func (w *world) send(c *call) {
 	c.Owner = c
 	c.due = w.now.Add(c.work + w.timeout())
-	if c.impatient {
-		c.due = w.now.Add(w.service / 3)
+	if c.other {
+		c.due = w.now.Add(w.others.timeout)
 	}
 	class := Class{Band: Normal}
 	if w.shedder != nil && w.shedder.Shed(Normal, w.dice.Uint32()) && w.queue.Gate.Crowds(class) {
@@ -233,7 +241,11 @@ func (w *world) dispatch() {
 		c.sent = w.now
 		c.holds = true
 		w.running++
-		w.line = append(w.line, c)
+		if c.other {
+			w.after(w.others.work, func() { w.end(c, Success) })
+		} else {
+			w.line = append(w.line, c)
+		}
 		w.after(c.due.Sub(w.now), func() {
 			if w.end(c, Abandoned) {
 				w.retry(c)
@@ -271,6 +283,7 @@ func (w *world) tick() {
 		return
 	}
 	stats := w.queue.Gate.Stats()
+	w.lowest = min(w.lowest, stats.Limit)
 	w.queue.Tick(stats.Waiting > 0, w.now)
 	var r Readings
 	r[QueueDelay] = w.backlog.Tick(w.now, QueueState{Standing: w.queue.Gate.Delay(w.now), Waiting: stats.Waiting, Waited: stats.Waited})
@@ -278,7 +291,4 @@ func (w *world) tick() {
 	w.meter.SetTolerance(w.backlog.Tolerance(w.queue.Gate))
 	load := w.meter.Tick(w.now, &r)
 	w.shedder.Tick(w.now, &load)
-	if w.trace != nil {
-		w.trace(w)
-	}
 }

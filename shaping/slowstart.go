@@ -21,8 +21,8 @@ import (
 // X can't exceed the upstream's capacity, so a search overshoots its size by a factor of 2.7 at most. A search that finds nothing
 // makes the next one wait four times as long, unless throughput changes.
 //
-// When clients give up because the upstream is overloaded (see [abandonment]), the limit is cut. It falls until latency is back at
-// the baseline, and a search then raises it again. The zero value leaves the limit to the estimator.
+// When clients give up because the upstream is overloaded (see [abandonment]), the limit is cut until responses
+// arrive again, and a search then raises it. The zero value leaves the limit to the estimator.
 type slowStart struct {
 	limit int  // overrides the estimator's limit; 0 if it doesn't
 	cut   bool // the override began with a cut
@@ -32,7 +32,7 @@ type slowStart struct {
 	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
 	step     searchStep
 
-	passed int // the limit of the step before
+	passed       int       // the limit of the step before
 	from         int       // the limit before the search; 0 if there is no search
 	began, ended mono.Time // of the latest search; a cut also ends one
 	pause        int       // response times from a search to the next
@@ -44,12 +44,11 @@ type slowStart struct {
 	busyAt     mono.Time     // when the limit was last reached or cut
 
 	abandonment abandonment
-	forecast forecast
+	forecast    forecast
 }
 
 const (
-	keepsUp      = 0.75 // of the limit
-	cutFactor    = 4
+	keepsUp      = 0.75                 // of the limit
 	leastStep    = 5 * time.Millisecond // stands in for a shorter response time, which a scheduler's pause would hide
 	stepTimes    = 3                    // response times until latency shows a new limit
 	leastSample  = 16                   // responses to judge latency by
@@ -62,8 +61,9 @@ const (
 
 	firstPause, lastPause = 8, 64 // response times between searches
 
-	firstStall = 200 * time.Millisecond
-	cutLasts   = 16 // times the wait of the abandoned requests, while the limit isn't reached
+	firstStall = 200 * time.Millisecond // at least, without a release, until a permit is added
+	cutFactor  = 4                      // leaves the upstream time to work off the abandoned requests
+	cutLasts   = 16                     // times the wait of the abandoned requests, while the limit isn't reached
 )
 
 // searchStep sums up the responses under one limit.
@@ -83,6 +83,11 @@ func (s *searchStep) add(latency float64, held time.Duration, full bool) {
 	if full {
 		s.full++
 	}
+}
+
+// isHeldElsewhere reports whether the responses account for less than a quarter of the permits.
+func (s *searchStep) isHeldElsewhere(limit int, elapsed time.Duration) bool {
+	return 4*s.held.Seconds() < float64(limit)*elapsed.Seconds()
 }
 
 // adjustable is an estimator that a search can move.
@@ -110,6 +115,10 @@ func (s *slowStart) observe(e adjustable, o Observation, scale float64, limit in
 	}
 	switch o.Sample {
 	case Success:
+		if s.cut && s.baseline == 0 && o.Held > s.abandonment.wait { // the first response shows that nobody waited long enough
+			s.limit = 0
+			s.cut = false
+		}
 		s.abandonment.respond(o)
 		s.respond(o, scale, limit)
 	case Abandoned:
@@ -158,7 +167,7 @@ func (s *slowStart) respond(o Observation, scale float64, limit int) {
 	if s.from == 0 || straggler {
 		s.latency.add(latency, memory)
 	}
-	if s.ended == 0 && s.latency.count <= 2*leastSample {
+	if s.baseline == 0 || s.ended == 0 && s.latency.count <= 2*leastSample {
 		s.baseline = s.latency.mean
 	}
 }
@@ -185,41 +194,68 @@ func (s *slowStart) addSpare(e adjustable, limit int, now mono.Time) {
 
 // judge ends the step if there is a result.
 func (s *slowStart) judge(e adjustable, limit int, now mono.Time) {
+	seen := &s.step.latency
+	elapsed := now.Sub(s.step.began)
+	busy := float64(s.step.held) / float64(max(elapsed, s.responseTime()))
+	working := busy * min(1, s.latency.mean/max(1, seen.mean))
+	certain := working
+	if s.from > 0 { // a search that goes on by luck would overshoot much further
+		certain *= 1 - seen.noise()
+	}
+	switch {
+	case certain >= keepsUp*float64(limit) && s.mayGrow(e, limit, now):
+		s.forgetQueue(float64(limit) / busy)
+		s.double(e, limit, now)
+	case s.isOver(limit, elapsed):
+		s.learn()
+		s.conclude(e, limit, working, now)
+	}
+}
+
+// forgetQueue lowers B after a step in which the upstream kept up, because B may include a queue that has drained since.
+// lag is the limit over the permits that the step's responses account for.
+func (s *slowStart) forgetQueue(lag float64) {
+	if seen := &s.step.latency; seen.count >= fewResponses {
+		s.latency.mean = min(s.latency.mean, seen.high()*max(1, lag))
+	}
+	if s.cut && s.isNear(s.baseline) {
+		s.latency.mean = s.baseline
+	}
+}
+
+// isNear reports whether B may well be that latency. A few responses can all be short by chance, whatever their variance is.
+func (s *slowStart) isNear(latency float64) bool {
+	ratio := s.latency.mean / latency
+	return ratio <= fullLatency && ratio*(1+3/math.Sqrt(float64(s.latency.count))) >= 1
+}
+
+// conclude ends a step by its latency. working is X·B.
+func (s *slowStart) conclude(e adjustable, limit int, working float64, now mono.Time) {
 	step := s.step
 	seen := &step.latency
-	elapsed := now.Sub(step.began)
-	busy := float64(step.held) / float64(max(elapsed, s.responseTime()))
-	working := busy * min(1, s.latency.mean/max(1, seen.mean))
-	mayGrow := step.reached && limit < highest(e) && s.maySearch(limit, now)
-	if mayGrow && working >= keepsUp*float64(limit) && (s.from == 0 || working*(1-seen.noise()) >= keepsUp*float64(limit)) {
-		s.double(e, limit, now)
-		if seen.count >= fewResponses { // B may have included a queue that has drained since
-			s.latency.mean = min(s.latency.mean, seen.high()*max(1, float64(limit)/busy))
-		}
-		return
-	}
-	if !s.isOver(limit, elapsed) {
-		return
-	}
-
-	s.learn()
-	flat := seen.mean <= s.latency.mean*min(flatLatency+2*s.noise(), fullLatency)
+	rate := float64(seen.count) / float64(now.Sub(step.began))
 	noise := s.noise()
-	s.step = searchStep{began: now}
+	flat := seen.mean <= s.latency.mean*min(flatLatency+2*noise, fullLatency)
 	steady := float64(step.full) >= fullShare*float64(seen.count)
-	rate := float64(seen.count) / float64(elapsed)
+	mayDouble := flat && s.mayGrow(e, limit, now)
+
+	// Latency lags behind a steady queue, and the last responses of a burst are its slowest.
+	doubtful := flat == steady && !step.repeated && !step.isHeldElsewhere(limit, now.Sub(step.began))
+
+	s.step = searchStep{began: now}
 	switch {
 	case !step.reached && (flat || s.from == 0):
 		s.rest(e, now)
-	case s.from == 0 && !(flat && mayGrow):
+	case s.from == 0 && !mayDouble:
 		s.hold(rate, seen.count, flat)
-	case s.from > 0 && !step.repeated && flat == steady: // latency lags behind a queue, and a burst's last responses are its slowest
+	case s.from > 0 && doubtful:
 		s.step.repeated = true
-	case flat && mayGrow:
+	case mayDouble:
 		s.double(e, limit, now)
 	default:
-		s.capacity = max(rate, float64(s.passed)*keepsUp/s.latency.mean)
-		s.settle(e, max(working, float64(limit)*s.latency.mean/(fullLatency*seen.mean)), noise, now)
+		s.capacity = max(rate, float64(s.from)/s.latency.mean)
+		byLatency := float64(limit) * s.latency.mean / (fullLatency * seen.mean) // in case long polls hold some permits
+		s.settle(e, max(working, byLatency), noise, now)
 	}
 }
 
@@ -231,8 +267,8 @@ func (s *slowStart) isOver(limit int, elapsed time.Duration) bool {
 		return false
 	case !s.step.reached:
 		return true
-	case elapsed >= patientStep*s.responseTime():
-		enough = fewResponses
+	case elapsed >= patientStep*s.responseTime() || s.step.isHeldElsewhere(limit, elapsed):
+		enough = min(enough, fewResponses)
 	}
 	return s.step.latency.count >= enough
 }
@@ -250,13 +286,15 @@ func (s *slowStart) learn() {
 	if !s.step.reached && !s.step.abandoned && seen.count > 0 {
 		s.baseline *= baselineRise
 	}
-	if s.latency.count >= leastSample || s.cut && s.latency.count >= fewResponses {
+	// The first responses after a cut are those of the shortest requests.
+	if s.step.began.Sub(s.ended) >= stepTimes*s.responseTime() && s.latency.count >= leastSample {
 		s.baseline = min(s.baseline, s.latency.high())
 	}
 }
 
-func (s *slowStart) maySearch(limit int, now mono.Time) bool {
-	return s.from > 0 || now >= s.resumeAt && s.latency.count >= min(limit, fewResponses)
+func (s *slowStart) mayGrow(e adjustable, limit int, now mono.Time) bool {
+	maySearch := now >= s.resumeAt && s.latency.count >= min(limit, fewResponses)
+	return s.step.reached && (s.from > 0 || maySearch) && limit < highest(e)
 }
 
 // noise returns the standard error of the ratio between the step's latency and B.
@@ -323,7 +361,8 @@ func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 			g.skipSearch()
 		}
 	}
-	s.holdOff(gained, now)
+	unsure := s.cut && size < fewResponses
+	s.holdOff(gained || unsure, now)
 }
 
 // handOver makes the estimator go on from limit. The gradient takes knee instead, because it runs above that much of the time.
@@ -336,10 +375,10 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 	s.cut = false
 }
 
-// holdOff ends the search, and sets when the next may begin.
-func (s *slowStart) holdOff(gained bool, now mono.Time) {
+// holdOff ends the search, and sets when the next may begin: soon, or after a longer pause than the last.
+func (s *slowStart) holdOff(soon bool, now mono.Time) {
 	s.pause = min(4*max(s.pause, firstPause), lastPause)
-	if gained {
+	if soon {
 		s.pause = firstPause
 	}
 	s.resumeAt = now.Add(time.Duration(s.pause) * s.responseTime())

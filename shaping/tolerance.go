@@ -12,6 +12,7 @@ const (
 	toleratedServices = 2 // service times of delay keep the upstream busy although requests arrive at random
 	burstWaits        = 4 // a queue is a burst until it has stood for so many times the longest wait
 	burstServices     = 4 // and for so many service times, in which an adaptive limit can grow
+	grownLimit        = 3 // a limit that has grown by this factor may still catch up with the queue
 )
 
 // Tolerance returns the tolerance at the last Tick, for the queue of g. Call it after each Tick.
@@ -28,7 +29,15 @@ func (b *Backlog) Tolerance(g *Gate) Tolerance {
 	if b.rate > 0 {
 		service = time.Duration(min(float64(limit)/b.rate, time.Hour.Seconds()) * float64(time.Second))
 	}
+	if b.stoodSince == b.at && !b.lasting {
+		b.lowest = limit
+	}
+	b.lowest = min(b.lowest, limit)
 	switch {
+	case limit/grownLimit >= b.lowest && b.stoodSince != 0:
+		b.lowest = limit / 2
+		b.stoodSince = b.at
+		b.lasting = false
 	case b.stoodSince != 0 && b.at.Sub(b.stoodSince) > max(burstWaits*maxWait, burstServices*service):
 		b.lasting = true
 	case b.at.Sub(b.stoodAt) > max(time.Second, toleratedServices*service): // shedding empties the queue now and then

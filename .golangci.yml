@@ -1,5 +1,5 @@
 # golangci-lint v2. `make lint` runs it on the lines that are new since the last release.
-# gofmt, go vet and staticcheck (which includes `unused`) check all lines there, so they don't run here again.
+# `make lint-all` runs staticcheck and all of go vet. Those analyze every dependency, which takes too long for each change.
 version: "2"
 
 linters:
@@ -11,14 +11,21 @@ linters:
     - errcheck
     - errorlint
     - forbidigo
+    - govet
     - ineffassign
     - intrange
     - misspell
     - nilerr
     - nolintlint
     - unconvert
+    - unused
     - wastedassign
   settings:
+    govet:
+      disable-all: true
+      enable: [appends, assign, atomic, bools, composites, copylocks, defers, errorsas, httpresponse, ifaceassert, nilfunc, shift,
+        sigchanyzer, slog, stdmethods, stringintconv, structtag, testinggoroutine, tests, timeformat, unmarshal, unreachable,
+        unusedresult, waitgroup]
     errorlint: {comparison: false} # io.EOF comes unwrapped from the readers that compare it
     errcheck:
       exclude-functions:
@@ -39,6 +46,9 @@ linters:
       - {path: '(^tests/|_test\.go)', linters: [forbidigo]} # inside a synctest bubble sleeping is free
       # These helpers return a response whose body they have read and closed.
       - {path: '_test\.go', linters: [bodyclose], source: '\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first)\('}
+
+formatters:
+  enable: [gofmt]
 
 issues:
   max-issues-per-linter: 0

@@ -64,7 +64,7 @@ test: deps ## unit and black-box tests; installs the programs they need (ALSO="r
 unit: deps ## unit and property tests
 	@$(SUITES) unit
 
-race: deps ## the short ones of the request path, the fleet and the stores, under the race detector
+race: deps ## the short ones of the packages in which requests or gateways share state, under the race detector
 	@$(SUITES) race
 
 test-fleet: deps ## one short run of each fleet mechanism, and upgrades from the last release
@@ -100,7 +100,7 @@ bin/jaeger: tests/servers/testdata/jaeger/go.mod
 test-console: console/node_modules $(if $(WEIR_BIN),,build) ## the console in Chromium; part of test-long
 	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
-test-all: deps ## test, test-engines, test-long, test-install, test-kubernetes and the whole race suite, with one summary
+test-all: deps lint ## lint, then test, test-engines, test-long, test-install, test-kubernetes and the whole race suite, with one summary
 	@$(SUITES) unit blackbox race-all engines long install kubernetes
 
 fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies

@@ -15,6 +15,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -38,9 +39,10 @@ var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
 // waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
 var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
 
-// slowToRace are the packages above the request path. They take minutes to compile and to load configurations under the race
-// detector, so only the race-all suite has them.
-var slowToRace = regexp.MustCompile(`^weir/(admin|alerts|analytics|app|cli|config|demo|overlay|overview|simulate|tests|internal/(api|billing))(/|$)`)
+// racedPackages are those in which requests or gateways share state. Compiling and running under the race detector is slow,
+// so only the race-all suite has the others.
+var racedPackages = regexp.MustCompile(`^weir/(balancer|cluster|fleet|limiter|shaping|internal/(h2|socket)|` +
+	`gateway(/(cache|conn|policy|pool|quota|relay|tunnel|upstream|internal/preempt))?)$`)
 
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now()}
@@ -69,7 +71,16 @@ func runSuites(r *runner, names []string) error {
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return suites[name] == nil }) {
 		return fmt.Errorf("name one or more suites: %s (got %q)", strings.Join(slices.Sorted(maps.Keys(suites)), ", "), names)
 	}
+
+	// The race detector needs every package compiled again. That fills the time in which earlier suites wait for their servers.
+	var ahead sync.WaitGroup
+	if slices.Contains(names[1:], "race") {
+		ahead.Go(func() { suites["race"][0].compile("nice", "-n", "19") })
+	}
 	for _, name := range names {
+		if name == "race" {
+			ahead.Wait()
+		}
 		r.runSuite(name, suites[name])
 	}
 	return nil
@@ -93,16 +104,13 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	withGoroutines, err := withCode(slices.DeleteFunc(slices.Clone(unit), slowToRace.MatchString), startsGoroutine)
-	if err != nil {
-		return nil, err
-	}
+	raced := slices.DeleteFunc(slices.Clone(unit), func(pkg string) bool { return !racedPackages.MatchString(pkg) })
 	withProcesses, err := withCode(unit, startsProcess)
 	if err != nil {
 		return nil, err
 	}
 	everyTest := func(string) bool { return true }
-	_, propertyTests, err := findTests(withGoroutines, everyTest, "rapid")
+	_, propertyTests, err := findTests(raced, everyTest, "rapid")
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +151,7 @@ func findSuites() (map[string][]job, error) {
 	suites := map[string][]job{
 		"quick":      {unitTests(quick, "-short", "-skip="+slowTests), blackbox("-run=" + smokeTests)},
 		"unit":       {unitTests(unit, "-skip="+longSimulations.String())},
-		"race":       {unitTests(withGoroutines, "-race", "-short", "-skip="+propertyTests)},
+		"race":       {unitTests(raced, "-race", "-short", "-skip="+propertyTests)},
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
 		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=3")},

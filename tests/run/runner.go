@@ -64,14 +64,16 @@ func (r *runner) runSuite(name string, jobs []job) {
 }
 
 // compile fills the build cache for the job, and returns how long that took. Linking is left to go test, which also reports errors.
-func (j job) compile() time.Duration {
+// prefix is a command that runs the go command.
+func (j job) compile(prefix ...string) time.Duration {
 	began := time.Now()
-	args := []string{"list", "-export", "-test", "-deps"}
+	args := append(prefix, "go", "list", "-export", "-test", "-deps")
 	if slices.Contains(j.flags, "-race") {
 		args = append(args, "-race")
 	}
-	cmd := exec.Command("go", append(args, j.packages...)...)
+	cmd := exec.Command(args[0], append(args[1:], j.packages...)...)
 	cmd.Dir = j.dir
+	cmd.Env = append(cmd.Environ(), "GOGC=400") // the compiler then spends less time on its garbage
 	_ = cmd.Run()
 	if j.binary {
 		cmd := exec.Command("sh", "-c", `go list -export -deps -tags="$WEIR_TAGS" weir`)

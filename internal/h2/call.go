@@ -21,6 +21,8 @@ type Call struct {
 	headBytes int      // of all heads
 	final     bool     // the final head has arrived
 	response  Response // the final head
+
+	interrupted bool // see Interrupt
 }
 
 // Response is a response head, interim or final. It is valid until its call is closed.
@@ -42,6 +44,7 @@ func (k *Call) Begin(c *Client) {
 	k.reserved, k.opened, k.toHead, k.tunnel = true, false, false, false
 	clear(k.heads)
 	k.heads, k.taken, k.headBytes, k.final = k.heads[:0], 0, 0, false
+	k.interrupted = false
 }
 
 // Ask queues a request head without waiting; Flush sends it. It fails with [ErrNotActedOn], [ErrTooLong] or [ErrNoConnect], or because
@@ -145,8 +148,24 @@ func (k *Call) ReadHead() (*Response, error) {
 		if k.err != nil {
 			return nil, k.err
 		}
+		if k.interrupted {
+			return nil, errCut
+		}
 		k.readable.Wait()
 	}
+}
+
+// Interrupt makes ReadHead fail instead of waiting, until Resume. Unlike Cancel, it leaves the stream open. Any goroutine may call it.
+func (k *Call) Interrupt() { k.setInterrupted(true) }
+
+// Resume undoes Interrupt.
+func (k *Call) Resume() { k.setInterrupted(false) }
+
+func (k *Call) setInterrupted(interrupted bool) {
+	k.conn.mu.Lock()
+	defer k.conn.mu.Unlock()
+	k.interrupted = interrupted
+	k.readable.Signal()
 }
 
 // Cancel ends the call in both directions, and resets the stream if it was opened. Blocked calls fail.

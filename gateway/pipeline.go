@@ -47,6 +47,12 @@ func (g *Gateway) handle(c *client.Exchange) {
 		x.bill.FindPayer()
 		x.refuse(v)
 	}
+
+	// With on_disconnect: finish, the request keeps its permit until the endpoint has answered, though the client waits no more.
+	if x.relay.Unfinished() {
+		x.cache.Leave() // the response will not be stored, so other requests must not wait for it
+		x.relay.Finish()
+	}
 }
 
 // decide is serve for a listener whose clients send the requests themselves, and only ask whether they may.
@@ -175,7 +181,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			continue
 		}
 
-		// It has not. Try a stale response, then the route's fallback.
+		// It has not. Try a stale response, then the route's fallback, unless the request must keep its permit.
+		if relay.Unfinished() {
+			return v
+		}
 		visit.Release(mono.Now())
 		switch {
 		case x.cache.Rescue(v):
@@ -238,6 +247,12 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 			return v
 		}
 		result := relay.Attempt(endpoint)
+		if relay.Unfinished() {
+			visit.Abandon(result)
+			v = result.Verdict()
+			v.Close = true // an HTTP/1 connection can't serve another request until the endpoint has answered
+			return v
+		}
 		visit.Report(result, relay.Response)
 		if !visit.Retry(relay.SentMethod()) {
 			break

@@ -49,12 +49,13 @@ type framer interface {
 
 // What a channel is doing.
 const (
-	phaseIdle    = iota // waiting for a request
-	phaseReading        // reading a head, or dropping an unwanted body; a drain shortens this
-	phaseActive         // serving a request
-	phaseWaiting        // waiting for an endpoint
-	phaseEnded          // another goroutine has ended that wait
-	phaseTunnel         // the connection was upgraded
+	phaseIdle       = iota // waiting for a request
+	phaseReading           // reading a head, or dropping an unwanted body; a drain shortens this
+	phaseActive            // serving a request
+	phaseWaiting           // waiting for an endpoint
+	phaseEnded             // another goroutine has ended that wait
+	phaseTunnel            // the connection was upgraded
+	phaseOutlasting        // waiting for an endpoint, though the client waits no more
 
 	phaseBits = 3
 	phaseMask = 1<<phaseBits - 1
@@ -67,6 +68,16 @@ func (c *channel) endWait(state uint64) {
 	c.ending.Lock()
 	defer c.ending.Unlock()
 	if state&phaseMask == phaseWaiting && c.state.CompareAndSwap(state, state&^phaseMask|phaseEnded) {
+		c.upstream.Load().Abort()
+	}
+}
+
+// cutWait aborts any wait for an endpoint, also one that outlasts the client.
+func (c *channel) cutWait() {
+	c.endWait(c.state.Load())
+	c.ending.Lock()
+	defer c.ending.Unlock()
+	if c.state.Load()&phaseMask == phaseOutlasting {
 		c.upstream.Load().Abort()
 	}
 }

@@ -142,6 +142,23 @@ func (x *Exchange) Waited() bool {
 	return false
 }
 
+// Outlast begins a wait for an endpoint after the client has left, or has had its last response. Only the end of a drain aborts
+// reads from upstream before Outlasted.
+func (x *Exchange) Outlast(upstream *conn.Conn) {
+	if !x.HTTP2 {
+		x.endSending() // a client that reads until the connection ends must not wait for the endpoint
+	}
+	x.ch.upstream.Store(upstream)
+	x.ch.enter(phaseOutlasting)
+}
+
+// Outlasted ends that wait.
+func (x *Exchange) Outlasted() {
+	x.ch.ending.Lock() // an abort must be over before the endpoint's connection is released
+	defer x.ch.ending.Unlock()
+	x.ch.enter(phaseActive)
+}
+
 // UseRoute applies a route's limits on the size and speed of bodies in place of the listener's.
 func (x *Exchange) UseRoute(r *config.Route) {
 	x.route, x.body.Max = r, int64(x.Listener.Limits.Body)

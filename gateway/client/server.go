@@ -157,7 +157,8 @@ const (
 )
 
 // Drain closes idle connections, and answers the requests in flight with Connection: close. It returns when no connection is left.
-// If ctx ends first, it cuts the rest and returns how many requests that cost. Tunnels don't count.
+// If ctx ends first, it cuts the rest and returns how many requests that cost. Tunnels don't count, nor do requests that
+// no client waits for.
 func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.draining.Store(true)
 	s.DrainListener("")
@@ -166,11 +167,12 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.cutting.Store(true)
 	s.mu.Lock()
 	for c := range s.channels {
-		if c.state.Load()&phaseMask != phaseTunnel && !c.answered.Load() {
+		phase := c.state.Load() & phaseMask
+		if phase != phaseTunnel && phase != phaseOutlasting && !c.answered.Load() {
 			lost++
 		}
 		c.kill(c.unframed.Load())
-		c.endWait(c.state.Load())
+		c.cutWait()
 	}
 	for sess := range s.sessions {
 		sess.transport.Close()

@@ -38,6 +38,12 @@ func (a *Alarms) Renew() {
 	c.writeArmed, c.Reads = 0, 0
 }
 
+// RenewRead allows reads again after one was cut. It suits only a stream that cutRead has left intact.
+func (a *Alarms) RenewRead() {
+	a.reading.renew()
+	a.c.readArmed.Store(0)
+}
+
 // Stop guarantees that nothing is cut until Renew.
 func (a *Alarms) Stop() {
 	a.reading.stop()

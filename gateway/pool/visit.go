@@ -170,6 +170,21 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	return e.Value.(*endpoint).conns, verdict.Verdict{}
 }
 
+// Finishes reports whether the request keeps its permit and its connection if its client stops waiting.
+func (v *Visit) Finishes() bool { return v.Pool.Conf.Connections.OnDisconnect == "finish" }
+
+// Abandon records how the attempt has ended for the client, while the endpoint is still working on it. The visit keeps its permit
+// and its lease. Report follows once the endpoint has answered or timed out, and Retry does not.
+func (v *Visit) Abandon(r Result) {
+	v.Result = r
+	v.Sent = true
+	if v.Request.Trace.Recording {
+		s := v.Request.Stage()
+		s.Fault = faults[r.Fault].name
+		s.Error = r.Error
+	}
+}
+
 // pick leases the endpoint of the next attempt.
 func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 	if v.HasStandby && v.Pool.balancer.FailsProbes(now) {

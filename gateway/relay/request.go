@@ -44,7 +44,7 @@ type Route struct {
 //	ReadAhead, if the limits need the body
 //	Prepare
 //	Attempt, and Discard before the next one
-//	ChangeResponse, then Deliver or Discard
+//	ChangeResponse, then Deliver or Discard; or Finish, if the attempt is Unfinished
 type Relay struct {
 	// Set by the caller, and kept by Reset.
 	transform.Outgoing
@@ -79,6 +79,8 @@ type transfer struct {
 	reader   *recode.Coder // holds the body from ReadAhead, unless that is small
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
+
+	unfinished bool // see Unfinished
 }
 
 // Outcome is what became of an exchange, for metrics and the log.
@@ -225,7 +227,7 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
 		result, cause := r.roundTrip()
-		if result.Fault == pool.NoFault {
+		if result.Fault == pool.NoFault || r.unfinished {
 			return result
 		}
 		stale := result.Fault == pool.FaultReset && (!result.Sent || idempotent && to.Stale())
@@ -280,6 +282,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
+	if v.Finishes() {
+		u.AllowResume()
+	}
 	rest, whole, err := r.send()
 	if whole || v.ByClient {
 		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))
@@ -305,9 +310,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		r.Response = h
 		switch {
 		case !c.Waited():
-			return r.failed(errClientLeft)
+			return r.stopWaiting(errClientLeft)
 		case err != nil:
-			return r.failed(err)
+			return r.stopWaiting(err)
 		case h.Status == http.StatusContinue:
 			continue
 		case h.Status == http.StatusSwitchingProtocols:
@@ -317,7 +322,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			}
 		case h.Status < 200:
 			if c.Interim(r.copyHead(&r.Route.Reports, false)) != nil {
-				return r.failed(errClientLeft)
+				return r.stopWaiting(errClientLeft)
 			}
 			continue
 		case r.Request.Method() == "HEAD" && r.SentMethod() != "HEAD":

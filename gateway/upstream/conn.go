@@ -51,12 +51,32 @@ type Conn struct {
 	peeker   *conn.Peeker
 	idler    *conn.IdleReader // nil with TLS
 	unsent   []byte           // the request, if ReadHead is to send it
+	eager    bool             // Send must not leave the request to ReadHead; see AllowResume
 	identity string           // of the Dial that made it
 	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
 }
 
 // HTTP2 reports whether c is an HTTP/2 stream.
 func (c *Conn) HTTP2() bool { return c.stream != nil }
+
+// AllowResume keeps the exchange intact if ReadHead times out or is aborted, so that ResumeHead can follow. Call it before Send.
+func (c *Conn) AllowResume() {
+	if c.stream != nil {
+		c.stream.resumable.Store(true)
+	} else {
+		c.eager = true // or an interrupted ReadHead might not have sent the request
+	}
+}
+
+// ResumeHead lets ReadHead wait again, until due, after it has timed out or was aborted. It needs AllowResume.
+func (c *Conn) ResumeHead(due mono.Time) {
+	c.ReadBy(due)
+	c.Resume()
+	if c.stream != nil {
+		c.stream.RenewRead()
+		c.stream.call.Resume()
+	}
+}
 
 // Send sends a built head, whose Length or Chunked gives the framing. If whole, body and trailers (or nil) are the rest of the
 // request, and ReadHead must follow at once. Otherwise body is its first piece, or empty.
@@ -76,7 +96,8 @@ func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole b
 		b = http1.AppendLastChunk(b, trailers)
 	}
 	head.Buf = b[:len(head.Buf)]
-	if whole && c.idler != nil && c.since != 0 { // on a new connection the server may have spoken first
+	readSends := c.idler != nil && c.since != 0 // on a new connection the server may have spoken first
+	if whole && readSends && !c.eager {
 		c.unsent = b
 		return nil
 	}
@@ -260,6 +281,7 @@ func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 	}
 	c.head.Buf, c.Body.Trailers.Buf, c.persistent = nil, nil, false
 	c.BeforeRead = nil
+	c.eager = false
 	if c.stream != nil {
 		c.Close() //nolint:errcheck // a stream's never fails
 		streamConns.Put(c)
@@ -274,7 +296,7 @@ func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 var streamConns = sync.Pool{New: func() any {
 	s := new(stream)
 	c := &Conn{stream: s}
-	s.Init(&c.Conn, s, s.call.Cancel, s.call.Cancel)
+	s.Init(&c.Conn, s, s.cutRead, s.call.Cancel)
 	c.rd = http1.NewReader(&c.Conn)
 	return c
 }}

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"net/http"
 	"slices"
+	"sync/atomic"
 
 	"weir/gateway/conn"
 	"weir/gateway/grpc"
@@ -22,6 +23,8 @@ type stream struct {
 	left    int64         // unsent bytes of a request body of known length; otherwise negative
 	sending chan struct{} // closed when sendRest's goroutine is done; nil if there is none
 
+	resumable atomic.Bool // cutRead leaves the stream open; see Conn.AllowResume
+
 	protocol string // of the requested tunnel, or empty
 	key      string // its Sec-WebSocket-Key
 }
@@ -31,6 +34,16 @@ func (s *stream) begin(c *h2.Client, secure bool) {
 	s.call.Begin(c)
 	s.Renew()
 	s.secure, s.refused, s.sending, s.protocol = secure, nil, nil, ""
+	s.resumable.Store(false)
+}
+
+// cutRead ends a read that has timed out or was aborted.
+func (s *stream) cutRead() {
+	if s.resumable.Load() {
+		s.call.Interrupt()
+	} else {
+		s.call.Cancel()
+	}
 }
 
 // send never waits, because the response may come before there is a window for the whole body. readHead reports failures.
@@ -125,6 +138,9 @@ func (s *stream) readHead(toHead bool) (h *http1.Head, here bool, err error) {
 	}
 	if err = s.EndRead(err); err != nil {
 		return nil, false, err
+	}
+	if r.Head.Status >= http.StatusOK { // only the wait for a head can be interrupted
+		s.resumable.Store(false)
 	}
 	switch h = &r.Head; {
 	case h.Status < 200, r.Fault != http1.None:

@@ -1,0 +1,94 @@
+package relay
+
+import (
+	"cmp"
+	"net/http"
+
+	"weir/gateway/conn"
+	"weir/gateway/pool"
+	"weir/internal/http1"
+	"weir/internal/mono"
+)
+
+// This file implements on_disconnect: finish. Some servers keep working on a request whose connection is closed. If the gateway
+// freed the permit of such a request, it would send them more requests than its limit allows.
+
+// stopWaiting is failed for an attempt that was waiting for its response. It notes whether the attempt is Unfinished.
+func (r *Relay) stopWaiting(err error) (pool.Result, error) {
+	v := r.Visit
+	if !v.Finishes() {
+		return r.failed(err)
+	}
+	// An endpoint would wait for the rest of an incomplete request. Closing the connection is the only way to tell it.
+	uploaded := r.upload == nil || r.upload.await(0) && r.upload.sent
+	working := uploaded && !isFinal(r.Response)
+
+	result, err := r.failed(err)
+	expired := result.Fault == pool.FaultTimeout && v.ByClient && mono.Now() >= v.Due
+	abandoned := (result.ClientLeft || expired) && !result.Client.Refuses()
+	r.unfinished = working && abandoned
+	return result, err
+}
+
+// isFinal reports whether h is the last head of a response. h may be nil.
+func isFinal(h *http1.Head) bool {
+	return h != nil && (h.Status >= http.StatusOK || h.Status == http.StatusSwitchingProtocols)
+}
+
+// Unfinished reports whether the last attempt has ended only for the client, which has left or whose deadline has passed. The
+// endpoint is still working on it. The caller answers the client, and then calls Finish.
+func (r *Relay) Unfinished() bool { return r.unfinished }
+
+// Finish waits until the endpoint begins its response to an unfinished attempt or times out, and reports that to the visit.
+// It drops the response. A server notices the closed connection when it writes, and a stream might never end.
+func (r *Relay) Finish() {
+	v, u := r.Visit, r.conn
+	u.ResumeHead(r.finishDue())
+	r.Client.Outlast(&u.Conn)
+	h, err := r.awaitFinal()
+	r.Client.Outlasted()
+
+	result := pool.Result{Sent: true}
+	if err != nil {
+		result, _ = r.failed(err)
+	} else {
+		result.Status = h.Status
+		if u.HTTP2() {
+			result.Code = pool.HeadCode(h, u.Body.Left() != 0)
+		}
+	}
+	if result.Fault == pool.FaultTimeout { // this deadline was not the client's, so it counts against the endpoint
+		v.ByClient = false
+	}
+	result.ClientLeft = true
+	result.UploadEnd = v.Result.UploadEnd
+	result.Error = cmp.Or(result.Error, v.Result.Error)
+	v.Report(result, h)
+	r.release(err == nil)
+	v.Release(v.HeadAt)
+}
+
+// finishDue returns when the timeouts of the route and the pool end an unfinished attempt. No client can end it any more, so it
+// has a deadline even if they set none.
+func (r *Relay) finishDue() mono.Time {
+	v := r.Visit
+	sent := max(v.Begun, v.Result.UploadEnd)
+	var due mono.Time
+	if timeout := r.route.Conf.Timeout; timeout > 0 {
+		due = sent.Add(timeout)
+	}
+	return cmp.Or(v.Pool.HeadDue(sent, due), mono.Now().Add(pool.LongStall))
+}
+
+// awaitFinal skips interim responses, and returns the final head.
+func (r *Relay) awaitFinal() (*http1.Head, error) {
+	if r.Server.Cutting() { // the drain may have ended before Outlast, and then it has aborted nothing
+		return nil, conn.ErrAborted
+	}
+	for range maxInterim {
+		if h, err := r.conn.ReadHead(); err != nil || isFinal(h) {
+			return h, err
+		}
+	}
+	return nil, errInterims
+}

@@ -48,7 +48,11 @@ type Lease struct {
 	done     bool
 
 	serverError bool
+	untimed     bool
 }
+
+// Untimed keeps the attempt's duration out of the endpoint's latency. It is for a response that the endpoint delays on purpose.
+func (l *Lease) Untimed() { l.untimed = true }
 
 // Endpoint returns the leased endpoint, even after Done, or nil.
 func (l *Lease) Endpoint() *Endpoint { return l.e }
@@ -86,6 +90,9 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 		e.faults.Add(1)
 		e.hurry()
 		l.fail(o, now)
+	}
+	if l.untimed {
+		return
 	}
 	e.latency.observe(ttfb, !l.good, now)
 	e.waits.Add(uint64(max(0, ttfb.Microseconds()))<<waitsCountBits | 1)

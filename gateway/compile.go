@@ -175,7 +175,8 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	for reason := range verdict.Reasons {
 		r.FallsBack[reason] = slices.Contains(c.Fallback.On, reason.String()) || reason == verdict.UpstreamTimeout && slices.Contains(c.Fallback.On, "timeout")
 	}
-	r.HoldsSeat = c.Hold != "headers" && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
+	freesEarly := c.Hold == "headers" || c.Hold == "request"
+	r.HoldsSeat = !freesEarly && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
 	if r.shaping != nil {
 		reads = append(reads, r.shaping.By)
 	}

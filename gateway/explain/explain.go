@@ -316,6 +316,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	e.Stream = &Stream{"until the response is sent", orNone(targets[0].Pool.Conf.Timeout.Idle) + ", set by the pool", orNone(c.Stream.MaxLifetime)}
 	if r.Upgrade {
 		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then the connection counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
+	} else if c.Hold == "request" {
+		e.Stream.Seat = "until the request has an endpoint"
 	} else if !rt.HoldsSeat {
 		e.Stream.Seat = "until the response begins"
 	}

@@ -39,6 +39,7 @@ type Visit struct {
 	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
 
 	HasStandby bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
+	LongPoll   bool // the endpoint delays its response on purpose, so Lease frees the permit and the wait is not measured
 
 	Deadline
 	Pool     *Pool         // nil before Enter
@@ -167,11 +168,18 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 		s := r.Stage()
 		s.Span, s.Pool, s.Endpoint, s.Address, s.TLS = telemetry.NewSpanID(), v.Pool.Name, v.Endpoint, e.Address(), v.Pool.Conf.TLS.Enabled
 	}
+	if v.LongPoll {
+		v.lease.Untimed()
+		v.BecomeTunnel(v.Begun)
+	}
 	return e.Value.(*endpoint).conns, verdict.Verdict{}
 }
 
-// Finishes reports whether the request keeps its permit and its connection if its client stops waiting.
-func (v *Visit) Finishes() bool { return v.Pool.Conf.Connections.OnDisconnect == "finish" }
+// Finishes reports whether the request keeps its permit and its connection if its client stops waiting. A long poll has no
+// permit to keep.
+func (v *Visit) Finishes() bool {
+	return v.Pool.Conf.Connections.OnDisconnect == "finish" && !v.LongPoll
+}
 
 // Abandon records how the attempt has ended for the client, while the endpoint is still working on it. The visit keeps its permit
 // and its lease. Report follows once the endpoint has answered or timed out, and Retry does not.
@@ -320,6 +328,7 @@ func (v *Visit) Release(now mono.Time) {
 // Restart is Release, and also forgets the pool and its attempts, so that Enter can follow.
 func (v *Visit) Restart(now mono.Time) {
 	v.Release(now)
+	v.leaveSlot() // the next pool has slots of its own
 	v.Pool, v.tried, v.Tries, v.HeadAt, v.Result = nil, balancer.Set{}, 0, 0, Result{}
 }
 

@@ -52,6 +52,8 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 // endpoint. A 500 does not: it is usually the request's own fault.
 func (v *Visit) outcome() balancer.Outcome {
 	switch r := &v.Result; {
+	case v.LongPoll && (r.ClientLeft || r.Fault == FaultTimeout): // the endpoint may have had nothing to say yet
+		return balancer.Ignore
 	case v.clientTimedOut():
 		return balancer.Ignore
 	case r.Fault != NoFault:

@@ -23,6 +23,8 @@ func (v *Visit) LeaveSeat(now mono.Time) {
 	v.work.End(now)
 	switch r := &v.Result; {
 	case v.seat == shaping.Seat{}:
+	case v.LongPoll:
+		v.seat.Leave(shaping.Ignore, 0, now)
 	case (r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable) && v.Client.Replayable(): // uploads are no samples
 		// The earlier attempts held the seat too, and were probably refused as quickly.
 		v.seat.LeaveRefused(v.sample(), v.HeadAt.Sub(v.Begun)*time.Duration(v.Tries), now)

@@ -28,10 +28,11 @@ type Pool struct {
 	summary atomic.Pointer[Summary]
 
 	// The node's mutex guards the rest.
-	settings Settings
-	load     Load
-	shedder  *shaping.Shedder // follows the coordinator's; may be nil
-	need     predict.Need     // from the last summary, until Predict has taken it
+	settings  Settings
+	load      Load
+	shedder   *shaping.Shedder // follows the coordinator's; may be nil
+	need      predict.Need     // from the last summary, until Predict has taken it
+	preemptor Preemptor        // may be nil
 
 	held    int  // permits
 	keep    int  // those beyond it are to be returned
@@ -47,6 +48,7 @@ type Pool struct {
 	activity         shaping.Activity
 	flows            map[shaping.Class]int
 	placement        placement
+	preemptible      [shaping.Bands]preemptibleAt
 }
 
 // Share makes gate draw its permits from the fleet's pool of that name, until End. endpoints may be nil. It panics if s
@@ -228,6 +230,7 @@ func (p *Pool) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 	}
 	moved := running != p.activity.Running || p.samples.pending.Load()
 	awaited := moved && (p.prompt || p.ordered)
+	awaited = awaited || p.ordered && p.preemptibleChanged()
 	if awaited || p.samples.alarming.Load() || p.placement.unplaced {
 		urgency = max(urgency, shaping.Soon)
 	}
@@ -262,7 +265,7 @@ func (p *Pool) changed(now mono.Time) bool {
 	running := p.lease.Running()
 	flowsMayDiffer := p.settings.ShareTime && running > 0
 	inUse := running != p.activity.Running || flowsMayDiffer
-	unsent := p.samples.pending.Load() || !p.loadSent
+	unsent := p.samples.pending.Load() || !p.loadSent || p.preemptibleChanged()
 	return (inUse || unsent) && now.Sub(p.reportedAt) >= calmReport
 }
 
@@ -282,8 +285,10 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 		r.join, _ = json.Marshal(j)
 		p.joined = true
 	}
-	if !p.loadSent {
-		r.load, _ = json.Marshal(p.load)
+	if !p.loadSent || p.preemptibleChanged() {
+		load := p.load
+		load.Preemptible = p.reportPreemptible(now)
+		r.load, _ = json.Marshal(load)
 		p.loadSent = true
 		p.loadUrgent = false
 	}
@@ -332,7 +337,11 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 		}
 	}
 	for _, r := range o.refusals {
-		p.lease.Refuse(r.number, r.reason, now)
+		if r.number >= firstCancellation {
+			p.cancelBelow(shaping.Band(r.number - firstCancellation))
+		} else {
+			p.lease.Refuse(r.number, r.reason, now)
+		}
 	}
 	p.placement.obey(o.placing, o.elsewhere)
 	p.lease.Call(o.calls, now)

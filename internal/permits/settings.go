@@ -68,6 +68,8 @@ type Load struct {
 	Usable    int                   `json:"usable"`              // endpoints that can take requests; 0 if that is not known
 	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known
 	Work      work.Summary          `json:"work"`
+
+	Preemptible [shaping.Bands]Preemptible `json:"preemptible,omitzero"`
 }
 
 // Summary is the state of a pool in the whole fleet. It is immutable.

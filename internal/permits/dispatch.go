@@ -17,6 +17,9 @@ func (led *ledger) lead() time.Duration {
 
 // enqueue puts a request into the fleet's queue. It leaves the queue early enough for a call to be of use.
 func (led *ledger) enqueue(t *ticket, now mono.Time) {
+	if led.claim(t, now) {
+		return
+	}
 	wait := t.deadline.Sub(now)
 	wait -= min(led.roundTrip+2*led.lead(), wait/2)
 	fits := led.running+led.calls < led.queue.Limit()
@@ -71,7 +74,12 @@ func (led *ledger) call(now mono.Time) bool {
 	if next == nil {
 		return false
 	}
-	t := next.Owner.(*ticket)
+	led.callTicket(next.Owner.(*ticket))
+	return true
+}
+
+// callTicket calls a request that is not in the queue.
+func (led *ledger) callTicket(t *ticket) {
 	led.lastCall++
 	t.call = led.lastCall
 	h := t.holder
@@ -79,5 +87,4 @@ func (led *ledger) call(now mono.Time) bool {
 	led.calls++
 	h.next.calls = append(h.next.calls, t.number)
 	h.tell(shaping.Soon)
-	return true
 }

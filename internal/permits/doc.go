@@ -30,6 +30,12 @@
 // takes the next permit that is released at its own gateway. Returned permits go to the oldest call without one, and no call is made
 // further than that window beyond it. So a request is overtaken by at most one window, and permits follow the demand.
 //
+// # Preemption
+//
+// Members report how many of their running requests may be cancelled, by priority. A ticket that outranks one of those is called
+// ahead of the queue. If the pool is still full when all members have returned their idle permits, the coordinator tells one member
+// to cancel one request. That permit then moves like any other.
+//
 // # Limit and load
 //
 // Members send the latency of each request, or in a calm pool the mean of those that end together. The coordinator merges them by

@@ -18,6 +18,8 @@ type holder struct {
 	settings Settings
 	load     *Load // nil until it is reported
 
+	preemptible [shaping.Bands]preemptibleAt // as in load, less the cancellations since then
+
 	held    int // at least what the member holds, because it returns permits before the coordinator hears of it
 	keep    int // what it should hold; at most held
 	running int
@@ -43,6 +45,7 @@ type ticket struct {
 	class    shaping.Class
 	deadline mono.Time
 	call     uint64 // its place among all calls of the pool; 0 until it is called
+	preempts bool   // it was called ahead of the queue; see ledger.claim
 }
 
 // take applies a report.
@@ -59,6 +62,7 @@ func (h *holder) take(r *report, now mono.Time) error {
 		led.countShed(h.load, load)
 		usableChanged := h.load == nil || h.load.Usable != load.Usable
 		h.load = load
+		h.notePreemptible(now)
 		if usableChanged {
 			led.chooseSettings(now)
 		}
@@ -150,7 +154,9 @@ func (h *holder) end(t *ticket, now mono.Time) {
 	i := slices.Index(h.calls, t)
 	h.calls = slices.Delete(h.calls, i, i+1)
 	h.ledger.calls--
-	h.ledger.queue.EndCall(t.class, now)
+	if !t.preempts {
+		h.ledger.queue.EndCall(t.class, now)
+	}
 }
 
 // setLate takes the requests of a late member out of the queue, so that permits don't drain to it. They return when it answers.

@@ -58,6 +58,7 @@ type ledger struct {
 	tickedAt       mono.Time
 
 	reporter
+	preemption
 }
 
 func newLedger(c *coordinator, j *join, now mono.Time) *ledger {
@@ -238,6 +239,7 @@ func (led *ledger) step(tick bool, now mono.Time) {
 	}
 	led.dirty = false
 	led.membersChanged = false
+	led.preempt(now)
 }
 
 // needsEachTick reports whether the ledger's state can change between the reports of a calm pool.

@@ -77,7 +77,7 @@ type Gateway struct {
 	access   atomic.Pointer[telemetry.AccessLog]
 	hub      *telemetry.Hub
 	log      *slog.Logger
-	refusals [verdict.AllReasons]*telemetry.Counter
+	refusals []*telemetry.Counter // by reason
 	http01   func(path, host string) ([]byte, bool)
 	ownUsage OwnUsage
 	deciding Deciding
@@ -99,7 +99,8 @@ func New(o Options) *Gateway {
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
 	g.tunnels.OnPanic = g.panicked
-	for r := verdict.Pass + 1; r < verdict.AllReasons; r++ {
+	g.refusals = make([]*telemetry.Counter, verdict.Count())
+	for r := verdict.Pass + 1; r < verdict.Count(); r++ {
 		g.refusals[r] = o.Hub.Refusal(r.String())
 	}
 	return g

@@ -27,7 +27,7 @@ func TestRefusals(t *testing.T) {
 	}
 	g := newGateway(t, "routes: [{name: other, match: {path: /other}, respond: {body: x}}]")
 	rapid.Check(t, func(rt *rapid.T) {
-		v := verdict.Verdict{Reason: verdict.Reason(rapid.IntRange(1, int(verdict.AllReasons)-1).Draw(rt, "reason")), Detail: rapid.SampledFrom(details).Draw(rt, "detail")}
+		v := verdict.Verdict{Reason: verdict.Reason(rapid.IntRange(1, int(verdict.Count())-1).Draw(rt, "reason")), Detail: rapid.SampledFrom(details).Draw(rt, "detail")}
 		if rapid.Bool().Draw(rt, "own status") {
 			v.Status = rapid.IntRange(400, 599).Draw(rt, "status")
 		}

@@ -36,14 +36,21 @@ const (
 	Loop
 	Forbidden
 	Blocked
-	AllReasons // how many there are
+	Preempted
+	reasonCount
 )
+
+// AllReasons is how many reasons come before Preempted. Its value is released, so it never grows. [Count] includes all reasons.
+const AllReasons = Preempted
+
+// Count returns how many reasons there are, including Pass.
+func Count() Reason { return reasonCount }
 
 // Reasons is how many reasons come before Forbidden. It is the length of arrays in the released API, so it never grows.
 const Reasons = Forbidden
 
 // Only a request that may be sent again as it is gets grpc.Unavailable.
-var table = [AllReasons]struct {
+var table = [reasonCount]struct {
 	token, title string
 	status       int
 	code         grpc.Code
@@ -68,6 +75,7 @@ var table = [AllReasons]struct {
 	Unauthenticated: {"unauthenticated", "Invalid token", 401, grpc.Unauthenticated},
 	Forbidden:       {"forbidden", "Forbidden", 403, grpc.PermissionDenied},
 	Blocked:         {"blocked", "Request blocked", 403, grpc.PermissionDenied},
+	Preempted:       {"preempted", "Request preempted", 503, grpc.Unavailable},
 }
 
 // String returns the reason's token; empty for Pass.
@@ -145,7 +153,7 @@ func (v Verdict) RetryAfter() int64 {
 	case Shed:
 		s := RoundUp(v.Retry, time.Second)
 		return max(1, s+rand.Int64N(min(s+1, maxSpread)+1)) // more jitter: clients that return together would be shed again
-	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint, Preempted:
 		return 1 + rand.Int64N(3)
 	}
 	return 0
@@ -166,7 +174,7 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 		}
 	case Shed:
 		return v.Retry, min(v.Retry+time.Second, maxSpread*time.Second), true
-	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint, Preempted:
 		return time.Second, 2 * time.Second, true
 	case Unauthenticated:
 		if v.Status != 0 {

@@ -69,7 +69,7 @@ func TestRetryWait(t *testing.T) {
 }
 
 func TestEveryReasonIsDescribed(t *testing.T) {
-	for r := Limited; r < AllReasons; r++ {
+	for r := Limited; r < Count(); r++ {
 		if v := (Verdict{Reason: r}); r.String() == "" || r.Title() == "" || v.HTTPStatus() < 400 || v.GRPCStatus().Number() < 1 {
 			t.Errorf("reason %d: %+v", r, table[r])
 		}

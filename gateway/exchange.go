@@ -171,8 +171,12 @@ func (x *exchange) dropJSON() {
 	}
 }
 
-// owesNothing reports whether the request was charged, and then refused before an endpoint or the cache served it.
+// owesNothing reports whether the request was charged, and then refused before an endpoint or the cache served it. A preempted
+// request owes nothing either, though an endpoint has worked on it.
 func (x *exchange) owesNothing() bool {
+	if x.relay.Reason == verdict.Preempted {
+		return true
+	}
 	served := x.visit.Sent || x.substituted || x.fromCache
 	return !served && x.relay.Reason != verdict.Pass && x.relay.Reason != verdict.Limited
 }

@@ -242,6 +242,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	// Try endpoints until one answers well, or no retry is allowed.
 	visit.HasStandby = route.FallsBack[verdict.NoEndpoint] && !x.fellBack
 	visit.LongPoll = route.Conf.Hold == "request"
+	visit.Preemptible = route.Conf.Preemptible
 	for {
 		endpoint, v := visit.Lease(route.FallsBack[verdict.BreakerOpen] && !x.fellBack)
 		if v.Refuses() {

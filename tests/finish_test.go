@@ -71,9 +71,12 @@ func (j *job) cancelled() bool { return j.ctx.Err() != nil }
 
 // get sends a GET on a connection of its own, and does not wait for the response.
 func (w *weir) get(t *testing.T, path string, fields ...string) *raw {
-	c := dial(t, w.addr("web"))
-	c.send("GET " + path + " HTTP/1.1\r\n" + strings.Join(append(fields, "Host: a.test\r\n\r\n"), "\r\n"))
-	return c
+	return dial(t, w.addr("web")).sendGet(path, fields...)
+}
+
+func (r *raw) sendGet(path string, fields ...string) *raw {
+	r.send("GET " + path + " HTTP/1.1\r\n" + strings.Join(append(fields, "Host: a.test\r\n\r\n"), "\r\n"))
+	return r
 }
 
 func (w *weir) awaitPermitsInUse(t *testing.T, n float64) {

@@ -16,6 +16,7 @@ import (
 	"weir/balancer"
 	"weir/config"
 	"weir/gateway/internal/discovery"
+	"weir/gateway/internal/preempt"
 	"weir/gateway/load"
 	"weir/gateway/probe"
 	"weir/gateway/request"
@@ -68,6 +69,8 @@ type state struct {
 	demo       *demo // nil: the endpoints are real
 	liveDial   atomic.Pointer[upstream.Dial]
 	liveCheck  atomic.Pointer[probe.Check]
+
+	preemptible preempt.List
 
 	stop func() // ends probing and resolving, and waits for that; nil until Install
 

@@ -44,6 +44,7 @@ const (
 	FaultClient          // the client left, or its body was malformed or too slow
 	FaultAborted         // the gateway gave up for a reason of its own
 	FaultTunnel          // the endpoint accepts no tunnels over its protocol
+	FaultPreempted       // the gateway cancelled it for a request of higher priority
 )
 
 // faults says what the balancer and the client are told about each fault.
@@ -61,6 +62,7 @@ var faults = [...]struct {
 	FaultClient:    {"client", balancer.Ignore, verdict.ClientGone, "the client disconnected"},
 	FaultAborted:   {"aborted", balancer.Ignore, verdict.UpstreamError, "the gateway aborted the request"},
 	FaultTunnel:    {"tunnel", balancer.Ignore, verdict.UpstreamError, upstream.ErrNoTunnel.Error()},
+	FaultPreempted: {"preempted", balancer.Ignore, verdict.Preempted, "the request was cancelled to make room for a request of higher priority"},
 }
 
 // String describes the fault in a sentence.

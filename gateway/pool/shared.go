@@ -53,7 +53,9 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	if shared := p.load.Shared(); shared != nil {
 		shared.Configure(s, now)
 	} else {
-		p.load.SetShared(p.fleet.Share(p.Name, p.gate, p.balancer, s, now))
+		shared = p.fleet.Share(p.Name, p.gate, p.balancer, s, now)
+		shared.SetPreemptor(&p.preemptible)
+		p.load.SetShared(shared)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/preempt"
 	"weir/gateway/load"
 	"weir/gateway/pace"
 	"weir/gateway/request"
@@ -38,8 +39,9 @@ type Visit struct {
 	Degraded load.Features // switched off when the request arrived
 	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
 
-	HasStandby bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
-	LongPoll   bool // the endpoint delays its response on purpose, so Lease frees the permit and the wait is not measured
+	HasStandby  bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
+	LongPoll    bool // the endpoint delays its response on purpose, so Lease frees the permit and the wait is not measured
+	Preemptible bool // a request of higher priority may cancel an attempt; see Preempted
 
 	Deadline
 	Pool     *Pool         // nil before Enter
@@ -58,6 +60,7 @@ type Visit struct {
 	lease, next balancer.Lease // next is held between Retry and Lease
 	tried       balancer.Set
 	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
+	preemption  preempt.Request
 }
 
 // Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
@@ -122,7 +125,7 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 	if free {
 		return verdict.Verdict{}
 	}
-	return v.queue(p.class(v.Request))
+	return v.preemptOrQueue(p.class(v.Request))
 }
 
 // takeMeasuredSeat is TakeSeat in a pool that counts each tenant's work.
@@ -132,7 +135,7 @@ func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	seat, free := p.gate.TryEnterAs(class, v.Begun)
 	v.seat = seat
 	if !free {
-		if refused := v.queue(class); refused.Refuses() {
+		if refused := v.preemptOrQueue(class); refused.Refuses() {
 			return refused
 		}
 	}
@@ -168,9 +171,12 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 		s := r.Stage()
 		s.Span, s.Pool, s.Endpoint, s.Address, s.TLS = telemetry.NewSpanID(), v.Pool.Name, v.Endpoint, e.Address(), v.Pool.Conf.TLS.Enabled
 	}
-	if v.LongPoll {
+	switch {
+	case v.LongPoll:
 		v.lease.Untimed()
 		v.BecomeTunnel(v.Begun)
+	case v.Preemptible && !v.Finishes(): // a server that doesn't notice a cancellation would stay as busy as before
+		v.allowPreemption()
 	}
 	return e.Value.(*endpoint).conns, verdict.Verdict{}
 }
@@ -334,6 +340,7 @@ func (v *Visit) Restart(now mono.Time) {
 
 // Leave gives back all that the request still holds. The exported fields stay, for the log.
 func (v *Visit) Leave(now mono.Time) {
+	v.preemption.End() // a panic may have ended the attempt
 	v.next.Done(now)
 	v.Release(now)
 	v.leaveSlot()

@@ -221,12 +221,26 @@ func (r *Relay) BuildRequest(h *http1.Head) {
 // Attempt sends the request to e and waits for the head of its response. An idle connection that turns out to be closed doesn't
 // count: the request goes over a new one, unless it may have been acted on.
 func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
+	result := r.attempt(e)
+	if r.Visit.Preempted() { // even a response that has just arrived is dropped, because its connection may be aborted
+		r.release(false)
+		return pool.Result{Fault: pool.FaultPreempted, Sent: result.Sent, Error: pool.FaultPreempted.String()}
+	}
+	return result
+}
+
+// attempt is Attempt, but its result is void if the request was preempted.
+func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
 	to, err := e.Get(r.Visit.Begun, false, !idempotent)
 	for fresh := false; err == nil; fresh = true {
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
+		if !r.Visit.ReadsFrom(&to.Conn) {
+			return pool.Result{Fault: pool.FaultPreempted}
+		}
 		result, cause := r.roundTrip()
+		r.Visit.ReadsFrom(nil)
 		if result.Fault == pool.NoFault || r.unfinished {
 			return result
 		}

@@ -183,7 +183,7 @@ var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips", "gateway/internal/respell"},
-	{"gateway/request", "gateway/probe"}, {"internal/blocklist", "gateway/internal/newpath", "gateway/internal/tied"},
+	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist", "gateway/internal/newpath", "gateway/internal/tied"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},

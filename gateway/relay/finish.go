@@ -20,14 +20,23 @@ func (r *Relay) stopWaiting(err error) (pool.Result, error) {
 		return r.failed(err)
 	}
 	// An endpoint would wait for the rest of an incomplete request. Closing the connection is the only way to tell it.
-	uploaded := r.upload == nil || r.upload.await(0) && r.upload.sent
-	working := uploaded && !isFinal(r.Response)
+	working := r.uploaded() && !isFinal(r.Response)
 
 	result, err := r.failed(err)
 	expired := result.Fault == pool.FaultTimeout && v.ByClient && mono.Now() >= v.Due
 	abandoned := (result.ClientLeft || expired) && !result.Client.Refuses()
 	r.unfinished = working && abandoned
 	return result, err
+}
+
+// uploaded reports whether the endpoint has been sent the whole request. It waits briefly for an upload that is nearly done.
+func (r *Relay) uploaded() bool {
+	up := r.upload
+	if up == nil {
+		return true
+	}
+	ended := up.await(0) || up.readAt.Load() != 0 && up.await(lastPiece)
+	return ended && up.sent
 }
 
 // isFinal reports whether h is the last head of a response. h may be nil.

@@ -17,7 +17,7 @@ func (v *Visit) LeaveSeat(now mono.Time) {
 	}
 	r := &v.Result
 	refused := r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable
-	if refused && r.UploadEnd != mono.Never {
+	if refused && r.UploadEnd != mono.Never && !v.LongPoll {
 		// The earlier attempts held the seat too, and were probably refused as quickly.
 		v.seat.LeaveRefused(v.sample(), v.waited()*time.Duration(v.Tries), now)
 		return
@@ -36,6 +36,8 @@ func (v *Visit) waited() time.Duration {
 func (v *Visit) sample() shaping.Sample {
 	switch r := &v.Result; {
 	case v.HeadAt == 0 || !r.Sent || r.UploadEnd == mono.Never:
+		return shaping.Ignore
+	case v.LongPoll || r.Fault == FaultPreempted:
 		return shaping.Ignore
 	case r.ClientLeft || v.clientTimedOut():
 		return shaping.Abandoned

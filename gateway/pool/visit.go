@@ -7,6 +7,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/preempt"
 	"weir/gateway/load"
 	"weir/gateway/pace"
 	"weir/gateway/request"
@@ -38,7 +39,9 @@ type Visit struct {
 	Degraded load.Features // switched off when the request arrived
 	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
 
-	HasStandby bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
+	HasStandby  bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
+	LongPoll    bool // the endpoint delays its response on purpose, so Lease frees the permit and the wait is not measured
+	Preemptible bool // a request of higher priority may cancel an attempt; see Preempted
 
 	Deadline
 	Pool     *Pool         // nil before Enter
@@ -57,6 +60,7 @@ type Visit struct {
 	lease, next balancer.Lease // next is held between Retry and Lease
 	tried       balancer.Set
 	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
+	preemption  preempt.Request
 }
 
 // Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
@@ -121,7 +125,7 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 	if free {
 		return verdict.Verdict{}
 	}
-	return v.queue(p.class(v.Request))
+	return v.preemptOrQueue(p.class(v.Request))
 }
 
 // takeMeasuredSeat is TakeSeat in a pool that counts each tenant's work.
@@ -131,7 +135,7 @@ func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	seat, free := p.gate.TryEnterAs(class, v.Begun)
 	v.seat = seat
 	if !free {
-		if refused := v.queue(class); refused.Refuses() {
+		if refused := v.preemptOrQueue(class); refused.Refuses() {
 			return refused
 		}
 	}
@@ -167,7 +171,32 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 		s := r.Stage()
 		s.Span, s.Pool, s.Endpoint, s.Address, s.TLS = telemetry.NewSpanID(), v.Pool.Name, v.Endpoint, e.Address(), v.Pool.Conf.TLS.Enabled
 	}
+	switch {
+	case v.LongPoll:
+		v.lease.Untimed()
+		v.BecomeTunnel(v.Begun)
+	case v.Preemptible && !v.Finishes(): // a server that doesn't notice a cancellation would stay as busy as before
+		v.allowPreemption()
+	}
 	return e.Value.(*endpoint).conns, verdict.Verdict{}
+}
+
+// Finishes reports whether the request keeps its permit and its connection if its client stops waiting. A long poll has no
+// permit to keep.
+func (v *Visit) Finishes() bool {
+	return v.Pool.Conf.Connections.OnDisconnect == "finish" && !v.LongPoll
+}
+
+// Abandon records how the attempt has ended for the client, while the endpoint is still working on it. The visit keeps its permit
+// and its lease. Report follows once the endpoint has answered or timed out, and Retry does not.
+func (v *Visit) Abandon(r Result) {
+	v.Result = r
+	v.Sent = true
+	if v.Request.Trace.Recording {
+		s := v.Request.Stage()
+		s.Fault = faults[r.Fault].name
+		s.Error = r.Error
+	}
 }
 
 // pick leases the endpoint of the next attempt.
@@ -305,11 +334,13 @@ func (v *Visit) Release(now mono.Time) {
 // Restart is Release, and also forgets the pool and its attempts, so that Enter can follow.
 func (v *Visit) Restart(now mono.Time) {
 	v.Release(now)
+	v.leaveSlot() // the next pool has slots of its own
 	v.Pool, v.tried, v.Tries, v.HeadAt, v.Result = nil, balancer.Set{}, 0, 0, Result{}
 }
 
 // Leave gives back all that the request still holds. The exported fields stay, for the log.
 func (v *Visit) Leave(now mono.Time) {
+	v.preemption.End() // a panic may have ended the attempt
 	v.next.Done(now)
 	v.Release(now)
 	v.leaveSlot()

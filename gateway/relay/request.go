@@ -44,7 +44,7 @@ type Route struct {
 //	ReadAhead, if the limits need the body
 //	Prepare
 //	Attempt, and Discard before the next one
-//	ChangeResponse, then Deliver or Discard
+//	ChangeResponse, then Deliver or Discard; or Finish, if the attempt is Unfinished
 type Relay struct {
 	// Set by the caller, and kept by Reset.
 	transform.Outgoing
@@ -79,6 +79,8 @@ type transfer struct {
 	reader   *recode.Coder // holds the body from ReadAhead, unless that is small
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
+
+	unfinished bool // see Unfinished
 }
 
 // Outcome is what became of an exchange, for metrics and the log.
@@ -219,13 +221,27 @@ func (r *Relay) BuildRequest(h *http1.Head) {
 // Attempt sends the request to e and waits for the head of its response. An idle connection that turns out to be closed doesn't
 // count: the request goes over a new one, unless it may have been acted on.
 func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
+	result := r.attempt(e)
+	if r.Visit.Preempted() { // even a response that has just arrived is dropped, because its connection may be aborted
+		r.release(false)
+		return pool.Result{Fault: pool.FaultPreempted, Sent: result.Sent, Error: pool.FaultPreempted.String()}
+	}
+	return result
+}
+
+// attempt is Attempt, but its result is void if the request was preempted.
+func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
 	to, err := e.Get(r.Visit.Begun, false, !idempotent)
 	for fresh := false; err == nil; fresh = true {
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
+		if !r.Visit.ReadsFrom(&to.Conn) {
+			return pool.Result{Fault: pool.FaultPreempted}
+		}
 		result, cause := r.roundTrip()
-		if result.Fault == pool.NoFault {
+		r.Visit.ReadsFrom(nil)
+		if result.Fault == pool.NoFault || r.unfinished {
 			return result
 		}
 		stale := result.Fault == pool.FaultReset && (!result.Sent || idempotent && to.Stale())
@@ -280,6 +296,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
+	if v.Finishes() {
+		u.AllowResume()
+	}
 	rest, whole, err := r.send()
 	if whole || v.ByClient {
 		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))
@@ -305,9 +324,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		r.Response = h
 		switch {
 		case !c.Waited():
-			return r.failed(errClientLeft)
+			return r.stopWaiting(errClientLeft)
 		case err != nil:
-			return r.failed(err)
+			return r.stopWaiting(err)
 		case h.Status == http.StatusContinue:
 			continue
 		case h.Status == http.StatusSwitchingProtocols:
@@ -317,7 +336,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			}
 		case h.Status < 200:
 			if c.Interim(r.copyHead(&r.Route.Reports, false)) != nil {
-				return r.failed(errClientLeft)
+				return r.stopWaiting(errClientLeft)
 			}
 			continue
 		case r.Request.Method() == "HEAD" && r.SentMethod() != "HEAD":

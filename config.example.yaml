@@ -221,6 +221,7 @@ pools:                          # groups of endpoints that serve requests
   #    idle: 512                # maximum idle connections to keep open
   #    idle_timeout: 30s        # how long an idle connection stays open; keep it below the endpoint's own idle timeout
   #    dial_timeout: 1s         # timeout for the TCP and TLS handshakes
+  #    on_disconnect: cancel    # when a client leaves. cancel frees the permit at once; finish keeps it until the server answers, for servers that don't notice a cancellation
   #  timeout:
   #    response_header: 30s     # maximum time from the end of the request to the response headers; 0s means no limit
   #    idle: 60s                # maximum time between chunks of a response body; raise it for quiet event streams. 0s means no limit
@@ -384,7 +385,9 @@ routes:                         # the first match wins; weir explain shows which
     #    status: 503
     #    body: "back soon\n"
     #  pool: ""                 # fallback pool, which is tried once
-    hold: body                  # how long a request counts as in flight. body: until the response ends; headers: until it begins, which suits event streams
+    hold: body                  # how long a request counts as in flight. body: until the response ends; headers: until it begins, which suits event streams; request: until it is sent, which suits long polls
+    #latency_target: 300ms      # a request that would miss this because of the pool's queue gets 503 at once
+    #preemptible: true          # the route's newest request is cancelled when one of higher priority finds the pool full
     stream:                     # time limits for WebSockets, other tunnels, event streams and responses of unknown length
       #idle_timeout: 5m         # how long a stream can be idle. Overrides the listener's limits.idle_timeout for tunnels and the pool's timeout.idle for responses; 0s means no limit
       max_lifetime: 0s          # after this, WebSockets close with 1001 and event streams end, so clients reconnect. Other streams are cut; 0s means no limit
@@ -506,6 +509,7 @@ policies:                       # limits; a request is charged to every policy t
 #    limits: {monthly: {limit: unlimited}, per-api-key: {limit: 5000, burst: 10000}} # keyed by policy name; overrides the policy's limit. 0 rejects every request
 #    routes: [everything]       # authenticated routes that clients on this plan can use; default: all
 #    priority: high             # overrides the route's priority: critical | high | normal | low
+#    latency_target: 200ms      # overrides the route's latency_target
 #    weight: 5                  # each customer's share of a pool's queue, 1 to 1000
 #    whole_allowance: false     # if true, a customer that joins mid-month gets the full included usage; the fee is still prorated
 #    fee:                       # monthly fee, prorated by day
@@ -522,7 +526,7 @@ policies:                       # limits; a request is charged to every policy t
 #  signals:                     # the value at which each signal means full load, or off
 #    cpu: 90%                   # percentage of the CPU available to this process
 #    memory: 90%                # percentage of the memory available to this process
-#    queue_delay: 50ms          # minimum recent queue wait for a pool, which indicates a standing queue; a higher value tolerates bursts but adds latency
+#    queue_delay: auto          # delay in a pool's standing queue; a higher value tolerates bursts but adds latency. auto follows the service time and max_wait
 #    inflight: auto             # requests in flight or waiting; auto is the capacity of all pools and their queues
 #    network: off               # link capacity in bytes per second in each direction, such as 119MiB for 1 Gbit/s. Linux only
 #    network_interface: ""      # the interface that network measures; default: the busiest

@@ -59,8 +59,8 @@ func (a *answering) takeTrial(now mono.Time) bool {
 	return a.running.Load() && now.Sub(mono.Time(bad)) >= trialEvery && a.badAt.CompareAndSwap(bad, int64(now))
 }
 
-// ServerError marks the response that Report is about to record as a 5xx. That is no failure, but it doesn't outweigh failed
-// probes.
+// ServerError marks the response that Report is about to record as a 5xx. That is no failure for the breaker. It counts
+// for passive health if other endpoints do better, never lowers the latency, and doesn't outweigh failed probes.
 func (l *Lease) ServerError() { l.serverError = true }
 
 // FailsProbes reports whether no endpoint passes its probes.

@@ -86,11 +86,14 @@ func (w *window) add(a, b uint64, now mono.Time) {
 }
 
 // sum returns the counts of the window that ends at now.
-func (w *window) sum(now mono.Time) (a, b uint64) {
+func (w *window) sum(now mono.Time) (a, b uint64) { return w.sumLast(windowSeconds, now) }
+
+// sumLast returns the counts of the window's last seconds, including the present one.
+func (w *window) sumLast(seconds uint64, now mono.Time) (a, b uint64) {
 	second := uint64(now) / 1e9 & secondMask
 	for i := range w.seconds {
 		v := w.seconds[i].Load()
-		if (second-v>>(2*fieldBits))&secondMask < windowSeconds {
+		if (second-v>>(2*fieldBits))&secondMask < seconds {
 			a += v >> fieldBits & fieldMask
 			b += v & fieldMask
 		}

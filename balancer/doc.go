@@ -24,7 +24,11 @@
 // Passive health ejects after ConsecutiveFailures, or at ErrorRate over at least MinRequests in 10 s. Repeated ejections last Eject
 // × 1, 2, 4, 8, 10. The series restarts when an endpoint stays in for as long as it was out. MaxEject limits the ejected share, but
 // one ejection is always allowed, and the last healthy endpoint stays. Ejected endpoints are used if probes or the operator remove
-// all others. [Lease.Rest] describes rests.
+// all others. After an ejection an endpoint is on trial: it gets one request at a time until it responds well, and one failure
+// ejects it again. [Lease.Rest] describes rests.
+//
+// Passive health also counts a [Lease.ServerError], and an Abandoned wait that is longer than a peer usually takes. The breaker
+// counts neither. An endpoint that hangs is ejected before anything is reported, once ConsecutiveFailures attempts are overdue.
 //
 // Panic mode begins when the healthy share falls below Panic. All endpoints that are not draining are then used, so that the few
 // healthy ones are not overwhelmed. If probes find none healthy, Lease returns NoEndpoint at once.
@@ -32,11 +36,18 @@
 // A failed probe followed by Rise successes is a recovery: it ends an ejection and half-opens the breaker. A long breaker timeout
 // therefore does not outlast a short fault. An endpoint that fails only requests keeps its timeout.
 //
+// # Blame
+//
+// A failed connection is always the endpoint's fault. Any other failure may be the request's, so it ejects, rests or opens a breaker
+// only if two tests agree. First, its path was not failing already: it has not failed before, or an endpoint has served it since.
+// Second, the endpoint fails far more often than its peers, by a G-test or, in light traffic, by its failures in a row. An endpoint
+// that has a standby and serves nothing needs neither test, and nor does the breaker under [Pool.LeaseWithFallback].
+//
 // # The last endpoint
 //
 // Shutting an endpoint out helps only if another can take its requests. An endpoint is the last when every other is out of use, has
-// a breaker that is not closed, or is suspect. Suspect means that in the last 2 s it refused a connection or failed as the last
-// itself. The last endpoint is not ejected. Only failed connections open its breaker, for a second at most. If its breaker was
+// a breaker that is not closed, or is suspect. Suspect means that in the last 2 s it refused a connection or failed everything
+// that it got. The last endpoint is not ejected. Only failed connections open its breaker, for a second at most. If its breaker was
 // already open it is used anyway, or tried each second if it was unreachable. [Pool.LeaseWithFallback] is the exception.
 //
 // When the last endpoint refuses a connection or fails often enough to be shut out, the pool has an outage. Ejections and rests

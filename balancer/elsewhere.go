@@ -1,7 +1,5 @@
 package balancer
 
-import "weir/internal/mono"
-
 // Gateways that share a pool's permits tell each other where their requests are. Endpoints are then named by a hash of their address.
 
 // InFlight adds the leases of each endpoint that has any to counts.
@@ -21,25 +19,12 @@ func (p *Pool) SetElsewhere(counts map[uint64]int) {
 	}
 }
 
-// Usable returns how many endpoints are in use and have no open breaker. One that could not be reached counts again only after
-// a success, because it gets trials long before that.
-func (p *Pool) Usable(now mono.Time) (n int) {
-	v := p.view.Load()
-	if now >= v.next {
-		v = p.refresh(now)
-	}
-	for i := range v.tiers {
-		for _, e := range v.tiers[i].ends {
-			if e.breaker.Ready(now) && e.suspect.Load() == 0 {
-				n++
-			}
-		}
-	}
-	return n
-}
-
-// isFull reports whether e has MaxConnections in flight.
+// isFull reports whether e has MaxConnections in flight, or the one request that it gets after an ejection.
 func (a *picker) isFull(e *Endpoint) bool {
+	if !a.alone && e.awaitsTrial(a.now) {
+		a.crowded = true
+		return true
+	}
 	n := e.inflight.Load()
 	if elsewhere := e.elsewhere.Load(); elsewhere > 0 && !a.alone {
 		n += elsewhere

@@ -32,8 +32,14 @@ type Endpoint struct {
 	suspect  atomic.Int64  // mono.Time before which it is not relied on to stand in for others
 	failures atomic.Uint64
 	faults   atomic.Uint64
-	reports  window       // a: all, b: bad ones; only if an error rate is configured
+	reports  window       // a: all, b: bad ones
 	deaf     atomic.Int64 // mono.Time before which nobody listens to wishes for a rest
+
+	newFailures atomic.Int64 // the part of failing whose paths were not failing already
+	repeats     window       // a: bad reports whose paths were failing already
+	watch       watch
+	onTrial     atomic.Bool // it has not responded well since its ejection ended
+	unreachable atomic.Bool // it has not responded since a connection failed
 
 	elsewhere atomic.Int64 // requests of other gateways
 	answering answering
@@ -109,6 +115,7 @@ func (e *Endpoint) describe(s *parsedEndpoint) (changed bool) {
 }
 
 func (e *Endpoint) breakerChanged(to BreakerState, wait time.Duration) {
+	e.pool.usableChanged()
 	switch to {
 	case BreakerStateOpen:
 		detail := "for " + wait.String()
@@ -193,7 +200,10 @@ func (e *Endpoint) startSlowly(now mono.Time) { e.ramping.Store(int64(now) + 1) 
 // forgive makes e start afresh: its latency is unknown, its errors are forgotten, and it starts slowly.
 func (e *Endpoint) forgive(now mono.Time) {
 	e.failing.Store(0)
+	e.newFailures.Store(0)
 	e.reports.reset()
+	e.repeats.reset()
+	e.watch.reset()
 	e.latency.reset()
 	e.startSlowly(now)
 }

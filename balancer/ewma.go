@@ -13,8 +13,8 @@ const (
 	ewmaDecay = 10 * time.Second
 	// ewmaShift makes the clock of an ewma: one tick is 2^20 ns, about a millisecond, and 32 bits last 52 days.
 	ewmaShift = 20
-	// unknownLoad is more than any measured one: an endpoint that has not answered yet gets one request, not all of them.
-	unknownLoad = 1e18
+	// latencyNoise is a difference in latency that a busy machine can cause.
+	latencyNoise = 10 * time.Millisecond
 )
 
 // ewma is a peak-sensitive moving average of latency in nanoseconds, after Finagle's PeakEwma: a higher sample replaces it
@@ -22,6 +22,7 @@ const (
 // towards 0. One word, so value and time agree; 0 is "nothing known". Safe for concurrent use.
 type ewma struct {
 	word atomic.Uint64 // float32 bits, tick
+	low  atomic.Int64  // see usual
 }
 
 func decayed(word uint64, now mono.Time) (value, keep float64, tick uint32) {
@@ -47,6 +48,9 @@ func (m *ewma) value(now mono.Time) float64 {
 // observe adds the latency of an attempt. One that failed counts as no faster than the average was: a fast failure says
 // nothing good about an endpoint, and of one that is unknown it says nothing.
 func (m *ewma) observe(rtt time.Duration, failed bool, now mono.Time) {
+	if usual := m.usual(); !failed || rtt > usual {
+		m.low.Store(int64(min(rtt, 2*usual+latencyNoise/2)))
+	}
 	sample := float64(max(rtt, 1))
 	for {
 		old := m.word.Load()
@@ -73,4 +77,28 @@ func (m *ewma) last() time.Duration {
 	return time.Duration(math.Float32frombits(uint32(m.word.Load() >> 32)))
 }
 
-func (m *ewma) reset() { m.word.Store(0) }
+// atLeast adds a wait that ended without a response, so the latency was no shorter.
+func (m *ewma) atLeast(wait time.Duration, now mono.Time) {
+	m.observe(wait, wait <= m.last(), now)
+}
+
+// usual returns the latency without its peaks: a lower sample replaces it at once, and a higher one at most doubles it.
+func (m *ewma) usual() time.Duration { return time.Duration(m.low.Load()) }
+
+// beside returns the average at now for a comparison with rival. It falls no lower than the rival's, because neither the lack of
+// samples nor their age makes an endpoint fast.
+func (m *ewma) beside(rival *ewma, now mono.Time) float64 {
+	own, other := m.last(), rival.last()
+	if own == 0 {
+		return float64(max(other, 1))
+	}
+	if other == 0 || own <= other {
+		return float64(own)
+	}
+	return max(m.value(now), float64(other))
+}
+
+func (m *ewma) reset() {
+	m.word.Store(0)
+	m.low.Store(0)
+}

@@ -119,6 +119,8 @@ func (p *Pool) recoverLocked(e *Endpoint, now mono.Time) {
 	if e.ejected {
 		p.returnLocked(e, now)
 	}
+	e.onTrial.Store(false)
+	e.unreachable.Store(false)
 	p.rebuildLocked(now)
 }
 
@@ -135,44 +137,40 @@ func (p *Pool) rejudgeLocked(e *Endpoint, old *Config, now mono.Time) {
 	if !c.Enabled && e.unhealthy {
 		p.recoverLocked(e, now)
 	}
-	if !p.cfg.Passive.enabled() && e.ejected {
-		p.returnLocked(e, now)
+	if !p.cfg.Passive.enabled() {
+		if e.ejected {
+			p.returnLocked(e, now)
+		}
+		e.onTrial.Store(false)
 	}
 }
 
 // maxEjectFactor bounds the growth of ejections in a row.
 const maxEjectFactor = 10
 
-// judge counts a report for passive health and returns why e should be ejected, or "". A good report costs a load, and a CAS
-// if an error rate is configured.
-func (e *Endpoint) judge(good bool, now mono.Time) (why string) {
+// noteGood counts a good response for passive health. It costs one CAS while nothing fails.
+func (e *Endpoint) noteGood(now mono.Time) {
+	e.reports.add(1, 0, now)
+	if e.failing.Load() != 0 {
+		e.failing.Store(0)
+		e.newFailures.Store(0)
+	}
+	if e.onTrial.Load() {
+		e.onTrial.Store(false)
+		e.pool.usableChanged()
+	}
+}
+
+// judge returns which threshold of passive health the failures of e have reached, or "".
+func (e *Endpoint) judge(now mono.Time) (why string) {
 	v := e.pool.view.Load()
 	c := &v.passive
-	if c.ErrorRate > 0 {
-		bad := uint64(1)
-		if good {
-			bad = 0
-		}
-		e.reports.add(1, bad, now)
-	}
-	if good {
-		if e.failing.Load() != 0 {
-			e.failing.Store(0)
-		}
-		return ""
-	}
-	if !c.enabled() {
-		return ""
-	}
-	n := e.failing.Add(1)
-	if c.ConsecutiveFailures > 0 && n >= int64(c.ConsecutiveFailures) {
-		e.failing.Store(0)
+	if n := e.failing.Load(); c.ConsecutiveFailures > 0 && n >= int64(c.ConsecutiveFailures) {
 		return fmt.Sprintf("%d failures in a row", n)
 	}
 	if c.ErrorRate > 0 && v.healthy > 1 {
 		all, bad := e.reports.sum(now)
 		if all >= uint64(max(c.MinRequests, 1)) && float64(bad) >= c.ErrorRate*float64(all) {
-			e.failing.Store(0)
 			return fmt.Sprintf("%d of %d requests failed", bad, all)
 		}
 	}

@@ -15,9 +15,10 @@ const (
 	Success     Outcome = iota
 	Failure             // the endpoint responded with an error
 	Fault               // the connection broke before an answer, or the answer was malformed
-	Ignore              // nothing can be said about the endpoint: the client went away
+	Ignore              // nothing can be said about the endpoint, as when the client's request was malformed
 	Late                // it did not answer in time
 	Unreachable         // no connection was made
+	Abandoned           // the client stopped waiting, so the latency is at least that long
 )
 
 // Miss is the reason why no endpoint was leased.
@@ -48,22 +49,38 @@ type Lease struct {
 	done     bool
 
 	serverError bool
+	trial       bool      // it began while the endpoint was on trial
+	blamed      bool      // it failed, and that is the endpoint's fault
+	path        uint64    // see Begin
+	watchedAt   mono.Time // when the endpoint's watch began to follow it, or 0
 }
 
 // Endpoint returns the leased endpoint, even after Done, or nil.
 func (l *Lease) Endpoint() *Endpoint { return l.e }
 
 // Report records the outcome when the response header arrives or the attempt fails. ttfb is the time from sending until then. Only
-// the first call before Done counts. It allocates only to eject.
+// the first call before Done counts. It allocates only if the endpoint fails often enough to be ejected.
 func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	if l.e == nil || l.reported || l.done {
 		return
 	}
 	l.reported = true
 	e := l.e
-	if o == Ignore {
+	switch o {
+	case Ignore:
 		l.cancel()
 		return
+	case Abandoned:
+		l.abandon(ttfb, now)
+		return
+	case Success, Failure:
+		e.watch.reset()
+		e.setUnreachable(false)
+	case Unreachable:
+		l.unwatch()
+		e.setUnreachable(true)
+	default:
+		l.unwatch()
 	}
 	if l.serverError {
 		e.answering.note(Failure, now)
@@ -72,13 +89,7 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	}
 	switch l.good = o == Success; o {
 	case Success:
-		if !l.forced {
-			e.breaker.Report(l.gen, true, now)
-		}
-		if e.suspect.Load() != 0 {
-			e.suspect.Store(0)
-		}
-		e.judge(true, now)
+		l.succeed(now)
 	case Failure:
 		e.failures.Add(1)
 		l.fail(o, now)
@@ -87,12 +98,55 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 		e.hurry()
 		l.fail(o, now)
 	}
-	e.latency.observe(ttfb, !l.good, now)
+	if o == Late {
+		e.latency.atLeast(ttfb, now)
+	} else {
+		e.latency.observe(ttfb, !l.good || l.serverError, now)
+	}
 	e.waits.Add(uint64(max(0, ttfb.Microseconds()))<<waitsCountBits | 1)
 }
 
-// cancel gives the breaker its permit back without a verdict.
+// succeed counts a response that is no failure for the breaker.
+func (l *Lease) succeed(now mono.Time) {
+	e := l.e
+	if !l.forced {
+		e.breaker.Report(l.gen, true, now)
+	}
+	if e.suspect.Load() != 0 {
+		e.suspect.Store(0)
+	}
+	if l.serverError {
+		l.failPassively(Success, now)
+		return
+	}
+	e.pool.failedPaths.remove(l.path)
+	e.noteGood(now)
+}
+
+// abandon counts a wait that the client ended. It is a failure only if another endpoint would have responded in that time.
+func (l *Lease) abandon(wait time.Duration, now mono.Time) {
+	l.cancel()
+	if wait < latencyNoise {
+		return
+	}
+	e := l.e
+	e.latency.atLeast(wait, now)
+	if e.pool.view.Load().wouldHaveAnswered(e, wait) {
+		l.failPassively(Abandoned, now)
+	}
+}
+
+// failPassively counts a failure for passive health, but not for the breaker.
+func (l *Lease) failPassively(o Outcome, now mono.Time) {
+	e, p := l.e, l.e.pool
+	if why := l.blame(o, now); why != "" && !p.view.Load().isLast(e, now) {
+		p.eject(e, why, now)
+	}
+}
+
+// cancel ends the attempt without a verdict, and gives the breaker its permit back.
 func (l *Lease) cancel() {
+	l.unwatch()
 	if !l.forced {
 		l.e.breaker.Cancel(l.gen)
 	}
@@ -158,7 +212,7 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 	for range 3 { // all rounds but the last were lost to somebody who took the last room or permit
 		a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 		e := a.pick()
-		if e == nil {
+		if e == nil || v.isFutile(e, tried) {
 			break
 		}
 		if gen, ok := e.take(v.limit, now); ok {
@@ -167,6 +221,9 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 	}
 	for r := range v.tiers { // Slow path: whatever can be had.
 		for _, e := range v.tiers[r].ends {
+			if v.isFutile(e, tried) {
+				continue
+			}
 			if gen, ok := e.take(v.limit, now); ok {
 				return Lease{e: e, gen: gen, fallback: fallback}, OK
 			}
@@ -210,13 +267,19 @@ func (l *Lease) fail(o Outcome, now mono.Time) {
 		f.spare = last && !l.fallback && !f.unreachable
 		f.brief = last || p.inOutage(now)
 	}
+	why := l.blame(o, now)
+	if !l.blamed && !l.fallback {
+		f.spare = true
+	}
 	tripped := !l.forced && e.breaker.fail(l.gen, f, now)
-	if why := e.judge(false, now); why != "" && !last {
+	if why != "" && !last {
 		p.eject(e, why, now)
-	} else if why != "" && !l.forced {
+	} else if last && !l.forced && e.judge(now) != "" {
 		tripped = true
 	}
-	if f.unreachable || last && tripped {
+	// An endpoint that fails everything can't stand in for the others, even if they fail too.
+	failsEverything := tripped && f.spare && e.isSilent(now)
+	if f.unreachable || failsEverything || last && tripped {
 		e.suspect.Store(int64(now.Add(suspectFor)))
 		if last {
 			p.noteOutage(now)
@@ -312,6 +375,8 @@ const (
 	// restGap is how long a wish for a rest, granted or not, makes the pool deaf to others of the endpoint: it bounds the cost of a
 	// pool whose every answer is such a wish.
 	restGap = 100 * time.Millisecond
+	// restAfter is how many failures in a row show that a wish for a rest is about the endpoint, and not about one request.
+	restAfter = 4
 )
 
 // Rest takes the endpoint out of rotation for d, at most 10 s, as Retry-After asks. It then returns at full weight. Another call
@@ -325,6 +390,16 @@ func (l *Lease) Rest(d time.Duration, now mono.Time) {
 		return
 	}
 	l.e.pool.rest(l.e, min(d, maxRest), now)
+}
+
+// RestIfFailing is Rest after the Report of a Failure, if the endpoint keeps failing requests that the others don't. It reports
+// whether the endpoint rests.
+func (l *Lease) RestIfFailing(d time.Duration, now mono.Time) bool {
+	if !l.blamed || l.e.failing.Load() < restAfter {
+		return false
+	}
+	l.Rest(d, now)
+	return slices.Contains(l.e.pool.view.Load().resting, l.e)
 }
 
 func (p *Pool) rest(e *Endpoint, d time.Duration, now mono.Time) {

@@ -18,9 +18,9 @@ type picker struct {
 	tried *Set // may be nil
 	now   mono.Time
 	force bool // only breakers that a failed connection opened count
-	alone bool // the requests of other gateways don't count
+	alone bool // the requests of other gateways don't count, nor does a trial that is waiting
 
-	crowded bool // the search has met an endpoint with requests of other gateways
+	crowded bool // the search has met an endpoint with requests of other gateways, or with such a trial
 }
 
 // pick returns an endpoint that could be taken at this moment, or nil: untried before tried, then tier by tier. One that
@@ -138,51 +138,64 @@ func (a *picker) weighted(t *tier) *Endpoint {
 // random takes one by weight. O(log n).
 func (a *picker) random(t *tier) *Endpoint {
 	for range 3 {
-		r := int64(scale(rand.Uint64(), uint64(t.sums[len(t.sums)-1])))
-		i, _ := slices.BinarySearch(t.sums, r+1)
-		if e := a.only(t.ends[i]); e != nil && a.ramped(e) {
+		if e := a.only(t.ends[t.draw()]); e != nil && a.ramped(e) {
 			return e
 		}
 	}
 	return a.sweep(t)
 }
 
-// load is what P2C compares: expected latency of the queue at e, per weight.
-func (a *picker) load(e *Endpoint) float64 {
-	busy := float64(e.busy())
-	latency := e.latency.value(a.now)
-	load := latency * (busy + 1)
-	if latency == 0 && busy > 0 {
-		load = unknownLoad + busy
-	}
-	return load / (float64(e.weight.Load()) * a.ramp(e))
+// draw returns the index of a random endpoint, by weight. O(log n).
+func (t *tier) draw() int {
+	r := int64(scale(rand.Uint64(), uint64(t.sums[len(t.sums)-1])))
+	i, _ := slices.BinarySearch(t.sums, r+1)
+	return i
 }
 
-// p2c takes the better of two at random (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"), by load. O(1).
+// p2c takes the better of two at random (Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing"). The first is
+// drawn by weight, so weights hold while there is no load to compare. O(log n).
 func (a *picker) p2c(t *tier) *Endpoint {
-	n := uint64(len(t.ends))
+	n := len(t.ends)
 	if n == 1 {
 		return a.only(t.ends[0])
 	}
 	for range 3 {
-		r := rand.Uint64()
-		i := r >> 32 * n >> 32
-		j := r & math.MaxUint32 * (n - 1) >> 32
-		if j >= i {
-			j++
+		i := t.draw()
+		first := a.only(t.ends[i])
+		if first == nil {
+			continue
 		}
-		x, y := a.only(t.ends[i]), a.only(t.ends[j])
-		switch {
-		case x == nil && y == nil:
-		case x == nil:
-			return y
-		case y == nil || a.load(x) <= a.load(y):
-			return x
-		default:
-			return y
+		second := a.only(t.ends[(i+1+rand.IntN(n-1))%n])
+		if second != nil && a.prefers(second, first) {
+			return second
 		}
+		return first
 	}
 	return a.sweep(t)
+}
+
+// prefers reports whether P2C has a reason to take second instead of first.
+func (a *picker) prefers(second, first *Endpoint) bool {
+	// An endpoint that fails at once is always idle, which must not win it more than its share.
+	if second.newFailures.Load() > 0 {
+		return false
+	}
+	if a.inDoubt(first) {
+		return false
+	}
+	firstLatency := first.latency.beside(&second.latency, a.now)
+	secondLatency := second.latency.beside(&first.latency, a.now)
+	// Among idle endpoints the slightly faster one would get every request, so only a large and lasting difference counts.
+	slow := min(firstLatency, float64(first.latency.usual())) > 2*secondLatency+float64(latencyNoise)
+	if first.busy() == 0 && !slow && a.ramped(first) {
+		return false
+	}
+	return a.load(second, secondLatency) < a.load(first, firstLatency)
+}
+
+// load is what P2C compares: expected latency of the queue at e, per weight.
+func (a *picker) load(e *Endpoint, latency float64) float64 {
+	return latency * float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e))
 }
 
 const (
@@ -201,7 +214,7 @@ func (a *picker) least(t *tier) *Endpoint {
 	lowest, i := math.Inf(1), scale(rand.Uint64(), n)
 	for range tries {
 		if e := a.only(t.ends[i]); e != nil {
-			if load := float64(e.busy()+1) / (float64(e.weight.Load()) * a.ramp(e)); load < lowest {
+			if load := float64(a.busy(e)+1) / (float64(e.weight.Load()) * a.ramp(e)); load < lowest {
 				best, lowest = e, load
 			}
 		}
@@ -270,7 +283,7 @@ func (a *picker) ring(t *tier) *Endpoint {
 			continue
 		}
 		e := a.v.all[m]
-		if loadBoundDen*sum*e.busy() < loadBoundNum*busy*e.weight.Load() && a.only(e) != nil {
+		if loadBoundDen*sum*a.busy(e) < loadBoundNum*busy*e.weight.Load() && a.only(e) != nil {
 			return e
 		}
 	}

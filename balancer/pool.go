@@ -21,12 +21,15 @@ type Pool struct {
 
 	outageEnd atomic.Int64 // mono.Time; see noteOutage
 
+	failedPaths failedPaths
+
 	update  sync.Mutex // one change of membership at a time; taken before mu. It guards:
 	sites   []parsedEndpoint
 	answers map[string]*resolution // by host
 
 	mu      sync.Mutex // guards these and the conditions of endpoints:
 	notes   []Event
+	rebuilt bool            // the view was replaced since the last unlock
 	cfg     Config          // written with update held too, as are:
 	members []*Endpoint     // in the order of cfg; replaced, never changed in place
 	drained map[string]bool // see SetDrains
@@ -66,6 +69,8 @@ type Hooks struct {
 	Detach  func(e *Endpoint)                                                           // once, after it left; leases may still hold it
 	Event   func(Event)                                                                 // on the goroutine that caused it, so it must be quick
 	Now     func() mono.Time                                                            // for Run only; nil is mono.Now
+
+	UsableChanged func() // after Usable may have changed, on the goroutine that caused it; it may call only Usable
 }
 
 // turnCounter is the counter behind round robin, apart from what leases only read.
@@ -93,7 +98,12 @@ func (p *Pool) noteLocked(k EventKind, e *Endpoint, detail string) {
 func (p *Pool) unlock() {
 	notes := p.notes
 	p.notes = nil
+	rebuilt := p.rebuilt
+	p.rebuilt = false
 	p.mu.Unlock()
+	if rebuilt {
+		p.usableChanged()
+	}
 	for _, ev := range notes {
 		p.hooks.Event(ev)
 	}
@@ -107,12 +117,13 @@ func (p *Pool) tell(k EventKind, name, address, detail string) {
 
 func (p *Pool) inOutage(now mono.Time) bool { return now < mono.Time(p.outageEnd.Load()) }
 
-// returnLocked ends e's ejection. What was reported before counts no more.
+// returnLocked ends e's ejection. What was reported before counts no more, and e is on trial until it responds well.
 func (p *Pool) returnLocked(e *Endpoint, now mono.Time) {
 	e.ejected, e.since = false, now
 	if now < e.ejectEnd {
 		e.ejectEnd = now
 	}
 	e.forgive(now)
+	e.onTrial.Store(true)
 	p.noteLocked(Returned, e, "")
 }

@@ -101,6 +101,8 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 		return e.whyEjected, max(until, e.ejectEnd)
 	case e.resting:
 		return "the endpoint asked the gateway to back off", max(until, e.restEnd)
+	case e.awaitsTrial(e.pool.hooks.Now()):
+		return e.whyEjected + "; a trial request is waiting for its response", 0
 	case breaker == BreakerStateHalfOpen:
 		return "circuit breaker is half-open and allows only trial requests", 0
 	case breaker == BreakerStateOpen && e.breaker.unreachable.Load():

@@ -104,6 +104,7 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	} else if !v.panics && old != nil && old.panics {
 		p.noteLocked(PanicEnded, nil, "")
 	}
+	p.rebuilt = true
 	if old := p.view.Swap(v); v.down && old != nil && !old.down {
 		for _, e := range p.members {
 			e.hurry()

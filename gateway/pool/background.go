@@ -118,7 +118,11 @@ func (r *Registry) send(p *Pool, b *Background) {
 		lease.Report(balancer.Fault, at.Sub(begun), at)
 		return
 	}
-	lease.Report(balancer.Success, at.Sub(begun), at)
+	if head.Status >= http.StatusInternalServerError {
+		lease.Report(balancer.Ignore, 0, at) // an error must not make the endpoint look fast or well
+	} else {
+		lease.Report(balancer.Success, at.Sub(begun), at)
+	}
 
 	if b.Receiver != nil {
 		b.Receiver.Head(head, at)

@@ -122,19 +122,19 @@ func TestDiscoveredEndpointsKeepTheirState(t *testing.T) {
 	for end := time.Now().Add(30 * time.Second); len(s.Views()[0].Endpoints) < 2 && time.Now().Before(end); {
 		time.Sleep(ms)
 	}
-	check("after a change of the list", 20)
+	check("after a change of the list", 10)
 
 	s, _ = lookUp(t, r, pool(15, api.URL))
 	r.Install(s, mono.Now())()
-	check("after a reload", 30)
+	check("after a reload", 15)
 
 	discarded, _ := lookUp(t, r, pool(1, api.URL+"/other"))
 	discarded.Discard()
-	check("after a failed reload", 30)
+	check("after a failed reload", 15)
 
 	s, warnings := lookUp(t, r, pool(15, api.URL+"/broken"))
 	r.Install(s, mono.Now())()
-	check("after a reload that loses the rights", 30)
+	check("after a reload that loses the rights", 15)
 	if len(warnings) != 1 || !s.Stats()[0].Lookups[0].Stale {
 		t.Errorf("warnings %v, look-ups %+v", warnings, s.Stats()[0].Lookups)
 	}

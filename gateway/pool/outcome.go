@@ -2,6 +2,7 @@ package pool
 
 import (
 	"errors"
+	"hash/maphash"
 	"net/http"
 	"os"
 
@@ -11,6 +12,16 @@ import (
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
+
+// pathSeed keys the hashes by which balancers tell paths apart.
+var pathSeed = maphash.MakeSeed()
+
+// describe tells the balancer what the attempt that begins asks for.
+func (v *Visit) describe() {
+	r := v.Request
+	path := maphash.String(pathSeed, r.Method()) + maphash.String(pathSeed, r.Path())
+	v.lease.Begin(path, v.Begun)
+}
 
 // Report records how the attempt ended. response must stay valid until Retry has returned. After a fault it is not used, and the
 // lease ends here.
@@ -28,16 +39,12 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 		v.Request.Enter(request.StageResponse, v.HeadAt)
 	}
 	took := v.HeadAt.Sub(v.Begun)
-	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
-		v.lease.ServerError()
-	}
 	if r.Code != grpc.Awaited {
-		v.lease.Report(v.outcome(), took, v.HeadAt)
+		v.reportOutcome(v.HeadAt)
 	}
 	if r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable { // a 429 speaks to the client, not to the gateway
 		if d, ok := restAsked(response, r.Code); ok {
-			v.lease.Rest(d, v.HeadAt)
-			v.Result.rests = d > 0
+			v.Result.rests = v.lease.RestIfFailing(d, v.HeadAt)
 		}
 	}
 	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
@@ -48,12 +55,30 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	}
 }
 
-// outcome is what the balancer learns from the last attempt. Statuses 502 to 504 and their gRPC equivalents count against the
-// endpoint. A 500 does not: it is usually the request's own fault.
+// reportOutcome tells the balancer how the last attempt ended, and returns that.
+func (v *Visit) reportOutcome(now mono.Time) balancer.Outcome {
+	r, outcome := &v.Result, v.outcome()
+	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
+		v.lease.ServerError()
+	}
+	took := v.HeadAt.Sub(v.Begun)
+	if outcome == balancer.Abandoned {
+		took = now.Sub(max(v.Begun, r.UploadEnd))
+	}
+	v.lease.Report(outcome, took, now)
+	return outcome
+}
+
+// outcome is what the balancer learns from the last attempt. Statuses 502 to 504 and their gRPC equivalents are failures. A 500
+// is often the request's own fault, so the balancer judges it by what the other endpoints do.
 func (v *Visit) outcome() balancer.Outcome {
-	switch r := &v.Result; {
-	case v.clientTimedOut():
+	r := &v.Result
+	abandoned := v.clientTimedOut() || r.Fault == FaultClient && r.ClientLeft
+	switch {
+	case abandoned && r.UploadEnd == mono.Never: // the endpoint was still waiting for the client
 		return balancer.Ignore
+	case abandoned:
+		return balancer.Abandoned
 	case r.Fault != NoFault:
 		return faults[r.Fault].outcome
 	case r.Status >= 502 && r.Status <= 504 || r.Code.Unhealthy():
@@ -62,8 +87,8 @@ func (v *Visit) outcome() balancer.Outcome {
 	return balancer.Success
 }
 
-// clientTimedOut reports whether the last attempt failed on the client's own, shorter deadline, which says nothing about the
-// endpoint. A gRPC endpoint knows that deadline, and may report it.
+// clientTimedOut reports whether the last attempt failed on the client's own, shorter deadline.
+// A gRPC endpoint knows that deadline, and may report it.
 func (v *Visit) clientTimedOut() bool {
 	switch {
 	case !v.ByClient:
@@ -93,16 +118,25 @@ func (v *Visit) CallEnd(trailers *http1.Head) {
 	}
 	v.Result.Code = grpcStatus(trailers)
 	v.Request.NoteCallStatus(v.Result.Code)
-	outcome, now := v.outcome(), mono.Now()
-	if v.lease.Report(outcome, v.HeadAt.Sub(v.Begun), now); outcome == balancer.Failure {
+	if now := mono.Now(); v.reportOutcome(now) == balancer.Failure {
 		v.lease.Broke(now)
 	}
 }
 
-// CallCut judges a gRPC call whose response broke off. Neither a timeout nor the client's deadline counts against the endpoint.
+// CallCut judges a gRPC call whose response broke off. A timeout does not count against the endpoint. The client's deadline
+// counts as an abandoned wait, unless a piece has arrived.
 func (v *Visit) CallCut(err error) {
+	if v.Result.Code != grpc.Awaited {
+		return
+	}
 	now := mono.Now()
-	if v.Result.Code != grpc.Awaited || errors.Is(err, os.ErrDeadlineExceeded) || v.ByClient && now >= v.Due {
+	if v.ByClient && now >= v.Due {
+		if waited, ok := v.waited(); ok {
+			v.lease.Report(balancer.Abandoned, waited+now.Sub(v.HeadAt), now)
+		}
+		return
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return
 	}
 	v.lease.Report(balancer.Fault, v.HeadAt.Sub(v.Begun), now)

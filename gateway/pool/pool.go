@@ -58,6 +58,7 @@ type state struct {
 	identity   string
 	balancer   *balancer.Pool
 	gate       *shaping.Gate
+	limit      localLimit
 	forecast   predict.Gate
 	load       *load.Pool
 	maxTunnels atomic.Int64 // slots

@@ -226,7 +226,8 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 // hooks connects a balancer to the network, the metrics and the log.
 func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 	return balancer.Hooks{
-		Now: mono.Now,
+		Now:           mono.Now,
+		UsableChanged: func() { s.limit.follow(mono.Now()) },
 		Probe: func(ctx context.Context, e *balancer.Endpoint) error {
 			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
 		},
@@ -331,6 +332,7 @@ func (p *Pool) resizeLocked(endpoints int, now mono.Time) (err error) {
 	p.maxTunnels.Store(tunnels)
 	if p.fleet != nil {
 		p.estimator = nil
+		p.limit.release()
 		p.shareLocked(conf, t, now)
 		return nil
 	}
@@ -346,7 +348,7 @@ func (p *Pool) resizeLocked(endpoints int, now mono.Time) (err error) {
 	}
 	if err == nil {
 		conf.Estimator = p.estimator
-		p.gate.Reshape(conf, now)
+		p.limit.set(p, conf, now)
 	}
 	return err
 }

@@ -67,8 +67,8 @@ func TestPoolsOutliveReloads(t *testing.T) {
 	if now.state != before || now.balancer.Stats().Endpoints[0].ID != id || opened() != "open" {
 		t.Errorf("the endpoint that stays is another one, or well: %s", opened())
 	}
-	if got := now.gate.Stats().Limit; got != 14 {
-		t.Errorf("%d seats, want 2 × 7", got)
+	if got := now.gate.Stats().Limit; got != 7 {
+		t.Errorf("%d permits, want 7 for the endpoint whose breaker is closed", got)
 	}
 	if now.Conf.Timeout.ResponseHeader != time.Second || now.balancer.Stats().Balance.String() != "least_requests" {
 		t.Error("new numbers are not in force")

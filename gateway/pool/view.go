@@ -86,7 +86,7 @@ type QueueView struct {
 	Pool      string                       `json:"pool" doc:"The pool's name."`
 	Algorithm string                       `json:"algorithm" doc:"The algorithm that adjusts the concurrency limit, or fixed."`
 	Limit     int                          `json:"limit" doc:"The current concurrency limit. 0 means unlimited."`
-	HardLimit int                          `json:"hard_limit" doc:"The configured maximum for the concurrency limit. 0 means unlimited."`
+	HardLimit int                          `json:"hard_limit" doc:"The maximum for the concurrency limit: connections.max for each usable endpoint. 0 means unlimited."`
 	InFlight  int                          `json:"in_flight" doc:"The number of concurrency permits in use."`
 	Waiting   int                          `json:"waiting" doc:"The number of queued requests."`
 	Depth     map[string]int               `json:"waiting_by_priority" doc:"The number of queued requests, by priority."`

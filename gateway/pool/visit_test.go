@@ -132,8 +132,15 @@ backpressure: {signals: {cpu: off, memory: off, queue_delay: 10ms, inflight: off
 func TestRest(t *testing.T) {
 	for value, want := range map[string]bool{"": false, "0": false, "-1": false, "5000": true} {
 		for field, r := range map[string]Result{"retry-after": {Status: 503}, "grpc-retry-pushback-ms": {Status: 200, Code: grpc.Unavailable}} {
-			v := newRig(t, poolYAML("    retry: {attempts: 1}\n", "127.0.0.1:1", "127.0.0.1:2")).visit()
-			serve(t, v, "GET", response(field, value), r)
+			g := newRig(t, poolYAML("    retry: {attempts: 1}\n    balance: round_robin\n", "127.0.0.1:1", "127.0.0.1:2"))
+			var v *Visit
+			for i := range 7 { // the first endpoint fails four requests, and the second serves those between them
+				v = g.visit()
+				serve(t, v, "GET", response(field, value), []Result{r, {Status: 200}}[i%2])
+				if i < 6 && v.Result.rests {
+					t.Errorf("%s: %s: a rest after request %d", field, value, i)
+				}
+			}
 			resting := slices.ContainsFunc(v.Pool.view().Endpoints, func(e EndpointView) bool { return e.State == "resting" })
 			if v.Result.rests != want || resting != want {
 				t.Errorf("%s: %s: asked %v, resting %v", field, value, v.Result.rests, resting)

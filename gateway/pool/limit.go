@@ -1,0 +1,104 @@
+package pool
+
+import (
+	"sync"
+	"time"
+
+	"weir/balancer"
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
+// This file keeps requests queuing, instead of being refused, while endpoints are out of rotation.
+
+// localLimit caps a gate that owns its permits at what the usable endpoints can take. The coordinator does the same for a pool
+// with scope cluster. The estimator's bounds stay as they are, so it keeps what it has learned. Safe for concurrent use.
+type localLimit struct {
+	mu    sync.Mutex
+	pool  *Pool              // nil before Install, and while the permits are shared
+	full  shaping.GateConfig // the gate's settings with all endpoints
+	limit int                // what the gate was last given
+}
+
+// set gives the gate of p the settings full, with the cap.
+func (l *localLimit) set(p *Pool, full shaping.GateConfig, now mono.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pool = p
+	l.full = full
+	l.limit = 0
+	l.applyLocked(now)
+}
+
+// release leaves the gate to the fleet.
+func (l *localLimit) release() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pool = nil
+}
+
+// follow renews the cap.
+func (l *localLimit) follow(now mono.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pool != nil {
+		l.applyLocked(now)
+	}
+}
+
+func (l *localLimit) applyLocked(now mono.Time) {
+	p, conf := l.pool, l.full
+	// Without a usable endpoint the balancer refuses at once or uses the failing ones, so a lower limit would only add a wait.
+	if usable := p.balancer.Usable(now); usable > 0 {
+		conf.Limit = min(conf.Limit, usable*p.Conf.Connections.Max)
+	}
+	if conf.Limit != l.limit {
+		l.limit = conf.Limit
+		p.gate.Reshape(conf, now)
+	}
+}
+
+// pickFirst leases the endpoint of the first attempt.
+func (v *Visit) pickFirst() balancer.Miss {
+	miss := v.pick(v.Begun)
+	if miss == balancer.NoRoom {
+		miss = v.awaitRoom()
+		v.Begun = mono.Now()
+	}
+	return miss
+}
+
+// pickAgain leases the endpoint of a retry. It waits for room only if there is no response to pass on.
+func (v *Visit) pickAgain(now mono.Time) balancer.Miss {
+	miss := v.pick(now)
+	if miss == balancer.NoRoom && v.Result.Fault != NoFault {
+		miss = v.awaitRoom()
+	}
+	return miss
+}
+
+// maxRoomPoll is the longest pause between two looks for room.
+const maxRoomPoll = 16 * time.Millisecond
+
+// awaitRoom waits until an endpoint has room, for what is left of the request's time in the queue. It is for a request that got
+// its permit just before an endpoint left. The request keeps the permit: the gate is then over its limit and admits no other,
+// so the next free connection goes to this request.
+func (v *Visit) awaitRoom() balancer.Miss {
+	conf := &v.Pool.gateConf
+	if conf.MaxLength == 0 {
+		return balancer.NoRoom
+	}
+	since := mono.Now()
+	due := min(v.latest(), since.Add(conf.MaxWait-v.Queued))
+	miss, now := balancer.NoRoom, since
+	for pause := time.Millisecond; miss == balancer.NoRoom; pause = min(2*pause, maxRoomPoll) {
+		if now.Add(pause) >= due || v.Client.Gone() {
+			break
+		}
+		time.Sleep(pause)
+		now = mono.Now()
+		miss = v.pick(now)
+	}
+	v.Queued += now.Sub(since)
+	return miss
+}

@@ -153,13 +153,14 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 		v.Begun = mono.Now()
 	} else {
 		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
-		if miss := v.pick(v.Begun); miss != balancer.OK {
+		if miss := v.pickFirst(); miss != balancer.OK {
 			return nil, missVerdicts[miss]
 		}
 	}
 	v.lease, v.next = v.next, balancer.Lease{}
 	e := v.lease.Endpoint()
 	v.tried.Add(e)
+	v.describe()
 	v.Tries++
 	v.Endpoint = e.Name()
 	if r := v.Request; r.Trace.Recording {
@@ -205,7 +206,7 @@ func (v *Visit) Retry(method string) bool {
 		}
 		now = mono.Now()
 	}
-	if v.pick(now) != balancer.OK {
+	if v.pickAgain(now) != balancer.OK {
 		if wait > 0 { // the last attempt was sampled with the old seat
 			v.seat.Leave(shaping.Ignore, 0, now)
 			v.work.End(now)

@@ -95,7 +95,7 @@ func TestRandomFollowsWeights(t *testing.T) {
 	}
 }
 
-// TestLeastRequestsIsLeast: each lease goes to a lowest (in flight + 1) / weight.
+// TestLeastRequestsIsLeast: each lease goes to an idle endpoint, or to a lowest (in flight + 1) / weight.
 func TestLeastRequestsIsLeast(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		weights := drawWeights(t)
@@ -114,7 +114,8 @@ func TestLeastRequestsIsLeast(t *testing.T) {
 			}
 			l, _ := p.Lease(0, nil, second(0))
 			for _, e := range p.members {
-				if e != l.Endpoint() && cost(e, e.InFlight()+1) < cost(l.Endpoint(), l.Endpoint().InFlight()) {
+				wasIdle := l.Endpoint().InFlight() == 1
+				if e != l.Endpoint() && !wasIdle && cost(e, e.InFlight()+1) < cost(l.Endpoint(), l.Endpoint().InFlight()) {
 					t.Fatalf("took one at %.3f, %s was at %.3f", cost(l.Endpoint(), l.Endpoint().InFlight()), e.Address(), cost(e, e.InFlight()+1))
 				}
 			}

@@ -75,8 +75,6 @@ type tally struct{ all, bad float64 }
 
 func (t tally) plus(u tally) tally { return tally{t.all + u.all, t.bad + u.bad} }
 
-func (t tally) rate() float64 { return t.bad / max(t.all, 1) }
-
 // logLikelihood returns the logarithm of the probability of these outcomes at their own failure rate.
 func (t tally) logLikelihood() (sum float64) {
 	for _, n := range [...]float64{t.bad, t.all - t.bad} {
@@ -116,7 +114,10 @@ func (t tally) isFarWorse(peers tally) bool {
 // that serves requests. Otherwise it is enough that the peers don't fail.
 func (v *view) failsAlone(e *Endpoint, ambiguous bool, now mono.Time) bool {
 	peers := v.appendPeers(make([]*Endpoint, 0, maxPeers), e)
-	peers = withoutWorst(peers, now)
+	// Broken endpoints must not excuse each other while another works.
+	if slices.ContainsFunc(peers, (*Endpoint).serves) {
+		peers = slices.DeleteFunc(peers, func(o *Endpoint) bool { return o.looksBroken(now) })
+	}
 
 	// An endpoint that has just broken stands out in the last seconds, and one that fails now and then over the whole window.
 	var theirs tally
@@ -147,20 +148,9 @@ func (v *view) failsAlone(e *Endpoint, ambiguous bool, now mono.Time) bool {
 	return float64(inARow) > farMore*theirMean
 }
 
-// withoutWorst drops the third of peers that fails most often, so that two broken endpoints don't excuse each other.
-func withoutWorst(peers []*Endpoint, now mono.Time) []*Endpoint {
-	var rates [maxPeers]float64
-	for i, o := range peers {
-		rates[i] = o.tally(windowSeconds, now).rate()
-	}
-	for range len(peers) / 3 {
-		last := len(peers) - 1
-		worst := slices.Index(rates[:], slices.Max(rates[:last+1]))
-		peers[worst] = peers[last]
-		rates[worst] = rates[last]
-		peers = peers[:last]
-	}
-	return peers
+// looksBroken reports whether e has stopped serving, and has failed several requests that were not failing elsewhere.
+func (e *Endpoint) looksBroken(now mono.Time) bool {
+	return e.newFailures.Load() >= 3 && e.isSilent(now)
 }
 
 // blame counts a failed attempt, and sets l.blamed if it is the endpoint's fault. It returns why the endpoint should then be

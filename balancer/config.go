@@ -17,7 +17,7 @@ type Balance uint8
 const (
 	RoundRobin    Balance = iota // each in turn; weights are ignored
 	Weighted                     // smooth weighted round robin
-	LeastRequests                // lowest (in flight + 1) / weight
+	LeastRequests                // lowest (in flight + 1) / weight; idle endpoints share by weight
 	P2C                          // by weight, unless that one is busy or slow and another has lower peak-EWMA latency × in flight / weight
 	Random                       // by weight
 	RingHash                     // consistent hashing with bounded load

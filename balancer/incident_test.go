@@ -331,21 +331,41 @@ func TestLatencyOfErrorsAndAbandonedWaits(t *testing.T) {
 	}
 }
 
-func TestP2CFollowsWeightsInLightTraffic(t *testing.T) {
-	p := newPool(t, Config{Balance: P2C, Endpoints: hosts(3, 1, 2, 7)}, Hooks{})
-	const n = 20_000
-	for i := range n {
-		now := second(float64(i) / 10)
-		l := lease(t, p, 0, nil, now)
-		latency := time.Millisecond + rand.N(2*time.Millisecond)
-		if i%100 == 0 {
-			latency = 300 * time.Millisecond
+func TestWeightsHoldInLightTraffic(t *testing.T) {
+	for _, b := range []Balance{P2C, LeastRequests} {
+		p := newPool(t, Config{Balance: b, Endpoints: hosts(3, 1, 2, 7)}, Hooks{})
+		const n = 20_000
+		for i := range n {
+			now := second(float64(i) / 10)
+			l := lease(t, p, 0, nil, now)
+			latency := time.Millisecond + rand.N(2*time.Millisecond)
+			if i%100 == 0 {
+				latency = 300 * time.Millisecond
+			}
+			reply{200, latency}.report(&l, now)
 		}
-		reply{200, latency}.report(&l, now)
+		for i, want := range []float64{0.1, 0.2, 0.7} {
+			if got := float64(member(t, p, i).leases.Load()) / n; math.Abs(got-want) > 0.02 { // six standard deviations
+				t.Errorf("%v: endpoint %d has %.3f, want %.1f", b, i, got, want)
+			}
+		}
 	}
-	for i, want := range []float64{0.1, 0.2, 0.7} {
-		if got := float64(member(t, p, i).leases.Load()) / n; math.Abs(got-want) > 0.02 { // six standard deviations
-			t.Errorf("endpoint %d has %.3f, want %.1f", i, got, want)
+}
+
+func TestOneWorkingEndpointGetsTheRequestsOfThreeThatFail(t *testing.T) {
+	for _, b := range allBalances {
+		for _, paths := range []int{1, 1000} {
+			s := scene{balance: b, endpoints: 4, rate: 20, seconds: 30, from: 10}
+			s.request = func(i int) (path, key uint64) { return uint64(i % paths), uint64(i) }
+			s.server = func(endpoint int, _ uint64, _ float64) reply {
+				if endpoint > 0 {
+					return reply{504, time.Millisecond}
+				}
+				return served
+			}
+			if r := s.run(t); r.served < 0.9 {
+				t.Errorf("%v, %d paths: %.2f are served", b, paths, r.served)
+			}
 		}
 	}
 }

@@ -203,8 +203,12 @@ const (
 	leastSample = 8  // of more, so many at random
 )
 
-// least takes the lowest (in flight + 1) / weight; equals share by chance.
+// least takes the lowest (in flight + 1) / weight; equals share by chance. Idle endpoints share by weight, or the heaviest would
+// get all of a light traffic.
 func (a *picker) least(t *tier) *Endpoint {
+	if e := a.only(t.ends[t.draw()]); e != nil && a.busy(e) == 0 && a.ramped(e) {
+		return e
+	}
 	n := uint64(len(t.ends))
 	sampled, tries := n > leastScan, n
 	if sampled {

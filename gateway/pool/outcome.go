@@ -18,8 +18,10 @@ var pathSeed = maphash.MakeSeed()
 
 // describe tells the balancer what the attempt that begins asks for.
 func (v *Visit) describe() {
-	r := v.Request
-	path := maphash.String(pathSeed, r.Method()) + maphash.String(pathSeed, r.Path())
+	var path uint64
+	if r := v.Request; r.Head != nil {
+		path = maphash.String(pathSeed, r.Method()) + maphash.String(pathSeed, r.Path())
+	}
 	v.lease.Begin(path, v.Begun)
 }
 

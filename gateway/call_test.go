@@ -183,12 +183,18 @@ func TestRetryUnary(t *testing.T) {
 func TestCallsRest(t *testing.T) {
 	f := func(pushback string, rests bool) {
 		t.Helper()
-		address := []string{endpoint(t, "h2c", callee), endpoint(t, "h2c", callee)}
-		g := newGateway(t, poolYAML("    protocol: h2c\n    retry: {attempts: 1}\n", address...)+"routes: [{name: all, pool: api}]\n")
+		unavailable := func(w http.ResponseWriter, r *http.Request) {
+			r.URL.Path = "/pushback/" + pushback
+			callee(w, r)
+		}
+		address := []string{endpoint(t, "h2c", unavailable), endpoint(t, "h2c", callee)}
+		g := newGateway(t, poolYAML("    protocol: h2c\n    balance: round_robin\n    retry: {attempts: 1}\n", address...)+"routes: [{name: all, pool: api}]\n")
 		p := pair{&http.Client{Transport: &http.Transport{Protocols: protocols("h2c")}}, "http://" + front(t, g)}
 		t.Cleanup(p.client.CloseIdleConnections)
-		p.call(t, "/pushback/"+pushback, strings.NewReader(message(2)))
-		settled(t, g)
+		for range 8 {
+			p.call(t, "/head/0", strings.NewReader(message(2)))
+			settled(t, g)
+		}
 		n := 0
 		for _, e := range g.Snapshot().Pools.Stats()[0].Endpoints {
 			if e.State == "resting" {

@@ -18,7 +18,7 @@ const (
 	RoundRobin    Balance = iota // each in turn; weights are ignored
 	Weighted                     // smooth weighted round robin
 	LeastRequests                // lowest (in flight + 1) / weight; idle endpoints share by weight
-	P2C                          // by weight, unless that one is busy or slow and another has lower peak-EWMA latency × in flight / weight
+	P2C                          // one by weight; if it is busy or slow, the better of two by peak-EWMA latency and load
 	Random                       // by weight
 	RingHash                     // consistent hashing with bounded load
 	Maglev                       // consistent hashing by a table

@@ -126,6 +126,9 @@ func brokenFrom(from float64, bad reply) func(int, uint64, float64) reply {
 
 // TestBrokenEndpointIsAvoided takes the mean of several runs, because the picks are random and each run has few requests.
 func TestBrokenEndpointIsAvoided(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it computes for seconds")
+	}
 	for _, bad := range []reply{
 		{500, time.Millisecond},
 		{503, time.Millisecond},
@@ -404,5 +407,18 @@ func TestReturningEndpointGetsOneTrial(t *testing.T) {
 	reply{500, time.Millisecond}.report(&trials[0], second(6))
 	if s := p.Stats().Endpoints[0]; s.State != "ejected" || s.RetryAt != second(16) {
 		t.Errorf("after a failed trial: %+v", s)
+	}
+}
+
+// TestHangIsFoundByOneClient sends one request at a time, so some failures follow each other with no response between them.
+func TestHangIsFoundByOneClient(t *testing.T) {
+	for range 50 {
+		s := scene{balance: P2C, endpoints: 2, rate: 4, seconds: 20}
+		s.server = func(endpoint int, _ uint64, _ float64) reply {
+			return []reply{{0, 200 * time.Millisecond}, {200, time.Millisecond}}[endpoint]
+		}
+		if out := s.run(t).firstOut; len(out) != 1 {
+			t.Fatalf("out of rotation: %v", out)
+		}
 	}
 }

@@ -140,6 +140,7 @@ func TestLeaseAllocatesNothing(t *testing.T) {
 			tried.Add(first.Endpoint())
 			p.Budget().Retry(now)
 			l, _ := p.Lease(uint64(i), &tried, now)
+			l.Begin(uint64(i), now)
 			l.Report(Success, time.Millisecond, now)
 			l.Done(now)
 		})

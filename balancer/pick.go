@@ -177,7 +177,7 @@ func (a *picker) p2c(t *tier) *Endpoint {
 // prefers reports whether P2C has a reason to take second instead of first.
 func (a *picker) prefers(second, first *Endpoint) bool {
 	// An endpoint that fails at once is always idle, which must not win it more than its share.
-	if second.newFailures.Load() > 0 {
+	if second.failing.Load() > 0 {
 		return false
 	}
 	if a.inDoubt(first) {

@@ -90,8 +90,8 @@ func (e *Endpoint) noteOverdue(path uint64, now mono.Time) {
 // then ignores the load of e. Otherwise e would get so few requests that it stayed in rotation, and lost each of them.
 func (a *picker) inDoubt(e *Endpoint) bool {
 	most := int64(a.v.passive.ConsecutiveFailures)
-	if e.newFailures.Load() > 0 {
-		return e.failing.Load()+e.InFlight() < most
+	if n := e.newFailures.Load(); n > 0 {
+		return n+e.InFlight() < most
 	}
 	since := mono.Time(e.watch.since.Load())
 	if since == 0 || e.watch.overdue.Load() >= most {
@@ -108,10 +108,10 @@ func (a *picker) busy(e *Endpoint) int64 {
 	return 0
 }
 
-// wouldHaveAnswered reports whether a peer of e usually responds within wait.
+// wouldHaveAnswered reports whether a peer of e usually responds within wait. One of unknown latency may.
 func (v *view) wouldHaveAnswered(e *Endpoint, wait time.Duration) bool {
 	peers := v.appendPeers(make([]*Endpoint, 0, maxPeers), e)
-	return slices.ContainsFunc(peers, func(o *Endpoint) bool { return o.latency.last() > 0 && o.latency.usual() < wait })
+	return slices.ContainsFunc(peers, func(o *Endpoint) bool { return o.latency.usual() < wait })
 }
 
 // awaitsTrial reports whether e has returned from an ejection, and its first request is still waiting.

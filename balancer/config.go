@@ -17,8 +17,8 @@ type Balance uint8
 const (
 	RoundRobin    Balance = iota // each in turn; weights are ignored
 	Weighted                     // smooth weighted round robin
-	LeastRequests                // lowest (in flight + 1) / weight
-	P2C                          // two at random, the one of lower peak-EWMA latency × in flight / weight
+	LeastRequests                // lowest (in flight + 1) / weight; idle endpoints share by weight
+	P2C                          // one by weight; if it is busy or slow, the better of two by peak-EWMA latency and load
 	Random                       // by weight
 	RingHash                     // consistent hashing with bounded load
 	Maglev                       // consistent hashing by a table

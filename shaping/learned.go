@@ -41,6 +41,9 @@ func (d Dispatcher) Adopt(l Learned, now mono.Time) {
 		if e, ok := t.estimator.(learner); ok && l.Seats >= 1 {
 			e.adopt(l, now)
 		}
+		if l.Seats >= 1 && l.Baseline > 0 {
+			t.slowStart.adopt(l, now)
+		}
 		if l.Ceiling > 0 {
 			t.ceiling = ceiling{window: refusalWindow{start: now}, refusedAt: now, raiseWait: firstRaise}
 			t.ceiling.hold(l.Ceiling, now)

@@ -18,8 +18,8 @@ import (
 //	latency is still B    Long polls, streams or bursts take the permits, so N doubles. This takes three response times.
 //	otherwise             The upstream queues, and X·B is its size. The estimator goes on from there.
 //
-// X can't exceed the upstream's capacity, so a search overshoots its size by a factor of 2.7 at most. A search that finds nothing
-// makes the next one wait four times as long, unless throughput changes.
+// X can't exceed the upstream's capacity, so a search overshoots its size by a factor of 2.7 at most. After a search that finds
+// nothing, a lasting flood is left to the estimator until throughput rises.
 //
 // When clients give up because the upstream is overloaded (see [abandonment]), the limit is cut until responses
 // arrive again, and a search then raises it. The zero value leaves the limit to the estimator.
@@ -35,8 +35,8 @@ type slowStart struct {
 	passed       int       // the limit of the step before
 	from         int       // the limit before the search; 0 if there is no search
 	began, ended mono.Time // of the latest search; a cut also ends one
-	pause        int       // response times from a search to the next
-	resumeAt     mono.Time // no search begins before this, while throughput stays near capacity
+	size         float64   // what the last search found, if the one before it or the estimator had found as much; otherwise 0
+	resumeAt     mono.Time // no search begins before this
 	capacity     float64   // responses per ns at the end of the last search
 
 	releasedAt mono.Time     // the end of the latest request, or when the latest spare permit was added
@@ -59,7 +59,7 @@ const (
 	fullLatency  = 1.5  // times B means a queue, whatever the noise
 	baselineRise = 1.1  // in a step that has permits to spare
 
-	firstPause, lastPause = 8, 64 // response times between searches
+	shortPause, longPause = 8, 32 // response times between searches
 
 	firstStall = 200 * time.Millisecond // at least, without a release, until a permit is added
 	cutFactor  = 4                      // leaves the upstream time to work off the abandoned requests
@@ -237,17 +237,21 @@ func (s *slowStart) conclude(e adjustable, limit int, working float64, now mono.
 	noise := s.noise()
 	flat := seen.mean <= s.latency.mean*min(flatLatency+2*noise, fullLatency)
 	steady := float64(step.full) >= fullShare*float64(seen.count)
+	heldElsewhere := step.isHeldElsewhere(limit, now.Sub(step.began))
 	mayDouble := flat && s.mayGrow(e, limit, now)
 
 	// Latency lags behind a steady queue, and the last responses of a burst are its slowest.
-	doubtful := flat == steady && !step.repeated && !step.isHeldElsewhere(limit, now.Sub(step.began))
+	doubtful := flat == steady && !step.repeated && !heldElsewhere
 
 	s.step = searchStep{began: now}
 	switch {
 	case !step.reached && (flat || s.from == 0):
 		s.rest(e, now)
 	case s.from == 0 && !mayDouble:
-		s.hold(rate, seen.count, flat)
+		s.hold(limit, rate, seen.count, steady && !heldElsewhere, now)
+		if !flat { // otherwise the spare permits are needed until the next search
+			s.spare = 0
+		}
 	case s.from > 0 && doubtful:
 		s.step.repeated = true
 	case mayDouble:
@@ -328,13 +332,14 @@ func (s *slowStart) rest(e adjustable, now mono.Time) {
 }
 
 // hold follows a step between two searches, in which the limit was reached.
-func (s *slowStart) hold(rate float64, responses int, flat bool) {
-	margin := 2 / math.Sqrt(float64(responses))
-	if rate > s.capacity*(gain+margin) || rate*(fullLatency+margin) < s.capacity {
+func (s *slowStart) hold(limit int, rate float64, responses int, flooded bool, now mono.Time) {
+	faster := rate > s.capacity*(gain+2/math.Sqrt(float64(responses)))
+	switch {
+	case faster || 2*float64(limit) < s.size:
+		s.capacity = max(s.capacity, rate)
 		s.resumeAt = 0
-	}
-	if !flat { // otherwise the spare permits are needed until the next search
-		s.spare = 0
+	case flooded && s.size > 0:
+		s.resumeAt = max(s.resumeAt, now.Add(shortPause*s.responseTime()))
 	}
 }
 
@@ -362,7 +367,14 @@ func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 		}
 	}
 	unsure := s.cut && size < fewResponses
-	s.holdOff(gained || unsure, now)
+	if gained || unsure {
+		s.holdOff(shortPause, now)
+		return
+	}
+	s.holdOff(longPause, now)
+	if !s.cut { // no estimator would raise the limit after a cut
+		s.size = size
+	}
 }
 
 // handOver makes the estimator go on from limit. The gradient takes knee instead, because it runs above that much of the time.
@@ -375,17 +387,23 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 	s.cut = false
 }
 
-// holdOff ends the search, and sets when the next may begin: soon, or after a longer pause than the last.
-func (s *slowStart) holdOff(soon bool, now mono.Time) {
-	s.pause = min(4*max(s.pause, firstPause), lastPause)
-	if soon {
-		s.pause = firstPause
-	}
-	s.resumeAt = now.Add(time.Duration(s.pause) * s.responseTime())
+// holdOff ends the search. The next may begin after so many response times.
+func (s *slowStart) holdOff(pause time.Duration, now mono.Time) {
+	s.resumeAt = now.Add(pause * s.responseTime())
+	s.size = 0
 	s.ended = now
 	s.from = 0
 	s.spare = 0
 	s.step = searchStep{began: now}
+}
+
+// adopt goes on from another estimator's result, without a search.
+func (s *slowStart) adopt(l Learned, now mono.Time) {
+	s.latency.mean = float64(l.Baseline)
+	s.baseline = float64(l.Baseline)
+	s.holdOff(longPause, now)
+	s.size = l.Seats
+	s.capacity = l.Seats / float64(l.Baseline)
 }
 
 // drop leaves a timeout or a refusal to the estimator, and begins no search while they go on.
@@ -401,7 +419,7 @@ func (s *slowStart) drop(e adjustable, now mono.Time) {
 	default:
 		s.limit = 0
 	}
-	s.holdOff(false, now)
+	s.holdOff(longPause, now)
 }
 
 // cutTo lowers the limit. The latencies so far include the upstream's queue, so they are forgotten.
@@ -411,7 +429,7 @@ func (s *slowStart) cutTo(limit int, now mono.Time) {
 	s.cut = true
 	s.forecast.cancel()
 	s.busyAt = now
-	s.holdOff(true, now)
+	s.holdOff(shortPause, now)
 	s.latency.count = 0
 	if !overshot {
 		s.resumeAt = 0

@@ -82,6 +82,20 @@
 // So an aged request is served within 16·M seats, unless it times out or is displaced. For Low that is 16·(7N+2), or 144 if it is
 // alone in its lane. In the long run Low gets at least 1 seat in 112, Normal 1 in 56, and High 1 in 28.
 //
+// # The reserve
+//
+// Priority only decides who gets the next permit. That is of no use while long requests of lower bands hold all permits. With
+// GateConfig.Reserve, the gate then keeps R permits for Critical: the other bands together may hold only limit − R, also with
+// open seats. R is 0 until a critical request has suffered, and at most half the limit.
+//
+//   - A critical request leaves without a permit while lower bands hold most permits. R becomes one more than Critical holds.
+//   - A critical request gets its permit later than MaxWait, which Ask.MaxWait allows. R becomes at least 1.
+//   - After each minute, R falls to the most permits that Critical held while the lower bands had all of theirs.
+//   - R falls to 0 when the lower bands have got permits for 5 s without a gap of 250 ms. Their requests are then short, so the
+//     next permit is never far away.
+//
+// A reserved permit becomes free only when a request ends. A flood of critical requests takes most permits, so it builds no reserve.
+//
 // # A full queue
 //
 // A new request displaces the newest request of the longest flow, by weight, in the lowest band below its own. Failing that it does
@@ -98,7 +112,7 @@
 // # What this package does not do
 //
 // Without ShareTime, a flow of slow requests holds more than its share, and requests that find a free seat are not charged.
-// The gate neither preempts nor reserves seats, so even critical requests may wait. It does not verify flow names: a
+// The gate does not preempt, so even critical requests may wait. It does not verify flow names: a
 // client that invents names gets a share for each. It knows no HTTP, reads no clock and has no goroutine. It notices a departed
 // client within 50 ms, and only in the queue.
 package shaping

@@ -14,6 +14,8 @@ type Ask struct {
 	Class
 	Due    mono.Time // deadline for getting a seat, or mono.Never
 	Client Client    // polled every 50 ms in the queue; may be nil
+
+	MaxWait time.Duration // replaces the gate's MaxWait if it is longer
 }
 
 // GateConfig configures a Gate.
@@ -25,6 +27,7 @@ type GateConfig struct {
 	Aging     time.Duration // wait after which a lower band shares every 16th seat; 0 is never
 	Floor     int           // refusals by the upstream don't take an adaptive limit below this
 	ShareTime bool          // flows share the time for which they hold seats, instead of the number of requests
+	Reserve   bool          // permits are reserved for critical requests when lower bands keep them out
 }
 
 // Gate limits concurrent requests and queues the rest fairly. Safe for concurrent use.
@@ -32,6 +35,9 @@ type Gate struct {
 	word  atomic.Uint64         // a gateState
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
 	timed atomic.Bool           // config.ShareTime
+
+	reserves atomic.Bool // config.Reserve
+	reserve  reserve
 
 	reshape sync.Mutex // taken before a tuner's mutex, and that before mu
 	waiters sync.Pool  // of *waiter
@@ -72,6 +78,8 @@ type Seat struct {
 	gate  *Gate
 	class Class // of the request, if timed
 	timed bool  // its time is charged to the request's flow
+
+	critical bool // it counts in Gate.CriticalPermits
 }
 
 // NewGate returns a gate with every seat free. A negative number in c, or more than 2^31-1 seats, panics.
@@ -116,13 +124,15 @@ func (g *Gate) TryEnterAs(c Class, now mono.Time) (Seat, bool) {
 
 // seat returns the seat that a request has taken without waiting.
 func (g *Gate) seat(c Class, now mono.Time) Seat {
+	// While permits are plentiful, critical requests are spared the counter.
+	critical := c.Band == Critical && g.isScarce(gateState(g.word.Load())) && g.countCritical(c.Band)
 	if !g.timed.Load() {
-		return Seat{gate: g}
+		return Seat{gate: g, critical: critical}
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clockLocked(now)
-	return Seat{gate: g, class: c, timed: g.queue.hold(c, 0, 1)}
+	return Seat{gate: g, class: c, timed: g.queue.hold(c, 0, 1), critical: critical}
 }
 
 // TryEnter takes a seat if one is free and the queue is empty. It never blocks.
@@ -133,11 +143,11 @@ func (g *Gate) TryEnter() (Seat, bool) {
 	return Seat{}, false
 }
 
-// tryEnter takes a seat if there is room and nobody waits.
+// tryEnter takes a seat if there is room beside the reserve and nobody waits.
 func (g *Gate) tryEnter() bool {
 	for {
 		w := gateState(g.word.Load())
-		if w&waiting != 0 || !w.room() {
+		if w&waiting != 0 || g.isScarce(w) {
 			return false
 		}
 		if g.word.CompareAndSwap(uint64(w), uint64(w+1)) {
@@ -152,20 +162,22 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now = g.clockLocked(now)
+	if g.reserve.size.Load() > 0 { // The reserve may have lapsed, and waiting requests get its permits first.
+		g.grantLocked(now)
+	}
 	for {
 		w := gateState(g.word.Load())
-		if w&waiting != 0 {
-			break
-		}
-		if w.room() {
+		if g.hasRoomLocked(w, a.Band) {
+			g.noteGrantLocked(a.Band, 0)
 			if g.word.CompareAndSwap(uint64(w), uint64(w+1)) {
 				return nil, 0, OK
 			}
-		} else if g.word.CompareAndSwap(uint64(w), uint64(w|waiting)) {
+		} else if w&waiting != 0 || g.word.CompareAndSwap(uint64(w), uint64(w|waiting)) {
 			break
 		}
 	}
 	_, longest := g.boundsLocked()
+	longest = max(longest, a.MaxWait)
 	wait := min(a.Due.Sub(now), longest)
 	victim, r := g.placeLocked(a.Class, wait)
 	if r == QueueTimeout && a.Due <= now {
@@ -173,6 +185,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	}
 	if r != OK {
 		g.refused[r][a.Band]++
+		g.missLocked(a.Band)
 		g.restLocked()
 		return nil, 0, r
 	}
@@ -247,6 +260,7 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 	}
 	g.lease.departLocked(w)
 	g.refused[r][w.band]++
+	g.missLocked(w.band)
 }
 
 // abandon takes w out of the queue because of r and reports false if it has had its answer already.
@@ -288,6 +302,9 @@ func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time
 		return
 	}
 	s.gate = nil
+	if s.critical {
+		g.reserve.critical.Add(-1)
+	}
 	var used int
 	var flow uint64
 	if s.timed {
@@ -344,6 +361,7 @@ func (g *Gate) limitLocked(now mono.Time) {
 	if g.lease != nil {
 		limit = g.lease.terms.Seats
 	}
+	g.fitReserveLocked(limit)
 	for {
 		w := gateState(g.word.Load())
 		if g.word.CompareAndSwap(uint64(w), uint64(pack(limit, w.used(), w))) {
@@ -381,6 +399,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	}
 	now = g.clockLocked(now)
 	g.timed.Store(c.ShareTime)
+	g.reserves.Store(c.Reserve)
 	g.queue.resize(c.MaxLength)
 	g.queue.shareTime(c.ShareTime, now)
 	g.limitLocked(now)
@@ -388,6 +407,7 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 
 // grantLocked gives free seats to those who wait, in their order. While anybody waits the word is the mutex holder's.
 func (g *Gate) grantLocked(now mono.Time) {
+	g.reviewReserveLocked()
 	w := gateState(g.word.Load())
 	if w&waiting == 0 || g.dispatched {
 		return
@@ -403,11 +423,12 @@ func (g *Gate) grantLocked(now mono.Time) {
 		}
 		q.timed = g.queue.hold(q.class(), 0, 1)
 		g.serveLocked(q, open, w.limit())
+		q.critical = g.countCritical(q.band)
 		g.lease.startLocked(q)
-		q.answer <- OK
 		w++
+		g.word.Store(uint64(w))
+		q.answer <- OK
 	}
-	g.word.Store(uint64(w))
 	g.restLocked()
 }
 
@@ -417,7 +438,13 @@ func (g *Gate) nextLocked(now mono.Time) (w *waiter, open bool) {
 		return l.called.head, false
 	}
 	g.queue.recharge()
-	return g.queue.next(now, g.config.Aging)
+	if !g.holdsBackLocked() {
+		return g.queue.next(now, g.config.Aging)
+	}
+	if g.queue.lanes[Critical].length == 0 {
+		return nil, false
+	}
+	return g.queue.next(now, 0) // An aged request must not take a reserved permit.
 }
 
 // serveLocked ends the wait of w, which nextLocked has returned.
@@ -426,6 +453,7 @@ func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 		g.queue.serve(w, open)
 	}
 	g.waited++
+	g.noteGrantLocked(w.band, g.now.Sub(w.arrived))
 	g.pace.grant(limit, g.now)
 	g.delay.note(g.now.Sub(w.arrived), g.now)
 }
@@ -477,7 +505,9 @@ func (g *Gate) await(w *waiter, wait time.Duration, c Client) (seat Seat, answer
 }
 
 // seatOf returns the seat that w was granted.
-func (g *Gate) seatOf(w *waiter) Seat { return Seat{gate: g, class: w.class(), timed: w.timed} }
+func (g *Gate) seatOf(w *waiter) Seat {
+	return Seat{gate: g, class: w.class(), timed: w.timed, critical: w.critical}
+}
 
 // giveUp takes w out of the queue and returns r, or the answer that was given it meanwhile.
 func (g *Gate) giveUp(w *waiter, r Refusal) Refusal {
@@ -490,7 +520,7 @@ func (g *Gate) giveUp(w *waiter, r Refusal) Refusal {
 // tooLateLocked reports whether a request of class c cannot have a seat within wait: if those who are served before it take longer
 // at twice the rate at which seats were given lately, though all open seats were given in c's band. It says no if the rate is not known.
 func (g *Gate) tooLateLocked(c Class, wait time.Duration) bool {
-	if g.pace.per == 0 {
+	if !g.knowsPaceLocked(c.Band) {
 		return false
 	}
 	limit := gateState(g.word.Load()).limit()
@@ -499,4 +529,10 @@ func (g *Gate) tooLateLocked(c Class, wait time.Duration) bool {
 	}
 	d, _ := g.pace.expect(g.queue.ahead(c, g.config.Aging, scan), limit)
 	return d/margin >= wait
+}
+
+// knowsPaceLocked reports whether the service rate says how long a request of band b will wait. It doesn't for critical requests
+// while they have a reserve, because the rate includes the slow requests that the reserve lets them pass.
+func (g *Gate) knowsPaceLocked(b Band) bool {
+	return g.pace.per > 0 && (b != Critical || g.reserve.size.Load() == 0)
 }

@@ -192,12 +192,16 @@ func (l *Lease) Restart() {
 	}
 }
 
-// Holders adds the seats of each flow to seats. Only a gate that shares time knows them.
+// Holders adds the seats of each flow to seats. Only a gate that shares time knows them. Any other gate adds its
+// CriticalPermits as one flow.
 func (l *Lease) Holders(seats map[Class]int) {
 	g := l.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.queue.time == nil {
+		if n := g.CriticalPermits(); n > 0 {
+			seats[Class{Band: Critical, Weight: 1}] += n
+		}
 		return
 	}
 	for _, f := range g.queue.time.holders {

@@ -95,7 +95,7 @@ func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	w := gateState(g.word.Load())
-	if w&waiting == 0 && w.room() {
+	if g.hasRoomLocked(w, c.Band) {
 		return Forecast{AtOnce: true}
 	}
 	f := Forecast{Wait: -1}
@@ -103,8 +103,8 @@ func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	_, wait := g.boundsLocked()
 	_, f.Refusal = g.placeLocked(c, wait)
 	f.Position = g.queue.ahead(c, g.config.Aging, g.queue.length)
-	if d, ok := g.pace.expect(f.Position+1, w.limit()); ok {
-		f.Wait = d
+	if g.knowsPaceLocked(c.Band) {
+		f.Wait, _ = g.pace.expect(f.Position+1, w.limit())
 	}
 	return f
 }

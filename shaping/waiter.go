@@ -25,6 +25,7 @@ type waiter struct {
 	deadline mono.Time // it is granted before this instant or never
 	links    [2]link
 	timed    bool    // its seat counts for its flow's time
+	critical bool    // its permit counts in Gate.CriticalPermits
 	number   uint64  // under a Lease; 0 otherwise
 	called   bool    // it has left the queue, and waits in the Lease's list for a seat
 	ticket   *Ticket // only in a Dispatcher, where answer and the timers are nil

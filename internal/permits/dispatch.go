@@ -50,7 +50,9 @@ func (led *ledger) dispatch(now mono.Time) {
 		}
 		mayCall := free > 0 || ahead < window
 		if !mayCall || !led.call(now) {
-			led.short = oldest != nil || led.queue.Waiting() > 0
+			led.reportUsage(now)
+			// A reserve keeps the pool contended. In a calm pool, members would give its permits to any request.
+			led.short = oldest != nil || led.queue.Waiting() > 0 || led.queue.HasReserve()
 			return
 		}
 	}
@@ -67,6 +69,7 @@ func (led *ledger) oldestUnfunded() (oldest *ticket) {
 
 // call calls the next request, and reports whether there was one.
 func (led *ledger) call(now mono.Time) bool {
+	led.reportUsage(now)
 	next := led.queue.Next(led.lead(), now)
 	if next == nil {
 		return false
@@ -77,7 +80,21 @@ func (led *ledger) call(now mono.Time) bool {
 	h := t.holder
 	h.calls = append(h.calls, t)
 	led.calls++
+	h.countCritical(t.class, 1)
 	h.next.calls = append(h.next.calls, t.number)
 	h.tell(shaping.Soon)
 	return true
+}
+
+// reportUsage gives the queue what it needs to keep permits for critical requests.
+func (led *ledger) reportUsage(now mono.Time) {
+	led.queue.SetUsage(led.running+led.calls, led.critical(), now)
+}
+
+// critical returns how many critical requests hold a permit or are called. Older members report theirs only if flows share time.
+func (led *ledger) critical() (n int) {
+	for _, h := range led.holders {
+		n += h.critical
+	}
+	return n
 }

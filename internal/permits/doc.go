@@ -30,6 +30,9 @@
 // takes the next permit that is released at its own gateway. Returned permits go to the oldest call without one, and no call is made
 // further than that window beyond it. So a request is overtaken by at most one window, and permits follow the demand.
 //
+// The dispatcher also keeps the reserve for critical requests. Members report how many permits those hold, as they do for the flows
+// of a pool that shares time. The pool stays contended while it has a reserve, so the idle reserved permits are at the coordinator.
+//
 // # Limit and load
 //
 // Members send the latency of each request, or in a calm pool the mean of those that end together. The coordinator merges them by

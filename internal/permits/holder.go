@@ -24,6 +24,8 @@ type holder struct {
 	demand  float64 // the most permits that it has needed lately
 	flows   map[shaping.Class]int
 
+	critical int // critical requests in flows and calls
+
 	endpoints map[uint64]int  // its requests at each
 	moved     map[uint64]bool // those where the other members' requests have changed since its last order
 
@@ -41,8 +43,16 @@ type ticket struct {
 	holder   *holder
 	number   uint64
 	class    shaping.Class
+	arrived  mono.Time
 	deadline mono.Time
 	call     uint64 // its place among all calls of the pool; 0 until it is called
+}
+
+// gaveUp reports whether a request that waits no more has probably left without a permit. A member doesn't say so. But it starts
+// a request without a call only until it learns that the pool is contended, so such a request has waited only briefly.
+func (t *ticket) gaveUp(now mono.Time) bool {
+	longEnough := min(tickEvery, t.deadline.Sub(t.arrived)/2)
+	return t.call == 0 && now.Sub(t.arrived) >= longEnough
 }
 
 // take applies a report.
@@ -71,19 +81,24 @@ func (h *holder) take(r *report, now mono.Time) error {
 	h.running = r.running
 	for _, f := range r.flows {
 		led.queue.Hold(f.class, f.running-h.flows[f.class], now)
+		h.countCritical(f.class, f.running-h.flows[f.class])
 		setCount(h.flows, f.class, f.running)
 	}
 	for _, e := range r.placed {
 		led.place(h, e, now)
 	}
 	for _, number := range r.ended {
-		h.end(h.tickets[number], now)
+		t := h.tickets[number]
+		if t != nil && t.gaveUp(now) {
+			led.queue.Miss(t.class.Band)
+		}
+		h.end(t, now)
 	}
 	for _, a := range r.arrived {
 		if h.tickets[a.Number] != nil {
 			return errMalformed
 		}
-		t := &ticket{holder: h, number: a.Number, class: a.Class, deadline: now.Add(a.Wait)}
+		t := &ticket{holder: h, number: a.Number, class: a.Class, arrived: now, deadline: now.Add(a.Wait)}
 		t.Owner = t
 		h.tickets[a.Number] = t
 		if !h.session.late {
@@ -93,6 +108,12 @@ func (h *holder) take(r *report, now mono.Time) error {
 	h.demand = max(h.demand, float64(h.running+len(h.tickets)))
 	led.touch(now)
 	return nil
+}
+
+func (h *holder) countCritical(c shaping.Class, n int) {
+	if c.Band == shaping.Critical {
+		h.critical += n
+	}
 }
 
 func (h *holder) addHeld(n int) {
@@ -133,6 +154,7 @@ func (h *holder) unfunded() *ticket {
 
 func (h *holder) refuse(t *ticket, reason shaping.Refusal) {
 	delete(h.tickets, t.number)
+	h.ledger.queue.Miss(t.class.Band)
 	h.next.refusals = append(h.next.refusals, refusal{t.number, reason})
 	h.tell(shaping.Soon)
 }
@@ -150,6 +172,7 @@ func (h *holder) end(t *ticket, now mono.Time) {
 	i := slices.Index(h.calls, t)
 	h.calls = slices.Delete(h.calls, i, i+1)
 	h.ledger.calls--
+	h.countCritical(t.class, -1)
 	h.ledger.queue.EndCall(t.class, now)
 }
 
@@ -178,6 +201,7 @@ func (h *holder) withdraw(now mono.Time) {
 		h.ledger.queue.Hold(class, -running, now)
 	}
 	clear(h.flows)
+	h.critical = 0
 }
 
 func (h *holder) sortedTickets() []*ticket {

@@ -278,6 +278,20 @@ func (c *Config) Queue(p *Pool) (length int, wait time.Duration) {
 	return q.MaxLength, q.MaxWait
 }
 
+// usualCriticalWait is as long as a route's default timeout.
+const usualCriticalWait = 30 * time.Second
+
+// CriticalWait returns how long a critical request may wait in p's queue while less important requests hold all permits. It is 0
+// if the configuration sets the longest wait, which then holds for every request.
+func (c *Config) CriticalWait(p *Pool) time.Duration {
+	length, wait := c.Queue(p)
+	isSet := p.Connections.QueueTimeout != nil || c.Given("backpressure.queue.max_wait")
+	if isSet || length == 0 || wait != pressureDefaults().Queue.MaxWait { // The API may have set it too.
+		return 0
+	}
+	return usualCriticalWait
+}
+
 // Aging returns the wait after which a priority ages in p's queue; 0 means never. The default is a quarter of the longest wait, up to
 // 125ms.
 func (c *Config) Aging(p *Pool) time.Duration {

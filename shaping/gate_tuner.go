@@ -42,6 +42,7 @@ func (g *Gate) observeLocked(t *tuner, o Observation) {
 		}
 		o.RTT = t.mix.even(o.Flow, o.RTT, o.Now)
 	}
+	o.InFlight = g.withReserve(o.InFlight)
 	t.ceiling.observe(o)
 	if limit := t.ceiling.limit(t.resume.observe(t.estimator, o, t.limit), t.floor); limit != t.limit {
 		t.limit = limit

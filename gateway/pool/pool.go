@@ -51,6 +51,8 @@ type Pool struct {
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
 
 	readsLoad bool // the endpoints' load reports are a signal
+
+	criticalWait time.Duration // see config.Config.CriticalWait
 }
 
 // state is the part of a pool that survives a reload.

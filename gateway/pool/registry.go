@@ -139,7 +139,8 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	}
 
 	// Seats and queue.
-	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c)}
+	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c), Reserve: true}
+	p.criticalWait = conf.CriticalWait(c)
 	p.gateConf.MaxLength, p.gateConf.MaxWait = conf.Queue(c)
 	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {

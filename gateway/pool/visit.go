@@ -116,7 +116,7 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 	if p.measured {
 		return v.takeMeasuredSeat()
 	}
-	seat, free := p.gate.TryEnter()
+	seat, free := p.gate.TryEnterAs(shaping.Class{Band: load.Band(v.Request.Priority)}, v.Begun)
 	v.seat = seat
 	if free {
 		return verdict.Verdict{}

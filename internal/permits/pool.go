@@ -260,7 +260,7 @@ func (p *Pool) changed(now mono.Time) bool {
 		return true
 	}
 	running := p.lease.Running()
-	flowsMayDiffer := p.settings.ShareTime && running > 0
+	flowsMayDiffer := (p.settings.ShareTime || len(p.flows) > 0) && running > 0
 	inUse := running != p.activity.Running || flowsMayDiffer
 	unsent := p.samples.pending.Load() || !p.loadSent
 	return (inUse || unsent) && now.Sub(p.reportedAt) >= calmReport
@@ -305,7 +305,7 @@ func (p *Pool) report(canReturn bool, now mono.Time) report {
 
 // changedFlows returns the flows whose number of permits is not the one that was reported last.
 func (p *Pool) changedFlows() (changed []flowPermits) {
-	if !p.settings.ShareTime && len(p.flows) == 0 {
+	if !p.settings.ShareTime && len(p.flows) == 0 && p.gate.CriticalPermits() == 0 {
 		return nil
 	}
 	flows := make(map[shaping.Class]int, len(p.flows))

@@ -52,6 +52,7 @@ func (s *Settings) gate() shaping.GateConfig {
 		Aging:     s.Aging,
 		Floor:     s.Floor,
 		ShareTime: s.ShareTime,
+		Reserve:   true,
 	}
 }
 
@@ -85,6 +86,8 @@ type Summary struct {
 	Delay     time.Duration      `json:"delay,omitzero"`   // see shaping.Gate.Delay
 	Backlog   float64            `json:"backlog,omitzero"` // the reading of shaping.QueueDelay
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
+
+	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit; older coordinators never say so
 
 	Shedding     shaping.ShedStats       `json:"shedding,omitzero"`
 	Crowding     [shaping.Bands][]uint64 `json:"crowding,omitzero"` // see shaping.Dispatcher.Crowding

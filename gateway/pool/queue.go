@@ -1,6 +1,8 @@
 package pool
 
 import (
+	"time"
+
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/mono"
@@ -11,7 +13,8 @@ import (
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)
-	seat, refusal := p.gate.Enter(shaping.Ask{Class: class, Due: v.latest(), Client: v.Client}, since)
+	ask := shaping.Ask{Class: class, Due: v.latest(), Client: v.Client, MaxWait: p.longerWait(class.Band)}
+	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
@@ -19,4 +22,13 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 		refusal = shaping.QueueFull // it has only waited for the coordinator's answer
 	}
 	return queueVerdicts[refusal]
+}
+
+// longerWait returns how long a request of band b may wait in place of the queue's timeout, or 0. Only a critical request behind
+// less important ones may. In a flood of critical requests some of them hold permits, so the queue's timeout still bounds it.
+func (p *Pool) longerWait(b shaping.Band) time.Duration {
+	if b != shaping.Critical || p.load.ServesCritical() {
+		return 0
+	}
+	return p.criticalWait
 }

@@ -38,6 +38,7 @@ type Gate struct {
 
 	reserves atomic.Bool // config.Reserve
 	reserve  reserve
+	response responseTime
 
 	reshape sync.Mutex // taken before a tuner's mutex, and that before mu
 	waiters sync.Pool  // of *waiter
@@ -304,6 +305,9 @@ func (s *Seat) giveBack(k Sample, refused bool, rtt time.Duration, now mono.Time
 	s.gate = nil
 	if s.critical {
 		g.reserve.critical.Add(-1)
+	}
+	if k != Ignore {
+		g.response.add(rtt)
 	}
 	var used int
 	var flow uint64

@@ -83,7 +83,7 @@ type Verdict struct {
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused
-	Retry  time.Duration // Limited, Shed: when to come back; may be limiter.Never or limiter.Unknown
+	Retry  time.Duration // Limited, Shed, QueueFull, QueueTimeout: when to come back; may be limiter.Never or limiter.Unknown
 }
 
 // Limit describes a limit to the clients that it refuses.
@@ -145,7 +145,10 @@ func (v Verdict) RetryAfter() int64 {
 	case Shed:
 		s := RoundUp(v.Retry, time.Second)
 		return max(1, s+rand.Int64N(min(s+1, maxSpread)+1)) // more jitter: clients that return together would be shed again
-	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+	case QueueFull, QueueTimeout:
+		s := max(1, RoundUp(v.Retry, time.Second))
+		return s + rand.Int64N(min(max(2, s/4), maxSpread)+1)
+	case NoStore, BreakerOpen, NoEndpoint:
 		return 1 + rand.Int64N(3)
 	}
 	return 0
@@ -166,7 +169,9 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 		}
 	case Shed:
 		return v.Retry, min(v.Retry+time.Second, maxSpread*time.Second), true
-	case QueueFull, QueueTimeout, NoStore, BreakerOpen, NoEndpoint:
+	case QueueFull, QueueTimeout:
+		return max(time.Second, v.Retry), min(max(2*time.Second, v.Retry/4), maxSpread*time.Second), true
+	case NoStore, BreakerOpen, NoEndpoint:
 		return time.Second, 2 * time.Second, true
 	case Unauthenticated:
 		if v.Status != 0 {

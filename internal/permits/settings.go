@@ -86,6 +86,7 @@ type Summary struct {
 	Delay     time.Duration      `json:"delay,omitzero"`   // see shaping.Gate.Delay
 	Backlog   float64            `json:"backlog,omitzero"` // the reading of shaping.QueueDelay
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
+	Hold      time.Duration      `json:"hold,omitzero"`    // see shaping.Dispatcher.HoldTime
 
 	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit; older coordinators never say so
 

@@ -129,6 +129,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Delay:       stats.Delay,
 		Backlog:     led.reading,
 		Pace:        led.queue.Pace(),
+		Hold:        led.queue.HoldTime(),
 		NoCritical:  led.critical() == 0,
 		Forecast:    led.forecast.View(),
 		Need:        led.need,

@@ -48,9 +48,10 @@ func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, sh
 		if s = p.gauge.shedder.Load(); s == nil || !s.Shed(b, rand.Uint32()) || !crowds() {
 			return 0, false
 		}
+		retry = p.DrainTime(b, mono.Now())
 	}
 	p.shed[b].Add(1)
-	return s.RetryAfter(), true
+	return max(retry, s.RetryAfter()), true
 }
 
 // gauge turns signals into a load, and the load into a shedding rate. install and tick need the monitor's mutex.

@@ -1,5 +1,12 @@
 package load
 
+import (
+	"time"
+
+	"weir/internal/mono"
+	"weir/shaping"
+)
+
 // This file answers questions about a pool's queue, which is the fleet's if the permits are shared.
 
 // ServesCritical reports whether critical requests hold some of the permits of a pool that is full.
@@ -8,4 +15,16 @@ func (p *Pool) ServesCritical() bool {
 		return true
 	}
 	return p.gate.CriticalPermits() > 0
+}
+
+// DrainTime returns how long the queue needs until it has a permit for a request of band b, or 0 if that is not known.
+func (p *Pool) DrainTime(b shaping.Band, now mono.Time) time.Duration {
+	var fleet shaping.FleetQueue
+	if s := p.fleet(); s != nil {
+		fleet = shaping.FleetQueue{Limit: s.Limit, Depth: s.Depth, Hold: s.Hold}
+		if s.Hold == 0 && s.Waiting > 0 { // An older coordinator sends only the pace.
+			fleet.Hold = s.Pace * time.Duration(s.Limit)
+		}
+	}
+	return p.gate.DrainTime(b, fleet, now)
 }

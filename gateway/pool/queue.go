@@ -21,7 +21,12 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	if timedOut := refusal == shaping.QueueTimeout || refusal == shaping.TooLate; timedOut && p.gateConf.MaxLength == 0 {
 		refusal = shaping.QueueFull // it has only waited for the coordinator's answer
 	}
-	return queueVerdicts[refusal]
+	if refusal == shaping.OK || refusal == shaping.Gone {
+		return queueVerdicts[refusal]
+	}
+	refused := queueVerdicts[refusal]
+	refused.Retry = p.load.DrainTime(class.Band, v.Begun)
+	return refused
 }
 
 // longerWait returns how long a request of band b may wait in place of the queue's timeout, or 0. Only a critical request behind

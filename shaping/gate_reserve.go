@@ -73,17 +73,21 @@ func (g *Gate) holdsBackLocked() bool {
 
 // missLocked notes that a request of band b has left without a permit.
 func (g *Gate) missLocked(b Band) {
-	if b == Critical {
-		g.growReserveLocked(g.reserve.critical.Load() + 1)
+	if b != Critical {
+		return
+	}
+	used, limit := g.usageLocked()
+	held := g.reserve.critical.Load()
+	if lower := used - int(held); 2*lower > limit {
+		g.growReserveLocked(held + 1)
 	}
 }
 
-// growReserveLocked raises the reserve to size, if lower bands hold most of the permits.
+// growReserveLocked raises the reserve to size, or to half the limit if that is less.
 func (g *Gate) growReserveLocked(size int32) {
 	r := &g.reserve
-	used, limit := g.usageLocked()
-	lower := used - int(r.critical.Load())
-	if !g.config.Reserve || g.lease != nil || 2*lower <= limit {
+	_, limit := g.usageLocked()
+	if !g.config.Reserve || g.lease != nil {
 		return
 	}
 	if r.size.Load() == 0 {

@@ -134,7 +134,7 @@ func TestReserveEndsWhenLowerRequestsAreShort(t *testing.T) {
 }
 
 func TestCriticalRequestOutwaitsLongOnes(t *testing.T) {
-	g := fullOfExports(t, 4)
+	g := fullOfExports(t, 2)
 	critical := g.wait(Critical, 30*time.Second)
 	g.endAfter(5 * time.Second)
 	if <-critical.answer != OK || g.CriticalPermits() != 1 {
@@ -142,7 +142,7 @@ func TestCriticalRequestOutwaitsLongOnes(t *testing.T) {
 	}
 	seat := g.seatOf(critical)
 	seat.Leave(Success, 0, g.now)
-	g.wantLower(3)
+	g.wantLower(1)
 }
 
 func TestAgedRequestTakesNoReservedPermit(t *testing.T) {

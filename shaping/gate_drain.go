@@ -89,3 +89,20 @@ func (d Dispatcher) HoldTime() time.Duration {
 	defer d.Gate.mu.Unlock()
 	return d.Gate.holdTimeLocked()
 }
+
+// ExpectedWait returns how long a new request of class c would wait at the recent service rate. It is 0 if no request is ahead
+// of it, or if the rate is not known.
+func (d Dispatcher) ExpectedWait(c Class) time.Duration {
+	g := d.Gate
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.knowsPaceLocked(c.Band) {
+		return 0
+	}
+	ahead := g.queue.ahead(c, g.config.Aging, scan)
+	if ahead == 0 {
+		return 0
+	}
+	wait, _ := g.pace.expect(ahead+1, d.Limit())
+	return wait
+}

@@ -18,7 +18,15 @@ func (led *ledger) lead() time.Duration {
 // enqueue puts a request into the fleet's queue. It leaves the queue early enough for a call to be of use.
 func (led *ledger) enqueue(t *ticket, now mono.Time) {
 	wait := t.deadline.Sub(now)
+
+	// A request with a shorter wait than the others has a latency target or a deadline. The queue's own early rejection allows for
+	// twice its speed, so it would let such a request wait in vain.
+	hasOwnDeadline := wait < led.settings.MaxWait*7/8
 	wait -= min(led.roundTrip+2*led.lead(), wait/2)
+	if hasOwnDeadline && led.queue.ExpectedWait(t.class) > wait {
+		t.holder.refuse(t, shaping.TooLate)
+		return
+	}
 	fits := led.running+led.calls < led.queue.Limit()
 	if fits && led.queue.Waiting() >= led.settings.queue().MaxLength { // one gate would not have queued these requests
 		led.call(now)

@@ -78,6 +78,7 @@ type Route struct {
 	in, out  Counter
 	grpc     [len(grpcNames)]atomic.Uint64
 	failures [failureCauses]atomic.Uint64
+	target   Target
 
 	Tunnels      Lasting // WebSockets and other tunnels
 	EventStreams Lasting // uses only Out

@@ -144,6 +144,7 @@ func (s sink) cells(h *Hub) {
 				s.counter(httpFailures, n, name, failureNames[cause])
 			}
 		}
+		s.target(&r.target, name)
 		s.lasting(&r.Tunnels, &r.EventStreams, name)
 	}
 	for name, p := range h.pools.entries() {

@@ -18,6 +18,7 @@ var (
 	httpIn         = desc("http_request_bytes_total", "Request body bytes received.", "route")
 	httpOut        = desc("http_response_bytes_total", "Response body bytes sent.", "route")
 	httpFailures   = desc("http_failures_total", "Failed requests and gRPC calls, by reason: error_response (from an endpoint), no_response or gateway. Shed requests and fixed responses don't count.", "route", "reason")
+	latencyTarget  = desc("latency_target_requests_total", "Requests that had a latency target, by result: met, missed (late or failed), or refused (shed, or rejected by the pool's queue).", "route", "result")
 	grpcResponses  = desc("grpc_responses_total", "gRPC calls, by the status returned to the client. Interrupted calls are not counted.", "route", "code")
 	tunnels        = desc("tunnels", "Open WebSockets and other tunnels.", "route")
 	tunnelBytes    = desc("tunnel_bytes_total", "Tunnel bytes from clients (in) and to clients (out).", "route", "direction")

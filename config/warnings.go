@@ -48,6 +48,7 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfBodies(warn)
 	c.warnOfDeciding(warn)
 	c.warnOfPressure(warn)
+	c.warnOfPriorities(warn)
 	if problems := c.source.otel.warnings; problems != nil {
 		warn("telemetry.tracing.environment", "%s", strings.Join(problems, "; "))
 	}

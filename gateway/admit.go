@@ -101,6 +101,8 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 			}
 		}
 		r.Priority = route.Priority(r)
+		r.LatencyTarget = route.Conf.LatencyTarget
+		r.Targets = route.targetRecord
 	}
 	for _, other := range a.others() {
 		if v = s.applyPlan(r, other); v.Refuses() {

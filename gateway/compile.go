@@ -185,8 +185,12 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	if c.Usage { // a caller without quota may still ask
 		r.policies = r.policies.Named()
 	}
+	if s.Conf.MayHaveLatencyTarget(c) {
+		r.targetRecord = r.Metrics.Target()
+	}
 	if c.Priority.From != "" {
-		if r.priorityFrom, err = s.Rules.NewDimension(&config.Dimension{From: c.Priority.From}); err != nil {
+		source := &config.Dimension{From: c.Priority.From, Trusted: c.Priority.IsFromGateway()}
+		if r.priorityFrom, err = s.Rules.NewDimension(source); err != nil {
 			return nil, err
 		}
 		r.WantsToken = s.Rules.ReadsToken(r.priorityFrom)

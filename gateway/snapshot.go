@@ -85,6 +85,7 @@ type Route struct {
 	shaping          *pace.Rule // nil: none
 	priority         request.Priority
 	priorityFrom     *request.Dimension // nil: all requests have the route's
+	targetRecord     *telemetry.Target  // nil: neither the route nor a plan has a latency target
 	mirror, fallback *pool.Pool         // may be nil
 
 	body   *jsoncall.Rules // nil: nothing reads the body

@@ -28,3 +28,23 @@ func (p *Pool) DrainTime(b shaping.Band, now mono.Time) time.Duration {
 	}
 	return p.gate.DrainTime(b, fleet, now)
 }
+
+// ExpectedWait returns how long a request with that forecast will probably wait, or 0 if that is not known.
+func (p *Pool) ExpectedWait(f shaping.Forecast) time.Duration {
+	if f.AtOnce {
+		return 0
+	}
+	if f.Wait >= 0 && f.Position > 0 { // The rate of an empty queue may be from an earlier incident.
+		return f.Wait
+	}
+	var limit int
+	if s := p.fleet(); s != nil {
+		limit = s.Limit
+	} else {
+		limit = p.gate.Stats().Limit
+	}
+
+	// On average, the next permit is free after half the time between two responses.
+	gap := p.gate.ResponseTime() / time.Duration(max(1, limit))
+	return time.Duration(f.Position)*gap + gap/2
+}

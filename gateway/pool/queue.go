@@ -13,20 +13,43 @@ import (
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)
-	ask := shaping.Ask{Class: class, Due: v.latest(), Client: v.Client, MaxWait: p.longerWait(class.Band)}
+	targetDue := p.targetDue(v.Request, class, since)
+	ask := shaping.Ask{Class: class, Due: min(v.latest(), targetDue), Client: v.Client, MaxWait: p.longerWait(class.Band)}
 	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
-	if timedOut := refusal == shaping.QueueTimeout || refusal == shaping.TooLate; timedOut && p.gateConf.MaxLength == 0 {
-		refusal = shaping.QueueFull // it has only waited for the coordinator's answer
+	byTarget := targetDue < min(v.latest(), since.Add(max(ask.MaxWait, p.gateConf.MaxWait)))
+	return p.queueVerdict(refusal, class.Band, byTarget, v.Begun)
+}
+
+// previewQueue returns how a request would fare in p's queue, and the verdict if the queue would refuse it at once.
+func (p *Pool) previewQueue(r *request.Request, class shaping.Class) (shaping.Forecast, verdict.Verdict) {
+	f := p.peek(class, r.Start)
+	if f.Refusal == shaping.TooLate && p.longerWait(class.Band) > f.Wait/2 {
+		f.Refusal = shaping.OK
 	}
-	if refusal == shaping.OK || refusal == shaping.Gone {
-		return queueVerdicts[refusal]
+	byTarget := !f.AtOnce && p.targetDue(r, class, r.Start) <= r.Start
+	if byTarget {
+		f.Refusal = shaping.TooLate
 	}
-	refused := queueVerdicts[refusal]
-	refused.Retry = p.load.DrainTime(class.Band, v.Begun)
-	return refused
+	return f, p.queueVerdict(f.Refusal, class.Band, byTarget, r.Start)
+}
+
+// queueVerdict returns the verdict for the queue's answer. byTarget says that the request's latency target limited its wait.
+func (p *Pool) queueVerdict(refusal shaping.Refusal, b shaping.Band, byTarget bool, now mono.Time) verdict.Verdict {
+	v := queueVerdicts[refusal]
+	timedOut := refusal == shaping.QueueTimeout || refusal == shaping.TooLate
+	switch {
+	case refusal == shaping.OK || refusal == shaping.Gone:
+		return v
+	case timedOut && p.gateConf.MaxLength == 0: // The request has only waited for the coordinator's answer.
+		v = queueVerdicts[shaping.QueueFull]
+	case timedOut && byTarget:
+		v.Detail = missesTarget
+	}
+	v.Retry = p.load.DrainTime(b, now)
+	return v
 }
 
 // longerWait returns how long a request of band b may wait in place of the queue's timeout, or 0. Only a critical request behind

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"weir/config"
 	"weir/gateway/grpc"
@@ -20,6 +21,7 @@ import (
 	"weir/internal/mono"
 	"weir/jwt"
 	"weir/limiter"
+	"weir/telemetry"
 	"weir/tls"
 )
 
@@ -73,6 +75,9 @@ type Facts struct {
 	Body      *Body // nil unless it was read
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
+
+	LatencyTarget time.Duration     // for the response head, from Arrived; 0: none
+	Targets       *telemetry.Target // the route's record; nil if none of its requests can have a target
 
 	host, path string
 	sentQuery  string // RawQuery before RemoveParams changed it, or ""

@@ -328,6 +328,7 @@ func (g *Gateway) settle(x *exchange) {
 		metrics.ObserveGRPC(out.Code.Number())
 		failed = failed || out.Code.ServerError()
 	}
+	visit.JudgeTarget(out.Reason, end)
 	cause, counts := x.failure()
 	if x.Route != nil && (counts || works) {
 		x.Route.judged.Add(1)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"weir/config"
 	"weir/gateway/request"
@@ -17,6 +18,8 @@ type plan struct {
 	priority request.Priority
 	weight   uint16 // 0: the queue's default
 	refusal  string // on another route
+
+	latencyTarget time.Duration // 0: the route's
 }
 
 func (s *Set) compilePlans() {
@@ -27,6 +30,8 @@ func (s *Set) compilePlans() {
 			limits:   make(map[string]config.Numbers, len(c.Limits)),
 			priority: request.ParsePriority(c.Priority),
 			refusal:  "the plan " + c.Name + " does not include this route",
+
+			latencyTarget: c.LatencyTarget,
 		}
 		for policy, limit := range c.Limits {
 			p.limits[policy] = limit.Numbers()
@@ -48,8 +53,8 @@ func (s *Set) compilePlans() {
 	}
 }
 
-// ApplyPlan refuses a request whose plan does not include its route, and otherwise gives it the plan's priority and weight. Every
-// plan includes the routes that show a caller's usage, and one that the configuration lacks includes no others. route is nil if
+// ApplyPlan refuses a request whose plan does not include its route, and otherwise gives it the plan's priority, weight and
+// latency target. Every plan includes the routes that show a caller's usage, and one that the configuration lacks includes no others. route is nil if
 // none asks for proof.
 func (s *Set) ApplyPlan(r *request.Request, route *config.Route) verdict.Verdict {
 	if r.Caller.Plan == "" {
@@ -68,6 +73,7 @@ func (s *Set) ApplyPlan(r *request.Request, route *config.Route) verdict.Verdict
 		r.Priority = p.priority
 	}
 	r.Weight = p.weight
+	r.LatencyTarget = cmp.Or(p.latencyTarget, r.LatencyTarget)
 	return verdict.Verdict{}
 }
 

@@ -247,9 +247,9 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	for _, ep := range s.Endpoints {
 		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{ep.Name, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels})
 	}
-	f := p.peek(class, r.Start)
+	f, refused := p.previewQueue(r, class)
 	e.Queue = ExplainedQueue{Priority: r.Priority.String(), Shed: p.load.Odds(class), AtOnce: f.AtOnce, Before: f.Position,
-		Refused: queueVerdicts[f.Refusal].Reason.String(), Fleet: s.Queue.Fleet, Work: p.explainWork(r, class, s.Queue.Tenants)}
+		Refused: refused.Reason.String(), Fleet: s.Queue.Fleet, Work: p.explainWork(r, class, s.Queue.Tenants)}
 	if !f.AtOnce {
 		e.Queue.WaitMS = float64(f.Wait.Milliseconds())
 		if f.Wait < 0 || p.gateConf.ShareTime { // the wait then depends on the length of the tenant's requests, not on its position
@@ -259,7 +259,7 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	if r.IsGRPC() {
 		e.Call = v.explainCall(p.Conf)
 	}
-	return e, missVerdicts[p.balancer.Peek(hasFallback, r.Start)]
+	return e, cmp.Or(refused, missVerdicts[p.balancer.Peek(hasFallback, r.Start)])
 }
 
 func (v *Visit) explainCall(p *config.Pool) *ExplainedCall {

@@ -29,6 +29,7 @@ const (
 	WeirLimited
 	WeirDegraded
 	WeirSwitches
+	WeirPriority
 	WeirCaller // any of the fields that tell an endpoint who called
 	Accept
 	Date
@@ -71,7 +72,7 @@ var names = [...]struct {
 	{"transfer-encoding", TransferEncoding}, {"x-forwarded-proto", XForwardedProto}, {"proxy-authenticate", ProxyAuthenticate},
 	{"proxy-authorization", ProxyAuthorization}, {"grpc-timeout", GRPCTimeout}, {"x-request-timeout", XRequestTimeout},
 	{"weir-limited", WeirLimited}, {"weir-degraded", WeirDegraded}, {"tracestate", Tracestate}, {"max-forwards", MaxForwards}, {"weir-hops", WeirHops},
-	{"weir-switches", WeirSwitches},
+	{"weir-switches", WeirSwitches}, {"weir-priority", WeirPriority},
 	{"weir-customer", WeirCaller}, {"weir-plan", WeirCaller}, {"weir-key-id", WeirCaller}, {"weir-scopes", WeirCaller}, {"weir-auth", WeirCaller},
 }
 

@@ -48,9 +48,10 @@ const (
 	requestID
 	traceparent
 	hops
+	priority
 )
 
-var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", "weir-hops"}
+var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", "weir-hops", "weir-priority"}
 
 // refusalsOwn begin the names of the fields that would make a refusal untrue or cacheable.
 var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-control", "content-", "retry-after", "ratelimit", "x-ratelimit-",
@@ -269,6 +270,9 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	} else {
 		t.AddVia(h, r.HTTP2, in.Minor)
 	}
+	if r.Priority != request.Normal && !t.unwanted[priority] {
+		h.Add("Weir-Priority", r.Priority.String())
+	}
 	o.AddDecision(h)
 	if o.WantsJSON && t.conf.Response.JSON.Empty() {
 		h.Add("Accept-Encoding", "identity")
@@ -319,7 +323,7 @@ func (o *Outgoing) Forwards(i int) bool {
 	replaced := false
 	switch f.Known {
 	case http1.Host, http1.ContentLength, http1.Expect, http1.XRequestID, http1.XForwardedFor,
-		http1.WeirLimited, http1.WeirDegraded, http1.WeirSwitches, http1.WeirHops, http1.WeirCaller:
+		http1.WeirLimited, http1.WeirDegraded, http1.WeirSwitches, http1.WeirPriority, http1.WeirHops, http1.WeirCaller:
 		return false
 	case http1.Traceparent: // a gateway without a collector takes no part in the trace
 		replaced = r.Tracing != nil || !r.Trace.Continued

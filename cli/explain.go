@@ -62,6 +62,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	if e.Priority != "" && e.Priority != "normal" {
 		w.row("priority", e.Priority)
 	}
+	if e.Target > 0 {
+		w.row("target", "a response within "+readableMS(e.Target))
+	}
 	for i := range e.Policies {
 		w.row("policy", policyLine(&e.Policies[i]))
 	}

@@ -164,9 +164,14 @@ interface Change {
   note?: string;
   diff?: Difference[];
 }
-type Route = { name: string; path?: string; when?: string; answers?: string } & Partial<
-  Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth', string[]>
->;
+type Route = {
+  name: string;
+  path?: string;
+  when?: string;
+  answers?: string;
+  latency_target_ms?: number;
+  latency_target_1m?: { requests: number; met: number };
+} & Partial<Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth', string[]>>;
 type Switch = {
   name: string;
   state: string;
@@ -240,6 +245,7 @@ type Plan = {
   limits?: Record<string, number>;
   routes?: string[];
   special_terms?: boolean;
+  latency_target_ms?: number;
 };
 type Price = {
   name: string;

@@ -44,7 +44,8 @@ type Sources struct {
 	Health   func() Health
 	Cleared  func() // is told that a key was reset; optional
 
-	Suspects func(mono.Time) []policy.Activity // the addresses that send wrong credentials; optional
+	Suspects func(mono.Time) []policy.Activity        // the addresses that send wrong credentials; optional
+	Targets  func() map[string]telemetry.TargetCounts // by route; optional
 }
 
 // Health is what a gateway says about itself.
@@ -73,6 +74,7 @@ type traffic struct {
 	Keys     []policy.Activity
 	Local    []policy.Activity // the first keys of the policies with scope: local
 	Pools    map[string]poolTraffic
+	Targets  map[string]telemetry.TargetCounts // by route, in the last minute
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -89,6 +91,7 @@ type Board struct {
 	policies  meter // by name and mode: allowed, refused
 	endpoints meter // by pool and address: requests, failures
 	queues    meter // by pool: refused
+	targets   meter // by route: requests with a latency target, those that met it
 
 	pools map[string]poolTraffic // as of the last step; immutable
 }
@@ -123,7 +126,7 @@ func (b *Board) Run(ctx context.Context) {
 }
 
 func (b *Board) shared() traffic {
-	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}}
+	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}, Targets: b.ownTargets()}
 	for _, p := range b.policyRates(nil) {
 		if p.Shared && p.rate != (policy.Rates{}) {
 			t.Policies[p.Policy] = p.rate

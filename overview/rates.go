@@ -59,8 +59,10 @@ func (b *Board) sampleRates(now time.Time) {
 		}
 		queues[[2]string{p.Name}] = [2]uint64{refused}
 	}
+	targets := b.sampleTargets()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.targets.add(now, targets)
 	b.policies.add(now, policies)
 	b.endpoints.add(now, endpoints)
 	b.queues.add(now, queues)

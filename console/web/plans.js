@@ -2,7 +2,7 @@
 
 import { useData } from './api.js';
 import { facts, href, name, nothing, t } from './el.js';
-import { allowance, amount, count, exact } from './format.js';
+import { allowance, amount, count, exact, ms } from './format.js';
 import { loaded, useSearch } from './parts.js';
 
 const SEARCH_FROM = 8;
@@ -40,6 +40,7 @@ const row = (plan, policies) => {
       ['Note', plan.special_terms && 'Different pricing applies to some customers or dates.'],
       ['Limits', limits.length ? limits : 'policy defaults'],
       ['Routes', plan.routes?.join(', ') ?? 'all'],
+      ['Latency target', plan.latency_target_ms ? ms(plan.latency_target_ms) : undefined],
     ]),
   );
 };

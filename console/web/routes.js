@@ -2,6 +2,7 @@
 
 import { useData } from './api.js';
 import { href, name, nothing, t, table } from './el.js';
+import { ms, percent } from './format.js';
 import { DAY, usePeriod } from './history.js';
 import { useState } from './lib/hooks.js';
 import { loaded, problemRow, useSearch } from './parts.js';
@@ -16,6 +17,15 @@ const links = (view, names) => names.map((id, i) => [i > 0 && ', ', t('a', { hre
 /** @param {Route} route */
 const pattern = route =>
   [route.methods?.join(' '), `${route.hosts?.join(', ') ?? ''}${route.path ?? '/*'}`].filter(Boolean).join(' ');
+
+/** @param {Route} route */
+function latencyTarget({ latency_target_ms: target, latency_target_1m: recent }) {
+  if (!target && !recent) return undefined;
+  const title = target ? `Latency target ${ms(target)}` : "Plans' latency targets";
+  if (!recent) return t('p.why', title);
+  const share = Math.floor((100 * recent.met) / recent.requests) / 100; // A single miss must not show as 100%.
+  return t('p.why', `${title}: ${percent(share)} met in the last minute`);
+}
 
 /** @param {{item: string}} props */
 export function Routes({ item }) {
@@ -36,6 +46,7 @@ export function Routes({ item }) {
         t('a', { href: `#/usage?${new URLSearchParams({ route: route.name })}` }, name(route.name)),
         t('p.why', name(pattern(route), 'key')),
         route.when && t('p.why', name(`if ${route.when}`, 'key')),
+        latencyTarget(route),
       ),
       t('td.rare', route.pools ? links('pools', route.pools) : route.answers),
       t('td.rare', route.auth?.join(' or ') ?? t('span.why', 'none')),

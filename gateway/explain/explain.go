@@ -61,6 +61,7 @@ type Explanation struct {
 	DeniedBy   []string                  `json:"denied_by,omitempty" doc:"The listeners whose allow or deny lists reject the client."`
 	Dimensions map[string]string         `json:"dimensions,omitempty" doc:"The request's dimension values, with secrets redacted."`
 	Priority   string                    `json:"priority,omitempty" doc:"The request's priority."`
+	Target     float64                   `json:"latency_target_ms,omitempty" doc:"The request's latency target in milliseconds, from its plan or its route."`
 	Switches   map[string]switches.State `json:"switches,omitempty" doc:"The state of each feature flag for this request."`
 	Policies   []policy.Explained        `json:"policies,omitempty" doc:"The route's policies, and the decision that each would make."`
 	Pools      []pool.Explained          `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
@@ -256,6 +257,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	// Limits.
 	limits := s.Policies.Explain(r)
 	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
+	e.Target = millis(r.LatencyTarget)
 	isForwardAuth := slices.ContainsFunc(s.Conf.Listeners, func(l config.Listener) bool { return l.Name == r.Listener && l.ForwardAuth() })
 	switch {
 	case m.LastHop:
@@ -295,6 +297,8 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		p.Share = t.Share
 		if len(targets) == 1 {
 			p.Share = 1
+		}
+		if len(targets) == 1 && e.Cache != "hit" { // A stored response needs nothing from the pool.
 			v = cmp.Or(v, miss)
 		}
 		e.Pools = append(e.Pools, p)
@@ -387,6 +391,8 @@ func whyNot(s *gateway.Snapshot, m *config.Match, why string) string {
 	return s.Rules.Secrets.Hider(m)(why)
 }
 
+func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
 // orNone is d in words.
 func orNone(d time.Duration) string {
 	if d <= 0 {
@@ -407,6 +413,15 @@ type RouteView struct {
 	Policies []string `json:"policies,omitempty" doc:"The policies that apply to the route."`
 	Timeout  string   `json:"timeout" doc:"The route's timeout, as a duration such as 30s. 0s means no timeout."`
 	Auth     []string `json:"auth,omitempty" doc:"The authentication methods that the route accepts."`
+
+	Target   float64      `json:"latency_target_ms,omitempty" doc:"The route's latency target in milliseconds. A plan's target overrides it."`
+	Target1m *TargetShare `json:"latency_target_1m,omitempty" doc:"How requests with a latency target have fared on all gateways in about the last minute. Omitted if there were none."` // set by the caller
+}
+
+// TargetShare says how many of a route's requests met their latency target.
+type TargetShare struct {
+	Requests uint64 `json:"requests" doc:"The number of requests that had a latency target, including those that were shed or rejected by the queue."`
+	Met      uint64 `json:"met" doc:"The number of those requests whose response began in time and was not a server error."`
 }
 
 // Routes returns the routes of s, in the order in which they are tried.
@@ -422,6 +437,7 @@ func Routes(s *gateway.Snapshot) []RouteView {
 			When:     s.Rules.Secrets.Expression(m.When),
 			Policies: s.Policies.Names(c.Name),
 			Timeout:  c.Timeout.String(),
+			Target:   millis(c.LatencyTarget),
 		}
 		if c.Auth != nil {
 			v.Auth = c.Auth.Require

@@ -23,4 +23,6 @@ type Plan struct {
 	Limits       map[string]int64 `json:"limits,omitempty" doc:"The plan's limits in units, by policy. -1 means unlimited."`
 	Routes       []string         `json:"routes,omitempty" doc:"The routes that the plan allows. Omitted if it allows all routes."`
 	SpecialTerms bool             `json:"special_terms,omitempty" doc:"Whether the plan's fee or prices are overridden for some customers or dates."`
+
+	LatencyTargetMS float64 `json:"latency_target_ms,omitempty" doc:"The plan's latency target in milliseconds, if any."`
 }

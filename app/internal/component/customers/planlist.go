@@ -19,6 +19,7 @@ func (r *Registry) listPlans(c *api.Call, _ api.None) (api.PlanList, error) {
 
 func planView(plan config.Plan, customers int) api.Plan {
 	view := api.Plan{Name: plan.Name, Customers: customers, Routes: plan.Routes, Limits: map[string]int64{}}
+	view.LatencyTargetMS = float64(plan.LatencyTarget.Microseconds()) / 1000
 	for policy, l := range plan.Limits {
 		if l.Limit == config.ZeroLimit {
 			l.Limit = 0

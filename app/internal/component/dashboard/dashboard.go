@@ -61,6 +61,7 @@ func New(p component.Process, from Sources) *Dashboard {
 		Health:   d.health,
 		Cleared:  from.Forecasts.Outdate,
 		Suspects: gw.Suspects,
+		Targets:  from.Hub.Targets,
 	})
 	return d
 }
@@ -99,6 +100,7 @@ func (d *Dashboard) Routes() []api.Route {
 	return []api.Route{
 		api.Show(api.GetStatus, d.board.Status),
 		api.Show(api.GetHistory, d.board.History),
+		api.Show(api.ListRoutes, d.routes),
 		api.Show(api.ListPools, d.board.Pools),
 		api.Show(api.GetCluster, func() fleet.View { return d.from.Fleet.View(d.board.Configs()) }),
 		api.Handle(api.ListKeys, d.keys),

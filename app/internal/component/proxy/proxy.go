@@ -112,7 +112,6 @@ func (p *Proxy) redisStats() (telemetry.StoreStats, bool) {
 func (p *Proxy) Routes() []api.Route {
 	return []api.Route{
 		api.Readiness(p.Unready),
-		api.Show(api.ListRoutes, func() []explain.RouteView { return explain.Routes(p.gateway.Snapshot()) }),
 		api.Show(api.GetRedis, p.redis),
 		api.Handle(api.Explain, p.explain),
 		api.Handle(api.PurgeCache, p.purge),

@@ -1,0 +1,25 @@
+package dashboard
+
+import (
+	"slices"
+
+	"weir/config"
+	"weir/gateway/explain"
+)
+
+// routes returns the routes, with the share of the fleet's requests that met their latency target.
+func (d *Dashboard) routes() []explain.RouteView {
+	s := d.from.Gateway.Snapshot()
+	views := explain.Routes(s)
+	hasTarget := func(r config.Route) bool { return s.Conf.MayHaveLatencyTarget(&r) }
+	if !slices.ContainsFunc(s.Conf.Routes, hasTarget) { // There is no need to ask the other gateways.
+		return views
+	}
+	recent := d.board.Targets()
+	for i := range views {
+		if c, ok := recent[views[i].Name]; ok {
+			views[i].Target1m = &explain.TargetShare{Requests: c.Requests, Met: c.Met}
+		}
+	}
+	return views
+}

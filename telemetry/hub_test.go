@@ -30,6 +30,7 @@ func observed() *Hub {
 	r.Observe(GET, 204, time.Millisecond, 0, 0)
 	r.Observe(MethodOf("BREW"), 418, 2*time.Minute, 5, 7)
 	r.Observe(POST, 0, time.Second, 1, 0)
+	r.Target().Count(TargetMet)
 	h.Endpoint("api", "127.0.0.1:9001").Observe(200, time.Millisecond)
 	h.Endpoint("api", "127.0.0.1:9002").Observe(0, time.Second)
 	h.Retry("api").Inc()

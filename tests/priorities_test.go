@@ -167,7 +167,7 @@ routes:
 		Name  string
 		Share share `json:"latency_target_1m"`
 	}
-	w.decodeAdmin("GET", "/routes", &routes)
+	w.decodeAdmin("GET", "routes", &routes)
 	want := map[string]share{"slow": {Requests: 2}, "search": {Requests: 2, Met: 1}}
 	for _, r := range routes {
 		if r.Share != want[r.Name] {

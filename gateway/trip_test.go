@@ -18,6 +18,7 @@ import (
 
 	"weir/gateway/client"
 	"weir/gateway/pool"
+	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/mono"
 	"weir/telemetry"
@@ -153,6 +154,7 @@ func takeSeats(t *testing.T, g *Gateway, n int) (leave func()) {
 	visits := make([]pool.Visit, n)
 	for i := range visits {
 		visits[i].Pool = g.Snapshot().Pools.Get("api")
+		visits[i].Request = new(request.Request)
 		if visits[i].TakeSeat().Refuses() {
 			t.Fatal("no seat")
 		}

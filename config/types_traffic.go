@@ -261,7 +261,7 @@ type Fallback struct {
 
 // Priority ranks a route's requests: critical, high, normal or low. From reads it from the request, falling back to Default.
 type Priority struct {
-	From    string `yaml:"from" required:"true" doc:"where the priority comes from: header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL that returns a priority. Clients can forge headers, so use only a header that a trusted proxy sets. header:weir-priority takes the priority from another weir, and only from trusted_proxies"`
+	From    string `yaml:"from" required:"true" doc:"where the priority comes from: header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL that returns a priority. Clients can forge headers, so use only a header that a trusted proxy sets"`
 	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"priority to use when the request has no valid priority"`
 }
 

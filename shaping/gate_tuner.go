@@ -36,6 +36,7 @@ func (g *Gate) observe(t *tuner, o Observation) {
 
 // observeLocked is observe for a caller that holds t's mutex.
 func (g *Gate) observeLocked(t *tuner, o Observation) {
+	o.InFlight = g.withReserve(o.InFlight)
 	raw := o
 	raw.Held = max(o.Held, o.RTT)
 	scale := 1.0
@@ -68,23 +69,26 @@ func (g *Gate) observeLocked(t *tuner, o Observation) {
 // wanted returns the limit that the parts of t arrive at.
 func (t *tuner) wanted() int {
 	limit := t.slowStart.active(t.estimator.Limit())
-	if t.slowStart.cut {
-		limit = max(limit, t.floor)
+	if e, adapts := t.estimator.(adjustable); adapts {
+		limit = min(max(limit, t.floor), highest(e))
 	}
 	return t.ceiling.limit(limit, t.floor)
 }
 
 // Tick lets an adaptive limit act while no request ends. Call it every 100 ms.
 func (g *Gate) Tick(now mono.Time) {
-	w := gateState(g.word.Load())
-	g.tick(w&waiting != 0 && !w.room(), now)
+	g.mu.Lock()
+	full := g.queue.length > 0
+	g.mu.Unlock()
+	g.tick(full, now)
 }
 
 // tick is Tick for a caller that knows whether requests wait while all permits are in use.
 func (g *Gate) tick(full bool, now mono.Time) {
 	g.withTuner(func(t *tuner) {
 		if e, adapts := t.estimator.(adjustable); adapts {
-			t.slowStart.tick(e, t.limit, full, now)
+			binds := gateState(g.word.Load()).limit() >= t.limit // otherwise the gate's own limit is the cause
+			t.slowStart.tick(e, t.limit, full && binds, now)
 		}
 	}, now)
 }

@@ -21,7 +21,15 @@ func (led *ledger) enqueue(t *ticket, now mono.Time) {
 		return
 	}
 	wait := t.deadline.Sub(now)
+
+	// A request with a shorter wait than the others has a latency target or a deadline. The queue's own early rejection allows for
+	// twice its speed, so it would let such a request wait in vain.
+	hasOwnDeadline := wait < led.settings.MaxWait*7/8
 	wait -= min(led.roundTrip+2*led.lead(), wait/2)
+	if hasOwnDeadline && led.queue.ExpectedWait(t.class) > wait {
+		t.holder.refuse(t, shaping.TooLate)
+		return
+	}
 	fits := led.running+led.calls < led.queue.Limit()
 	if fits && led.queue.Waiting() >= led.settings.queue().MaxLength { // one gate would not have queued these requests
 		led.call(now)
@@ -53,7 +61,9 @@ func (led *ledger) dispatch(now mono.Time) {
 		}
 		mayCall := free > 0 || ahead < window
 		if !mayCall || !led.call(now) {
-			led.short = oldest != nil || led.queue.Waiting() > 0
+			led.reportUsage(now)
+			// A reserve keeps the pool contended. In a calm pool, members would give its permits to any request.
+			led.short = oldest != nil || led.queue.Waiting() > 0 || led.queue.HasReserve()
 			return
 		}
 	}
@@ -70,6 +80,7 @@ func (led *ledger) oldestUnfunded() (oldest *ticket) {
 
 // call calls the next request, and reports whether there was one.
 func (led *ledger) call(now mono.Time) bool {
+	led.reportUsage(now)
 	next := led.queue.Next(led.lead(), now)
 	if next == nil {
 		return false
@@ -85,6 +96,20 @@ func (led *ledger) callTicket(t *ticket) {
 	h := t.holder
 	h.calls = append(h.calls, t)
 	led.calls++
+	h.countCritical(t.class, 1)
 	h.next.calls = append(h.next.calls, t.number)
 	h.tell(shaping.Soon)
+}
+
+// reportUsage gives the queue what it needs to keep permits for critical requests.
+func (led *ledger) reportUsage(now mono.Time) {
+	led.queue.SetUsage(led.running+led.calls, led.critical(), now)
+}
+
+// critical returns how many critical requests hold a permit or are called. Older members report theirs only if flows share time.
+func (led *ledger) critical() (n int) {
+	for _, h := range led.holders {
+		n += h.critical
+	}
+	return n
 }

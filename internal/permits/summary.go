@@ -133,6 +133,8 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Backlog:     led.reading,
 		Tolerance:   led.tolerance,
 		Pace:        led.queue.Pace(),
+		Hold:        led.queue.HoldTime(),
+		NoCritical:  led.critical() == 0,
 		Forecast:    led.forecast.View(),
 		Need:        led.need,
 		Absent:      c.absent,

@@ -65,6 +65,7 @@ type gradient struct {
 	starting   bool // little is known: the anchor follows the baseline freely
 	descending bool // from the start until throughput was lost: every pair is a trial
 	searching  bool // doubles instead of growing by gain
+	guided     bool // a gate's slow start does the doubling
 	sharesTime bool // the last answer had a flow
 	streak     int  // pairs in a row that went up (positive) or down
 	patience   int  // factor of a round's length: more while the knee does not move
@@ -424,7 +425,7 @@ func (g *gradient) search(rtt float64, lost bool) {
 	if g.starting {
 		enough, idle = 2, rtt < 2*g.least
 	}
-	g.searching = (g.searching || g.streak >= enough) && lost && idle
+	g.searching = (g.searching || g.streak >= enough) && lost && idle && !g.guided
 	g.begun++
 	g.starting = g.starting && (g.searching || g.descending || g.begun < startPairs)
 }

@@ -82,6 +82,7 @@ func (g *gradient) learned() Learned {
 
 // skipSearch stands in for the first pair of rounds, because the upstream has just failed to keep up with twice the limit.
 func (g *gradient) skipSearch() {
+	g.guided = true
 	if g.begun > 0 {
 		return
 	}
@@ -108,6 +109,7 @@ func (g *gradient) adopt(l Learned, now mono.Time) {
 	g.early = earlyAnswers
 	if l.Settled {
 		g.begun = startPairs
+		g.guided = true
 		g.starting = false
 		g.descending = false
 		g.fresh = false

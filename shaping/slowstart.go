@@ -30,12 +30,14 @@ type slowStart struct {
 
 	latency  meanLatency // B, which stands still during a search
 	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
+	trusted  bool        // the baseline rests on more than the first responses, which are the fastest
 	step     searchStep
+	rate     float64 // responses per ns in the last step before a search, if that reached the limit
 
 	passed       int       // the limit of the step before
 	from         int       // the limit before the search; 0 if there is no search
 	began, ended mono.Time // of the latest search; a cut also ends one
-	size         float64   // what the last search found, if the one before it or the estimator had found as much; otherwise 0
+	found        bool      // the last search gained nothing, so the estimator has the upstream's size
 	resumeAt     mono.Time // no search begins before this
 	capacity     float64   // responses per ns at the end of the last search
 
@@ -248,7 +250,7 @@ func (s *slowStart) conclude(e adjustable, limit int, working float64, now mono.
 	case !step.reached && (flat || s.from == 0):
 		s.rest(e, now)
 	case s.from == 0 && !mayDouble:
-		s.hold(limit, rate, seen.count, steady && !heldElsewhere, now)
+		s.hold(rate, seen.count, steady && !heldElsewhere, now)
 		if !flat { // otherwise the spare permits are needed until the next search
 			s.spare = 0
 		}
@@ -327,25 +329,37 @@ func (s *slowStart) rest(e adjustable, now mono.Time) {
 		s.limit = 0
 		s.cut = false
 	}
+	s.trusted = s.trusted || s.latency.count >= 2*leastSample
 	s.from = 0
 	s.spare = 0
+	s.rate = 0
 }
 
 // hold follows a step between two searches, in which the limit was reached.
-func (s *slowStart) hold(limit int, rate float64, responses int, flooded bool, now mono.Time) {
-	faster := rate > s.capacity*(gain+2/math.Sqrt(float64(responses)))
+func (s *slowStart) hold(rate float64, responses int, flooded bool, now mono.Time) {
+	s.rate = rate
+	margin := gain + 2/math.Sqrt(float64(responses))
 	switch {
-	case faster || 2*float64(limit) < s.size:
-		s.capacity = max(s.capacity, rate)
+	case rate > s.capacity*margin:
+		s.capacity = rate
 		s.resumeAt = 0
-	case flooded && s.size > 0:
+		return
+	case rate*margin < s.capacity: // a search is due when the upstream recovers
+		s.capacity = rate * gain
+	}
+	if flooded && s.found {
 		s.resumeAt = max(s.resumeAt, now.Add(shortPause*s.responseTime()))
 	}
 }
 
 // settle ends a search at which the upstream worked on size requests at once, if each takes B.
 func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
-	gained := size > float64(s.from)*(flatLatency+2*noise)
+	before := max(float64(s.from), s.rate*s.latency.mean)
+	gained := size > before*(flatLatency+2*noise)
+	if !s.trusted && !s.cut {
+		s.baseline = s.latency.mean
+	}
+	s.trusted = true
 	shrunk := !gained && s.latency.mean > congested*s.baseline
 	if size*fullLatency < float64(s.forecast.Seats) {
 		s.forecast.cancel()
@@ -372,9 +386,7 @@ func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 		return
 	}
 	s.holdOff(longPause, now)
-	if !s.cut { // no estimator would raise the limit after a cut
-		s.size = size
-	}
+	s.found = !s.cut // no estimator would raise the limit after a cut
 }
 
 // handOver makes the estimator go on from limit. The gradient takes knee instead, because it runs above that much of the time.
@@ -390,7 +402,8 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 // holdOff ends the search. The next may begin after so many response times.
 func (s *slowStart) holdOff(pause time.Duration, now mono.Time) {
 	s.resumeAt = now.Add(pause * s.responseTime())
-	s.size = 0
+	s.found = false
+	s.rate = 0
 	s.ended = now
 	s.from = 0
 	s.spare = 0
@@ -402,7 +415,8 @@ func (s *slowStart) adopt(l Learned, now mono.Time) {
 	s.latency.mean = float64(l.Baseline)
 	s.baseline = float64(l.Baseline)
 	s.holdOff(longPause, now)
-	s.size = l.Seats
+	s.found = true
+	s.trusted = true
 	s.capacity = l.Seats / float64(l.Baseline)
 }
 

@@ -29,6 +29,7 @@ type slowStart struct {
 	spare int  // permits that were added because none came back
 
 	latency  meanLatency // B, which stands still during a search
+	held     meanLatency // the same without the scaling of mix
 	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
 	trusted  bool        // the baseline rests on more than the first responses, which are the fastest
 	step     searchStep
@@ -37,7 +38,7 @@ type slowStart struct {
 	passed       int       // the limit of the step before
 	from         int       // the limit before the search; 0 if there is no search
 	began, ended mono.Time // of the latest search; a cut also ends one
-	found        bool      // the last search gained nothing, so the estimator has the upstream's size
+	found        float64   // the upstream's size, if the last search has only confirmed it; otherwise 0
 	resumeAt     mono.Time // no search begins before this
 	capacity     float64   // responses per ns at the end of the last search
 
@@ -50,12 +51,13 @@ type slowStart struct {
 }
 
 const (
-	keepsUp      = 0.75                 // of the limit
-	leastStep    = 5 * time.Millisecond // stands in for a shorter response time, which a scheduler's pause would hide
-	stepTimes    = 3                    // response times until latency shows a new limit
-	leastSample  = 16                   // responses to judge latency by
-	patientStep  = 10                   // response times after which fewResponses will do
-	fewResponses = 4
+	keepsUp       = 0.75                 // of the limit
+	leastStep     = 5 * time.Millisecond // stands in for a shorter response time, which a scheduler's pause would hide
+	stepTimes     = 3                    // response times until latency shows a new limit
+	leastSample   = 16                   // responses to judge latency by
+	patientStep   = 10                   // response times after which fewResponses will do
+	fewResponses  = 4
+	mostVariation = 16 // the squared coefficient of variation; beyond it, the slow requests are long polls
 
 	flatLatency  = 1.15 // times B, plus two standard errors
 	fullLatency  = 1.5  // times B means a queue, whatever the noise
@@ -168,6 +170,7 @@ func (s *slowStart) respond(o Observation, scale float64, limit int) {
 	straggler := s.latency.count < memory && sent < s.began
 	if s.from == 0 || straggler {
 		s.latency.add(latency, memory)
+		s.held.add(float64(o.Held), 4*memory)
 	}
 	if s.baseline == 0 || s.ended == 0 && s.latency.count <= 2*leastSample {
 		s.baseline = s.latency.mean
@@ -176,6 +179,13 @@ func (s *slowStart) respond(o Observation, scale float64, limit int) {
 
 func (s *slowStart) responseTime() time.Duration {
 	return max(leastStep, time.Duration(min(s.latency.mean, float64(time.Hour))))
+}
+
+// stepTime returns how long it takes until latency shows a new limit. A few slow requests can hold most permits, so it also goes by the
+// mean that weighs each request by its duration.
+func (s *slowStart) stepTime() time.Duration {
+	weighted := s.latency.mean * (1 + min(s.held.variance/max(1, s.held.mean*s.held.mean), mostVariation))
+	return max(stepTimes*s.responseTime(), time.Duration(min(fullLatency*weighted, float64(time.Hour))))
 }
 
 // addSpare adds a permit if none has come back for a long time. The response to its request shows whether the upstream
@@ -250,7 +260,7 @@ func (s *slowStart) conclude(e adjustable, limit int, working float64, now mono.
 	case !step.reached && (flat || s.from == 0):
 		s.rest(e, now)
 	case s.from == 0 && !mayDouble:
-		s.hold(rate, seen.count, steady && !heldElsewhere, now)
+		s.hold(limit, rate, seen.count, steady && !heldElsewhere, now)
 		if !flat { // otherwise the spare permits are needed until the next search
 			s.spare = 0
 		}
@@ -269,7 +279,7 @@ func (s *slowStart) conclude(e adjustable, limit int, working float64, now mono.
 func (s *slowStart) isOver(limit int, elapsed time.Duration) bool {
 	enough := min(leastSample, max(limit, fewResponses))
 	switch {
-	case elapsed < stepTimes*s.responseTime():
+	case elapsed < s.stepTime():
 		return false
 	case !s.step.reached:
 		return true
@@ -336,19 +346,25 @@ func (s *slowStart) rest(e adjustable, now mono.Time) {
 }
 
 // hold follows a step between two searches, in which the limit was reached.
-func (s *slowStart) hold(rate float64, responses int, flooded bool, now mono.Time) {
+func (s *slowStart) hold(limit int, rate float64, responses int, flooded bool, now mono.Time) {
 	s.rate = rate
+	if s.latency.mean > fullLatency*s.baseline { // the upstream has shrunk, and the estimator should follow it down
+		s.found = min(s.found, rate*s.baseline)
+	}
 	margin := gain + 2/math.Sqrt(float64(responses))
 	switch {
 	case rate > s.capacity*margin:
 		s.capacity = rate
 		s.resumeAt = 0
 		return
+	case float64(limit)*fullLatency < s.found: // the estimator may have gone too far down
+		s.resumeAt = 0
+		return
 	case rate*margin < s.capacity: // a search is due when the upstream recovers
 		s.capacity = rate * gain
 	}
-	if flooded && s.found {
-		s.resumeAt = max(s.resumeAt, now.Add(shortPause*s.responseTime()))
+	if flooded && s.found > 0 {
+		s.resumeAt = max(s.resumeAt, now.Add(3*s.stepTime()))
 	}
 }
 
@@ -386,7 +402,9 @@ func (s *slowStart) settle(e adjustable, size, noise float64, now mono.Time) {
 		return
 	}
 	s.holdOff(longPause, now)
-	s.found = !s.cut // no estimator would raise the limit after a cut
+	if !s.cut { // no estimator would raise the limit after a cut
+		s.found = size
+	}
 }
 
 // handOver makes the estimator go on from limit. The gradient takes knee instead, because it runs above that much of the time.
@@ -402,7 +420,7 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 // holdOff ends the search. The next may begin after so many response times.
 func (s *slowStart) holdOff(pause time.Duration, now mono.Time) {
 	s.resumeAt = now.Add(pause * s.responseTime())
-	s.found = false
+	s.found = 0
 	s.rate = 0
 	s.ended = now
 	s.from = 0
@@ -415,7 +433,7 @@ func (s *slowStart) adopt(l Learned, now mono.Time) {
 	s.latency.mean = float64(l.Baseline)
 	s.baseline = float64(l.Baseline)
 	s.holdOff(longPause, now)
-	s.found = true
+	s.found = l.Seats
 	s.trusted = true
 	s.capacity = l.Seats / float64(l.Baseline)
 }
@@ -445,6 +463,7 @@ func (s *slowStart) cutTo(limit int, now mono.Time) {
 	s.busyAt = now
 	s.holdOff(shortPause, now)
 	s.latency.count = 0
+	s.held = meanLatency{}
 	if !overshot {
 		s.resumeAt = 0
 	}

@@ -135,8 +135,8 @@ func (v *Visit) CallCut(err error) {
 	}
 	now := mono.Now()
 	if v.ByClient && now >= v.Due {
-		if waited, ok := v.waited(); ok {
-			v.lease.Report(balancer.Abandoned, waited+now.Sub(v.HeadAt), now)
+		if v.Result.UploadEnd != mono.Never {
+			v.lease.Report(balancer.Abandoned, v.waited()+now.Sub(v.HeadAt), now)
 		}
 		return
 	}

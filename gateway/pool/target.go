@@ -51,8 +51,8 @@ func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 		return
 	}
 	succeeded := v.HeadAt > 0 && v.Result.Fault == NoFault && !v.Result.isServerError()
-	if wait, ok := v.waited(); ok && succeeded {
-		r.Targets.Served(wait, v.HeadAt)
+	if succeeded && v.Result.UploadEnd != mono.Never {
+		r.Targets.Served(v.waited(), v.HeadAt)
 	}
 	if r.LatencyTarget == 0 {
 		return

@@ -1,6 +1,7 @@
 // Package tests drives the real weir binary from outside, over sockets, files and signals. It imports nothing of weir.
 //
-// The binary is built once, in TestMain; WEIR_RACE=1 builds it with the race detector. Every server listens on a free
+// The binary is built once, in TestMain; WEIR_RACE=1 builds it with the race detector. WEIR_BIN gives the absolute path
+// of a binary to use instead, unless WEIR_RACE or WEIR_TAGS asks for a special build. Every server listens on a free
 // loopback port below the ephemeral range and ends with its test. A real upstream is nginx, which `make deps` installs.
 package tests
 
@@ -29,6 +30,11 @@ func buildAndRun(m *testing.M) int {
 	}
 	defer os.RemoveAll(dir)
 	_ = os.Unsetenv("KUBERNETES_SERVICE_HOST") // in a pod, every gateway would delay its shutdown
+	tags := os.Getenv("WEIR_TAGS")
+	if given := os.Getenv("WEIR_BIN"); given != "" && !raced && tags == "" {
+		weirBin = given
+		return m.Run()
+	}
 	if err := dependOnSources(".."); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -38,7 +44,7 @@ func buildAndRun(m *testing.M) int {
 	if raced {
 		args = append(args, "-race")
 	}
-	if tags := os.Getenv("WEIR_TAGS"); tags != "" {
+	if tags != "" {
 		args = append(args, "-tags", tags)
 	}
 

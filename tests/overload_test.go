@@ -128,11 +128,10 @@ func (r *trial) afterwards(c *crowd, m *mill, gate string, after, end time.Durat
 var troubles = []struct {
 	name       string
 	begin, end func(m *mill)
-	full       bool // only in full runs
 }{
-	{"ten times as slow", func(m *mill) { m.slow.Store(10) }, func(m *mill) { m.slow.Store(1) }, false},
-	{"503 with Retry-After", func(m *mill) { m.mood.Store(refuses) }, func(m *mill) { m.mood.Store(works) }, true},
-	{"connections closed", func(m *mill) { m.mood.Store(fails) }, func(m *mill) { m.mood.Store(works) }, true},
+	{"ten times as slow", func(m *mill) { m.slow.Store(10) }, func(m *mill) { m.slow.Store(1) }},
+	{"503 with Retry-After", func(m *mill) { m.mood.Store(refuses) }, func(m *mill) { m.mood.Store(works) }},
+	{"connections closed", func(m *mill) { m.mood.Store(fails) }, func(m *mill) { m.mood.Store(works) }},
 }
 
 const troubleColumns = "failure (5 s) | sent | attempts at the upstream | first attempts until recovery | retries until recovery | initial goodput/s | goodput/s from 2 s after recovery | share of capacity | not served"
@@ -142,9 +141,6 @@ const troubleColumns = "failure (5 s) | sent | attempts at the upstream | first 
 func TestOverloadTrouble(t *testing.T) {
 	for _, x := range troubles {
 		t.Run(strings.ReplaceAll(x.name, " ", "-"), func(t *testing.T) {
-			if x.full && !overloadInFull {
-				t.Skip("part of make bench-overload")
-			}
 			steadily(t, func(r *trial) {
 				m := newMill(t, millWorkers, millService)
 				w := startOverload(t, m, map[string]string{"rest": pressured, "pool": `breaker: {failure_threshold: 0}

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -39,7 +40,14 @@ type ask struct {
 	fields []string // "Name: value"
 	rate   func(at time.Duration) float64
 	to     []entrance // each request goes to a random one; without any, to the crowd's addr
+
+	count    int           // If it is set, the stream ends after this many requests.
+	patience time.Duration // If it is set, it replaces the crowd's.
+	retries  int           // A request that gets no 200 is sent again up to this many times. All attempts are one call.
 }
+
+// retryDelay is how long a client waits before it retries.
+const retryDelay = 100 * time.Millisecond
 
 // entrance is where a gateway takes requests.
 type entrance struct {
@@ -77,6 +85,7 @@ func (c *crowd) run(long time.Duration) {
 		requests[i] = []byte(strings.Join(head, "\r\n") + "\r\n\r\n")
 	}
 	choices := rand.New(rand.NewPCG(2, 0))
+	counts := make([]int, len(c.asks))
 	c.idle = map[entrance][]*shooter{}
 	c.begin = time.Now()
 	for _, e := range c.events {
@@ -107,6 +116,10 @@ func (c *crowd) run(long time.Duration) {
 			to = all[choices.IntN(len(all))]
 		}
 		c.send(call{who: i, due: due}, to, requests[i])
+		counts[i]++
+		if counts[i] == c.asks[i].count {
+			next[i] = long
+		}
 	}
 	c.wg.Wait()
 	for _, idle := range c.idle {
@@ -142,7 +155,8 @@ func (c *crowd) send(x call, to entrance, request []byte) {
 		return
 	}
 	c.wg.Go(func() {
-		ok := x.ask(s, request, c.patience)
+		a := c.asks[x.who]
+		ok := x.askWithRetries(s, request, cmp.Or(a.patience, c.patience), a.retries)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.calls = append(c.calls, x)
@@ -155,6 +169,24 @@ func (c *crowd) send(x call, to entrance, request []byte) {
 			s.c.Close()
 		}
 	})
+}
+
+// askWithRetries repeats ask until the answer is 200 or no retries are left. x keeps the time of the first attempt, and
+// the outcome of the last.
+func (x *call) askWithRetries(s *shooter, request []byte, patience time.Duration, retries int) bool {
+	reusable := x.ask(s, request, patience)
+	first := x.sent
+	for ; retries > 0 && x.status != 200; retries-- {
+		if !reusable && s.c != nil {
+			s.c.Close()
+			s.c = nil
+		}
+		time.Sleep(retryDelay)
+		*x = call{who: x.who, due: x.due}
+		reusable = x.ask(s, request, patience)
+	}
+	x.sent = first
+	return reusable
 }
 
 // ask sends the request on s, reads the answer, and reports whether s can be used again.

@@ -174,13 +174,9 @@ bench-limiter: ## one decision compared with golang.org/x/time/rate and throttle
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
 	bin/limiters -out docs/bench/limiter.md
 
-OVERLOAD = -count 1 -timeout 30m -overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
-
-bench-overload: ## overload, fairness, priorities and bandwidth in front of an upstream of known capacity → docs/bench/overload.md (about 13 min)
-	cd tests/bench && $(GO) test -run '^Test(Overload|SideBySide)Report$$' $(OVERLOAD)
-
-bench-overload-fleet: ## only its last part: one gateway and five, compared with haproxy, with the chart docs/images/overload.svg (about 5 min)
-	cd tests/bench && $(GO) test -run '^TestSideBySideReport$$' $(OVERLOAD)
+bench-overload: ## incidents, overload, fairness, priorities and bandwidth, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 9 min; WEIR_BIN=binary skips the build)
+	cd tests/bench && WEIR_BIN="$(abspath $(WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m \
+		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
 bench-permits: bench-tools ## CPU per request with shared permits, compared with local ones → docs/bench/permits.md (about 3 min)
 	$(BENCH) permits -rounds 30 -duration 4s -before "$(BEFORE)" -out docs/bench/permits.md $(BENCHFLAGS)

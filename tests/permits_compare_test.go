@@ -57,7 +57,6 @@ type contender struct {
 	crowd
 	judged bool
 	db     *database
-	fleet  *fleet     // nil for HAProxy
 	all    []entrance // always five; a single gateway is all of them
 	stop   func()
 }
@@ -98,9 +97,9 @@ func (c *contender) startWeirs(t *testing.T, x comparison) {
 	if c.algorithm == "fixed" {
 		p.size = databaseWorkers
 	}
-	c.fleet = startSharing(t, nil, c.gateways, c.db, p)
-	c.all = c.fleet.entrances()
-	c.stop = c.fleet.stopAtOnce
+	f := startSharing(t, nil, c.gateways, c.db, p)
+	c.all = f.entrances()
+	c.stop = f.stopAtOnce
 }
 
 // haproxyConfig has the priorities and the longest wait that weir has. It drops the requests of clients that have left.
@@ -199,7 +198,6 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 		columns += fmt.Sprint(" | ", step)
 	}
 	steadily(t, func(r *trial) {
-		sent := map[*contender][]int{} // bytes between the gateways, until the start and the end of each step
 		x := comparison{algorithm: "gradient", patience: clientPatience, long: hold * time.Duration(len(steps))}
 		x.traffic = func(c *contender) {
 			to := slices.Concat(c.all[:4], slices.Repeat(c.all[4:], weight))
@@ -207,14 +205,6 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 			capacity := a.rate(0)
 			a.rate = func(at time.Duration) float64 { return capacity * steps[min(int(at/hold), len(steps)-1)] }
 			c.asks = []ask{a}
-			if c.fleet == nil || c.gateways == 1 || weight > 1 {
-				return
-			}
-			totals := make([]int, len(steps)+1)
-			sent[c] = totals
-			for i := range totals {
-				c.events = append(c.events, event{hold * time.Duration(i), func() { totals[i] = c.fleet.bytesSent() }})
-			}
 		}
 		for _, c := range r.compare(x) {
 			cells := []any{c.name}
@@ -225,13 +215,6 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 				r.expect(!c.judged || good >= 0.8*min(1, step), "%s, %g × the capacity: goodput is %s", c.name, step, share(good))
 			}
 			r.row(table, columns, cells...)
-			if totals := sent[c]; totals != nil {
-				cells := []any{c.name}
-				for i := range steps {
-					cells = append(cells, fmt.Sprintf("%.1f kB/s", float64(totals[i+1]-totals[i])/hold.Seconds()/1000))
-				}
-				r.row("Traffic between the gateways under load", columns, cells...)
-			}
 		}
 	})
 }

@@ -5,88 +5,152 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
-	"time"
 
 	"weir/tests/bench/machine"
 )
 
 // overloadTests are the tests that the report is made of.
-const overloadTests = "^Test(Overload|Fair|Priorities|Bandwidth)"
+const overloadTests = "^Test(LongIncidents|LongPermits(Goodput|Critical|Spread|SlowAndFast)|Priorities|FairFlood|BandwidthShared)$" +
+	"|^TestBandwidth$/^download$"
 
-// overloadAbout says of each table of the tests what was done.
-var overloadAbout = map[string]string{
-	"Demand above capacity": "Each step lasts 12 s, and its first two seconds are not measured. " +
-		"The last row for each concurrency limit starts two seconds after the overload ends. " +
-		"*None* allows 4,096 connections with no queue, which is effectively unlimited. " +
-		"*Fixed* is hand-tuned to 22 connections. " +
-		"*Gradient* is not tuned. " +
-		"*Upstream time* is the mean time that a request spends at the upstream, including 60 ms of work.",
-	"Retries against a failing upstream": "The offered load is 1.5 times the capacity. " +
-		"A request is retried once after a connection error, a 200 ms timeout or a 503, with a retry budget of 20 %. " +
-		"The circuit breaker is off, so only the budget limits retries.",
-	"A 2 s upstream outage at three times the capacity": "All of the upstream's sockets are closed at once. " +
-		"The circuit breaker opens after ten failures and becomes half-open after 300 ms. " +
-		"That delay doubles once.",
-	"One of ten tenants sends 100 times its share": "Each tenant's share is a tenth of the capacity. " +
-		"The other nine tenants send 90 % of their shares.",
-	"Weights 4 : 2 : 1, with each tenant demanding the full capacity": "The table shows each tenant's share of the requests served.",
-	"Ten tenants, each sending 1.5 to 4.5 times its share": "All tenants have the same weight. " +
-		"Jain's fairness index is (Σx)² / (n·Σx²), which is 1 if all tenants are served equally.",
-	"Priorities at three times the capacity": "The test runs with the queue alone, and with load shedding in front of the queue.",
-	"Bandwidth": "The single-flow rates are measured concurrently, after the initial burst. " +
-		"The other rates are averaged over the run, excluding the first second.",
-	"Failed assertions": "These test assertions failed in this run.",
+// These tables are also drawn.
+const (
+	evenTable   = "Goodput with even traffic"
+	unevenTable = "Goodput with uneven traffic"
+)
+
+// overloadSection is a heading of the report. The tests record a section's table under its title.
+type overloadSection struct {
+	level        int
+	title        string
+	intro        bool // The section has no table, and only introduces its subsections.
+	above, below string
 }
 
-// overloadOrder is the order of the tables; one that is not in it comes first.
-var overloadOrder = []string{"Failed assertions", "Demand above capacity", "One of ten tenants sends 100 times its share", "Weights 4 : 2 : 1, with each tenant demanding the full capacity",
-	"Ten tenants, each sending 1.5 to 4.5 times its share", "Priorities at three times the capacity", "Retries against a failing upstream",
-	"A 2 s upstream outage at three times the capacity", "Bandwidth"}
+// overloadSections are in the order of the report. A section whose table was not recorded is left out.
+var overloadSections = []overloadSection{
+	{level: 2, title: "Failed assertions", above: "These test assertions failed in this run."},
+	{level: 2, title: "Incidents", below: incidentsMethod,
+		above: "The table shows the share of requests that were served, with real gunicorn servers behind each gateway."},
+	{level: 2, title: "One gateway and five", intro: true, above: sideBySideMethod},
+	{level: 3, title: evenTable,
+		above: "Each request goes to a random gateway. The load steps run back to back. Each lasts 12 s, and its last 8 s are measured."},
+	{level: 3, title: unevenTable,
+		above: "The steps are the same, but one gateway receives 80 % of the requests, and the others receive 5 % each."},
+	{level: 3, title: "Critical requests at a quiet gateway",
+		above: "Four gateways receive low-priority requests at three times the capacity. " +
+			"The fifth receives critical requests at 30 % of the capacity. " +
+			"Load shedding is enabled in weir."},
+	{level: 3, title: "A tenant that uses all gateways, and one that doesn't",
+		above: "Each tenant sends 1.5 times the capacity. The figures are shares of the capacity."},
+	{level: 3, title: "Slow and fast requests",
+		above: "One tenant sends 1 s requests at three times the capacity, and the other sends 100 ms requests at 1.5 times the capacity. " +
+			"Then the slow tenant stops. " +
+			"Clients wait up to 3 s. " +
+			"weir uses `share: time`. " +
+			"HAProxy has no fair queue, so each tenant has its own backend with half of the `maxconn`. " +
+			"The figures are shares of the capacity."},
+	{level: 2, title: "Priorities and fairness", intro: true,
+		above: "One gateway with `gradient` protects a server that has 20 workers and an unbounded queue. " +
+			"Each request takes 60 ms ± 20 %, for a capacity of 333 requests per second. " +
+			"Requests wait in weir's queue for at most 500 ms."},
+	{level: 3, title: "Priorities at three times the capacity",
+		above: "The test runs with the queue alone, and with load shedding in front of the queue. " +
+			"The last column gives the status and the `Weir-Reason` of the refusals."},
+	{level: 3, title: "One of ten tenants sends 100 times its share",
+		above: "Each tenant's share is a tenth of the capacity. The other nine tenants send 90 % of their shares."},
+	{level: 2, title: "Bandwidth",
+		above: "The single-flow rates are measured concurrently, after the initial burst. " +
+			"The shared rates are measured after they have settled."},
+}
 
-// runOverload has the tests of overload run at full length and writes what they measured to opt.out, whatever they find.
-func runOverload(ctx context.Context, opt *options) error {
+const incidentsMethod = "- *Recommended* is `backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}`.\n" +
+	"- *Tuned* gateways know the servers' true size, and check their health every second. weir has `connections.max` and `on_disconnect: finish`.\n" +
+	"  HAProxy has `maxconn`, `balance leastconn`, `observe layer7`, `option redispatch` and `option abortonclose`.\n" +
+	"- Each gateway has its own servers and receives the same requests. Requests may queue for 500 ms, unless the next table says otherwise.\n" + `
+| incident | each server | requests | measured |
+|---|---|---|---|
+| 500s, or a hang | 8 sync workers; the fault affects health checks too | 30/s of 100 ms | 30 s from the fault |
+| takes 2 s | 100 threads | 30/s; clients wait up to 10 s | 30 s from the gateway's first request |
+| was slow | 8 sync workers, ten times as slow for 10 s | 14/s of 400 ms; clients retry twice after 100 ms | 60 s from the end of the slowdown |
+| is down | 2 sync workers | 12 at once of 500 ms; they may queue for 20 s, and clients wait up to 25 s | all 12, sent 5 s after the server is killed |
+| long polls | 100 threads | 10/s of 50 ms, and polls of 25 s on the same route | the short requests during those 25 s |
+
+A server has *recovered* once at least 90 % of the requests are served in every five seconds that follow.`
+
+const sideBySideMethod = `Like a database, the server slows down as concurrency rises. It has 20 workers, and each request takes 100 ms ± 20 % of work, for a capacity of
+200 requests per second. It runs all requests concurrently, and loses a fifth of its throughput at 40 requests in flight and half at 100.
+It keeps working on requests after their clients disconnect.
+
+*Goodput* is the work spent on responses that arrived in time, as a share of the capacity.
+All setups run at the same time and receive the same requests, and each has its own server. A constant load runs for 10 s before it is measured for 15 s.
+
+| setup | tuned to the server's capacity | settings |
+|---|---|---|
+| weir, gradient | no | ` + "`concurrency: {algorithm: gradient, scope: cluster}`" + `, and a queue by tenant with the default wait of 500 ms |
+| weir, gradient, scope local | no | the same with ` + "`scope: local`" + `, so each gateway decides alone |
+| weir, fixed | yes | ` + "`concurrency: {algorithm: fixed, scope: cluster}`" + ` and ` + "`connections: {max: 20}`" + `, with the same queue |
+| HAProxy | yes | ` + "`maxconn 20`" + ` for one, and ` + "`maxconn 4`" + ` for each of five; priority classes, ` + "`timeout queue 500ms`" + ` and ` + "`option abortonclose`" + ` |
+
+![Goodput against offered load](../images/overload.svg)`
+
+// overloadMethod ends the report. It takes the versions of HAProxy and gunicorn.
+const overloadMethod = `## Method
+
+Gateways, clients and servers share one machine. Clients send requests at random times (Poisson) without waiting for responses (open loop).
+They give up and close the connection after 1.5 s, unless a section says otherwise.
+
+Repeat with ` + "`make bench-overload`" + ` (Linux, two cores or more). This run used %s and %s.
+`
+
+// runOverload runs the tests at full length. It writes what they measured to opt.out and chart, even if they fail.
+func runOverload(ctx context.Context, opt *options, chart string) error {
+	for _, program := range []string{"gunicorn", "haproxy"} {
+		if _, err := exec.LookPath(program); err != nil {
+			return fmt.Errorf("this benchmark needs %s: on Debian, run `apt-get install %[1]s`", program)
+		}
+	}
 	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=" + overloadTests}, "WEIR_OVERLOAD_FULL=1")
 	if len(tables) == 0 {
 		return errors.Join(failed, errors.New("nothing was measured"))
 	}
-	report := renderOverload(opt, tables)
-	fmt.Print(report)
-	if opt.out == "" {
-		return failed
+	failed = errors.Join(failed, publish(opt, renderOverload(opt, tables)))
+	svg, err := drawGoodput(tables)
+	if err != nil {
+		return errors.Join(failed, err)
 	}
-	old, _ := os.ReadFile(opt.out) // without an old report, there is no part to keep
-	_, kept := cutSideBySide(string(old))
-	return errors.Join(failed, os.WriteFile(opt.out, []byte(report+kept), 0o644))
+	return errors.Join(failed, os.WriteFile(chart, []byte(svg), 0o644))
 }
 
 // renderOverload is the report as Markdown.
 func renderOverload(opt *options, tables []*scenarioTable) string {
 	var b strings.Builder
-	m := machine.This()
-	fmt.Fprintf(&b, "# Overload, fairness, priorities and bandwidth\n\n%s, commit %s. %s, %s, %s. Load average before the run: %s (gateway, clients and upstream share the machine).\n\n",
-		time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo), m.CPU, m.Kernel, m.OS, opt.loadBefore)
-	slices.SortStableFunc(tables, func(x, y *scenarioTable) int {
-		return slices.Index(overloadOrder, x.name) - slices.Index(overloadOrder, y.name)
-	})
-	for _, t := range tables {
-		fmt.Fprintf(&b, "## %s\n\n%s\n\n%s\n", t.name, overloadAbout[t.name], t.markdown())
+	b.WriteString(heading(opt, "Overload, fairness, priorities and bandwidth"))
+	for _, s := range overloadSections {
+		t := findTable(tables, s.title)
+		if t == nil && !s.intro {
+			continue
+		}
+		fmt.Fprintf(&b, "%s %s\n\n%s\n\n", strings.Repeat("#", s.level), s.title, s.above)
+		if t != nil {
+			b.WriteString(t.markdown() + "\n")
+		}
+		if s.below != "" {
+			b.WriteString(s.below + "\n\n")
+		}
 	}
-	b.WriteString(overloadMethod)
+	haproxy, _, _ := strings.Cut(machine.Version("haproxy", "-v"), " - ")
+	fmt.Fprintf(&b, overloadMethod, haproxy, machine.Version("gunicorn", "--version"))
 	return b.String()
 }
 
-const overloadMethod = `
-## Method
-
-- The upstream has 20 workers that take 60 ms ± 20 % per request, for a capacity of 333/s. It has an unbounded FIFO queue, and keeps working on
-  requests after their clients disconnect. A worker that wakes up late makes up the time, so the capacity stays constant.
-- Clients send requests at random times (Poisson) without waiting for responses (open loop), on an idle connection or a new one. They give up
-  and close the connection after 1.5 s. A run is repeated if more than 1 % of its requests are sent over 50 ms late, or if any is over 500 ms late.
-- *Goodput* counts the 200 responses that arrive before the client gives up, by arrival time. The other figures count requests by the time they were sent.
-- *503 queue_timeout*, *queue_full* and *shed* are the Weir-Reason values of the gateway's refusals, which all include Retry-After. *left* means that the client gave up.
-- Requests wait in the queue for at most 500 ms.
-
-Repeat with ` + "`make bench-overload`" + ` (Linux, two cores or more).
-`
+// findTable returns the table of that name, or nil.
+func findTable(tables []*scenarioTable, name string) *scenarioTable {
+	if i := slices.IndexFunc(tables, func(t *scenarioTable) bool { return t.name == name }); i >= 0 {
+		return tables[i]
+	}
+	return nil
+}

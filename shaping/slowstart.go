@@ -348,22 +348,18 @@ func (s *slowStart) rest(e adjustable, now mono.Time) {
 // hold follows a step between two searches, in which the limit was reached.
 func (s *slowStart) hold(limit int, rate float64, responses int, flooded bool, now mono.Time) {
 	s.rate = rate
-	if s.latency.mean > fullLatency*s.baseline { // the upstream has shrunk, and the estimator should follow it down
+	margin := gain + 2/math.Sqrt(float64(responses))
+	if s.latency.mean > fullLatency*s.baseline && rate*margin < s.capacity { // the upstream has shrunk
+		s.capacity = rate * gain
 		s.found = min(s.found, rate*s.baseline)
 	}
-	margin := gain + 2/math.Sqrt(float64(responses))
 	switch {
 	case rate > s.capacity*margin:
 		s.capacity = rate
 		s.resumeAt = 0
-		return
 	case float64(limit)*fullLatency < s.found: // the estimator may have gone too far down
 		s.resumeAt = 0
-		return
-	case rate*margin < s.capacity: // a search is due when the upstream recovers
-		s.capacity = rate * gain
-	}
-	if flooded && s.found > 0 {
+	case flooded && s.found > 0:
 		s.resumeAt = max(s.resumeAt, now.Add(3*s.stepTime()))
 	}
 }

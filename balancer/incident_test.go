@@ -269,6 +269,22 @@ func TestFailuresThatAllShareRarelyEject(t *testing.T) {
 	}
 }
 
+func TestStallThatAllShareEjectsNone(t *testing.T) {
+	eachScene([]float64{5, 20}, func(s scene, name string) {
+		s.seconds = 20
+		s.request = func(i int) (path, key uint64) { return uint64(i), uint64(i) }
+		s.server = func(_ int, _ uint64, at float64) reply {
+			if at >= 5 && at < 11 {
+				return reply{200, time.Duration((11.1 - at) * float64(time.Second))}
+			}
+			return served
+		}
+		if out := s.run(t).firstOut; len(out) > 0 {
+			t.Errorf("%s: out of rotation: %v", name, out)
+		}
+	})
+}
+
 func TestSlowerEndpointStays(t *testing.T) {
 	eachScene([]float64{5, 20}, func(s scene, name string) {
 		s.seconds = 60

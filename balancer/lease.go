@@ -59,7 +59,7 @@ type Lease struct {
 // Untimed keeps the attempt's duration out of the endpoint's latency. It is for a response that the endpoint delays on purpose.
 func (l *Lease) Untimed() {
 	l.untimed = true
-	l.unwatch()
+	l.Unwatch()
 }
 
 // Endpoint returns the leased endpoint, even after Done, or nil.
@@ -84,17 +84,18 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 		e.watch.reset()
 		e.setUnreachable(false)
 	case Unreachable:
-		l.unwatch()
+		l.Unwatch()
 		e.setUnreachable(true)
 	default:
-		l.unwatch()
+		l.Unwatch()
 	}
 	if l.serverError {
 		e.answering.note(Failure, now)
 	} else {
 		e.answering.note(o, now)
 	}
-	switch l.good = o == Success; o {
+	l.good = o == Success
+	switch o {
 	case Success:
 		l.succeed(now)
 	case Failure:
@@ -141,6 +142,9 @@ func (l *Lease) abandon(wait time.Duration, now mono.Time) {
 	}
 	e := l.e
 	e.latency.atLeast(wait, now)
+	if wait < minOverdue { // a client that cancels this early must not fail a trial by itself
+		l.trial = false
+	}
 	if e.pool.view.Load().wouldHaveAnswered(e, wait) {
 		l.failPassively(Abandoned, now)
 	}
@@ -156,7 +160,7 @@ func (l *Lease) failPassively(o Outcome, now mono.Time) {
 
 // cancel ends the attempt without a verdict, and gives the breaker its permit back.
 func (l *Lease) cancel() {
-	l.unwatch()
+	l.Unwatch()
 	if !l.forced {
 		l.e.breaker.Cancel(l.gen)
 	}
@@ -289,7 +293,8 @@ func (l *Lease) fail(o Outcome, now mono.Time) {
 	}
 	// An endpoint that fails everything can't stand in for the others, even if they fail too.
 	failsEverything := tripped && f.spare && e.isSilent(now)
-	if f.unreachable || failsEverything || last && tripped {
+	suspect := f.unreachable || failsEverything || last && tripped
+	if suspect {
 		e.suspect.Store(int64(now.Add(suspectFor)))
 		if last {
 			p.noteOutage(now)

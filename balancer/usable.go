@@ -5,7 +5,7 @@ import "weir/internal/mono"
 // Usable returns how many endpoints can take their full share of requests: they are in rotation, and their breaker is closed.
 // One that was ejected or could not be reached counts again only after a response, because it gets trials long before that.
 // Usable takes no lock and calls no hook.
-func (p *Pool) Usable(now mono.Time) int { return p.view.Load().usable() }
+func (p *Pool) Usable(mono.Time) int { return p.view.Load().usable() }
 
 func (v *view) usable() (n int) {
 	for i := range v.tiers {

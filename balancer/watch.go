@@ -44,7 +44,7 @@ func (l *Lease) Begin(path uint64, now mono.Time) {
 	l.path = path
 	l.trial = e.onTrial.Load()
 	since := e.watch.since.Load()
-	overdue := since != 0 && e.isOverdue(now.Sub(mono.Time(since)))
+	overdue := since != 0 && e.isOverdue(mono.Time(since), now)
 	if since != 0 && !overdue && !l.trial {
 		return
 	}
@@ -57,20 +57,25 @@ func (l *Lease) Begin(path uint64, now mono.Time) {
 	}
 }
 
-// unwatch stops watching the attempt, which has ended without a response.
-func (l *Lease) unwatch() {
+// Unwatch stops watching the attempt for a hang. It has ended, or the endpoint is waiting for its client.
+func (l *Lease) Unwatch() {
 	if l.watchedAt != 0 {
 		l.e.watch.since.CompareAndSwap(int64(l.watchedAt), 0)
 	}
 }
 
-// isOverdue reports whether a wait is twice the peak latency of e, and of one of its peers.
-func (e *Endpoint) isOverdue(wait time.Duration) bool {
+// isOverdue reports whether a wait is twice the peak latency of e, and of a peer that has kept responding. In a stall that all
+// endpoints share, none is overdue.
+func (e *Endpoint) isOverdue(since, now mono.Time) bool {
+	wait := now.Sub(since)
 	if wait < max(minOverdue, 2*e.latency.last()) {
 		return false
 	}
 	peers := e.pool.view.Load().appendPeers(make([]*Endpoint, 0, maxPeers), e)
-	return slices.ContainsFunc(peers, func(o *Endpoint) bool { return o.serves() && wait >= 2*o.latency.last() })
+	return slices.ContainsFunc(peers, func(o *Endpoint) bool {
+		responded := mono.Time(o.answering.goodAt.Load()) > since.Add(wait/4)
+		return responded && o.serves() && wait >= 2*o.latency.last()
+	})
 }
 
 // noteOverdue counts an overdue attempt, and ejects e after ConsecutiveFailures of them. A path that is slow everywhere counts once.
@@ -97,7 +102,7 @@ func (a *picker) inDoubt(e *Endpoint) bool {
 	if since == 0 || e.watch.overdue.Load() >= most {
 		return false
 	}
-	return e.isOverdue(a.now.Sub(since)) && !e.pool.failedPaths.has(e.watch.path.Load())
+	return e.isOverdue(since, a.now) && !e.pool.failedPaths.has(e.watch.path.Load())
 }
 
 // busy returns the load of e that the algorithm goes by.

@@ -12,7 +12,7 @@ import (
 // proxyOnlyKeys are the keys of a route that need the request to pass through weir.
 var proxyOnlyKeys = []string{
 	"pool", "split", "usage", "priority", "timeout", "rewrite", "request", "response", "cache", "compress", "mirror", "fallback",
-	"hold", "stream", "body", "body_min_rate", "body_grace", "body_timeout", "via", "latency_target",
+	"hold", "stream", "body", "body_min_rate", "body_grace", "body_timeout", "via", "latency_target", "preemptible",
 }
 
 type warnFunc = func(path, format string, args ...any)

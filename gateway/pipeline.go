@@ -209,6 +209,8 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	route, visit, relay := x.Route, &x.visit, &x.relay
 
+	visit.LongPoll = route.Conf.Hold == "request"
+
 	// Shed load first, before any work is done for the request.
 	if v = visit.Enter(p, !x.fellBack); v.Refuses() {
 		return v
@@ -241,7 +243,6 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 
 	// Try endpoints until one answers well, or no retry is allowed.
 	visit.HasStandby = route.FallsBack[verdict.NoEndpoint] && !x.fellBack
-	visit.LongPoll = route.Conf.Hold == "request"
 	visit.Preemptible = route.Conf.Preemptible
 	for {
 		endpoint, v := visit.Lease(route.FallsBack[verdict.BreakerOpen] && !x.fellBack)

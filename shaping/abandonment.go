@@ -14,12 +14,13 @@ import (
 // an estimator learns nothing.
 //
 // A client may also just be impatient. So the other requests must suffer too: either none has been answered for an unusually
-// long time, or their latency has doubled.
+// long time, or their latency is well above the baseline.
 type abandonment struct {
 	wait time.Duration // the mean wait of the requests that caused the last cut
 
 	// The requests that have ended since the first one of a series was abandoned.
 	abandoned, answered latencySum
+	firstSent, lastEnd  mono.Time // of the abandoned ones
 
 	cutAt       mono.Time // requests that were sent before the last cut don't count
 	respondedAt mono.Time
@@ -27,10 +28,11 @@ type abandonment struct {
 }
 
 const (
-	leastAbandoned = 4    // requests, or the whole limit if that is less
-	abandonedShare = 0.25 // of the responses at least
-	silentGaps     = 5    // times the mean gap without a response is unusual
-	leastSilence   = time.Second
+	leastAbandoned = 4           // No fewer requests cause a cut, unless the limit is lower.
+	abandonedShare = 0.25        // While responses arrive, a cut needs so many abandoned requests for each of them.
+	silentGaps     = 5           // A silence is unusual after so many mean gaps between responses.
+	leastSilence   = time.Second // A shorter silence may be a pause of the upstream.
+	lastingWaits   = 1.25        // Requests must have been abandoned for so many waits, so that one cancelled burst cuts nothing.
 )
 
 // respond takes a response.
@@ -60,7 +62,11 @@ func (a *abandonment) abandon(o Observation, limit int, baseline float64) bool {
 	if sent < a.cutAt {
 		return false
 	}
-	a.respondedAt = cmp.Or(a.respondedAt, o.Now)
+	if a.abandoned.count == 0 || sent.Sub(a.lastEnd) > max(leastSilence, o.RTT) {
+		a.restart()
+		a.firstSent = sent
+	}
+	a.lastEnd = o.Now
 	a.abandoned.add(o.RTT)
 	enough := min(leastAbandoned, limit)
 	if int(a.abandoned.count) < enough || o.InFlight < enough {
@@ -68,7 +74,9 @@ func (a *abandonment) abandon(o Observation, limit int, baseline float64) bool {
 	}
 
 	wait := a.abandoned.mean()
-	silent := float64(o.Now.Sub(a.respondedAt)) > max(float64(leastSilence), wait/2, silentGaps*a.gap, baseline)
+	lasting := float64(o.Now.Sub(a.firstSent)) > lastingWaits*wait
+	silence := float64(o.Now.Sub(max(a.respondedAt, a.firstSent)))
+	silent := lasting && silence > max(float64(leastSilence), wait/2, silentGaps*a.gap, baseline)
 	slow := a.answered.count >= 2 && a.answered.mean() > fullLatency*baseline && wait > baseline
 	many := a.abandoned.count >= abandonedShare*a.answered.count
 	if !silent && !(slow && many) {

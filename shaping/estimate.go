@@ -13,7 +13,7 @@ type Sample uint8
 const (
 	Success Sample = iota // answered: its latency counts
 	Ignore                // says nothing: it never reached the upstream
-	Drop                  // a sign of overload: a timeout, a reset, or a 503 with Retry-After
+	Drop                  // a sign of overload: a timeout, a reset, or a 503 for which its endpoint is rested
 
 	// Abandoned is a request whose client stopped waiting for the response. The gate judges those, and an Estimator gets Ignore.
 	Abandoned

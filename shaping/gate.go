@@ -136,6 +136,24 @@ func (g *Gate) seat(c Class, now mono.Time) Seat {
 	return Seat{gate: g, class: c, timed: g.queue.hold(c, 0, 1), critical: critical}
 }
 
+// Transfer returns the permit for a request of class c, which holds it from now on. s must not be used afterwards.
+func (s Seat) Transfer(c Class, now mono.Time) Seat {
+	g := s.gate
+	if g == nil {
+		return s
+	}
+	if s.critical {
+		g.reserve.critical.Add(-1)
+	}
+	if s.timed {
+		g.mu.Lock()
+		g.clockLocked(now)
+		g.queue.hold(s.class, 0, -1)
+		g.mu.Unlock()
+	}
+	return g.seat(c, now)
+}
+
 // TryEnter takes a seat if one is free and the queue is empty. It never blocks.
 func (g *Gate) TryEnter() (Seat, bool) {
 	if g.tryEnter() {

@@ -49,7 +49,7 @@ func (c *comparison) add(d day) {
 	}
 }
 
-// TestAgainstOracle holds each of a few days to the margins. It leaves out the noisy and the small servers that the report lists.
+// TestAgainstOracle holds each of a few days to the margins. The report has the servers whose service times vary most.
 func TestAgainstOracle(t *testing.T) {
 	if testing.Short() || estimateRace {
 		t.Skip("one goroutine, and slow")
@@ -61,6 +61,10 @@ func TestAgainstOracle(t *testing.T) {
 		if d.spread < 1 && d.workers >= 20 {
 			c.add(d)
 		}
+	}
+	for _, workers := range []int{2, 4, 8} {
+		c.add(day{workers: workers, service: 500 * time.Millisecond, spread: 0.15, traffic: "steady", load: 3})
+		c.add(day{workers: workers, service: 500 * time.Millisecond, spread: 0.15, traffic: "retries", load: 0.5})
 	}
 	if len(c.missed) > 0 {
 		t.Errorf("weir falls short of the oracle:\n%s", strings.Join(c.missed, ""))

@@ -68,8 +68,8 @@ func TestCutKeepsTheFloorAndEnds(t *testing.T) {
 	for floor, want := range map[int]int{0: 1, 12: 12} {
 		g := NewGate(GateConfig{Estimator: mustEstimator(t, EstimatorConfig{Min: floor}), Floor: floor})
 		now := mono.Time(time.Minute)
-		for range 5 {
-			now = now.Add(2 * time.Second)
+		for range 10 {
+			now = now.Add(time.Second)
 			abandonAll(g, now)
 		}
 		if got := g.Stats().Limit; got != want {
@@ -81,6 +81,18 @@ func TestCutKeepsTheFloorAndEnds(t *testing.T) {
 		}
 		if got := g.Stats().Limit; got != DefaultInitial {
 			t.Errorf("floor %d: the limit is %d after an idle minute, want %d", floor, got, DefaultInitial)
+		}
+	}
+}
+
+func TestCancelledBurstCutsNothing(t *testing.T) {
+	g := NewGate(GateConfig{Estimator: mustEstimator(t, EstimatorConfig{})})
+	seat, _ := g.TryEnter()
+	seat.Leave(Success, 50*time.Millisecond, mono.Time(time.Second))
+	for minute := range mono.Time(5) {
+		abandonAll(g, (1+minute)*mono.Time(time.Minute))
+		if got := g.Stats().Limit; got != DefaultInitial {
+			t.Fatalf("the limit is %d after burst %d", got, 1+minute)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/balancer"
+	"weir/gateway/request"
 	"weir/internal/mono"
 	"weir/shaping"
 )
@@ -89,7 +90,11 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		return balancer.NoRoom
 	}
 	since := mono.Now()
-	due := min(v.latest(), since.Add(conf.MaxWait-v.Queued))
+	maxWait := conf.MaxWait
+	if v.Request.Priority == request.Critical {
+		maxWait = max(maxWait, v.Pool.criticalWait)
+	}
+	due := min(v.latest(), since.Add(maxWait-v.Queued))
 	miss, now := balancer.NoRoom, since
 	for pause := time.Millisecond; miss == balancer.NoRoom; pause = min(2*pause, maxRoomPoll) {
 		if now.Add(pause) >= due || v.Client.Gone() {

@@ -25,6 +25,9 @@ func (v *Visit) describe() {
 	v.lease.Begin(path, v.Begun)
 }
 
+// Uploads notes that the attempt's body is still to come from the client, so its wait says nothing about the endpoint.
+func (v *Visit) Uploads() { v.lease.Unwatch() }
+
 // Report records how the attempt ended. response must stay valid until Retry has returned. After a fault it is not used, and the
 // lease ends here.
 func (v *Visit) Report(r Result, response *http1.Head) {

@@ -13,15 +13,15 @@ import (
 //
 // The permit of a cancelled request goes straight to the request that cancelled it. The queue might refuse that request before
 // the permit is free, or give the permit to another one. With shared permits the coordinator decides instead, because only it
-// knows whether the pool is full.
+// knows whether the pool is full. A long poll needs its permit only for a moment, so it cancels nothing.
 func (v *Visit) preemptOrQueue(class shaping.Class) verdict.Verdict {
 	p := v.Pool
-	if p.fleet != nil || !p.preemptible.HasBelow(class.Band) {
+	if p.fleet != nil || v.LongPoll || !p.preemptible.HasBelow(class.Band) {
 		return v.queue(class)
 	}
 	if now := mono.Now(); !p.gate.Peek(class, now).AtOnce {
 		if permit, ok := p.preemptible.TakeBelow(class.Band, now); ok {
-			v.seat = permit
+			v.seat = permit.Transfer(class, now)
 			return verdict.Verdict{}
 		}
 	}

@@ -13,7 +13,10 @@ import (
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)
-	targetDue := p.targetDue(v.Request, class, since)
+	targetDue := mono.Never
+	if !v.LongPoll { // its response is late on purpose
+		targetDue = p.targetDue(v.Request, class, since)
+	}
 	ask := shaping.Ask{Class: class, Due: min(v.latest(), targetDue), Client: v.Client, MaxWait: p.longerWait(class.Band)}
 	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()

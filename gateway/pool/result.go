@@ -27,7 +27,7 @@ type Result struct {
 	UploadEnd  mono.Time // when a streamed request body ended: 0 if there was none, and mono.Never if it had not ended
 	ClientLeft bool      // the client stopped waiting before the response began
 
-	rests bool // the endpoint asked to be left alone for a while
+	rests bool // the endpoint keeps asking to be left alone, and is rested
 }
 
 // Fault is why an attempt got no response head.

@@ -30,19 +30,21 @@ func (v *Visit) waited() time.Duration {
 	return v.HeadAt.Sub(min(max(v.Begun, v.Result.UploadEnd), v.HeadAt))
 }
 
-// sample is what the last attempt says about the endpoints' load. A 503 counts only if it asks for a rest, as others may be about
-// the request; the gate judges those by their pattern. An attempt that ends during its upload says nothing, because its duration
-// depends on the client.
+// sample is what the last attempt says about the endpoints' load. A 503 counts only if its endpoint is rested for it, as others may
+// be about the request; the gate judges those by their pattern. An attempt that ends during its upload says nothing, because its
+// duration depends on the client.
 func (v *Visit) sample() shaping.Sample {
 	switch r := &v.Result; {
 	case v.HeadAt == 0 || !r.Sent || r.UploadEnd == mono.Never:
 		return shaping.Ignore
 	case v.LongPoll || r.Fault == FaultPreempted:
 		return shaping.Ignore
-	case r.ClientLeft || v.clientTimedOut():
+	case v.clientTimedOut():
 		return shaping.Abandoned
 	case r.Fault == FaultTimeout || r.Fault == FaultReset || r.rests:
 		return shaping.Drop
+	case r.ClientLeft:
+		return shaping.Abandoned
 	case r.Fault != NoFault || r.Status == http.StatusServiceUnavailable || r.Code.Unserved():
 		return shaping.Ignore
 	}

@@ -44,10 +44,10 @@ func (p *Pool) targetDue(r *request.Request, class shaping.Class, now mono.Time)
 }
 
 // JudgeTarget counts whether a request that has ended met its latency target, and learns the route's service time from it.
-// reason is why the request was refused, if it was. It ignores requests that were not meant for a pool.
+// reason is why the request was refused, if it was. It ignores requests that were not meant for a pool, and long polls.
 func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 	r := v.Request
-	if r.Targets == nil || v.Pool == nil {
+	if r.Targets == nil || v.Pool == nil || v.LongPoll {
 		return
 	}
 	succeeded := v.HeadAt > 0 && v.Result.Fault == NoFault && !v.Result.isServerError()
@@ -59,9 +59,9 @@ func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 	}
 	due := r.Arrived().Add(r.LatencyTarget)
 	switch {
-	case succeeded && v.HeadAt <= due:
+	case succeeded && v.HeadAt <= due && !v.Result.ClientLeft:
 		r.Targets.Count(telemetry.TargetMet)
-	case succeeded:
+	case succeeded && v.HeadAt > due:
 		r.Targets.Count(telemetry.TargetMissed)
 	case reason == verdict.QueueFull || reason == verdict.QueueTimeout || reason == verdict.Shed:
 		r.Targets.Count(telemetry.TargetRefused)

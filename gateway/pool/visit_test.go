@@ -58,6 +58,7 @@ func TestSeatsAreSamples(t *testing.T) {
 	f(shaping.Drop, false, Result{Fault: FaultReset, Sent: true})
 	f(shaping.Abandoned, true, Result{Fault: FaultTimeout, Sent: true})
 	f(shaping.Abandoned, false, Result{Fault: FaultClient, Sent: true, ClientLeft: true})
+	f(shaping.Drop, false, Result{Fault: FaultTimeout, Sent: true, ClientLeft: true})
 	f(shaping.Abandoned, false, Result{Status: 200, Sent: true, ClientLeft: true})
 	f(shaping.Ignore, false, Result{Fault: FaultConnect})
 	f(shaping.Ignore, false, Result{Fault: FaultClient, Sent: true})

@@ -13,7 +13,7 @@ import (
 // This file implements on_disconnect: finish. Some servers keep working on a request whose connection is closed. If the gateway
 // freed the permit of such a request, it would send them more requests than its limit allows.
 
-// stopWaiting is failed for an attempt that was waiting for its response. It notes whether the attempt is Unfinished.
+// stopWaiting is like failed, but for an attempt that was waiting for its response. It also notes whether the attempt is Unfinished.
 func (r *Relay) stopWaiting(err error) (pool.Result, error) {
 	v := r.Visit
 	if !v.Finishes() {

@@ -313,6 +313,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		if c.Chunked() { // it may never end, as a gRPC client stream
 			r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &u.Conn)
 		}
+		v.Uploads()
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
 		go r.runUpload(r.upload, u, rest)
 	}

@@ -142,10 +142,11 @@ func (l *Lease) abandon(wait time.Duration, now mono.Time) {
 	}
 	e := l.e
 	e.latency.atLeast(wait, now)
-	if wait < minOverdue { // a client that cancels this early must not fail a trial by itself
+	v := e.pool.view.Load()
+	if l.trial && !v.wouldHaveAnswered(e, wait/2) { // a client that cancels this early must not fail a trial by itself
 		l.trial = false
 	}
-	if e.pool.view.Load().wouldHaveAnswered(e, wait) {
+	if v.wouldHaveAnswered(e, wait) {
 		l.failPassively(Abandoned, now)
 	}
 }

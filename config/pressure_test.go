@@ -31,7 +31,7 @@ backpressure:
 func TestPressureDefaults(t *testing.T) {
 	got := *mustParse(t, "backpressure: {load_shedding: {}}").Backpressure
 	want := Backpressure{
-		LoadThreshold: 0.8, Signals: Signals{CPU: 0.9, Memory: 0.9, QueueDelay: 50 * time.Millisecond},
+		LoadThreshold: 0.8, Signals: Signals{CPU: 0.9, Memory: 0.9, QueueDelay: AutoQueueDelay},
 		LoadShedding: &LoadShedding{SheddingRate: 0.1, PriorityLevels: []PriorityLevel{{1, 0.1}, {2, 0.5}, {3, 1}}},
 		Concurrency:  Concurrency{Algorithm: "fixed", Min: 8, Max: 4096},
 		Queue:        Queue{Share: "requests", DefaultWeight: 1, MaxWait: 500 * time.Millisecond, MaxLength: 1024}, Global: true,

@@ -150,3 +150,33 @@ func (d Dispatcher) Pace() time.Duration {
 	each, _ := d.Gate.pace.expect(1, d.Limit())
 	return each
 }
+
+// Learned returns what the estimator has found out, or the zero value if there is none.
+func (d Dispatcher) Learned(now mono.Time) (l Learned) {
+	d.Gate.withTuner(func(t *tuner) {
+		if e, ok := t.estimator.(learner); ok {
+			l = e.learned()
+		}
+		l.Ceiling = t.ceiling.seats
+		if t.ceiling.phase != ceilingHolds {
+			l.Ceiling = t.ceiling.former
+		}
+	}, now)
+	return l
+}
+
+// Adopt makes a new estimator go on from l, within its own bounds.
+func (d Dispatcher) Adopt(l Learned, now mono.Time) {
+	d.Gate.withTuner(func(t *tuner) {
+		if e, ok := t.estimator.(learner); ok && l.Seats >= 1 {
+			e.adopt(l, now)
+		}
+		if l.Seats >= 1 && l.Baseline > 0 {
+			t.slowStart.adopt(l, now)
+		}
+		if l.Ceiling > 0 {
+			t.ceiling = ceiling{window: refusalWindow{start: now}, refusedAt: now, raiseWait: firstRaise}
+			t.ceiling.hold(l.Ceiling, now)
+		}
+	}, now)
+}

@@ -2,6 +2,7 @@ package shaping
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"weir/internal/mono"
@@ -138,6 +139,9 @@ func NewEstimator(c EstimatorConfig) (Estimator, error) {
 	}
 	return newGradient(b, c.Initial), nil
 }
+
+// maxSeats is the highest limit. It fits the 31 bits that a gate has for it.
+const maxSeats = math.MaxInt32
 
 // bounds of a limit.
 type bounds struct{ min, max int }

@@ -1,10 +1,6 @@
 package shaping
 
-import (
-	"time"
-
-	"weir/internal/mono"
-)
+import "time"
 
 // Expectation is what an upstream usually handles. The zero value expects nothing.
 type Expectation struct {
@@ -18,29 +14,6 @@ type Served struct {
 	Full     int           // of them, when no seat was free
 	Latency  time.Duration // their sum
 	Strained bool          // a request was dropped, or latency contradicted the expectation
-}
-
-// Served returns the sums since its last call.
-func (g *Gate) Served(now mono.Time) (s Served) {
-	g.withTuner(func(t *tuner) {
-		f := &t.slowStart.forecast
-		s = f.served
-		f.served = Served{}
-	}, now)
-	return s
-}
-
-// Expect lets an adaptive limit grow faster up to e.Seats, within the estimator's bounds. A sign of overload cancels that at
-// once. Further calls then do nothing until Served has reported it.
-// Expect reports whether the gate's algorithm takes expectations.
-func (g *Gate) Expect(e Expectation, now mono.Time) (ok bool) {
-	g.withTuner(func(t *tuner) {
-		_, ok = t.estimator.(adjustable)
-		if f := &t.slowStart.forecast; ok && !f.served.Strained {
-			f.Expectation = e
-		}
-	}, now)
-	return ok
 }
 
 // forecast speeds up a search where the queue can't bridge its steps, because a response takes longer than a request may wait.

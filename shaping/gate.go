@@ -1,7 +1,6 @@
 package shaping
 
 import (
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,10 +60,7 @@ type Gate struct {
 // is set only the holder of the mutex changes it. A Lease and a Dispatcher may keep it set while the queue is empty.
 type gateState uint64
 
-const (
-	waiting  gateState = 1 << 62
-	maxSeats           = math.MaxInt32
-)
+const waiting gateState = 1 << 62
 
 func pack(limit, used int, w gateState) gateState {
 	return gateState(limit)<<31 | gateState(used) | w&waiting

@@ -108,6 +108,29 @@ func (g *Gate) Tune(f func(Estimator), now mono.Time) bool {
 	return g.withTuner(func(t *tuner) { f(t.estimator) }, now)
 }
 
+// Served returns the sums since its last call.
+func (g *Gate) Served(now mono.Time) (s Served) {
+	g.withTuner(func(t *tuner) {
+		f := &t.slowStart.forecast
+		s = f.served
+		f.served = Served{}
+	}, now)
+	return s
+}
+
+// Expect lets an adaptive limit grow faster up to e.Seats, within the estimator's bounds. A sign of overload cancels that at
+// once. Further calls then do nothing until Served has reported it.
+// Expect reports whether the gate's algorithm takes expectations.
+func (g *Gate) Expect(e Expectation, now mono.Time) (ok bool) {
+	g.withTuner(func(t *tuner) {
+		_, ok = t.estimator.(adjustable)
+		if f := &t.slowStart.forecast; ok && !f.served.Strained {
+			f.Expectation = e
+		}
+	}, now)
+	return ok
+}
+
 func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
 	t := g.tuner.Load()
 	if t == nil {

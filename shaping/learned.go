@@ -21,36 +21,6 @@ type learner interface {
 	adopt(l Learned, now mono.Time)
 }
 
-// Learned returns what the estimator has found out, or the zero value if there is none.
-func (d Dispatcher) Learned(now mono.Time) (l Learned) {
-	d.Gate.withTuner(func(t *tuner) {
-		if e, ok := t.estimator.(learner); ok {
-			l = e.learned()
-		}
-		l.Ceiling = t.ceiling.seats
-		if t.ceiling.phase != ceilingHolds {
-			l.Ceiling = t.ceiling.former
-		}
-	}, now)
-	return l
-}
-
-// Adopt makes a new estimator go on from l, within its own bounds.
-func (d Dispatcher) Adopt(l Learned, now mono.Time) {
-	d.Gate.withTuner(func(t *tuner) {
-		if e, ok := t.estimator.(learner); ok && l.Seats >= 1 {
-			e.adopt(l, now)
-		}
-		if l.Seats >= 1 && l.Baseline > 0 {
-			t.slowStart.adopt(l, now)
-		}
-		if l.Ceiling > 0 {
-			t.ceiling = ceiling{window: refusalWindow{start: now}, refusedAt: now, raiseWait: firstRaise}
-			t.ceiling.hold(l.Ceiling, now)
-		}
-	}, now)
-}
-
 func (a *aimd) learned() Learned { return Learned{Seats: float64(a.limit)} }
 
 func (a *aimd) adopt(l Learned, _ mono.Time) { a.limit = int(a.within(l.Seats)) }

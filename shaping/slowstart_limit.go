@@ -107,8 +107,8 @@ func (s *slowStart) handOver(e adjustable, limit, knee float64, now mono.Time) {
 }
 
 // pauseSearches ends the search. The next may begin after so many response times.
-func (s *slowStart) pauseSearches(pause time.Duration, now mono.Time) {
-	s.resumeAt = now.Add(pause * s.responseTime())
+func (s *slowStart) pauseSearches(pause int, now mono.Time) {
+	s.resumeAt = now.Add(time.Duration(pause) * s.responseTime())
 	s.confirmed = 0
 	s.rate = 0
 	s.ended = now

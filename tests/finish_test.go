@@ -39,7 +39,7 @@ func serveJobs(t *testing.T) *jobServer {
 }
 
 func (s *jobServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	io.Copy(io.Discard, r.Body) //nolint:errcheck // the context shows a cancellation
+	io.Copy(io.Discard, r.Body)
 	if strings.HasSuffix(r.URL.Path, "/now") {
 		return
 	}
@@ -141,7 +141,7 @@ func TestAbandonedRequestKeepsItsPermit(t *testing.T) {
 			ctx, leave := context.WithCancel(t.Context())
 			req, _ := http.NewRequestWithContext(ctx, "POST", w.url("/left-2"), strings.NewReader(strings.Repeat("x", 100_000)))
 			var calling sync.WaitGroup
-			calling.Go(func() { client.Do(req) }) //nolint:bodyclose,errcheck // it is cancelled
+			calling.Go(func() { client.Do(req) }) //nolint:bodyclose // it is cancelled
 			up.await(t, "/left-2")
 			leave()
 			calling.Wait()

@@ -42,7 +42,7 @@ func (s *mixedServer) hold(w *weir, n int) {
 	requests := func() float64 { return w.metric("weir_concurrency_inflight") + w.metric("weir_queue_depth") }
 	want := requests() + float64(n)
 	for range n {
-		s.clients.Go(func() { tryFetch(plainClient, "GET", w.url("/hold"), "") }) //nolint:errcheck // It only has to be in progress.
+		s.clients.Go(func() { tryFetch(plainClient, "GET", w.url("/hold"), "") })
 	}
 	eventually(s.t, 5*time.Second, "the requests are in the pool", func() bool { return requests() == want })
 }

@@ -100,7 +100,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		if now.Add(pause) >= due || v.Client.Gone() {
 			break
 		}
-		time.Sleep(pause)
+		time.Sleep(pause) //nolint:forbidigo // the balancer announces no free connection, and this wait is rare
 		now = mono.Now()
 		miss = v.pick(now)
 	}

@@ -74,8 +74,12 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 	} else if shrunk {
 		size *= gain * s.baseline / s.latency.mean
 	}
+
+	// The first search after a cut may have met the rest of the incident, or too few responses.
+	tooSmall := gain*size < float64(lowest(e))
+	unsure := s.cut && (!tooSmall || size < fewResponses)
 	switch {
-	case s.cut && gain*size < float64(lowest(e)): // the estimator's minimum would overload this upstream again
+	case s.cut && tooSmall: // the estimator's minimum would overload this upstream again
 		s.limit = int(math.Ceil(gain * size))
 	case s.cut || gained || shrunk:
 		s.handOver(e, math.Ceil(size), size, now)
@@ -85,7 +89,6 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 			g.skipSearch()
 		}
 	}
-	unsure := s.cut && size < fewResponses
 	if gained || unsure {
 		s.pauseSearches(shortPause, now)
 		return

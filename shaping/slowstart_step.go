@@ -75,10 +75,12 @@ func (s *slowStart) forgetQueue(lag float64) {
 	}
 }
 
-// isNear reports whether B may well be that latency. A few responses can all be short by chance, whatever their variance is.
+// isNear reports whether B may well be that latency. The first responses after a cut are the shortest, and a few can
+// all be short by chance.
 func (s *slowStart) isNear(latency float64) bool {
 	ratio := s.latency.mean / latency
-	return ratio <= fullLatency && ratio*(1+3/math.Sqrt(float64(s.latency.count))) >= 1
+	mayBeLow := s.trusted || ratio*(1+3/math.Sqrt(float64(s.latency.count))) >= 1
+	return ratio <= fullLatency && mayBeLow
 }
 
 // conclude ends a step by its latency. inService is X·B.

@@ -22,7 +22,7 @@ type abandonment struct {
 	abandoned, answered latencySum
 	firstSent, lastEnd  mono.Time // of the abandoned ones
 
-	cutAt       mono.Time // requests that were sent before the last cut don't count
+	since       mono.Time // requests that were sent before this don't count
 	respondedAt mono.Time
 	gap         float64 // ns: the mean time between responses
 }
@@ -50,6 +50,12 @@ func (a *abandonment) respond(o Observation) {
 	}
 }
 
+// forget disregards the requests that were sent before now, because the limit has been lowered since.
+func (a *abandonment) forget(now mono.Time) {
+	a.since = now
+	a.restart()
+}
+
 func (a *abandonment) restart() {
 	a.abandoned = latencySum{}
 	a.answered = latencySum{}
@@ -59,7 +65,7 @@ func (a *abandonment) restart() {
 // a queue in ns, or 0 if that is not known.
 func (a *abandonment) abandon(o Observation, limit int, baseline float64) bool {
 	sent := o.Now.Add(-o.RTT)
-	if sent < a.cutAt {
+	if sent < a.since {
 		return false
 	}
 	if a.abandoned.count == 0 || sent.Sub(a.lastEnd) > max(leastSilence, o.RTT) {
@@ -86,7 +92,5 @@ func (a *abandonment) abandon(o Observation, limit int, baseline float64) bool {
 		return false
 	}
 	a.wait = time.Duration(wait)
-	a.cutAt = o.Now
-	a.restart()
 	return true
 }

@@ -63,7 +63,7 @@ func TestAgainstOracle(t *testing.T) {
 		}
 	}
 	for _, workers := range []int{2, 4, 8} {
-		c.add(day{workers: workers, service: 500 * time.Millisecond, spread: 0.15, traffic: "steady", load: 3})
+		c.add(day{workers: workers, service: 500 * time.Millisecond, spread: 0.15, traffic: "steady", load: 3, hasty: true})
 		c.add(day{workers: workers, service: 500 * time.Millisecond, spread: 0.15, traffic: "retries", load: 0.5})
 	}
 	if len(c.missed) > 0 {

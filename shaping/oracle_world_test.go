@@ -20,6 +20,7 @@ type day struct {
 	shares    bool          // the server runs all requests at once, instead of queueing them
 	traffic   string        // steady, spike, batches, stall or retries
 	load      float64       // the work that clients ask for, as a share of the capacity
+	hasty     bool          // clients give up after three service times, not four
 	others    others
 }
 
@@ -43,7 +44,12 @@ func (d day) String() string {
 func (d day) maxWait() time.Duration { return max(500*time.Millisecond, d.service) }
 
 // timeout is how long a client waits beyond its request's own work.
-func (d day) timeout() time.Duration { return max(1500*time.Millisecond, 4*d.service) }
+func (d day) timeout() time.Duration {
+	if d.hasty {
+		return 3 * d.service
+	}
+	return max(1500*time.Millisecond, 4*d.service)
+}
 
 // changes returns when the traffic takes its final form, and when the stall before that begins.
 func (d day) changes() (stall, final time.Duration) {

@@ -31,6 +31,7 @@ type slowStart struct {
 	held     meanLatency // the same times as B has, but without the scaling of [mix]
 	baseline float64     // ns: the lowest B, or the last one at which the upstream proved to have room
 	trusted  bool        // the baseline rests on more than the first responses, which are the fastest
+	proven   bool        // the upstream had room at the baseline
 	step     searchStep
 	rate     float64 // responses per ns in the last step before a search, if that reached the limit
 

@@ -32,7 +32,10 @@ func (s *slowStart) endUnreached(e adjustable, now mono.Time) {
 		s.limit = 0
 		s.cut = false
 	}
-	s.trusted = s.trusted || s.latency.count >= 2*leastSample
+	if s.latency.count >= 2*leastSample && !s.cut {
+		s.trusted = true
+		s.proven = true
+	}
 	s.from = 0
 	s.spare = 0
 	s.rate = 0
@@ -71,14 +74,18 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 	}
 	if gained {
 		s.baseline = s.latency.mean
+		s.proven = true
 	} else if shrunk {
 		size *= gain * s.baseline / s.latency.mean
 	}
 
-	// The first search after a cut may have met the rest of the incident, or too few responses.
+	// The first search after a cut may have met the rest of the incident.
 	tooSmall := gain*size < float64(lowest(e))
-	unsure := s.cut && (!tooSmall || size < fewResponses)
+	unsure := s.cut && (!tooSmall || !s.proven)
 	switch {
+	case s.cut && !s.proven && s.from > 1: // the upstream may have queued even before the search, so the next one starts lower
+		s.limit = s.from / 2
+		s.latency.count = 0
 	case s.cut && tooSmall: // the estimator's minimum would overload this upstream again
 		s.limit = int(math.Ceil(gain * size))
 	case s.cut || gained || shrunk:
@@ -89,8 +96,12 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 			g.skipSearch()
 		}
 	}
-	if gained || unsure {
+	mayGainMore := gained && noise > 2*precise
+	if mayGainMore || unsure && !gained {
 		s.pauseSearches(shortPause, now)
+		if s.cut && !s.proven {
+			s.resumeAt = now.Add(s.responseTime())
+		}
 		return
 	}
 	s.pauseSearches(longPause, now)
@@ -114,6 +125,7 @@ func (s *slowStart) pauseSearches(pause int, now mono.Time) {
 	s.resumeAt = now.Add(time.Duration(pause) * s.responseTime())
 	s.confirmed = 0
 	s.rate = 0
+	s.abandonment.forget(now)
 	s.ended = now
 	s.from = 0
 	s.spare = 0
@@ -149,6 +161,9 @@ func (s *slowStart) drop(e adjustable, now mono.Time) {
 // cutTo lowers the limit. The latencies so far include the upstream's queue, so they are forgotten.
 func (s *slowStart) cutTo(limit int, now mono.Time) {
 	overshot := s.from > 0
+	if !s.cut && !overshot && now.Sub(s.ended) < stepTimes*s.responseTime() { // the baseline has led the last search too far
+		s.proven = false
+	}
 	s.limit = max(1, limit)
 	s.cut = true
 	s.forecast.cancel()
@@ -156,7 +171,10 @@ func (s *slowStart) cutTo(limit int, now mono.Time) {
 	s.pauseSearches(shortPause, now)
 	s.latency.count = 0
 	s.held = meanLatency{}
-	if !overshot {
+	switch {
+	case !s.proven: // only time tells whether the upstream has worked off its queue
+		s.resumeAt = now.Add(stepTimes * s.abandonment.wait)
+	case !overshot:
 		s.resumeAt = 0
 	}
 }

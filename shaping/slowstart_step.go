@@ -70,17 +70,13 @@ func (s *slowStart) forgetQueue(lag float64) {
 	if seen := &s.step.latency; seen.count >= fewResponses {
 		s.latency.mean = min(s.latency.mean, seen.high()*max(1, lag))
 	}
-	if s.cut && s.isNear(s.baseline) {
+	// The first responses after a cut are the shortest, and the next ones may have met the rest of the queue.
+	if s.cut && s.proven && s.latency.mean <= fullLatency*s.baseline {
 		s.latency.mean = s.baseline
 	}
-}
-
-// isNear reports whether B may well be that latency. The first responses after a cut are the shortest, and a few can
-// all be short by chance.
-func (s *slowStart) isNear(latency float64) bool {
-	ratio := s.latency.mean / latency
-	mayBeLow := s.trusted || ratio*(1+3/math.Sqrt(float64(s.latency.count))) >= 1
-	return ratio <= fullLatency && mayBeLow
+	if s.cut {
+		s.baseline = min(s.baseline, s.latency.mean)
+	}
 }
 
 // conclude ends a step by its latency. inService is X·B.

@@ -18,7 +18,7 @@ import (
 //	otherwise             The upstream queues, and X·B is its size. The estimator goes on from there.
 //
 // X can't exceed the upstream's capacity, so a search overshoots its size by a factor of 2.7 at most. After a search that finds
-// nothing, a lasting flood is left to the estimator until throughput rises.
+// nothing, the next waits for 32 response times. The gradient is left alone with a lasting flood until throughput rises.
 //
 // When clients give up because the upstream is overloaded (see [abandonment]), the limit is cut until responses
 // arrive again, and a search then raises it. The zero value leaves the limit to the estimator.

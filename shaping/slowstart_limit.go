@@ -67,6 +67,7 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 	if !s.trusted && !s.cut {
 		s.baseline = s.latency.mean
 	}
+	first := !s.trusted
 	s.trusted = true
 	shrunk := !gained && s.latency.mean > congested*s.baseline
 	if size*fullLatency < float64(s.forecast.Seats) {
@@ -96,8 +97,11 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 			g.skipSearch()
 		}
 	}
-	mayGainMore := gained && noise > 2*precise
-	if mayGainMore || unsure && !gained {
+	// The gradient tries a higher limit by itself, and so corrects a wrong result. The others depend on the next search.
+	_, probes := e.(*gradient)
+	mayGainMore := gained && (noise > 2*precise || !probes)
+	mayBeWrong := !gained && (unsure || first && !probes)
+	if mayGainMore || mayBeWrong {
 		s.pauseSearches(shortPause, now)
 		if s.cut && !s.proven {
 			s.resumeAt = now.Add(s.responseTime())
@@ -105,7 +109,7 @@ func (s *slowStart) endSearch(e adjustable, size, noise float64, now mono.Time) 
 		return
 	}
 	s.pauseSearches(longPause, now)
-	if !s.cut { // no estimator would raise the limit after a cut
+	if probes && !s.cut {
 		s.confirmed = size
 	}
 }

@@ -134,7 +134,11 @@ func TestConnectUpstream(t *testing.T) {
 					t.Errorf("%v", h)
 				}
 			}
-			for _, text := range []string{"hello", "", strings.Repeat("x", 125)} {
+			texts := []string{"hello", "", strings.Repeat("x", 125)}
+			if end == "lifetime" { // On a busy machine, the lifetime would end before the echoes. The other cases check those.
+				texts = nil
+			}
+			for _, text := range texts {
 				io.WriteString(in, frameOf(1, text, true)) //nolint:errcheck // the read tells
 				if op, got, err := readFrame(out); op != 1 || got != text || err != nil {
 					t.Fatalf("%d %q %v", op, got, err)

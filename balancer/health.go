@@ -103,6 +103,9 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		}
 	}
 	p.unlock()
+	if err == nil {
+		e.setUnreachable(false) // a standby gets no request that could show this
+	}
 	if recovered {
 		e.breaker.HalfOpen()
 	}

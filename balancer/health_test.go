@@ -94,6 +94,19 @@ func TestActiveHealth(t *testing.T) {
 	})
 }
 
+func TestGoodProbeMakesAnUnreachableEndpointUsable(t *testing.T) {
+	c := Config{Endpoints: hosts(1), Active: testActive()}
+	p := newPool(t, c, Hooks{Probe: newWorld().probe})
+	l := lease(t, p, 0, nil, second(0))
+	l.Report(Unreachable, time.Millisecond, second(0))
+	l.Done(second(0))
+	before := p.Usable(second(0))
+	p.probed(l.Endpoint(), c.Active.Key, nil, second(1))
+	if after := p.Usable(second(1)); before != 0 || after != 1 {
+		t.Errorf("%d usable before the probe, and %d after it", before, after)
+	}
+}
+
 func TestFaultsHurryProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld()

@@ -61,6 +61,9 @@ func Release(t testing.TB, commit string) string {
 	return binary
 }
 
+// unoptimized shortens the build. No test measures the speed of a release.
+const unoptimized = "-gcflags=weir/...=-N -l -dwarf=false"
+
 // buildCommit creates the binary only if the whole build succeeds.
 func buildCommit(root, commit, binary string) error {
 	// The source always has the same path, because the path is part of the key in Go's build cache.
@@ -78,7 +81,7 @@ func buildCommit(root, commit, binary string) error {
 	for _, argv := range [][]string{
 		{"git", "-C", root, "archive", "-o", archive, commit, "--", ".", ":!tests", ":!*_test.go"},
 		{"tar", "-C", source, "-xf", archive},
-		{"go", "build", "-C", source, "-pgo=off", "-buildvcs=false", "-ldflags=-s -w", "-o", binary + ".new", "."},
+		{"go", "build", "-C", source, "-pgo=off", "-buildvcs=false", unoptimized, "-ldflags=-s -w", "-o", binary + ".new", "."},
 	} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)

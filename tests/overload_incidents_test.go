@@ -219,33 +219,31 @@ func (x incident) recovery(c *crowd) string {
 	return recovered
 }
 
-// TestLongIncidents measures all incidents with all gateways at the same time, for the report. It judges no gateway.
+// TestLongIncidents measures each incident with all gateways at the same time, for the report. It judges no gateway.
 func TestLongIncidents(t *testing.T) {
 	if !overloadInFull {
 		t.Skip("part of make bench-overload")
 	}
-	steadily(t, func(r *trial) {
-		runs := make([][]*incidentRun, len(incidents))
-		for i, x := range incidents {
-			for _, g := range incidentGateways {
-				runs[i] = append(runs[i], x.prepare(t, g))
-			}
-		}
-		var wg sync.WaitGroup
-		for i, x := range incidents {
-			for _, c := range runs[i] {
-				wg.Go(func() { c.run(x.to) })
-			}
-		}
-		wg.Wait()
-		for i, x := range incidents {
-			for _, c := range runs[i] {
-				c.stop()
-			}
-			r.incidentRows(x, runs[i])
-		}
-		r.expect(r.busy == "", "the incidents were not measured reliably")
-	})
+	for _, x := range incidents {
+		t.Run(x.name, func(t *testing.T) { steadily(t, x.measure) })
+	}
+}
+
+func (x incident) measure(r *trial) {
+	var runs []*incidentRun
+	for _, g := range incidentGateways {
+		runs = append(runs, x.prepare(r.t, g))
+	}
+	var wg sync.WaitGroup
+	for _, c := range runs {
+		wg.Go(func() { c.run(x.to) })
+	}
+	wg.Wait()
+	for _, c := range runs {
+		c.stop()
+	}
+	r.incidentRows(x, runs)
+	r.expect(r.busy == "", "the incident was not measured reliably")
 }
 
 // incidentRows records the results of an incident. runs are in the order of incidentGateways.

@@ -61,8 +61,18 @@ type contender struct {
 	stop   func()
 }
 
-// compare loads the setups at the same time, and returns them after they have stopped.
+// setupsAtOnce is how many setups a machine with two cores can load on time.
+const setupsAtOnce = 4
+
+// compare loads all setups, and returns them after they have stopped.
 func (r *trial) compare(x comparison) (contenders []*contender) {
+	for group := range slices.Chunk(setups, setupsAtOnce) {
+		contenders = append(contenders, r.loadTogether(group, x)...)
+	}
+	return contenders
+}
+
+func (r *trial) loadTogether(setups []setup, x comparison) (contenders []*contender) {
 	for _, s := range setups {
 		judged := s.scope == "cluster" && s.algorithm == x.algorithm
 		if !overloadInFull && (!judged || s.gateways == 1) {

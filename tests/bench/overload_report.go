@@ -86,7 +86,7 @@ const sideBySideMethod = `Like a database, the server slows down as concurrency 
 It keeps working on requests after their clients disconnect.
 
 *Goodput* is the work spent on responses that arrived in time, as a share of the capacity.
-All setups run at the same time and receive the same requests, and each has its own server. A constant load runs for 10 s before it is measured for 15 s.
+All setups receive the same requests, and each has its own server. A constant load runs for 10 s before it is measured for 15 s.
 
 | setup | tuned to the server's capacity | settings |
 |---|---|---|

@@ -41,6 +41,8 @@ type Endpoint struct {
 	onTrial     atomic.Bool // it has not responded well since its ejection ended
 	unreachable atomic.Bool // it has not responded since a connection failed
 
+	outOfRotation atomic.Bool // the current view has it in no tier
+
 	elsewhere atomic.Int64 // requests of other gateways
 	answering answering
 

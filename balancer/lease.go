@@ -186,7 +186,7 @@ func (l *Lease) Tunnel() {
 	}
 	l.tunnel = true
 	l.e.tunnels.Add(1)
-	l.e.inflight.Add(-1)
+	l.e.endRequest()
 }
 
 // Done releases the lease after the last byte. Without a Report, the breaker records no outcome. Further calls do nothing.
@@ -201,7 +201,7 @@ func (l *Lease) Done(now mono.Time) {
 	if l.tunnel {
 		l.e.tunnels.Add(-1)
 	} else {
-		l.e.inflight.Add(-1)
+		l.e.endRequest()
 	}
 }
 

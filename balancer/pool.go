@@ -70,7 +70,7 @@ type Hooks struct {
 	Event   func(Event)                                                                 // on the goroutine that caused it, so it must be quick
 	Now     func() mono.Time                                                            // for Run only; nil is mono.Now
 
-	UsableChanged func() // after Usable may have changed, on the goroutine that caused it; it may call only Usable
+	UsableChanged func() // after Usable or Stranded may have changed, on the goroutine that caused it; it may call only those two
 }
 
 // turnCounter is the counter behind round robin, apart from what leases only read.

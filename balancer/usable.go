@@ -10,7 +10,7 @@ func (p *Pool) Usable(mono.Time) int { return p.view.Load().usable() }
 func (v *view) usable() (n int) {
 	for i := range v.tiers {
 		for _, e := range v.tiers[i].ends {
-			if e.breaker.State() == BreakerStateClosed && !e.unreachable.Load() && !e.onTrial.Load() {
+			if e.isTrusted() {
 				n++
 			}
 		}
@@ -18,7 +18,32 @@ func (v *view) usable() (n int) {
 	return n
 }
 
-// usableChanged says that Usable may have changed. The caller must not hold mu.
+func (e *Endpoint) isTrusted() bool {
+	return e.breaker.State() == BreakerStateClosed && !e.unreachable.Load() && !e.onTrial.Load()
+}
+
+func (e *Endpoint) isUsable() bool { return !e.outOfRotation.Load() && e.isTrusted() }
+
+// Stranded returns the number of requests in flight at endpoints that Usable doesn't count, such as one that hangs or is drained.
+// It takes no lock and calls no hook.
+func (p *Pool) Stranded() (n int) {
+	for _, e := range p.view.Load().all {
+		if !e.isUsable() {
+			n += int(e.InFlight())
+		}
+	}
+	return n
+}
+
+// endRequest counts one request fewer in flight.
+func (e *Endpoint) endRequest() {
+	e.inflight.Add(-1)
+	if !e.isUsable() {
+		e.pool.usableChanged()
+	}
+}
+
+// usableChanged says that Usable or Stranded may have changed. The caller must not hold mu.
 func (p *Pool) usableChanged() {
 	if p.hooks.UsableChanged != nil {
 		p.hooks.UsableChanged()

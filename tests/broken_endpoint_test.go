@@ -89,3 +89,46 @@ func TestQueueWhileAnEndpointIsDown(t *testing.T) {
 		})
 	}
 }
+
+// TestRequestsAtADrainedEndpointLeaveTheOthersTheirRoom fills one of two endpoints with requests that don't end, and drains it.
+func TestRequestsAtADrainedEndpointLeaveTheOthersTheirRoom(t *testing.T) {
+	t.Parallel()
+	for scope, gateways := range map[string]int{"local": 1, "cluster": 2} {
+		t.Run(scope, func(t *testing.T) {
+			t.Parallel()
+			release := make(chan struct{})
+			var held atomic.Int64
+			stuck := serve(t, func(http.ResponseWriter, *http.Request) {
+				held.Add(1)
+				<-release
+			})
+			config := permitsConfig + fmt.Sprintf(`pools:
+  - name: db
+    balance: round_robin
+    endpoints: [{address: %q}, {address: %q}]
+    connections: {max: 1, scope: %s, queue_timeout: 5s}
+`, stuck.addr, serve(t, say("ok")).addr, scope)
+			f := startFleetOf(t, nil, config, []string{weirBin, weirBin}[:gateways]...)
+			if scope == "cluster" {
+				f.awaitShared()
+			}
+			var waiting sync.WaitGroup
+			defer waiting.Wait()
+			defer close(release)
+			eventually(t, 20*time.Second, "a request is stuck", func() bool {
+				waiting.Go(func() { tryFetch(http.DefaultClient, "POST", f.nodes[0].url("/"), "") })
+				return held.Load() > 0
+			})
+			for _, w := range f.nodes {
+				if status, body := w.admin("POST", "/api/v1/pools/db/endpoints/"+stuck.addr+"/drain", ""); status/100 != 2 {
+					t.Fatalf("drain: %d %s", status, body)
+				}
+			}
+			for i := range 10 {
+				if resp, body := fetch(t, "POST", f.nodes[i%gateways].url("/"), ""); resp.StatusCode != 200 {
+					t.Fatalf("request %d: %d %s", i, resp.StatusCode, body)
+				}
+			}
+		})
+	}
+}

@@ -51,10 +51,18 @@ func (p *Pool) reportWork(now mono.Time) {
 		return
 	}
 	l.Usable = p.balancer.Usable(now)
+	l.Stranded = p.balancer.Stranded()
 	if r := p.Endpoints(); r.Err == nil {
 		l.Endpoints = &r.Value
 	}
 	shared.SetLoad(l, p.gauge.shedder.Load())
+}
+
+// ReportUsable tells the coordinator at once what the endpoints can take, if the permits are shared.
+func (p *Pool) ReportUsable(now mono.Time) {
+	if shared := p.Shared(); shared != nil {
+		shared.SetUsable(p.balancer.Usable(now), p.balancer.Stranded())
+	}
 }
 
 // readQueueLocked returns the readings of the pool's queue. own is the state of its gate.

@@ -51,11 +51,21 @@ func (l *localLimit) applyLocked(now mono.Time) {
 	p, conf := l.pool, l.full
 	// Without a usable endpoint the balancer refuses at once or uses the failing ones, so a lower limit would only add a wait.
 	if usable := p.balancer.Usable(now); usable > 0 {
-		conf.Limit = min(conf.Limit, usable*p.Conf.Connections.Max)
+		// Requests at the other endpoints hold permits too, but take no room from the usable ones.
+		conf.Limit = min(conf.Limit, usable*p.Conf.Connections.Max+p.balancer.Stranded())
 	}
 	if conf.Limit != l.limit {
 		l.limit = conf.Limit
 		p.gate.Reshape(conf, now)
+	}
+}
+
+// followUsable renews the cap, here or at the coordinator.
+func (s *state) followUsable() {
+	now := mono.Now()
+	s.limit.follow(now)
+	if s.load != nil { // a new balancer calls this before the pool is complete
+		s.load.ReportUsable(now)
 	}
 }
 

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,7 +61,9 @@ func TestLimitFollowsUsableEndpoints(t *testing.T) {
 	report(1, balancer.Success)
 	limit("reached", 30)
 
-	leaseAt(t, p, first, now).Rest(time.Second, now)
+	resting := leaseAt(t, p, first, now)
+	resting.Rest(time.Second, now)
+	resting.Done(now)
 	limit("resting", 20)
 	now = now.Add(time.Second)
 	report(1, balancer.Success)
@@ -80,6 +83,25 @@ func TestLimitFollowsUsableEndpoints(t *testing.T) {
 	limit("half-open breaker", 20)
 	report(1, balancer.Success)
 	limit("closed breaker", 30)
+}
+
+func TestRequestsAtAnEndpointThatIsOutTakeNoRoomFromTheOthers(t *testing.T) {
+	const first = "127.0.0.1:1"
+	p, now := newRig(t, threeEndpoints).pool, mono.Now()
+	var stranded []*balancer.Lease
+	for range 3 {
+		stranded = append(stranded, leaseAt(t, p, first, now))
+	}
+	leaseAt(t, p, "127.0.0.1:2", now)
+	p.balancer.SetDrains(map[string]bool{first: true})
+	limits := []int{p.gate.Stats().Limit}
+	for _, end := range []func(){func() { stranded[0].Done(now) }, stranded[1].Tunnel, func() { stranded[2].Done(now) }} {
+		end()
+		limits = append(limits, p.gate.Stats().Limit)
+	}
+	if want := []int{23, 22, 21, 20}; !slices.Equal(limits, want) {
+		t.Errorf("limits %v, want %v", limits, want)
+	}
 }
 
 func TestEstimatorKeepsItsLimitWhileEndpointsAreOut(t *testing.T) {

@@ -40,7 +40,10 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	v.Sent = v.Sent || r.Sent
 	if v.Request.Trace.Recording {
 		s := v.Request.Stage()
-		s.Status, s.Code, s.Fault, s.Error = r.Status, r.Code, faults[r.Fault].name, r.Error
+		s.Status = r.Status
+		s.Code = r.Code
+		s.Fault = faults[r.Fault].name
+		s.Error = r.Error
 		v.Request.Enter(request.StageResponse, v.HeadAt)
 	}
 	took := v.HeadAt.Sub(v.Begun)

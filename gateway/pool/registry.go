@@ -228,7 +228,7 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 	return balancer.Hooks{
 		Now:           mono.Now,
-		UsableChanged: func() { s.limit.follow(mono.Now()) },
+		UsableChanged: s.followUsable,
 		Probe: func(ctx context.Context, e *balancer.Endpoint) error {
 			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
 		},

@@ -115,6 +115,23 @@ func (led *ledger) usableEndpoints() int {
 	return counts[len(counts)/2]
 }
 
+// findCeiling returns the room at the usable endpoints, plus the requests that still hold permits at the others. It returns 0
+// if the room is not known.
+func (led *ledger) findCeiling(perEndpoint int) int {
+	usable := led.usableEndpoints()
+	ceiling := usable * perEndpoint
+	if ceiling == 0 {
+		return 0
+	}
+	for _, h := range led.holders {
+		// A member that counts fewer endpoints may have its requests at one that is in the ceiling already.
+		if h.load != nil && h.load.Usable >= usable {
+			ceiling += h.load.Stranded
+		}
+	}
+	return ceiling
+}
+
 // mayCrowd reports whether so many requests can fill one of several endpoints.
 func (led *ledger) mayCrowd(requests int) bool {
 	most := led.settings.PerEndpoint

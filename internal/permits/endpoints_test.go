@@ -121,11 +121,18 @@ func TestEndpointsThatAreOutHaveNoPermits(t *testing.T) {
 		w.launch(3)
 		s := w.offer(queues, 40, flood)
 		for _, c := range []struct {
-			usable [3]int // as each gateway sees it
-			want   int
-		}{{[3]int{4, 4, 4}, 40}, {[3]int{1, 4, 4}, 40}, {[3]int{1, 3, 3}, 30}, {[3]int{0, 0, 0}, 40}} {
+			usable, stranded [3]int // as each gateway sees it
+			want             int
+		}{
+			{usable: [3]int{4, 4, 4}, want: 40},
+			{usable: [3]int{1, 4, 4}, want: 40},
+			{usable: [3]int{1, 3, 3}, want: 30},
+			{usable: [3]int{3, 3, 3}, stranded: [3]int{1, 2, 4}, want: 37},
+			{usable: [3]int{1, 3, 3}, stranded: [3]int{5, 2, 0}, want: 32},
+			{usable: [3]int{0, 0, 0}, want: 40},
+		} {
 			for i, g := range w.gateways {
-				g.pool.SetLoad(Load{Usable: c.usable[i]}, nil)
+				g.pool.SetUsable(c.usable[i], c.stranded[i])
 			}
 			w.run(time.Second)
 			if s.measure(time.Second); s.peak != c.want {

@@ -70,7 +70,7 @@ func (h *holder) take(r *report, now mono.Time) error {
 			return err
 		}
 		led.countShed(h.load, load)
-		usableChanged := h.load == nil || h.load.Usable != load.Usable
+		usableChanged := h.load == nil || h.load.Usable != load.Usable || h.load.Stranded != load.Stranded
 		h.load = load
 		h.notePreemptible(now)
 		if usableChanged {

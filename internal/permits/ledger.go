@@ -21,7 +21,7 @@ type ledger struct {
 	coordinator *coordinator
 	name        string
 	settings    Settings
-	usable      int // endpoints, as most members see it; 0 if that is not known
+	ceiling     int // the requests that the endpoints can have now; 0 if that is not known
 	holders     []*holder
 
 	queue     shaping.Dispatcher
@@ -160,9 +160,9 @@ func (led *ledger) chooseSettings(now mono.Time) {
 			cmp.Compare(a.session.name, b.session.name),
 		)
 	}).settings
-	usable := led.usableEndpoints()
-	if s != led.settings || usable != led.usable {
-		led.usable = usable
+	ceiling := led.findCeiling(s.PerEndpoint)
+	if s != led.settings || ceiling != led.ceiling {
+		led.ceiling = ceiling
 		led.configure(s, now)
 	}
 	led.changeMembers(now)
@@ -180,8 +180,8 @@ func (led *ledger) configure(s Settings, now mono.Time) {
 	}
 	conf := s.queue()
 	conf.Estimator = led.estimator
-	if most := s.PerEndpoint * led.usable; most > 0 { // the others' permits would go to those that are left
-		conf.Limit = min(conf.Limit, most)
+	if led.ceiling > 0 { // otherwise the permits of an endpoint that is out would go to those that are left
+		conf.Limit = min(conf.Limit, led.ceiling)
 	}
 	led.queue.Gate.Reshape(conf, now)
 	if s.ShareTime && !led.settings.ShareTime {

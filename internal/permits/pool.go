@@ -149,6 +149,20 @@ func (p *Pool) SetLoad(l Load, shedder *shaping.Shedder) {
 	}
 }
 
+// SetUsable changes Load.Usable and Load.Stranded between two calls of SetLoad.
+func (p *Pool) SetUsable(usable, stranded int) {
+	p.node.mu.Lock()
+	defer p.node.mu.Unlock()
+	if p.load.Usable == usable && p.load.Stranded == stranded {
+		return
+	}
+	p.load.Usable = usable
+	p.load.Stranded = stranded
+	p.loadSent = false
+	p.loadUrgent = true
+	p.wake()
+}
+
 // Summary returns what the coordinator said last, or nil. It is under two seconds old while the pool is in use.
 func (p *Pool) Summary() *Summary { return p.summary.Load() }
 

@@ -67,6 +67,7 @@ func (s *Settings) queue() shaping.GateConfig {
 type Load struct {
 	Shed      [shaping.Bands]uint64 `json:"shed"`                // requests that its shedder has picked, ever
 	Usable    int                   `json:"usable"`              // endpoints that can take requests; 0 if that is not known
+	Stranded  int                   `json:"stranded,omitzero"`   // its requests in flight at the other endpoints
 	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known
 	Work      work.Summary          `json:"work"`
 

@@ -32,13 +32,14 @@ type answering struct {
 }
 
 func (a *answering) note(o Outcome, now mono.Time) {
+	good := mono.Time(a.goodAt.Load())
 	switch {
 	case o == Unreachable:
 		a.goodAt.Store(0)
 		a.badAt.Store(int64(now))
 	case o != Success:
 		a.badAt.Store(int64(now))
-	case now.Sub(mono.Time(a.goodAt.Load())) > answerGrain || a.badAt.Load() != 0:
+	case good == 0 || now.Sub(good) > answerGrain || a.badAt.Load() != 0:
 		a.goodAt.Store(int64(now))
 		a.badAt.Store(0)
 	}

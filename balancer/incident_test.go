@@ -438,3 +438,12 @@ func TestHangIsFoundByOneClient(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstGoodResponseCountsAtTheStartOfTheProcess(t *testing.T) {
+	p := newPool(t, Config{Endpoints: hosts(1)}, Hooks{})
+	l := lease(t, p, 0, nil, second(0.01))
+	served.report(&l, second(0.01))
+	if !l.Endpoint().serves() {
+		t.Error("the endpoint has responded well, but does not count as serving")
+	}
+}

@@ -262,20 +262,13 @@ func TestPermitsReload(t *testing.T) {
 		db := newDatabase(t, nil, fewWorkers)
 		f := startSharing(t, nil, 3, db, steps[0].permitSettings)
 		c := floodAt(db, f.entrances()...)
-		reloaded := make([]time.Duration, len(steps))
 		for i, s := range steps[1:] {
-			c.events = append(c.events, event{hold * time.Duration(i+1), func() {
-				reloadAll(f.nodes, s.config(db))
-				reloaded[i+1] = time.Since(c.begin)
-			}})
+			c.events = append(c.events, event{hold * time.Duration(i+1), func() { reloadAll(f.nodes, s.config(db)) }})
 		}
 		long := hold * time.Duration(len(steps))
 		r.load(c, long)
 		for i, s := range steps {
 			begin := hold * time.Duration(i)
-			if took := reloaded[i] - begin; took > settle/2 {
-				r.busy = fmt.Sprintf("the machine is too busy: a reload took %v", took.Round(time.Millisecond))
-			}
 			r.expectPeak(db, c, begin+settle, begin+hold, s.peak, fmt.Sprintf("with scope %s and size %d", s.scope, s.size))
 		}
 		r.expectServed(c, 0, long, "0", "1", "2")

@@ -10,7 +10,7 @@ func (p *Pool) Usable(mono.Time) int { return p.view.Load().usable() }
 func (v *view) usable() (n int) {
 	for i := range v.tiers {
 		for _, e := range v.tiers[i].ends {
-			if e.isTrusted() {
+			if e.isUsable() {
 				n++
 			}
 		}
@@ -18,11 +18,10 @@ func (v *view) usable() (n int) {
 	return n
 }
 
-func (e *Endpoint) isTrusted() bool {
-	return e.breaker.State() == BreakerStateClosed && !e.unreachable.Load() && !e.onTrial.Load()
+func (e *Endpoint) isUsable() bool {
+	awaitsResponse := e.unreachable.Load() || e.onTrial.Load()
+	return !e.outOfRotation.Load() && e.breaker.State() == BreakerStateClosed && !awaitsResponse
 }
-
-func (e *Endpoint) isUsable() bool { return !e.outOfRotation.Load() && e.isTrusted() }
 
 // Stranded returns the number of requests in flight at endpoints that Usable doesn't count, such as one that hangs or is drained.
 // It takes no lock and calls no hook.

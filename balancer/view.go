@@ -154,8 +154,9 @@ func (v *view) fillTiers(zone string, usable func(*Endpoint) bool) {
 	prefer := !v.panics && oursUsable > 0 && float64(oursUsable) >= zoneShare*float64(ours)
 	var ends [unusable][]*Endpoint
 	for i, e := range v.all {
-		e.outOfRotation.Store(!usable(e))
-		if !usable(e) {
+		isOut := !usable(e)
+		e.outOfRotation.Store(isOut)
+		if isOut {
 			v.rank[i] = unusable
 			continue
 		}

@@ -263,8 +263,9 @@ func TestSlowStart(t *testing.T) {
 		f := func(at, low, high float64) {
 			t.Helper()
 			before := young.leases.Load()
+			const draws = 20_000 // chance then stays far within the bounds
 			var held []Lease
-			for range 2000 {
+			for range draws {
 				l := lease(t, p, 0, nil, second(at))
 				if b == LeastRequests {
 					held = append(held, l)
@@ -275,7 +276,7 @@ func TestSlowStart(t *testing.T) {
 			for i := range held {
 				held[i].Done(second(at))
 			}
-			ratio := float64(young.leases.Load()-before) / 2000
+			ratio := float64(young.leases.Load()-before) / draws
 			ratio /= 1 - ratio
 			if ratio < low || ratio > high {
 				t.Errorf("%v: at %v s it has %.2f of the other's leases, want %v to %v", b, at, ratio, low, high)

@@ -115,6 +115,14 @@ func TestFirstRequestsFindDifferentEndpoints(t *testing.T) {
 }
 
 func TestEndpointsThatAreOutHaveNoPermits(t *testing.T) {
+	t.Run("at a tick", func(t *testing.T) {
+		checkCeiling(t, func(p *Pool, usable, stranded int) { p.SetLoad(Load{Usable: usable, Stranded: stranded}, nil) })
+	})
+	t.Run("between ticks", func(t *testing.T) { checkCeiling(t, (*Pool).SetUsable) })
+}
+
+// checkCeiling has each gateway of a flooded fleet report its endpoints with set.
+func checkCeiling(t *testing.T, set func(p *Pool, usable, stranded int)) {
 	settings := fixed(40)
 	settings.PerEndpoint = 10
 	simulate(t, 1, settings, ms, func(w *world) {
@@ -132,7 +140,7 @@ func TestEndpointsThatAreOutHaveNoPermits(t *testing.T) {
 			{usable: [3]int{0, 0, 0}, want: 40},
 		} {
 			for i, g := range w.gateways {
-				g.pool.SetUsable(c.usable[i], c.stranded[i])
+				set(g.pool, c.usable[i], c.stranded[i])
 			}
 			w.run(time.Second)
 			if s.measure(time.Second); s.peak != c.want {

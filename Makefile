@@ -174,7 +174,7 @@ bench-limiter: ## one decision compared with golang.org/x/time/rate and throttle
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
 	bin/limiters -out docs/bench/limiter.md
 
-bench-overload: ## incidents, overload, fairness, priorities and bandwidth, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 14 min; WEIR_BIN=binary skips the build)
+bench-overload: ## incidents, overload, fairness, priorities and bandwidth, compared with haproxy; needs gunicorn → docs/bench/overload.md (WEIR_BIN=binary skips the build)
 	cd tests/bench && WEIR_BIN="$(abspath $(WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m \
 		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 

@@ -2,6 +2,7 @@ package pool
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,8 @@ type standing struct {
 	visit *Visit
 	seen  observer
 	over  chan struct{} // closed when the call has ended
+	// leaving orders the samples of two requests. A gate wakes the next request before it observes the one that left.
+	leaving sync.Mutex
 }
 
 // standBy runs f in fake time, when the call waits for its second attempt.
@@ -40,7 +43,11 @@ func standBy(t *testing.T, timeout time.Duration, f func(t *testing.T, s *standi
 		go func() {
 			defer close(s.over)
 			v := s.visit
-			defer func() { v.Leave(mono.Now()) }()
+			defer func() {
+				s.leaving.Lock()
+				defer s.leaving.Unlock()
+				v.Leave(mono.Now())
+			}()
 			v.TakeSeat()
 			for code, again := grpc.Unavailable, true; again; code, again = grpc.OK, v.Retry("POST") {
 				v.Lease(false)
@@ -81,7 +88,9 @@ func TestStandByWithoutASeat(t *testing.T) {
 		}
 		began := time.Now()
 		time.Sleep(700 * time.Millisecond)
+		s.leaving.Lock()
 		seats[0].Leave(shaping.Ignore, 0, mono.Now())
+		s.leaving.Unlock()
 		s.ends(t, 2, 1, shaping.Drop, shaping.Ignore, shaping.Success)
 		if took := time.Since(began); took != 700*time.Millisecond {
 			t.Errorf("it took %v", took)

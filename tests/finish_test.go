@@ -140,11 +140,16 @@ func TestAbandonedRequestKeepsItsPermit(t *testing.T) {
 			// An HTTP/2 client resets its stream, after an upload that is too long to be stored.
 			ctx, leave := context.WithCancel(t.Context())
 			req, _ := http.NewRequestWithContext(ctx, "POST", w.url("/left-2"), strings.NewReader(strings.Repeat("x", 100_000)))
+			conn, err := client.Transport.(*http.Transport).NewClientConn(t.Context(), "http", w.addr("web"))
+			noError(t, err)
+			defer conn.Close()
 			var calling sync.WaitGroup
-			calling.Go(func() { client.Do(req) }) //nolint:bodyclose // it is cancelled
+			calling.Go(func() { conn.RoundTrip(req) }) //nolint:bodyclose // it is cancelled
 			up.await(t, "/left-2")
 			leave()
 			calling.Wait()
+			// A reset stream counts as in flight until the gateway has answered the ping that follows the reset.
+			eventually(t, 10*time.Second, "the gateway has read the reset", func() bool { return conn.InFlight() == 0 })
 			keepsPermit("/left-2", "client_gone")
 
 			// A client's own deadline passes. It gets its 504 while the server is still working.

@@ -262,14 +262,18 @@ func TestPermitsReload(t *testing.T) {
 		db := newDatabase(t, nil, fewWorkers)
 		f := startSharing(t, nil, 3, db, steps[0].permitSettings)
 		c := floodAt(db, f.entrances()...)
-		for i, s := range steps[1:] {
-			c.events = append(c.events, event{hold * time.Duration(i+1), func() { reloadAll(f.nodes, s.config(db)) }})
+		reloaded := make([]time.Duration, len(steps)) // when each step became active on all gateways
+		for i := 1; i < len(steps); i++ {
+			c.events = append(c.events, event{hold * time.Duration(i), func() {
+				reloadAll(f.nodes, steps[i].config(db))
+				reloaded[i] = time.Since(c.begin)
+			}})
 		}
 		long := hold * time.Duration(len(steps))
 		r.load(c, long)
 		for i, s := range steps {
-			begin := hold * time.Duration(i)
-			r.expectPeak(db, c, begin+settle, begin+hold, s.peak, fmt.Sprintf("with scope %s and size %d", s.scope, s.size))
+			end := hold * time.Duration(i+1)
+			r.expectPeak(db, c, reloaded[i]+settle, end, s.peak, fmt.Sprintf("with scope %s and size %d", s.scope, s.size))
 		}
 		r.expectServed(c, 0, long, "0", "1", "2")
 		f.stopAtOnce()

@@ -479,7 +479,8 @@ func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 	g.waited++
 	g.noteGrantLocked(w.band, g.now.Sub(w.arrived))
 	g.pace.grant(limit, g.now)
-	g.delay.note(g.now.Sub(w.arrived), g.now)
+	// Only an empty queue may read as zero. The caller can have read the clock before the request arrived.
+	g.delay.note(max(g.now.Sub(w.arrived), time.Nanosecond), g.now)
 }
 
 // clockLocked returns now, or the latest instant there was if it is later.

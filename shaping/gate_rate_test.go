@@ -266,3 +266,20 @@ func TestAgedHaveTheOpenSeat(t *testing.T) {
 		t.Error("who has aged was not served")
 	}
 }
+
+// TestDelayWithoutAnyWait: a queue stands although a critical request gets a permit at the instant that it arrives.
+func TestDelayWithoutAnyWait(t *testing.T) {
+	b := newBench(GateConfig{Limit: 1, MaxLength: 100, MaxWait: time.Hour})
+	b.now = 1000 * ms
+	for range 3 {
+		b.ask(patient)
+	}
+	b.now = 2000 * ms
+	critical := patient
+	critical.Class.Band = Critical
+	b.ask(critical)
+	b.leave(0)
+	if got := b.g.Delay(b.now); got <= 0 {
+		t.Errorf("the delay is %v, although two requests have been waiting for a second", got)
+	}
+}

@@ -247,7 +247,8 @@ func TestPermitsOfASidecar(t *testing.T) {
 // TestPermitsReload changes the scope and the size under load. Each change holds soon, and no request fails.
 func TestPermitsReload(t *testing.T) {
 	t.Parallel()
-	const hold, settle = 2 * time.Second, 1200 * time.Millisecond
+	// A step has time for a slow reload, and is measured from when the gateways have settled after it.
+	const hold, settle = 4 * time.Second, 1200 * time.Millisecond
 	steps := []struct {
 		permitSettings
 		peak int

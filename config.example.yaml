@@ -20,6 +20,7 @@ node:                           # this gateway's identity and local resources
   zone: ""                      # this gateway's zone. Endpoints in the same zone are preferred, which lowers latency but spreads load less evenly
   data_dir: ./data              # directory for state that survives a restart (ACME certificates, quotas); "" keeps nothing on disk
   copy_counts: true             # with PostgreSQL, keeps a copy of the counts there, so that they survive the loss of every disk
+  #refuse_vanished_files: false # if true, an automatic reload fails when a deleted or truncated included file would expose a protected route
   #json_memory: 256MiB          # memory for all JSON bodies that are read or changed
   #limiter_memory: 256MiB       # memory for all buckets; one policy or override can use at most a quarter. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container
 

@@ -202,7 +202,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		CountCopy:    countCopy.Conditions,
 		LostCounts:   countCheck.Conditions,
 		Drift:        drift.Conditions,
-		LostGuards:   a.config.HasLostGuards,
+		Exposures:    a.config.Exposures,
+		LastReload:   a.config.LastReload,
 		Outcomes:     gw.Outcomes,
 		PoolOutcomes: gw.SplitOutcomes,
 	})

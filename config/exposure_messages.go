@@ -15,12 +15,13 @@ func (s *exposureSearch) report(p *protection, j int, q probe, kind exposureKind
 	s.reported[key] = true
 	message := s.describe(p, j, kind) + " (for example, " + q.describe(s.now) + ")"
 	open := &s.now.Routes[j]
+	guard := owner{"route", p.guard.Name}
 	switch {
 	case !p.isLost:
-		s.add(&s.all, "", message)
+		s.add(&s.all, guard, "", message)
 	case s.lacksOnlyALimit(open, p) && !strings.HasPrefix(s.lackedLimit(open, p), planText): // A lost limit never refuses a reload.
 		file, _ := s.was.source.fileOf("routes", p.at)
-		s.add(&s.all, file, message)
+		s.add(&s.all, guard, file, message)
 	default:
 		s.addRoute(p.at, "%s", message)
 	}

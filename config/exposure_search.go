@@ -62,12 +62,12 @@ func (o *openings) findExposures() {
 }
 
 // checkAll checks protections until list is full. It adds a message to list if there are too many.
-func (s *exposureSearch) checkAll(protections []protection, list *Faults) {
+func (s *exposureSearch) checkAll(protections []protection, list *[]Exposure) {
 	for i := 0; i < len(protections) && len(*list) <= maxOpenings && !s.isSpent(); i++ {
 		s.check(&protections[i])
 	}
 	if s.isSpent() {
-		s.add(list, "", "there are too many routes to check them all, so this edit may expose a protected path")
+		s.add(list, owner{}, "", "there are too many routes to check them all, so this edit may expose a protected path")
 	}
 }
 

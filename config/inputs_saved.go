@@ -218,10 +218,11 @@ func (c *Config) GuardsLostSince(data []byte) Faults {
 		i, exists := current[was.Name]
 		isKept := exists && (c.Routes[i].OnlyRefuses() || c.guardHash(&c.Routes[i]) == was.Guards)
 		if o.damage[was.File] != "" && !isKept {
-			o.add(&o.suspect, was.File, "requests for the route "+was.Name+" may pass without the original access controls")
+			message := "requests for the route " + was.Name + " may pass without the original access controls"
+			o.add(&o.suspect, owner{"route", was.Name}, was.File, message)
 		}
 	}
-	return o.suspect
+	return faultsOf(o.suspect)
 }
 
 // VanishedSince returns an opaque ID for each guarded route that c has lost through a deleted or truncated file, and for

@@ -15,6 +15,28 @@ import (
 // maxOpenings bounds each list that [Config.OpenedSince] returns. One more entry says if there are others.
 const maxOpenings = 20
 
+// Exposure is a protection that an edit has removed.
+type Exposure struct {
+	// Kind is route, listener, policy, plan or customer, and Name is the one that had the protection. Both are empty in a
+	// remark that the list is incomplete.
+	Kind, Name string
+	Message    string
+}
+
+// ExposedSince returns the protections of previous that c lacks. Neither Config may have stored changes.
+func (c *Config) ExposedSince(previous *Config) []Exposure {
+	damage := c.Inputs().damageSince(previous.Inputs())
+	maps.DeleteFunc(damage, func(_, cause string) bool { return cause != fileGone }) // A shorter file is an ordinary edit.
+	o := &openings{was: previous, now: c, damage: damage, current: routeIndexes(c), onlyLosses: true}
+	o.findInListeners()
+	o.findInRoutes()
+	o.findExposures()
+	o.findInLimits()
+	o.findPlansWithoutRoutes()
+	o.hideSecrets()
+	return o.all
+}
+
 // OpenedSince returns the guards and limits that previous had from included files, address lists and shared settings, and that c
 // lacks. suspect has those that open a route because its file has gone or is cut short. Neither Config may have stored changes.
 func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
@@ -29,13 +51,21 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	o.findInRoutes()
 	o.findExposures()
 	o.findInLimits()
-	o.findLostRouteLists()
+	o.findPoliciesWithoutRoutes()
+	o.findPlansWithoutRoutes()
 	findCutItems(o, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
 	findCutItems(o, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(o, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
 	o.findInLists()
 	o.hideSecrets()
-	return o.all, o.suspect
+	return faultsOf(o.all), faultsOf(o.suspect)
+}
+
+func faultsOf(exposures []Exposure) (all Faults) {
+	for _, e := range exposures {
+		all = append(all, Fault{Message: e.Message})
+	}
+	return all
 }
 
 // hideSecrets takes the secrets of both configurations out of the messages, because an example request may have one in its path.
@@ -45,7 +75,7 @@ func (o *openings) hideSecrets() {
 	}
 	for _, c := range []*Config{o.was, o.now} {
 		c.source.hiderOnce.Do(func() { c.source.hider = c.Secrets().Hider(c) })
-		for _, list := range []Faults{o.all, o.suspect} {
+		for _, list := range [][]Exposure{o.all, o.suspect} {
 			for i := range list {
 				list[i].Message = c.source.hider(list[i].Message)
 			}
@@ -97,32 +127,39 @@ type openings struct {
 	was, now     *Config
 	current      map[string]int // It has the indexes of the current routes by name.
 	damage       map[string]string
-	all, suspect Faults
+	all, suspect []Exposure
+
+	// onlyLosses compares the main file's routes too, and omits what only looks like a mistake.
+	onlyLosses bool
 }
+
+// owner is what had a protection. See [Exposure].
+type owner struct{ kind, name string }
 
 func (o *openings) isCut(file string) bool {
 	return o.damage[file] == fileCut || o.damage[file] == fileMovedAndCut
 }
 
-func (o *openings) add(list *Faults, file, message string) {
+func (o *openings) add(list *[]Exposure, of owner, file, message string) {
 	if cause := o.damage[file]; cause != "" {
 		message = file + " " + cause + ", so " + message
 	} else if file != "" {
 		message = "in " + file + ", " + message
 	}
 	if len(*list) < maxOpenings {
-		*list = append(*list, Fault{Message: message})
+		*list = append(*list, Exposure{Kind: of.kind, Name: of.name, Message: message})
 	} else if len(*list) == maxOpenings {
-		*list = append(*list, Fault{Message: fmt.Sprintf("more access controls are missing than the %d listed here", maxOpenings)})
+		*list = append(*list, Exposure{Message: fmt.Sprintf("more access controls are missing than the %d listed here", maxOpenings)})
 	}
 }
 
 // addRoute reports the previous route i.
 func (o *openings) addRoute(i int, format string, args ...any) {
 	file, _ := o.was.source.fileOf("routes", i)
-	o.add(&o.all, file, fmt.Sprintf(format, args...))
+	route := owner{"route", o.was.Routes[i].Name}
+	o.add(&o.all, route, file, fmt.Sprintf(format, args...))
 	if o.isInDamagedFile(i) {
-		o.add(&o.suspect, file, fmt.Sprintf(format, args...))
+		o.add(&o.suspect, route, file, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -162,7 +199,7 @@ func (o *openings) findInRoutes() {
 		was := &o.was.Routes[i]
 		file, _ := o.was.source.fileOf("routes", i)
 		isComposed := file != "" && file != o.was.source.name || o.was.source.shared[i] != nil
-		if !isComposed && !o.isCut(file) {
+		if !o.onlyLosses && !isComposed && !o.isCut(file) {
 			continue
 		}
 		if j, exists := o.current[was.Name]; !exists {
@@ -172,10 +209,10 @@ func (o *openings) findInRoutes() {
 		} else if lost := lostGuard(was, &o.now.Routes[j], o.isCut(file)); lost != "" {
 			o.addRoute(i, "the route %s has lost %s", was.Name, lost)
 		} else if main := o.was.source.name; o.isCut(main) && o.was.source.shared[i] != nil && !o.now.Routes[j].hasGuardsOf(was) {
-			o.add(&o.all, main, "the route "+was.Name+" has lost some of its shared access controls")
+			o.add(&o.all, owner{"route", was.Name}, main, "the route "+was.Name+" has lost some of its shared access controls")
 		}
 	}
-	if len(pages) > 0 {
+	if len(pages) > 0 && !o.onlyLosses {
 		o.findAfterMaintenance(pages)
 	}
 }
@@ -227,7 +264,7 @@ func (o *openings) findInLimits() {
 		file, _ := o.was.source.fileOf("policies", i)
 		hasRoutes := len(p.Routes) == 0 || slices.ContainsFunc(p.Routes, o.now.known.routes.has)
 		if o.damage[file] != "" && hasRoutes && !policies.has(p.Name) {
-			o.add(&o.all, file, "the policy "+p.Name+" no longer limits requests")
+			o.add(&o.all, owner{"policy", p.Name}, file, "the policy "+p.Name+" no longer limits requests")
 		}
 	}
 	refused := map[string]bool{}
@@ -241,21 +278,27 @@ func (o *openings) findInLimits() {
 		isRefused, exists := refused[was.Name]
 		passes := !isRefused && (exists || admitsUnknown)
 		if o.damage[file] != "" && was.Suspended && passes {
-			o.add(&o.all, file, "the customer "+was.Name+" is no longer suspended")
+			o.add(&o.all, owner{"customer", was.Name}, file, "the customer "+was.Name+" is no longer suspended")
 		}
 	}
 }
 
-// findLostRouteLists reports the policies and plans that have lost their last route, and so apply to all routes instead of none.
-func (o *openings) findLostRouteLists() {
+// findPoliciesWithoutRoutes reports the policies that have lost their last route, and so apply to all routes instead of none.
+func (o *openings) findPoliciesWithoutRoutes() {
 	policyRoutes := func(p *Policy) (string, []string) { return p.Name, p.Routes }
 	for _, i := range withoutRoutes(o.was.Policies, o.now.Policies, policyRoutes) {
-		o.add(&o.all, "", "the policy "+o.was.Policies[i].Name+" no longer lists any routes, so it now limits all of them")
+		name := o.was.Policies[i].Name
+		o.add(&o.all, owner{"policy", name}, "", "the policy "+name+" no longer lists any routes, so it now limits all of them")
 	}
+}
+
+// findPlansWithoutRoutes reports the plans that have lost their last route, and so allow all routes instead of none.
+func (o *openings) findPlansWithoutRoutes() {
 	planRoutes := func(p *Plan) (string, []string) { return p.Name, p.Routes }
 	for _, i := range withoutRoutes(o.was.Plans, o.now.Plans, planRoutes) {
+		name := o.was.Plans[i].Name
 		if file, _ := o.was.source.fileOf("plans", i); !o.isCut(file) { // Otherwise findCutItems reports it.
-			o.add(&o.all, "", "the plan "+o.was.Plans[i].Name+" no longer lists any routes, so it now allows all of them")
+			o.add(&o.all, owner{"plan", name}, "", "the plan "+name+" no longer lists any routes, so it now allows all of them")
 		}
 	}
 }
@@ -290,7 +333,8 @@ func findCutItems[T any](o *openings, section, kind string, was, now []T, nameOf
 		}
 		if keys := changedKeys(reflect.ValueOf(was[i]), reflect.ValueOf(now[j])); keys != nil {
 			file, _ := o.was.source.fileOf(section, i)
-			o.add(&o.all, file, fmt.Sprintf("the %s %s has lost some of its settings (%s)", kind, nameOf(&now[j]), firstFew(keys)))
+			name := nameOf(&now[j])
+			o.add(&o.all, owner{kind, name}, file, fmt.Sprintf("the %s %s has lost some of its settings (%s)", kind, name, firstFew(keys)))
 		}
 	}
 }
@@ -313,7 +357,7 @@ func (o *openings) findInListeners() {
 			return l.Name == was.Name && (was.Allow != nil && l.Allow == nil || was.Deny != nil && l.Deny == nil)
 		}
 		if slices.ContainsFunc(o.now.Listeners, hasLostList) {
-			o.add(&o.all, "", "the listener "+was.Name+" has lost its allow or deny list")
+			o.add(&o.all, owner{"listener", was.Name}, "", "the listener "+was.Name+" has lost its allow or deny list")
 		}
 	}
 }
@@ -332,9 +376,9 @@ func (o *openings) findInLists() {
 		endsWithLine := bytes.HasSuffix(kept, []byte("\n")) || lost[0] == '\n' || lost[0] == '\r'
 		switch {
 		case o.now.source.denyFiles[file] && (!endsWithLine || bytes.Count(lost, []byte("\n")) > maxRemovedLines):
-			o.add(&o.all, file, "the addresses that were at the end of the file are no longer denied")
+			o.add(&o.all, owner{}, file, "the addresses that were at the end of the file are no longer denied")
 		case !endsWithLine && cutsAnAddress(kept, lost):
-			o.add(&o.all, file, "its last line now allows other addresses than before")
+			o.add(&o.all, owner{}, file, "its last line now allows other addresses than before")
 		}
 	}
 }

@@ -106,7 +106,7 @@ func (o *openings) findAfterMaintenance(pages []int) {
 			}
 		}
 		if successor != "" && !isProtected {
-			o.add(&o.all, "", fmt.Sprintf("the route %s replaces the maintenance page %s, but the site has no protected routes: "+
+			o.add(&o.all, owner{}, "", fmt.Sprintf("the route %s replaces the maintenance page %s, but the site has no protected routes: "+
 				"if it had any before the maintenance, restore them", successor, page.Name))
 		}
 	}

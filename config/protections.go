@@ -63,6 +63,9 @@ func (s *exposureSearch) protections() (all []protection) {
 			all = append(all, p)
 		}
 	}
+	if s.onlyLosses {
+		return all
+	}
 	return slices.Concat(all, retired, s.newGuards(all))
 }
 

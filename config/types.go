@@ -59,6 +59,8 @@ type Node struct {
 
 	CopyCounts bool `yaml:"copy_counts" default:"true" sparse:"hash" restart:"true" doc:"keeps a copy of the rate limit and quota counters in the usage.postgres database (or else in control.postgres), so that the counters survive even if every gateway loses its disk. Changing this setting requires a restart"`
 
+	RefuseVanishedFiles bool `yaml:"refuse_vanished_files" sparse:"view" doc:"if true, an automatic reload fails when a deleted or truncated included file would expose a protected route. weir reload and a restart still apply the files"`
+
 	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when this memory is full, additional requests get 503. Bodies that are still arriving can use at most half"`
 
 	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all rate limit buckets; one policy or override can use at most a quarter. When this memory is full, new clients share buckets, and clients that are over their limit stay limited. The default is reduced to fit a container's memory limit"`

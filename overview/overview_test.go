@@ -69,7 +69,7 @@ func TestHeadlines(t *testing.T) {
 		"0 All is well": func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
 		"1 Gateway b is running a different configuration": func(f *facts) { f.health["b"].Config = "new" },
 		"2 Gateway b does not share this gateway's":        func(f *facts) { f.health[f.node].ControlStore, f.health["b"].ControlStore = "raft", "file" },
-		"1 Gateway b could not reload":                     func(f *facts) { f.health["b"].ReloadFailed = noon },
+		"2 Gateway b could not reload":                     func(f *facts) { f.health["b"].ReloadFailed = noon },
 		"1 Pool p has lost 1 of 2 endpoints":               func(f *facts) { f.pools[0].Endpoints[0] = out },
 		"2 Gateway b has crashed":                          func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
 		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },

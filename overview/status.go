@@ -254,7 +254,7 @@ func (f *facts) judgeGateways() {
 			if h.IsRepaired {
 				effect = "The gateway is using the files that it found at startup, with its saved copy in place of the damaged ones"
 			}
-			f.add(Notable, s, "could not reload its configuration", h.ReloadFailed, effect, cause)
+			f.add(Serious, s, "could not reload its configuration", h.ReloadFailed, effect, cause)
 		case f.refuserBeside(h) != "":
 			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
 			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")

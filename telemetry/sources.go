@@ -104,7 +104,9 @@ type ConfigInfo struct {
 
 	ReloadError string // It says why the last reload failed.
 	WouldExpose bool   // The last reload failed because it would have exposed routes.
-	IsRepaired  bool   // The active configuration is from the start, and has the saved copy of the damaged files.
+
+	// Deprecated: It is always false, because a gateway never runs a saved copy of its files.
+	IsRepaired bool
 }
 
 // ClusterStats is this gateway's view of the cluster.

@@ -14,6 +14,7 @@ listeners: [{name: web, address: "@web"}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 route_settings: {keyed: {auth: {require: [key]}}}
 include: ["@teams/*.yaml"]
+alerts: {after: 0s}
 `
 
 // frontDoor is a gateway that includes the files of a directory.
@@ -22,10 +23,10 @@ type frontDoor struct {
 	teams string
 }
 
-func startFrontDoor(t *testing.T) frontDoor {
+func startFrontDoor(t *testing.T, nodeKeys ...string) frontDoor {
 	d := frontDoor{teams: t.TempDir()}
 	noError(t, os.WriteFile(filepath.Join(d.teams, "z.yaml"), []byte("routes: [{name: rest, pool: up}]"), 0o644))
-	config := strings.Replace(includingConfig, `data_dir: ""`, "data_dir: data", 1)
+	config := strings.Replace(includingConfig, `data_dir: ""`, strings.Join(append(nodeKeys, "data_dir: data"), ", "), 1)
 	d.weir = startWeir(t, config, map[string]string{"up": serve(t, say("ok")).addr, "teams": d.teams})
 	return d
 }
@@ -68,44 +69,49 @@ func TestIncludedFilesAreFollowed(t *testing.T) {
 	d.awaitStatus("/a", 200)
 }
 
-func TestIncludedGuardIsNotLostInSilence(t *testing.T) {
+// awaitAlert waits until an alert fires whose summary has text.
+func (d frontDoor) awaitAlert(kind, text string) {
+	d.t.Helper()
+	eventually(d.t, time.Minute, kind+" fires with "+text, func() bool {
+		_, alerts := d.admin("GET", "/api/v1/alerts", "")
+		return strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, kind) && strings.Contains(alerts, text)
+	})
+}
+
+const openRoute = "routes:\n- name: a\n  match: {path: /a}\n  pool: up\n"
+
+func TestLostProtectionIsAppliedAndReported(t *testing.T) {
 	t.Parallel()
-	const open = "routes:\n- name: a\n  match: {path: /a}\n  pool: up\n"
+	const loss = "the route a has lost its auth"
 	d := startFrontDoor(t)
-	statusWarns := func(want bool) {
-		eventually(t, time.Minute, fmt.Sprint("the status warns: ", want), func() bool {
-			_, status := d.admin("GET", "/api/v1/status", "")
-			return strings.Contains(status, "to clear this warning") == want
-		})
-	}
-	d.put("a.yaml", open+"  use: [keyed]\n")
+	d.put("a.yaml", openRoute+"  use: [keyed]\n")
 	d.awaitStatus("/a", 401)
 	terminal{t: t, dir: d.dir}.run("weir explain -c config.yaml GET http://localhost/a", 0, "a.yaml:2", "keyed: auth")
 
-	d.put("a.yaml", open)
+	d.put("a.yaml", openRoute)
+	d.awaitStatus("/a", 200)
+	d.awaitLog(loss)
+	d.awaitAlert("protection_lost", loss)
+	d.ctl(t, "changes", 0, loss)
+	d.ctl(t, "status --fail-on notice", 0)
+	d.ctl(t, "reload", 0, loss)
+}
+
+func TestVanishedFileIsRefusedOnlyWhileRunning(t *testing.T) {
+	t.Parallel()
+	d := startFrontDoor(t, "refuse_vanished_files: true")
+	d.put("a.yaml", openRoute+"  use: [keyed]\n")
+	d.awaitStatus("/a", 401)
+
+	d.put("a.yaml", openRoute)
 	d.awaitLog("is truncated")
 	d.awaitStatus("/a", 401)
 
-	d.put("a.yaml", "# This route is public now.\n"+open)
-	d.awaitStatus("/a", 200)
-	statusWarns(true)
-	d.put("a.yaml", open+"  use: [keyed]\n")
-	d.awaitStatus("/a", 401)
-	statusWarns(false)
-
 	noError(t, os.Remove(filepath.Join(d.teams, "a.yaml")))
-	d.awaitLog("is no longer included")
-	d.awaitStatus("/a", 401)
-	for range 2 {
-		d.kill()
-		d.weir = d.again()
-		d.awaitStatus("/a", 401)
-	}
 	d.weir.awaitStatus("a.yaml is no longer included", true)
-	if status, body := d.admin("POST", "/api/v1/config/reload", ""); status != 200 || !strings.Contains(body, "without the original access controls") {
-		t.Errorf("a requested reload must apply the change and warn: %d %s", status, body)
-	}
-	d.awaitStatus("/a", 200)
+	d.awaitAlert("reload_failed", "could not reload")
+	d.awaitStatus("/a", 401)
+
 	d.kill()
 	d.weir = d.again()
 	d.awaitStatus("/a", 200)
@@ -166,72 +172,4 @@ func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {
 	eventually(t, 3*time.Minute, "the alert fires", isFiring)
 	give(f.nodes[1])
 	eventually(t, time.Minute, "the alert resolves", func() bool { return !isFiring() })
-}
-
-func TestRoutesThatAMaintenancePageReplacesAreRemembered(t *testing.T) {
-	t.Parallel()
-	const (
-		staff = "{name: staff, match: {path: '/staff/*'}, pool: up, allow: [10.0.0.1]}"
-		page  = "{name: down, respond: {status: 503}}"
-	)
-	d := startFrontDoor(t)
-	d.put("a.yaml", "routes: ["+staff+"]")
-	d.awaitStatus("/staff/x", 403)
-	d.put("a.yaml", "routes: ["+page+"]")
-	d.awaitStatus("/staff/x", 503)
-	d.put("a.yaml", "routes: [{name: health, match: {path: /health}, respond: {}}, "+page+"]")
-	d.awaitStatus("/health", 200)
-	d.put("a.yaml", "routes: []")
-	d.awaitStatus("/staff/x", 200)
-	eventually(t, time.Minute, "the status names the lost route", func() bool {
-		_, status := d.admin("GET", "/api/v1/status", "")
-		return strings.Contains(status, "requests for the removed route staff can pass through the route rest")
-	})
-}
-
-// TestRollingUpdateReportsAnExposedPath replaces each gateway by one with a new name, an empty disk and edited files.
-func TestRollingUpdateReportsAnExposedPath(t *testing.T) {
-	t.Parallel()
-	const (
-		warning = "requests for the route staff can pass through the route rest"
-		main    = `
-node: {name: "@node", data_dir: data}
-admin: {address: "@admin"}
-listeners: [{name: web, address: "@web"}]
-pools: [{name: up, endpoints: [{address: "@up"}]}]
-include: ["@teams/*.yaml"]
-alerts: {after: 0s, resolve_after: 1s}
-cluster: {enabled: true, bind: "@cluster", join: [@seeds], key: "` + fleetKey + `"}
-`
-	)
-	up := serve(t, say("ok")).addr
-	releases := map[string]string{"/staff/*": t.TempDir(), "/staff/new/*": t.TempDir()}
-	for path, dir := range releases {
-		routes := "routes: [{name: staff, match: {path: '" + path + "'}, pool: up, allow: [10.0.0.1]}, {name: rest, pool: up}]"
-		noError(t, os.WriteFile(filepath.Join(dir, "a.yaml"), []byte(routes), 0o644))
-	}
-	join := func(name, release, seed string) *weir {
-		return startWeir(t, main, map[string]string{"node": name, "up": up, "teams": releases[release], "seeds": seed})
-	}
-	seedOf := func(w *weir) string { return "'" + w.addr("cluster") + "'" }
-	awaitAlert := func(w *weir, want bool) {
-		eventually(t, time.Minute, fmt.Sprint("the alert fires: ", want), func() bool {
-			_, alerts := w.admin("GET", "/api/v1/alerts", "")
-			return (strings.Contains(alerts, `"firing"`) && strings.Contains(alerts, "protection_lost")) == want
-		})
-	}
-
-	old := join("old", "/staff/*", "")
-	first := join("first", "/staff/new/*", seedOf(old))
-	old.stop()
-	second := join("second", "/staff/new/*", seedOf(first))
-	first.stop()
-	third := join("third", "/staff/new/*", seedOf(second))
-	third.awaitStatus(warning, true)
-	third.awaitStatus("The same warning is reported by third", true)
-	awaitAlert(third, true)
-
-	third.ctl(t, "reload", 0, warning)
-	second.awaitStatus(warning, false)
-	awaitAlert(second, false)
 }

@@ -12,8 +12,8 @@ var AlertKinds = []string{
 	"config_differs", "control_store", "counts_crowded",
 	"counts_lost", "counts_unsaved", "counts_unshared", "discovery_failing", "events_set_aside", "file_missing", "journal", "jwks_failing",
 	"load_unreported", "permits_unshared", "plan_limit_idle", "plan_missing", "pool_down",
-	"pool_full", "protection_lost", "quota_running_out", "redis_down", "rls_failing", "route_failing", "secret_stale", "settle_failing", "sink_failing",
-	"usage_gap",
+	"pool_full", "protection_lost", "quota_running_out", "redis_down", "reload_failed", "rls_failing", "route_failing", "secret_stale",
+	"settle_failing", "sink_failing", "usage_gap",
 }
 
 // CheckAlertKind returns an error unless kind is in AlertKinds.

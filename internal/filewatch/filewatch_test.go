@@ -94,6 +94,22 @@ func TestWatcherWaitsForTheWriter(t *testing.T) {
 	})
 }
 
+func TestWatcherWaitsForAllFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		paths := []string{write(t, filepath.Join(dir, "a"), ""), write(t, filepath.Join(dir, "b"), "")}
+		w := New(paths...)
+		w.Settle = 5 * Settle
+		expect := polled(t, w)
+		expect("the start", 1)
+		for i := range 2 * int(Poll/w.Settle) {
+			write(t, paths[i%2], strings.Repeat("x", i+1))
+			time.Sleep(w.Settle - time.Millisecond)
+		}
+		expect("a slow sync", 1)
+	})
+}
+
 func TestWatcherWithNotifications(t *testing.T) {
 	dir := t.TempDir()
 	path := publish(t, dir, "1")

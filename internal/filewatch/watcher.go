@@ -1,6 +1,7 @@
 package filewatch
 
 import (
+	"cmp"
 	"context"
 	"path/filepath"
 	"slices"
@@ -25,6 +26,8 @@ const (
 type Watcher struct {
 	// PollOnly turns notifications off, which testing/synctest cannot wait for. Set it before Run.
 	PollOnly bool
+	// Settle replaces the default of that name, unless it is 0. Set it before Run.
+	Settle time.Duration
 
 	paths    atomic.Pointer[[]string]
 	replaced chan struct{} // tells Run that Set was called
@@ -84,7 +87,7 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 		if slices.EqualFunc(now, reported, sameVersion) {
 			continue
 		}
-		now = settle(ctx, paths, now)
+		now = settle(ctx, paths, now, cmp.Or(w.Settle, Settle))
 		if ctx.Err() == nil && !slices.EqualFunc(now, reported, sameVersion) {
 			reported = now
 			changed()
@@ -92,13 +95,13 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 	}
 }
 
-// settle waits until the files have stayed the same for Settle, and returns their versions.
-func settle(ctx context.Context, paths []string, last []version) []version {
-	for range maxSettle / Settle {
+// settle waits until the files have stayed the same for quiet, and returns their versions.
+func settle(ctx context.Context, paths []string, last []version, quiet time.Duration) []version {
+	for range maxSettle / quiet {
 		select {
 		case <-ctx.Done():
 			return last
-		case <-time.After(Settle):
+		case <-time.After(quiet):
 		}
 		now := versionsOf(paths)
 		if slices.EqualFunc(now, last, sameVersion) {

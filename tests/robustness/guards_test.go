@@ -3,7 +3,6 @@ package robustness
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -22,7 +21,7 @@ policies:
 `, path), 1)
 }
 
-// TestLostGuards checks that every gateway reports an exposed path until it is protected again or confirmed, and never otherwise.
+// TestLostGuards checks that every gateway protects what its files say, however they arrive, and asks for no confirmation.
 func TestLostGuards(t *testing.T) {
 	prepare(t)
 	t.Parallel()
@@ -43,19 +42,15 @@ func TestLostGuards(t *testing.T) {
 			f := newFleet(t, seed, file)
 			f.staffPath = wholeStaffPath
 			f.start(f.create(), f.create(), f.create())
-			step := func(from []operation, path string, warns bool) {
+			step := func(from []operation, path string) {
 				f.staffPath = path
 				f.do(from[f.random.IntN(len(from))])
-				f.expectStaffPath(warns)
+				f.expectStaffPath()
 			}
 			for _, i := range f.random.Perm(len(deliveries)) {
-				step(deliveries[i:i+1], cutStaffPath, true)
-				step(others, cutStaffPath, true)
-				if f.random.IntN(2) == 0 {
-					step([]operation{{name: "confirm at one gateway", run: confirm}}, cutStaffPath, false)
-					step(others, cutStaffPath, false)
-				}
-				step(deliveries, wholeStaffPath, false)
+				step(deliveries[i:i+1], cutStaffPath)
+				step(others, cutStaffPath)
+				step(deliveries, wholeStaffPath)
 			}
 		})
 	}
@@ -68,10 +63,8 @@ func writeFiles(f *fleet) {
 	}
 }
 
-func confirm(f *fleet) { must(f.t, f.pick().api("POST", "/api/v1/config/reload", nil, nil)) }
-
-// expectStaffPath waits until all gateways protect f.staffPath, and until all or none of them ask for a confirmation.
-func (f *fleet) expectStaffPath(warns bool) {
+// expectStaffPath waits until all gateways protect f.staffPath, and checks that the status doesn't mention the route.
+func (f *fleet) expectStaffPath() {
 	for _, g := range f.members {
 		eventually(f.t, g.name+" protects "+f.staffPath, func() bool {
 			resp, err := client.Get("http://" + g.web + "/staff/x")
@@ -79,22 +72,10 @@ func (f *fleet) expectStaffPath(warns bool) {
 			resp.Body.Close()
 			return (resp.StatusCode == http.StatusForbidden) == (f.staffPath == wholeStaffPath)
 		})
+		var status struct{ Problems []struct{ Text, Why string } }
+		must(f.t, g.api("GET", "/api/v1/status", nil, &status))
+		if problems := fmt.Sprint(status.Problems); strings.Contains(problems, "route staff") {
+			f.t.Errorf("%s asks for attention: %s", g, problems)
+		}
 	}
-	text := "weir reload"
-	if warns {
-		text = "requests for the route staff can pass through the route rest"
-	}
-	for _, g := range f.members {
-		eventually(f.t, fmt.Sprintf("%s warns: %v", g, warns), func() bool { return g.warns(f.t, text) == warns })
-	}
-}
-
-// warns reports whether one of g's own warnings contains a text.
-func (g *gateway) warns(t *testing.T, text string) bool {
-	var status struct{ Problems []struct{ Text, Why string } }
-	must(t, g.api("GET", "/api/v1/status", nil, &status))
-	return slices.ContainsFunc(status.Problems, func(p struct{ Text, Why string }) bool {
-		words := strings.FieldsFunc(p.Text+" "+p.Why, func(r rune) bool { return strings.ContainsRune(" ,.", r) })
-		return strings.Contains(p.Why, text) && slices.Contains(words, g.name)
-	})
 }

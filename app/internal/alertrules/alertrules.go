@@ -47,7 +47,8 @@ type Sources struct {
 	CountCopy    func() []alerts.Condition
 	LostCounts   func() []alerts.Condition
 	Drift        func() []alerts.Condition
-	LostGuards   func() bool // It reports whether an unconfirmed edit has removed an access control or limit.
+	Exposures    func() []config.Exposure // the protections that recent reloads have removed
+	LastReload   func() telemetry.ConfigInfo
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
@@ -84,21 +85,13 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
 	r.analytics()
-	r.guards(conf.Alerts.After)
+	r.reloads(conf.Node.Name, conf.Alerts.After)
 	return append(r.found, r.from.Drift()...)
 }
 
 func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
 	summary := fmt.Sprintf(format, args...)
 	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
-}
-
-// guards reports lost access controls. The alert omits route names, because more people read alerts than the status.
-func (r *Rules) guards(after time.Duration) {
-	if r.from.LostGuards() {
-		r.add("protection_lost", alerts.Warning, after, nil, "a configuration change may have removed an access control or a limit: "+
-			"run weir status for details, and then revert the change or confirm it with weir reload")
-	}
 }
 
 // pools returns those that have no healthy endpoint.

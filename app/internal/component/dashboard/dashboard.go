@@ -82,7 +82,6 @@ func (d *Dashboard) health() overview.Health {
 		h.ReloadFailed = last.ReloadedAt
 		h.ReloadError = last.ReloadError
 		h.WouldExpose = last.WouldExpose
-		h.IsRepaired = last.IsRepaired
 	}
 	return h
 }

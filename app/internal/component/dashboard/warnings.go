@@ -11,7 +11,7 @@ import (
 // accessWarnings says where this gateway lets more requests pass than its configuration suggests.
 func (d *Dashboard) accessWarnings() (all []string) {
 	active := d.from.Config.Active()
-	for _, w := range active.AccessWarnings() {
+	for _, w := range slices.Concat(d.from.Config.PathWarnings(), active.AccessWarnings()) {
 		if w.Line > 0 {
 			all = append(all, w.Error())
 		} else {

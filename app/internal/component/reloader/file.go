@@ -2,9 +2,7 @@ package reloader
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -14,7 +12,6 @@ import (
 	"weir/internal/api"
 	"weir/internal/filewatch"
 	"weir/internal/printable"
-	"weir/internal/textfile"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -32,9 +29,10 @@ func (r *Reloader) Activate() error {
 	_ = r.logWarnings(r.process.Conf) // nobody waits for them
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	r.included.follow(r.process.Conf.Inputs())
+	r.files.follow(r.process.Conf.Inputs())
 	r.logEach(r.checkPathsLocked())
-	return r.activateLocked(r.process.Conf)
+	_, err := r.applyLocked(r.process.Conf)
+	return err
 }
 
 // checkPathsLocked returns warnings about relative paths that lead to the wrong place, and keeps them for the status.
@@ -43,9 +41,12 @@ func (r *Reloader) checkPathsLocked() config.Faults {
 	if conf := r.process.Conf; !conf.Cluster.Enabled { // The members of a cluster may share a file.
 		warnings = append(warnings, dataDirWarnings(r.options.Source, conf.Node.DataDir)...)
 	}
-	r.included.misplaced = warnings
+	r.misplaced.Store(&warnings)
 	return warnings
 }
+
+// PathWarnings returns the warnings about relative paths from the start or the last reload.
+func (r *Reloader) PathWarnings() config.Faults { return *r.misplaced.Load() }
 
 // applyLocked activates a file with the store's changes, as a transaction.
 func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err error) {
@@ -55,9 +56,6 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 	if err := file.NeedsRestart(r.process.Conf); err != nil {
 		return nil, err
 	}
-	if active := r.Active(); active != nil {
-		file.RecordRetiredServers(active.Base)
-	}
 	change, err := r.options.PrepareAll(file)
 	if err != nil {
 		return nil, err
@@ -65,111 +63,92 @@ func (r *Reloader) applyLocked(file *config.Config) (warnings config.Faults, err
 	if err := r.commit(change); err != nil {
 		return nil, err
 	}
-	r.sharing.installedLocked(file)
 	r.lastReload.Store(&telemetry.ConfigInfo{Hash: r.Active().Hash(), ReloadOK: true, ReloadedAt: time.Now()})
 	return change.Warnings, nil
 }
 
-// fileChanged reloads, unless the bytes are those that were loaded last: a reload by API or signal often comes first.
-func (r *Reloader) fileChanged() {
-	r.loading.Lock()
-	defer r.loading.Unlock()
-	text, err := textfile.ReadFile(r.options.Source.Name, maxFile)
-	if err != nil || r.lastFile != sha256.Sum256(text) {
-		r.reloadForWatcherLocked()
-	}
+// Reload loads the files and applies them. After an error, nothing has changed, and the error is logged.
+// It obeys node.refuse_vanished_files.
+func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) { return r.lockAndReload(w, false) }
+
+// reloadOnRequest is Reload for a caller who sees the warnings. It overrules node.refuse_vanished_files.
+func (r *Reloader) reloadOnRequest(w *api.Write) (*api.Reloaded, error) {
+	return r.lockAndReload(w, true)
 }
 
-func (r *Reloader) reloadForWatcherLocked() {
-	_, _, _ = r.reloadLocked(&api.Write{From: byWatcher}, false) // It has logged any error.
-}
-
-// Reload loads the file and applies it. After an error, nothing has changed, and the error is logged.
-// It refuses to expose the routes of a deleted or truncated file.
-func (r *Reloader) Reload(w *api.Write) (*api.Reloaded, error) {
-	done, _, err := r.lockAndReload(w, false)
-	return done, err
-}
-
-// reloadAndConfirm is Reload for a caller who sees the warnings. It also applies deleted and truncated files.
-func (r *Reloader) reloadAndConfirm(w *api.Write) (*api.Reloaded, error) {
-	done, confirmed, err := r.lockAndReload(w, true)
-	if err == nil { // The lock must be free, because a peer may be sharing its own confirmation at the same time.
-		done.Warnings = append(done.Warnings, r.sharing.shareConfirmation(confirmed)...)
-	}
-	return done, err
-}
-
-func (r *Reloader) lockAndReload(w *api.Write, confirms bool) (*api.Reloaded, outcome, error) {
+func (r *Reloader) lockAndReload(w *api.Write, isRequested bool) (*api.Reloaded, error) {
 	r.loading.Lock() // or an older file could become active last
 	defer r.loading.Unlock()
-	return r.reloadLocked(w, confirms)
+	return r.reloadLocked(w, isRequested)
 }
 
-// reloadLocked also says which warnings it has cleared.
-func (r *Reloader) reloadLocked(w *api.Write, confirms bool) (*api.Reloaded, outcome, error) {
-	source := r.options.Source
-	if text, err := textfile.ReadFile(source.Name, maxFile); err == nil {
-		r.lastFile = sha256.Sum256(text)
+func (r *Reloader) loadLocked(isRequested bool) (*config.Config, error) {
+	r.files.noteMain()
+	file, inputs, err := r.options.Source.LoadWithInputs()
+	r.files.follow(inputs)
+	if err == nil && file.Node.RefuseVanishedFiles && !isRequested {
+		err = refuseVanished(file, r.Active().Base)
 	}
+	return file, err
+}
+
+func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, error) {
 	previousFile := r.Active().Base
 	previousPolicies := r.options.Gateway.Snapshot().Policies
 	var deferred config.Faults
-	file, err := r.included.load(source, previousFile, confirms)
+	file, err := r.loadLocked(isRequested)
 	if err == nil {
 		deferred, err = r.applyLocked(file)
 	}
 	if err != nil {
-		r.reloadFailed(w, err, r.LastReload().IsRepaired)
-		return nil, outcome{}, err
+		r.reloadFailed(w, err)
+		return nil, err
 	}
 	deferred = append(deferred, r.checkPathsLocked()...)
-	lost, confirmed := r.included.remember(file, previousFile, confirms)
-	confirmed.active = r.Active()
-	deferred = append(deferred, lost...)
-	r.included.save(file)
+	exposures := file.ExposedSince(previousFile)
+	r.exposures.add(exposures, time.Now())
+	losses, detail := describeExposures(exposures)
 
 	done := &api.Reloaded{Hash: r.LastReload().Hash, Routes: len(file.Routes), Pools: len(file.Pools), Policies: len(file.Policies)}
 	r.process.Log.Info("reloaded", "by", cmp.Or(w.Who, w.From), "config", done.Hash,
 		"routes", done.Routes, "pools", done.Pools, "policies", done.Policies)
-	r.Record(w, overlay.Change{Action: "reload", Config: done.Hash, Diff: overlay.DiffFiles(previousFile, file)}, nil)
+	r.Record(w, overlay.Change{Action: "reload", Config: done.Hash, Detail: detail, Diff: overlay.DiffFiles(previousFile, file)}, nil)
 
 	done.Warnings = append(r.logWarnings(r.Conf()), deferred...)
-	anew := r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())
-	anew = append(anew, file.RenamedCustomers(previousFile.KeyOwners())...)
+	losses = append(losses, r.options.Gateway.Snapshot().Policies.Anew(previousPolicies, r.Conf())...)
+	losses = append(losses, file.RenamedCustomers(previousFile.KeyOwners())...)
 	r.logEach(deferred)
-	r.logEach(anew)
-	done.Warnings = append(done.Warnings, r.withUntoldLocked(anew, w.From == byWatcher)...)
-	if source.Text != nil {
+	r.logEach(losses)
+	done.Warnings = append(done.Warnings, r.withUntoldLocked(losses, w.From == byWatcher)...)
+	if source := r.options.Source; source.Text != nil {
 		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"
 		done.Warnings = append(done.Warnings, config.Fault{Message: message})
 	}
-	return done, confirmed, nil
+	return done, nil
 }
 
-// reloadFailed records an error. isRepaired says that the active configuration has some files from the saved copy.
-func (r *Reloader) reloadFailed(w *api.Write, err error, isRepaired bool) {
+// reloadFailed records an error.
+func (r *Reloader) reloadFailed(w *api.Write, err error) {
 	r.process.Log.Error("reload failed, keeping the previous configuration", "by", cmp.Or(w.Who, w.From), "error", err)
 	firstLine, _, _ := strings.Cut(err.Error(), "\n")
-	forViewers := r.Active().Base.HideVariables(firstLine, r.included.inputs)
+	forViewers := r.Active().Base.HideVariables(firstLine, r.files.inputs)
 	r.Record(w, overlay.Change{Action: "reload"}, errors.New(forViewers))
 	r.lastReload.Store(&telemetry.ConfigInfo{
 		Hash:        r.LastReload().Hash,
 		ReloadError: printable.Cut(forViewers, maxCause),
 		WouldExpose: strings.HasSuffix(firstLine, restoreAdvice),
-		IsRepaired:  isRepaired,
 		ReloadedAt:  time.Now(),
 	})
 }
 
-// withUntoldLocked returns the counts that started anew, for a reload's caller. Saving the file reloads it before
+// withUntoldLocked returns the lost protections and counts, for a reload's caller. Saving the file reloads it before
 // weir reload can, so that command gets the warnings of the watcher's reload too.
-func (r *Reloader) withUntoldLocked(anew config.Faults, byWatcher bool) config.Faults {
+func (r *Reloader) withUntoldLocked(losses config.Faults, byWatcher bool) config.Faults {
 	if byWatcher {
-		r.untold = anew
-		return anew
+		r.untold = losses
+		return losses
 	}
-	all := append(r.untold, anew...)
+	all := append(r.untold, losses...)
 	r.untold = nil
 	return all
 }
@@ -214,10 +193,8 @@ func (r *Reloader) logWarnings(conf *config.Config) config.Faults {
 	return warnings
 }
 
-func (r *Reloader) logEach(warnings config.Faults) { logFaults(r.process.Log, warnings) }
-
-func logFaults(log *slog.Logger, warnings config.Faults) {
+func (r *Reloader) logEach(warnings config.Faults) {
 	for _, w := range warnings {
-		log.Warn("configuration warning", "warning", w.Error())
+		r.process.Log.Warn("configuration warning", "warning", w.Error())
 	}
 }

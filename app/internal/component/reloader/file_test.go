@@ -131,3 +131,32 @@ func TestRenewedSecretLeavesAFailedReloadFailed(t *testing.T) {
 		t.Errorf("the history says %q", got)
 	}
 }
+
+func TestReloadErrorHidesVariables(t *testing.T) {
+	f := newFixture(t)
+	for _, value := range []string{"Zebra", "http://zebra.test:1/x", "a\nzebra", strings.Repeat("zebra", 40)} {
+		t.Setenv("TARGET", value)
+		for _, file := range []string{"routes: [{name: a, pool: '${TARGET}'}]", "include: ['${TARGET}.yaml']", "shutdown_timeout: ${TARGET}"} {
+			if f.reload(file) == nil {
+				t.Fatalf("%s was accepted", file)
+			}
+			for _, shown := range []string{f.LastReload().ReloadError, f.Changes(1, 0)[0].Detail} {
+				if strings.Contains(shown, "ebra") || !strings.Contains(shown, "weir.yaml:3") {
+					t.Errorf("a viewer sees %q", shown)
+				}
+			}
+		}
+	}
+}
+
+func TestWatcherWaitsForARemovedFile(t *testing.T) {
+	f := newFixture(t)
+	must(t, os.Remove(f.options.Source.Name))
+	f.fileChanged()
+	if !f.LastReload().ReloadOK {
+		t.Errorf("the watcher has tried to reload: %+v", f.LastReload())
+	}
+	f.save(routes("b"))
+	f.fileChanged()
+	f.expect("b")
+}

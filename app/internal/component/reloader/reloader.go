@@ -6,7 +6,6 @@ package reloader
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"os"
 	"sync"
@@ -20,7 +19,6 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/filewatch"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -31,7 +29,6 @@ type Options struct {
 	File    os.FileInfo // of Source, from before it was loaded; may be nil
 	Gateway *gateway.Gateway
 	Fleet   *fleet.Fleet
-	Peers   Peers // The default is Fleet.
 	Store   *control.Store
 	Quotas  *quotadir.Dir
 	Secret  [16]byte // the node's
@@ -62,13 +59,13 @@ type Reloader struct {
 	undecrypted atomic.Pointer[[]control.Entry] // at the start
 
 	// loading allows one configuration to be prepared at a time. It is never held while waiting for the control store.
-	loading  sync.Mutex
-	lastFile [sha256.Size]byte // when it was last read; guarded by loading, like untold
-	untold   config.Faults     // counts that started anew in a reload that nobody waited for
+	loading sync.Mutex
+	files   *watched      // guarded by loading, like untold
+	untold  config.Faults // protections and counts that were lost in a reload that nobody waited for
 
-	included included
-	sharing  *sharing
-	workDir  workDir
+	exposures recentExposures
+	workDir   workDir
+	misplaced atomic.Pointer[config.Faults] // warnings about relative paths
 
 	// committing is held while a configuration becomes active, and never while waiting for quotas.
 	committing chan struct{}
@@ -82,19 +79,18 @@ type Active struct {
 	// computed on demand.
 	Hash, FleetHash func() string
 
-	AccessWarnings func() config.Faults // those of Conf, and the guards that automatic reloads have removed
+	AccessWarnings func() config.Faults // those of Conf
 	ProtectedFiles ProtectedFiles
 }
 
 // New returns a Reloader without an active configuration.
 func New(p component.Process, o Options) *Reloader {
 	r := &Reloader{process: p, options: o, began: time.Now(), committing: make(chan struct{}, 1)}
-	r.included.watcher = filewatch.New()
-	r.included.saved = newCopyFile(p.Conf.Node.DataDir, p.Log)
+	r.files = newWatched(o.Source, o.File)
+	r.misplaced.Store(new(config.Faults))
 	r.workDir = currentWorkDir()
 	r.beganLost = o.Store.Lost() != nil
 	r.lastReload.Store(new(telemetry.ConfigInfo))
-	r.sharing = newSharing(p, o, &r.included, &r.loading, r.Active)
 	return r
 }
 
@@ -143,7 +139,7 @@ func (r *Reloader) Routes() []api.Route {
 			return all
 		}),
 		api.Handle(api.Validate, r.validate),
-		api.Handle(api.Reload, func(c *api.Call, _ api.None) (*api.Reloaded, error) { return r.reloadAndConfirm(c.Write) }),
+		api.Handle(api.Reload, func(c *api.Call, _ api.None) (*api.Reloaded, error) { return r.reloadOnRequest(c.Write) }),
 	}
 }
 
@@ -159,27 +155,21 @@ func (r *Reloader) validate(_ *api.Call, file api.ConfigFile) (v api.Validated, 
 	return v, nil
 }
 
-// Start activates the stored changes, and waits for the fleet's counts of their policies and for the peers' copies of the files.
+// Start activates the stored changes, and waits for the fleet's counts of their policies.
 func (r *Reloader) Start(ctx context.Context) error {
-	defer r.sharing.hasStarted.Store(true)
 	r.ApplyStore()
-	r.sharing.inheritAtStart(ctx)
 	ctx, cancel := context.WithTimeout(ctx, reloadTimeout)
 	defer cancel()
 	r.options.Fleet.CatchUp(ctx)
 	return nil
 }
 
-// Run follows the file and the control store.
+// Run follows the files and the control store.
 func (r *Reloader) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { r.resealWhenDue(ctx) })
-	tasks.Go(func() { r.followIncluded(ctx) })
-	tasks.Go(func() { r.sharing.inheritLate(ctx) })
-	if source := r.options.Source; source.Text == nil {
-		tasks.Go(func() { config.Watch(ctx, source.Name, r.options.File, r.fileChanged) })
-	}
+	tasks.Go(func() { r.followFiles(ctx) })
 	r.followStore(ctx)
 }
 
@@ -206,7 +196,6 @@ func (r *Reloader) commit(change component.Change) error {
 const commitGrace = 50 * time.Millisecond
 
 // Shutdown waits for a commit that began before the shutdown did. No later one takes place.
-// It also gives a slow disk time to save the copy of the configuration files.
 func (r *Reloader) Shutdown() []component.Step {
 	return []component.Step{{In: component.Quiesce, Do: func(d component.Deadline) error {
 		select {
@@ -216,8 +205,5 @@ func (r *Reloader) Shutdown() []component.Step {
 		case <-time.After(max(time.Until(d.Time), commitGrace)):
 			return fmt.Errorf("a reload was in progress and %w", component.ErrStuck)
 		}
-	}}, {In: component.Save, Do: func(component.Deadline) error {
-		component.Within(component.DiskGrace, r.included.saved.flush)
-		return nil
 	}}}
 }

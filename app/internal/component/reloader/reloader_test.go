@@ -1,7 +1,6 @@
 package reloader
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -27,10 +26,10 @@ import (
 type fixture struct {
 	*Reloader
 	t       *testing.T
-	name    string // The default is "here".
 	dataDir string
 	stop    func() // begins the shutdown
-	peer    peer
+
+	refusesVanished bool
 
 	onPrepare func() error // runs when the other component prepares
 	steps     []string     // the other component's commits and undos
@@ -82,7 +81,6 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 	f.Reloader = New(p, Options{
 		Source:  source,
 		Gateway: gw,
-		Peers:   &f.peer,
 		Store:   store,
 		Quotas:  quotadir.New(p, gw, nil, identity),
 		Secret:  identity.Secret,
@@ -91,7 +89,6 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 		},
 		Validate: func(*config.Config) (config.Faults, error) { return nil, nil },
 	})
-	t.Cleanup(f.included.saved.flush)
 	f.OnChange(func(subject, _ string, _ overlay.Change) { f.reported = append(f.reported, subject) })
 	return f.Activate()
 }
@@ -113,8 +110,8 @@ func routes(names ...string) string {
 
 // complete adds the sections that every file needs.
 func (f *fixture) complete(file string) []byte {
-	const format = "node: {name: %s, data_dir: %q}\nlisteners: [{name: web, address: \"127.0.0.1:8000\"}]\n%s"
-	return fmt.Appendf(nil, format, cmp.Or(f.name, "here"), f.dataDir, file)
+	const format = "node: {name: here, data_dir: %q, refuse_vanished_files: %t}\nlisteners: [{name: web, address: \"127.0.0.1:8000\"}]\n%s"
+	return fmt.Appendf(nil, format, f.dataDir, f.refusesVanished, file)
 }
 
 func (f *fixture) save(file string) {
@@ -125,7 +122,7 @@ func (f *fixture) save(file string) {
 func (f *fixture) reload(file string) error {
 	f.t.Helper()
 	f.save(file)
-	_, err := f.reloadAndConfirm(&api.Write{Who: "ann"})
+	_, err := f.reloadOnRequest(&api.Write{Who: "ann"})
 	return err
 }
 

@@ -138,7 +138,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		Hash:      sync.OnceValue(l.Conf.Hash),
 		FleetHash: sync.OnceValue(func() string { return fleetHash(l.Conf) }),
 
-		AccessWarnings: r.included.withOpened(sync.OnceValue(l.Conf.AccessWarnings)),
+		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
 		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),
 	})
 	if was == nil {

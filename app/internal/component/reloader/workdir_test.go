@@ -11,16 +11,16 @@ import (
 )
 
 func TestReloadWarnsOfASwappedWorkingDirectory(t *testing.T) {
-	f := startTeams(t, teamsMain)
+	f := startTeams(t, staffRoute, false)
 	link := filepath.Join(t.TempDir(), "current")
 	must(t, os.Symlink(f.path(""), link))
 	t.Chdir(link)
 	f.options.Source.Name = "weir.yaml"
-	must(t, f.restart())
+	must(t, f.boot(f.options.Source, f.options.Store))
 	for _, isSwapped := range []bool{false, true} {
-		done, err := f.reloadAndConfirm(new(api.Write))
+		done, err := f.reloadOnRequest(new(api.Write))
 		must(t, err)
-		for _, got := range []config.Faults{done.Warnings, f.Active().AccessWarnings()} {
+		for _, got := range []config.Faults{done.Warnings, f.PathWarnings()} {
 			if strings.Contains(got.Error(), "-c "+filepath.Join(link, "weir.yaml")) != isSwapped {
 				t.Errorf("swapped: %v; the warnings are %q", isSwapped, got)
 			}
@@ -31,7 +31,7 @@ func TestReloadWarnsOfASwappedWorkingDirectory(t *testing.T) {
 }
 
 func TestRelativePathUnderSystemd(t *testing.T) {
-	f := startTeams(t, teamsMain)
+	f := startTeams(t, staffRoute, false)
 	t.Chdir(f.path(""))
 	absolute := f.options.Source.Name
 	t.Setenv("PWD", "")
@@ -45,8 +45,8 @@ func TestRelativePathUnderSystemd(t *testing.T) {
 	} {
 		t.Setenv("INVOCATION_ID", c.invocation)
 		f.options.Source.Name = c.name
-		must(t, f.restart())
-		if got := f.Active().AccessWarnings().Error(); strings.Contains(got, "ExecStart") != c.warns {
+		must(t, f.boot(f.options.Source, f.options.Store))
+		if got := f.PathWarnings().Error(); strings.Contains(got, "ExecStart") != c.warns {
 			t.Errorf("%+v: the warnings are %q", c, got)
 		}
 	}

@@ -1,0 +1,33 @@
+package alertrules
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/telemetry"
+)
+
+func TestReloads(t *testing.T) {
+	check := func(isOK bool, exposures []config.Exposure, want ...string) {
+		t.Helper()
+		r := New(Sources{
+			LastReload: func() telemetry.ConfigInfo { return telemetry.ConfigInfo{ReloadOK: isOK} },
+			Exposures:  func() []config.Exposure { return exposures },
+		})
+		r.reloads("gw-1", time.Minute)
+		var got []string
+		for _, c := range r.found {
+			got = append(got, fmt.Sprint(c.Kind, " ", c.Labels, " ", c.After))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	check(true, nil)
+	check(false, nil, "reload_failed map[peer:gw-1] 1m0s")
+	check(true, []config.Exposure{{Kind: "route", Name: "a"}, {Kind: "listener", Name: "web"}},
+		"protection_lost map[route:a] 0s", "protection_lost map[listener:web] 0s")
+}

@@ -1,0 +1,79 @@
+package reloader
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/config"
+)
+
+const (
+	// exposureShownFor is how long the alert about a removed protection lasts.
+	exposureShownFor = 10 * time.Minute
+
+	restoreAdvice = "restore the file, or run weir reload if this is intended"
+)
+
+// recentExposures has the protections that recent reloads have removed. It is safe for concurrent use.
+type recentExposures struct {
+	mu  sync.Mutex
+	all []datedExposure
+}
+
+type datedExposure struct {
+	config.Exposure
+	at time.Time
+}
+
+// add records the exposures of a reload, and keeps the latest one of each owner.
+func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, e := range exposures {
+		if e.Kind == "" {
+			continue
+		}
+		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.Kind == e.Kind && old.Name == e.Name })
+		r.all = append(r.all, datedExposure{Exposure: e, at: now})
+	}
+}
+
+func (r *recentExposures) at(now time.Time) (recent []config.Exposure) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.all = slices.DeleteFunc(r.all, func(e datedExposure) bool { return now.Sub(e.at) >= exposureShownFor })
+	for _, e := range r.all {
+		recent = append(recent, e.Exposure)
+	}
+	return recent
+}
+
+// Exposures returns the protections that reloads have removed in the last ten minutes.
+func (r *Reloader) Exposures() []config.Exposure { return r.exposures.at(time.Now()) }
+
+// describeExposures returns a warning for each exposure, and one line for the history of changes.
+func describeExposures(exposures []config.Exposure) (warnings config.Faults, detail string) {
+	var messages []string
+	for _, e := range exposures {
+		warnings = append(warnings, config.Fault{Message: e.Message})
+		messages = append(messages, e.Message)
+	}
+	return warnings, strings.Join(messages, "; ")
+}
+
+// refuseVanished returns an error if file would expose routes because an included file has gone or is cut short.
+func refuseVanished(file, active *config.Config) error {
+	_, exposed := file.OpenedSince(active)
+	if len(exposed) == 0 {
+		return nil
+	}
+	if customers := active.CustomersWithRemovedKeys(file); customers != "" {
+		exposed[0].Message += ", and removed API keys of " + customers + " still work"
+	}
+	for i := range exposed {
+		exposed[i].Message += ": " + restoreAdvice
+	}
+	return exposed
+}

@@ -1,0 +1,118 @@
+package reloader
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/internal/api"
+)
+
+const (
+	teamsMain  = "pools: [{name: app, endpoints: [{address: '127.0.0.1:9'}]}]\ninclude: [team-*.yaml]\n"
+	staffRoute = "routes: [{name: law, auth: {require: [key]}, match: {path: /law}, pool: app}]\n"
+	lostLaw    = "requests for the removed route law can pass through the route rest"
+)
+
+// startTeams starts a gateway with a disk. One team has law, and the other a route for all paths.
+func startTeams(t *testing.T, law string, refusesVanished bool) *fixture {
+	f := start(t, openStore(t, nil), t.TempDir(), routes("a"))
+	f.refusesVanished = refusesVanished
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(law), 0o600))
+	must(t, os.WriteFile(f.path("team-z.yaml"), []byte("routes: [{name: rest, pool: app}]"), 0o600))
+	must(t, f.reload(teamsMain))
+	return f
+}
+
+func (f *fixture) path(name string) string {
+	return filepath.Join(filepath.Dir(f.options.Source.Name), name)
+}
+
+func TestLostProtectionIsAppliedAndReportedOnce(t *testing.T) {
+	f := startTeams(t, staffRoute, false)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	for range 2 { // The first call only learns of the new set of files.
+		f.fileChanged()
+	}
+	f.expect("rest")
+	if got := f.Changes(1, 0)[0]; got.Result != "done" || !strings.Contains(got.Detail, lostLaw) {
+		t.Errorf("the history has %+v", got)
+	}
+	if got := f.Exposures(); len(got) != 1 || got[0].Name != "law" {
+		t.Errorf("the alert gets %+v", got)
+	}
+	if got := f.Active().AccessWarnings(); len(got) > 0 {
+		t.Errorf("the status has %v", got)
+	}
+	for _, want := range []bool{true, false} {
+		done, err := f.reloadOnRequest(new(api.Write))
+		must(t, err)
+		if strings.Contains(done.Warnings.Error(), lostLaw) != want {
+			t.Errorf("only the first requested reload must warn: %v", done.Warnings)
+		}
+	}
+}
+
+func TestStartRunsWhatTheFilesSay(t *testing.T) {
+	f := startTeams(t, staffRoute, true)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	must(t, f.boot(f.options.Source, f.options.Store))
+	f.expect("rest")
+	if !f.LastReload().ReloadOK || f.Exposures() != nil {
+		t.Errorf("the start has reported %+v and %+v", f.LastReload(), f.Exposures())
+	}
+}
+
+func TestRefuseVanishedFiles(t *testing.T) {
+	customer := "customers: [{name: lab, keys: [{sha256: " + strings.Repeat("ab", 32) + "}]}]\n"
+	f := startTeams(t, staffRoute+customer, true)
+	must(t, os.Remove(f.path("team-law.yaml")))
+	_, err := f.Reload(&api.Write{From: "SIGHUP"})
+	if err == nil || !strings.Contains(err.Error(), "removed API keys of lab still work") || !f.LastReload().WouldExpose {
+		t.Errorf("the reload returned %v, and recorded %+v", err, f.LastReload())
+	}
+	f.expect("law rest")
+
+	done, err := f.reloadOnRequest(new(api.Write))
+	must(t, err)
+	f.expect("rest")
+	if !strings.Contains(done.Warnings.Error(), lostLaw) {
+		t.Errorf("the warnings are %v", done.Warnings)
+	}
+}
+
+func TestExampleRequestHidesASecretPath(t *testing.T) {
+	t.Setenv("HOOK_SECRET", "zebra-0123456789")
+	f := startTeams(t, strings.Replace(staffRoute, "path: /law", "path: '/law/${HOOK_SECRET}'", 1), false)
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte("routes: []"), 0o600))
+	must(t, f.reload(teamsMain))
+	if got := f.Changes(1, 0)[0].Detail; !strings.Contains(got, "GET /law/") || strings.Contains(got, "zebra") {
+		t.Errorf("the history says %q", got)
+	}
+}
+
+func TestEachExposureEndsByItself(t *testing.T) {
+	first := config.Exposure{Kind: "route", Name: "a"}
+	second := config.Exposure{Kind: "route", Name: "b"}
+	remark := config.Exposure{Message: "there are too many routes to check them all"}
+	var recent recentExposures
+	var start time.Time
+	recent.add([]config.Exposure{first, second, remark}, start)
+	recent.add([]config.Exposure{second}, start.Add(5*time.Minute))
+	for _, c := range []struct {
+		after time.Duration
+		want  []config.Exposure
+	}{
+		{9 * time.Minute, []config.Exposure{first, second}},
+		{10 * time.Minute, []config.Exposure{second}},
+		{15 * time.Minute, nil},
+	} {
+		if got := recent.at(start.Add(c.after)); !slices.Equal(got, c.want) {
+			t.Errorf("after %v: got %v, want %v", c.after, got, c.want)
+		}
+	}
+}

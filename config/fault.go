@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/spelling"
+	"weir/internal/suggest"
 )
 
 // maxFaults bounds how many faults one file is told about; a file with more is not of this format.
@@ -161,7 +161,7 @@ func nearest(name string, known []string) string {
 		if len(k) > len(name)+least || len(name) > len(k)+least {
 			continue
 		}
-		d := spelling.Distance(strings.ToLower(name), strings.ToLower(k))
+		d := suggest.Distance(strings.ToLower(name), strings.ToLower(k))
 		if d < least || (d == 0 && best == "") {
 			best, least = k, d
 		}

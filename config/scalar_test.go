@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/internal/printable"
-	"weir/internal/spelling"
+	"weir/internal/suggest"
 )
 
 func TestParseDuration(t *testing.T) {
@@ -153,9 +153,9 @@ func TestDistanceIsAMetric(t *testing.T) {
 	word := rapid.StringMatching(`[ab]{0,6}`)
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := word.Draw(t, "a"), word.Draw(t, "b")
-		d := spelling.Distance(a, b)
-		if d != spelling.Distance(b, a) || (d == 0) != (a == b) || d > max(len(a), len(b)) || d < max(len(a)-len(b), len(b)-len(a)) {
-			t.Fatalf("%q and %q are %d apart, back %d", a, b, d, spelling.Distance(b, a))
+		d := suggest.Distance(a, b)
+		if d != suggest.Distance(b, a) || (d == 0) != (a == b) || d > max(len(a), len(b)) || d < max(len(a)-len(b), len(b)-len(a)) {
+			t.Fatalf("%q and %q are %d apart, back %d", a, b, d, suggest.Distance(b, a))
 		}
 	})
 }

@@ -42,7 +42,7 @@ var floors = map[string][]string{
 	"internal/bandwidth":         {"internal/mono"},
 	"internal/identity":          {},
 	"internal/textfile":          {},
-	"internal/spelling":          {},
+	"internal/suggest":           {},
 	"internal/event":             {},
 	"internal/failover":          {},
 	"internal/postgres":          {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
@@ -121,7 +121,7 @@ var floors = map[string][]string{
 	"analytics":          {"internal/credential", "internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"internal/customer/stored": {"control", "internal/customer"},
-	"internal/customer/keycsv": {"config", "internal/customer", "internal/spelling"},
+	"internal/customer/keycsv": {"config", "internal/customer", "internal/suggest"},
 
 	"overlay": {"internal/blocklist", "internal/credential", "internal/customer/stored", "internal/printable", "config", "control", "control/seal", "store"},
 

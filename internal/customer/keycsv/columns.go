@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"weir/internal/spelling"
+	"weir/internal/suggest"
 )
 
 // A role is what a column means. Options.Columns names it by its text.
@@ -114,7 +114,7 @@ func mayRestrict(heading string) bool {
 // resembles allows one typing error in a short word, and two in a long one.
 func resembles(word, known string) bool {
 	allowed := min(len(known)/7+1, 2)
-	return len(word) <= len(known)+allowed && spelling.Distance(word, known) <= allowed
+	return len(word) <= len(known)+allowed && suggest.Distance(word, known) <= allowed
 }
 
 // column is a heading and its meaning.

@@ -1,5 +1,5 @@
-// Package spelling measures how far a typed word is from a known one.
-package spelling
+// Package suggest measures how far a typed word is from a known one.
+package suggest
 
 // Distance is the number of insertions, deletions, replacements and swaps of neighbours between a and b (optimal string
 // alignment), in O(len(a)·len(b)).

@@ -18,7 +18,8 @@ func TestAuthWarnings(t *testing.T) {
 		}
 	}
 	const open = "  - {name: open, pool: api}\n"
-	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]", "routes without auth (open)")
+	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]", "")
+	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api, open]}]", "routes without auth (open)")
 	f(open+"policies: [{name: p, dimensions: [customer], limit: 1, routes: [api]}]", "")
 	f(open+"policies: [{name: p, dimensions: [customer], limit: 1}]\ndimensions: [{name: customer, from: host}]", "")
 	f("  - {name: health, respond: {}}\npolicies: [{name: p, dimensions: [customer], limit: 1}]", "")
@@ -26,7 +27,8 @@ func TestAuthWarnings(t *testing.T) {
 	f("auth: {issuers: [{name: a, issuer: 'https://a.example'}]}", "set `audience`")
 
 	const bySubject = issuerAndSubject + "policies: [{name: p, dimensions: [subject], limit: 1}]\n"
-	f(bySubject, "routes without auth that requires jwt (api)")
+	f(bySubject, "add `auth: {require: [jwt]}` to the policy's routes")
+	f(strings.Replace(bySubject, "limit: 1", "limit: 1, routes: [api]", 1), "routes without auth that requires jwt (api)")
 	f(bySubject+"jwt: {jwks_url: 'https://a.example/keys', issuer: a, audience: api}", "")
 }
 

@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"weir/config/internal/yamltree"
 )
 
 // numbered repeats a text, with @ replaced by 0, 1 and so on.
@@ -38,10 +40,10 @@ func TestTextsBeyondALimit(t *testing.T) {
 		"a cycle":         {"policies: [&a {<<: [*a, *a, *a]}]", "inside its own anchor"},
 		"a long alias":    {"a: &a " + strings.Repeat("x", 1<<20) + "\nb: [" + strings.Repeat("*a,", 300) + "]", "the limit of 256MiB"},
 		"many keys":       {numbered(1001, "k@: 1\n"), "the limit of 1000 keys"},
-		"a flow list":     {"a: [" + strings.Repeat("1,", maxValues) + "]", "the limit of 1000000 keys and list items"},
-		"a block list":    {strings.Repeat("-\n", maxValues+1), "the limit of 1000000 keys and list items"},
-		"JSON":            {"[" + strings.Repeat(`{"a":1},`, maxValues/2) + "1]", "the limit of 1000000 keys and list items"},
-		"blank lines":     {strings.Repeat("\n", maxLines+1), "the limit of 2000000 lines"},
+		"a flow list":     {"a: [" + strings.Repeat("1,", yamltree.MaxValues) + "]", "the limit of 1000000 keys and list items"},
+		"a block list":    {strings.Repeat("-\n", yamltree.MaxValues+1), "the limit of 1000000 keys and list items"},
+		"JSON":            {"[" + strings.Repeat(`{"a":1},`, yamltree.MaxValues/2) + "1]", "the limit of 1000000 keys and list items"},
+		"blank lines":     {strings.Repeat("\n", yamltree.MaxLines+1), "the limit of 2000000 lines"},
 		"brackets":        {strings.Repeat("[", 10_001), "nesting limit of 10000"},
 		"routes":          {web + "routes: [" + strings.Repeat("1,", maxSections+1) + "]", "100001 items, but the limit is 100000"},
 		"listeners":       {"listeners: [" + strings.Repeat("1,", maxPeers+1) + "]", "10001 items, but the limit is 10000"},

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // Canonical returns a valid text of the API as JSON with the same meaning: sorted keys, no comments, and no name.
@@ -36,7 +38,7 @@ var bare = regexp.MustCompile(`^(true|false|(0|[1-9]\d{0,15})(\.\d+)?)$`)
 
 func canonical(n *yaml.Node) any {
 	switch {
-	case n == nil || isNull(n):
+	case n == nil || yamltree.IsNull(n):
 		return nil
 	case n.Kind == yaml.SequenceNode:
 		list := make([]any, len(n.Content))
@@ -47,11 +49,11 @@ func canonical(n *yaml.Node) any {
 	case n.Kind == yaml.MappingNode:
 		merged, own := map[string]any{}, map[string]any{}
 		for pair := range slices.Chunk(n.Content, 2) {
-			if !isMerge(pair[0]) {
+			if !yamltree.IsMerge(pair[0]) {
 				own[pair[0].Value] = canonical(pair[1])
 				continue
 			}
-			for _, from := range slices.Backward(mergeSources(pair[1])) {
+			for _, from := range slices.Backward(yamltree.MergeSources(pair[1])) {
 				keys, _ := canonical(from).(map[string]any)
 				maps.Copy(merged, keys)
 			}

@@ -7,6 +7,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/http/httpguts"
+
+	"weir/config/internal/yamltree"
 )
 
 // checker looks at a decoded Config for what needs more than one value to see.
@@ -27,8 +29,8 @@ func (k *checker) fault(path, format string, args ...any) {
 	if k.faults.paths[path] {
 		return
 	}
-	n, _ := locate(k.root, path)
-	k.faults.add(placeOf(n), path, format, args...)
+	n, _ := yamltree.Locate(k.root, path)
+	k.faults.add(yamltree.PlaceOf(n), path, format, args...)
 }
 
 // report records problem, unless it is empty.
@@ -40,7 +42,7 @@ func (k *checker) report(path, problem string) {
 
 // given says whether the file gives a value for path, right or wrong.
 func (k *checker) given(path string) bool {
-	_, given := locate(k.root, path)
+	_, given := yamltree.Locate(k.root, path)
 	return given || k.faults.paths[path]
 }
 
@@ -59,8 +61,8 @@ func (k *checker) faultyBelow(path string) bool {
 
 // line returns the line on which the value at path stands, for a message.
 func (k *checker) line(path string) string {
-	n, _ := locate(k.root, path)
-	return k.faults.line(placeOf(n).line)
+	n, _ := yamltree.Locate(k.root, path)
+	return k.faults.line(yamltree.PlaceOf(n).Line)
 }
 
 var nameForm = regexp.MustCompile(`^([A-Za-z0-9_.-]{3,128}|[A-Za-z0-9_-][A-Za-z0-9_.-]?|\.[A-Za-z0-9_-])$`) // but not . and .., which URLs swallow

@@ -130,8 +130,6 @@ func (c *Config) warnOfBodies(warn warnFunc) {
 		case r.IgnoreBody || !reads:
 		case r.OnlyDecides() && c.hasForwardAuth():
 			warn(path, "the route's limits or usage depend on the body, which forward auth does not send, so those requests get 500; set `ignore_body: true`, or proxy the route")
-		case len(r.Request.JSON.Rename) > 0:
-			warn(path+".request.json.rename", "policies read the body before its fields are renamed: make sure the policies check both the old and the new name")
 		}
 	}
 }

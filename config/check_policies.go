@@ -9,18 +9,19 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/expr"
 	"weir/limiter"
 )
 
 // checkPolicies gives policies what they inherit, and checks them.
 func (k *checker) checkPolicies() {
-	list, _ := locate(k.root, "policies")
+	list, _ := yamltree.Locate(k.root, "policies")
 	texts := make([]policyText, len(k.c.Policies))
 	for i := range texts {
 		n := list
-		if list.Kind == yaml.SequenceNode && i < len(list.Content) && follow(list.Content[i]) != nil {
-			n = follow(list.Content[i])
+		if list.Kind == yaml.SequenceNode && i < len(list.Content) && yamltree.Follow(list.Content[i]) != nil {
+			n = yamltree.Follow(list.Content[i])
 		}
 		texts[i] = policyText{node: n, path: fmt.Sprintf("policies[%d]", i), faults: k.faults}
 	}
@@ -64,8 +65,8 @@ func (b *policySet) checkName(i int) {
 	if b.policies[j].api {
 		where = "another policy created through the API"
 	} else if t := b.text(j); t != nil {
-		n, _ := locate(t.node, "name")
-		where = fmt.Sprintf("%s on line %s", cmp.Or(t.path, "another policy"), t.faults.line(placeOf(n).line))
+		n, _ := yamltree.Locate(t.node, "name")
+		where = fmt.Sprintf("%s on line %s", cmp.Or(t.path, "another policy"), t.faults.line(yamltree.PlaceOf(n).Line))
 	}
 	b.fault(i, "name", "the name %s is already used by %s: choose another name", quote(name), where)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/printable"
 )
 
@@ -61,7 +62,7 @@ func (k *checker) checkPressure(b *Backpressure, path string) {
 }
 
 // gives says whether a key of backpressure is to be checked: always in a file, and in a section laid over another if it is there.
-func (k *checker) gives(key string) bool { return !k.over || lookup(k.root, key, 0) != nil }
+func (k *checker) gives(key string) bool { return !k.over || yamltree.Lookup(k.root, key) != nil }
 
 // checkSignals checks that there is a signal if something goes by load. The fault is of the key that brought it about.
 func (k *checker) checkSignals(b *Backpressure, path string) {

@@ -39,7 +39,8 @@ routes:
 	for route, want := range map[string]string{
 		"{name: b, match: {path: /ops/b, listeners: [inner]}, respond: {}}":        "no request reaches the route b",
 		"{name: b, match: {path: /ops/b}, respond: {}}":                            "",
-		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "on other listeners too",
+		"{name: b, match: {path: '/v1/*'}, pool: p, rewrite: {strip_prefix: /v1}}": "",
+		"{name: b, pool: p}": "skip the listeners of the route ops through the route b (for example, GET /example at the listener web)",
 	} {
 		c, err := Parse("test.yaml", []byte(head+route), func(string) (string, bool) { return "", false })
 		if err != nil {

@@ -3,7 +3,6 @@ package config
 import (
 	"reflect"
 	"regexp"
-	"slices"
 
 	"weir/internal/credential"
 )
@@ -45,19 +44,4 @@ func (d *decoder) noteUses(t reflect.Type, written string) {
 		return value, true
 	}
 	expand(written, note, "text")
-}
-
-// variablesFor returns the variables to build a copy with. Another gateway's copy gets only those that c's own routes, pools and
-// other visible settings use, so that it can't put a secret into a warning.
-func (c *Config) variablesFor(saved *savedInputs) func(string) (string, bool) {
-	return func(name string) (string, bool) {
-		if value, isSaved := saved.Variables[name]; isSaved {
-			return value, true
-		}
-		isInPattern := func(s Substitution) bool { return s.Written == "${"+name+"}" }
-		if saved.IsFromPeer && !c.source.uses.visible[name] && !slices.ContainsFunc(c.source.variables, isInPattern) {
-			return "", false
-		}
-		return c.source.env(name)
-	}
 }

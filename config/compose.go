@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // Included files, shared settings and address lists are written out in one tree before anything is decoded. So every check,
@@ -54,13 +56,14 @@ func (spans fileSpans) resolve(main string, line int) (string, int) {
 
 // composition is what a Config remembers of how its tree was put together.
 type composition struct {
-	inputs    *Inputs
-	spans     fileSpans
-	warnings  map[string]string   // by the path of the key
-	denyFiles map[string]bool     // the address lists that some deny names
-	variables []Substitution      // in the names of files and of shared settings
-	itemLines map[string][]int    // the line of each item, by section; nil without include
-	shared    map[int][]SharedUse // by the index of the route
+	inputs      *Inputs
+	spans       fileSpans
+	warnings    map[string]string   // by the path of the key
+	emptyDenies map[string]bool     // the keys that name a deny file without addresses
+	denyFiles   map[string]bool     // the address lists that some deny names
+	variables   []Substitution      // in the names of files and of shared settings
+	itemLines   map[string][]int    // the line of each item, by section; nil without include
+	shared      map[int][]SharedUse // by the index of the route
 }
 
 // composer builds the tree. It copies the nodes that it changes, because aliases may share them.
@@ -77,10 +80,11 @@ type composer struct {
 func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), faults *faultList) *composer {
 	c := &composer{env: env, faults: faults, main: main}
 	c.composition = composition{
-		inputs:    inputs,
-		warnings:  map[string]string{},
-		denyFiles: map[string]bool{},
-		shared:    map[int][]SharedUse{},
+		inputs:      inputs,
+		warnings:    map[string]string{},
+		emptyDenies: map[string]bool{},
+		denyFiles:   map[string]bool{},
+		shared:      map[int][]SharedUse{},
 	}
 	return c
 }
@@ -93,7 +97,7 @@ func (c *composer) compose(root *yaml.Node) *yaml.Node {
 }
 
 func (c *composer) fault(n *yaml.Node, path, format string, args ...any) {
-	c.faults.add(placeOf(n), path, format, args...)
+	c.faults.add(yamltree.PlaceOf(n), path, format, args...)
 }
 
 // open reads the file that node n names, and returns the offset of its lines in the tree.
@@ -121,8 +125,8 @@ func (c *composer) addSpan(name string, text []byte) (offset int) {
 	if n := len(c.spans); n > 0 {
 		offset = c.spans[n-1].offset + c.spans[n-1].lines + 1 // the parser places a missing last value after the last line
 	}
-	plain, _ := plainText(text, &faultList{}) // whoever parses the text reports its faults
-	c.spans = append(c.spans, fileSpan{name: name, offset: offset, lines: countLines(plain)})
+	plain, _ := new(yamltree.Reader).PlainText(text) // whoever parses the text reports its faults
+	c.spans = append(c.spans, fileSpan{name: name, offset: offset, lines: yamltree.CountLines(plain)})
 	c.faults.spans = c.spans
 	c.bytes += len(text)
 	return offset
@@ -143,8 +147,8 @@ func (c *composer) admit(added, n *yaml.Node, path string) bool {
 
 // weigh counts the nodes that n stands for. A long text counts as several.
 func weigh(n *yaml.Node) int {
-	n = follow(n)
-	total := 1 + len(n.Value)/(maxAliasedBytes/maxComposed)
+	n = yamltree.Follow(n)
+	total := 1 + len(n.Value)/(yamltree.MaxAliasedBytes/maxComposed)
 	for _, child := range n.Content {
 		total += weigh(child)
 	}
@@ -160,7 +164,7 @@ func (c *composer) text(n *yaml.Node, path string) (text string, ok bool) {
 	case problem != "":
 	case empty != "":
 		problem = "the variable " + empty + " is empty: give it a value"
-	case text == "" || isNull(n):
+	case text == "" || yamltree.IsNull(n):
 		problem = "is empty: set a value, or remove it if that is intended"
 	}
 	if problem != "" {
@@ -181,7 +185,7 @@ func (c *composer) oneOrMore(n *yaml.Node, path string) (items []*yaml.Node) {
 		c.fault(n, path, "is empty: set a value, or remove it if that is intended")
 	}
 	for _, item := range n.Content {
-		items = append(items, follow(item))
+		items = append(items, yamltree.Follow(item))
 	}
 	return items
 }
@@ -191,9 +195,9 @@ func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
 	first := map[string]*yaml.Node{}
 	var merged []*yaml.Node
 	for i := 0; i+1 < len(m.Content); i += 2 {
-		switch key := follow(m.Content[i]); {
-		case isMerge(key):
-			merged = append(merged, mergeSources(m.Content[i+1])...)
+		switch key := yamltree.Follow(m.Content[i]); {
+		case yamltree.IsMerge(key):
+			merged = append(merged, yamltree.MergeSources(m.Content[i+1])...)
 		case first[key.Value] != nil:
 			c.fault(key, path, "the key %s appears twice, first on line %s: remove one", quote(key.Value), c.faults.line(first[key.Value].Line))
 		default:
@@ -202,13 +206,13 @@ func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
 		}
 	}
 	for _, from := range merged {
-		if follow(from).Kind != yaml.MappingNode {
+		if yamltree.Follow(from).Kind != yaml.MappingNode {
 			c.fault(from, path, "<< requires an alias of a mapping: use <<: *name")
 			continue
 		}
-		for _, key := range c.keysOf(follow(from), path) {
+		for _, key := range c.keysOf(yamltree.Follow(from), path) {
 			if valueAt(m, key.Value) == nil {
-				c.fault(from, path, "merge keys exceed the nesting limit of %d", maxMerge)
+				c.fault(from, path, "merge keys exceed the nesting limit of %d", yamltree.MaxMerge)
 			} else if first[key.Value] == nil {
 				first[key.Value] = key
 				keys = append(keys, key)
@@ -219,7 +223,7 @@ func (c *composer) keysOf(m *yaml.Node, path string) (keys []*yaml.Node) {
 }
 
 // valueAt returns what a key of a mapping stands for, or nil.
-func valueAt(m *yaml.Node, key string) *yaml.Node { return follow(lookup(m, key, 0)) }
+func valueAt(m *yaml.Node, key string) *yaml.Node { return yamltree.Follow(yamltree.Lookup(m, key)) }
 
 // withContent returns a copy of n with other children.
 func withContent(n *yaml.Node, content []*yaml.Node) *yaml.Node {
@@ -232,7 +236,7 @@ func withContent(n *yaml.Node, content []*yaml.Node) *yaml.Node {
 func withPair(m *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 	content := slices.Clone(m.Content)
 	for i := 0; i+1 < len(content); i += 2 {
-		if follow(content[i]).Value == key {
+		if yamltree.Follow(content[i]).Value == key {
 			content[i+1] = value
 			return withContent(m, content)
 		}
@@ -249,8 +253,8 @@ func withEachItem(root *yaml.Node, section string, change func(i int, item *yaml
 	}
 	items := slices.Clone(list.Content)
 	for i, item := range items {
-		if follow(item).Kind == yaml.MappingNode {
-			items[i] = change(i, follow(item))
+		if yamltree.Follow(item).Kind == yaml.MappingNode {
+			items[i] = change(i, yamltree.Follow(item))
 		}
 	}
 	return withPair(root, section, withContent(list, items))

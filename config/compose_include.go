@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // includedSections are the lists that an included file may add to.
@@ -38,7 +40,7 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 	c.itemLines = map[string][]int{}
 	for _, section := range includedSections {
 		list := valueAt(root, section)
-		if list == nil || isNull(list) {
+		if list == nil || yamltree.IsNull(list) {
 			list = &yaml.Node{Kind: yaml.SequenceNode, Line: patterns.Line, Column: patterns.Column}
 		}
 		items := slices.Concat(list.Content, added[section])
@@ -112,8 +114,6 @@ func (c *composer) matches(n *yaml.Node, path string) []string {
 	found := c.inputs.search(pattern)
 	if found.Err != nil {
 		c.fault(n, path, "%v", found.Err)
-	} else if len(found.Files) == 0 {
-		c.warnings[path] = "no file matches " + n.Value + ", so routes and limits may be missing: add a file, or remove the pattern"
 	}
 	return found.Files
 }
@@ -158,7 +158,7 @@ func (c *composer) collectSections(part *yaml.Node, added map[string][]*yaml.Nod
 		case !slices.Contains(includedSections, key.Value):
 			c.fault(key, "", "an included file cannot have the key %s, only %s%s",
 				quote(key.Value), strings.Join(includedSections, ", "), didYouMean(key.Value, includedSections))
-		case isNull(list):
+		case yamltree.IsNull(list):
 			c.fault(key, key.Value, "is empty, so the file may be incomplete; use `%s: []` if that is intended", key.Value)
 		case list.Kind != yaml.SequenceNode:
 			c.fault(list, key.Value, "expected a list, but found %s: use a list whose items start with -", describe(list))

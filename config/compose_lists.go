@@ -6,6 +6,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/iprange"
 )
 
@@ -37,7 +38,7 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 	denies := strings.HasSuffix(path, ".deny")
 	var items []*yaml.Node
 	for _, item := range list.Content {
-		n := follow(item)
+		n := yamltree.Follow(item)
 		if !strings.HasPrefix(n.Value, listPrefix) {
 			items = append(items, item)
 			continue
@@ -61,8 +62,8 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 			items = append(items, addresses.Content...)
 		case !denies:
 			r.fault(n, path, "the file %s contains no addresses: add one, or remove the file from the list", file)
-		default:
-			r.warnings[path] = "the file " + file + " contains no addresses, so no client is denied: check that the file is complete"
+		default: // A deny file may be empty, although the key may not.
+			r.emptyDenies[path] = true
 		}
 	}
 	return withContent(list, items)
@@ -75,9 +76,11 @@ func (r listReader) parse(file string, n *yaml.Node, path string) *yaml.Node {
 	if !ok {
 		return nil
 	}
-	faults := &faultList{file: file}
-	text, ok := plainText(saved, faults)
+	var reader yamltree.Reader
+	text, ok := reader.PlainText(saved)
 	if !ok {
+		faults := &faultList{file: file}
+		faults.addProblems(&reader)
 		r.faults.list = append(r.faults.list, faults.list...)
 		return nil
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // YAML's << doesn't combine values: a mapping's own key replaces the merged one. This file finds the access controls that a
@@ -55,7 +57,7 @@ func (c *composer) noteReplacedGuards(i int, written, result *yaml.Node, defined
 func (c *composer) replacedUses(i int, route *yaml.Node) (names []string) {
 	for _, use := range allValuesBelow(route, []string{useKey}, 0) {
 		for _, n := range itemsOf(use) {
-			name, _ := (&decoder{env: c.env}).resolve(follow(n).Value, false, &field{}) // A name that is invalid has no settings.
+			name, _ := (&decoder{env: c.env}).resolve(yamltree.Follow(n).Value, false, &field{}) // A name that is invalid has no settings.
 			if !slices.ContainsFunc(c.shared[i], func(u SharedUse) bool { return u.Name == name }) {
 				names = append(names, name)
 			}
@@ -80,7 +82,7 @@ func keepsGuard(own, shared *yaml.Node, path string) bool {
 
 // itemsOf returns the items of a list, or any other value but null as a list of one.
 func itemsOf(n *yaml.Node) []*yaml.Node {
-	if n.Kind == yaml.SequenceNode || isNull(n) {
+	if n.Kind == yaml.SequenceNode || yamltree.IsNull(n) {
 		return n.Content
 	}
 	return []*yaml.Node{n}
@@ -88,11 +90,11 @@ func itemsOf(n *yaml.Node) []*yaml.Node {
 
 // hasMerge reports whether a mapping, or a mapping within it, has the key <<.
 func hasMerge(m *yaml.Node) bool {
-	m = follow(m)
+	m = yamltree.Follow(m)
 	if m == nil || m.Kind != yaml.MappingNode {
 		return false
 	}
-	return slices.ContainsFunc(m.Content, func(n *yaml.Node) bool { return isMerge(n) || hasMerge(n) })
+	return slices.ContainsFunc(m.Content, func(n *yaml.Node) bool { return yamltree.IsMerge(n) || hasMerge(n) })
 }
 
 // valueBelow is valueAt for nested keys. m may be nil.
@@ -105,16 +107,16 @@ func valueBelow(m *yaml.Node, keys []string) *yaml.Node {
 
 // allValuesBelow is valueBelow, but also returns the merged values that others replace.
 func allValuesBelow(m *yaml.Node, keys []string, depth int) (all []*yaml.Node) {
-	m = follow(m)
+	m = yamltree.Follow(m)
 	if m != nil && len(keys) == 0 {
 		return []*yaml.Node{m}
 	}
-	if m == nil || m.Kind != yaml.MappingNode || depth > maxMerge {
+	if m == nil || m.Kind != yaml.MappingNode || depth > yamltree.MaxMerge {
 		return nil
 	}
 	for i := 0; i+1 < len(m.Content); i += 2 {
-		if key := follow(m.Content[i]); isMerge(key) {
-			for _, from := range mergeSources(m.Content[i+1]) {
+		if key := yamltree.Follow(m.Content[i]); yamltree.IsMerge(key) {
+			for _, from := range yamltree.MergeSources(m.Content[i+1]) {
 				all = append(all, allValuesBelow(from, keys, depth+1)...)
 			}
 		} else if key.Value == keys[0] {

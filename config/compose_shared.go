@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // joinedLists are the lists of a route that add up, so that a route can't drop a shared item by adding its own.
@@ -81,7 +83,7 @@ func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
 
 // readSettings returns the entries of route_settings by name.
 func (c *composer) readSettings(section *yaml.Node) map[string]sharedSettings {
-	if section == nil || isNull(section) {
+	if section == nil || yamltree.IsNull(section) {
 		return nil
 	}
 	if section.Kind != yaml.MappingNode {
@@ -116,7 +118,7 @@ func (c *composer) checkSharedKeys(entry *yaml.Node, path string) (keys []string
 			c.fault(key, path, "%s cannot be shared: set it on the route", key.Value)
 		case l.byKey[key.Value] == nil:
 			c.fault(key, path, "unknown route key %s%s", quote(key.Value), didYouMean(key.Value, l.keys))
-		case isNull(value) || value.Kind != yaml.ScalarNode && len(value.Content) == 0:
+		case yamltree.IsNull(value) || value.Kind != yaml.ScalarNode && len(value.Content) == 0:
 			c.fault(key, under(path, key.Value), "is empty: set a value, or remove the key if that is intended")
 		}
 	}
@@ -138,7 +140,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		return later
 	case later == nil:
 		return earlier
-	case isNull(later), m.overrides && !slices.Contains(joinedLists, key) && m.isBlank(later) && !m.isBlank(earlier):
+	case yamltree.IsNull(later), m.overrides && !slices.Contains(joinedLists, key) && m.isBlank(later) && !m.isBlank(earlier):
 		m.fault(later, under(m.path, key), "is empty, which would drop the shared value on line %s: set a value, or remove the key",
 			m.faults.line(earlier.Line))
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
@@ -152,7 +154,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 	case slices.Contains(joinedLists, key):
 		return joinLists(earlier, later, key)
 	case !m.overrides && !sameValue(earlier, later):
-		if _, settled := locate(m.route, key); !settled {
+		if _, settled := yamltree.Locate(m.route, key); !settled {
 			m.fault(m.use, under(m.path, useKey), "the shared settings have conflicting values for %s, on line %s and "+
 				"on line %s: remove one, or set it in the route", key, m.faults.line(earlier.Line), m.faults.line(later.Line))
 		}
@@ -172,14 +174,14 @@ func (m merger) isBlank(n *yaml.Node) bool {
 // checkOptional refuses an auth section whose `optional` would waive what another section demands, unless the route decides.
 func (m merger) checkOptional(auth, other *yaml.Node) {
 	optional := valueAt(auth, "optional")
-	if _, settled := locate(m.route, "auth.optional"); settled || optional == nil || valueAt(other, "optional") != nil {
+	if _, settled := yamltree.Locate(m.route, "auth.optional"); settled || optional == nil || valueAt(other, "optional") != nil {
 		return
 	}
 	if text, _ := expand(optional.Value, m.env, "text"); !strings.EqualFold(strings.TrimSpace(text), "true") {
 		return
 	}
 	for _, key := range []string{"require", "scopes", "jwt.claims"} {
-		if demand, given := locate(other, key); given {
+		if demand, given := yamltree.Locate(other, key); given {
 			m.fault(m.use, under(m.path, useKey), "auth.optional on line %s lets clients without a credential skip auth.%s on line %s: "+
 				"remove one, or set auth.optional in the route", m.faults.line(optional.Line), key, m.faults.line(demand.Line))
 			return
@@ -190,7 +192,7 @@ func (m merger) checkOptional(auth, other *yaml.Node) {
 // joinLists returns the items of both lists. A header that both set, or a refusal that both word, gets the later value.
 func joinLists(earlier, later *yaml.Node, key string) *yaml.Node {
 	for _, list := range []*yaml.Node{earlier, later} {
-		if list.Kind != yaml.SequenceNode && !isNull(list) {
+		if list.Kind != yaml.SequenceNode && !yamltree.IsNull(list) {
 			return list // the decoder reports it
 		}
 	}
@@ -209,6 +211,6 @@ func joinLists(earlier, later *yaml.Node, key string) *yaml.Node {
 }
 
 func sameValue(a, b *yaml.Node) bool {
-	a, b = follow(a), follow(b)
+	a, b = yamltree.Follow(a), yamltree.Follow(b)
 	return a.Kind == b.Kind && a.Value == b.Value && slices.EqualFunc(a.Content, b.Content, sameValue)
 }

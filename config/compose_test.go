@@ -140,7 +140,6 @@ func TestComposeMessages(t *testing.T) {
 		{main("include: ['${NOTHING}*.yaml']"), "NOTHING is empty"},
 		{main("include:"), "is empty"},
 		{main("includes: [a]"), "did you mean include?"},
-		{main("include: ['*.yml']"), "warning: main.yaml:3:11: include[0]: no file matches"},
 		{folder{"main.yaml": doorMain + "routes: [{name: all, pool: p}]", "teams/a.yaml": routeA},
 			"warning: teams/a.yaml:1:10: routes[1]: no request reaches the route a: all on line 4 of main.yaml"},
 		{shared("staff: {via: true}", "use: [staf]"), "did you mean staff?"},
@@ -159,7 +158,6 @@ func TestComposeMessages(t *testing.T) {
 		{list("deny", "10.0.0.1\n10.0."), "l.txt:2:1: routes[0].deny: this line is not a valid address"},
 		{list("allow", "10.1.0.0/1"), "has host bits set"},
 		{list("allow", "# none"), "l.txt contains no addresses"},
-		{list("deny", "# none"), "warning: main.yaml:4:35: routes[0].deny: the file l.txt contains no addresses"},
 	} {
 		t.Chdir(t.TempDir())
 		conf, err := c.files.load(t)
@@ -174,6 +172,11 @@ func TestComposeMessages(t *testing.T) {
 			t.Errorf("got %s\nwant %s", got, c.want)
 		}
 	}
+}
+
+func TestEmptyDirectoryOrDenyFileNeedsNoWarning(t *testing.T) {
+	folder{"main.yaml": doorMain + routeA, "teams/README": "Add a file for each team."}.expectWarning(t, "")
+	folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt']}]", "l.txt": "# none"}.expectWarning(t, "")
 }
 
 const guardedTeam = `routes:
@@ -306,19 +309,6 @@ func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 	}
 }
 
-func TestSiteThatReturnsFromMaintenanceWithoutItsGuards(t *testing.T) {
-	const staff = "{name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}, "
-	const site = "{name: site, match: {hosts: [a.test]}, pool: p}"
-	for routes, want := range map[string]string{site: "site replaces the maintenance page down", staff + site: ""} {
-		loadGuardedTeam(t)
-		during := folder{"teams/a.yaml": "routes: [{name: down, match: {hosts: [a.test]}, respond: {status: 503}}]"}.mustLoad(t)
-		all, suspect := folder{"teams/a.yaml": "routes: [" + routes + "]"}.mustLoad(t).OpenedSince(during)
-		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) || suspect != nil {
-			t.Errorf("%s: got %v and %v", routes, all, suspect)
-		}
-	}
-}
-
 func TestOpenedSinceAtOtherListeners(t *testing.T) {
 	loadGuardedTeam(t)
 	tied := folder{
@@ -345,12 +335,12 @@ func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
 
 func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 	const orders = "routes: [{name: orders, match: {path: '/orders/*'}, pool: p, allow: [10.0.0.1]}]"
-	const takesSome = "matches some requests meant for the route orders in teams/b.yaml"
+	const takesSome = "skip the allow list of the route orders through the route a"
 	for keys, want := range map[string]string{
 		"match: {methods: [GET]}":       takesSome,
 		"match: {hosts: [a.test]}":      takesSome,
 		"match: {path: '/{t}/users'}":   takesSome,
-		"match: {path: /orders/public}": "move a into teams/b.yaml",
+		"match: {path: /orders/public}": "",
 		"match: {methods: [OPTIONS]}":   "",
 
 		"match: {path: '/x/{id}'}, rewrite: {regex: '^/x/.*', to: '/y/{id}'}": "{id} is not expanded",
@@ -363,7 +353,7 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 	}
 	reads := "routes: [{name: a, pool: green, match: {path: '/orders/*', methods: [GET]}}]"
 	hidden := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": reads, "teams/b.yaml": strings.Replace(orders, "/*", "/admin", 1)}
-	if got := hidden.mustLoad(t).AccessWarnings(); !strings.Contains(got.Error(), takesSome) {
+	if got := hidden.mustLoad(t).AccessWarnings(); len(got) > 0 {
 		t.Errorf("with a pool of its own, the warnings are %v", got)
 	}
 	for file, warns := range map[string]bool{"teams/c.yml": true, "teams/c.YAML": true, "teams/c.yaml.txt": true, "teams/c.yaml.tmpl": false} {
@@ -436,7 +426,8 @@ func (f folder) expectWarning(t *testing.T, want string) {
 	}
 }
 
-func TestExceptionInAnotherFile(t *testing.T) {
+// An exception to a guard needs no lasting warning. The edit that adds it is an exposure if it opens the guard's application.
+func TestExceptionToAGuard(t *testing.T) {
 	const (
 		office   = ", allow: [10.0.0.1]"
 		orders   = "- {name: orders, match: {path: '/orders/*'}, pool: p" + office + "}\n"
@@ -446,37 +437,31 @@ func TestExceptionInAnotherFile(t *testing.T) {
 		health   = "- {name: health, match: {path: /health}, pool: p}\n"
 		api      = "- {name: api, match: {path: '/api/*'}, rewrite: {strip_prefix: /api}, pool: p" + office + "}\n"
 		public   = "- {name: pub, match: {path: '/pub/*'}, rewrite: {strip_prefix: /pub, prefix: /orders}, pool: p}\n"
-		want     = "the route export serves some paths of the route orders in teams/1.yaml without the same "
 	)
 	edit := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
-	for _, c := range []struct {
-		files []string
-		want  string
-	}{
-		{[]string{export, orders}, want + "allow list"},
-		{[]string{export, edit(orders, "'}", "', methods: [POST]}")}, want + "allow list"},
-		{[]string{edit(export, "'}", "', hosts: [a.test]}"), orders}, want + "allow list"},
-		{[]string{export, orders, rest}, want + "allow list"},
-		{[]string{export + "- {name: put, match: {path: '/orders/{kind}/new', methods: [PUT]}, pool: p" + office + "}", orders}, want},
-		{[]string{export + "- {name: no, match: {path: '/orders/{kind}/*'}, respond: {status: 404}}", orders}, want},
-		{[]string{export, internal}, want + "listeners"},
-		{[]string{health, internal, edit(export, "'}", "', listeners: [web]}")}, want + "listeners"},
-		{[]string{health, api}, "rewrites paths to /health, which the route health forwards"},
-		{[]string{public, api}, "rewrites paths to /orders/*, which the route pub forwards"},
-		{files: []string{export + orders}},
-		{files: []string{export + internal}},
-		{files: []string{export + orders, rest}},
-		{files: []string{edit(export, "pool: p", "pool: p"+office), orders}},
-		{files: []string{edit(export, "pool: p", "pool: green"), orders}},
-		{files: []string{export, "- {name: closed, respond: {status: 404}}"}},
-		{files: []string{health + api}},
-		{files: []string{public + api}},
+	for _, c := range []struct{ exception, guards, want string }{
+		{export, orders, "GET /orders/export/example"},
+		{export, edit(orders, "'}", "', methods: [POST]}"), " /orders/export/example"},
+		{edit(export, "'}", "', hosts: [a.test]}"), orders, "GET /orders/export/example on a.test"},
+		{export, orders + rest, "GET /orders/export/example"},
+		{export, internal, "GET /orders/export/example at the listener web"},
+		{edit(export, "'}", "', listeners: [web]}"), internal, "GET /orders/export/example at the listener web"},
+		{health, api, "GET /health"},
+		{public, api, "GET /pub/example"},
+		{edit(export, "pool: p", "pool: p"+office), orders, ""},
+		{edit(export, "pool: p", "pool: p, auth: {require: [key]}"), orders, ""},
+		{edit(export, "pool: p", "pool: green"), orders, ""},
+		{export, "- {name: closed, respond: {status: 404}}", ""},
 	} {
-		f := folder{"main.yaml": withGreenPool(withListener("address: '127.0.0.1:1'"))}
-		for i, routes := range c.files {
-			f[fmt.Sprintf("teams/%d.yaml", i)] = "routes:\n" + routes
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": withGreenPool(withListener("address: '127.0.0.1:1'")), "teams/b.yaml": "routes:\n" + c.guards}.mustLoad(t)
+		after := folder{"teams/a.yaml": "routes:\n" + c.exception}.mustLoad(t)
+		if got := faultsOf(after.ExposedSince(before)); !strings.Contains(got.Error(), c.want) || (got == nil) != (c.want == "") {
+			t.Errorf("%+v: the edit exposes %v", c, got)
 		}
-		f.expectWarning(t, c.want)
+		if got := after.AccessWarnings(); len(got) > 0 {
+			t.Errorf("%+v: the warnings are %v", c, got)
+		}
 	}
 }
 

@@ -50,7 +50,7 @@ func (c *Config) RenamedCustomers(earlier map[string]string) (warnings Faults) {
 			newOwners[former] = max(newOwners[former], owner) // The result must not depend on the order of the map.
 		}
 	}
-	for _, former := range slices.Sorted(maps.Keys(newOwners))[:min(len(newOwners), maxOpenings)] {
+	for _, former := range slices.Sorted(maps.Keys(newOwners))[:min(len(newOwners), maxListed)] {
 		message := fmt.Sprintf("the customer %s has an API key of the removed customer %s, but not its quota counters, usage or "+
 			"invoices: restore the name %[2]s to keep them", newOwners[former], former)
 		warnings = append(warnings, Fault{Message: message})

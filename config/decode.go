@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/textfile"
 )
 
@@ -30,17 +31,17 @@ func (d *decoder) where() string {
 }
 
 func (d *decoder) fault(n *yaml.Node, format string, args ...any) {
-	d.faults.add(placeOf(n), d.where(), format, args...)
+	d.faults.add(yamltree.PlaceOf(n), d.where(), format, args...)
 }
 
 // value decodes n into v. A null leaves the default.
 func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
-	n = follow(n)
+	n = yamltree.Follow(n)
 	if n.Style&yaml.TaggedStyle != 0 {
 		d.fault(n, "the YAML tag %s is not supported: remove it", n.Tag)
 		return
 	}
-	if isNull(n) {
+	if yamltree.IsNull(n) {
 		return
 	}
 	switch {
@@ -90,7 +91,7 @@ func (d *decoder) structure(n *yaml.Node, v reflect.Value, f *field) {
 		d.path = append(d.path, f.key)
 		if value := v.Field(f.index); value.IsZero() && !d.faults.paths[d.where()] {
 			if given[f.key] {
-				d.fault(lookup(n, f.key, 0), "is empty; set `%s: …` (%s)", f.key, f.doc)
+				d.fault(yamltree.Lookup(n, f.key), "is empty; set `%s: …` (%s)", f.key, f.doc)
 			} else {
 				d.fault(n, "is missing; set `%s: …` (%s)", f.key, f.doc)
 			}
@@ -114,12 +115,12 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 	merged := depth > 0
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, value := follow(n.Content[i]), n.Content[i+1]
+		key, value := yamltree.Follow(n.Content[i]), n.Content[i+1]
 		if key == nil || key.Kind != yaml.ScalarNode {
 			d.fault(n.Content[i], "a key must be a plain string, as in `key: value`")
 			continue
 		}
-		if isMerge(key) {
+		if yamltree.IsMerge(key) {
 			continue
 		}
 		if first, twice := lines[key.Value]; twice {
@@ -148,17 +149,17 @@ func (d *decoder) pairs(n *yaml.Node, v reflect.Value, l *layout, given map[stri
 // merges decodes what the << keys of a mapping bring in.
 func (d *decoder) merges(n *yaml.Node, v reflect.Value, l *layout, given map[string]bool, depth int) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if key := follow(n.Content[i]); key == nil || !isMerge(key) {
+		if key := yamltree.Follow(n.Content[i]); key == nil || !yamltree.IsMerge(key) {
 			continue
 		}
-		for _, from := range mergeSources(n.Content[i+1]) {
-			m := follow(from)
+		for _, from := range yamltree.MergeSources(n.Content[i+1]) {
+			m := yamltree.Follow(from)
 			if m == nil || m.Kind != yaml.MappingNode {
 				d.fault(n.Content[i+1], "<< requires an alias of a mapping: use <<: *name")
 				continue
 			}
-			if depth >= maxMerge {
-				d.fault(n.Content[i+1], "merge keys exceed the nesting limit of %d", maxMerge)
+			if depth >= yamltree.MaxMerge {
+				d.fault(n.Content[i+1], "merge keys exceed the nesting limit of %d", yamltree.MaxMerge)
 				return
 			}
 			d.pairs(m, v, l, given, depth+1)
@@ -228,7 +229,7 @@ func (d *decoder) list(n *yaml.Node, v reflect.Value, f *field) {
 		if at.Kind() == reflect.Struct {
 			at.Set(layoutOf(at.Type()).defaults)
 		}
-		if target := follow(item); target != nil && isNull(target) {
+		if target := yamltree.Follow(item); target != nil && yamltree.IsNull(target) {
 			d.fault(item, "the item is empty: add a value after the -, or remove it")
 		} else {
 			element := *f

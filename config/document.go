@@ -11,7 +11,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"weir/gateway/route"
+	"weir/config/internal/exposure"
+	"weir/config/internal/routeset"
+	"weir/config/internal/yamltree"
 	"weir/internal/textfile"
 )
 
@@ -45,40 +47,21 @@ type document struct {
 
 	otel otelNotes
 
-	retired    []retirement // The latest comes first. See [Config.RecordRetiredServers].
-	isFromPeer bool         // See [Config.IsFromPeer].
+	retired    []exposure.Retirement // The latest comes first. See [Config.RecordRetiredServers].
+	isFromPeer bool                  // See [Config.IsFromPeer].
 
 	// For Warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline
 	emptyGuards map[string]string // the warning for each of them
 	weakHashes  map[string]string // the warning about each password file that has some
 
-	hiderOnce        sync.Once
-	hider            func(string) string // Only a configuration without stored changes sets it.
-	tableOnce        sync.Once
-	table            *route.Table
-	applicationsOnce sync.Once
-	applications     map[string]string
-	serversOnce      sync.Once
-	servers          [][]string
-	bypassesOnce     sync.Once // each status asks for the warnings, and bypasses are costly to find
-	bypasses         []bypass
-	sitesOnce        sync.Once
-	sites            map[int]int
-	placeholdersOnce sync.Once
-	placeholders     map[string]bool
+	// Each status asks for the warnings, and these are costly to find.
+	routesOnce       sync.Once
+	routes           *routeset.Set
+	exposuresOnce    sync.Once
+	exposures        []exposure.Exposure
 	hiddenRoutesOnce sync.Once
 	hiddenRoutes     Faults
-	overlapsOnce     sync.Once
-	overlaps         overlaps
-	detoursOnce      sync.Once
-	detours          detours
-	canariesOnce     sync.Once
-	canaries         []detour
-	shortcutsOnce    sync.Once
-	shortcuts        detours
-	closedOnce       sync.Once
-	closed           []detour
 }
 
 // override is a value from a flag or a variable.
@@ -95,13 +78,13 @@ func (s *document) locate(path string) (n *yaml.Node, given bool) {
 		_ = p.read(s.text) // it has passed before
 		s.root = p.root
 	})
-	return locate(s.root, path)
+	return yamltree.Locate(s.root, path)
 }
 
 // place returns where the value at path is in the tree, or its nearest ancestor.
-func (s *document) place(path string) place {
+func (s *document) place(path string) yamltree.Place {
 	n, _ := s.locate(path)
-	return placeOf(n)
+	return yamltree.PlaceOf(n)
 }
 
 // findFile returns where an input file is: at path as seen from the working directory, or else beside the configuration.

@@ -125,19 +125,6 @@ func TestServersThatAPoolHasLeft(t *testing.T) {
 	}
 }
 
-func TestOnlyTheLatestRetirementsAreKept(t *testing.T) {
-	t.Chdir(t.TempDir())
-	c := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [{name: admin, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
-	all := []retirement{{Server: "pool p", Path: "/*"}}
-	for n := range maxRetired + 1 {
-		left := retirement{Server: fmt.Sprint("10.0.0.1:", n), Path: "/*"}
-		all = append(all, left, left)
-	}
-	if kept := c.stillRetired(all); len(kept) != maxRetired || kept[0].Server != "10.0.0.1:0" || kept[maxRetired-1].Server != "10.0.0.1:9999" {
-		t.Errorf("kept %d, from %v to %v", len(kept), kept[0], kept[len(kept)-1])
-	}
-}
-
 func TestRollbackOfManySites(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var active *Config

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 var twoPoolsAndListeners = strings.Replace(withGreenPool(doorMain), "listeners: [", "listeners: [{name: inner, address: '127.0.0.1:8001'}, ", 1)
@@ -87,9 +88,9 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		"an internal path that leaves a site": {ops + site + alias, onGreen(ops+site) + alias, exposed},
 		"an internal path that moves along":   {ops + site + alias, onGreen(ops + site + alias), ""},
 		"an internal path that is widened":    {replace(ops, "/*", "/users/*") + site + alias, ops + site + alias, ""},
-		"an internal path that is published":  {ops + site, ops + site + replace(narrow, "static", "admin"), ""},
+		"an internal path that is published":  {ops + site, ops + site + replace(narrow, "static", "admin"), exposed},
 		"a public alias of an internal site":  {replace(ops, ", path: '/admin/*'", ""), replace(ops, ", path: '/admin/*'", "") + alias, exposed},
-		"a guard beside a second site":        {site + alias, admin + site + alias, "the new route admin protects /admin/* only on its own hosts"},
+		"a guard beside a second site":        {site + alias, admin + site + alias, ""},
 		"a refusal on a site with listeners":  {refusal + replace(site, "]}", "], listeners: [web]}"), refusal + replace(site, "]}", ", b.test], listeners: [web]}"), exposed},
 		"a guard for both sites":              {site + alias, replace(admin, "a.test", "a.test, b.test") + site + alias, ""},
 		"a guard for a third site":            {admin + site + alias + third, admin + replace(onAlias, "b.test", "c.test") + site + alias + third, ""},
@@ -144,15 +145,14 @@ func TestProtectedRouteThatIsRenamedAndMovedWithoutItsGuard(t *testing.T) {
 	}
 }
 
-func TestMaintenancePageGetsOneWarning(t *testing.T) {
+func TestMaintenancePageNeedsNoWarning(t *testing.T) {
 	t.Chdir(t.TempDir())
 	c := folder{
 		"main.yaml":    doorMain,
 		"teams/0.yaml": "routes: [{name: down, respond: {status: 503}}]",
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p}, {name: b, pool: p}]\npolicies: [{name: few, limit: 5, routes: [a]}]",
 	}.mustLoad(t)
-	const want = "no request reaches the routes a in teams/a.yaml"
-	if got := c.AccessWarnings(); len(got) != 1 || !strings.Contains(got.Error(), want) {
+	if got := c.Warnings(time.Now()); len(got) > 0 {
 		t.Errorf("got %v", got)
 	}
 }

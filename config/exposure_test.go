@@ -88,7 +88,7 @@ func TestLimitThatIsLostWithItsRoute(t *testing.T) {
 		isRefused                 bool
 	}{
 		{own: bulk + policy, others: rest, edited: "-", want: "without the original policy few"},
-		{own: bulk + policy, others: rest, edited: "routes: []"},
+		{own: bulk + policy, others: rest, edited: "routes: []", want: "without the original policy few"},
 		{own: bulk, others: rest + "plans: [{name: free, routes: [rest]}]", edited: "-", want: "exclusion from the plan free", isRefused: true},
 		{own: bulk, others: rest + "plans: [{name: free, routes: [rest]}]", edited: "routes: []", want: "exclusion from the plan free"},
 	} {
@@ -164,27 +164,6 @@ func TestChallengesDoNotSkipClientCertificates(t *testing.T) {
 	}
 }
 
-func TestWarningsOfReach(t *testing.T) {
-	const staff = "routes:\n- {name: staff, match: {hosts: [staff.test], path: '/api/*', listeners: [other]}, pool: p}\n"
-	const shop = "- {name: shop, match: {hosts: [shop.test]}, pool: p}\n"
-	const published = "- {name: api, match: {hosts: [shop.test], path: '/api/*'}, pool: p}\n"
-	const keyed = "routes: [{name: keyed, match: {path: /k}, pool: p, auth: {require: [key]}}]"
-	for text, want := range map[string]string{
-		routeA + "plans: [{name: free}]":              "such as keyed in teams/a.yaml",
-		routeA + "plans: [{name: free, routes: [a]}]": "",
-		"plans: [{name: free}]":                       "",
-		staff + shop:                                  "for the hosts of the route shop, which",
-		staff + strings.Replace(published, "'}", "', listeners: [other]}", 1) + shop: "",
-		staff + published + shop: "",
-	} {
-		t.Chdir(t.TempDir())
-		c := folder{"main.yaml": withListener("address: '127.0.0.1:1'"), "teams/a.yaml": keyed, "teams/b.yaml": text}.mustLoad(t)
-		if got := c.AccessWarnings(); !strings.Contains(got.Error(), want) || want == "" && len(got) > 0 {
-			t.Errorf("%s: got %v, want %q", text, got, want)
-		}
-	}
-}
-
 func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
 	for _, c := range []struct{ kept, lost, want string }{
 		{"plans:\n- name: free\n", "  routes: [staff]\n", "the plan free has lost some of its settings (routes)"},
@@ -205,12 +184,12 @@ func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
 
 func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
 	for text, want := range map[string]string{
-		"policies: [{name: few, limit: 5%s}]": "so it now limits all of them",
+		"policies: [{name: few, limit: 5%s}]": "",
 		"plans: [{name: free%s}]":             "so it now allows all of them",
 	} {
 		loadGuardedTeam(t)
 		before := folder{"teams/b.yaml": fmt.Sprintf(text, ", routes: [rest]")}.mustLoad(t)
-		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), want) {
+		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
 			t.Errorf("got %v, want %q", all, want)
 		}
 	}

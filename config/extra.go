@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/printable"
 )
 
@@ -28,7 +29,7 @@ func ExtraName(text []byte) string {
 	if root == nil {
 		return ""
 	}
-	if n := lookup(root, "name", 0); n != nil && n.Kind == yaml.ScalarNode && !isNull(n) {
+	if n := yamltree.Lookup(root, "name"); n != nil && n.Kind == yaml.ScalarNode && !yamltree.IsNull(n) {
 		return n.Value
 	}
 	return ""
@@ -95,11 +96,11 @@ func decodeExtra(x *Extra) (Policy, policyText) {
 // readExtra returns the keys of a text, or nil with the reason recorded.
 func readExtra(text []byte, faults *faultList) *yaml.Node {
 	if len(text) > maxExtra {
-		faults.add(start, "", "the input is %d bytes, but a %s can be at most %v", len(text), faults.body.one, Size(maxExtra))
+		faults.add(yamltree.Start, "", "the input is %d bytes, but a %s can be at most %v", len(text), faults.body.one, Size(maxExtra))
 		return nil
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		faults.add(start, "", "%s", faults.empty())
+		faults.add(yamltree.Start, "", "%s", faults.empty())
 		return nil
 	}
 	root := readTree(text, faults)
@@ -107,11 +108,11 @@ func readExtra(text []byte, faults *faultList) *yaml.Node {
 		return nil
 	}
 	if root.Kind != yaml.MappingNode {
-		faults.add(placeOf(root), "", "found %s instead of a %s object: %s", describe(root), faults.body.one, faults.body.example)
+		faults.add(yamltree.PlaceOf(root), "", "found %s instead of a %s object: %s", describe(root), faults.body.one, faults.body.example)
 		return nil
 	}
 	if alias := firstAlias(root); alias != nil {
-		faults.add(placeOf(alias), "", "the alias *%s is not supported here: replace it with its value", alias.Value)
+		faults.add(yamltree.PlaceOf(alias), "", "the alias *%s is not supported here: replace it with its value", alias.Value)
 		return nil
 	}
 	return root
@@ -175,7 +176,7 @@ func (k *checker) readPressure(was *Backpressure) *Backpressure {
 	}
 	v, l := reflect.ValueOf(&b).Elem(), layoutOf(reflect.TypeFor[Backpressure]())
 	for i := range l.fields {
-		if f := &l.fields[i]; lookup(k.root, f.key, 0) != nil {
+		if f := &l.fields[i]; yamltree.Lookup(k.root, f.key) != nil {
 			v.Field(f.index).Set(l.defaults.Field(f.index))
 		}
 	}
@@ -192,8 +193,8 @@ func (k *checker) readPressure(was *Backpressure) *Backpressure {
 // would end the sharing of permits.
 func (k *checker) keepSharing(b, was *Backpressure) {
 	replaced := func(key string) bool {
-		n := follow(lookup(k.root, key, 0))
-		return n != nil && !isNull(n)
+		n := yamltree.Follow(yamltree.Lookup(k.root, key))
+		return n != nil && !yamltree.IsNull(n)
 	}
 	if replaced("concurrency") {
 		b.Concurrency.Scope = was.Concurrency.Scope

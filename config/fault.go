@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/suggest"
 )
 
@@ -59,20 +60,28 @@ type faultList struct {
 }
 
 // add records a fault of the value at path. The message is one line, prefixed with the path.
-func (l *faultList) add(p place, path, format string, args ...any) {
+func (l *faultList) add(p yamltree.Place, path, format string, args ...any) {
 	l.mark(path)
 	if l.full() || l.ignored != nil && l.ignored.MatchString(path) {
 		return
 	}
-	if l.spans == nil && l.lines > 0 && p.line > l.lines { // the library places what is missing at the end behind it
-		p = place{l.lines, 1}
+	if l.spans == nil && l.lines > 0 && p.Line > l.lines { // the library places what is missing at the end behind it
+		p = yamltree.Place{Line: l.lines, Col: 1}
 	}
 	message := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
 	if path != "" {
 		message = path + ": " + message
 	}
-	file, line := l.spans.resolve(l.file, p.line)
-	l.list = append(l.list, Fault{File: file, Line: line, Col: p.col, Path: path, Message: message})
+	file, line := l.spans.resolve(l.file, p.Line)
+	l.list = append(l.list, Fault{File: file, Line: line, Col: p.Col, Path: path, Message: message})
+}
+
+// addProblems records why r could not read a text.
+func (l *faultList) addProblems(r *yamltree.Reader) {
+	l.lines = cmp.Or(r.Lines, l.lines)
+	for _, p := range r.Problems {
+		l.add(p.At, "", "%s", p.Message)
+	}
 }
 
 // line returns what follows the word "line" in a message: "12", or "12 of teams/a.yaml" if there are several files.

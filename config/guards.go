@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // This file finds empty guards. A guard is a key with the tag opens: its default lets in more than its values do. A template or a
@@ -46,7 +48,7 @@ func (k *checker) checkGuards() {
 	}
 	k.findEmptyGuards(k.root, reflect.ValueOf(k.c).Elem(), "", func(g emptyGuard) {
 		switch {
-		case !k.c.isOpenedBy(g, lastGuarded) || k.faultyBelow(g.path):
+		case !k.c.isOpenedBy(g, lastGuarded) || k.faultyBelow(g.path) || k.c.source.emptyDenies[g.path]:
 		case g.empty == warnAlways || g.empty == warnIfWritten && g.written:
 			k.c.source.emptyGuards[g.path] = g.message()
 		default:
@@ -57,7 +59,7 @@ func (k *checker) checkGuards() {
 
 // findEmptyGuards visits the empty guards at and below node n, which was decoded into v.
 func (k *checker) findEmptyGuards(n *yaml.Node, v reflect.Value, path string, visit func(emptyGuard)) {
-	n, v = follow(n), reflect.Indirect(v)
+	n, v = yamltree.Follow(n), reflect.Indirect(v)
 	switch {
 	case n == nil || !v.IsValid():
 	case n.Kind == yaml.SequenceNode && v.Kind() == reflect.Slice && isKeys(v.Type().Elem()):
@@ -68,12 +70,12 @@ func (k *checker) findEmptyGuards(n *yaml.Node, v reflect.Value, path string, vi
 		fields := layoutOf(v.Type()).fields
 		for i := range fields {
 			f := &fields[i]
-			switch value := follow(lookup(n, f.key, 0)); {
+			switch value := yamltree.Follow(yamltree.Lookup(n, f.key)); {
 			case value == nil:
 			case len(value.Content) > 0:
 				k.findEmptyGuards(value, v.Field(f.index), under(path, f.key), visit)
 			case f.opens != "" && isEmpty(value, v.Field(f.index)):
-				written := !isNull(value) && (value.Value == "" || strings.HasSuffix(value.Value, ":-}"))
+				written := !yamltree.IsNull(value) && (value.Value == "" || strings.HasSuffix(value.Value, ":-}"))
 				visit(emptyGuard{field: f, owner: v.Addr().Interface(), path: under(path, f.key), written: written})
 			case f.opens != "":
 				if name := emptyVariable(value.Value, k.c.source.env); name != "" {
@@ -86,7 +88,7 @@ func (k *checker) findEmptyGuards(n *yaml.Node, v reflect.Value, path string, vi
 
 // isEmpty reports whether a node without children, which was decoded into v, has no value.
 func isEmpty(n *yaml.Node, v reflect.Value) bool {
-	return n.Kind != yaml.ScalarNode || isNull(n) || v.Kind() == reflect.String && v.Len() == 0
+	return n.Kind != yaml.ScalarNode || yamltree.IsNull(n) || v.Kind() == reflect.String && v.Len() == 0
 }
 
 // emptyVariable returns the name of the first variable in text that is empty and has no default, or "".

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // Bounds on policies.
@@ -71,8 +73,8 @@ func (b *policySet) fault(i int, key, format string, args ...any) {
 	if t.faults.paths[path] {
 		return
 	}
-	n, _ := locate(t.node, key)
-	t.faults.add(placeOf(n), path, format, args...)
+	n, _ := yamltree.Locate(t.node, key)
+	t.faults.add(yamltree.PlaceOf(n), path, format, args...)
 }
 
 // at returns the path of a key of the policy in its text.
@@ -96,7 +98,7 @@ func policyBit(key string) uint64 {
 // givenOf returns a bit for each policy key that has a value in mapping m, directly or by a merge key.
 func givenOf(m *yaml.Node) (given uint64) {
 	for _, f := range layoutOf(policyType).byKey {
-		if n := follow(lookup(m, f.key, 0)); n != nil && !isNull(n) {
+		if n := yamltree.Follow(yamltree.Lookup(m, f.key)); n != nil && !yamltree.IsNull(n) {
 			given |= 1 << f.index
 		}
 	}

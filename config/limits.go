@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // unnamed is the name of a policy that is alone in its file and has none.
@@ -42,19 +44,19 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		}
 		nodes, rest := splitLimits(root, faults)
 		if rest != nil && len(k.root.Content) > 0 {
-			faults.add(start, "", "%s also defines dimensions or routes: keep them in one file", k.faults.file)
+			faults.add(yamltree.Start, "", "%s also defines dimensions or routes: keep them in one file", k.faults.file)
 		} else if rest != nil {
 			k.root, k.faults = rest, faults
 			decode(rest, &c, faults)
 		}
 		if len(policies)+len(nodes) > maxSections {
-			faults.add(start, "", "there are %d policies, but the limit is %d", len(policies)+len(nodes), maxSections)
+			faults.add(yamltree.Start, "", "there are %d policies, but the limit is %d", len(policies)+len(nodes), maxSections)
 			return nil, faults.err()
 		}
 		for _, n := range nodes {
-			p, t := policyDefaults(), policyText{node: cmp.Or(follow(n), n), faults: &faultList{file: f.Name, spans: faults.spans}}
+			p, t := policyDefaults(), policyText{node: cmp.Or(yamltree.Follow(n), n), faults: &faultList{file: f.Name, spans: faults.spans}}
 			if t.node.Kind != yaml.MappingNode {
-				faults.add(placeOf(n), "", "expected a policy object, but found %s: %s", describe(t.node), policyBody.example)
+				faults.add(yamltree.PlaceOf(n), "", "expected a policy object, but found %s: %s", describe(t.node), policyBody.example)
 				continue
 			}
 			if len(nodes) == 1 {
@@ -134,19 +136,19 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	case root.Kind != yaml.MappingNode || len(withKeys(root, "name", "limit", "parent").Content) > 0:
 		return []*yaml.Node{root}, nil
 	}
-	if list, given := locate(root, "policies"); given && list.Kind == yaml.SequenceNode {
+	if list, given := yamltree.Locate(root, "policies"); given && list.Kind == yaml.SequenceNode {
 		policies = list.Content
-	} else if given && !isNull(list) {
-		faults.add(placeOf(list), "policies", "expected a list, but found %s: begin each policy with a dash", describe(list))
+	} else if given && !yamltree.IsNull(list) {
+		faults.add(yamltree.PlaceOf(list), "policies", "expected a list, but found %s: begin each policy with a dash", describe(list))
 	}
 	if rest = withKeys(root, "dimensions", "routes", "trusted_proxies", "plans"); len(rest.Content) == 0 {
 		return policies, nil
 	}
-	if routes, given := locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
+	if routes, given := yamltree.Locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
 		for i, r := range routes.Content {
-			if r = follow(r); r != nil && r.Kind == yaml.MappingNode {
+			if r = yamltree.Follow(r); r != nil && r.Kind == yaml.MappingNode {
 				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash")
-				if auth := follow(lookup(r, "auth", 0)); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
+				if auth := yamltree.Follow(yamltree.Lookup(r, "auth")); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
 					key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "auth"}
 					routes.Content[i].Content = append(routes.Content[i].Content, key, withKeys(auth, "require"))
 				}
@@ -161,7 +163,7 @@ func withKeys(m *yaml.Node, keys ...string) *yaml.Node {
 	out := *m
 	out.Content = nil
 	for _, key := range keys {
-		if v := lookup(m, key, 0); v != nil {
+		if v := yamltree.Lookup(m, key); v != nil {
 			out.Content = append(out.Content, &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: key, Line: v.Line, Column: v.Column}, v)
 		}
 	}

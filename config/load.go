@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // Parse reads a configuration from data and the files that it names, without overrides; [Source.Load] applies those. name is the file's path, or stands
@@ -48,7 +50,7 @@ func (p *parser) read(data []byte) error {
 	p.root = readTree(data, faults)
 	p.text, p.lines = data, faults.lines
 	if p.root != nil && p.root.Kind != yaml.MappingNode {
-		faults.add(placeOf(p.root), "", "expected a mapping, but found %s; set `listeners: …`", describe(p.root))
+		faults.add(yamltree.PlaceOf(p.root), "", "expected a mapping, but found %s; set `listeners: …`", describe(p.root))
 	} else if p.root != nil {
 		c := newComposer(data, p.inputs, p.env, faults)
 		p.root = c.compose(p.root)
@@ -61,7 +63,7 @@ func (p *parser) read(data []byte) error {
 func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	root := p.root
 	for _, key := range slices.Sorted(maps.Keys(overrides)) {
-		root = withValue(root, steps(key), overrides[key].text)
+		root = yamltree.WithValue(root, yamltree.Steps(key), overrides[key].text)
 	}
 	c := layoutOf(reflect.TypeFor[Config]()).defaults.Interface().(Config)
 	dir, _ := filepath.Split(p.path)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/printable"
 )
 
@@ -222,7 +223,7 @@ func (c *Config) origin(path string, over func(string) string, policies map[stri
 		return c.origin("backpressure.circuit_breaker."+key, over, policies)
 	}
 	if _, err := fmt.Sscanf(path, "policies[%d].%s", &i, &key); err == nil {
-		f := layoutOf(policyType).byKey[steps(key)[0]]
+		f := layoutOf(policyType).byKey[yamltree.Steps(key)[0]]
 		value := func(i int) any { return reflect.ValueOf(c.Policies[i]).Field(f.index).Interface() }
 		parent, inherits := policies[c.Policies[i].Parent]
 		if inherits && reflect.DeepEqual(value(i), value(parent)) {

@@ -118,9 +118,12 @@ func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)
 	for i := range c.Policies {
 		p := &c.Policies[i]
 		monthly := p.Algorithm == "quota" && p.Window.Calendar == "month" && slices.Contains(p.Dimensions, customerDimension)
-		if monthly && !p.api && p.Timezone != c.Usage.Timezone {
-			warn(fmt.Sprintf("policies[%d].timezone", i),
-				"the quota uses the time zone %s, but invoices use %s; set `timezone: %[2]s`", p.Timezone, c.Usage.Timezone)
+		if !monthly || p.api || p.Timezone == c.Usage.Timezone {
+			continue
+		}
+		path := fmt.Sprintf("policies[%d].timezone", i)
+		if _, isChosen := c.source.locate(path); !isChosen {
+			warn(path, "the quota uses the time zone %s, but invoices use %s; set `timezone: %[2]s`", p.Timezone, c.Usage.Timezone)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/yamltree"
 	"weir/internal/identity"
 )
 
@@ -102,14 +103,14 @@ type importedDomain struct {
 }
 
 func (im *importer) add(list *faultList, path, format string, args ...any) {
-	n, _ := locate(im.root, path)
-	list.add(placeOf(n), path, format, args...)
+	n, _ := yamltree.Locate(im.root, path)
+	list.add(yamltree.PlaceOf(n), path, format, args...)
 }
 
 func (im *importer) readDocument(root *yaml.Node) {
 	im.root = root
-	if root.Kind != yaml.MappingNode || lookup(root, "domain", 0) == nil && lookup(root, "descriptors", 0) == nil {
-		im.faults.add(placeOf(root), "", "not a ratelimit configuration file (expected `domain` and `descriptors`)%s", otherKind(root))
+	if root.Kind != yaml.MappingNode || yamltree.Lookup(root, "domain") == nil && yamltree.Lookup(root, "descriptors") == nil {
+		im.faults.add(yamltree.PlaceOf(root), "", "not a ratelimit configuration file (expected `domain` and `descriptors`)%s", otherKind(root))
 		return
 	}
 	im.dropMetadata(im.root, "")
@@ -129,18 +130,18 @@ func (im *importer) readDocument(root *yaml.Node) {
 
 // dropMetadata removes the free-form metadata of the descriptors below n, which the decoder has no type for.
 func (im *importer) dropMetadata(n *yaml.Node, path string) {
-	list := follow(lookup(n, "descriptors", 0))
+	list := yamltree.Follow(yamltree.Lookup(n, "descriptors"))
 	if list == nil || list.Kind != yaml.SequenceNode {
 		return
 	}
 	for i, d := range list.Content {
-		if d = follow(d); d == nil || d.Kind != yaml.MappingNode {
+		if d = yamltree.Follow(d); d == nil || d.Kind != yaml.MappingNode {
 			continue
 		}
 		at := under(path, fmt.Sprintf("descriptors[%d]", i))
 		for j := 0; j+1 < len(d.Content); j += 2 {
 			if d.Content[j].Value == "metadata" {
-				im.notes.add(placeOf(d.Content[j]), at+".metadata", "`metadata` was skipped: weir does not return dynamic metadata")
+				im.notes.add(yamltree.PlaceOf(d.Content[j]), at+".metadata", "`metadata` was skipped: weir does not return dynamic metadata")
 				d.Content = slices.Delete(d.Content, j, j+2)
 				break
 			}

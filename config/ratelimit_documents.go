@@ -1,16 +1,13 @@
 package config
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // This file finds the configuration of envoyproxy/ratelimit in YAML streams and Kubernetes manifests.
@@ -27,8 +24,8 @@ type ratelimitDocument struct {
 }
 
 func (found *ratelimitDocuments) note(file string, n *yaml.Node, format string, args ...any) {
-	at := placeOf(n)
-	found.notes = append(found.notes, Fault{File: file, Line: at.line, Col: at.col, Message: fmt.Sprintf(format, args...)})
+	at := yamltree.PlaceOf(n)
+	found.notes = append(found.notes, Fault{File: file, Line: at.Line, Col: at.Col, Message: fmt.Sprintf(format, args...)})
 }
 
 func (found *ratelimitDocuments) addFile(f Source) {
@@ -42,7 +39,7 @@ func (found *ratelimitDocuments) addFile(f Source) {
 
 func (found *ratelimitDocuments) addStream(file string, roots []*yaml.Node) {
 	for i, root := range roots {
-		if lookup(root, "apiVersion", 0) != nil {
+		if yamltree.Lookup(root, "apiVersion") != nil {
 			found.addObject(file, root)
 			continue
 		}
@@ -56,27 +53,27 @@ func (found *ratelimitDocuments) addStream(file string, roots []*yaml.Node) {
 // addObject adds the files of a ConfigMap, or of those in a list as kubectl prints it.
 func (found *ratelimitDocuments) addObject(file string, object *yaml.Node) {
 	kind := scalarAt(object, "kind")
-	name := strings.TrimSpace(kind + " " + scalarAt(lookup(object, "metadata", 0), "name"))
-	if items := follow(lookup(object, "items", 0)); items != nil && strings.HasSuffix(kind, "List") {
+	name := strings.TrimSpace(kind + " " + scalarAt(yamltree.Lookup(object, "metadata"), "name"))
+	if items := yamltree.Follow(yamltree.Lookup(object, "items")); items != nil && strings.HasSuffix(kind, "List") {
 		for _, item := range items.Content {
 			found.addObject(file, item)
 		}
 		return
 	}
-	if kind != "ConfigMap" && (kind != "" || lookup(object, "data", 0) == nil) { // the items of a ConfigMapList have no kind
+	if kind != "ConfigMap" && (kind != "" || yamltree.Lookup(object, "data") == nil) { // the items of a ConfigMapList have no kind
 		found.note(file, object, "the object %s was skipped: only the data of a ConfigMap is imported", quote(name))
 		return
 	}
-	if binary := lookup(object, "binaryData", 0); binary != nil {
+	if binary := yamltree.Lookup(object, "binaryData"); binary != nil {
 		found.note(file, binary, "the binaryData of %s was skipped: decode it, and import the files", quote(name))
 	}
-	data := follow(lookup(object, "data", 0))
+	data := yamltree.Follow(yamltree.Lookup(object, "data"))
 	if data == nil || data.Kind != yaml.MappingNode || len(data.Content) == 0 {
 		found.note(file, object, "the object %s was skipped: it has no data", quote(name))
 		return
 	}
 	for i := 0; i+1 < len(data.Content); i += 2 {
-		key, value := data.Content[i], follow(data.Content[i+1])
+		key, value := data.Content[i], yamltree.Follow(data.Content[i+1])
 		inner := fmt.Sprintf("%s (%s): %s", file, name, key.Value)
 		if value == nil || !found.addEntry(inner, value.Value) {
 			found.note(file, key, "%s in %s was skipped: it has no ratelimit descriptors", quote(key.Value), quote(name))
@@ -93,7 +90,7 @@ func (found *ratelimitDocuments) addEntry(file, text string) bool {
 		found.faults = append(found.faults, faults...)
 		return true
 	}
-	if len(roots) == 0 || lookup(roots[0], "descriptors", 0) == nil {
+	if len(roots) == 0 || yamltree.Lookup(roots[0], "descriptors") == nil {
 		return false
 	}
 	found.addStream(file, roots)
@@ -101,45 +98,10 @@ func (found *ratelimitDocuments) addEntry(file, text string) bool {
 }
 
 func scalarAt(mapping *yaml.Node, key string) string {
-	if n := follow(lookup(mapping, key, 0)); n != nil {
+	if n := yamltree.Follow(yamltree.Lookup(mapping, key)); n != nil {
 		return n.Value
 	}
 	return ""
-}
-
-// readDocuments returns the documents of a YAML stream that are not empty.
-func readDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
-	faults := &faultList{file: file}
-	data, ok := plainText(data, faults)
-	if !ok {
-		return nil, faults.list
-	}
-	if json.Valid(data) && utf8.Valid(data) {
-		return []*yaml.Node{(&jsonReader{data, start}).next()}, nil
-	}
-	if !checkBytes(data, faults) {
-		return nil, faults.list
-	}
-	faults.lines = countLines(data)
-	var roots []*yaml.Node
-	for dec := yaml.NewDecoder(bytes.NewReader(data)); ; {
-		doc, err := decodeNext(dec)
-		switch {
-		case errors.Is(err, io.EOF):
-			return roots, nil
-		case err != nil && bytes.Contains(data, []byte("{{")):
-			faults.add(placeAt(data, bytes.Index(data, []byte("{{"))), "", "this looks like a template: render it first, for example with helm template")
-			fallthrough
-		case err != nil:
-			addSyntax(data, err, faults)
-			return nil, faults.list
-		case len(doc.Content) == 0 || isNull(doc.Content[0]):
-		case !checkExpansion(doc.Content[0], faults):
-			return nil, faults.list
-		default:
-			roots = append(roots, doc.Content[0])
-		}
-	}
 }
 
 // otherKind completes a message with what a document is instead, if its keys tell that.
@@ -150,7 +112,7 @@ func otherKind(root *yaml.Node) string {
 		{"listeners", "a weir configuration"},
 		{"services", "a Compose file"},
 	} {
-		if lookup(root, kind.key, 0) != nil {
+		if yamltree.Lookup(root, kind.key) != nil {
 			return ": it looks like " + kind.name
 		}
 	}

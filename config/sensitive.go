@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // This file decides which stored entries are encrypted, and hides them in the history. Both outlive a configuration, so they hide
@@ -48,7 +50,7 @@ func (s *Secrets) below(n *yaml.Node) bool {
 			return true
 		}
 		if key == "weights" && len(value.Content) > 0 {
-			if by := lookup(n, "by", 0); by == nil || s.Dimension(by.Value) {
+			if by := yamltree.Lookup(n, "by"); by == nil || s.Dimension(by.Value) {
 				return true
 			}
 		}

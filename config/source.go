@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
 )
 
 // Source is where settings come from. In order of precedence: flags, WEIR_ variables, the file, the defaults.
@@ -45,7 +47,7 @@ func singleValues(t reflect.Type, path string) map[string]*field {
 func givenKeys(root *yaml.Node) map[string]bool {
 	keys := map[string]bool{}
 	for key := range overridable {
-		if _, given := locate(root, key); given {
+		if _, given := yamltree.Locate(root, key); given {
 			keys[key] = true
 		}
 	}
@@ -176,7 +178,7 @@ func (c codec) Decode(data []byte, values map[string]any) error {
 		return err
 	}
 	for key := range overridable {
-		if n, given := locate(c.p.root, key); given {
+		if n, given := yamltree.Locate(c.p.root, key); given {
 			values[key] = n
 		}
 	}
@@ -191,7 +193,7 @@ func mentions(n *yaml.Node, variable string) bool {
 }
 
 func hasItems(root *yaml.Node, path string) bool {
-	n, given := locate(root, path)
+	n, given := yamltree.Locate(root, path)
 	return given && len(n.Content) > 0
 }
 

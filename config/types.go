@@ -251,8 +251,8 @@ func (c *Config) Trusted() []netip.Prefix {
 // safe for concurrent use.
 func (c *Config) Pos(path string) (line, col int) {
 	p := c.source.place(path)
-	_, line = c.source.spans.resolve(c.source.name, p.line)
-	return line, p.col
+	_, line = c.source.spans.resolve(c.source.name, p.Line)
+	return line, p.Col
 }
 
 // Given reports whether the file, a flag or a variable sets a key that has a single value and is not inside a list.
@@ -261,8 +261,8 @@ func (c *Config) Given(key string) bool { return c.source != nil && c.source.giv
 // Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {
 	p := c.source.place(path)
-	file, line := c.source.spans.resolve(c.source.name, p.line)
-	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", file, line, p.col))
+	file, line := c.source.spans.resolve(c.source.name, p.Line)
+	return cmp.Or(c.source.overrides[path].from, fmt.Sprintf("%s:%d:%d", file, line, p.Col))
 }
 
 // Queue returns the queue length and longest wait of pool p. The pool's own values override backpressure.queue.

@@ -8,10 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"weir/gateway/route"
-	"weir/internal/textfile"
-
+	"weir/config/internal/yamltree"
 	"weir/internal/pemfile"
+	"weir/internal/textfile"
 )
 
 // Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and scopes, and
@@ -79,10 +78,10 @@ func (c *Config) collectWarnings(find func(warnFunc)) Faults {
 
 // placeOfWarning is place, but returns the route itself for a key that shared settings contribute to. Other routes may use the
 // same settings without fault. An empty value is reported where it is written.
-func (s *document) placeOfWarning(path string) place {
+func (s *document) placeOfWarning(path string) yamltree.Place {
 	var i int
 	if _, err := fmt.Sscanf(path, "routes[%d].", &i); err == nil && s.emptyGuards[path] == "" {
-		setsKey := func(u SharedUse) bool { return slices.Contains(u.Keys, steps(path)[2]) }
+		setsKey := func(u SharedUse) bool { return slices.Contains(u.Keys, yamltree.Steps(path)[2]) }
 		if slices.ContainsFunc(s.shared[i], setsKey) {
 			return s.place(fmt.Sprintf("routes[%d]", i))
 		}
@@ -117,7 +116,7 @@ func (c *Config) StoredWarnings() (all Faults) {
 // warnOfStores finds settings that look like a shared store and are none.
 func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
 	for path, local := range map[string]bool{"control.postgres": c.Control.Backend() == "file", "usage.postgres": c.Usage.Postgres == ""} {
-		if n, given := c.source.locate(path); local && given && !isNull(n) && n.Value != "" {
+		if n, given := c.source.locate(path); local && given && !yamltree.IsNull(n) && n.Value != "" {
 			warn(path, "the value is empty, so this gateway uses its own file in node.data_dir")
 		}
 	}
@@ -154,13 +153,6 @@ func (c *Config) warnOfSecrets(warn func(path, format string, args ...any)) {
 
 // warnOfBilling finds credentials that the books would keep, and prices that may never apply.
 func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
-	if c.Cluster.Enabled && len(c.AllPrices()) > 0 && c.Usage.Postgres == "" {
-		path := "prices"
-		if len(c.Prices) == 0 {
-			path = "plans"
-		}
-		warn(path, "each gateway stores usage in its own data_dir, so invoices will be incomplete if a gateway is lost: set usage.postgres")
-	}
 	for i, name := range c.Usage.By {
 		if c.Usage.Enabled && c.Secrets().Dimension(name) && !slices.Contains(c.HashedPayers(), name) {
 			warn(fmt.Sprintf("usage.by[%d]", i), "%s looks like a credential, but appears in plaintext in the usage store, invoices and usage events: add it to usage.hash", name)
@@ -186,93 +178,4 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 			warn(fmt.Sprintf("policies[%d]", i), "%s", text)
 		}
 	}
-}
-
-// warnOfRoutes finds routes that never match, and what only they would use.
-func (c *Config) warnOfRoutes(warn func(path, format string, args ...any)) {
-	if len(c.Routes) == 0 && c.needsRoutes() {
-		warn("routes", "no routes are defined, so every request gets a 404; add `routes: [{name: all, pool: …}]`")
-		return
-	}
-	table := c.routeTable()
-	if table == nil {
-		return
-	}
-	unreachable := map[string]bool{}
-	behindPages := map[int][]int{}
-	for i, by := range c.hiddenRoutes(table) {
-		r, first := &c.Routes[i], &c.Routes[by]
-		if r.EncodedSlash && !first.EncodedSlash {
-			continue // some of its requests are refused by the other, not taken
-		}
-		needsBackup := first.IsGuarded() && !first.OnlyRefuses() && i < len(c.Routes)-1
-		if needsBackup && r.Match.Path != "" && c.backsUp(i, by) {
-			continue // It keeps other spellings of the path from later routes to other pools.
-		}
-		if c.isMaintenancePage(first) {
-			behindPages[by] = append(behindPages[by], i)
-			continue
-		}
-		unreachable[r.Name] = true
-		why := fmt.Sprintf("matches all of its requests first; move %s above it", r.Name)
-		ownFile, _ := c.source.fileOf("routes", i)
-		if file, _ := c.source.fileOf("routes", by); file != ownFile {
-			why = fmt.Sprintf("matches all of its requests first; narrow %s, or move it to a file that is included later", first.Name)
-		}
-		if r.Match.rule().When == nil && table.Covers(i, by) {
-			why = "matches the same requests first; remove one, or add a condition to " + first.Name
-		}
-		warn(fmt.Sprintf("routes[%d]", i), "no request reaches the route %s: %s on line %s %s", r.Name, first.Name, c.lineOfRoute(by), why)
-	}
-	c.warnOfMaintenance(behindPages, warn)
-	parents := namesOf(c.Policies, func(p *Policy) string { return p.Parent })
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		idle := len(p.Routes) > 0 && !slices.ContainsFunc(p.Routes, func(name string) bool { return !unreachable[name] })
-		if idle && !p.api && !parents.has(p.Name) {
-			warn(fmt.Sprintf("policies[%d].routes", i), "the policy %s has no effect: no request reaches its routes", p.Name)
-		}
-	}
-}
-
-// lineOfRoute returns the line of route i as messages name it.
-func (c *Config) lineOfRoute(i int) string {
-	return (&faultList{spans: c.source.spans}).line(c.source.place(fmt.Sprintf("routes[%d]", i)).line)
-}
-
-// routeTable returns the table that all warnings share. It is nil if the routes don't compile, which the gateway reports.
-func (c *Config) routeTable() *route.Table {
-	c.source.tableOnce.Do(func() {
-		rules := make([]route.Rule, len(c.Routes))
-		for i := range c.Routes {
-			rules[i] = c.Routes[i].Match.rule()
-		}
-		if table, err := route.Compile(rules); err == nil {
-			c.source.table = table
-		}
-	})
-	return c.source.table
-}
-
-// rule returns m for the route table. A condition stands in it as one that may hold or not.
-func (m *Match) rule() route.Rule {
-	r := route.Rule{Hosts: m.Hosts, Path: m.Path, Methods: m.Methods}
-	for _, f := range m.Headers {
-		r.Headers = append(r.Headers, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
-	}
-	for _, f := range m.Query {
-		r.Query = append(r.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
-	}
-	if m.When != "" || len(m.Listeners) > 0 {
-		r.When = func(route.Head) bool { return false }
-	}
-	return r
-}
-
-// backsUp reports whether the route refusal rejects all requests of the route guarded, at every listener and in every spelling.
-// The routes must compile.
-func (c *Config) backsUp(refusal, guarded int) bool {
-	r := &c.Routes[refusal]
-	isUnconditional := r.Match.When == "" && len(r.Match.Listeners) == 0 && !r.Match.ExactSpelling
-	return r.OnlyRefuses() && isUnconditional && c.routeTable().Covers(refusal, guarded)
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"weir/internal/credential"
 	"weir/internal/expr"
@@ -45,28 +44,18 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 	}
 	c.warnOfCustomersWithoutPlan(warn)
 	c.warnOfSharedNames(warn)
-	c.warnOfBypasses(warn)
-	c.warnOfHostBypasses(warn)
-	c.warnOfHostRewrites(warn)
-	c.warnOfDetours(warn)
-	c.warnOfClosedRoutes(warn)
-	c.warnOfShortcuts(warn)
+	c.warnOfExposures(warn)
 	c.warnOfOldPaths(warn)
 	c.warnOfUnlistedValues(warn)
 	c.warnOfUnknownNames(warn)
-	c.warnOfPublishedPools(warn)
 	c.warnOfMissingWeights(warn)
 	c.warnOfLiteralParameters(warn)
 	c.warnOfUnstrippedPrefixes(warn)
-	c.warnOfOverlaps(warn)
-	c.warnOfCanaries(warn)
 	c.warnOfNegatedFields(warn)
 	c.warnOfDirectoryPaths(warn)
 	c.warnOfTrustingEveryone(warn)
 	c.warnOfForeignSyntax(warn)
 	c.warnOfUnspecifiedAddresses(warn)
-	c.warnOfPlansAcrossFiles(warn)
-	c.warnOfPathsClosedAtOtherHosts(warn)
 	c.warnOfQuotasByPath(warn)
 	c.warnOfEarlyPlans(warn)
 	c.warnOfChosenDimensions(warn)
@@ -75,23 +64,6 @@ func (c *Config) warnOfAccess(warn warnFunc) {
 			warn(fmt.Sprintf("policies[%d].dimensions", i), "%s", text)
 		}
 	}
-}
-
-// warnOfHiddenRoutes is warnOfRoutes for the routes that have guards, or whose requests go to other servers. With include it
-// covers all routes, because a team cannot see in its own file that another file hides them.
-func (c *Config) warnOfHiddenRoutes(warn warnFunc) {
-	hiddenBy := sync.OnceValue(func() map[int]int { return c.hiddenRoutes(c.routeTable()) })
-	isMisdirected := func(i int) bool {
-		servers, by := c.ServersByRoute(), hiddenBy()[i]
-		return len(servers[i])+len(servers[by]) > 0 && !intersect(servers[i], servers[by]) && !c.Routes[by].OnlyRefuses()
-	}
-	c.warnOfRoutes(func(path, format string, args ...any) {
-		var i int
-		_, err := fmt.Sscanf(path, "routes[%d]", &i)
-		if err == nil && (c.Routes[i].IsGuarded() || c.source.itemLines != nil || isMisdirected(i)) {
-			warn(path, format, args...)
-		}
-	})
 }
 
 // warnOfQuotasByPath finds the quotas that a client can renew by spelling a path differently.

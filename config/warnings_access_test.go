@@ -167,7 +167,7 @@ func TestWarningsOfIdlePolicies(t *testing.T) {
 
 func TestWarningsOfSpellingsThroughAnotherPool(t *testing.T) {
 	const (
-		want    = "can bypass that route's access controls through the route rest, because the pools two and one share servers"
+		want    = "of the route staff through the route rest (for example, GET /STAFF/example): use one pool for both routes"
 		key     = "auth: {require: [key]}"
 		address = "endpoints: [{address: '127.0.0.1:1'}]"
 	)

@@ -32,7 +32,7 @@ func (c *Config) warnOfAuth(warn func(path, format string, args ...any)) {
 	}
 }
 
-// unprovenWarning says on which routes a policy counts by a caller that nobody proves, or returns "".
+// unprovenWarning says on which of the routes that it lists a policy counts by a caller that nobody proves, or returns "".
 func (c *Config) unprovenWarning(p *Policy) string {
 	ofToken := c.issuerDimensions()
 	isOfCaller := func(name string) bool { // The first test saves a search of all routes.
@@ -49,9 +49,8 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	var open []string
 	for i := range c.Routes {
 		r := &c.Routes[i]
-		proxies := r.Pool != "" || len(r.Split) > 0 || r.OnlyDecides()
 		unproven := r.Auth == nil || needsToken && !r.Auth.Accepts("jwt")
-		if unproven && (slices.Contains(p.Routes, r.Name) || len(p.Routes) == 0 && proxies) {
+		if unproven && slices.Contains(p.Routes, r.Name) {
 			open = append(open, r.Name)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 	"weir/internal/socket"
 )
 
-// DrainWarnings returns a warning for each stored drain that names a pool or an endpoint which c does not have.
+// DrainWarnings returns a warning for each stored drain that has no effect, although its server may still be in use.
+// The drain of a server that has left the configuration needs none.
 func (c *Config) DrainWarnings() (all Faults) {
 	if len(c.Drains) == 0 {
 		return nil
@@ -20,6 +21,9 @@ func (c *Config) DrainWarnings() (all Faults) {
 		i, exists := pools[pool]
 		for _, address := range slices.Sorted(maps.Keys(c.Drains[pool])) {
 			if !c.Drains[pool][address] || exists && c.Pools[i].mayHaveEndpoint(address) {
+				continue
+			}
+			if !slices.ContainsFunc(c.Pools, func(p Pool) bool { return p.mayHaveEndpoint(address) }) {
 				continue
 			}
 			missing := "pool"

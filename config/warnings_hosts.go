@@ -83,7 +83,7 @@ func (c *Config) needsCertificate(r *Route) bool {
 	var hasTLS, isRedirected, hasOtherWay bool
 	for i := range c.Listeners {
 		switch l := &c.Listeners[i]; {
-		case !r.isServedAt(l.Name), l.Decide == DecideRLS:
+		case len(r.Match.Listeners) > 0 && !slices.Contains(r.Match.Listeners, l.Name), l.Decide == DecideRLS:
 		case c.onlyRedirects(l):
 			isRedirected = true
 		case l.TLS && l.Decide == "" && !c.mayBeBehindProxy(l):

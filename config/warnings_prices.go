@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+
+	"weir/config/internal/routeset"
 )
 
 // PolicyBillingWarnings yields the position of each policy that may change a bill by accident, with the warning.
@@ -66,5 +68,5 @@ func (c *Config) warnOfRequestsReportedTwice(warn warnFunc) {
 // isBesideBilledUnits reports whether a policy has none of the routes of the policy that usage.units names.
 func (c *Config) isBesideBilledUnits(p *Policy) bool {
 	i := slices.IndexFunc(c.Policies, func(billed Policy) bool { return billed.Name == c.Usage.Units })
-	return i >= 0 && len(p.Routes) > 0 && len(c.Policies[i].Routes) > 0 && !intersect(p.Routes, c.Policies[i].Routes)
+	return i >= 0 && len(p.Routes) > 0 && len(c.Policies[i].Routes) > 0 && !routeset.Intersect(p.Routes, c.Policies[i].Routes)
 }

@@ -6,133 +6,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
+	"weir/config/internal/routeset"
 	"weir/gateway/route"
 	"weir/internal/expr"
 )
 
-// This file finds the rewrites that may lead to a path which another route guards, and that don't say whether they are meant to.
-
-// maxDetourTrials bounds the pairs of routes that one search compares. Only routes with the same servers and paths count.
-const maxDetourTrials = 1_000_000
-
-const tooManyPairs = "over a million pairs of routes send the same paths to the same servers"
-
-// detour is a way by which a route may reach a neighbor's paths without its guards or limits.
-type detour struct {
-	open int // This is the index of that route.
-	Neighbor
-	isWhole bool     // All requests of the route take this way, apart from those in except.
-	except  []string // These are single paths that earlier routes leave open.
-}
-
-// detours is the result of a search.
-type detours struct {
-	found     []detour
-	stoppedAt string // If the search has reached maxDetourTrials, this names the first route that it has left out.
-}
-
-func (c *Config) warnOfDetours(warn warnFunc) {
-	c.source.detoursOnce.Do(func() { c.source.detours = c.findDetours(c.skippedAt) })
-	for _, d := range c.source.detours.found {
-		format := "the route %s may rewrite a path to %s, which skips the %s of the route %s; set `judge: new_path` in the " +
-			"`rewrite` section to refuse such requests, or `judge: client_path` to allow them"
-		if d.isWhole { // new_path would refuse every request.
-			format = "the route %s rewrites all its paths to %s, which skips the %s of the route %s: " + d.adviceIfWhole()
-		}
-		if d.Lacks == "refusal" && c.Routes[d.Route].Match.Hosts != nil && c.Routes[d.open].Match.Hosts == nil {
-			format += "; if %[1]s belongs to another site than %[4]s, set its `match.hosts` instead"
-		}
-		warn(fmt.Sprintf("routes[%d].rewrite", d.open), format, c.Routes[d.open].Name, d.Path, d.Lacks, c.Routes[d.Route].Name)
-	}
-	if name := c.source.detours.stoppedAt; name != "" {
-		warn("routes", "%s, so weir has not checked what the rewrites of %s and later routes reach: set `judge: new_path` or "+
-			"`judge: client_path` in their `rewrite` sections", tooManyPairs, name)
-	}
-}
-
-// adviceIfWhole says what to do about a detour that all requests of a route take.
-func (d detour) adviceIfWhole() string {
-	const advice = "change the route's path or rewrite, or set `judge: client_path` in the `rewrite` section to allow these requests"
-	if d.Lacks == "refusal" {
-		return advice
-	}
-	return "give both routes the same access controls and limits, " + advice
-}
-
-// warnOfClosedRoutes finds the routes on which judge: new_path refuses every request.
-func (c *Config) warnOfClosedRoutes(warn warnFunc) {
-	c.source.closedOnce.Do(func() {
-		paths := sync.OnceValue(c.EndpointPaths)
-		for i := range c.Routes {
-			if w := &c.Routes[i].Rewrite; w.Judge != "new_path" || !w.ChangesPath() {
-				continue
-			}
-			if d, ok := paths().wholeDetour(i, paths().Neighbors(i)); ok {
-				c.source.closed = append(c.source.closed, d)
-			}
-		}
-	})
-	for _, d := range c.source.closed {
-		unless := ""
-		if len(d.except) > 0 {
-			unless = " (unless the new path is " + firstFew(d.except) + ")"
-		}
-		warn(fmt.Sprintf("routes[%d].rewrite.judge", d.open), "the route %s answers every request with 403%s, because it rewrites all "+
-			"its paths to %s, which would skip the %s of the route %s: %s",
-			c.Routes[d.open].Name, unless, d.Path, d.Lacks, c.Routes[d.Route].Name, d.adviceIfWhole())
-	}
-}
-
-// wholeDetour finds the neighbor that makes judge: new_path refuse every request of route i. As in the gateway, the first
-// neighbor that matches a request decides. A few open paths, such as /health, don't make the route useful.
-func (e *EndpointPaths) wholeDetour(i int, neighbors []Neighbor) (_ detour, ok bool) {
-	r := &e.routes[i]
-	own := r.Match.rule()
-	own.Path = e.patterns[i]
-	if r.Rewrite.Method != "" {
-		own.Methods = []string{r.Rewrite.Method}
-	}
-	// compare reports whether a neighbor matches some of the rewritten requests, and whether it matches all of them.
-	compare := func(n Neighbor) (some, all bool) {
-		rule := e.routes[n.Route].Match.rule()
-		rule.Path = n.Path
-		if n.Lacks != "" && n.AnyHost {
-			rule.Hosts = nil
-		}
-		pair, err := route.Compile([]route.Rule{rule, own})
-		if err != nil {
-			return false, false // The gateway says why when it compiles the same.
-		}
-		return pair.Overlap()(0, 1), pair.Covers(0, 1)
-	}
-	for at, n := range neighbors {
-		other := &e.routes[n.Route]
-		alwaysApplies := other.Match.When == "" && r.keepsListenersOf(other)
-		if n.Lacks == "" || !alwaysApplies || !mayInclude(n.Path, own.Path) {
-			continue
-		}
-		if _, all := compare(n); !all {
-			continue
-		}
-		d := detour{open: i, Neighbor: n, isWhole: true}
-		for _, open := range neighbors[:at] {
-			if open.Lacks != "" || e.routes[open.Route].Rewrite.ChangesPath() {
-				continue
-			}
-			some, all := compare(open)
-			if all || some && !isOnePath(open.Path) {
-				return detour{}, false
-			}
-			if some {
-				d.except = append(d.except, open.Path)
-			}
-		}
-		return d, true
-	}
-	return detour{}, false
-}
+// This file finds rewrites that do something else than they seem to.
 
 // warnOfOldPaths finds the policies that name a path as clients send it, on a route that judges the rewritten one.
 func (c *Config) warnOfOldPaths(warn warnFunc) {
@@ -169,119 +49,79 @@ func (p *Policy) namedPaths() []string {
 // rewritesAway reports whether a path is one that r takes and changes.
 func (r *Route) rewritesAway(path string) bool {
 	w := &r.Rewrite
-	if result := r.endpointPattern(); result != "/*" && mayInclude(result, path) || !mayInclude(cmp.Or(r.Match.Path, "/*"), path) {
+	plain := r.plain()
+	result := plain.EndpointPattern()
+	isNewPath := result != "/*" && routeset.MayInclude(result, path)
+	if isNewPath || !routeset.MayInclude(cmp.Or(r.Match.Path, "/*"), path) {
 		return false
 	}
 	matches, _ := regexp.MatchString(w.Regex, path) // The expression is validated.
 	return w.Prefix != "" || route.TrimPrefix(path, w.StripPrefix) != path || w.Regex != "" && matches
 }
 
-// skippedAt names what a rewrite onto a neighbor's paths skips: a guard, a limit, or a policy that goes by the path.
-func (c *Config) skippedAt(n Neighbor) string {
-	other := &c.Routes[n.Route]
-	if n.Lacks != "" || other.Rewrite.ChangesPath() {
-		return n.Lacks
-	}
-	for i := range c.Policies {
-		p := &c.Policies[i]
-		readsPath := slices.Contains(p.Dimensions, "path") || strings.Contains(p.When, "path")
-		if readsPath && p.Mode != "off" && (len(p.Routes) == 0 || slices.Contains(p.Routes, other.Name)) {
-			return "policy " + p.Name
-		}
-	}
-	return ""
-}
+var bracedName = regexp.MustCompile(`\$?\{(path\.)?([\w-]+)\}`)
 
-// RoutesRewritingOnto names the routes through which a path of another route may be reached past a block of that path.
-func (c *Config) RoutesRewritingOnto(path string) (names []string) {
-	skipped := func(n Neighbor) string {
-		if c.Routes[n.Route].Rewrite.ChangesPath() || !mayInclude(n.Path, path) {
-			return ""
-		}
-		return "block"
-	}
-	for _, d := range c.findDetours(skipped).found {
-		names = append(names, c.Routes[d.open].Name)
-	}
-	return names
-}
-
-// findDetours returns the first detour of each rewriting route. skipped names what is skipped at a neighbor, or returns "".
-func (c *Config) findDetours(skipped func(Neighbor) string) (result detours) {
-	isUndecided := func(r Route) bool { return r.Rewrite.ChangesPath() && r.Rewrite.Judge == "" }
-	if !slices.ContainsFunc(c.Routes, isUndecided) || c.routeTable() == nil {
-		return result
-	}
-	paths := c.EndpointPaths()
+// warnOfLiteralParameters finds path parameters in places where they stay text.
+func (c *Config) warnOfLiteralParameters(warn warnFunc) {
 	for i := range c.Routes {
-		if !isUndecided(c.Routes[i]) {
+		r := &c.Routes[i]
+		if !strings.Contains(r.Match.Path, "/{") && !strings.Contains(r.Match.Path, "/:") {
 			continue
 		}
-		if paths.compared > maxDetourTrials {
-			result.stoppedAt = c.Routes[i].Name
-			break
-		}
-		neighbors := paths.Neighbors(i)
-		for _, n := range neighbors {
-			n.Lacks = skipped(n)
-			if n.Lacks == "" || c.isTakenEarlier(c.routeTable(), i, n) {
-				continue
+		check := func(key, text string, isTemplate bool, advice string) {
+			for _, m := range bracedName.FindAllStringSubmatch(text, -1) {
+				isParameter := strings.Contains(r.Match.Path, "/{"+m[2]+"}") || strings.Contains(r.Match.Path+"/", "/:"+m[2]+"/")
+				isFilledIn := m[0][0] == '$' && (isTemplate || m[1] == "")
+				if isParameter && !isFilledIn {
+					warn(fmt.Sprintf("routes[%d].%s", i, key), "the path parameter %s is not expanded here: %s", m[0], advice)
+				}
 			}
-			d, isWhole := paths.wholeDetour(i, neighbors)
-			if !isWhole {
-				d = detour{open: i, Neighbor: n}
-			}
-			result.found = append(result.found, d)
-			break
+		}
+		const useGroups = `use a capture group, as in rewrite: {regex: "^/old/([^/]+)", to: "/new/$1"}`
+		check("rewrite.strip_prefix", r.Rewrite.StripPrefix, false, useGroups)
+		check("rewrite.to", r.Rewrite.To, false, useGroups)
+		if r.Redirect != nil {
+			check("redirect.to", r.Redirect.To, true, "use ${path.NAME}")
+		}
+		if r.Respond != nil {
+			check("respond.body", r.Respond.Body, false, "send the value in a header, using the route's `response` section")
 		}
 	}
-	return result
 }
 
-// isTakenEarlier reports whether earlier routes certainly take all the paths that a route would rewrite to a neighbor's.
-func (c *Config) isTakenEarlier(table *route.Table, i int, n Neighbor) bool {
-	r, other := &c.Routes[i], &c.Routes[n.Route]
-	swap, isSwap := r.prefixSwap()
-	if !isSwap {
-		return false
-	}
-	if r.rewritesLike(other) && (other.Match.Hosts == nil || slices.Equal(other.Match.Hosts, r.Match.Hosts)) {
-		return true // The order of the two routes decides, as it would without their rewrites.
-	}
-	rest, isBelow := strings.CutPrefix(n.Path, swap.to+"/")
-	sent := swap.from + "/" + rest // In it, * and :name stand for themselves.
-	if !isBelow || !table.Matches(i, sampleRequest{match: &r.Match, path: sent}) {
-		return false
-	}
-	isTaken := func(method string) bool { return table.Match(sampleRequest{&r.Match, method, sent}) == i }
-	return !slices.ContainsFunc(other.Match.sampleMethods(), isTaken)
-}
-
-// sampleMethods returns the methods of m, or the usual ones if it accepts any.
-func (m *Match) sampleMethods() []string {
-	if len(m.Methods) > 0 {
-		return m.Methods
-	}
-	return []string{"GET", "POST", "PUT", "PATCH", "DELETE"}
-}
-
-// sampleRequest is a request with the host, method and fields that a route asks for.
-type sampleRequest struct {
-	match        *Match
-	method, path string
-}
-
-func (s sampleRequest) Method() string                    { return cmp.Or(s.method, cmp.Or(s.match.Methods...), "GET") }
-func (s sampleRequest) Host() string                      { return strings.ToLower(cmp.Or(s.match.Hosts...)) }
-func (s sampleRequest) Path() string                      { return s.path }
-func (s sampleRequest) Header(name string) (string, bool) { return wantedValue(s.match.Headers, name) }
-func (s sampleRequest) Query(name string) (string, bool)  { return wantedValue(s.match.Query, name) }
-
-func wantedValue(fields []FieldMatch, name string) (string, bool) {
-	for _, f := range fields {
-		if strings.EqualFold(f.Name, name) {
-			return f.Value, true
+// warnOfUnstrippedPrefixes finds the routes whose strip_prefix misses all their paths, or the prefix without its trailing slash.
+func (c *Config) warnOfUnstrippedPrefixes(warn warnFunc) {
+	routes := c.routeSet()
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		strip := r.Rewrite.StripPrefix
+		if strip == "" || !r.Match.HasPath() {
+			continue
+		}
+		path := fmt.Sprintf("routes[%d].rewrite.strip_prefix", i)
+		if !mayStartWith(r.Match.Path, strip) {
+			warn(path, "the route %s strips nothing, because no path that matches %s starts with %s: correct or remove `strip_prefix`",
+				r.Name, r.Match.Path, strip)
+			continue
+		}
+		bare, hasSlash := strings.CutSuffix(strip, "/")
+		if !hasSlash || r.Match.Path != strip+"*" || routes.Table() == nil {
+			continue
+		}
+		if first := routes.Table().Match(routes.Routes[i].Match.Sample(bare)); first < 0 || first >= i {
+			warn(path, "the route %s also matches %s, and does not strip that path: write `strip_prefix: %[2]s`, "+
+				"or add an earlier route for that path", r.Name, bare)
 		}
 	}
-	return "", false
+}
+
+// mayStartWith reports whether a path that matches a pattern may start with a prefix.
+func mayStartWith(pattern, prefix string) bool {
+	start := pattern
+	if pattern[0] == '~' {
+		start, prefix = routeset.FixedStart(pattern), strings.ToLower(prefix)
+	} else if i := strings.IndexAny(pattern, "*:{"); i >= 0 {
+		start = pattern[:i]
+	}
+	return route.TrimPrefix(start, prefix) != start || !routeset.IsOnePath(pattern) && route.TrimPrefix(prefix, start) != prefix
 }

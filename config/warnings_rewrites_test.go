@@ -22,15 +22,15 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 			open("/files/*", `regex: '^/files/(\d+)$', to: '/Admin/$1.pdf', @`),
 			open("/old/*", "regex: '^/old/([^/]+)/([^/]+)$', to: '/$2/$1', @"),
 		} {
-			warnsUntil(t, pools+guard+route, "may rewrite a path to /admin/*", "judge: new_path", "judge: client_path")
+			warnsUntil(t, pools+guard+route, "through the route open", "judge: new_path", "judge: client_path")
 		}
 		onlyOntoIt := pools + guard + open("/v1/*", "strip_prefix: /v1, prefix: /admin, @")
-		warnsUntil(t, onlyOntoIt, "rewrites all its paths to /admin/*", "judge: client_path")
+		warnsUntil(t, onlyOntoIt, "change the path or rewrite of open", "judge: client_path")
 		judged := strings.Replace(onlyOntoIt, "@", "judge: new_path", 1)
 		warnsUntil(t, judged, "the route open answers every request with 403")
 		warnsNot(t, strings.Replace(judged, "'/admin/*'", "'/admin/*', methods: [POST]", 1))
 		withHelp := strings.Replace(judged, "routes:\n", "routes:\n  - {name: help, match: {path: /admin/help}, pool: app}\n", 1)
-		warnsUntil(t, withHelp, "every request with 403 (unless the new path is /admin/help)")
+		warnsNot(t, withHelp)
 		warnsNot(t, strings.Replace(withHelp, "/v1/*", "/v1/help", 1))
 		warnsNot(t, strings.Replace(withHelp, "/admin/help", "'/admin/help/*'", 1))
 	}
@@ -38,15 +38,15 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)
 	login := "  - {name: login, match: {path: /login}, pool: app}\n" + stripping
 	shield := strings.Replace(hidden, "/admin", "/v1/admin", 1)
-	warnsUntil(t, pools+admin+shield+open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'"), "skips the allow list")
-	warnsUntil(t, pools+admin+shield+open("/*", "strip_prefix: /v1"), "skips the allow list") // by /v1admin
-	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "skips the allow list")
-	warnsUntil(t, pools+admin+onlyGets+stripping, "skips the allow list")
-	warnsUntil(t, pools+login+"policies: [{name: logins, routes: [login], limit: 1}]", "skips the policy logins")
-	warnsUntil(t, pools+login+"policies: [{name: each, dimensions: [path], limit: 1}]", "skips the policy each")
-	warnsUntil(t, strings.Replace(pools, ":2", ":1", 1)+admin+strings.Replace(stripping, "pool: app", "pool: other", 1), "skips the allow list")
-	warnsUntil(t, pools+login+"prices: [{name: logins, routes: [login], currency: EUR, price: 1}]", "skips the price")
-	warnsUntil(t, pools+strings.Replace(login, "pool: app", "pool: app, request: {json: {remove: [admin]}}", 1), "skips the JSON changes")
+	warnsUntil(t, pools+admin+shield+open("~^/v[0-9]+/", "regex: '^/v[0-9]+/(.*)', to: '/$1'"), "through the route open")
+	warnsUntil(t, pools+admin+shield+open("/*", "strip_prefix: /v1"), "GET /v1admin/example")
+	warnsUntil(t, pools+strings.Replace(admin, "/admin/*", "~^/admin(/|$)", 1)+stripping, "skip the allow list")
+	warnsUntil(t, pools+admin+onlyGets+stripping, "skip the allow list")
+	warnsUntil(t, pools+login+"policies: [{name: logins, routes: [login], limit: 1}]", "skip the policy logins")
+	warnsNot(t, pools+login+"policies: [{name: each, dimensions: [path], limit: 1}]")
+	warnsUntil(t, strings.Replace(pools, ":2", ":1", 1)+admin+strings.Replace(stripping, "pool: app", "pool: other", 1), "skip the allow list")
+	warnsUntil(t, pools+login+"prices: [{name: logins, routes: [login], currency: EUR, price: 1}]", "skip the price")
+	warnsUntil(t, pools+strings.Replace(login, "pool: app", "pool: app, request: {json: {remove: [admin]}}", 1), "skip the JSON changes")
 	judged := pools + open("/v1/*", "strip_prefix: /v1, judge: new_path")
 	warnsUntil(t, judged+`policies: [{name: sends, when: 'request.path == "/v1/send"', limit: 1}]`, "refers to the path /v1/send")
 	warnsNot(t, judged+`policies: [{name: sends, when: 'request.path == "/send"', limit: 1}]`)

@@ -27,19 +27,20 @@ func (c *Config) warnOfNegatedFields(warn warnFunc) {
 // warnOfDirectoryPaths finds the protected routes for a path such as /staff/, below which a later route lets everybody in.
 // In nginx, such a path is a prefix.
 func (c *Config) warnOfDirectoryPaths(warn warnFunc) {
+	routes := c.routeSet()
 	for i := range c.Routes {
 		r := &c.Routes[i]
 		path := r.Match.Path
 		isDirectory := len(path) > 1 && path[0] == '/' && strings.HasSuffix(path, "/") && !r.Match.ExactSpelling
-		if !isDirectory || !r.IsGuarded() || c.routeTable() == nil {
+		if !isDirectory || !r.IsGuarded() || routes.Table() == nil {
 			continue
 		}
-		j := c.routeTable().Match(sampleRequest{match: &r.Match, path: path + "*"})
+		j := routes.Table().Match(routes.Routes[i].Match.Sample(path + "*"))
 		if j <= i || c.Routes[j].OnlyRefuses() {
 			continue
 		}
 		plan := c.planWithout(r)
-		if lackedGuard(&c.Routes[j], r) != "" || plan != "" && plan != c.planWithout(&c.Routes[j]) {
+		if routes.Routes[j].LackedGuard(&routes.Routes[i]) != "" || plan != "" && plan != c.planWithout(&c.Routes[j]) {
 			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s protects only %s, and the paths below it go to the route %s: "+
 				"write %[2]s* to protect those too, or remove the trailing slash", r.Name, path, c.Routes[j].Name)
 		}

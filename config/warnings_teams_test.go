@@ -29,29 +29,27 @@ func teams(main string, routes ...string) folder {
 
 func TestWarningsBetweenTeams(t *testing.T) {
 	const (
-		site      = "pool: app"
-		inside    = "use: [inside], pool: app"
-		keyed     = "use: [keyed], pool: app"
-		ops       = ", match: {hosts: [ops.test]}"
-		api       = "match: {path: '/api/*'}, pool: other"
-		published = "the route b serves some paths of the route a in teams/a.yaml without the same listeners"
-		intrudes  = "the route a takes some requests for a host that it does not name, which are meant for the route b in teams/b.yaml"
+		site   = "pool: app"
+		inside = "use: [inside], pool: app"
+		keyed  = "use: [keyed], pool: app"
+		ops    = ", match: {hosts: [ops.test]}"
+		api    = "match: {path: '/api/*'}, pool: other"
 	)
 	for _, c := range []struct{ a, b, want string }{
 		{keyed + ops, site, "a different Host header"},
 		{keyed + ops, inside, ""},
 
-		{inside + ", match: {hosts: [ops.test], path: '/admin/*'}", site + ", match: {path: '/admin/users/*'}", published},
-		{inside, site, published},
-		{inside + ops, site, published + ": set `hosts` on b"},
+		{inside + ", match: {hosts: [ops.test], path: '/admin/*'}", site + ", match: {path: '/admin/users/*'}", ""},
+		{inside, site, ""},
+		{inside + ops, site, "or set `hosts` on b"},
 		{inside + ops, site + ", match: {hosts: [www.test]}", ""},
 		{inside + ops, site + ", match: {path: '/shop/*'}", ""},
 		{inside, keyed, ""},
 		{inside, "pool: other", ""},
 
-		{api, keyed + ops, intrudes},
-		{"match: {path: /old}, redirect: {to: /new}", site + ops, intrudes},
-		{"match: {hosts: ['*.test'], path: '/v1/*'}, pool: other", site + ops, intrudes},
+		{api, keyed + ops, ""},
+		{"match: {path: /old}, redirect: {to: /new}", site + ops, ""},
+		{"match: {hosts: ['*.test'], path: '/v1/*'}, pool: other", site + ops, ""},
 		{"match: {hosts: ['*.test', ops.test], path: '/v1/*'}, pool: other", site + ops, ""},
 		{site + ops, "match: {hosts: ['*.test'], path: '/v1/*'}, pool: other", ""},
 		{keyed + ops, api, ""},
@@ -59,7 +57,7 @@ func TestWarningsBetweenTeams(t *testing.T) {
 		{"match: {path: '/staff/*'}, respond: {status: 404}", site + ops, ""},
 
 		{inside + ", match: {path: /metrics}", keyed, ""},
-		{site + ", match: {path: /metrics, listeners: [public]}", keyed, "without the same auth"},
+		{site + ", match: {path: /metrics, listeners: [public]}", keyed, ""},
 		{inside + ", match: {path: '/o/*'}", keyed + ", match: {path: '/o/*', listeners: [public]}", ""},
 	} {
 		for _, address := range []string{":8000", "192.0.2.1:8000"} {
@@ -71,7 +69,7 @@ func TestWarningsBetweenTeams(t *testing.T) {
 }
 
 func TestWarningPointsAtTheRouteThatUsesASetting(t *testing.T) {
-	teams(teamsMain, "use: [inside], pool: other", "match: {path: '/b/*'}, pool: app").expectWarning(t, "teams/a.yaml:1:10: routes[0].match:")
+	teams(teamsMain, "use: [narrow], match: {path: '/b/*'}, pool: app").expectWarning(t, "teams/a.yaml:1:10: routes[0].rewrite.strip_prefix:")
 }
 
 func TestSharedSettingsCannotBeWaivedInSilence(t *testing.T) {
@@ -141,6 +139,14 @@ func TestWarningOfADrainWithoutItsEndpoint(t *testing.T) {
 				t.Errorf("%s: got %v, want %q", drain, got, want)
 			}
 		}
+	}
+}
+
+func TestDrainOfAServerThatHasLeftNeedsNoWarning(t *testing.T) {
+	c := mustParse(t, openRoute+"pools: [{name: fixed, endpoints: [{address: '10.0.0.1:80'}]}]")
+	c.Drains = map[string]map[string]bool{"fixed": {"10.0.0.2:80": true}, "old": {"10.0.0.3:80": true}}
+	if got := c.DrainWarnings(); got != nil {
+		t.Errorf("got %v", got)
 	}
 }
 

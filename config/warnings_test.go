@@ -102,3 +102,18 @@ func TestWarningsOfScopes(t *testing.T) {
 		}
 	}
 }
+
+func TestSoundSetupsNeedNoWarning(t *testing.T) {
+	const keyed = "routes: [{name: api, match: {path: '/api/*'}, pool: p, auth: {require: [key]}}, {name: site, pool: p}]\n"
+	const priced = "plans: [{name: pro, prices: [{name: calls, currency: EUR, price: 0.01}]}]\n"
+	const quota = "policies: [{name: monthly, dimensions: [customer], algorithm: quota, limit: 5, window: month"
+	for _, text := range []string{
+		keyed + quota + "}]",
+		keyed + priced + "cluster: {enabled: true}",
+		keyed + priced + quota + ", timezone: Asia/Tokyo}]",
+	} {
+		if got := warned(t, doorBase+text, time.Now()); got != "" {
+			t.Errorf("%s\n got %s", text, got)
+		}
+	}
+}

@@ -77,7 +77,7 @@ func (c *check) findRoute(r *request.Request) {
 		return
 	}
 	if c.Route == nil {
-		s.respell(&c.Match, r.Lookalikes(s.spellings, -1, ""), false)
+		s.respell(&c.Match, -1, r.Lookalikes(s.router.Spellings, -1, ""), false)
 	}
 	if c.unrouted.Reason == verdict.NoRoute && c.Route != nil {
 		r.Route = c.Route.Conf.Name

@@ -5,15 +5,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"weir/config"
 	"weir/gateway/caching"
 	"weir/gateway/client"
 	"weir/gateway/internal/fastedge"
 	"weir/gateway/internal/jsoncall"
-	"weir/gateway/internal/newpath"
-	"weir/gateway/internal/tied"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -76,31 +73,11 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 			return nil, fmt.Errorf("route %s: %w", c.Routes[i].Name, err)
 		}
 	}
-	if s.Table, err = route.Compile(rules); err != nil {
+	if err = s.compileRouter(rules); err != nil {
 		return nil, err
 	}
-	s.compileSpellings()
 	s.routeChoices = newRouteChoices(s.Routes)
-	if err = s.compileInternalPaths(rules); err != nil {
-		return nil, err
-	}
-	if err = s.compileNewPathGuards(rules); err != nil {
-		return nil, err
-	}
 	return s, nil
-}
-
-// compileInternalPaths sets s.internal if a route is tied to listeners. rules are those of all routes.
-func (s *Snapshot) compileInternalPaths(rules []route.Rule) (err error) {
-	routes := make([]tied.Route, len(s.Routes))
-	for i, r := range s.Routes {
-		routes[i] = tied.Route{Conf: r.Conf, TurnsAway: r.turnsAway()}
-		if r.Conf.Rewrite.ChangesPath() {
-			routes[i].NewPath = r.Transform.NewPath
-		}
-	}
-	s.internal, err = tied.Compile(s.Conf, s.Rules, routes, rules, s.Table)
-	return err
 }
 
 // compileRoute compiles a route, and its conditions into rule.
@@ -263,18 +240,4 @@ func (g *Gateway) Install(s *Snapshot) {
 	g.hub.RetainListeners(slices.Collect(maps.Keys(s.listeners)))
 	retirePools()
 	retirePolicies()
-}
-
-// compileNewPathGuards gives each route with judge: new_path its guard. rules are those of all routes.
-func (s *Snapshot) compileNewPathGuards(rules []route.Rule) (err error) {
-	paths := sync.OnceValue(s.Conf.EndpointPaths)
-	for i, r := range s.Routes {
-		if r.Conf.Rewrite.Judge != "new_path" || !r.Conf.Rewrite.ChangesPath() {
-			continue
-		}
-		if r.newPathGuard, err = newpath.Compile(&r.Conf.Rewrite, paths().Neighbors(i), s.Conf.Routes, rules); err != nil {
-			return fmt.Errorf("route %s: %w", r.Conf.Name, err)
-		}
-	}
-	return nil
 }

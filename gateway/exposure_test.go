@@ -152,7 +152,21 @@ func adminRequests(s *Snapshot) map[string][]string {
 	return found
 }
 
-var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)(, with the header X-Beta)?\)`)
+var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)(, with the header X-Beta)?(?:, with a different Host header)?\)`)
+
+// checkExamples fails unless s forwards the example request of each message.
+func checkExamples(t *rapid.T, s *Snapshot, messages config.Faults) {
+	for _, example := range exampleRequest.FindAllStringSubmatch(messages.Error(), -1) {
+		field := ""
+		if example[5] != "" {
+			field = "X-Beta: 1\r\n"
+		}
+		m, v := s.Match(doorRequest(s, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
+		if v.Refuses() || m.Route.Targets == nil {
+			t.Fatalf("the gateway doesn't forward %s", example[0])
+		}
+	}
+}
 
 // doorEdit is a random edit, with the warnings about it.
 type doorEdit struct {
@@ -169,6 +183,7 @@ func drawDoorEdit(t *rapid.T, g *Gateway, listeners string) doorEdit {
 		if err != nil {
 			t.Fatal(err)
 		}
+		//lint:ignore SA1019 No other exported function tells maintenance pages from other routes.
 		if c.PagesAddedSince(new(config.Config)) != nil {
 			t.Skip("the comparison looks behind maintenance pages, and requests don't")
 		}
@@ -187,12 +202,14 @@ func drawDoorEdit(t *rapid.T, g *Gateway, listeners string) doorEdit {
 		edited = drawEdit(t, edited, 10+n)
 	}
 	e := doorEdit{routes: routes, before: compile(routes), after: compile(edited)}
-	e.reported, _ = e.after.Conf.OpenedSince(e.before.Conf)
+	for _, x := range e.after.Conf.ExposedSince(e.before.Conf) {
+		e.reported = append(e.reported, config.Fault{Message: x.Message})
+	}
 	t.Log("reported: ", e.reported)
 	return e
 }
 
-// The comparison in package config has its own model of the router. This test checks it against the real one.
+// The search for exposures makes up its requests. This test checks that it misses none of those that the gateway lets through.
 func TestReloadReportsEveryExposure(t *testing.T) {
 	t.Parallel()
 	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
@@ -205,16 +222,18 @@ func TestReloadReportsEveryExposure(t *testing.T) {
 		if opened := adminRequests(e.after)[pool]; !wasOpen && opened != nil && e.reported == nil {
 			t.Fatalf("these requests newly reach the pool %s, and nothing is reported: %v", pool, opened)
 		}
-		for _, example := range exampleRequest.FindAllStringSubmatch(e.reported.Error(), -1) {
-			field := ""
-			if example[5] != "" {
-				field = "X-Beta: 1\r\n"
-			}
-			m, v := e.after.Match(doorRequest(e.after, example[4], example[1], cmp.Or(example[3], "other"), example[2], field))
-			if v.Refuses() || m.Route.Targets == nil {
-				t.Fatalf("the gateway doesn't forward %s", example[0])
-			}
-		}
+		checkExamples(t, e.after, e.reported)
+	})
+}
+
+// Each warning about an exposure names a request that the gateway really forwards.
+func TestWarningsShowRealRequests(t *testing.T) {
+	t.Parallel()
+	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
+	t.Cleanup(g.Close)
+	rapid.Check(t, func(t *rapid.T) {
+		s := drawDoorEdit(t, g, proxyListeners).after
+		checkExamples(t, s, s.Conf.AccessWarnings())
 	})
 }
 

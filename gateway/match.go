@@ -73,8 +73,8 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	if !v.Refuses() && m.respelling != nil {
 		v = m.respelling.apply(r, m.Route.Conf)
 	}
-	if s.internal != nil {
-		if owner := s.internal.Owner(r); owner >= 0 {
+	if s.router.HasInternalPaths() {
+		if owner := s.router.InternalOwner(r, r.NormalPath); owner >= 0 {
 			*m = Match{Internal: s.Routes[owner]}
 			r.Route = ""
 		}
@@ -98,10 +98,23 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 		left, counts := r.MaxForwards()
 		m.LastHop = counts && left == 0
 		if m.Route.newPathGuard != nil {
-			m.paths, v = m.Route.newPathGuard.Judge(r, m.Route.Transform.NewPath(r.NormalPath))
+			v = m.judgeNewPath(r)
 		}
 	}
 	return v
+}
+
+// judgeNewPath refuses a request whose rewritten path another route protects or limits.
+func (m *Match) judgeNewPath(r *request.Request) verdict.Verdict {
+	newPath, closedBy, err := m.Route.newPathGuard.Judge(r, r.NormalPath)
+	if err != nil {
+		return verdict.Bad("the route's rewrite produces an invalid path for this request")
+	}
+	m.paths = &[2]string{r.Path(), newPath}
+	if closedBy != nil {
+		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "this path is rewritten to a path that another route protects or limits"}
+	}
+	return verdict.Verdict{}
 }
 
 // guardOverride adds the guards of r's route to m. r is a copy of m's request that uses the overriding method.
@@ -126,7 +139,7 @@ func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match)
 		case other == m.Route || other.Conf.Match.ExactSpelling:
 		case other.Conf.OnlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name):
 			return overrideRejected
-		case s.choosesPool(r, by) && !m.Route.sharesEndpoints(other):
+		case s.choosesPool(r, by) && !m.Route.routing.SharesEndpoints(other.routing):
 		case slices.ContainsFunc(other.limits, isEvaded):
 			return overrideUnlimited
 		case other.Conf.IsGuarded():
@@ -155,8 +168,8 @@ func (s *Snapshot) findRoute(r *request.Request, by auth.Entrance, announced str
 		return slashed
 	}
 	m.Route = s.Routes[n]
-	if found := r.Lookalikes(s.spellings, n, announced); found != nil {
-		s.respell(m, found, s.choosesPool(r, by))
+	if found := r.Lookalikes(s.router.Spellings, n, announced); found != nil {
+		s.respell(m, n, found, s.choosesPool(r, by))
 	}
 	return slashed
 }

@@ -22,7 +22,7 @@ func newRouteChoices(routes []*Route) (choices routeChoices) {
 	for _, route := range routes {
 		r := route.Conf
 		isClosed := r.IsGuarded() || len(r.Match.Listeners) > 0
-		choices.matter = choices.matter || isClosed || route.isLimited
+		choices.matter = choices.matter || isClosed || route.routing.IsLimited
 		if len(r.Match.Methods) > 0 || strings.Contains(r.Match.When, "method") {
 			choices.methods = append(choices.methods, r.Match.Methods...)
 			choices.methods = append(choices.methods, http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut,

@@ -10,8 +10,6 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/jsoncall"
-	"weir/gateway/internal/newpath"
-	"weir/gateway/internal/tied"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -23,6 +21,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/blocklist"
 	"weir/internal/iprange"
+	"weir/internal/routing"
 	"weir/telemetry"
 )
 
@@ -39,8 +38,7 @@ type Snapshot struct {
 	Switches *switches.Set
 	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
 
-	spellings      *route.Spellings           // of the routes that are guarded or limited; nil: none is
-	internal       *tied.Paths                // nil: no route is tied to listeners
+	router         *routing.Router            // It has Table.
 	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
@@ -75,12 +73,11 @@ type Route struct {
 	WantsToken bool           // something depends on a token, so a bad one is refused
 	FallsBack  [verdict.Reasons]bool
 
-	onlyDecides      bool            // it has no target
-	isLimited        bool            // It has a limit, a bucket or a price that other routes lack.
-	limits           []int           // See limitsByRoute.
-	applications     []string        // Its pools run these.
-	ranges           *iprange.Filter // nil: every address
-	newPathGuard     *newpath.Guard  // nil: only the client's path is judged
+	onlyDecides      bool                  // it has no target
+	routing          *routing.Route        // The router knows the route as this.
+	limits           []int                 // See limitsByRoute.
+	ranges           *iprange.Filter       // nil: every address
+	newPathGuard     *routing.NewPathGuard // nil: only the client's path is judged
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none
 	priority         request.Priority

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -14,24 +13,6 @@ import (
 
 // This file keeps /Admin/users, /admin/users/ and /admin;x/users from passing the guards and limits of /admin/users by way of
 // another route. Many applications serve them all alike.
-
-// compileSpellings finds the routes that are guarded or limited.
-func (s *Snapshot) compileSpellings() {
-	applications := s.Conf.Applications()
-	limits, byRoute := limitsByRoute(s.Conf)
-	for _, r := range s.Routes {
-		r.applications = applicationsOf(r.Conf, applications)
-		r.limits = limits[r.Conf.Name]
-		r.isLimited = byRoute || r.limits != nil
-	}
-	s.spellings = s.Table.Spellings(func(n int) bool {
-		r := s.Routes[n]
-		if r.Conf.Match.ExactSpelling || r.Conf.Redirect != nil { // a redirect may be what mends the spelling
-			return false
-		}
-		return r.Conf.IsGuarded() || r.isLimited
-	})
-}
 
 // HasOtherRoutes reports whether the endpoint might treat the request as belonging to another route. Such responses are not
 // cached, because the other route's proof may name a caller that the cache's key lacks.
@@ -66,31 +47,16 @@ func (m *Match) Respelled() (path string, ok bool) {
 	return m.respelling.path, true
 }
 
-// respell gives a request the first guarded or limited route that its endpoint could take it for. One that refuses comes first.
-// The guards of the others still apply, or a spelling could lead to a weaker route. With byPool, routes to other pools don't count.
-func (s *Snapshot) respell(m *Match, found []route.Lookalike, byPool bool) {
-	own := m.Route
-	if own != nil && own.turnsAway() { // nothing is served
+// respell applies the routes that the router finds for another spelling of the path. See [routing.Router.Respell].
+func (s *Snapshot) respell(m *Match, own int, found []route.Lookalike, byPool bool) {
+	respelled, ok := s.router.Respell(own, found, byPool)
+	if !ok {
 		return
 	}
-	if own != nil && byPool {
-		found = slices.DeleteFunc(found, func(l route.Lookalike) bool {
-			return !s.Routes[l.Rule].Conf.OnlyRefuses() && !own.sharesEndpoints(s.Routes[l.Rule])
-		})
-	}
-	if len(found) == 0 {
-		return
-	}
-	first := max(0, slices.IndexFunc(found, func(l route.Lookalike) bool { return s.Routes[l.Rule].Conf.OnlyRefuses() }))
-	m.Route, m.respelling = s.Routes[found[first].Rule], &respelling{path: found[first].Path, inexact: found[first].Inexact}
-	if m.Route.Conf.OnlyRefuses() {
-		return
-	}
-	if own != nil {
-		m.addGuards(own)
-	}
-	for _, l := range found[1:] {
-		m.addGuards(s.Routes[l.Rule])
+	m.Route = s.Routes[respelled.Rule]
+	m.respelling = &respelling{path: respelled.Path, inexact: respelled.Inexact}
+	for _, other := range respelled.Others {
+		m.addGuards(s.Routes[other])
 	}
 }
 
@@ -114,29 +80,6 @@ func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict 
 	}
 	r.NormalPath, r.SentPath = p.path, p.path
 	return verdict.Verdict{}
-}
-
-// sharesEndpoints reports whether the requests of two routes may end at the same place. Where another proxy sends them is unknown.
-func (r *Route) sharesEndpoints(other *Route) bool {
-	if r.onlyDecides || other.onlyDecides || r.Targets == nil && other.Targets == nil {
-		return true
-	}
-	reaches := func(application string) bool { return slices.Contains(r.applications, application) }
-	return slices.ContainsFunc(other.applications, reaches)
-}
-
-// applicationsOf names the applications of a route's pools. See [config.Config.Applications].
-func applicationsOf(r *config.Route, byPool map[string]string) (names []string) {
-	pools := []string{r.Pool, r.Fallback.Pool}
-	for _, part := range r.Split {
-		pools = append(pools, part.Pool)
-	}
-	for _, pool := range pools {
-		if pool != "" {
-			names = append(names, cmp.Or(byPool[pool], pool))
-		}
-	}
-	return names
 }
 
 // sameAuth reports whether two routes ask for the same proof.

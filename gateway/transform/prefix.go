@@ -17,10 +17,10 @@ const forwardedPrefix = "x-forwarded-prefix"
 
 // strippedPrefix returns what the route takes off this request's path, without a trailing slash.
 func (o *Outgoing) strippedPrefix() string {
-	if path := o.Request.NormalPath; route.TrimPrefix(path, o.Route.strip) == path {
+	if path := o.Request.NormalPath; route.TrimPrefix(path, o.Route.path.Strip) == path {
 		return ""
 	}
-	return strings.TrimSuffix(o.Route.strip, "/")
+	return strings.TrimSuffix(o.Route.path.Strip, "/")
 }
 
 var plainPrefix = regexp.MustCompile(`^(/[\w~-][\w.~%-]*)+/?$`)
@@ -53,7 +53,7 @@ func (o *Outgoing) mount() mount {
 		clientHost: o.Request.Authority,
 		sentHost:   o.Route.conf.Rewrite.Host,
 		stripped:   o.strippedPrefix(),
-		added:      strings.TrimSuffix(o.Route.prefix, "/"),
+		added:      strings.TrimSuffix(o.Route.path.Prefix, "/"),
 		forwarded:  o.ForwardedPrefix(),
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/config"
+	"weir/internal/routing"
 )
 
 func compileQuery(t rapid.TB, c config.QueryRewrite) *Route {
@@ -80,7 +81,7 @@ func FuzzQueryRewrite(f *testing.F) {
 }
 
 func TestRewriteThatClimbs(t *testing.T) {
-	r := rewrite{strip: "/api", prefix: "/public"}
+	r := rewrite{path: routing.PathRewrite{Strip: "/api", Prefix: "/public"}}
 	for path, want := range map[string]bool{"/api../admin": true, "/api..": true, "/api..;a/admin": true, "/api..%2Fadmin": true, "/api/a..b": false, "/api.../a": false} {
 		if got := r.Climbs(path); got != want {
 			t.Errorf("%s: %v", path, got)
@@ -89,11 +90,12 @@ func TestRewriteThatClimbs(t *testing.T) {
 }
 
 func TestEncodedSlashAfterAStrippedPrefix(t *testing.T) {
-	for below, r := range map[string]rewrite{
-		"":        {strip: "/wiki"},
-		"/v2":     {strip: "/wiki", prefix: "/v2"},
-		"/public": {strip: "/wiki", regex: regexp.MustCompile("^/(.*)$"), to: "/public/$1"},
+	for below, path := range map[string]routing.PathRewrite{
+		"":        {Strip: "/wiki"},
+		"/v2":     {Strip: "/wiki", Prefix: "/v2"},
+		"/public": {Strip: "/wiki", Regex: regexp.MustCompile("^/(.*)$"), To: "/public/$1"},
 	} {
+		r := rewrite{path: path}
 		for sent, want := range map[string]string{
 			"/wiki%2Fx": "/x", "/wiki%2F/x": "/x", "/wiki%2fa%2fb": "/a%2fb", "/wiki/%2Fx": "/%2Fx", "/wiki%2F": "/",
 		} {

@@ -14,6 +14,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/internal/http1"
+	"weir/internal/routing"
 	"weir/internal/socket"
 )
 
@@ -59,7 +60,8 @@ var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-cont
 
 // Compile compiles what a route changes, and has rules guard the request fields that it sets.
 func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
-	t = &Route{conf: c, rewrite: rewrite{strip: c.Rewrite.StripPrefix, prefix: c.Rewrite.Prefix, to: c.Rewrite.To}}
+	t = &Route{conf: c}
+	t.path = routing.PathRewrite{Strip: c.Rewrite.StripPrefix, Prefix: c.Rewrite.Prefix, To: c.Rewrite.To}
 	template := func(s string) Template {
 		return newTemplate(s, c.Match.Path, func(name string) int {
 			t.Dimensions = append(t.Dimensions, rules.Index(name))
@@ -67,7 +69,7 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 		})
 	}
 	if c.Rewrite.Regex != "" {
-		if t.regex, err = regexp.Compile(c.Rewrite.Regex); err != nil {
+		if t.path.Regex, err = regexp.Compile(c.Rewrite.Regex); err != nil {
 			return nil, err
 		}
 	}
@@ -195,7 +197,7 @@ func (o *Outgoing) SentMethod() string {
 // AppendPath appends the path that the endpoint gets.
 func (o *Outgoing) AppendPath(b []byte) []byte {
 	r := o.Request
-	if !o.Route.changesPath() || r.SentPath == "*" {
+	if !o.Route.path.ChangesPath() || r.SentPath == "*" {
 		return append(b, r.SentPath...)
 	}
 	return o.Route.appendSentPath(b, r.NormalPath, r.SentPath)

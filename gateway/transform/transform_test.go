@@ -1,7 +1,6 @@
 package transform
 
 import (
-	"regexp"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -148,53 +147,6 @@ func TestTransform(t *testing.T) {
 	if none.Drops([]byte("server")) || string(h.Buf) != got {
 		t.Error("a transform that says nothing does something")
 	}
-}
-
-func TestAppendPath(t *testing.T) {
-	f := func(r rewrite, path, want string) {
-		t.Helper()
-		if got := string(r.appendPath([]byte("GET "), path)); got != "GET "+want {
-			t.Errorf("%+v of %q gave %q, want %q", r, path, got[4:], want)
-		}
-	}
-	f(rewrite{}, "/a%20b", "/a%20b")
-	f(rewrite{strip: "/v1"}, "/v1/users", "/users")
-	f(rewrite{strip: "/v1"}, "/v1", "/")
-	f(rewrite{strip: "/v1/"}, "/v1/users", "/users")
-	f(rewrite{strip: "/v1"}, "/v2/users", "/v2/users")
-	f(rewrite{prefix: "/api"}, "/users", "/api/users")
-	f(rewrite{prefix: "/api/"}, "/users", "/api/users")
-	f(rewrite{prefix: "/"}, "/users", "/users")
-	f(rewrite{strip: "/v1", prefix: "/api"}, "/v1/users", "/api/users")
-	f(rewrite{regex: regexp.MustCompile(`^/u/(\d+)$`), to: "/users?id=$1"}, "/u/7", "/users%3Fid=7")
-	f(rewrite{regex: regexp.MustCompile(`^/u/(\d+)$`), to: "/users/${1}/x"}, "/u/7", "/users/7/x")
-	f(rewrite{regex: regexp.MustCompile(`^/u/`), to: ""}, "/u/7", "/7")
-	f(rewrite{regex: regexp.MustCompile(`^.*$`), to: ""}, "/u/7", "/")
-	f(rewrite{regex: regexp.MustCompile(`b`), to: "\r\nHost: evil #é"}, "/b", "/%0D%0AHost:%20evil%20%23%C3%A9")
-	f(rewrite{strip: "/v1", prefix: "/api", regex: regexp.MustCompile(`/api/(.*)`), to: "/$1/end"}, "/v1/x", "/x/end")
-}
-
-// TestRewrittenPathsStayPaths: no rewriting makes more of a request line than its path.
-func TestRewrittenPathsStayPaths(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		r := rewrite{
-			strip:  rapid.StringMatching(`(/[a-c]{0,2}){0,2}`).Draw(t, "strip"),
-			prefix: rapid.StringMatching(`(/[a-c]{0,2}){0,2}`).Draw(t, "prefix"),
-		}
-		if rapid.Bool().Draw(t, "regex") {
-			r.regex = regexp.MustCompile(rapid.SampledFrom([]string{`a`, `^/`, `.*`, `(b)(c)?`, `$`}).Draw(t, "pattern"))
-			r.to = string(rapid.SliceOf(rapid.Byte()).Draw(t, "to"))
-		}
-		got := string(r.appendPath(nil, rapid.StringMatching(`(/[a-c]{1,3}){0,3}/?`).Filter(func(s string) bool { return s != "" }).Draw(t, "path")))
-		if got == "" || got[0] != '/' {
-			t.Fatalf("%q does not begin with a slash", got)
-		}
-		for i := range len(got) {
-			if c := got[i]; c <= ' ' || c >= 0x7f || c == '?' || c == '#' {
-				t.Fatalf("byte %#x in %q", c, got)
-			}
-		}
-	})
 }
 
 // TestSentMethodOfTheStar: OPTIONS * and upgrades keep their method.

@@ -84,9 +84,13 @@ var floors = map[string][]string{
 	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
 	"config/internal/fileglob": {},
+	"config/internal/yamltree": {"internal/textfile", "go.yaml.in/yaml/v3"},
 	"config/internal/sample":   {"gateway/route"},
+	"internal/routing":         {"gateway/route"},
+	"config/internal/routeset": {"internal/iprange", "internal/routing", "gateway/route"},
+	"config/internal/exposure": {"internal/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
 
-	"config":    {"internal/...", "config/internal/fileglob", "config/internal/sample", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
+	"config":    {"internal/...", "config/internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
 	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "tls/internal/dns01", "golang.org/x", "github.com/pires/go-proxyproto"},
 	"telemetry": {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "golang.org/x", "github.com/prometheus/client_golang"},
 	"jwt":       {"internal/...", "golang.org/x", "github.com/golang-jwt/jwt/v5", "github.com/MicahParks/jwkset"},
@@ -183,7 +187,7 @@ var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota"},
 	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips", "gateway/internal/respell"},
-	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist", "gateway/internal/newpath", "gateway/internal/tied"},
+	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
@@ -202,7 +206,7 @@ func init() {
 	floors["gateway/internal/fastedge"] = []string{"internal/http1", "internal/mono", "gateway/client", "github.com/valyala/fasthttp"}
 }
 
-// owners says which package is the only one to import a big dependency.
+// owners says which package, with its internal packages, is the only one to import a big dependency.
 var owners = map[string]string{
 	"cel.dev/cel-go":                      "internal/expr",
 	"github.com/fsnotify/fsnotify":        "internal/filewatch",
@@ -345,7 +349,7 @@ func breaches(all []pkg) []string {
 				bad = append(bad, fmt.Sprintf("package %s imports %s; it may import the standard library and %s", p.ImportPath, imp, strings.Join(may, ", ")))
 			}
 			for dep, owner := range owners {
-				if under(imp, dep) && name != owner {
+				if under(imp, dep) && name != owner && !under(name, owner+"/internal") {
 					bad = append(bad, fmt.Sprintf("package %s imports %s, which is for %s alone", p.ImportPath, imp, strings.TrimSuffix(module+"/"+owner, "/")))
 				}
 			}

@@ -49,9 +49,6 @@ func findKnots(t *testing.T, m *module) map[string]int {
 	t.Helper()
 	knots := map[string]int{}
 	for _, p := range m.packages {
-		if p.name == "config" { // each of its files checks one section of the one Config
-			continue
-		}
 		for name, n := range countMethods(p.files) {
 			if n > maxMethods {
 				knots["methods of "+p.name+"."+name] = n
@@ -126,7 +123,6 @@ func TestKnotsAreSeen(t *testing.T) {
 	f(knotted(t, "p", 20, 80), nil)
 	f(knotted(t, "p", 21, 80), nil, "21 files in the ring of p are a new knot")
 	f(knotted(t, "p", 20, 81), nil, "81 methods of p.T are a new knot")
-	f(knotted(t, "config", 21, 81), nil)
 	f(knotted(t, "p", 22, 82), known)
 	f(knotted(t, "p", 23, 83), known, "grown from 22 to 23", "grown from 82 to 83")
 	f(knotted(t, "p", 21, 81), known, "knownKnots to 21", "knownKnots to 81")

@@ -27,12 +27,12 @@ type datedExposure struct {
 	at time.Time
 }
 
-// add records the exposures of a reload, and keeps the latest one of each owner.
+// add records the exposures of a reload, and keeps the latest one of each owner. It omits those that need no alert.
 func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, e := range exposures {
-		if e.Kind == "" {
+		if e.Kind == "" || e.StillLimited {
 			continue
 		}
 		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.Kind == e.Kind && old.Name == e.Name })
@@ -65,7 +65,7 @@ func describeExposures(exposures []config.Exposure) (warnings config.Faults, det
 
 // refuseVanished returns an error if file would expose routes because an included file has gone or is cut short.
 func refuseVanished(file, active *config.Config) error {
-	_, exposed := file.OpenedSince(active)
+	exposed := file.ExposedByVanishedFiles(active)
 	if len(exposed) == 0 {
 		return nil
 	}

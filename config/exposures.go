@@ -1,0 +1,220 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"path/filepath"
+	"reflect"
+	"slices"
+
+	"weir/config/internal/exposure"
+)
+
+// This file says what an edit has exposed. Package exposure searches the routes, and the rest is compared by name.
+
+// maxListed bounds the lists of what an edit has done.
+const maxListed = 20
+
+// Exposure is a guard or limit that an edit has taken from some requests.
+type Exposure struct {
+	// Kind is route, listener, policy, plan or customer, and Name is the one that had the protection. Both are empty in a
+	// remark that the list is incomplete.
+	Kind, Name string
+	Message    string
+
+	// StillLimited says that the requests have lost a policy, but keep another one that counts them in the same way.
+	StillLimited bool
+}
+
+// ExposedSince returns the protections of previous that c lacks. Neither Config may have stored changes.
+func (c *Config) ExposedSince(previous *Config) []Exposure {
+	e := newEdit(previous, c)
+	maps.DeleteFunc(e.damage, func(_, cause string) bool { return cause != fileGone }) // A shorter file is an ordinary edit.
+	e.findAll(nil)
+	return e.listed(e.all)
+}
+
+// ExposedByVanishedFiles returns the exposures of routes whose included file has gone or is cut short since previous.
+// Neither Config may have stored changes.
+func (c *Config) ExposedByVanishedFiles(previous *Config) Faults {
+	e := newEdit(previous, c)
+	if len(e.damage) > 0 {
+		e.findInRoutes(nil)
+	}
+	return faultsOf(e.listed(e.vanished))
+}
+
+// ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
+func (c *Config) ProtectedFiles() (files []string) {
+	routes := c.routeSet()
+	for i := range c.Routes {
+		if file := c.routeFile(i); file != "" && file != c.source.name && routes.ClosesItsPaths(&routes.Routes[i]) {
+			if relative, err := filepath.Rel(filepath.Dir(c.source.name), file); err == nil {
+				file = relative
+			}
+			files = append(files, filepath.ToSlash(file))
+		}
+	}
+	return slices.Compact(files)
+}
+
+func faultsOf(exposures []Exposure) (all Faults) {
+	for _, e := range exposures {
+		all = append(all, Fault{Message: e.Message})
+	}
+	return all
+}
+
+// edit compares two configurations.
+type edit struct {
+	was, now *Config
+	damage   map[string]string // See [Inputs.damageSince].
+	all      []Exposure
+	vanished []Exposure // These are the ones of all that a damaged included file has caused in its routes.
+}
+
+func newEdit(was, now *Config) *edit {
+	return &edit{was: was, now: now, damage: now.Inputs().damageSince(was.Inputs())}
+}
+
+func (e *edit) findAll(retired []exposure.Retirement) {
+	e.findInListeners()
+	e.findInRoutes(retired)
+	e.findInPolicies()
+	e.findInPlans()
+	e.findInCustomers()
+}
+
+// add records an exposure. file had the protection, and may be "".
+func (e *edit) add(x Exposure, file, message string) Exposure {
+	x.Message = message
+	if cause := e.damage[file]; cause != "" {
+		x.Message = file + " " + cause + ", so " + message
+	} else if file != "" {
+		x.Message = "in " + file + ", " + message
+	}
+	e.all = append(e.all, x)
+	return x
+}
+
+// listed returns the first exposures. It takes the secrets of both configurations out, because an example request may have one.
+func (e *edit) listed(all []Exposure) []Exposure {
+	if len(all) == 0 {
+		return nil
+	}
+	first := slices.Clone(all[:min(len(all), maxListed)])
+	for _, c := range []*Config{e.was, e.now} {
+		hide := c.Secrets().Hider(c)
+		for i := range first {
+			first[i].Message = hide(first[i].Message)
+		}
+	}
+	if len(all) > maxListed {
+		first = append(first, Exposure{Message: fmt.Sprintf("only %d of %d exposures are listed", maxListed, len(all))})
+	}
+	return first
+}
+
+func (e *edit) isCut(file string) bool {
+	return e.damage[file] == fileCut || e.damage[file] == fileMovedAndCut
+}
+
+// addRoute reports the previous route i. The main file never counts as vanished, because an edit of it is never refused.
+func (e *edit) addRoute(i int, message string, mayBeVanished bool) {
+	file := e.was.routeFile(i)
+	x := e.add(Exposure{Kind: "route", Name: e.was.Routes[i].Name}, file, message)
+	if mayBeVanished && e.damage[file] != "" && file != e.was.source.name {
+		e.vanished = append(e.vanished, x)
+	}
+}
+
+func (e *edit) findInRoutes(retired []exposure.Retirement) {
+	found, isComplete := exposure.Compare(e.was.forExposures(), e.now.forExposures(), retired)
+	previous := e.was.routeSet().ByName()
+	isReported := map[string]bool{}
+	for _, x := range found {
+		if x.IsLost {
+			isReported[x.Guard] = true
+			e.addRoute(previous[x.Guard], x.Message, !x.OnlyALimit) // A lost limit never refuses a reload.
+		} else {
+			e.add(Exposure{Kind: "route", Name: x.Guard}, "", x.Message)
+		}
+	}
+	e.findInCutRoutes(isReported)
+	if !isComplete {
+		remark := e.add(Exposure{}, "", "there are too many routes to check them all, so this edit may expose a protected path")
+		if !slices.Equal(e.was.ProtectedFiles(), e.now.ProtectedFiles()) {
+			e.vanished = append(e.vanished, remark)
+		}
+	}
+}
+
+// findInCutRoutes reports the routes whose file is cut short. There, any change of a guard or of the match is a loss.
+func (e *edit) findInCutRoutes(isReported map[string]bool) {
+	before, after := e.was.routeSet(), e.now.routeSet()
+	current := after.ByName()
+	for i := range before.Routes {
+		was := &before.Routes[i]
+		j, exists := current[was.Name]
+		if !exists || isReported[was.Name] || after.Routes[j].OnlyRefuses() {
+			continue
+		}
+		isCut := e.isCut(e.was.routeFile(i))
+		keepsGuards := after.Routes[j].HasGuardsOf(was)
+		switch {
+		case isCut && !keepsGuards:
+			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls", true)
+		case isCut && !reflect.DeepEqual(was.Match, after.Routes[j].Match):
+			e.addRoute(i, "the route "+was.Name+" has lost some of its match conditions", true)
+		case !keepsGuards && e.isCut(e.was.source.name) && e.was.source.shared[i] != nil:
+			e.add(Exposure{Kind: "route", Name: was.Name}, e.was.source.name, "the route "+was.Name+" has lost some of its shared access controls")
+		}
+	}
+}
+
+// findInListeners reports the listeners that have lost an address list.
+func (e *edit) findInListeners() {
+	for i := range e.was.Listeners {
+		was := &e.was.Listeners[i]
+		at := slices.IndexFunc(e.now.Listeners, func(l Listener) bool { return l.Name == was.Name })
+		if at < 0 {
+			continue
+		}
+		now := &e.now.Listeners[at]
+		if was.Allow != nil && now.Allow == nil || was.Deny != nil && now.Deny == nil {
+			e.add(Exposure{Kind: "listener", Name: was.Name}, "", "the listener "+was.Name+" has lost its allow or deny list")
+		}
+	}
+}
+
+// findInPlans reports the plans that have lost their last route, and so allow all routes instead of none.
+func (e *edit) findInPlans() {
+	listsNone := map[string]bool{}
+	for _, plan := range e.now.Plans {
+		listsNone[plan.Name] = len(plan.Routes) == 0
+	}
+	for i, plan := range e.was.Plans {
+		file, _ := e.was.source.fileOf("plans", i)
+		if len(plan.Routes) > 0 && listsNone[plan.Name] {
+			e.add(Exposure{Kind: "plan", Name: plan.Name}, file, "the plan "+plan.Name+" no longer lists any routes, so it now allows all of them")
+		}
+	}
+}
+
+// findInCustomers reports the suspensions that were lost with a file.
+func (e *edit) findInCustomers() {
+	refused := map[string]bool{}
+	for i := range e.now.Customers {
+		refused[e.now.Customers[i].Name] = e.now.Customers[i].Suspended
+	}
+	admitsUnknown := e.now.AdmitsUnknownCustomers()
+	for i := range e.was.Customers {
+		was := &e.was.Customers[i]
+		file, _ := e.was.source.fileOf("customers", i)
+		isRefused, exists := refused[was.Name]
+		passes := !isRefused && (exists || admitsUnknown)
+		if e.damage[file] != "" && was.Suspended && passes {
+			e.add(Exposure{Kind: "customer", Name: was.Name}, file, "the customer "+was.Name+" is no longer suspended")
+		}
+	}
+}

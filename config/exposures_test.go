@@ -1,0 +1,96 @@
+package config
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestExposedSince(t *testing.T) {
+	const (
+		staff  = "- {name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}\n"
+		public = "- {name: staff, match: {path: '/staff/*'}, pool: p}\n"
+		onHost = "- {name: staff, match: {hosts: [a.test], path: '/staff/*'}, pool: p, allow: [10.0.0.1]}\n"
+		rest   = "- {name: rest, pool: p}\n"
+		sites  = "- {name: rest, match: {hosts: [a.test, b.test]}, pool: p}\n"
+		other  = "- {name: other, match: {path: /other}, pool: p}\n"
+		sale   = "policies: [{name: sale, limit: 1, window: 1s}]\n"
+	)
+	single := func(routes string) folder { return folder{"main.yaml": doorBase + "routes:\n" + routes} }
+	teams := func(first string) folder {
+		return folder{"main.yaml": doorMain, "teams/a.yaml": first, "teams/z.yaml": "routes:\n" + rest}
+	}
+	for name, c := range map[string]struct {
+		before, after folder
+		want          []string
+	}{
+		"a single file loses an allow list": {single(staff + rest), single(public + rest), []string{"route staff"}},
+		"a single file loses a route":       {single(staff + rest), single(rest), []string{"route staff"}},
+		"a route is no longer served":       {single(staff + other), single(other), nil},
+		"a guard is added for one host":     {single(sites), single(onHost + sites), nil},
+		"a file is deleted":                 {teams("routes:\n" + staff + sale), teams("-"), []string{"route staff", "policy sale"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			before := c.before.mustLoad(t)
+			var got []string
+			for _, e := range c.after.mustLoad(t).ExposedSince(before) {
+				got = append(got, e.Kind+" "+e.Name)
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("got %q, want %q", got, c.want)
+			}
+		})
+	}
+}
+
+func TestPoliciesThatNoLongerLimit(t *testing.T) {
+	const routes = doorBase + "routes: [{name: login, match: {path: /login}, pool: p}, {name: rest, pool: p}]\n"
+	policy := func(name, keys string) string {
+		return "{name: " + name + ", limit: 5, dimensions: [ip], " + keys + "}, "
+	}
+	everywhere, onLogin := policy("all", ""), policy("few", "routes: [login]")
+	for name, c := range map[string]struct {
+		before, after string
+		want          []Exposure
+	}{
+		"it is removed":       {everywhere, "", []Exposure{{"policy", "all", "the policy all no longer limits requests", false}}},
+		"it only counts":      {onLogin, policy("few", "routes: [login], mode: shadow"), []Exposure{{"policy", "few", "the policy few no longer limits the route login", false}}},
+		"it is narrowed":      {everywhere, policy("all", "routes: [login]"), []Exposure{{"policy", "all", "the policy all no longer limits the route rest", false}}},
+		"a similar one stays": {everywhere + onLogin, everywhere, []Exposure{{"policy", "few", "the policy few no longer limits the route login", true}}},
+		"it is renamed":       {onLogin, policy("logins", "routes: [login]"), nil},
+		"it is widened":       {onLogin, policy("few", ""), nil},
+		"it never limited":    {policy("trial", "mode: shadow"), "", nil},
+	} {
+		t.Chdir(t.TempDir())
+		before := folder{"main.yaml": routes + "policies: [" + c.before + "]"}.mustLoad(t)
+		after := folder{"main.yaml": routes + "policies: [" + c.after + "]"}.mustLoad(t)
+		if got := after.ExposedSince(before); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		}
+	}
+}
+
+func TestOnlyVanishedFilesCountForTheRefusal(t *testing.T) {
+	for text, isVanished := range map[string]bool{
+		"-": true,
+		guardedTeam[:strings.Index(guardedTeam, "    auth")]: true,
+		strings.Replace(guardedTeam, "deny:", "#", 1):        false,
+	} {
+		before := loadGuardedTeam(t)
+		after := folder{"teams/a.yaml": text}.mustLoad(t)
+		if got := after.ExposedByVanishedFiles(before); (got != nil) != isVanished || after.ExposedSince(before) == nil {
+			t.Errorf("%q: got %v and %v", text, got, after.ExposedSince(before))
+		}
+	}
+}
+
+func TestLongListOfExposuresIsCut(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const rest = "  - {name: rest, pool: p}"
+	before := folder{"main.yaml": doorBase + "routes:\n" + numberedRoutes(30, "{name: r#, match: {path: /r#}, pool: p, allow: [10.0.0.1]}") + rest}.mustLoad(t)
+	got := folder{"main.yaml": doorBase + "routes:\n" + rest}.mustLoad(t).ExposedSince(before)
+	if len(got) != maxListed+1 || got[maxListed].Message != "only 20 of 30 exposures are listed" {
+		t.Errorf("got %v", got)
+	}
+}

@@ -1,0 +1,53 @@
+package config
+
+import (
+	"reflect"
+
+	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
+)
+
+// Limits on a configuration, besides those of package yamltree.
+const (
+	maxFile     = yamltree.MaxSize
+	maxSections = 100_000 // items of a list of routes, policies and the like
+	maxPeers    = 10_000  // listeners, admin tokens or members
+)
+
+// maxItems returns how long the list under a key may be.
+func maxItems(key string, item reflect.Type) int {
+	switch {
+	case key == "listeners", key == "tokens", key == "members": // each is compared with all others
+		return maxPeers
+	case isKeys(item):
+		return maxSections
+	}
+	return yamltree.MaxValues
+}
+
+// readTree reads data into the root node of its only document. It returns nil, and records why, if that is not possible.
+func readTree(data []byte, faults *faultList) *yaml.Node {
+	var r yamltree.Reader
+	root := r.Tree(data, yamltree.Advice{IfEmpty: faults.empty(), HoldsOne: faults.one()})
+	faults.addProblems(&r)
+	return root
+}
+
+// readDocuments returns the documents of a YAML stream that are not empty.
+func readDocuments(file string, data []byte) ([]*yaml.Node, Faults) {
+	var r yamltree.Reader
+	roots := r.Documents(data)
+	faults := &faultList{file: file}
+	faults.addProblems(&r)
+	return roots, faults.list
+}
+
+// CheckBytes returns the [Faults] of a file that has control characters or is not UTF-8.
+func CheckBytes(file string, data []byte) error {
+	var r yamltree.Reader
+	r.CheckBytes(data)
+	faults := &faultList{file: file}
+	faults.addProblems(&r)
+	return faults.err()
+}

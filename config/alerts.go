@@ -78,7 +78,7 @@ func (k *checker) checkAlerts() {
 
 // checkProgram checks the first item of a command.
 func (k *checker) checkProgram(path, program string) {
-	if _, err := exec.LookPath(program); err != nil {
+	if _, err := exec.LookPath(program); err != nil && k.c.source.review == nil {
 		k.fault(path, "%s is not an executable file: list the program's path first, then each argument as a separate item", quote(program))
 	}
 }

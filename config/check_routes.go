@@ -107,6 +107,8 @@ const maxRespond = 1 << 20
 func (k *checker) checkRespond(r *Respond, path string) {
 	if r.Body != "" && r.File != "" {
 		k.fault(path+".file", "a response can have `body` or `file`, but not both: remove one")
+	} else if r.File != "" && k.c.source.review != nil {
+		r.Body = k.c.source.review.readBody(k.c.source, path+".file", r.File)
 	} else if r.File != "" {
 		body, problem := k.c.source.responseBody(r.File)
 		k.report(path+".file", problem)

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -38,7 +39,7 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 	var items []*yaml.Node
 	for _, item := range list.Content {
 		n := follow(item)
-		if !strings.HasPrefix(n.Value, listPrefix) {
+		if !strings.HasPrefix(n.Value, listPrefix) || r.isOnlyOnGateways(n.Value) {
 			items = append(items, item)
 			continue
 		}
@@ -66,6 +67,15 @@ func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
 		}
 	}
 	return withContent(list, items)
+}
+
+// isOnlyOnGateways reports whether a review must do without a list, because its path is unknown, or is absolute and missing.
+func (r listReader) isOnlyOnGateways(item string) bool {
+	if !r.inputs.forReview {
+		return false
+	}
+	file, problem := expand(strings.TrimPrefix(item, listPrefix), r.env, "")
+	return problem != "" || filepath.IsAbs(file) && r.inputs.read(file).problem != ""
 }
 
 // parse returns the addresses of the file that node n names, as a list. Messages don't quote the file, which may be the wrong one

@@ -247,7 +247,9 @@ func (d *decoder) scalar(n *yaml.Node, v reflect.Value, f *field) {
 		return
 	}
 	text, problem := n.Value, ""
-	if !d.verbatim {
+	if d.faults.review != nil {
+		text, problem = d.faults.review.resolve(d, n.Value, v.Type(), f)
+	} else if !d.verbatim {
 		text, problem = d.resolve(n.Value, v.Type() == secretType, f)
 	}
 	if problem != "" {

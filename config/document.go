@@ -43,7 +43,8 @@ type document struct {
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 
-	otel otelNotes
+	otel   otelNotes
+	review *Review // It is nil unless the configuration was loaded for a review.
 
 	retired    []retirement // The latest comes first. See [Config.RecordRetiredServers].
 	isFromPeer bool         // See [Config.IsFromPeer].

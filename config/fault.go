@@ -55,11 +55,16 @@ type faultList struct {
 	paths map[string]bool // that have a fault already
 	body  *body           // what the text is to hold if it comes by the API; nil for a file
 
+	review *Review // It may be nil.
+
 	ignored *regexp.Regexp // It matches the paths whose faults are not recorded. It may be nil.
 }
 
 // add records a fault of the value at path. The message is one line, prefixed with the path.
 func (l *faultList) add(p place, path, format string, args ...any) {
+	if l.review.excuse(path, format, args...) {
+		return
+	}
 	l.mark(path)
 	if l.full() || l.ignored != nil && l.ignored.MatchString(path) {
 		return

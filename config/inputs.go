@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"weir/config/internal/fileglob"
 )
@@ -18,6 +19,8 @@ type Inputs struct {
 	searches map[string]fileglob.Result // by pattern
 	files    map[string]inputFile       // by path
 	lists    map[string]string          // where address lists were found, by their path as it is written
+
+	forReview bool // If it is set, relative paths start at the main file's directory, and are recorded without it.
 }
 
 type inputFile struct {
@@ -35,7 +38,20 @@ func newInputs(main string) *Inputs {
 }
 
 func (in *Inputs) clone() *Inputs {
-	return &Inputs{main: in.main, searches: maps.Clone(in.searches), files: maps.Clone(in.files), lists: maps.Clone(in.lists)}
+	copied := *in
+	copied.searches = maps.Clone(in.searches)
+	copied.files = maps.Clone(in.files)
+	copied.lists = maps.Clone(in.lists)
+	return &copied
+}
+
+// onDisk returns where to read the file that is recorded as path.
+func (in *Inputs) onDisk(path string) string {
+	if !in.forReview || filepath.IsAbs(path) {
+		return path
+	}
+	dir, _ := filepath.Split(in.main)
+	return dir + path
 }
 
 // Inputs returns what c was read from, besides its main file.
@@ -82,6 +98,11 @@ func (in *Inputs) searchDisk(pattern string) fileglob.Result {
 		info, err := os.Stat(path)
 		return err == nil && os.SameFile(info, main)
 	})
+	if in.forReview && !filepath.IsAbs(pattern) {
+		for i, path := range found.Files {
+			found.Files[i] = strings.TrimPrefix(path, dir)
+		}
+	}
 	return found
 }
 
@@ -95,7 +116,7 @@ func (in *Inputs) search(pattern string) fileglob.Result {
 func (in *Inputs) read(path string) inputFile {
 	f, known := in.files[path]
 	if !known {
-		f.text, f.problem = readBounded(path, maxFile)
+		f.text, f.problem = readBounded(in.onDisk(path), maxFile)
 		in.files[path] = f
 	}
 	return f
@@ -107,6 +128,9 @@ func (in *Inputs) findList(written string) string {
 		return path
 	}
 	dir, _ := filepath.Split(in.main)
+	if in.forReview {
+		dir = "" // The search then keeps the path as it is written.
+	}
 	path, problem := (&document{dir: dir, written: map[string]string{}}).searchFile(written)
 	if problem != "" {
 		in.read(written) // it may appear in either place

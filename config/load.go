@@ -32,6 +32,7 @@ type parser struct {
 
 	secrets  map[string]SecretFile // by key; their files are not read again
 	previous *document             // set for a renewal of its secrets
+	review   *Review               // set by Source.LoadForReview
 
 	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
 
@@ -90,9 +91,14 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		c.source.renew(p.previous)
 	}
 	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys}
+	if p.review != nil {
+		c.source.review = p.review
+		c.source.renewal = true // A review reads no certificates, key sets or password files either.
+		faults.review = p.review
+	}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)
-	if c.Node.Name == "" {
+	if c.Node.Name == "" && p.review == nil {
 		c.Node.Name, _ = os.Hostname()
 	}
 	check(&c, root, faults)

@@ -19,6 +19,20 @@ func (c *Config) RestartError(key string) error {
 	return fmt.Errorf("%s: %s cannot change while the gateway is running: restart it", c.Where(key), key)
 }
 
+// RestartKeys returns the keys that [Config.NeedsRestart] compares, such as usage.timezone.
+func RestartKeys() []string { return restartKeysIn(reflect.TypeFor[Config](), "") }
+
+func restartKeysIn(t reflect.Type, path string) (keys []string) {
+	for _, f := range layoutOf(t).fields {
+		if f.restart {
+			keys = append(keys, under(path, f.key))
+		} else if isKeys(f.typ) {
+			keys = append(keys, restartKeysIn(f.typ, under(path, f.key))...)
+		}
+	}
+	return keys
+}
+
 // restartKey returns the path of the first tagged key in which two sections differ, or "".
 func restartKey(was, now reflect.Value) string {
 	for _, f := range layoutOf(was.Type()).fields {

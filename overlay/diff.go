@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 
 	"weir/config"
 	"weir/control/seal"
@@ -86,66 +84,4 @@ func differences(was, now map[string]any, redact bool) (all []Difference) {
 		}
 	}
 	return all
-}
-
-// maxFileDiff bounds the differences that are kept of a reload.
-const maxFileDiff = 200
-
-// DiffFiles compares two configurations. It matches routes, pools, policies, switches, plans and customers by name.
-func DiffFiles(old, conf *config.Config) []Difference {
-	a, b, f := *old, *conf, &fileDiff{names: map[string]string{}}
-	narrow(f, "routes", &a.Routes, &b.Routes, func(r *config.Route) string { return r.Name })
-	narrow(f, "pools", &a.Pools, &b.Pools, func(p *config.Pool) string { return p.Name })
-	narrow(f, "policies", &a.Policies, &b.Policies, func(p *config.Policy) string { return p.Name })
-	narrow(f, "switches", &a.Switches, &b.Switches, func(s *config.Switch) string { return s.Name })
-	narrow(f, "plans", &a.Plans, &b.Plans, func(p *config.Plan) string { return p.Name })
-	narrow(f, "customers", &a.Customers, &b.Customers, func(c *config.Customer) string { return c.Name })
-	all := f.whole
-	was, now := f.values(a.Values()), f.values(b.Values())
-	for _, d := range differences(f.values(a.Unredacted()), f.values(b.Unredacted()), false) {
-		all = append(all, Difference{Path: d.Path, Old: config.Redact(d.Path, was[d.Path]), New: config.Redact(d.Path, now[d.Path])})
-	}
-	if len(all) > maxFileDiff {
-		all = append(all[:maxFileDiff:maxFileDiff], Difference{Path: "…", New: "additional differences are not listed"})
-	}
-	return all
-}
-
-type fileDiff struct {
-	whole []Difference      // added and removed items
-	names map[string]string // routes.login by routes[0]
-}
-
-// narrow leaves only the changed items in two lists, so that a large file is cheap to compare.
-func narrow[T any](f *fileDiff, section string, old, now *[]T, name func(*T) string) {
-	gone := map[string]*T{}
-	for i := range *old {
-		gone[section+"."+name(&(*old)[i])] = &(*old)[i]
-	}
-	items := *now
-	*old, *now = nil, nil
-	for i := range items {
-		path := section + "." + name(&items[i])
-		if was := gone[path]; was == nil {
-			f.whole = append(f.whole, Difference{Path: path, New: "added"})
-		} else if len(*now) <= maxFileDiff && !reflect.DeepEqual(was, &items[i]) {
-			f.names[fmt.Sprintf("%s[%d]", section, len(*now))] = path
-			*old, *now = append(*old, *was), append(*now, items[i])
-		}
-		delete(gone, path)
-	}
-	for _, path := range slices.Sorted(maps.Keys(gone)) {
-		f.whole = append(f.whole, Difference{Path: path, Old: "present"})
-	}
-}
-
-func (f *fileDiff) values(settings []config.Setting) map[string]any {
-	values := map[string]any{}
-	for _, s := range settings {
-		if item, rest, _ := strings.Cut(s.Key, "."); f.names[item] != "" {
-			s.Key = f.names[item] + "." + rest
-		}
-		flatten(values, s.Key, s.Value)
-	}
-	return values
 }

@@ -142,3 +142,9 @@ func TestSpellingOutTheScopeEndsItsWarning(t *testing.T) {
 		equal(t, len(n.Conf.StoredWarnings()), step.warnings)
 	}
 }
+
+func TestDiffFilesAlignsLists(t *testing.T) {
+	old := file(t, "trusted_proxies: [10.1.0.0/16, 10.2.0.0/16, 10.3.0.0/16]")
+	conf := file(t, "trusted_proxies: [10.3.0.0/16, 10.2.0.0/16]")
+	equal(t, DiffFiles(old, conf), "[{trusted_proxies[0] 10.1.0.0/16 <nil>}]")
+}

@@ -8,6 +8,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/quota"
+	"weir/gateway/request"
 	"weir/internal/escrow"
 	"weir/internal/identity"
 	"weir/limiter"
@@ -61,6 +62,29 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 		}
 	}
 	return slices.Compact(warnings)
+}
+
+// Resets returns what [Set.Anew] would if a gateway that started with old reloaded c. It does no I/O.
+func Resets(old, c *config.Config) (config.Faults, error) {
+	g := offlineRegistry()
+	compile := func(conf config.Config) (*Set, error) {
+		conf.Redis.TLS = false // Otherwise Compile reads the certificates.
+		rules, err := request.NewRules(&conf, limiter.Hasher{}, nil)
+		if err != nil {
+			return nil, err
+		}
+		return g.Compile(&conf, rules)
+	}
+	was, err := compile(*old)
+	if err != nil {
+		return nil, err
+	}
+	g.current.Store(was)
+	now, err := compile(*c)
+	if err != nil {
+		return nil, err
+	}
+	return now.Anew(was, c), nil
 }
 
 // remembers reports whether forgetting what p has counted would matter a minute later.

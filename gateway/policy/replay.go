@@ -50,11 +50,16 @@ type numbered struct {
 	config.Numbers
 }
 
-// NewPlanner compiles the policies of a validated configuration.
-func NewPlanner(c *config.Config, rules *request.Rules) (*Planner, error) {
+// offlineRegistry returns a registry that can compile policies, but not install them.
+func offlineRegistry() *Registry {
 	g := &Registry{Counts: escrow.NewNode(0, (*limiter.Budget)(nil).ForCounts())}
 	g.current.Store(new(Set))
-	set, err := g.Compile(c, rules)
+	return g
+}
+
+// NewPlanner compiles the policies of a validated configuration.
+func NewPlanner(c *config.Config, rules *request.Rules) (*Planner, error) {
+	set, err := offlineRegistry().Compile(c, rules)
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ The examples in this help use the gateway from the tutorial "Sell an API with th
 	root.SetVersionTemplate("weir version {{.Version}}" + commitSuffix(buildSettings()) + "\n")
 	addGroup(root, "Get started", initCommand(), runCommand(), demoCommand())
 	addGroup(root, "Configure a gateway",
-		validateCommand(), configCommand(), explainCommand(), reloadCommand(), schemaCommand(), translateCommand())
+		validateCommand(), diffCommand(), configCommand(), explainCommand(), reloadCommand(), schemaCommand(), translateCommand())
 	addGroup(root, "Control traffic",
 		policiesCommand(), checkCommand(), blockCommand(), unblockCommand(), blocksCommand(), switchesCommand(), purgeCommand())
 	addGroup(root, "Test limits", simulateCommand(), suggestCommand(), loadCommand())

@@ -42,7 +42,8 @@ var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 	` (ID|NAME)\b`,       // the reader fills in a value
 	`\.csv|\.log|leaked\.txt|import ratelimit`, // the reader's own files
 	`//10\.|//gw-|psql|jq|--sink|alerts test`,  // other servers and programs
-	`control (accept|restore --note)`,          // a control store that has lost changes
+	`^weir diff `,                     // a Git repository; see TestDiffOfCheckouts
+	`control (accept|restore --note)`, // a control store that has lost changes
 }, "|"))
 
 // TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from.

@@ -172,8 +172,10 @@ var floors = map[string][]string{
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/system", "internal/api", "loadgen"},
-	"cli":  {"alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
+	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli"},
+
+	"cli/internal/confdiff": {"internal/postgres", "internal/printable", "config", "gateway/policy", "overlay"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.

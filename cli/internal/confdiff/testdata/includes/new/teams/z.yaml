@@ -1,0 +1,1 @@
+routes: [{name: page, match: {path: /page}, respond: {file: page.html}}, {name: rest, pool: app}]

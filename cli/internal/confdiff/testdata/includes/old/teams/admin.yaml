@@ -1,0 +1,1 @@
+routes: [{name: admin, match: {path: /admin/*}, pool: app, auth: {require: [key]}}]

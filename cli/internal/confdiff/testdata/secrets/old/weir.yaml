@@ -1,0 +1,27 @@
+node: {name: "${POD_NAME}"}
+listeners: [{name: web, address: ":${PORT}", tls: true}]
+tls: {certificates: [{cert: /etc/weir/tls.crt, key: certs/tls.key}]}
+admin:
+  tokens:
+    - {name: ops, token: "${OPS_TOKEN}", role: admin}
+    - {name: literal, token: hunter2-hunter2-hunter2-a}
+    - {name: default, token: "${TOKEN:-hunter2-hunter2-hunter2-a}"}
+cluster: {enabled: true, bind: ":7946", advertise: "${POD_IP}", key: "file:/run/secrets/cluster"}
+redis: {addresses: ["${REDIS}"], password: "${REDIS_PASSWORD}", tls: true, ca: /etc/weir/ca.pem}
+usage: {postgres: "postgres://weir:hunter2a@${DB_HOST}/weir", hash_key: "${HASH_KEY}"}
+control: {postgres: "${CONTROL_DSN}"}
+jwt: {jwks_file: /etc/weir/keys.json}
+alerts: {receivers: [{name: chat, type: slack, url: "${SLACK_URL}"}, {name: page, type: command, command: [/opt/page]}]}
+pools: [{name: app, endpoints: [{address: "${APP}"}]}]
+routes:
+  - name: admin
+    match: {path: "${PREFIX}/admin/*", hosts: ["${DOMAIN}"]}
+    pool: app
+    allow: ["${OFFICE}"]
+    deny: ["file:/var/lib/feeds/bad.txt"]
+    auth: {require: [basic], basic: {file: users.htpasswd}}
+    request: {set: [{name: Authorization, value: "Bearer hunter2a"}]}
+  - {name: rest, pool: app}
+policies:
+  - {name: shared, dimensions: [ip], limit: "${LIMIT}", window: 1h, scope: strict}
+  - {name: local, dimensions: [ip], limit: "${A:-5}", window: 1m}

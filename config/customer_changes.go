@@ -24,6 +24,9 @@ func (c *Config) CustomersWithRemovedKeys(next *Config) string {
 	return firstFew(names)
 }
 
+// maxListed bounds the warnings of one kind about an edit.
+const maxListed = 20
+
 // keyOwnerDigits is how much of an API key's hash identifies it in [Config.KeyOwners].
 const keyOwnerDigits = 16
 

@@ -114,7 +114,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 	findCutItems(e, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
 	findCutItems(e, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
 	e.findInLists()
-	return faultsOf(e.listed(e.all)), faultsOf(e.listed(e.vanished))
+	return faultsOf(e.withoutSecrets(e.all)), faultsOf(e.withoutSecrets(e.vanished))
 }
 
 // PagesAddedSince returns the names of the maintenance pages that previous doesn't have. They include the routes that have

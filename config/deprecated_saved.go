@@ -152,26 +152,6 @@ func (in *Inputs) hasText(text []byte) bool {
 	return false
 }
 
-// rebuild uses p to build a configuration from the given files, with c's overrides. Unless p has variables, it gets c's.
-func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error) {
-	s := c.source
-	p.path = s.dir
-	p.name = s.name
-	if p.env == nil {
-		p.env = s.env
-	}
-	p.inputs = inputs
-	if err := p.read(main); err != nil {
-		return nil, err
-	}
-	built, faults := p.build(s.overrides)
-	if built == nil {
-		return nil, faults.err()
-	}
-	built.source.ignored = s.ignored
-	return built, nil
-}
-
 // isComposed reports whether c has included files, address lists or shared settings.
 func (c *Config) isComposed() bool { return len(c.source.spans) > 0 || len(c.source.shared) > 0 }
 

@@ -3,8 +3,8 @@
 //
 // [Source.Load] takes four steps:
 //
-//  1. Parse YAML or JSON into a tree with positions (syntax.go), and add included files, shared settings and address lists
-//     (compose*.go). An error here ends the load.
+//  1. Parse YAML or JSON into a tree with positions (package yamltree), and add included files, shared settings and address
+//     lists (compose*.go). An error here ends the load.
 //  2. Put the values of flags and WEIR_ variables into the tree (source.go).
 //  3. Decode the tree into the structs, whose tags are the schema (decode.go). Decoding continues after a fault.
 //  4. Let policies inherit from their parents, then check names, references, addresses, files and expressions (check*.go).
@@ -16,7 +16,7 @@
 //
 // ${NAME} and ${NAME:-default} are environment variables if NAME is upper case; $${ is a literal ${. They are expanded in decoded
 // values, so they cannot change the file's structure. A lower-case ${name} is a dimension or regex group in templates, and a fault
-// elsewhere. Anchors, aliases and merge keys work as in YAML 1.1, within the limits of bounds.go.
+// elsewhere. Anchors, aliases and merge keys work as in YAML 1.1, within the limits of package yamltree.
 //
 // # Changes through the API
 //
@@ -25,5 +25,6 @@
 //
 // # What this package does not do
 //
-// It opens no sockets and resolves no names. It reads certificates only to check them.
+// It opens no sockets and resolves no names. It reads certificates only to check them. It does not analyze routes itself:
+// plain_routes.go hands them to the packages routeset and exposure as plain values.
 package config

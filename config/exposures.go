@@ -12,9 +12,6 @@ import (
 
 // This file says what an edit has exposed. Package exposure searches the routes, and the rest is compared by name.
 
-// maxListed bounds the lists of what an edit has done.
-const maxListed = 20
-
 // Exposure is a guard or limit that an edit has taken from some requests.
 type Exposure struct {
 	// Kind is route, listener, policy, plan or customer, and Name is the one that had the protection. Both are empty in a
@@ -31,7 +28,7 @@ func (c *Config) ExposedSince(previous *Config) []Exposure {
 	e := newEdit(previous, c)
 	maps.DeleteFunc(e.damage, func(_, cause string) bool { return cause != fileGone }) // A shorter file is an ordinary edit.
 	e.findAll(nil)
-	return e.listed(e.all)
+	return e.withoutSecrets(e.all)
 }
 
 // ExposedByVanishedFiles returns the exposures of routes whose included file has gone or is cut short since previous.
@@ -41,7 +38,7 @@ func (c *Config) ExposedByVanishedFiles(previous *Config) Faults {
 	if len(e.damage) > 0 {
 		e.findInRoutes(nil)
 	}
-	return faultsOf(e.listed(e.vanished))
+	return faultsOf(e.withoutSecrets(e.vanished))
 }
 
 // ProtectedFiles returns the included files that have protected or internal routes, relative to the main file's directory.
@@ -58,9 +55,13 @@ func (c *Config) ProtectedFiles() (files []string) {
 	return slices.Compact(files)
 }
 
+// faultsOf returns the messages of the first exposures.
 func faultsOf(exposures []Exposure) (all Faults) {
-	for _, e := range exposures {
+	for _, e := range exposures[:min(len(exposures), maxListed)] {
 		all = append(all, Fault{Message: e.Message})
+	}
+	if len(exposures) > maxListed {
+		all = append(all, Fault{Message: fmt.Sprintf("only %d of %d exposures are listed", maxListed, len(exposures))})
 	}
 	return all
 }
@@ -97,22 +98,18 @@ func (e *edit) add(x Exposure, file, message string) Exposure {
 	return x
 }
 
-// listed returns the first exposures. It takes the secrets of both configurations out, because an example request may have one.
-func (e *edit) listed(all []Exposure) []Exposure {
+// withoutSecrets takes the secrets of both configurations out of the messages, because an example request may have one in its path.
+func (e *edit) withoutSecrets(all []Exposure) []Exposure {
 	if len(all) == 0 {
 		return nil
 	}
-	first := slices.Clone(all[:min(len(all), maxListed)])
 	for _, c := range []*Config{e.was, e.now} {
 		hide := c.Secrets().Hider(c)
-		for i := range first {
-			first[i].Message = hide(first[i].Message)
+		for i := range all {
+			all[i].Message = hide(all[i].Message)
 		}
 	}
-	if len(all) > maxListed {
-		first = append(first, Exposure{Message: fmt.Sprintf("only %d of %d exposures are listed", maxListed, len(all))})
-	}
-	return first
+	return all
 }
 
 func (e *edit) isCut(file string) bool {

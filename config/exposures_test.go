@@ -89,8 +89,8 @@ func TestLongListOfExposuresIsCut(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const rest = "  - {name: rest, pool: p}"
 	before := folder{"main.yaml": doorBase + "routes:\n" + numberedRoutes(30, "{name: r#, match: {path: /r#}, pool: p, allow: [10.0.0.1]}") + rest}.mustLoad(t)
-	got := folder{"main.yaml": doorBase + "routes:\n" + rest}.mustLoad(t).ExposedSince(before)
-	if len(got) != maxListed+1 || got[maxListed].Message != "only 20 of 30 exposures are listed" {
+	all := folder{"main.yaml": doorBase + "routes:\n" + rest}.mustLoad(t).ExposedSince(before)
+	if got := faultsOf(all); len(all) != 30 || len(got) != maxListed+1 || got[maxListed].Message != "only 20 of 30 exposures are listed" {
 		t.Errorf("got %v", got)
 	}
 }

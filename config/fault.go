@@ -47,6 +47,9 @@ func (fs Faults) Error() string {
 	return strings.Join(lines, "\n")
 }
 
+// warnFunc records a warning about the value at path.
+type warnFunc = func(path, format string, args ...any)
+
 // faultList collects the faults of one file.
 type faultList struct {
 	file  string
@@ -56,11 +59,16 @@ type faultList struct {
 	paths map[string]bool // that have a fault already
 	body  *body           // what the text is to hold if it comes by the API; nil for a file
 
+	review *Review // It may be nil.
+
 	ignored *regexp.Regexp // It matches the paths whose faults are not recorded. It may be nil.
 }
 
 // add records a fault of the value at path. The message is one line, prefixed with the path.
 func (l *faultList) add(p yamltree.Place, path, format string, args ...any) {
+	if l.review.excuse(path, format, args...) {
+		return
+	}
 	l.mark(path)
 	if l.full() || l.ignored != nil && l.ignored.MatchString(path) {
 		return
@@ -193,3 +201,12 @@ func pastable(s string) string {
 
 // body is what a text of the API is to hold.
 type body struct{ one, example string }
+
+// firstFew lists the first names, for a message.
+func firstFew(names []string) string {
+	const shown = 5
+	if len(names) > shown {
+		names = append(names[:shown:shown], "…")
+	}
+	return strings.Join(names, ", ")
+}

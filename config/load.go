@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 
 	"go.yaml.in/yaml/v3"
@@ -26,37 +25,16 @@ func Parse(name string, data []byte, env func(string) (string, bool)) (*Config, 
 	return c, faults.err()
 }
 
-// parser turns one text into a Config.
-type parser struct {
-	path string // relative files are looked for beside it
-	name string // for messages
-	env  func(string) (string, bool)
-
-	secrets  map[string]SecretFile // by key; their files are not read again
-	previous *document             // set for a renewal of its secrets
-
-	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
-
-	composition // its inputs must be set before read
-
-	text  []byte
-	lines int
-	root  *yaml.Node
-}
-
-// read checks the syntax and keeps the tree, with all that it includes.
-func (p *parser) read(data []byte) error {
-	faults := &faultList{file: p.name}
-	p.root = readTree(data, faults)
-	p.text, p.lines = data, faults.lines
-	if p.root != nil && p.root.Kind != yaml.MappingNode {
-		faults.add(yamltree.PlaceOf(p.root), "", "expected a mapping, but found %s; set `listeners: …`", describe(p.root))
-	} else if p.root != nil {
-		c := newComposer(data, p.inputs, p.env, faults)
-		p.root = c.compose(p.root)
-		p.composition = c.composition
+// WithSecrets builds c again from the text and the overrides that it came from, with the content of files. All other
+// secrets keep their values, and no file is read. What [Config.With] and its kin added is not carried over.
+// The error is [Faults].
+func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
+	s := c.source
+	p := &parser{secrets: maps.Clone(s.secrets), previous: s}
+	for _, f := range files {
+		p.secrets[f.Key] = f
 	}
-	return faults.err()
+	return c.rebuild(p, s.text, s.inputs.clone())
 }
 
 // build decodes and checks the tree with overrides in it. The Config is nil if there are faults.
@@ -92,9 +70,14 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		c.source.renew(p.previous)
 	}
 	faults := &faultList{file: p.name, lines: p.lines, spans: p.spans, ignored: p.ignoredKeys}
+	if p.review != nil {
+		c.source.review = p.review
+		c.source.renewal = true // A review reads no certificates, key sets or password files either.
+		faults.review = p.review
+	}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)
-	if c.Node.Name == "" {
+	if c.Node.Name == "" && p.review == nil {
 		c.Node.Name, _ = os.Hostname()
 	}
 	check(&c, root, faults)
@@ -104,6 +87,26 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	}
 	maps.Copy(c.source.emptyGuards, p.warnings)
 	return &c, faults
+}
+
+// rebuild uses p to build a configuration from the given files, with c's overrides. Unless p has variables, it gets c's.
+func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error) {
+	s := c.source
+	p.path = s.dir
+	p.name = s.name
+	if p.env == nil {
+		p.env = s.env
+	}
+	p.inputs = inputs
+	if err := p.read(main); err != nil {
+		return nil, err
+	}
+	built, faults := p.build(s.overrides)
+	if built == nil {
+		return nil, faults.err()
+	}
+	built.source.ignored = s.ignored
+	return built, nil
 }
 
 // check records every fault of c that decoding could not see. It is silent about paths that have a fault already.

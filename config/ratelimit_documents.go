@@ -118,14 +118,3 @@ func otherKind(root *yaml.Node) string {
 	}
 	return ""
 }
-
-// yaml11Bool translates the booleans of YAML 1.1, which ratelimit's parser reads.
-func yaml11Bool(text string) string {
-	switch strings.ToLower(text) {
-	case "y", "yes", "on":
-		return "true"
-	case "n", "no", "off":
-		return "false"
-	}
-	return text
-}

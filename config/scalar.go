@@ -364,3 +364,14 @@ func (w Window) String() string {
 	}
 	return printable.ExactDuration(w.Every)
 }
+
+// yaml11Bool translates the booleans of YAML 1.1, which ratelimit's parser reads.
+func yaml11Bool(text string) string {
+	switch strings.ToLower(text) {
+	case "y", "yes", "on":
+		return "true"
+	case "n", "no", "off":
+		return "false"
+	}
+	return text
+}

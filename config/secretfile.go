@@ -40,18 +40,6 @@ func (f SecretFile) Reread() (now SecretFile, changed bool, err error) {
 	return now, f.content == nil || *now.content != *f.content, nil
 }
 
-// WithSecrets builds c again from the text and the overrides that it came from, with the content of files. All other
-// secrets keep their values, and no file is read. What [Config.With] and its kin added is not carried over.
-// The error is [Faults].
-func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
-	s := c.source
-	p := &parser{secrets: maps.Clone(s.secrets), previous: s}
-	for _, f := range files {
-		p.secrets[f.Key] = f
-	}
-	return c.rebuild(p, s.text, s.inputs.clone())
-}
-
 // secretFile returns the file of the secret at key. It reads path, unless the content is known already.
 func (s *document) secretFile(key, path string, fixed bool) (f SecretFile, problem string) {
 	if f, known := s.secrets[key]; known {

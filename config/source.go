@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"os"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -213,4 +214,42 @@ func (p *parser) attribute(faults Faults, overrides map[string]override) Faults 
 		}
 	}
 	return named
+}
+
+// LoadForReview reads the configuration, its included files, address lists and response bodies. It ignores the environment and
+// s.Flags, and takes variables only from vars. Relative paths start at the file's directory, and the Config keeps them
+// relative, so that two checkouts are equal. After an error, which is [Faults], only the result's Unknown is valid.
+func (s Source) LoadForReview(vars map[string]string) (*Review, error) {
+	r := &Review{References: map[string]Reference{}, placeholders: map[string]string{}, excused: map[string]bool{}}
+	text, problem := s.Text, ""
+	if text == nil {
+		text, problem = readBounded(s.Name, maxFile)
+	}
+	if problem != "" {
+		return r, Faults{{File: s.Name, Line: 1, Col: 1, Message: problem}}
+	}
+	p := &parser{name: filepath.Base(s.Name), review: r}
+	var missing []string
+	p.env = func(name string) (string, bool) {
+		value, isSet := vars[name]
+		if !isSet {
+			missing = append(missing, "${"+name+"}")
+		}
+		return value, isSet
+	}
+	p.inputs = newInputs(s.Name)
+	p.inputs.forReview = true
+	err := p.read(text)
+	if err == nil {
+		var faults *faultList
+		r.Config, faults = p.build(nil)
+		err = faults.err()
+	} else {
+		r.Unknown = missing // An include pattern or a name of shared settings needs its real value.
+	}
+	faults, _ := errors.AsType[Faults](err)
+	for i := range faults {
+		faults[i].File = p.inputs.onDisk(faults[i].File)
+	}
+	return r, err
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 )
 
 // warnOfAuth finds issuers that accept too much, weak password hashes, and limits by customer on routes that don't know their customers.
@@ -59,13 +58,4 @@ func (c *Config) unprovenWarning(p *Policy) string {
 	}
 	return fmt.Sprintf("the policy %s is keyed by %s, so it neither limits nor bills the routes without %s (%s): add `auth` to "+
 		"those routes, or restrict the policy to other routes", p.Name, p.Dimensions[by], lacking, firstFew(open))
-}
-
-// firstFew lists the first names, for a message.
-func firstFew(names []string) string {
-	const shown = 5
-	if len(names) > shown {
-		names = append(names[:shown:shown], "…")
-	}
-	return strings.Join(names, ", ")
 }

@@ -15,8 +15,6 @@ var proxyOnlyKeys = []string{
 	"hold", "stream", "body", "body_min_rate", "body_grace", "body_timeout", "via", "latency_target", "preemptible",
 }
 
-type warnFunc = func(path, format string, args ...any)
-
 // needsRoutes reports whether some listener answers 404 without a route.
 func (c *Config) needsRoutes() bool { return c.decides("") || c.hasForwardAuth() }
 

@@ -177,6 +177,6 @@ func TestManyRoutesHideNoWarning(t *testing.T) {
 	}
 }
 
-func TestTooManyRoutesToReviewNeedNoWarning(t *testing.T) {
+func TestTooManyRoutesToAuditNeedNoWarning(t *testing.T) {
 	warnsNot(t, twoPools+numberedRoutes(1100, "{name: r#, match: {path: '/r#/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /r#}}"))
 }

@@ -11,7 +11,7 @@ import (
 
 // warnOfExposures finds the requests that skip a guard, where that doesn't look intended.
 func (c *Config) warnOfExposures(warn warnFunc) {
-	c.source.exposuresOnce.Do(func() { c.source.exposures = exposure.Review(c.forExposures()) })
+	c.source.exposuresOnce.Do(func() { c.source.exposures = exposure.Audit(c.forExposures()) })
 	for _, e := range c.source.exposures {
 		warn(fmt.Sprintf("routes[%d]", e.Route), "%s", e.Message)
 	}

@@ -1,6 +1,7 @@
 package reloader
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,9 @@ import (
 const (
 	// exposureShownFor is how long the alert about a removed protection lasts.
 	exposureShownFor = 10 * time.Minute
+
+	// maxExposures bounds the messages and alerts of one reload.
+	maxExposures = 20
 
 	restoreAdvice = "restore the file, or run weir reload if this is intended"
 )
@@ -31,10 +35,9 @@ type datedExposure struct {
 func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, e := range exposures {
-		if e.Kind == "" || e.StillLimited {
-			continue
-		}
+	needsNoAlert := func(e config.Exposure) bool { return e.Kind == "" || e.StillLimited }
+	exposures = slices.DeleteFunc(slices.Clone(exposures), needsNoAlert)
+	for _, e := range exposures[:min(len(exposures), maxExposures)] {
 		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.Kind == e.Kind && old.Name == e.Name })
 		r.all = append(r.all, datedExposure{Exposure: e, at: now})
 	}
@@ -53,12 +56,17 @@ func (r *recentExposures) at(now time.Time) (recent []config.Exposure) {
 // Exposures returns the protections that reloads have removed in the last ten minutes.
 func (r *Reloader) Exposures() []config.Exposure { return r.exposures.at(time.Now()) }
 
-// describeExposures returns a warning for each exposure, and one line for the history of changes.
+// describeExposures returns a warning for each of the first exposures, and one line for the history of changes.
 func describeExposures(exposures []config.Exposure) (warnings config.Faults, detail string) {
 	var messages []string
-	for _, e := range exposures {
-		warnings = append(warnings, config.Fault{Message: e.Message})
+	for _, e := range exposures[:min(len(exposures), maxExposures)] {
 		messages = append(messages, e.Message)
+	}
+	if len(exposures) > maxExposures {
+		messages = append(messages, fmt.Sprintf("only %d of %d exposures are listed: weir diff shows them all", maxExposures, len(exposures)))
+	}
+	for _, message := range messages {
+		warnings = append(warnings, config.Fault{Message: message})
 	}
 	return warnings, strings.Join(messages, "; ")
 }

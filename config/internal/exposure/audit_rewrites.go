@@ -11,7 +11,7 @@ import (
 // This file finds the rewrites that lead to a path of another route, and that don't say whether they are meant to.
 
 // checkRewrite reports the route j if judge: new_path would refuse one of its requests, or does refuse all of them.
-func (s *review) checkRewrite(j int) {
+func (s *audit) checkRewrite(j int) {
 	open := &s.now.Routes[j]
 	if !open.Rewrite.ChangesPath() || open.Rewrite.Judge == routeset.JudgeClientPath {
 		return
@@ -38,7 +38,7 @@ func (s *review) checkRewrite(j int) {
 }
 
 // findRewriteOnto returns a request that the route j rewrites to a neighbor's path, and that judge: new_path would refuse.
-func (s *review) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *routing.Neighbor) {
+func (s *audit) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *routing.Neighbor) {
 	guard, open := &s.now.Routes[n.Route], &s.now.Routes[j]
 	if n.Lacks == "" {
 		return probe{}, nil
@@ -58,7 +58,7 @@ func (s *review) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *
 }
 
 // checkJudged reports the route j if judge: new_path leaves it no requests.
-func (s *review) checkJudged(j int, neighbors []routing.Neighbor) {
+func (s *audit) checkJudged(j int, neighbors []routing.Neighbor) {
 	n := s.closerOfAll(j, neighbors)
 	if n == nil {
 		return
@@ -70,7 +70,7 @@ func (s *review) checkJudged(j int, neighbors []routing.Neighbor) {
 }
 
 // closerOfAll returns a neighbor of the route j if judge: new_path refuses every request that the search can think of, or else nil.
-func (s *review) closerOfAll(j int, neighbors []routing.Neighbor) (closedBy *routing.Neighbor) {
+func (s *audit) closerOfAll(j int, neighbors []routing.Neighbor) (closedBy *routing.Neighbor) {
 	r := &s.now.Routes[j]
 	if neighbors == nil || r.HasOpaqueRegex() && r.EndpointPattern() == "/*" {
 		return nil

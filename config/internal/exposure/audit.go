@@ -11,11 +11,11 @@ import (
 	"weir/gateway/route"
 )
 
-// maxReviewed bounds the results of [Review].
-const maxReviewed = 20
+// maxAudited bounds the results of [Audit].
+const maxAudited = 20
 
-// review is the state of [Review].
-type review struct {
+// audit is the state of [Audit].
+type audit struct {
 	*search
 	found []Exposure
 
@@ -24,17 +24,17 @@ type review struct {
 	bySentHost map[string][]int     // The keys are values of rewrite.host, without ports.
 }
 
-// Review returns the exposures of c that don't look intended. Each message says how to end the exposure, or how to allow it.
+// Audit returns the exposures of c that don't look intended. Each message says how to end the exposure, or how to allow it.
 // It stops early in a configuration with over a million pairs of routes for the same servers and paths.
-func Review(c *Config) []Exposure {
+func Audit(c *Config) []Exposure {
 	if c.Table() == nil {
 		return nil
 	}
-	s := &review{search: newSearch(c), byServer: routeset.ServerIndex{}, bySentHost: map[string][]int{}}
+	s := &audit{search: newSearch(c), byServer: routeset.ServerIndex{}, bySentHost: map[string][]int{}}
 	for j := range c.Routes {
 		s.index(j)
 	}
-	for i := 0; i < len(c.Routes) && len(s.found) < maxReviewed && !s.isSpent(); i++ {
+	for i := 0; i < len(c.Routes) && len(s.found) < maxAudited && !s.isSpent(); i++ {
 		if by, isHidden := c.Hidden()[i]; isHidden && !c.IsMaintenancePage(&c.Routes[by]) {
 			continue // It has a warning of its own.
 		}
@@ -44,7 +44,7 @@ func Review(c *Config) []Exposure {
 	return s.found
 }
 
-func (s *review) index(j int) {
+func (s *audit) index(j int) {
 	r := &s.now.Routes[j]
 	if r.TurnsAway() || r.TakesOnlyPreflights() {
 		return
@@ -58,7 +58,7 @@ func (s *review) index(j int) {
 	}
 }
 
-func (s *review) report(j int, guard *routeset.Route, lacked string, q probe, advice string) {
+func (s *audit) report(j int, guard *routeset.Route, lacked string, q probe, advice string) {
 	example := q.describe(s.now)
 	if q.host == sample.OtherHost && guard.Match.Hosts != nil {
 		example += ", with a different Host header"
@@ -69,7 +69,7 @@ func (s *review) report(j int, guard *routeset.Route, lacked string, q probe, ad
 }
 
 // checkGuard reports the first route that exposes the route i, other than by a rewrite of its own.
-func (s *review) checkGuard(i int) {
+func (s *audit) checkGuard(i int) {
 	guard := &s.now.Routes[i]
 	if !s.now.Protects(guard) && s.now.Limits[guard.Name] == nil {
 		return
@@ -84,7 +84,7 @@ func (s *review) checkGuard(i int) {
 	}
 }
 
-func (s *review) candidatesFor(p *protection) []int {
+func (s *audit) candidatesFor(p *protection) []int {
 	found := s.byMatch.FindMatch(&p.guard.Match)
 	if p.guard.Rewrite.ChangesPath() {
 		found = append(found, s.byServer.Find(p.servers, p.path)...)
@@ -98,7 +98,7 @@ func (s *review) candidatesFor(p *protection) []int {
 }
 
 // checkPair reports the route j if it exposes p, and says whether it does.
-func (s *review) checkPair(p protection, j int) bool {
+func (s *audit) checkPair(p protection, j int) bool {
 	guard, open := p.guard, &s.now.Routes[j]
 	isEnforced := j > p.at && guard.Match.Hosts == nil && !guard.Rewrite.ChangesPath() && s.now.SharePool(p.at, j)
 	if j == p.at || isEnforced {
@@ -124,7 +124,7 @@ func (s *review) checkPair(p protection, j int) bool {
 }
 
 // adviceFor says what to do about a request that gets past p. It returns "" if the request is harmless or looks intended.
-func (s *review) adviceFor(q probe, d delivery, p *protection) string {
+func (s *audit) adviceFor(q probe, d delivery, p *protection) string {
 	guard, open := p.guard, &s.now.Routes[d.route]
 	reachesApplication := q.listener.IsForwardAuth ||
 		routeset.Intersect(s.now.Servers()[d.route], p.servers) && s.paths.Matches(p.path, d.path)
@@ -144,7 +144,7 @@ func (s *review) adviceFor(q probe, d delivery, p *protection) string {
 }
 
 // adviceForGuardsRequest is adviceFor if the guard matches q, but the route j gets it.
-func (s *review) adviceForGuardsRequest(q probe, j int, p *protection) string {
+func (s *audit) adviceForGuardsRequest(q probe, j int, p *protection) string {
 	guard, open := p.guard, &s.now.Routes[j]
 	switch {
 	case !guard.IsServedAt(q.listener.Name), guard.OnlyRefuses():
@@ -165,7 +165,7 @@ func (s *review) adviceForGuardsRequest(q probe, j int, p *protection) string {
 
 // isCanary reports whether any client can choose the route j instead of the later route i, by a header or a query parameter.
 // A route to the same pool that asks for a particular value is an exception, such as one with a secret header.
-func (s *review) isCanary(j, i int) bool {
+func (s *audit) isCanary(j, i int) bool {
 	canary, usual := &s.now.Routes[j], &s.now.Routes[i]
 	fields := slices.Concat(canary.Match.Headers, canary.Match.Query)
 	isChosenByClients := len(fields) > 0 && canary.Match.When == "" && canary.Allow == nil
@@ -180,7 +180,7 @@ func (s *review) isCanary(j, i int) bool {
 }
 
 // isException reports whether the route j singles out a part of the later route i, as /admin/health does of /admin/*.
-func (s *review) isException(j, i int) bool {
+func (s *audit) isException(j, i int) bool {
 	own, guards := &s.now.Routes[j].Match, &s.now.Routes[i].Match
 	start := routeset.FixedStart(own.Path)
 	isBelow := strings.EqualFold(guards.Path, start+"*") && !own.HasPathOf(guards)
@@ -188,7 +188,7 @@ func (s *review) isException(j, i int) bool {
 }
 
 // adviceForOtherHost is adviceFor if q has a host that the guard doesn't name. Many applications ignore the Host header.
-func (s *review) adviceForOtherHost(q probe, j int, p *protection) string {
+func (s *audit) adviceForOtherHost(q probe, j int, p *protection) string {
 	guard, open := p.guard, &s.now.Routes[j]
 	singlesOutPath := open.Match.HasPath() && routeset.Encloses(cmp.Or(guard.Match.Path, "/*"), open.Match.Path)
 	if singlesOutPath || !open.RewritesLike(guard) || q.listener.IsForwardAuth && !s.mayShareProxiedServers(open, guard) {
@@ -219,7 +219,7 @@ func (s *review) adviceForOtherHost(q probe, j int, p *protection) string {
 
 // mayShareProxiedServers reports whether another proxy is likely to send the requests of both routes to the same servers.
 // It is assumed to have separate servers for a host that is protected as a whole.
-func (s *review) mayShareProxiedServers(open, guard *routeset.Route) bool {
+func (s *audit) mayShareProxiedServers(open, guard *routeset.Route) bool {
 	proxies := slices.ContainsFunc(s.now.Listeners, func(l routeset.Listener) bool { return !l.Decides })
 	return guard.Match.HasPath() && (open.OnlyDecides || !proxies)
 }

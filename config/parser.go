@@ -1,0 +1,43 @@
+package config
+
+import (
+	"regexp"
+
+	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
+)
+
+// parser turns one text into a Config.
+type parser struct {
+	path string // relative files are looked for beside it
+	name string // for messages
+	env  func(string) (string, bool)
+
+	secrets  map[string]SecretFile // by key; their files are not read again
+	previous *document             // set for a renewal of its secrets
+	review   *Review               // set by Source.LoadForReview
+
+	ignoredKeys *regexp.Regexp // If it is set, faults at these keys don't count, and the result must never become active.
+
+	composition // its inputs must be set before read
+
+	text  []byte
+	lines int
+	root  *yaml.Node
+}
+
+// read checks the syntax and keeps the tree, with all that it includes.
+func (p *parser) read(data []byte) error {
+	faults := &faultList{file: p.name}
+	p.root = readTree(data, faults)
+	p.text, p.lines = data, faults.lines
+	if p.root != nil && p.root.Kind != yaml.MappingNode {
+		faults.add(yamltree.PlaceOf(p.root), "", "expected a mapping, but found %s; set `listeners: …`", describe(p.root))
+	} else if p.root != nil {
+		c := newComposer(data, p.inputs, p.env, faults)
+		p.root = c.compose(p.root)
+		p.composition = c.composition
+	}
+	return faults.err()
+}

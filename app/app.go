@@ -18,9 +18,8 @@ import (
 	"weir/app/internal/component/alerting"
 	"weir/app/internal/component/blocks"
 	"weir/app/internal/component/changes"
-	"weir/app/internal/component/continuity"
 	"weir/app/internal/component/controlstore"
-	"weir/app/internal/component/countcopy"
+	"weir/app/internal/component/counts"
 	"weir/app/internal/component/customers"
 	"weir/app/internal/component/dashboard"
 	"weir/app/internal/component/eventstream"
@@ -32,12 +31,10 @@ import (
 	"weir/app/internal/component/memory"
 	"weir/app/internal/component/metering"
 	"weir/app/internal/component/proxy"
-	"weir/app/internal/component/quotadir"
 	"weir/app/internal/component/reloader"
 	"weir/app/internal/component/secrets"
 	"weir/app/internal/component/simulator"
 	"weir/app/internal/component/sinks"
-	"weir/app/internal/component/slowbuckets"
 	"weir/app/internal/component/supervisor"
 	"weir/app/internal/systemd"
 	"weir/config"
@@ -79,7 +76,7 @@ type app struct {
 func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Options, logTo io.Writer) (*app, error) {
 	log, level := telemetry.NewLogger(conf.Telemetry.Log.Level, conf.Telemetry.Log.Format, logTo)
 	memoryLimit := memory.New(log)
-	identity, err := quotadir.ReadIdentity(conf, log)
+	identity, err := counts.ReadIdentity(conf, log)
 	if err != nil {
 		return nil, err
 	}
@@ -106,10 +103,13 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	}
 	requests := proxy.New(gw, cluster, log)
 	a.requests = requests
-	quotas := quotadir.New(p, gw, cluster, identity)
 
 	// The configuration: the file, with the control store over it.
 	store, err := controlstore.Open(p, cluster)
+	if err != nil {
+		return nil, err
+	}
+	counters, err := counts.New(p, counts.Sources{Gateway: gw, Fleet: cluster, Store: store.Control(), Identity: identity})
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Gateway:    gw,
 		Fleet:      cluster,
 		Store:      store.Control(),
-		Quotas:     quotas,
+		Quotas:     counters.Dir,
 		Secret:     identity.Secret,
 		PrepareAll: func(conf *config.Config) (component.Change, error) { return a.components.Prepare(conf) },
 		Validate:   Validate,
@@ -128,21 +128,6 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	store.SetApplier(a.config)
 	certificates.ShareThrough(store.Control())
 	a.service = supervisor.New(p, a.config.LastReload)
-
-	// What keeps limits spent across a restart, besides quota.db.
-	buckets := slowbuckets.New(p, gw.Policies.EachBucket, identity.Secret)
-	countCopy, err := countcopy.New(p, gw)
-	if err != nil {
-		return nil, err
-	}
-	countCheck := continuity.New(p, continuity.Sources{
-		Conf:      a.config.Conf,
-		Policies:  gw.Policies,
-		Fleet:     cluster,
-		Store:     store.Control(),
-		Copy:      countCopy.Found,
-		HadCounts: identity.HadCounts,
-	})
 
 	// What the gateway records and reports.
 	allSinks := new(sinks.Registry)
@@ -199,8 +184,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		UsageGaps:    usage.Gaps,
 		Certificates: certificates.Served,
 		ACMEFailure:  certificates.ACMEFailure,
-		CountCopy:    countCopy.Conditions,
-		LostCounts:   countCheck.Conditions,
+		Counts:       counters.Conditions,
 		Drift:        drift.Conditions,
 		Exposures:    a.config.Exposures,
 		LastReload:   a.config.LastReload,
@@ -226,7 +210,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Drift:      drift,
 		Warnings: []func() []string{
 			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
-			quotas.Warnings, buckets.Warnings, countCheck.Warnings, certificates.Warnings,
+			counters.Warnings, certificates.Warnings,
 		},
 	})
 	callers.SetLimits(overview.Board().CustomerLimits)
@@ -235,7 +219,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	a.admin = adminsocket.New(p, hub.Handler(), o.LocalAdmin)
 	a.listeners = listeners.New(p, gw, certificates)
 	a.components = component.List{
-		countCopy,                      // is read before the join, so that the peers get whole counts
+		counters.Backup(),              // is read before the join, so that the peers get whole counts
 		membership.New(p, cluster, gw), // joins before the store starts, which may need the peers
 		store,
 		exporters,
@@ -245,9 +229,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		blocks.New(gw, a.config, store.Control()),
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
-		quotas,
-		buckets,
-		countCheck,
+		counters,
 		requests,
 		changes.New(a.config, gw),
 		simulator.New(gw, cluster),

@@ -115,13 +115,15 @@ func TestRestartAndRenameRefillNothing(t *testing.T) {
 		for i := range len(kinds) * len(scopes) {
 			w.expectLeft(fmt.Sprint(edit[0], i), 8-2*round)
 		}
-		w.warns("counters are reset", false)
+		if strings.Contains(w.log.String(), "counters are reset") {
+			t.Errorf("round %d reports a reset: %s", round, w.log.String())
+		}
 	}
 	w.stop()
 	w.writeConfig(config("c", "x", "UTC"))
 	noError(t, os.Truncate(filepath.Join(w.dir, "data", "buckets.state"), 10))
 	w = w.again()
-	w.warns("policy c0: counters are reset, because they are stored under the old name b0", true)
+	w.awaitLog("policy c0: counters are reset, because they are stored under the old name b0")
 	w.warns("slow-refilling rate limit buckets were reset", true)
 }
 
@@ -246,36 +248,6 @@ policies:
 	}
 }
 
-func TestStatusReportsARenamedCustomerOrQuota(t *testing.T) {
-	t.Parallel()
-	const (
-		customerRenamed = "the customer globex has an API key of the removed customer acme"
-		quotaRenamed    = "policy monthly: counters are reset"
-	)
-	config := func(customer, policy string) string {
-		return lastingConfig + strings.Replace(lastingCluster, "}", ", key: '"+fleetKey+"'}", 1) +
-			fmt.Sprintf("customers: [{name: %s, keys: [{sha256: '%s'}]}]\n", customer, strings.Repeat("ab", 32)) +
-			"policies: [{name: " + policy + ", dimensions: [user], algorithm: quota, limit: 10, window: month, scope: cluster}]\n"
-	}
-	old := startWeir(t, config("acme", "calls"), map[string]string{"node": "old", "seeds": ""})
-	old.writeConfig(config("globex", "monthly"))
-	old.warns(customerRenamed, true)
-	old.warns(quotaRenamed, true)
-	old.writeConfig(config("acme", "calls"))
-	old.warns("removed customer", false)
-	old.warns("counters are reset", false)
-
-	replacement := startWeir(t, config("globex", "calls"), map[string]string{"node": "new", "seeds": "'" + old.addr("cluster") + "'"})
-	old.stop()
-	replacement.warns(customerRenamed, true)
-	last := startWeir(t, config("globex", "calls"), map[string]string{"node": "last", "seeds": "'" + replacement.addr("cluster") + "'"})
-	replacement.stop()
-	last.warns(customerRenamed, true)
-	last.stop()
-	last.writeConfig(config("initech", "calls"))
-	last.again().warns("the customer initech has an API key of the removed customer globex", true)
-}
-
 func TestClusterKeyThatIsReplacedInOneStepReportsLostCounts(t *testing.T) {
 	t.Parallel()
 	config := lastingConfig + strings.Replace(lastingCluster, "}", ", key: '@key'}", 1) +
@@ -283,4 +255,45 @@ func TestClusterKeyThatIsReplacedInOneStepReportsLostCounts(t *testing.T) {
 	old := startWeir(t, config, map[string]string{"node": "old", "seeds": "", "key": fleetKey})
 	vars := map[string]string{"node": "new", "seeds": "'" + old.addr("cluster") + "'", "key": strings.Replace(fleetKey, "c2", "d2", 1)}
 	startWeir(t, config, vars).awaitStatus("the other gateways have a different cluster.key", true)
+}
+
+func TestRenamedQuotaIsLoggedOnceAndNeedsNoAttention(t *testing.T) {
+	t.Parallel()
+	const reset = "policy monthly: counters are reset"
+	config := func(policy string) string {
+		return lastingConfig + "policies: [{name: " + policy + ", dimensions: [user], algorithm: quota, limit: 10, window: month}]\n"
+	}
+	w := startWeir(t, config("calls"), map[string]string{"node": "a"})
+	w.passes("", "acme", 1)
+	w.stop()
+	w.writeConfig(config("monthly"))
+	w = w.again()
+	w.awaitLog(reset)
+	w.ctl(t, "status --fail-on notice", 0, "All is well")
+	w.stop()
+	w = w.again()
+	w.stop()
+	if strings.Contains(w.log.String(), reset) {
+		t.Errorf("the next start repeats the warning: %s", w.log.String())
+	}
+}
+
+func TestFirstQuotaOfAGatewayWithCustomersIsNoLoss(t *testing.T) {
+	t.Parallel()
+	config := lastingConfig + "control: {postgres: '" + servers.StartPostgres(t).DSN + "'}\n"
+	w := startWeir(t, config, map[string]string{"node": "a"})
+	w.api("POST", "/api/v1/customers", `{"name": "acme"}`, 201)
+	w.stop()
+	w.writeConfig(config + "policies: [{name: calls, dimensions: [user], algorithm: quota, limit: 10, window: month}]\n")
+	w = w.again()
+	w.stop()
+	if strings.Contains(w.log.String(), "usage counters are missing") {
+		t.Errorf("the start reports a loss: %s", w.log.String())
+	}
+}
+
+// awaitLog waits until the log has a text.
+func (w *weir) awaitLog(text string) {
+	w.t.Helper()
+	eventually(w.t, 10*time.Second, "the log says "+text, func() bool { return strings.Contains(w.log.String(), text) })
 }

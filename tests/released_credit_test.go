@@ -70,7 +70,7 @@ func openReleasedCredit(t *testing.T, release, month string) {
 		renamed := strings.NewReplacer("{name: credit, routes", "{name: units, routes", "limits: {credit:", "limits: {units:").Replace(config)
 		w := startWeir(t, renamed, restoreWithDisk(t))
 		// Only counted-policies.json has the old name.
-		w.warns("policy units: counters are reset, because they are stored under the old name credit", true)
+		w.awaitLog("policy units: counters are reset, because they are stored under the old name credit")
 	})
 }
 

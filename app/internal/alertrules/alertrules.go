@@ -44,8 +44,7 @@ type Sources struct {
 	HeldEvents   func() []events.Held
 	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
 	Journals     map[string]func() []string // the warnings of each journal, by its name
-	CountCopy    func() []alerts.Condition
-	LostCounts   func() []alerts.Condition
+	Counts       func() []alerts.Condition
 	Drift        func() []alerts.Condition
 	Exposures    func() []config.Exposure // the protections that recent reloads have removed
 	LastReload   func() telemetry.ConfigInfo
@@ -210,7 +209,7 @@ func (r *Rules) counts(conf *config.Config) {
 	after := conf.Alerts.After
 	now := mono.Now()
 	policies := r.from.Gateway.Policies
-	r.found = slices.Concat(r.found, r.from.CountCopy(), r.from.LostCounts())
+	r.found = append(r.found, r.from.Counts()...)
 	for _, name := range policies.Crowded(now) {
 		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
 			"policy %s is out of memory for new keys, so new keys share one counter and are not limited individually: raise node.limiter_memory", name)

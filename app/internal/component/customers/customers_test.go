@@ -16,7 +16,7 @@ import (
 
 	"weir/app/internal/component"
 	"weir/app/internal/component/controlstore"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/app/internal/component/reloader"
 	"weir/config"
 	"weir/events"
@@ -93,7 +93,7 @@ func startWith(t *testing.T, text string) *fixture {
 	active = reloader.New(p, reloader.Options{
 		Gateway:    gw,
 		Store:      store.Control(),
-		Quotas:     quotadir.New(p, gw, nil, quotadir.Identity{}),
+		Quotas:     counts.NewDir(p, gw, nil, counts.Identity{}),
 		PrepareAll: func(c *config.Config) (component.Change, error) { return active.Prepare(c) },
 	})
 	f.Registry = New(p, Sources{

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"weir/analytics/outlook"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/internal/api"
@@ -58,7 +58,7 @@ func (in *Insights) followQuotas(ctx context.Context) {
 				return
 			}
 		}
-		if in.engine.Enabled() && quotadir.HasQuota(in.from.Config.Conf()) || saved > 0 {
+		if in.engine.Enabled() && counts.HasQuota(in.from.Config.Conf()) || saved > 0 {
 			next = in.forecasts.Update(ctx)
 		}
 		atRisk := len(in.forecasts.AtRisk())
@@ -98,7 +98,7 @@ func (in *Insights) forecast(c *api.Call, q api.ForecastQuery) (outlook.Report, 
 func (in *Insights) checkForecast(conf *config.Config, q api.ForecastQuery) error {
 	var quotas []string
 	for _, p := range conf.Policies {
-		if quotadir.IsQuota(p) {
+		if counts.IsQuota(p) {
 			quotas = append(quotas, p.Name)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/config"
 	"weir/control"
 	"weir/fleet"
@@ -30,7 +30,7 @@ type Options struct {
 	Gateway *gateway.Gateway
 	Fleet   *fleet.Fleet
 	Store   *control.Store
-	Quotas  *quotadir.Dir
+	Quotas  *counts.Dir
 	Secret  [16]byte // the node's
 
 	// PrepareAll prepares every component, including the Reloader.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"weir/app/internal/component"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/config"
 	"weir/control"
 	"weir/gateway"
@@ -74,7 +74,7 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 	must(t, err)
 	p := component.Process{Conf: conf, Log: slog.New(slog.DiscardHandler), Life: t.Context(), Tasks: new(sync.WaitGroup)}
 	p.Stopping, f.stop = context.WithCancel(t.Context())
-	identity, err := quotadir.ReadIdentity(conf, p.Log)
+	identity, err := counts.ReadIdentity(conf, p.Log)
 	must(t, err)
 	gw := gateway.New(gateway.Options{Hub: telemetry.NewHub(), Log: p.Log, Secret: identity.Secret})
 	t.Cleanup(gw.Close)
@@ -82,7 +82,7 @@ func (f *fixture) boot(source config.Source, store *control.Store) error {
 		Source:  source,
 		Gateway: gw,
 		Store:   store,
-		Quotas:  quotadir.New(p, gw, nil, identity),
+		Quotas:  counts.NewDir(p, gw, nil, identity),
 		Secret:  identity.Secret,
 		PrepareAll: func(c *config.Config) (component.Change, error) {
 			return component.PrepareAll(c, f.Prepare, f.prepareOther)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/api"
@@ -112,11 +112,11 @@ func (r *Reloader) addsQuota(conf *config.Config) bool {
 	had := map[string]bool{}
 	if active := r.Active(); active != nil {
 		for _, p := range active.Conf.Policies {
-			had[p.Name] = quotadir.IsQuota(p)
+			had[p.Name] = counts.IsQuota(p)
 		}
 	}
 	return slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
-		return p.FromAPI() && quotadir.IsQuota(p) && !had[p.Name]
+		return p.FromAPI() && counts.IsQuota(p) && !had[p.Name]
 	})
 }
 

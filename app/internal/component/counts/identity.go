@@ -1,4 +1,4 @@
-package quotadir
+package counts
 
 import (
 	"crypto/rand"
@@ -22,7 +22,7 @@ const diskTimeout = 5 * time.Second
 // Identity is what node.data_dir remembers about its gateway.
 type Identity struct {
 	Secret     [16]byte // keys the gateway's hashes
-	HadCounts  bool     // the directory had a quota.db at the start
+	hadCounts  bool     // the directory had a quota.db at the start
 	formerName string   // of the gateway that used the directory last, if known
 	secretLost bool     // the directory has a quota.db and no secret
 }
@@ -53,7 +53,6 @@ func ReadIdentity(conf *config.Config, log *slog.Logger) (Identity, error) {
 	case required:
 		return fresh, err
 	}
-	log.Warn("cannot read node.data_dir, which is required if you add a quota", "error", err)
 	return fresh, nil
 }
 
@@ -62,8 +61,8 @@ func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
 	_, err := os.Stat(filepath.Join(dir, "secret"))
 	missing := errors.Is(err, fs.ErrNotExist)
 	_, noQuotas := os.Stat(filepath.Join(dir, quotaFile))
-	fresh.HadCounts = noQuotas == nil
-	if missing && fresh.HadCounts {
+	fresh.hadCounts = noQuotas == nil
+	if missing && fresh.hadCounts {
 		fresh.secretLost = true
 		fresh.formerName = report.LastName(dir)
 		return fresh, nil // a new secret is saved once the quotas have proved not to need the old one
@@ -75,5 +74,5 @@ func readIdentity(dir string, fresh Identity, save bool) (Identity, error) {
 		return fresh, err
 	}
 	secret, err := store.Secret(dir, fresh.Secret)
-	return Identity{Secret: secret, HadCounts: fresh.HadCounts, formerName: report.LastName(dir)}, err
+	return Identity{Secret: secret, hadCounts: fresh.hadCounts, formerName: report.LastName(dir)}, err
 }

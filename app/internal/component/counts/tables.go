@@ -1,4 +1,4 @@
-package countcopy
+package counts
 
 import (
 	"context"
@@ -35,9 +35,10 @@ const (
 		) AS page WHERE start <= 8388608 ORDER BY id`
 	readWriters = `SELECT extract(epoch FROM saved_at)::bigint, stopped, state, policies FROM weir_count_writers
 		WHERE fleet = $1::text ORDER BY saved_at`
-	readLatestName = `SELECT fleet FROM weir_count_writers WHERE starts_with(fleet, $1::text) ORDER BY saved_at DESC LIMIT 1`
-	dropBatches    = `DELETE FROM weir_counts WHERE fleet = $1::text AND token = ANY (string_to_array($2::text, ' ')::bigint[])`
-	dropWriters    = `DELETE FROM weir_count_writers WHERE fleet = $1::text AND saved_at < now() - interval '1 hour'`
+	readLatestName = `SELECT fleet FROM weir_count_writers WHERE starts_with(fleet, $1::text)
+		AND fleet IN (SELECT fleet FROM weir_counts) ORDER BY saved_at DESC LIMIT 1`
+	dropBatches = `DELETE FROM weir_counts WHERE fleet = $1::text AND token = ANY (string_to_array($2::text, ' ')::bigint[])`
+	dropWriters = `DELETE FROM weir_count_writers WHERE fleet = $1::text AND saved_at < now() - interval '1 hour'`
 
 	statementTimeout = 10 * time.Second
 )
@@ -129,7 +130,7 @@ func (t *tables) read(ctx context.Context, after uint64) (batches []batch, write
 	return batches, writers, err
 }
 
-// latestBelow returns the rest of the name of the last written copy whose name has a prefix, or "".
+// latestBelow returns the rest of the name of the last written copy that has counts and whose name has a prefix, or "".
 func (t *tables) latestBelow(ctx context.Context, prefix string) (string, error) {
 	rows, err := t.exec(ctx, postgres.SQL(readLatestName, []byte(prefix)))
 	if len(rows) == 0 {

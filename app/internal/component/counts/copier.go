@@ -1,4 +1,4 @@
-package countcopy
+package counts
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package quotadir
+package counts
 
 import (
 	"context"
@@ -8,11 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"weir/config"
 	"weir/gateway/quota"
-	"weir/internal/backoff"
 	"weir/internal/rpc"
 	"weir/store"
 )
@@ -22,9 +20,7 @@ const (
 	// emptiedFile stands beside a quota.db that was found empty, until another gateway has supplied the counts.
 	emptiedFile = "quota.db.emptied"
 
-	reset = "to reset all quota usage to zero, remove the file and restart the gateway"
-
-	askEvery = time.Second
+	howToReset = "to reset all quota usage to zero, remove the file and restart the gateway"
 )
 
 // intactMethod asks a gateway whether it has its counts.
@@ -52,7 +48,7 @@ func (d *Dir) Unready() string {
 		return ""
 	}
 	return fmt.Sprintf("%s was emptied, and no other gateway has supplied the usage counters yet: start a gateway that has the counters; or, %s",
-		filepath.Join(*dir, quotaFile), reset)
+		filepath.Join(*dir, quotaFile), howToReset)
 }
 
 // openStore opens the store in dir, unless it has lost counts that conf needs.
@@ -83,7 +79,7 @@ func (d *Dir) checkNotEmptied(dir string, conf *config.Config) error {
 	}
 	hasOwn := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return IsQuota(p) && p.Scope == "local" })
 	if hasOwn || d.fleet == nil {
-		return lostError{fmt.Errorf("%s has been emptied: restore it from a backup; or, %s", path, reset)}
+		return lostError{fmt.Errorf("%s has been emptied: restore it from a backup; or, %s", path, howToReset)}
 	}
 	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
@@ -109,28 +105,13 @@ func (d *Dir) keepSecret(dir string, s *store.Store) error {
 	return err
 }
 
-// Start implements component.Component. The gateway has tried to join the cluster by now.
-func (d *Dir) Start(ctx context.Context) error {
-	if !d.findCounts(ctx) {
-		d.process.Log.Error("this gateway is not ready", "why", d.Unready())
-	}
-	return nil
-}
-
-// Run waits for a gateway that has the counts of an emptied file.
-func (d *Dir) Run(ctx context.Context) {
-	for backoff.Sleep(ctx, askEvery) {
-		d.findCounts(ctx)
-	}
-}
-
 // findCounts reports whether the gateway has its counts, or is in touch with one that has. That one sends them by itself.
 func (d *Dir) findCounts(ctx context.Context) bool {
 	dir := d.awaited.Load()
 	if dir == nil {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, askEvery)
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	for _, reply := range rpc.CallAll(ctx, d.fleet, intactMethod, rpc.None{}) {
 		if reply.Value {

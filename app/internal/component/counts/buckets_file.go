@@ -1,4 +1,4 @@
-package slowbuckets
+package counts
 
 import (
 	"bytes"
@@ -11,24 +11,24 @@ import (
 	"weir/limiter"
 )
 
-const fileName = "buckets.state"
+const bucketsFile = "buckets.state"
 
 // debts are listed by the identity of their policy and override.
 type debts map[uint64][]limiter.Debt
 
-// snapshot is the file's content. It is stored as gob, followed by a CRC-32.
-type snapshot struct {
+// savedBuckets is the file's content. It is stored as gob, followed by a CRC-32.
+type savedBuckets struct {
 	At    time.Time
 	Debts debts
 }
 
-func (s *snapshot) encode() []byte {
+func (s *savedBuckets) encode() []byte {
 	var b bytes.Buffer
 	_ = gob.NewEncoder(&b).Encode(s) // numbers always encode
 	return binary.BigEndian.AppendUint32(b.Bytes(), crc32.ChecksumIEEE(b.Bytes()))
 }
 
-func (s *snapshot) decode(content []byte) error {
+func (s *savedBuckets) decode(content []byte) error {
 	end := len(content) - crc32.Size
 	if end < 0 || crc32.ChecksumIEEE(content[:end]) != binary.BigEndian.Uint32(content[end:]) {
 		return errors.New("the file is damaged")

@@ -1,5 +1,4 @@
-// Package quotadir keeps counts across restarts in node.data_dir, with the node's secret that their keys are hashed under.
-package quotadir
+package counts
 
 import (
 	"cmp"
@@ -19,9 +18,8 @@ import (
 	"weir/internal/rpc"
 )
 
-// Dir is the component. Calls of Load must not overlap.
+// Dir keeps quotas and long windows in the quota.db of node.data_dir. Calls of Load must not overlap.
 type Dir struct {
-	component.Base
 	process  component.Process
 	gateway  *gateway.Gateway
 	fleet    *fleet.Fleet
@@ -30,12 +28,12 @@ type Dir struct {
 	unusable string // a directory that windows alone don't try again
 
 	failure atomic.Pointer[error]
-	unsaved atomic.Pointer[error]  // why the directory is unusable
+	unsaved atomic.Pointer[string] // why the directory is unusable
 	awaited atomic.Pointer[string] // the directory whose emptied file waits for the counts of another gateway
 }
 
-// New returns the component for gw's counts. It touches no disk.
-func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, identity Identity) *Dir {
+// NewDir returns the Dir for gw's counts. It touches no disk.
+func NewDir(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, identity Identity) *Dir {
 	d := &Dir{process: p, gateway: gw, fleet: f, identity: identity}
 	rpc.Serve(f, intactMethod, func(context.Context, rpc.None) (bool, error) {
 		return gw.Snapshot() != nil && d.Unready() == "", nil
@@ -89,7 +87,7 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		return false, fmt.Errorf("node.data_dir cannot change while quotas are stored in %s: restart the gateway", d.path)
 	case d.path != "", !required && !hasLongWindow(conf):
 		return false, nil
-	case dir == "" && required:
+	case dir == "" && required && !conf.Cluster.Enabled && !hasBackup(conf):
 		d.process.Log.Warn("quota usage will be lost on restart: node.data_dir is empty")
 		return false, nil
 	case dir == "", d.unusable == dir && !required:
@@ -111,8 +109,9 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 		return false, fmt.Errorf("%w: quotas cannot be stored in %s: %w", api.ErrUnavailable, dir, err)
 	}
 	if err != nil {
-		d.process.Log.Warn("cannot save the counters for limits with long windows, so a restart may reset them", "error", err)
-		d.unsaved.Store(new(err))
+		const warning = "cannot save the counters for limits with long windows, so a restart may reset them"
+		d.process.Log.Warn(warning, "error", err)
+		d.unsaved.Store(new(fmt.Sprintf("%s: %v; fix node.data_dir and restart", warning, err)))
 		d.unusable = dir
 		return false, nil
 	}
@@ -120,14 +119,6 @@ func (d *Dir) open(ctx context.Context, conf *config.Config) (opened bool, err e
 	d.failure.Store(nil)
 	d.unsaved.Store(nil)
 	return true, nil
-}
-
-// Warnings says if long windows are not saved.
-func (d *Dir) Warnings() []string {
-	if err := d.unsaved.Load(); err != nil {
-		return []string{fmt.Sprintf("cannot save the counters for limits with long windows, so a restart may reset them: %v; fix node.data_dir and restart", *err)}
-	}
-	return nil
 }
 
 // release closes a store that was opened for a configuration that did not become active.
@@ -140,15 +131,13 @@ func (d *Dir) release() {
 	d.path = ""
 }
 
-// Shutdown writes the counts for the last time. Counts that are not saved fail the shutdown.
-func (d *Dir) Shutdown() []component.Step {
-	return []component.Step{{In: component.Save, Through: component.Leave, Do: func(deadline component.Deadline) error {
-		ctx, cancel := deadline.Context(component.DiskGrace, math.MaxInt64)
-		defer cancel()
-		err := d.gateway.Policies.Quotas.Close(ctx)
-		if err != nil {
-			d.process.Log.Error("some quota usage was not saved", "error", err)
-		}
-		return err
-	}}}
+// close writes the counts for the last time. Counts that are not saved fail the shutdown.
+func (d *Dir) close(deadline component.Deadline) error {
+	ctx, cancel := deadline.Context(component.DiskGrace, math.MaxInt64)
+	defer cancel()
+	err := d.gateway.Policies.Quotas.Close(ctx)
+	if err != nil {
+		d.process.Log.Error("some quota usage was not saved", "error", err)
+	}
+	return err
 }

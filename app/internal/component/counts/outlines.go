@@ -1,0 +1,75 @@
+package counts
+
+import (
+	"encoding/json"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"sync"
+
+	"weir/app/internal/component"
+	"weir/config"
+	"weir/gateway"
+	"weir/gateway/quota"
+	"weir/internal/statefile"
+)
+
+const outlinesFile = "counted-policies.json"
+
+// outlines is the content of outlinesFile.
+type outlines struct {
+	Policies []quota.Outline `json:"policies"`
+}
+
+// outlineFile tells the next start which policies had counts. It serves only for warnings, so its errors are ignored.
+type outlineFile struct {
+	dir     string
+	gateway *gateway.Gateway
+
+	saving sync.Mutex
+	saved  outlines
+	conf   *config.Config // The file has this configuration's policies.
+}
+
+// load returns the policies of the last run, or nil.
+func (f *outlineFile) load() []quota.Outline {
+	var file outlines
+	read := func() error {
+		return statefile.Load(filepath.Join(f.dir, outlinesFile), func(content []byte) error { return json.Unmarshal(content, &file) })
+	}
+	if f.dir == "" || within(diskTimeout, read) != nil {
+		return nil
+	}
+	f.saved = file
+	return file.Policies
+}
+
+// save writes the active policies if they have changed. After a failure, the next call tries again.
+func (f *outlineFile) save() {
+	if f.dir == "" || !f.saving.TryLock() {
+		return
+	}
+	component.Within(component.DiskGrace, func() {
+		defer f.saving.Unlock()
+		conf := f.gateway.Snapshot().Conf
+		if conf == f.conf {
+			return
+		}
+		file := outlines{Policies: f.gateway.Policies.Outlines()}
+		content, _ := json.Marshal(file) // Strings and numbers always marshal.
+		if reflect.DeepEqual(file, f.saved) || statefile.Replace(filepath.Join(f.dir, outlinesFile), content) == nil {
+			f.conf = conf
+			f.saved = file
+		}
+	})
+}
+
+// resetsSince returns a warning for each active policy that doesn't continue the counts that it had earlier.
+func resetsSince(earlier, active []quota.Outline, conf *config.Config) []string {
+	// A policy that still exists but no longer saves its counts has not been renamed.
+	stoppedSaving := func(was quota.Outline) bool {
+		isSaved := slices.ContainsFunc(active, func(p quota.Outline) bool { return p.Name == was.Name })
+		return !isSaved && slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return p.Name == was.Name && p.Mode != "off" })
+	}
+	return quota.Anew(slices.DeleteFunc(slices.Clone(earlier), stoppedSaving), active)
+}

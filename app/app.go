@@ -20,6 +20,7 @@ import (
 	"weir/app/internal/component/changes"
 	"weir/app/internal/component/controlstore"
 	"weir/app/internal/component/counts"
+	"weir/app/internal/component/credit"
 	"weir/app/internal/component/customers"
 	"weir/app/internal/component/dashboard"
 	"weir/app/internal/component/eventstream"
@@ -151,6 +152,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Emit:     events.Emit,
 		EmitAll:  events.EmitAll,
 	})
+	wallets := credit.New(p, credit.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Store: store, Customers: callers})
+	callers.SetCredit(wallets)
 	usage.DoubtCustomers = callers.Doubt
 	usage.SharesCustomers = store.Shared
 	usage.EmitAll = events.EmitAll
@@ -205,12 +208,12 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		Hub:        hub,
 		Config:     a.config,
 		Forecasts:  analysis.Forecasts(),
-		TopUps:     callers.Checkpoints,
+		TopUps:     wallets,
 		Conditions: alerts.Holding,
 		Drift:      drift,
 		Warnings: []func() []string{
 			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
-			counters.Warnings, certificates.Warnings,
+			counters.Warnings, wallets.Warnings, certificates.Warnings,
 		},
 	})
 	callers.SetLimits(overview.Board().CustomerLimits)
@@ -226,6 +229,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		events,
 		alerts,
 		callers,
+		wallets,
 		blocks.New(gw, a.config, store.Control()),
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed

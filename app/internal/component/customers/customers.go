@@ -26,7 +26,6 @@ import (
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
-	"weir/internal/rpc"
 	"weir/usage/invoice"
 )
 
@@ -45,11 +44,23 @@ type Sources struct {
 // emitAll publishes events, and waits until they are in the journal.
 type emitAll = func(context.Context, iter.Seq2[event.Event, events.Data])
 
+// Credit keeps the customers' top-ups.
+type Credit interface {
+	// Record completes a change of a customer's limits, and returns warnings. before is nil for a new customer.
+	Record(call *api.Call, name string, before *customer.Customer) []string
+	// Doubts returns a warning for each of a customer's balances that may be wrong.
+	Doubts(c *customer.Customer, now time.Time) []string
+	// Describe adds the top-ups and debts to a view that has the customer's limits.
+	Describe(ctx context.Context, state *control.State, c *customer.Customer, view *api.CustomerDetails)
+	// SharedName returns the name under which a new custom limit counts at every gateway, even during a rename of its policy.
+	SharedName(policy string) string
+	// Thresholds returns the quota.threshold events that are due and unsent. Calls don't overlap.
+	Thresholds(ctx context.Context, all []*customer.Customer) []Notice
+}
+
 // Registry is the component.
 type Registry struct {
 	component.Base
-	Checkpoints *Checkpoints
-
 	process   component.Process
 	from      Sources
 	store     *control.Store
@@ -68,8 +79,8 @@ type Registry struct {
 	applied atomic.Pointer[applied] // nil before the start
 
 	allowances *allowances
-	notices    *noticeFinder
-	topUps     *topUpHealth
+	credit     Credit
+	created    time.Time
 }
 
 // applied is what the directory has.
@@ -81,50 +92,20 @@ type applied struct {
 // New returns the component.
 func New(p component.Process, from Sources) *Registry {
 	r := &Registry{process: p, from: from, store: from.Store.Control(), directory: from.Gateway.Customers, zone: p.Conf.Usage.Location()}
+	r.created = time.Now()
 	r.follower.Directory = r.directory
 	r.rewind.process = p
 	r.rewind.store = r.store
 	r.rewind.applies = func() bool { return r.needsStore() && !from.Store.Shared() }
 	r.uses = newLastUses(p, r.directory, from.Fleet)
 	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory}
-	r.topUps = &topUpHealth{store: r.store, allowances: r.allowances, fleet: from.Fleet}
-	r.notices = &noticeFinder{
-		store:      r.store,
-		shared:     from.Store.Shared,
-		directory:  r.directory,
-		fleet:      from.Fleet,
-		lost:       lostGateways{fleet: from.Fleet},
-		allowances: r.allowances,
-	}
-	r.Checkpoints = &Checkpoints{
-		store:      r.store,
-		allowances: r.allowances,
-		notices:    r.notices,
-		follow:     r.follow,
-		commit:     r.ownCommit,
-		changed:    make(chan struct{}, 1),
-	}
-	r.Checkpoints.late = &lateCosts{
-		process:   p,
-		fleet:     from.Fleet,
-		store:     from.Store,
-		running:   r.Checkpoints.lateEstimates,
-		commit:    r.Checkpoints.cover,
-		tallies:   newLateTallies(),
-		directory: r.directory,
-		changed:   make(chan struct{}, 1),
-	}
-	from.Gateway.Policies.OnLateCost = r.Checkpoints.late.settle
-	from.Gateway.Policies.OnFinalCost = r.Checkpoints.late.watches.settle
-	from.Gateway.Policies.EnterCount = r.Checkpoints.pauses.enter
-	from.Config.OnStore(r.follow)
-	from.Config.OnInstall(r.Checkpoints.wake)
-	rpc.Serve(from.Fleet, reservedMethod, r.Checkpoints.describeReserved)
-	rpc.Serve(from.Fleet, watchMethod, r.Checkpoints.describeWatches)
-	rpc.Serve(from.Fleet, catchUpMethod, r.Checkpoints.catchUp)
-	rpc.Serve(from.Fleet, lateCostsMethod, r.Checkpoints.late.takeOver)
+	from.Config.OnStore(r.Follow)
 	return r
 }
+
+// SetCredit says who keeps the top-ups. That component needs this one, so it can't be one of the Sources.
+// Call it once, while the gateway is being built.
+func (r *Registry) SetCredit(credit Credit) { r.credit = credit }
 
 // SetLimits says who knows what a customer has left. That needs the component's warnings, so it can't be one of the Sources.
 // Call it once, while the gateway is being built.
@@ -142,8 +123,6 @@ func (r *Registry) Routes() []api.Route {
 		api.Handle(api.ChangeCustomer, r.changeCustomer).WithPreview(),
 		api.Handle(api.DeleteCustomer, r.deleteCustomer),
 		api.Handle(api.MoveCustomers, r.moveCustomers),
-		api.Handle(api.CreateTopUp, r.createTopUp).WithPreview(),
-		api.Handle(api.CancelTopUp, r.cancelTopUp).WithPreview(),
 		api.Handle(api.ListAPIKeys, r.listKeys),
 		api.Handle(api.GetAPIKey, r.showKey),
 		api.Handle(api.CreateAPIKey, r.createKey).WithPreview(),
@@ -158,10 +137,9 @@ func (r *Registry) Start(ctx context.Context) error {
 	if r.needsStore() && r.from.Store.Shared() {
 		r.catchUp(ctx)
 	}
-	r.follow()
+	r.Follow()
 	r.directory.SetIncomplete(r.lacksState() != "")
 	component.Within(time.Second, func() { r.uses.load() }) // a disk may hang
-	component.Within(time.Second, r.Checkpoints.late.load)
 	if r.store.Status().Entries >= rowsAtOnce {
 		debug.FreeOSMemory() // reading so many entries takes several times their memory
 	}
@@ -174,8 +152,6 @@ func (r *Registry) Run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { r.uses.run(ctx) })
 	tasks.Go(func() { r.watchStore(ctx) })
-	tasks.Go(func() { r.Checkpoints.late.run(ctx) })
-	tasks.Go(func() { r.topUps.watchOlder(ctx) })
 	tasks.Go(func() { r.applySchedule(ctx) })
 
 	// A stopping gateway leaves the work that any gateway can do to the others.
@@ -184,24 +160,22 @@ func (r *Registry) Run(ctx context.Context) {
 	context.AfterFunc(r.process.Stopping, stop)
 	tasks.Go(func() { r.maintain(untilStop) })
 	tasks.Go(func() { r.announce(untilStop) })
-	tasks.Go(func() { r.Checkpoints.run(untilStop) })
 	tasks.Go(func() { r.commitSchedule(untilStop) })
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.state().Replaced():
-			r.follow()
+			r.Follow()
 		}
 	}
 }
 
-// Shutdown hands over or saves the late costs, and when the keys were last used.
+// Shutdown saves when the keys were last used, and the store's position.
 func (r *Registry) Shutdown() []component.Step {
 	return []component.Step{
 		{In: component.Save, Do: r.uses.close},
 		{In: component.Save, Do: r.rewind.close},
-		{In: component.Save, Do: r.Checkpoints.late.close},
 	}
 }
 
@@ -215,13 +189,12 @@ func (r *Registry) needsStore() bool {
 	return slices.ContainsFunc(r.conf().Routes, func(route config.Route) bool { return route.Auth != nil })
 }
 
-// follow brings the directory to the store's state, and reports the commits that this process wrote.
-func (r *Registry) follow() {
+// Follow brings the directory to the store's state, and reports the commits that this process wrote.
+func (r *Registry) Follow() {
 	was, now := r.advance()
 	if was == nil || was == now {
 		return
 	}
-	r.Checkpoints.wake()
 	if was.Revision == 0 {
 		r.directory.SetIncomplete(r.lacksState() != "")
 	}

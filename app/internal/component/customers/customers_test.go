@@ -19,6 +19,7 @@ import (
 	"weir/app/internal/component/counts"
 	"weir/app/internal/component/reloader"
 	"weir/config"
+	"weir/control"
 	"weir/events"
 	"weir/gateway"
 	"weir/gateway/policy"
@@ -60,6 +61,16 @@ type fixture struct {
 	events []string // their types
 	onEmit func()
 }
+
+// noCredit is the Credit of customers without top-ups. Package credit tests both components together.
+type noCredit struct{}
+
+func (noCredit) Record(*api.Call, string, *customer.Customer) []string     { return nil }
+func (noCredit) Doubts(*customer.Customer, time.Time) []string             { return nil }
+func (noCredit) SharedName(policy string) string                           { return policy }
+func (noCredit) Thresholds(context.Context, []*customer.Customer) []Notice { return nil }
+
+func (noCredit) Describe(context.Context, *control.State, *customer.Customer, *api.CustomerDetails) {}
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -109,6 +120,7 @@ func startWith(t *testing.T, text string) *fixture {
 			f.onEmit()
 		},
 	})
+	f.SetCredit(noCredit{})
 	f.SetLimits(func(*customer.Customer) []policy.CustomerLimit { return nil })
 	for _, route := range f.Routes() {
 		f.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -119,7 +131,7 @@ func startWith(t *testing.T, text string) *fixture {
 	must(t, store.Start(t.Context()))
 	must(t, f.Start(t.Context()))
 	f.stop = sync.OnceFunc(func() {
-		for _, step := range f.Shutdown()[:2] {
+		for _, step := range f.Shutdown() {
 			must(t, step.Do(component.Deadline{Time: time.Now().Add(time.Minute)}))
 		}
 		must(t, f.store.Close())

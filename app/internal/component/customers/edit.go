@@ -27,21 +27,21 @@ const inheritedKeys = "this reactivates the API keys of a customer with the same
 // withoutPlan is the warning for a customer that is left without a plan although the configuration has plans.
 const withoutPlan = "the customer has no plan, so only the policies' default limits apply and no fee is billed"
 
-// commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
-func (r *Registry) commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
+// Commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
+func (r *Registry) Commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
 	if err := r.store.Missing(); err != nil { // a commit would end that state, and a sign-up must not decide to drop all other keys
 		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	err := r.from.Config.Annotate(c.Write, action, detail, func(state *control.State) (values, error) {
-		r.follow()
+		r.Follow()
 		return edit(state, time.Now())
 	})
-	r.follow()
+	r.Follow()
 	return err
 }
 
-// invalid returns the 422 for a field of the request.
-func invalid(field string, err error) error {
+// Invalid returns the 422 for a field of the request.
+func Invalid(field string, err error) error {
 	return &api.Problem{
 		Status: http.StatusUnprocessableEntity,
 		Detail: field + ": " + err.Error(),
@@ -49,7 +49,8 @@ func invalid(field string, err error) error {
 	}
 }
 
-func noCustomer(name string) error {
+// NotFound returns the 404 for a customer.
+func NotFound(name string) error {
 	return fmt.Errorf("%w: there is no customer %s: search with weir customers list --search TEXT", api.ErrNotFound, api.Quote(name))
 }
 
@@ -60,10 +61,10 @@ func inFile(name string) error {
 func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api.Customer, err error) {
 	name := x.Body.Name
 	if err := customer.CheckName(name); err != nil {
-		return view, invalid("name", err)
+		return view, Invalid("name", err)
 	}
 	c.Audit("customer", name)
-	err = r.commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, name)
 		if r.directory.InFile(name) {
 			return nil, inFile(name)
@@ -87,7 +88,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 	})
 	if err == nil {
 		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, name, nil)...)
+		view.Warnings = append(view.Warnings, r.credit.Record(c, name, nil)...)
 	}
 	return view, err
 }
@@ -102,7 +103,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		}
 	}
 	before := r.directory.Customer(x.Name)
-	err = r.commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, x.Name)
 		if r.directory.InFile(x.Name) {
 			return nil, inFile(x.Name)
@@ -112,7 +113,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 				"run weir block customer=NAME, or create the customer and then suspend it", api.ErrNotFound, api.Quote(x.Name))
 		}
 		if !current.Exists() {
-			return nil, noCustomer(x.Name)
+			return nil, NotFound(x.Name)
 		}
 		current, err := r.changed(current, x.Body, now)
 		if err != nil {
@@ -131,7 +132,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	if err == nil {
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, x.Name, before)...)
+		view.Warnings = append(view.Warnings, r.credit.Record(c, x.Name, before)...)
 	}
 	return view, err
 }
@@ -144,14 +145,14 @@ func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now tim
 	}
 	c.Details, err = withDetails(c.Details, change.Details)
 	if err != nil {
-		return c, invalid("details", err)
+		return c, Invalid("details", err)
 	}
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
 	}
 	c.Limits, err = r.withLimits(c.Limits, change.Limits, now)
 	if err != nil {
-		return c, invalid("limits", err)
+		return c, Invalid("limits", err)
 	}
 	return c, nil
 }
@@ -269,7 +270,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		case listed && !current.Exists():
 			return nil, inFile(x.Name)
 		case !current.Exists():
-			return nil, noCustomer(x.Name)
+			return nil, NotFound(x.Name)
 		case listed:
 			done.Warnings = []string{"the configuration file also defines a customer with this name; that customer remains and keeps the API keys"}
 			done.Warnings = append(done.Warnings, r.cancelledChange(current.At(now), stored.Customer{})...)
@@ -288,7 +289,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		return changed, nil
 	}
 	for {
-		if err := r.commit(c, "delete customer", x.Name, edit); err != nil {
+		if err := r.Commit(c, "delete customer", x.Name, edit); err != nil {
 			return done, partly(err, done.RevokedKeys, "keys were revoked before the error")
 		}
 		done.RevokedKeys += min(len(ids), revokedAtOnce)
@@ -307,4 +308,19 @@ func partly(err error, n int, what string) error {
 	p.Faults = nil
 	p.Detail = fmt.Sprintf("%v; %d %s: retry the request to finish", err, n, what)
 	return p
+}
+
+// inheritedTopUps returns a warning if a new customer's name has top-ups. They go with the name, as its counts do.
+func inheritedTopUps(state *control.State, name string, now time.Time) []string {
+	applies := func(t stored.TopUp) bool { return !t.Canceled && !hasEnded(t.Until, now) }
+	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
+		return nil
+	}
+	return []string{"unspent top-ups from a former customer with this name apply again: run weir customers show to list them"}
+}
+
+// CheckPolicy returns an error unless this gateway has a policy with that present or former name.
+func (r *Registry) CheckPolicy(name string) error {
+	_, err := r.limitOf(name, nil, time.Time{})
+	return err
 }

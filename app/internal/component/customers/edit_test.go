@@ -1,6 +1,7 @@
 package customers
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -113,5 +114,21 @@ func TestRemovingAPlanWarns(t *testing.T) {
 		if got := f.send(changeAcme, c.body, 200); strings.Contains(got, "has no plan") != c.warns {
 			t.Errorf("%s: got %s", c.body, got)
 		}
+	}
+}
+
+func TestLimitKeepsTheNameThatAllGatewaysKnow(t *testing.T) {
+	f := startWith(t, strings.Replace(file(""), "name: daily,", "name: daily, former_names: [calls],", 1))
+	had := []customer.Limit{{Policy: "calls", Limit: 40}}
+	var raise map[string]*api.LimitChange
+	must(t, json.Unmarshal([]byte(`{"daily": {"limit": 60}}`), &raise))
+	for want, changes := range map[int64]map[string]*api.LimitChange{40: nil, 60: raise} {
+		got, err := f.withLimits(had, changes, time.Now())
+		if err != nil || len(got) != 1 || got[0].Policy != "calls" || got[0].Limit != want {
+			t.Errorf("got %v and %v, want calls=%d", got, err, want)
+		}
+	}
+	if got, err := f.withLimits(had, map[string]*api.LimitChange{"daily": nil}, time.Now()); err != nil || len(got) > 0 {
+		t.Errorf("after its removal, got %v and %v", got, err)
 	}
 }

@@ -23,6 +23,8 @@ const (
 	// silentAfter is how long a store may fail to confirm the state before this gateway asks its peers. A healthy one
 	// confirms it every 2 seconds.
 	silentAfter = 2500 * time.Millisecond
+	// electionTime is how long the store may be away without a warning, as it is in a first start or a rolling restart.
+	electionTime = 15 * time.Second
 )
 
 // catchUp waits briefly until the store or another gateway confirms the copy. With Raft, the gateways are the store, so
@@ -103,9 +105,13 @@ func (r *Registry) Doubt(until time.Time) string {
 func (r *Registry) Warnings() (all []string) {
 	add := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	confirmed, err := r.store.Confirmed()
-	if why := r.Unready(); why != "" {
+	isBrief := time.Since(r.created) < electionTime || err != nil && time.Since(confirmed) < electionTime
+	isDisconnected := err != nil && r.from.Store.Shared() && r.process.Stopping.Err() == nil
+	switch why := r.Unready(); {
+	case isBrief && r.from.Store.Shared():
+	case why != "":
 		add("not ready: %s", why)
-	} else if err != nil && r.from.Store.Shared() && r.needsStore() && r.process.Stopping.Err() == nil {
+	case isDisconnected && r.needsStore():
 		since := "startup"
 		if !confirmed.IsZero() {
 			since = confirmed.UTC().Format(time.RFC3339)
@@ -130,9 +136,6 @@ func (r *Registry) Warnings() (all []string) {
 	}
 	all = append(all, r.missingPlans(r.conf())...)
 	all = append(all, r.idleLimits()...)
-	all = append(all, r.topUps.strayTopUps(r.conf().Policies)...)
-	all = append(all, r.topUps.olderWarnings()...)
-	all = append(all, r.Checkpoints.warnings()...)
 	if names := r.directory.Shadowed(); len(names) > 0 {
 		add("the customers %s are in both the configuration file and the control store, and the file takes precedence: "+
 			"run weir customers delete NAME to remove the stored customer and keep its keys", some(names))

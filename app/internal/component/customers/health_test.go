@@ -90,7 +90,7 @@ func TestUnusableEntriesAreReported(t *testing.T) {
 		return values{stored.CustomerPrefix + "acme": entry, stored.CustomerPrefix + "listed": entry, stored.CustomerPrefix + "broken": "{"}, nil
 	})
 	must(t, err)
-	f.follow()
+	f.Follow()
 	expectWarning(t, f.Warnings(), "there is no policy former, so the custom limits of acme")
 	expectWarning(t, f.Warnings(), "the customers listed are in both")
 	expectWarning(t, f.Warnings(), "ignoring unreadable stored entries")
@@ -159,7 +159,7 @@ func TestCustomersOfAMissingPlanAreNamed(t *testing.T) {
 		return values{stored.CustomerPrefix + "bolt": entry, stored.CustomerPrefix + "ada": entry}, nil
 	})
 	must(t, err)
-	f.follow()
+	f.Follow()
 	expectWarning(t, f.Warnings(), `the plan "former" is not in the configuration file, so requests from 2 customers (ada, bolt)`)
 }
 

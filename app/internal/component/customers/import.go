@@ -62,7 +62,7 @@ func (o *importOutcome) fault(row keycsv.Row, format string, args ...any) {
 func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.ImportedKeys, err error) {
 	c.Write.DryRun = x.DryRun
 	if err := r.checkPlan(x.Plan); err != nil {
-		return done, invalid("plan", err)
+		return done, Invalid("plan", err)
 	}
 	options := keycsv.Options{Zone: r.zone, Now: time.Now(), Columns: x.Columns, KeepScheme: readsOnlyWholeKeys(r.conf())}
 	table, err := keycsv.Read(tableName, x.Body, options)
@@ -71,7 +71,7 @@ func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.Importe
 	}
 	rows := table.Rows
 	if x.RevokeMissing && !slices.ContainsFunc(rows, func(row keycsv.Row) bool { return row.HasKey }) {
-		return done, invalid("revoke_missing", errors.New("the table has no keys, so the import would revoke all previously imported keys; export the table again"))
+		return done, Invalid("revoke_missing", errors.New("the table has no keys, so the import would revoke all previously imported keys; export the table again"))
 	}
 	if len(rows) > rowsAtOnce {
 		defer debug.FreeOSMemory() // the table takes several times the memory of its keys
@@ -82,7 +82,7 @@ func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.Importe
 	if err != nil {
 		return done, err
 	}
-	r.follow()
+	r.Follow()
 	whole := im.plan(state, rows, time.Now())
 	if faults = append(faults, whole.faults...); len(faults) > 0 {
 		slices.SortStableFunc(faults, func(a, b config.Fault) int { return a.Line - b.Line })
@@ -127,7 +127,7 @@ func (im *keyImport) commit(c *api.Call, rows []keycsv.Row) error {
 	for done := 0; done < len(rows); {
 		part := rows[done:min(done+size, len(rows))]
 		detail := fmt.Sprintf("lines %d to %d", part[0].Line, part[len(part)-1].Line)
-		err := im.registry.commit(c, importAction, detail, func(state *control.State, now time.Time) (values, error) {
+		err := im.registry.Commit(c, importAction, detail, func(state *control.State, now time.Time) (values, error) {
 			o := im.plan(state, part, now)
 			if o.faults != nil { // another writer came between
 				return nil, o.faults

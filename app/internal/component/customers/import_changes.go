@@ -244,7 +244,7 @@ func (im *keyImport) compareMissing(o *importOutcome, state *control.State, rows
 func (im *keyImport) revoke(c *api.Call, ids []string) error {
 	done := 0
 	for part := range slices.Chunk(ids, revokedAtOnce) {
-		err := im.registry.commit(c, importAction, "keys that the table lacks", func(state *control.State, now time.Time) (values, error) {
+		err := im.registry.Commit(c, importAction, "keys that the table lacks", func(state *control.State, now time.Time) (values, error) {
 			changed := values{}
 			for _, id := range part {
 				if k, ok := stored.KeyIn(state, id); ok && k.Revoked == 0 {

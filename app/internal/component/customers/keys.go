@@ -83,21 +83,21 @@ func (r *Registry) checkOwner(state *control.State, name string) error {
 func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.IssuedKey, err error) {
 	wanted := x.Body
 	if err := customer.CheckName(wanted.Customer); err != nil {
-		return issued, invalid("customer", err)
+		return issued, Invalid("customer", err)
 	}
 	c.Audit("customer", wanted.Customer)
 	if err := keycsv.CheckName(wanted.Name); err != nil {
-		return issued, invalid("name", err)
+		return issued, Invalid("name", err)
 	}
 	if err := customer.CheckScopes(wanted.Scopes); err != nil {
-		return issued, invalid("scopes", err)
+		return issued, Invalid("scopes", err)
 	}
 	expires, err := r.parseEnd(wanted.Expires, time.Now())
 	if err != nil {
-		return issued, invalid("expires", err)
+		return issued, Invalid("expires", err)
 	}
 	k := stored.Key{Customer: wanted.Customer, Name: wanted.Name, Scopes: distinct(wanted.Scopes), Expires: stored.Unix(expires)}
-	err = r.commit(c, "create api-key", "for "+k.Customer, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, "create api-key", "for "+k.Customer, func(state *control.State, now time.Time) (values, error) {
 		if err := r.checkOwner(state, k.Customer); err != nil {
 			return nil, err
 		}
@@ -124,7 +124,7 @@ func (r *Registry) revokeKey(c *api.Call, x api.APIKeyRevocation) (view api.APIK
 	if err != nil {
 		return view, err
 	}
-	err = r.commit(c, "revoke api-key", id, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, "revoke api-key", id, func(state *control.State, now time.Time) (values, error) {
 		k, err := r.ownedKey(state, id, string(owner))
 		if err != nil {
 			return nil, err
@@ -146,7 +146,7 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 		return issued, err
 	}
 	how := *cmp.Or(x.Body, new(api.Rotation))
-	err = r.commit(c, "rotate api-key", id, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, "rotate api-key", id, func(state *control.State, now time.Time) (values, error) {
 		old, err := r.ownedKey(state, id, string(how.Customer))
 		if err != nil {
 			return nil, err
@@ -159,10 +159,10 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 		}
 		next, err := r.successor(old, how.Expires, now)
 		if err != nil {
-			return nil, invalid("expires", err)
+			return nil, Invalid("expires", err)
 		}
 		if old, err = r.endAfter(old, cmp.Or(how.Overlap, defaultOverlap), now); err != nil {
-			return nil, invalid("overlap", err)
+			return nil, Invalid("overlap", err)
 		}
 		var value string
 		issued, value = r.issue(state, next, now)

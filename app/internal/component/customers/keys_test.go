@@ -147,3 +147,15 @@ func TestRevokingAKeyOfTheFileSaysToRemoveIt(t *testing.T) {
 	id := call[api.APIKeyPage](f, "GET "+keysPath, "", 200).Keys[0].ID
 	expectWarning(t, call[api.APIKey](f, "POST "+keysPath+"/"+id+"/revoke", "", 200).Warnings, "remove it there too")
 }
+
+func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {
+	f := withAcme(t)
+	for verb, status := range map[string]int{"rotate": 201, "revoke": 200} {
+		line := "POST " + keysPath + "/" + f.issueKey("acme", "").ID + "/" + verb
+		f.refuses(line, `{"customer":"listed"}`, 404, "has no API key")
+		f.refuses(line, `{"customer":""}`, 400, "malformed")
+		f.refuses(line, `{"customer":null}`, 400, "malformed")
+		f.refuses(line+"?customer=listed", "", 400, "in the request body")
+		f.send(line, `{"customer":"acme"}`, status)
+	}
+}

@@ -26,6 +26,7 @@ const (
 
 	shareEvery   = 30 * time.Second
 	shareTimeout = 2 * time.Second
+	askTimeout   = time.Second // for a call that an operator waits for
 )
 
 // usesMethod tells a gateway of some keys' last uses. It responds with those of which it knows a later one.

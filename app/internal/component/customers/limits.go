@@ -36,7 +36,7 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 		name := cmp.Or(storedNames[present], present)
 		l, err := r.limitOf(present, changes[given], now)
 		if isFirst := storedNames[present] == "" && changes[given] != nil; isFirst && err == nil {
-			name = r.topUps.sharedName(present)
+			name = r.credit.SharedName(present)
 		}
 		l.Policy = name
 		isSame := func(l customer.Limit) bool { return l.Policy == name }
@@ -62,7 +62,7 @@ func (r *Registry) limitViews(limits []customer.Limit, now time.Time) map[string
 		if hasEnded(l.Until, now) {
 			continue
 		}
-		view := api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.local(l.Until)}
+		view := api.CustomerLimit{Limit: l.Limit, Burst: l.Burst, Until: r.InZone(l.Until)}
 		name := r.allowances.presentName(l.Policy)
 		if later, ok := views[name]; ok {
 			view.Then = &later

@@ -40,10 +40,10 @@ func (m move) apply(c stored.Customer, now time.Time) (_ stored.Customer, ok boo
 
 func (r *Registry) parseMove(x api.PlanMoveRequest) (move, error) {
 	if x.Body.To == "" || x.Body.To == x.Name {
-		return move{}, invalid("to", errors.New("specify a different plan to move the customers to"))
+		return move{}, Invalid("to", errors.New("specify a different plan to move the customers to"))
 	}
 	if err := r.checkPlan(x.Body.To); err != nil {
-		return move{}, invalid("to", err)
+		return move{}, Invalid("to", err)
 	}
 	from, err := r.parseStart(x.Body.From, time.Now())
 	return move{plan: x.Name, to: x.Body.To, from: from}, err
@@ -77,13 +77,13 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 	}
 	inStore, inFile := r.customersOf(m)
 	if err := r.checkPlan(m.plan); err != nil && len(inStore) == 0 {
-		return done, invalid("plan", err)
+		return done, Invalid("plan", err)
 	}
 	var skipped []string
 	for names := range slices.Chunk(inStore, movedAtOnce) {
 		var changed values
 		var left []string
-		err := r.commit(c, "move customers", m.plan+" to "+m.to, func(state *control.State, now time.Time) (values, error) {
+		err := r.Commit(c, "move customers", m.plan+" to "+m.to, func(state *control.State, now time.Time) (values, error) {
 			changed, left = m.edit(state, names, now)
 			return changed, nil
 		})

@@ -29,13 +29,13 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 	c = c.At(now)
 	if change.Plan == nil {
 		if change.From != "" {
-			return c, invalid("from", errors.New("only plan changes can be scheduled: specify a plan as well"))
+			return c, Invalid("from", errors.New("only plan changes can be scheduled: specify a plan as well"))
 		}
 		return c.WithPlan(c.Plan(), now), nil
 	}
 	plan := *change.Plan
 	if err := r.checkPlan(plan); err != nil {
-		return c, invalid("plan", err)
+		return c, Invalid("plan", err)
 	}
 	from, err := r.parseStart(change.From, now)
 	if err != nil {
@@ -50,7 +50,7 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 		changed.Next = nil
 		return changed, nil
 	case !c.Exists():
-		return c, invalid("from", errors.New("cannot schedule a plan for a new customer: create the customer first, then schedule the change"))
+		return c, Invalid("from", errors.New("cannot schedule a plan for a new customer: create the customer first, then schedule the change"))
 	}
 	return c.WithNext(plan, from), nil
 }
@@ -62,7 +62,7 @@ func (r *Registry) parseStart(text string, now time.Time) (time.Time, error) {
 		err = fmt.Errorf("%s is not a date: use a value such as 2027-02-01", api.Quote(text))
 	}
 	if err != nil {
-		return from, invalid("from", fmt.Errorf("%w; omit the date to change the plan now", err))
+		return from, Invalid("from", fmt.Errorf("%w; omit the date to change the plan now", err))
 	}
 	return from, nil
 }
@@ -74,7 +74,7 @@ func (r *Registry) cancelledChange(before, after stored.Customer) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("this cancels the change to %s that was scheduled for %s",
-		cmp.Or(was.Plan, "no plan"), r.local(was.From).Format(time.RFC3339))}
+		cmp.Or(was.Plan, "no plan"), r.InZone(was.From).Format(time.RFC3339))}
 }
 
 // missingNextPlans names the stored customers that are scheduled to get a plan which conf lacks.
@@ -137,7 +137,7 @@ func (r *Registry) historyOf(ctx context.Context, c *customer.Customer) []api.Pl
 	history := []api.PlanPeriod{}
 	for _, p := range periods {
 		if !p.From.IsZero() {
-			history = append(history, api.PlanPeriod{From: r.local(p.From), Plan: p.Plan})
+			history = append(history, api.PlanPeriod{From: r.InZone(p.From), Plan: p.Plan})
 		}
 	}
 	return history

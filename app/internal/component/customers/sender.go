@@ -50,29 +50,29 @@ func (r *Registry) announce(ctx context.Context) {
 			continue
 		}
 		began := time.Now()
-		due := r.notices.dueNotices(ctx, began)
+		due := r.dueNotices(ctx, began)
 		took := time.Since(began)
 		pause = min(max(pauseFactor*min(took, previous), minSearchPause), maxSearchPause) // One slow search may be a stall.
 		previous = took
-		r.notices.muteUnlessFirst(due)
+		r.muteUnlessFirst(due)
 		s.send(ctx, due, time.Now())
 	}
 }
 
 // muteUnlessFirst is for a cluster whose gateways share no store. There, the first by name sends the events that all can find.
-func (f *noticeFinder) muteUnlessFirst(due []notice) {
-	running := f.fleet.Running()
-	if f.shared() || len(running) == 0 || slices.Min(running) == f.allowances.conf().Node.Name {
+func (r *Registry) muteUnlessFirst(due []Notice) {
+	running := r.from.Fleet.Running()
+	if r.from.Store.Shared() || len(running) == 0 || slices.Min(running) == r.conf().Node.Name {
 		return
 	}
 	for i := range due {
 		n := &due[i]
-		n.muted = !n.local && f.directory.InFile(n.event.Subject)
+		n.muted = !n.Local && r.directory.InFile(n.Event.Subject)
 	}
 }
 
 // send stops at the first failure of the store, which reports that itself. What it leaves out comes due again.
-func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
+func (s *sender) send(ctx context.Context, due []Notice, now time.Time) {
 	if !s.record(ctx) {
 		return
 	}
@@ -85,9 +85,9 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 		s.emit(ctx, func(yield func(event.Event, events.Data) bool) {
 			for _, n := range batch {
 				for _, key := range n.keys() {
-					s.unrecorded[key] = stored.SentValue(n.until)
+					s.unrecorded[key] = stored.SentValue(n.Until)
 				}
-				if !n.muted && !yield(n.event, n.data) {
+				if !n.muted && !yield(n.Event, n.Data) {
 					return
 				}
 			}
@@ -99,9 +99,9 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 }
 
 // claim returns the notices that this gateway may send now.
-func (s *sender) claim(ctx context.Context, due []notice, now time.Time) (unsent []notice) {
+func (s *sender) claim(ctx context.Context, due []Notice, now time.Time) (unsent []Notice) {
 	done, err := s.store.Change(ctx, s.commit(stored.SendAction), func(state *control.State) (values, error) {
-		unsent = slices.DeleteFunc(slices.Clone(due), func(n notice) bool { return n.isSentIn(state) })
+		unsent = slices.DeleteFunc(slices.Clone(due), func(n Notice) bool { return n.IsSentIn(state) })
 		if len(unsent) == 0 || s.mustWait(state.Get(stored.SenderKey).Value, now) {
 			return nil, nil
 		}

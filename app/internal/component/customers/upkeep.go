@@ -76,7 +76,7 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 	if done != nil {
 		r.process.Log.Warn("reapplied access restrictions or top-ups that were lost when the control store was restored", "entries", len(done.Changes))
 	}
-	r.follow()
+	r.Follow()
 	r.following.Lock()
 	defer r.following.Unlock()
 	for key := range values {

@@ -17,7 +17,7 @@ func TestRestoreRevivesNoRevokedKey(t *testing.T) {
 	f.send(revoke(key.ID), "", 200)
 	_, err := f.store.Restore(t.Context(), control.Commit{}, backup)
 	must(t, err)
-	f.follow()
+	f.Follow()
 	f.expectKey(key.Key, 0, customer.Revoked)
 }
 
@@ -59,7 +59,7 @@ func TestSuspensionThatARestoreElsewhereLostIsRepeated(t *testing.T) {
 	other := start(t, "")
 	_, err := other.store.Restore(t.Context(), control.Commit{}, backup)
 	must(t, err)
-	other.follow()
+	other.Follow()
 	other.noticeUnrevokedLocked(f.store.State(), other.store.State())
 	other.send("PATCH "+customersPath+"/bolt", `{"plan":"pro"}`, 200)
 	other.revokeAgain(t.Context())

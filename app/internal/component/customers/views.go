@@ -23,7 +23,6 @@ import (
 const (
 	maxShownKeys = 100
 	billTimeout  = 15 * time.Second
-	showDoubtFor = 7 * 24 * time.Hour
 	syncTimeout  = 500 * time.Millisecond
 )
 
@@ -35,15 +34,15 @@ func (r *Registry) latest(ctx context.Context) (*control.State, error) {
 		defer cancel()
 		_, _ = r.store.Sync(ctx)
 	}
-	r.follow()
+	r.Follow()
 	if why := r.lacksState(); why != "" {
 		return nil, fmt.Errorf("%w: %s", api.ErrUnavailable, why)
 	}
 	return r.state(), nil
 }
 
-// local returns a time in usage.timezone, in which operators write them.
-func (r *Registry) local(t time.Time) time.Time {
+// InZone returns a time in usage.timezone, in which operators write them.
+func (r *Registry) InZone(t time.Time) time.Time {
 	if t.IsZero() || t.Year() >= 9999 { // an offset could lead beyond what JSON holds
 		return t.UTC()
 	}
@@ -56,16 +55,16 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		view.Source = "file"
 	}
 	if n := len(c.History); n > 0 {
-		view.Since = r.local(c.History[n-1].From)
+		view.Since = r.InZone(c.History[n-1].From)
 	}
 	if len(c.Ahead) > 0 {
-		view.Next = &api.PlanPeriod{From: r.local(c.Ahead[0].From), Plan: c.Ahead[0].Plan}
+		view.Next = &api.PlanPeriod{From: r.InZone(c.Ahead[0].From), Plan: c.Ahead[0].Plan}
 	}
 	view.Details = c.Details
 	if err := r.checkPlan(c.Plan); err != nil {
 		view.Warnings = append(view.Warnings, err.Error())
 	}
-	view.Warnings = append(view.Warnings, doubtsOf(c, now.Add(-showDoubtFor))...)
+	view.Warnings = append(view.Warnings, r.credit.Doubts(c, now)...)
 	for _, l := range c.Limits {
 		if hasEnded(l.Until, now) {
 			continue
@@ -89,10 +88,10 @@ func (r *Registry) keyView(k stored.Key, now time.Time) api.APIKey {
 		Name:       k.Name,
 		Scopes:     k.Scopes,
 		State:      stateOf(k, now),
-		Created:    r.local(stored.Time(k.Created)),
-		Expires:    r.local(stored.Time(k.Expires)),
-		Revoked:    r.local(stored.Time(k.Revoked)),
-		LastUsed:   r.local(r.directory.LastUse(k.ID())),
+		Created:    r.InZone(stored.Time(k.Created)),
+		Expires:    r.InZone(stored.Time(k.Expires)),
+		Revoked:    r.InZone(stored.Time(k.Revoked)),
+		LastUsed:   r.InZone(r.directory.LastUse(k.ID())),
 		ReplacedBy: k.ReplacedBy,
 		Source:     cmp.Or(k.Origin, "api"),
 	}
@@ -186,7 +185,7 @@ func (r *Registry) listKeys(c *api.Call, q api.APIKeysQuery) (page api.APIKeyPag
 	if q.Customer != "" {
 		own := r.directory.KeysOf(q.Customer)
 		if len(own) == 0 && r.directory.Customer(q.Customer) == nil {
-			return page, noCustomer(q.Customer)
+			return page, NotFound(q.Customer)
 		}
 		ids = slices.Values(own)
 	}
@@ -238,7 +237,7 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	}
 	found := r.directory.Customer(p.Name)
 	if found == nil {
-		return view, noCustomer(p.Name)
+		return view, NotFound(p.Name)
 	}
 	now := time.Now()
 	view.Customer = r.customerView(found, now)
@@ -258,15 +257,8 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, warnings...)
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
-	view.Warnings = append(view.Warnings, pendingCostsOf(found, now)...)
-	view.TopUps = r.topUpViews(state, p.Name, now)
 	view.Left = r.limits(found)
-	quotas := r.allowances.quotas()
-	for i, l := range view.Left {
-		if q, exists := quotas[l.Policy]; exists && len(found.Credits) > 0 {
-			view.Left[i].Overdrawn = overdrawn(r.Checkpoints.balances(c.Context(), q, mono.Now(), found)[0])
-		}
-	}
+	r.credit.Describe(c.Context(), state, found, &view)
 	view.Bill = r.bill(c.Context(), p.Name, now)
 	return view, nil
 }

@@ -12,7 +12,7 @@ import (
 	"weir/alerts"
 	"weir/analytics/outlook"
 	"weir/app/internal/component"
-	"weir/app/internal/component/customers"
+	"weir/app/internal/component/credit"
 	"weir/app/internal/component/reloader"
 	"weir/config"
 	"weir/fleet"
@@ -32,7 +32,7 @@ type Sources struct {
 	Hub        *telemetry.Hub
 	Config     *reloader.Reloader
 	Forecasts  *outlook.Outlook
-	TopUps     *customers.Checkpoints
+	TopUps     *credit.Wallets
 	Drift      *Drift // The dashboard keeps it up to date.
 	Store      func() api.ControlGateway
 	Conditions func() []alerts.Held // that hold at this gateway

@@ -1,7 +1,6 @@
-package customers
+package credit
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -37,14 +36,13 @@ func withSettledCredit(t *testing.T) *fixture {
 
 // beginDowngrade lowers acme's limit to 0, but records no checkpoint.
 func (f *fixture) beginDowngrade() {
-	_, err := f.store.Change(f.t.Context(), f.ownCommit("change customer"), func(state *control.State) (values, error) {
-		var change api.CustomerChange
-		must(f.t, json.Unmarshal([]byte(`{"limits":{"credit":{"limit":0}}}`), &change))
-		changed, err := f.changed(stored.CustomerIn(state, "acme"), change, time.Now())
-		return values{stored.CustomerPrefix + "acme": changed.Encode()}, err
+	_, err := f.store.Change(f.t.Context(), f.recorder.commit("change customer"), func(state *control.State) (values, error) {
+		changed := stored.CustomerIn(state, "acme")
+		changed.Limits = []customer.Limit{{Policy: "credit"}}
+		return values{stored.CustomerPrefix + "acme": changed.Encode()}, nil
 	})
 	must(f.t, err)
-	f.follow()
+	f.registry.Follow()
 }
 
 func (f *fixture) requestOfAcme() *request.Request {
@@ -70,7 +68,7 @@ func (f *fixture) startRequest() (end func(cost int)) {
 
 func TestRequestsAroundTheWriteOfADowngradeAreCoveredOnce(t *testing.T) {
 	f := withSettledCredit(t)
-	k := f.Checkpoints
+	k := f.recorder
 	var ends [4]func(int)
 	for i := range ends {
 		ends[i] = f.startRequest()
@@ -102,7 +100,7 @@ func TestRequestsAroundTheWriteOfADowngradeAreCoveredOnce(t *testing.T) {
 
 func TestCrashDuringTheWriteOfADowngradeLeavesTopUpsAlone(t *testing.T) {
 	f := withSettledCredit(t)
-	k := f.Checkpoints
+	k := f.recorder
 	f.startRequest()
 	f.beginDowngrade()
 	k.record(t.Context(), k.due(t.Context(), k.toppedUp())) // The gateway never reports.
@@ -129,7 +127,7 @@ func TestTopUpLeavesAPendingDowngradeToItsOwnCheckpoint(t *testing.T) {
 
 func TestRefusalIsNotFinalWhileALateCostIsAwaited(t *testing.T) {
 	f := withSettledCredit(t)
-	k := f.Checkpoints
+	k := f.recorder
 	expect := func(when string, status int, retry time.Duration) {
 		t.Helper()
 		policies := f.allowances.gateway.Snapshot().Policies
@@ -156,7 +154,7 @@ func TestRefusalIsNotFinalWhileALateCostIsAwaited(t *testing.T) {
 func TestRequestThatStartsDuringTheWriteOfADowngradeIsCovered(t *testing.T) {
 	for charging, cost := range map[string]int64{"cost: 9, settle: response.status - 200": 20, "cost: 9": 9} {
 		f := withCredit(t, charging)
-		k := f.Checkpoints
+		k := f.recorder
 		f.beginDowngrade()
 		due := k.due(t.Context(), k.toppedUp())
 		f.startRequest()(20)
@@ -175,14 +173,14 @@ func TestRequestThatEndsDuringTheWriteOfTheFirstTopUpIsCovered(t *testing.T) {
 	end := f.startRequest()
 	f.beginDowngrade()
 	payment := api.TopUpCreation{CustomerPath: api.CustomerPath{Name: "acme"}, Body: api.NewTopUp{Policy: "credit", Units: 6}}
-	_, err := f.store.Change(t.Context(), f.ownCommit("top up"), func(state *control.State) (values, error) {
+	_, err := f.store.Change(t.Context(), f.recorder.commit("top up"), func(state *control.State) (values, error) {
 		first, _, err := f.newTopUp(t.Context(), state, payment, false, false)
 		end(4)
 		return values{stored.TopUpKey("acme", "a"): first.Encode()}, err
 	})
 	must(t, err)
-	f.follow()
-	f.Checkpoints.late.report(t.Context())
+	f.registry.Follow()
+	f.recorder.late.report(t.Context())
 	f.expectLimit("acme", "credit", 0, 6+4)
 }
 
@@ -196,7 +194,7 @@ func (f *fixture) expectNoPaymentRequest(when string) {
 
 func TestLateRequestWithoutAnEstimateCausesNoPaymentRequest(t *testing.T) {
 	f := withCredit(t, "cost: 0, settle: response.status - 200")
-	k := f.Checkpoints
+	k := f.recorder
 	end := f.startRequest()
 	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
 	end(20)
@@ -212,7 +210,7 @@ func TestLateRequestWithoutAnEstimateCausesNoPaymentRequest(t *testing.T) {
 
 func TestDetailsShowADebt(t *testing.T) {
 	f := withTrial(t, "cost: 0, settle: response.status - 200")
-	f.SetLimits(func(c *customer.Customer) []policy.CustomerLimit {
+	f.registry.SetLimits(func(c *customer.Customer) []policy.CustomerLimit {
 		return f.allowances.gateway.Snapshot().Policies.CustomerLimits(nil, c)
 	})
 	expect := func(want int64) {
@@ -234,7 +232,7 @@ func TestDetailsShowADebt(t *testing.T) {
 
 func TestRefundsAroundTheWriteOfADowngradeAddNoCredit(t *testing.T) {
 	f := withCredit(t, "cost: 9")
-	k := f.Checkpoints
+	k := f.recorder
 	var bills [4]policy.Bill
 	for i := range bills {
 		bills[i].Charge(f.allowances.gateway.Snapshot().Policies.ForRoute("api"), f.requestOfAcme(), nil)

@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 // resetter clears counts at all gateways.
 type resetter = func(policy.Reset) (policy.KeyReset, error)
 
-// Reset applies a reset of counts so that it refills a customer's limit, and not the top-ups that it has spent.
-func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
+// reset records what is left of the top-ups, applies the reset, and then retires the units that were spent.
+func (k *recorder) reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
 	var cleared []wallet
 	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {
@@ -49,7 +49,7 @@ func (k *Checkpoints) Reset(ctx context.Context, reset policy.Reset, apply reset
 }
 
 // recordCounts commits checkpoints with the wallets' present counts, and returns them.
-func (k *Checkpoints) recordCounts(ctx context.Context, wallets []wallet) (checkpoints, error) {
+func (k *recorder) recordCounts(ctx context.Context, wallets []wallet) (checkpoints, error) {
 	const attempts = 5
 	for range attempts {
 		points, err := k.checkpointsOf(ctx, wallets)
@@ -68,7 +68,7 @@ func (k *Checkpoints) recordCounts(ctx context.Context, wallets []wallet) (check
 }
 
 // walletsOf returns the wallets whose counts are among refs, including those without top-ups.
-func (k *Checkpoints) walletsOf(refs []policy.KeyRef) (all []wallet) {
+func (k *recorder) walletsOf(refs []policy.KeyRef) (all []wallet) {
 	for name, q := range k.allowances.quotas() {
 		if !slices.ContainsFunc(refs, func(ref policy.KeyRef) bool { return q.Config().AnswersTo(ref.Policy) }) {
 			continue
@@ -83,14 +83,14 @@ func (k *Checkpoints) walletsOf(refs []policy.KeyRef) (all []wallet) {
 }
 
 // checkpointsOf returns a new checkpoint for each of the wallets whose customer has top-ups.
-func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (checkpoints, error) {
+func (k *recorder) checkpointsOf(ctx context.Context, wallets []wallet) (checkpoints, error) {
 	points := checkpoints{}
 	now := mono.Now()
 	for name, q := range k.allowances.quotas() {
 		isOther := func(c *customer.Customer) bool { return !slices.Contains(wallets, wallet{c.Name, name}) }
 		owners := slices.DeleteFunc(k.toppedUp(), isOther)
 		for batch := range slices.Chunk(owners, readAtOnce) {
-			if len(k.notices.lost.inDoubt(ctx, q.Config(), namesOf(batch)...)) > 0 {
+			if len(k.lost.inDoubt(ctx, q.Config(), namesOf(batch)...)) > 0 {
 				return nil, errCountUnknown
 			}
 			for i, b := range k.balances(ctx, q, now, batch...) {
@@ -109,7 +109,7 @@ func (k *Checkpoints) checkpointsOf(ctx context.Context, wallets []wallet) (chec
 }
 
 // armThresholds records the resets of some counts in the [resetLog].
-func (k *Checkpoints) armThresholds(ctx context.Context, wallets []wallet) error {
+func (k *recorder) armThresholds(ctx context.Context, wallets []wallet) error {
 	if len(wallets) == 0 || len(k.allowances.conf().Events.QuotaThresholds) == 0 {
 		return nil
 	}

@@ -1,10 +1,12 @@
-package customers
+package credit
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"time"
 
+	"weir/config"
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/internal/customer"
@@ -65,4 +67,41 @@ func isSilent(f members, name string, err error) bool {
 type members interface {
 	Running() []string
 	Lost() []string
+}
+
+// reservations knows the estimates of the requests that may still correct their costs.
+type reservations struct {
+	fleet      *fleet.Fleet
+	allowances *allowances
+}
+
+// own returns this gateway's reservations by customer.
+func (r *reservations) own(query reservedQuery) map[string]policy.Reserved {
+	sums := map[string]policy.Reserved{}
+	q, exists := r.allowances.quotaNamed(query.names()...) // This gateway may lack a rename.
+	if !exists {
+		return sums
+	}
+	for _, name := range query.Customers {
+		if sum := q.Reserved(name); sum != (policy.Reserved{}) {
+			sums[name] = sum
+		}
+	}
+	return sums
+}
+
+// inFleet adds up the reservations of all gateways by customer. It reports false if a running gateway is silent.
+func (r *reservations) inFleet(ctx context.Context, p *config.Policy, customers []*customer.Customer) (map[string]policy.Reserved, bool) {
+	query := reservedQuery{Policy: p.Name, FormerNames: p.FormerNames, Customers: namesOf(customers)}
+	sums := r.own(query)
+	isComplete := true
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	for _, reply := range rpc.CallAll(ctx, r.fleet, reservedMethod, query) {
+		isComplete = isComplete && !isSilent(r.fleet, reply.Node, reply.Err)
+		for name, reserved := range reply.Value.Customers {
+			sums[name] = sums[name].Plus(reserved)
+		}
+	}
+	return sums, isComplete
 }

@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"cmp"
@@ -27,11 +27,12 @@ const (
 	checkpointEvery   = 250 * time.Millisecond
 	// insistAfter keeps gateways whose files differ from overwriting each other's checkpoints without a pause.
 	insistAfter = time.Minute
-	// checkpointPauseFactor is pauseFactor for the search of changed limits.
+	// A pause is checkpointPauseFactor times as long as a search, which bounds the cost of many customers.
 	checkpointPauseFactor = 20
 	maxCheckpointPause    = 2 * time.Second
-	warnOfBalanceFor      = time.Hour
-	maxCallTime           = 5 * time.Second // A raise that is this recent belongs to the call, even if the search found it first.
+	warnOfBalanceFor      = time.Hour          // in the status
+	showDoubtFor          = 7 * 24 * time.Hour // at the customer
+	maxCallTime           = 5 * time.Second    // A raise that is this recent belongs to the call, even if the search found it first.
 )
 
 var (
@@ -40,14 +41,15 @@ var (
 	errCountUnknown = fmt.Errorf("%w: %w: try again in a minute", api.ErrUnavailable, errUnreadableCount)
 )
 
-// Checkpoints records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
+// recorder records a [customer.Checkpoint] whenever the limit of a customer with top-ups changes, whatever the cause.
 // Any gateway may do so. The first commit wins, and the others then find nothing to record.
-type Checkpoints struct {
-	store      *control.Store
-	allowances *allowances
-	notices    *noticeFinder
-	follow     func() // It brings the directory to the store's state.
-	commit     func(action string) control.Commit
+type recorder struct {
+	store        *control.Store
+	allowances   *allowances
+	lost         *lostGateways
+	reservations *reservations
+	follow       func() // It brings the directory to the store's state.
+	commit       func(action string) control.Commit
 
 	late         *lateCosts
 	pauses       pauses
@@ -65,13 +67,13 @@ type wallet struct{ customer, quota string }
 type checkpoints = map[wallet]customer.Checkpoint
 
 // wake says that limits may have changed.
-func (k *Checkpoints) wake() {
+func (k *recorder) wake() {
 	k.late.wake()
 	signal(k.changed)
 }
 
 // run records the checkpoints that come due, until ctx ends.
-func (k *Checkpoints) run(ctx context.Context) {
+func (k *recorder) run(ctx context.Context) {
 	forget := time.Tick(insistAfter)
 	var earlier checkpoints
 	var took, previous time.Duration
@@ -91,12 +93,13 @@ func (k *Checkpoints) run(ctx context.Context) {
 		took, previous = time.Since(began), took
 		k.keepRaises(due, earlier)
 		earlier = due
-		k.lastWarnings.Store(new(append(k.record(ctx, due), doubtWarnings(customers, began.Add(-warnOfBalanceFor))...)))
+		_, _ = k.write(ctx, due) // The next search tries again, and the store, Redis and lost gateways have their own alerts.
+		k.lastWarnings.Store(new(doubtWarnings(customers, began.Add(-warnOfBalanceFor))))
 	}
 }
 
 // toppedUp returns the customers that have top-ups, including deleted ones.
-func (k *Checkpoints) toppedUp() (all []*customer.Customer) {
+func (k *recorder) toppedUp() (all []*customer.Customer) {
 	if !hasTopUps(k.store) {
 		return nil
 	}
@@ -109,7 +112,7 @@ func (k *Checkpoints) toppedUp() (all []*customer.Customer) {
 }
 
 // due returns a checkpoint for each wallet whose limit has changed. It is the zero value if the count is unknown.
-func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) checkpoints {
+func (k *recorder) due(ctx context.Context, customers []*customer.Customer) checkpoints {
 	due := checkpoints{}
 	if len(customers) == 0 {
 		return due
@@ -132,7 +135,7 @@ func (k *Checkpoints) due(ctx context.Context, customers []*customer.Customer) c
 // nextCheckpoints reads the customers' counts, and returns their checkpoints by name. First checkpoints and those of lower limits
 // have the tallies of the [watches]. If a cost becomes final during the read in spite of the [pauses], the count may or may not
 // include it, so the count is read again. After the last read such a change counts as if it had come after the read.
-func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
+func (k *recorder) nextCheckpoints(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
 ) map[string]customer.Checkpoint {
 	var watched []string
 	for _, c := range customers {
@@ -156,7 +159,7 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 				point := nextCheckpoint(q, c, b.Spent, now).Including(before[c.Name])
 				credit, _ := q.Credit(c, now)
 				isRaise := credit.Number > 0 && point.Base > credit.Base
-				if isRaise && (!isComplete || k.notices.lost.mayCorrect(q.Config())) {
+				if isRaise && (!isComplete || k.lost.mayCorrect(q.Config())) {
 					point.BlindRaiseAt = now.Wall().UTC() // Unlike a lower limit, a higher one can't wait for a lost gateway.
 				}
 				points[c.Name] = point
@@ -173,18 +176,18 @@ func (k *Checkpoints) nextCheckpoints(ctx context.Context, q policy.CustomerQuot
 }
 
 // balances returns the customers' balances without the estimates of running requests, as far as their gateways answer.
-func (k *Checkpoints) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
+func (k *recorder) balances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers ...*customer.Customer) []policy.Balance {
 	all, _ := k.readBalances(ctx, q, now, customers)
 	return all
 }
 
 // readBalances is balances, and also reports whether all gateways that it asked have answered.
-func (k *Checkpoints) readBalances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
+func (k *recorder) readBalances(ctx context.Context, q policy.CustomerQuota, now mono.Time, customers []*customer.Customer,
 ) (all []policy.Balance, isComplete bool) {
 	var reserved map[string]policy.Reserved
 	isComplete = true
 	if p := q.Config(); p.Scope == "strict" && p.Settle != "" {
-		reserved, isComplete = k.notices.reservedInFleet(ctx, p, customers)
+		reserved, isComplete = k.reservations.inFleet(ctx, p, customers)
 	}
 	all = q.Balances(now, customers...)
 	for i, c := range customers {
@@ -195,7 +198,7 @@ func (k *Checkpoints) readBalances(ctx context.Context, q policy.CustomerQuota, 
 
 // isDue reports whether a customer's limit differs from that of its checkpoint. Of gateways whose files differ, the one with
 // the highest limit has the last word, so that no call which it allows comes out of a top-up.
-func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
+func (k *recorder) isDue(q policy.CustomerQuota, c *customer.Customer, now mono.Time) bool {
 	credit, base := q.Credit(c, now)
 	if c.Deleted || credit.Number == 0 || base == credit.Base {
 		return false
@@ -205,8 +208,8 @@ func (k *Checkpoints) isDue(q policy.CustomerQuota, c *customer.Customer, now mo
 }
 
 // postponed returns the customers whose lower limit must wait, because a gateway could miss its checkpoint. A higher limit can't wait.
-func (k *Checkpoints) postponed(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) map[string]bool {
-	return k.notices.lost.inDoubt(ctx, q.Config(), loweredAmong(q, mono.Now(), customers)...)
+func (k *recorder) postponed(ctx context.Context, q policy.CustomerQuota, customers ...*customer.Customer) map[string]bool {
+	return k.lost.inDoubt(ctx, q.Config(), loweredAmong(q, mono.Now(), customers)...)
 }
 
 // loweredAmong returns the names of the customers whose limit has been lowered.
@@ -250,7 +253,7 @@ func nextCheckpoint(q policy.CustomerQuota, c *customer.Customer, spent int64, n
 
 // keepRaises replaces the checkpoints of raised limits by those of an earlier attempt. A higher limit applies at once, so the
 // calls since then are covered.
-func (k *Checkpoints) keepRaises(due, earlier checkpoints) {
+func (k *recorder) keepRaises(due, earlier checkpoints) {
 	if len(earlier) == 0 {
 		return
 	}
@@ -267,7 +270,7 @@ func (k *Checkpoints) keepRaises(due, earlier checkpoints) {
 }
 
 // record commits checkpoints, and returns a warning unless all of them are known and the store takes them.
-func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []string) {
+func (k *recorder) record(ctx context.Context, due checkpoints) (warnings []string) {
 	_, err := k.write(ctx, due) // The next search finds those that were overtaken.
 	names := map[string]bool{}
 	for w, point := range due {
@@ -286,7 +289,7 @@ func (k *Checkpoints) record(ctx context.Context, due checkpoints) (warnings []s
 		some(slices.Sorted(maps.Keys(names))), cmp.Or(err, errUnreadableCount))}
 }
 
-func (k *Checkpoints) warnings() []string {
+func (k *recorder) warnings() []string {
 	if last := k.lastWarnings.Load(); last != nil {
 		return slices.Clone(*last)
 	}
@@ -295,7 +298,7 @@ func (k *Checkpoints) warnings() []string {
 
 // recordFor records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
 // before is the customer as it was before the change, or nil.
-func (k *Checkpoints) recordFor(call *api.Call, name string, before *customer.Customer) (warnings []string) {
+func (k *recorder) recordFor(call *api.Call, name string, before *customer.Customer) (warnings []string) {
 	c := k.allowances.directory.Customer(name)
 	if c == nil || len(c.Credits) == 0 || call.Write.DryRun {
 		return nil
@@ -321,7 +324,7 @@ func sameCheckpoints(a, b *customer.Customer) bool {
 }
 
 // write commits those checkpoints that no other has overtaken, and reports whether any was.
-func (k *Checkpoints) write(ctx context.Context, due checkpoints) (overtaken bool, err error) {
+func (k *recorder) write(ctx context.Context, due checkpoints) (overtaken bool, err error) {
 	for batch := range slices.Chunk(slices.Collect(maps.Keys(due)), checkpointsAtOnce) {
 		var written []wallet
 		next := func(w wallet, latest stored.TopUp) customer.Checkpoint {
@@ -343,7 +346,7 @@ func (k *Checkpoints) write(ctx context.Context, due checkpoints) (overtaken boo
 }
 
 // update replaces the latest checkpoint of each wallet in one commit.
-func (k *Checkpoints) update(ctx context.Context, wallets []wallet, next func(wallet, stored.TopUp) customer.Checkpoint) error {
+func (k *recorder) update(ctx context.Context, wallets []wallet, next func(wallet, stored.TopUp) customer.Checkpoint) error {
 	defer k.follow()
 	quotas := k.allowances.quotas()
 	_, err := k.store.Change(ctx, k.commit(stored.CheckpointAction), func(state *control.State) (values, error) {

@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"cmp"
@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 	"time"
 
+	"weir/app/internal/component/customers"
 	"weir/control"
 	"weir/internal/api"
 	"weir/internal/customer"
@@ -24,56 +24,56 @@ const (
 
 var topUpID = regexp.MustCompile(`^\w[\w.:@#/+=|-]{0,127}$`)
 
-func (r *Registry) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp, err error) {
+func (w *Wallets) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp, err error) {
 	id := cmp.Or(string(x.Body.ID), rand.Text())
 	if !topUpID.MatchString(id) {
-		return view, invalid("id", errors.New("use up to 128 letters, digits and _.:@#/+=|-, beginning with a letter or digit"))
+		return view, customers.Invalid("id", errors.New("use up to 128 letters, digits and _.:@#/+=|-, beginning with a letter or digit"))
 	}
 	if x.Body.Units < 1 || x.Body.Units > customer.MaxLimit {
-		return view, invalid("units", fmt.Errorf("a top-up must be a number from 1 to %d", int64(customer.MaxLimit)))
+		return view, customers.Invalid("units", fmt.Errorf("a top-up must be a number from 1 to %d", int64(customer.MaxLimit)))
 	}
 	c.Audit("customer", x.Name, "id", id, "units", x.Body.Units)
 	key := stored.TopUpKey(x.Name, id)
 	var postpone bool
-	if q, ok := r.allowances.quotaNamed(x.Body.Policy); ok {
-		if owner := r.directory.Customer(x.Name); owner != nil {
-			postpone = r.Checkpoints.postponed(c.Context(), q, owner)[x.Name]
+	if q, ok := w.allowances.quotaNamed(x.Body.Policy); ok {
+		if owner := w.directory.Customer(x.Name); owner != nil {
+			postpone = w.recorder.postponed(c.Context(), q, owner)[x.Name]
 		}
 		q.Sync()
 	}
-	err = r.commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
+	err = w.customers.Commit(c, "top up", x.Name, func(state *control.State, now time.Time) (_ values, err error) {
 		if known, ok := stored.TopUpIn(state, key); ok {
-			view, err = r.repeated(known, x.Body, now)
+			view, err = w.repeated(known, x.Body, now)
 			return nil, err
 		}
-		t, warnings, err := r.newTopUp(c.Context(), state, x, postpone, c.Write.DryRun)
+		t, warnings, err := w.newTopUp(c.Context(), state, x, postpone, c.Write.DryRun)
 		if err != nil {
 			return nil, err
 		}
 		t.ID = id
-		view = r.topUpView(t, now)
+		view = w.topUpView(t, now)
 		view.Warnings = warnings
 		return values{key: t.Encode()}, nil
 	})
 	if err == nil && !c.Write.DryRun {
 		if !view.Repeated {
-			r.Checkpoints.spread(c.Context())
+			w.recorder.spread(c.Context())
 		}
-		r.topUps.findOlder(c.Context())
-		view.Warnings = append(view.Warnings, r.topUps.olderWarnings()...)
+		w.health.findOlder(c.Context())
+		view.Warnings = append(view.Warnings, w.health.olderWarnings()...)
 	}
 	return view, err
 }
 
 // repeated answers a call whose ID is taken.
-func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Time) (api.TopUp, error) {
-	q, exists := r.allowances.quotaNamed(known.Policy)
+func (w *Wallets) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Time) (api.TopUp, error) {
+	q, exists := w.allowances.quotaNamed(known.Policy)
 	samePolicy := wanted.Policy == known.Policy || exists && q.Config().AnswersTo(wanted.Policy)
 	if !samePolicy || wanted.Units != known.Units {
 		return api.TopUp{}, fmt.Errorf("%w: this ID is already used by the top-up %s: if this is the same payment, "+
 			"it is already recorded, even if the quota's name differs; use a new ID only for a different payment", api.ErrConflict, known)
 	}
-	view := r.topUpView(known, now)
+	view := w.topUpView(known, now)
 	view.Repeated = true
 	if known.Canceled {
 		view.Warnings = []string{"this top-up was canceled and remains canceled: use a new ID to add the units again"}
@@ -82,21 +82,21 @@ func (r *Registry) repeated(known stored.TopUp, wanted api.NewTopUp, now time.Ti
 }
 
 // newTopUp checks that a top-up can take effect, and describes it.
-func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation, postpone, isDryRun bool,
+func (w *Wallets) newTopUp(ctx context.Context, state *control.State, x api.TopUpCreation, postpone, isDryRun bool,
 ) (t stored.TopUp, warnings []string, err error) {
-	owner := r.directory.Customer(x.Name)
+	owner := w.directory.Customer(x.Name)
 	if owner == nil {
-		return t, nil, noCustomer(x.Name)
+		return t, nil, customers.NotFound(x.Name)
 	}
 	now := mono.Now()
-	q, ok := r.allowances.quotaNamed(x.Body.Policy)
+	q, ok := w.allowances.quotaNamed(x.Body.Policy)
 	if !ok {
-		_, unknown := r.limitOf(x.Body.Policy, nil, now.Wall())
-		return t, nil, invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with `dimensions: [customer]`, "+
+		unknown := w.customers.CheckPolicy(x.Body.Policy)
+		return t, nil, customers.Invalid("policy", cmp.Or(unknown, fmt.Errorf("%s is not an active quota with `dimensions: [customer]`, "+
 			"so it can't be topped up; set the total limit instead with --limit %[1]s=NUMBER", x.Body.Policy)))
 	}
 	p := q.Config()
-	b := r.Checkpoints.balances(ctx, q, now, owner)[0]
+	b := w.recorder.balances(ctx, q, now, owner)[0]
 	earlier := stored.TopUpsOf(state, x.Name)
 	switch {
 	case b.Overridden:
@@ -105,12 +105,12 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 	case b.Spent < 0, postpone && b.Credit.Number == 0:
 		return t, nil, errCountUnknown
 	case b.Credit.Covered+b.Credit.Units+x.Body.Units >= customer.MaxLimit:
-		return t, nil, invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
+		return t, nil, customers.Invalid("units", fmt.Errorf("the limit would exceed %d", int64(customer.MaxLimit)))
 	case len(earlier) >= maxTopUps:
 		return t, nil, fmt.Errorf("%w: the customer has reached the limit of %d top-ups: set a higher custom limit instead",
 			api.ErrConflict, maxTopUps)
 	}
-	name, warnings := r.topUps.storedName(ctx, q, x.Name)
+	name, warnings := w.health.storedName(ctx, q, x.Name)
 	t = stored.TopUp{
 		Policy:     name,
 		Window:     p.Window.Calendar,
@@ -125,39 +125,39 @@ func (r *Registry) newTopUp(ctx context.Context, state *control.State, x api.Top
 		t.Checkpoint = b.Credit.Next(b.Credit.Spent, b.Credit.Base)
 	case isDryRun: // A preview doesn't pause the customer's requests.
 	case b.Credit.Number == 0 && p.Settle != "": // Requests from before a downgrade may still be running.
-		t.Checkpoint = r.Checkpoints.nextCheckpoints(ctx, q, now, []*customer.Customer{owner})[x.Name]
+		t.Checkpoint = w.recorder.nextCheckpoints(ctx, q, now, []*customer.Customer{owner})[x.Name]
 	}
 	if t.Number == 0 {
 		return t, nil, errCountUnknown
 	}
-	return t, append(warnings, r.allowances.topUpWarnings(p, owner, b, t.Checkpoint)...), nil
+	return t, append(warnings, w.allowances.topUpWarnings(p, owner, b, t.Checkpoint)...), nil
 }
 
-func (r *Registry) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {
+func (w *Wallets) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {
 	c.Audit("customer", x.Name, "id", x.ID)
 	key := stored.TopUpKey(x.Name, x.ID)
-	err = r.commit(c, "cancel top-up", x.Name, func(state *control.State, now time.Time) (values, error) {
+	err = w.customers.Commit(c, "cancel top-up", x.Name, func(state *control.State, now time.Time) (values, error) {
 		t, ok := stored.TopUpIn(state, key)
 		if !ok {
 			return nil, fmt.Errorf("%w: the customer %s has no top-up %s: run weir customers show to list recent top-ups",
 				api.ErrNotFound, api.Quote(x.Name), api.Quote(x.ID))
 		}
 		t = t.WithCanceled(true)
-		view = r.topUpView(t, now)
+		view = w.topUpView(t, now)
 		return values{key: t.Encode()}, nil
 	})
 	if err != nil {
 		return view, err
 	}
-	owner := r.directory.Customer(x.Name)
-	if q, exists := r.allowances.quotaNamed(view.Policy); exists && owner != nil {
-		view.Warnings = debtWarnings(r.Checkpoints.balances(c.Context(), q, mono.Now(), owner)[0]) // Running requests don't count.
+	owner := w.directory.Customer(x.Name)
+	if q, exists := w.allowances.quotaNamed(view.Policy); exists && owner != nil {
+		view.Warnings = debtWarnings(w.recorder.balances(c.Context(), q, mono.Now(), owner)[0]) // Running requests don't count.
 	}
 	return view, nil
 }
 
-func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {
-	if q, exists := r.allowances.quotaNamed(t.Policy); exists {
+func (w *Wallets) topUpView(t stored.TopUp, now time.Time) api.TopUp {
+	if q, exists := w.allowances.quotaNamed(t.Policy); exists {
 		t.Policy = q.Config().Name
 		t.Until = q.EndOf(t.Credit())
 	}
@@ -166,31 +166,22 @@ func (r *Registry) topUpView(t stored.TopUp, now time.Time) api.TopUp {
 		Policy:  t.Policy,
 		Units:   t.Units,
 		State:   "active",
-		Created: r.local(t.Created),
-		Until:   r.local(t.Until),
+		Created: w.customers.InZone(t.Created),
+		Until:   w.customers.InZone(t.Until),
 	}
 	if t.Canceled {
 		view.State = "canceled"
-	} else if hasEnded(t.Until, now) {
+	} else if t.Credit().EndedBy(now) {
 		view.State = "ended"
 	}
 	return view
 }
 
 // topUpViews describes a customer's latest top-ups.
-func (r *Registry) topUpViews(state *control.State, name string, now time.Time) (views []api.TopUp) {
+func (w *Wallets) topUpViews(state *control.State, name string, now time.Time) (views []api.TopUp) {
 	all := stored.TopUpsOf(state, name)
 	for _, t := range all[:min(len(all), maxShownTopUps)] {
-		views = append(views, r.topUpView(t, now))
+		views = append(views, w.topUpView(t, now))
 	}
 	return views
-}
-
-// inheritedTopUps returns a warning if a new customer's name has top-ups. They go with the name, as its counts do.
-func inheritedTopUps(state *control.State, name string, now time.Time) []string {
-	applies := func(t stored.TopUp) bool { return !t.Canceled && !hasEnded(t.Until, now) }
-	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
-		return nil
-	}
-	return []string{"unspent top-ups from a former customer with this name apply again: run weir customers show to list them"}
 }

@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"cmp"
@@ -101,17 +101,6 @@ func (h *topUpHealth) storedName(ctx context.Context, q policy.CustomerQuota, ow
 	return name, warnings
 }
 
-// sharedName returns the name under which a new custom limit counts at every gateway. Policies other than quotas keep
-// their present name, because a mismatch affects them only during the rename.
-func (h *topUpHealth) sharedName(present string) string {
-	q, exists := h.allowances.quotas()[present]
-	if !exists {
-		return present
-	}
-	name, _ := h.storedName(context.Background(), q, "") // A gateway that lacks the name reports that in its status.
-	return name
-}
-
 // commonName returns the first of the names that all gateways know, or "". It ignores the gateways that know none.
 func commonName(names []string, known [][]string) string {
 	for _, name := range names {
@@ -129,10 +118,7 @@ func (h *topUpHealth) strayTopUps(policies []config.Policy) (warnings []string) 
 	if !hasTopUps(h.store) {
 		return nil
 	}
-	var quotas map[string]policy.CustomerQuota
-	if h.allowances.gateway.Snapshot() != nil {
-		quotas = h.allowances.quotas()
-	}
+	quotas := h.allowances.quotas()
 	now := time.Now()
 	idle := map[string][]string{}       // The keys describe the quotas.
 	misaligned := map[string][]string{} // The keys are the quotas' names.

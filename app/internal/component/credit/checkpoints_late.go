@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"context"
@@ -13,10 +13,10 @@ import (
 	"weir/internal/rpc"
 )
 
-// This file has the part of [Checkpoints] that deals with running requests: the calls between gateways, and the late costs.
+// This file has the part of [recorder] that deals with running requests: the calls between gateways, and the late costs.
 
 // spread waits until the gateways know the latest checkpoints, so that a request which ends after a change has returned is covered.
-func (k *Checkpoints) spread(ctx context.Context) {
+func (k *recorder) spread(ctx context.Context) {
 	k.late.report(ctx)
 	for _, q := range k.allowances.quotas() {
 		if q.Config().Scope != "local" {
@@ -27,7 +27,7 @@ func (k *Checkpoints) spread(ctx context.Context) {
 }
 
 // catchUp serves catchUpMethod.
-func (k *Checkpoints) catchUp(ctx context.Context, none struct{}) (struct{}, error) {
+func (k *recorder) catchUp(ctx context.Context, none struct{}) (struct{}, error) {
 	select {
 	case <-k.late.process.Started:
 	default:
@@ -40,14 +40,14 @@ func (k *Checkpoints) catchUp(ctx context.Context, none struct{}) (struct{}, err
 }
 
 // describeReserved serves reservedMethod.
-func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (reply reservedReply, err error) {
+func (k *recorder) describeReserved(_ context.Context, query reservedQuery) (reply reservedReply, err error) {
 	if k.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
 		return reply, nil
 	}
 	if q, exists := k.allowances.quotaNamed(query.names()...); exists {
 		reply.Names = q.Config().Names()
 	}
-	reply.Customers = k.notices.reserved(query)
+	reply.Customers = k.reservations.own(query)
 	if lacksRename := reply.Names != nil && !slices.Contains(reply.Names, query.Policy); lacksRename {
 		reply.Settling = query.Customers
 	} else if k.late.isStopping() {
@@ -57,7 +57,7 @@ func (k *Checkpoints) describeReserved(_ context.Context, query reservedQuery) (
 }
 
 // describeWatches serves watchMethod.
-func (k *Checkpoints) describeWatches(ctx context.Context, query watchQuery) (map[string]customer.LateTally, error) {
+func (k *recorder) describeWatches(ctx context.Context, query watchQuery) (map[string]customer.LateTally, error) {
 	if query.End != "" {
 		k.pauses.end(query.End)
 		return nil, nil
@@ -105,7 +105,7 @@ func (k *Checkpoints) describeWatches(ctx context.Context, query watchQuery) (ma
 }
 
 // watchesInFleet asks the gateways that share the quota's counts and the control store, as far as they answer.
-func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
+func (k *recorder) watchesInFleet(ctx context.Context, q policy.CustomerQuota, query watchQuery) watchTallies {
 	query.Names = q.Config().Names()
 	all := watchTallies{}
 	add := func(tallies map[string]customer.LateTally) {
@@ -127,7 +127,7 @@ func (k *Checkpoints) watchesInFleet(ctx context.Context, q policy.CustomerQuota
 }
 
 // lateEstimates returns the estimates of this gateway's requests that are running through a downgrade.
-func (k *Checkpoints) lateEstimates() []customer.LateCost {
+func (k *recorder) lateEstimates() []customer.LateCost {
 	snapshot := k.allowances.gateway.Snapshot()
 	if snapshot == nil || !hasTopUps(k.store) {
 		return nil
@@ -136,7 +136,7 @@ func (k *Checkpoints) lateEstimates() []customer.LateCost {
 }
 
 // closeAbandoned reports the late costs that lost gateways can no longer report.
-func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Time) {
+func (k *recorder) closeAbandoned(customers []*customer.Customer, now time.Time) {
 	if len(customers) == 0 {
 		return
 	}
@@ -159,7 +159,7 @@ func (k *Checkpoints) closeAbandoned(customers []*customer.Customer, now time.Ti
 }
 
 // cover gives back to the top-ups what late costs have taken.
-func (k *Checkpoints) cover(ctx context.Context, reports []lateReport) error {
+func (k *recorder) cover(ctx context.Context, reports []lateReport) error {
 	byWallet := map[wallet][]lateReport{}
 	for _, r := range reports {
 		q, exists := k.allowances.quotaNamed(r.Policy)

@@ -1,7 +1,6 @@
-package customers
+package credit
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -81,14 +80,14 @@ func TestGatewaysWithDifferentLimitsDontRecordInTurns(t *testing.T) {
 	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
 	f.send(changeAcme, `{"plan":"pro"}`, 200)
 	key := stored.TopUpKey("acme", "a")
-	_, err := f.store.Change(t.Context(), f.ownCommit(stored.CheckpointAction), func(state *control.State) (values, error) {
+	_, err := f.store.Change(t.Context(), f.recorder.commit(stored.CheckpointAction), func(state *control.State) (values, error) {
 		other, _ := stored.TopUpIn(state, key)
 		other.Checkpoint = other.Credit().Next(0, 500)
 		return values{key: other.Encode()}, nil
 	})
 	must(t, err)
-	f.follow()
-	k := f.Checkpoints
+	f.registry.Follow()
+	k := f.recorder
 	k.record(t.Context(), k.due(t.Context(), k.toppedUp()))
 	f.expectLimit("acme", "credit", 0, 506)
 	k.written.Clear()
@@ -153,25 +152,13 @@ func TestTemporaryLimitEndsInThePreviousOne(t *testing.T) {
 	}
 }
 
-func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {
-	f := withAcme(t)
-	for verb, status := range map[string]int{"rotate": 201, "revoke": 200} {
-		line := "POST " + keysPath + "/" + f.issueKey("acme", "").ID + "/" + verb
-		f.refuses(line, `{"customer":"listed"}`, 404, "has no API key")
-		f.refuses(line, `{"customer":""}`, 400, "malformed")
-		f.refuses(line, `{"customer":null}`, 400, "malformed")
-		f.refuses(line+"?customer=listed", "", 400, "in the request body")
-		f.send(line, `{"customer":"acme"}`, status)
-	}
-}
-
 func TestRaiseKeepsTheCountOfTheFirstAttempt(t *testing.T) {
 	f := withQuotas(t)
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
 	w := wallet{"acme", "credit"}
 	for base, want := range map[int64]int64{100: 3, 5: 50} {
 		due := checkpoints{w: {Number: 2, Base: base, Spent: 50}}
-		f.Checkpoints.keepRaises(due, checkpoints{w: {Number: 2, Base: base, Spent: 3}})
+		f.recorder.keepRaises(due, checkpoints{w: {Number: 2, Base: base, Spent: 3}})
 		if due[w].Spent != want {
 			t.Errorf("the change from 10 to %d is recorded at %d, want %d", base, due[w].Spent, want)
 		}
@@ -183,7 +170,7 @@ func TestUnknownCountDelaysOnlyItsOwnCheckpoint(t *testing.T) {
 	f.send(topUpAcme, `{"policy":"credit","units":6}`, 200)
 	backup := f.state()
 	due := checkpoints{{"acme", "credit"}: {Number: 2, Base: 10, Spent: 40, Covered: 40}, {"listed", "credit"}: {}}
-	warnings := f.Checkpoints.record(t.Context(), due)
+	warnings := f.recorder.record(t.Context(), due)
 	expectWarning(t, warnings, "the limits for listed changed")
 	if strings.Contains(warnings[0], "try again") {
 		t.Errorf("the warning asks to repeat a change that completes automatically: %s", warnings[0])
@@ -198,24 +185,24 @@ func TestRaiseBesideASilentGatewayIsReported(t *testing.T) {
 	f := withPrepaid(t)
 	running := newLateTallies()
 	running.update([]customer.LateCost{lateCost(9)}, time.Now())
-	must(t, f.Checkpoints.cover(t.Context(), running.undelivered()))
+	must(t, f.recorder.cover(t.Context(), running.undelivered()))
 	f.send(changeAcme, `{"limits":{"credit":{"limit":500}}}`, 200)
-	if early := doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}); early != nil {
+	if early := doubtWarnings(f.recorder.toppedUp(), time.Time{}); early != nil {
 		t.Fatalf("a raise beside a running request gets the warning %q", early)
 	}
 
 	f.allowances.quotas()["credit"].Config().Settle = "1"
 	f.allowances.quotas()["credit"].Config().Scope = "cluster"
-	f.Checkpoints.notices.lost.seenAt.Store(time.Now().Add(time.Hour).UnixMilli())
+	f.recorder.lost.seenAt.Store(time.Now().Add(time.Hour).UnixMilli())
 	f.send(changeAcme, `{"limits":{"credit":{"limit":600}}}`, 200)
-	expectWarning(t, doubtWarnings(f.Checkpoints.toppedUp(), time.Time{}), "balances of acme may be wrong")
+	expectWarning(t, doubtWarnings(f.recorder.toppedUp(), time.Time{}), "balances of acme may be wrong")
 }
 
 func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {
 	f := withQuotas(t)
 	for names, want := range map[[2]string]int{{"wallet", "credit"}: 1, {"credit", "wallet"}: 0, {"wallet", "purse"}: 0} {
 		query := reservedQuery{Policy: names[0], FormerNames: names[1:], Customers: []string{"acme"}}
-		if reply, _ := f.Checkpoints.describeReserved(t.Context(), query); len(reply.Settling) != want {
+		if reply, _ := f.recorder.describeReserved(t.Context(), query); len(reply.Settling) != want {
 			t.Errorf("%+v gets %+v", query, reply)
 		}
 	}
@@ -224,13 +211,13 @@ func TestLowerLimitWaitsForAGatewayThatLacksTheRename(t *testing.T) {
 // editTopUp changes a stored top-up of acme, as if it had been bought under another configuration.
 func (f *fixture) editTopUp(id string, edit func(*stored.TopUp)) {
 	key := stored.TopUpKey("acme", id)
-	_, err := f.store.Change(f.t.Context(), f.ownCommit("top up"), func(state *control.State) (values, error) {
+	_, err := f.store.Change(f.t.Context(), f.recorder.commit("top up"), func(state *control.State) (values, error) {
 		t, _ := stored.TopUpIn(state, key)
 		edit(&t)
 		return values{key: t.Encode()}, nil
 	})
 	must(f.t, err)
-	f.follow()
+	f.registry.Follow()
 }
 
 func TestTopUpFromAnotherTimeZoneEndsWithThePeriod(t *testing.T) {
@@ -243,7 +230,7 @@ func TestTopUpFromAnotherTimeZoneEndsWithThePeriod(t *testing.T) {
 		if shown := f.topUpViews(f.state(), "acme", end.Add(-time.Minute))[0]; !shown.Until.Equal(end) || shown.State != "active" {
 			t.Errorf("after a shift by %v, the top-up is shown as %+v", shift, shown)
 		}
-		if got := f.topUps.strayTopUps(f.conf().Policies); len(got) > 0 {
+		if got := f.health.strayTopUps(f.allowances.conf().Policies); len(got) > 0 {
 			t.Errorf("a shift by %v gets %q", shift, got)
 		}
 	}
@@ -286,26 +273,10 @@ func TestAdviceIsSafeAtAGatewayThatLacksARename(t *testing.T) {
 	f := withQuotas(t)
 	f.send(topUpAcme, `{"policy":"credit","units":6,"id":"a"}`, 200)
 	f.refuses(topUpAcme, `{"policy":"wallet","units":6,"id":"a"}`, 409, "if this is the same payment, it is already recorded")
-	warnings := f.topUps.strayTopUps(nil)
+	warnings := f.health.strayTopUps(nil)
 	expectWarning(t, warnings, "reload every gateway")
 	expectWarning(t, warnings, "they are still stored, and other top-ups are not affected")
 	if strings.Contains(warnings[0], "cancel") {
 		t.Errorf("the warning suggests taking away paid units: %s", warnings[0])
-	}
-}
-
-func TestLimitKeepsTheNameThatAllGatewaysKnow(t *testing.T) {
-	f := startWith(t, strings.Replace(file(""), "name: daily,", "name: daily, former_names: [calls],", 1))
-	had := []customer.Limit{{Policy: "calls", Limit: 40}}
-	var raise map[string]*api.LimitChange
-	must(t, json.Unmarshal([]byte(`{"daily": {"limit": 60}}`), &raise))
-	for want, changes := range map[int64]map[string]*api.LimitChange{40: nil, 60: raise} {
-		got, err := f.withLimits(had, changes, time.Now())
-		if err != nil || len(got) != 1 || got[0].Policy != "calls" || got[0].Limit != want {
-			t.Errorf("got %v and %v, want calls=%d", got, err, want)
-		}
-	}
-	if got, err := f.withLimits(had, map[string]*api.LimitChange{"daily": nil}, time.Now()); err != nil || len(got) > 0 {
-		t.Errorf("after its removal, got %v and %v", got, err)
 	}
 }

@@ -1,4 +1,4 @@
-package customers
+package credit
 
 import (
 	"context"
@@ -61,10 +61,10 @@ func TestTallyFollowsItsRequests(t *testing.T) {
 
 func TestLateCostsSurviveARestartOnce(t *testing.T) {
 	f := withPrepaid(t)
-	stopping := start(t, t.TempDir()).Checkpoints.late
+	stopping := startWith(t, file(t.TempDir())).recorder.late
 	stopping.settle(lateCost(7))
 	stopping.updateTallies()
-	next := f.Checkpoints.late
+	next := f.recorder.late
 	next.process = stopping.process
 	for range 2 {
 		stopping.save()
@@ -77,7 +77,7 @@ func TestLateCostsSurviveARestartOnce(t *testing.T) {
 func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 	f := withCredit(t, "cost: 5")
 	f.send(changeAcme, `{"limits":{"credit":{"limit":0}}}`, 200)
-	k := f.Checkpoints
+	k := f.recorder
 	f.startRequest() // It stands for the lost gateway's estimate in the count.
 	crash := time.Unix(1000, 0)
 	lost := newLateTallies()
@@ -105,7 +105,7 @@ func TestLostGatewayLeavesTopUpsAlone(t *testing.T) {
 
 func TestRefundDuringADowngradeIsNotCredit(t *testing.T) {
 	f := withPrepaid(t)
-	late := f.Checkpoints.late
+	late := f.recorder.late
 	late.settle(lateCost(7))
 	late.report(t.Context())
 	late.settle(lateCost(-2))
@@ -116,7 +116,7 @@ func TestRefundDuringADowngradeIsNotCredit(t *testing.T) {
 }
 
 func TestOnlyARunningGatewayTakesOverReports(t *testing.T) {
-	late := withPrepaid(t).Checkpoints.late
+	late := withPrepaid(t).recorder.late
 	stopping, stop := context.WithCancel(t.Context())
 	defer stop()
 	late.process.Stopping = stopping

@@ -131,6 +131,6 @@ func (e *Engine) reconcile(ctx context.Context) {
 		err = e.decode(data)
 	}
 	if err != nil {
-		e.o.Log.Warn("cannot copy analytics state from another gateway; retrying after the next interval", "gateway", from, "error", err)
+		e.o.Log.Info("cannot copy analytics state from another gateway; retrying after the next interval", "gateway", from, "error", err)
 	}
 }

@@ -78,3 +78,18 @@ func TestStatusBeginsWithItsVerdict(t *testing.T) {
 	}, "Needs attention: 2 problems, 1 warning. The gateway is ready.\nproblem: route a is failing: pool b is down.\n"+
 		"problem: "+redisDown+"timeout.\nwarning: the disk is full")
 }
+
+func TestHealthyStatusOmitsTheUsageStore(t *testing.T) {
+	for books, isListed := range map[api.SinkView]bool{
+		{Name: "books", Pending: 1, LagSeconds: 1}: false,
+		{Name: "books", LagSeconds: 600}:           true,
+		{Name: "books", Error: "no connection"}:    true,
+	} {
+		report := statusReport{Sinks: []api.SinkView{books, {Name: "kafka"}}}
+		var out strings.Builder
+		err := report.print(&out)
+		if text := out.String(); err != nil || strings.Contains(text, "sink books") != isListed || !strings.Contains(text, "sink kafka") {
+			t.Errorf("%+v gives %q and %v", books, text, err)
+		}
+	}
+}

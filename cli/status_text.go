@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/api"
 	"weir/overview"
 )
 
@@ -116,6 +117,9 @@ func (r *statusReport) printDetails(w *table) {
 		w.linef("redis is up (%s)", r.Redis.Mode)
 	}
 	for _, s := range r.Sinks {
+		if r.isIdleInternal(s) {
+			continue
+		}
 		last := "none yet"
 		if !s.LastSuccess.IsZero() {
 			last = s.LastSuccess.Format(time.RFC3339)
@@ -123,4 +127,11 @@ func (r *statusReport) printDetails(w *table) {
 		w.linef("sink %s: lag %s, %d pending, %d dropped, last success %s", s.Name, readableMS(1000*s.LagSeconds), s.Pending,
 			s.Dropped, last)
 	}
+}
+
+// isIdleInternal reports whether a sink is the usage store, which nobody has configured as a sink, and nothing is wrong with it.
+func (r *statusReport) isIdleInternal(s api.SinkView) bool {
+	const usualLag = time.Minute
+	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
+	return s.Name == "books" && keepsUp && len(r.Warnings) == 0
 }

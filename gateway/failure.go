@@ -8,14 +8,15 @@ import (
 )
 
 // failure reports whether a request that has ended counts against its route, and why. What the gateway does on purpose
-// is no failure: limits, shedding and fixed responses. Neither is an error that the cache or a fallback has made good.
+// is no failure: limits, shedding, fixed responses and the end of an idle stream. Neither is an error that the cache or a fallback
+// has made good.
 func (x *exchange) failure() (cause telemetry.Failure, failed bool) {
 	out := &x.relay.Outcome
 	failed = out.Status >= http.StatusInternalServerError || out.Code.ServerError() || out.WebCode.ServerError()
 	if out.Reason == verdict.Pass {
 		return telemetry.ErrorResponse, failed && (x.visit.Sent || x.fromCache)
 	}
-	cutOff := out.Failure != "" && !x.substituted && !x.fellBack
+	cutOff := out.Failure != "" && !out.WentIdle && !x.substituted && !x.fellBack
 	switch out.Reason {
 	case verdict.UpstreamError, verdict.UpstreamTimeout, verdict.BreakerOpen, verdict.NoEndpoint:
 		return telemetry.NoResponse, failed || cutOff

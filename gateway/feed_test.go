@@ -180,3 +180,33 @@ func TestRevocationEndsEventStreamsOfKnownLength(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleStreamIsNoFailureOfItsRoute(t *testing.T) {
+	t.Parallel()
+	f := func(timeout, field, value string, want uint64) {
+		t.Helper()
+		silent := func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set(field, value)
+			fmt.Fprint(w, "data: a\n\n")
+			http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		}
+		g := newGateway(t, poolYAML("    timeout: "+timeout+"\n", endpoint(t, "http1", silent))+"routes: [{name: all, match: {path: /*}, pool: api}]\n")
+		resp, err := http.Get("http://" + front(t, g))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if _, err := io.ReadAll(resp.Body); err == nil {
+			t.Errorf("%s: the response looks complete", value)
+		}
+		eventually(t, func() bool { return g.Outcomes()["all"].Requests == 1 && g.Outcomes()["all"].Failed.Total() >= want })
+		if got := g.Outcomes()["all"].Failed.Total(); got != want {
+			t.Errorf("%s with %s: %d failures, want %d", value, timeout, got, want)
+		}
+	}
+	f("{idle: 50ms}", "Content-Type", "text/event-stream", 0)
+	f("{idle: 50ms}", "Content-Type", "application/x-ndjson", 0)
+	f("{idle: 50ms}", "Content-Length", "100", 1)
+	f("{total: 1s}", "Content-Type", "application/x-ndjson", 1)
+}

@@ -3,7 +3,6 @@ package overview
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -75,7 +74,11 @@ func TestHeadlines(t *testing.T) {
 		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
 		"2 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
 		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
-		"1 \\u001b[2J is over its limit":                   func(f *facts) { f.keys = []Key{{Activity: policy.Activity{Key: "\x1b[2J"}, Severity: Notable}} },
+		"0 All is well [\\u001b[2J is over its limit":      func(f *facts) { f.keys = overLimit("\x1b[2J") },
+		"1 The fleet is over its limit":                    func(f *facts) { f.keys = overLimit("") },
+		"0 All is well []": func(f *facts) {
+			f.keys = judgeKeys([]policy.Activity{{Policy: "q", Key: "acme", Algorithm: "quota", Mode: "enforce"}}, nil, noon)
+		},
 		"2 Gateway b may be exposing protected routes": func(f *facts) {
 			f.health[f.node].WouldExpose = true
 			f.health["b"].Config = "new"
@@ -86,18 +89,13 @@ func TestHeadlines(t *testing.T) {
 		"0 All is well [acme has some risk of using up its quota q]": func(f *facts) {
 			f.keys = usedUp("acme")
 			f.keys[0].Severity = Notable
-			f.keys[0].Limit = 100
 		},
 		"1 Pool p is full at b": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "pool_full", Labels: map[string]string{"pool": "p"}}, Since: f.now.Add(-time.Minute)}}
 		},
-		"0 All is well [acme has used up its quota q]":   func(f *facts) { f.keys = usedUp("acme") },
-		"2 The fleet has used up its quota q":            func(f *facts) { f.keys = usedUp("acme", "") },
-		"1 Quota q has been used up by most of its keys": func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
-		"0 All is well [a has used up its quota q]": func(f *facts) {
-			f.keys = usedUp("a", "b", "c", "d", "e")
-			f.keys = append(f.keys, slices.Repeat([]Key{{Activity: policy.Activity{Policy: "q"}}}, 5)...)
-		},
+		"0 All is well [acme has used up its quota q]": func(f *facts) { f.keys = usedUp("acme") },
+		"2 The fleet has used up its quota q":          func(f *facts) { f.keys = usedUp("acme", "") },
+		"0 All is well [a has used up its quota q]":    func(f *facts) { f.keys = usedUp("a", "b", "c", "d", "e") },
 		"1 Gateway b has a warning [Gateway b has a warning acme has": func(f *facts) {
 			f.keys = usedUp("acme")
 			f.health["b"].Warnings = []string{"the invoices of 2026-12 are wrong"}
@@ -180,10 +178,15 @@ func TestRestartDoesNotHideAMissingFile(t *testing.T) {
 	expect(t, "2 Gateway b may be exposing protected routes", s.Level, s.Headline)
 }
 
+// overLimit returns a key whose requests a rate limit refuses.
+func overLimit(name string) []Key {
+	return []Key{{Activity: policy.Activity{Key: name, Limit: 10, PerSecond: 10}, Severity: Notable}}
+}
+
 // usedUp returns keys that have used up the quota q.
 func usedUp(names ...string) (keys []Key) {
 	for _, name := range names {
-		keys = append(keys, Key{Activity: policy.Activity{Policy: "q", Key: name, Algorithm: "quota"}, Severity: Serious})
+		keys = append(keys, Key{Activity: policy.Activity{Policy: "q", Key: name, Algorithm: "quota", Limit: 100}, Severity: Serious})
 	}
 	return keys
 }

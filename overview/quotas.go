@@ -5,11 +5,7 @@ import (
 	"slices"
 )
 
-// manyKeys is the least number of keys whose used-up quotas may point at the limit rather than at the customers.
-const manyKeys = 5
-
-// judgeQuotas adds the most urgent quota that all callers share, and the most urgent one of a single key. The latter is
-// routine, unless most keys of its policy have used up theirs.
+// judgeQuotas adds the most urgent quota that all callers share, and the most urgent one of a single key. The latter is routine.
 func (f *facts) judgeQuotas(short []*Key) {
 	var shared, single []*Key
 	for _, k := range short {
@@ -29,22 +25,6 @@ func (f *facts) judgeQuotas(short []*Key) {
 	notice := &f.found[len(f.found)-1]
 	notice.Level = Notable
 	notice.Routine = true
-
-	known := map[string]int{}
-	for i := range f.keys {
-		known[f.keys[i].Policy]++
-	}
-	usedUp := map[string]int{}
-	for _, k := range single {
-		if k.Severity != Serious {
-			continue
-		}
-		usedUp[k.Policy]++
-		if n := usedUp[k.Policy]; n == max(manyKeys, known[k.Policy]/2+1) {
-			f.add(Notable, subject{"limits", k.Policy, "Quota ", k.Policy}, "has been used up by most of its keys",
-				k.LimitedSince, "Check the policy's limit and cost settings")
-		}
-	}
 }
 
 // addQuota adds the most urgent of some quotas.
@@ -56,7 +36,7 @@ func (f *facts) addQuota(quotas []*Key) {
 	what := "is running out of its quota "
 	if k.Severity == Serious {
 		what = "has used up its quota "
-	} else if k.RunsOut == nil && k.Limit > 0 {
+	} else if k.RunsOut == nil {
 		what = "has some risk of using up its quota "
 	}
 	more := count(len(quotas)-1, "more quota is running low", "more quotas are running low")

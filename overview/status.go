@@ -409,6 +409,10 @@ func (f *facts) judgeLimits() {
 		if k.WrongCredentials {
 			continue
 		}
+		if k.Limit == 0 && k.PerSecond == 0 { // The operator has shut the key out, as at the end of a trial.
+			explained[k.Policy] = true
+			continue
+		}
 		if k.Severity == Well {
 			explained[k.Policy] = explained[k.Policy] || k.Algorithm == "quota" // its refusals are past once a key has units again
 			continue
@@ -423,6 +427,7 @@ func (f *facts) judgeLimits() {
 		k := over[0]
 		f.add(Notable, aboutKey(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s refused", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
 			count(len(over)-1, "more key is limited", "more keys are limited"))
+		f.found[len(f.found)-1].Routine = k.Key != "" // A limit that all clients share affects them all.
 	}
 	f.judgeQuotas(quotas)
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
@@ -430,5 +435,6 @@ func (f *facts) judgeLimits() {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
 		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "is refusing "+number(p.rate.Refused)+"/s", time.Time{},
 			count(len(rest)-1, "more policy is refusing requests", "more policies are refusing requests"))
+		f.found[len(f.found)-1].Routine = true
 	}
 }

@@ -37,7 +37,7 @@ func TestOverviewOfAFleet(t *testing.T) {
 	shows("keys?policy=plan", "a loop or an attack")
 	shows("history", `"nodes": [ "node-0", "node-1" ]`)
 	shows("cluster", `"config": "`)
-	idle.ctl(t, "status", 0, "notice: #", "is over its limit")
+	idle.ctl(t, "status --fail-on notice", 0, "No action is needed", "notice: #", "is over its limit")
 
 	busy.kill()
 	shows("status", `"unreachable": [ "node-1" ]`)

@@ -90,6 +90,7 @@ type Outcome struct {
 	Code          grpc.Code      // likewise
 	WebCode       grpc.Code      // of an endpoint's gRPC-Web response
 	Reason        verdict.Reason // why the client did not get its pool's whole response
+	WentIdle      bool           // a stream that had begun reached its idle timeout or lifetime
 	Failure       string         // who broke the response off, and why
 }
 

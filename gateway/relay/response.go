@@ -138,11 +138,10 @@ func (r *Relay) Deliver() {
 // sendStream sends r.head, and then the response body piece by piece, each as it comes.
 func (r *Relay) sendStream() {
 	body := &r.conn.Body
-	isEventStream := tunnel.IsEventStream(r.Response)
-	if body.Left() < 0 && isEventStream {
+	if body.Left() < 0 && tunnel.IsEventStream(r.Response) {
 		r.feed = r.startFeed()
 	}
-	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.
+	if r.isStream() { // A download may finish.
 		r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &r.conn.Conn)
 	}
 	r.Client.Begin(&r.head)
@@ -432,10 +431,20 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Reason, r.Failure = verdict.UpstreamError, "upstream: "+err.Error()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			r.Reason = verdict.UpstreamTimeout
+			r.WentIdle = r.isStream() && !r.exceedsTotal()
 		}
 	}
 	r.Client.Cut()
 	r.release(false)
+}
+
+// isStream reports whether the response may stay silent for long. Any other response of known length is a download.
+func (r *Relay) isStream() bool { return r.conn.Body.Left() < 0 || tunnel.IsEventStream(r.Response) }
+
+// exceedsTotal reports whether the pool's timeout.total has passed.
+func (r *Relay) exceedsTotal() bool {
+	total := r.Visit.Pool.Conf.Timeout.Total
+	return total > 0 && mono.Now() >= r.Visit.Begun.Add(r.Download.Waited+total)
 }
 
 // costsMore reports whether the rest of the response may hold its cost, in JSON or in trailers.

@@ -21,7 +21,7 @@ func logSmallBuffers(to *slog.Logger, start func()) {
 	log.SetOutput(filter.others)
 	standardLog.Unlock()
 	if filter.detail != "" {
-		to.Warn("the UDP buffers for HTTP/3 are small, so fast transfers may lose packets. "+
+		to.Info("the UDP buffers for HTTP/3 are small, so fast transfers may lose packets. "+
 			"On Linux, set net.core.rmem_max and net.core.wmem_max to 7500000",
 			"detail", filter.detail)
 	}

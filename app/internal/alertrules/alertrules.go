@@ -83,6 +83,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.counts(conf)
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
+	r.quotas(r.from.Forecasts.AtRisk(), conf.Alerts.Receivers)
 	r.analytics()
 	r.reloads(conf.Node.Name, conf.Alerts.After)
 	return append(r.found, r.from.Drift()...)
@@ -319,10 +320,6 @@ func (r *Rules) certificates(conf *config.Config) {
 }
 
 func (r *Rules) analytics() {
-	for _, q := range r.from.Forecasts.AtRisk() {
-		r.add("quota_running_out", alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
-			"quota %s: %s", q.Policy, q.Summary)
-	}
 	for _, x := range r.from.Anomalies() {
 		r.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
 			"%s", x.Summary)

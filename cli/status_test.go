@@ -79,16 +79,18 @@ func TestStatusBeginsWithItsVerdict(t *testing.T) {
 		"problem: "+redisDown+"timeout.\nwarning: the disk is full")
 }
 
-func TestHealthyStatusOmitsTheUsageStore(t *testing.T) {
+func TestHealthyStatusOmitsInternalSinks(t *testing.T) {
 	for books, isListed := range map[api.SinkView]bool{
 		{Name: "books", Pending: 1, LagSeconds: 1}: false,
 		{Name: "books", LagSeconds: 600}:           true,
 		{Name: "books", Error: "no connection"}:    true,
 	} {
-		report := statusReport{Sinks: []api.SinkView{books, {Name: "kafka"}}}
+		report := statusReport{Sinks: []api.SinkView{books, {Name: "events"}, {Name: "kafka"}}}
 		var out strings.Builder
 		err := report.print(&out)
-		if text := out.String(); err != nil || strings.Contains(text, "sink books") != isListed || !strings.Contains(text, "sink kafka") {
+		text := out.String()
+		listsOthersRight := strings.Contains(text, "sink kafka") && !strings.Contains(text, "sink events")
+		if err != nil || strings.Contains(text, "sink books") != isListed || !listsOthersRight {
 			t.Errorf("%+v gives %q and %v", books, text, err)
 		}
 	}

@@ -129,9 +129,11 @@ func (r *statusReport) printDetails(w *table) {
 	}
 }
 
-// isIdleInternal reports whether a sink is the usage store, which nobody has configured as a sink, and nothing is wrong with it.
+// isIdleInternal reports whether a sink is one that weir sets up by itself, and nothing is wrong with it.
+// Those take usage records to the usage store and to the event stream.
 func (r *statusReport) isIdleInternal(s api.SinkView) bool {
 	const usualLag = time.Minute
 	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
-	return s.Name == "books" && keepsUp && len(r.Warnings) == 0
+	isInternal := s.Name == "books" || s.Name == "events"
+	return isInternal && keepsUp && len(r.Warnings) == 0
 }

@@ -8,21 +8,22 @@ import (
 	"weir/config"
 )
 
-func TestOnlyASharedQuotaAlertsByDefault(t *testing.T) {
-	check := func(kinds []string, want ...string) {
+func TestQuotaOfOneClientAlertsOnlyForAReceiver(t *testing.T) {
+	check := func(receivers []config.Receiver, want ...string) {
 		t.Helper()
 		atRisk := []outlook.Quota{{Policy: "shared", Limit: 10}, {Policy: "own", Key: "acme", Limit: 10}, {Policy: "ended", Key: "acme"}}
 		var r Rules
-		r.quotas(atRisk, []config.Receiver{{Kinds: kinds}})
+		r.quotas(atRisk, receivers)
 		var got []string
 		for _, c := range r.found {
 			got = append(got, c.Labels["policy"])
 		}
 		if !slices.Equal(got, want) {
-			t.Errorf("a receiver of %q gets %q, want %q", kinds, got, want)
+			t.Errorf("%+v get %q, want %q", receivers, got, want)
 		}
 	}
 	check(nil, "shared")
-	check([]string{"pool_down"}, "shared")
-	check([]string{"quota_running_out"}, "shared", "own")
+	check([]config.Receiver{{Kinds: []string{"pool_down"}}}, "shared")
+	check([]config.Receiver{{Kinds: []string{"quota_running_out"}}}, "shared", "own")
+	check([]config.Receiver{{}}, "shared", "own")
 }

@@ -296,9 +296,9 @@ func (k *recorder) warnings() []string {
 	return nil
 }
 
-// recordFor records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
+// Record records the checkpoints that are due for one customer, so that a change has had its effect when its call returns.
 // before is the customer as it was before the change, or nil.
-func (k *recorder) recordFor(call *api.Call, name string, before *customer.Customer) (warnings []string) {
+func (k *recorder) Record(call *api.Call, name string, before *customer.Customer) (warnings []string) {
 	c := k.allowances.directory.Customer(name)
 	if c == nil || len(c.Credits) == 0 || call.Write.DryRun {
 		return nil

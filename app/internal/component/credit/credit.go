@@ -18,7 +18,6 @@ import (
 	"weir/control"
 	"weir/fleet"
 	"weir/gateway"
-	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/mono"
@@ -45,15 +44,18 @@ type Customers interface {
 // Wallets is the component. It implements [customers.Credit], and must start after the customers.
 type Wallets struct {
 	component.Base
+	*recorder        // It provides Record and Reset.
+	*thresholdFinder // It provides Thresholds.
+
 	process    component.Process
 	customers  Customers
 	store      *control.Store
 	directory  *customer.Directory
 	allowances *allowances
-	recorder   *recorder
-	thresholds *thresholdFinder
 	health     *topUpHealth
 }
+
+var _ customers.Credit = (*Wallets)(nil)
 
 // New returns the component.
 func New(p component.Process, from Sources) *Wallets {
@@ -92,14 +94,14 @@ func New(p component.Process, from Sources) *Wallets {
 	rpc.Serve(from.Fleet, catchUpMethod, k.catchUp)
 	rpc.Serve(from.Fleet, lateCostsMethod, k.late.takeOver)
 	return &Wallets{
-		process:    p,
-		customers:  from.Customers,
-		store:      store,
-		directory:  directory,
-		allowances: quotas,
-		recorder:   k,
-		thresholds: &thresholdFinder{store: store, allowances: quotas, lost: lost, reservations: running},
-		health:     &topUpHealth{store: store, allowances: quotas, fleet: from.Fleet},
+		process:         p,
+		customers:       from.Customers,
+		store:           store,
+		directory:       directory,
+		allowances:      quotas,
+		recorder:        k,
+		thresholdFinder: &thresholdFinder{store: store, allowances: quotas, lost: lost, reservations: running},
+		health:          &topUpHealth{store: store, allowances: quotas, fleet: from.Fleet},
 	}
 }
 
@@ -122,7 +124,6 @@ func (w *Wallets) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { w.recorder.late.run(ctx) })
-	tasks.Go(func() { w.health.watchOlder(ctx) })
 
 	// A stopping gateway leaves the checkpoints to the others.
 	untilStop, stop := context.WithCancel(ctx)
@@ -151,13 +152,7 @@ func (w *Wallets) Warnings() []string {
 	if w.allowances.gateway.Snapshot() == nil { // The gateway is still starting.
 		return nil
 	}
-	all := append(w.health.strayTopUps(w.allowances.conf().Policies), w.health.olderWarnings()...)
-	return append(all, w.recorder.warnings()...)
-}
-
-// Record implements [customers.Credit].
-func (w *Wallets) Record(call *api.Call, name string, before *customer.Customer) []string {
-	return w.recorder.recordFor(call, name, before)
+	return append(w.health.strayTopUps(w.allowances.conf().Policies), w.recorder.warnings()...)
 }
 
 // Doubts implements [customers.Credit].
@@ -185,18 +180,7 @@ func (w *Wallets) SharedName(present string) string {
 	if !exists {
 		return present
 	}
-	name, _ := w.health.storedName(context.Background(), q, "") // A gateway that lacks the name reports that in its status.
-	return name
-}
-
-// Thresholds implements [customers.Credit].
-func (w *Wallets) Thresholds(ctx context.Context, all []*customer.Customer) []customers.Notice {
-	return w.thresholds.due(ctx, all)
-}
-
-// Reset applies a reset of counts so that it refills a customer's limit, and not the top-ups that it has spent.
-func (w *Wallets) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
-	return w.recorder.reset(ctx, reset, apply)
+	return w.health.storedName(context.Background(), q, "")
 }
 
 // values are the entries that a commit writes.

@@ -18,8 +18,8 @@ import (
 // resetter clears counts at all gateways.
 type resetter = func(policy.Reset) (policy.KeyReset, error)
 
-// reset records what is left of the top-ups, applies the reset, and then retires the units that were spent.
-func (k *recorder) reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
+// Reset applies a reset of counts so that it refills a customer's limit, and not the top-ups that it has spent.
+func (k *recorder) Reset(ctx context.Context, reset policy.Reset, apply resetter) (policy.KeyReset, error) {
 	var cleared []wallet
 	var before checkpoints
 	reset.Before = func(refs []policy.KeyRef) (err error) {

@@ -36,8 +36,8 @@ type thresholdFinder struct {
 	unconfirmed map[string]bool // These are the IDs of the tentative events that the last search found.
 }
 
-// due returns the events that no gateway has sent.
-func (f *thresholdFinder) due(ctx context.Context, all []*customer.Customer) []customers.Notice {
+// Thresholds returns the events that no gateway has sent.
+func (f *thresholdFinder) Thresholds(ctx context.Context, all []*customer.Customer) []customers.Notice {
 	if len(f.allowances.conf().Events.QuotaThresholds) == 0 {
 		return nil
 	}

@@ -46,7 +46,7 @@ func TestThresholdEventHasTheFinalCostsOfEndedRequests(t *testing.T) {
 	resets := resetLog{state: f.state(), policy: f.allowances.quotas()["credit"].Config()}
 	balance := policy.Balance{Limit: 20, Spent: 12 + 12 + 5}
 	reserved := policy.Reserved{Running: 5, Ended: 5}
-	due := f.thresholds.thresholdsOf(f.directory.Customer("acme"), balance, reserved, resets, []config.Percent{0.8, 1})
+	due := f.thresholdsOf(f.directory.Customer("acme"), balance, reserved, resets, []config.Percent{0.8, 1})
 	if len(due) != 1 {
 		t.Fatalf("%d events are due, but only 80%% is certain", len(due))
 	}

@@ -59,8 +59,7 @@ func (w *Wallets) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp,
 		if !view.Repeated {
 			w.recorder.spread(c.Context())
 		}
-		w.health.findOlder(c.Context())
-		view.Warnings = append(view.Warnings, w.health.olderWarnings()...)
+		view.Warnings = append(view.Warnings, w.health.olderWarnings(c.Context())...)
 	}
 	return view, err
 }
@@ -110,9 +109,8 @@ func (w *Wallets) newTopUp(ctx context.Context, state *control.State, x api.TopU
 		return t, nil, fmt.Errorf("%w: the customer has reached the limit of %d top-ups: set a higher custom limit instead",
 			api.ErrConflict, maxTopUps)
 	}
-	name, warnings := w.health.storedName(ctx, q, x.Name)
 	t = stored.TopUp{
-		Policy:     name,
+		Policy:     w.health.storedName(ctx, q, x.Name),
 		Window:     p.Window.Calendar,
 		Units:      x.Body.Units,
 		Created:    now.Wall().UTC(),
@@ -130,7 +128,7 @@ func (w *Wallets) newTopUp(ctx context.Context, state *control.State, x api.TopU
 	if t.Number == 0 {
 		return t, nil, errCountUnknown
 	}
-	return t, append(warnings, w.allowances.topUpWarnings(p, owner, b, t.Checkpoint)...), nil
+	return t, w.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
 }
 
 func (w *Wallets) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {

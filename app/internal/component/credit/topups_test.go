@@ -236,13 +236,6 @@ func TestTopUpFromAnotherTimeZoneEndsWithThePeriod(t *testing.T) {
 	}
 }
 
-func TestTopUpThatATimeZoneMovesToAnotherPeriodIsReported(t *testing.T) {
-	f := withQuotas(t)
-	f.send(topUpAcme, `{"policy":"yearly","units":6,"id":"a"}`, 200)
-	f.editTopUp("a", func(t *stored.TopUp) { t.Until = t.Until.AddDate(1, 0, 0).Add(time.Hour) })
-	expectWarning(t, f.Warnings(), "the timezone of yearly has changed")
-}
-
 func TestTopUpKeepsTheNameOfEarlierOnes(t *testing.T) {
 	const wallet = "  - {name: wallet, former_names: [credit], dimensions: [customer], algorithm: quota, limit: 10, window: never}\n"
 	f := startWith(t, strings.Replace(file(""), "policies:\n", "policies:\n"+wallet, 1))

@@ -13,10 +13,12 @@ import (
 	"weir/internal/customer"
 )
 
-// allowances works out what the active policies allow a customer, and what a change does to that. It writes nothing.
+// allowances works out what the active policies allow a customer, checks a change, and says what it does to that. It writes nothing.
 type allowances struct {
-	gateway   *gateway.Gateway
-	directory *customer.Directory
+	gateway    *gateway.Gateway
+	directory  *customer.Directory
+	zone       *time.Location             // of usage.timezone
+	sharedName func(policy string) string // It is [Credit.SharedName].
 }
 
 func (a *allowances) conf() *config.Config { return a.gateway.Snapshot().Conf }

@@ -98,14 +98,17 @@ func New(p component.Process, from Sources) *Registry {
 	r.rewind.store = r.store
 	r.rewind.applies = func() bool { return r.needsStore() && !from.Store.Shared() }
 	r.uses = newLastUses(p, r.directory, from.Fleet)
-	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory}
+	r.allowances = &allowances{gateway: from.Gateway, directory: r.directory, zone: r.zone}
 	from.Config.OnStore(r.Follow)
 	return r
 }
 
 // SetCredit says who keeps the top-ups. That component needs this one, so it can't be one of the Sources.
 // Call it once, while the gateway is being built.
-func (r *Registry) SetCredit(credit Credit) { r.credit = credit }
+func (r *Registry) SetCredit(credit Credit) {
+	r.credit = credit
+	r.allowances.sharedName = credit.SharedName
+}
 
 // SetLimits says who knows what a customer has left. That needs the component's warnings, so it can't be one of the Sources.
 // Call it once, while the gateway is being built.
@@ -159,7 +162,7 @@ func (r *Registry) Run(ctx context.Context) {
 	defer stop()
 	context.AfterFunc(r.process.Stopping, stop)
 	tasks.Go(func() { r.maintain(untilStop) })
-	tasks.Go(func() { r.announce(untilStop) })
+	tasks.Go(func() { r.newAnnouncer().run(untilStop) })
 	tasks.Go(func() { r.commitSchedule(untilStop) })
 	for {
 		select {

@@ -72,7 +72,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		if current.Exists() {
 			return nil, fmt.Errorf("%w: the customer %q already exists: use weir customers set to change it", api.ErrConflict, name)
 		}
-		current, err := r.changed(current, x.Body.CustomerChange, now)
+		current, err := r.allowances.changed(current, x.Body.CustomerChange, now)
 		if err != nil {
 			return nil, err
 		}
@@ -115,7 +115,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		if !current.Exists() {
 			return nil, NotFound(x.Name)
 		}
-		current, err := r.changed(current, x.Body, now)
+		current, err := r.allowances.changed(current, x.Body, now)
 		if err != nil {
 			return nil, err
 		}
@@ -138,8 +138,8 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 }
 
 // changed returns a customer after a change. It creates one that does not exist.
-func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
-	c, err := r.withPlan(c, change, now)
+func (a *allowances) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
+	c, err := a.withPlan(c, change, now)
 	if err != nil {
 		return c, err
 	}
@@ -150,7 +150,7 @@ func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now tim
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
 	}
-	c.Limits, err = r.withLimits(c.Limits, change.Limits, now)
+	c.Limits, err = a.withLimits(c.Limits, change.Limits, now)
 	if err != nil {
 		return c, Invalid("limits", err)
 	}
@@ -167,12 +167,12 @@ func withDetails(details, change map[string]string) (map[string]string, error) {
 }
 
 // checkPlan returns an error unless this gateway's file has the plan. "" is no plan.
-func (r *Registry) checkPlan(plan string) error {
-	if plan == "" || hasPlan(r.conf(), plan) {
+func (a *allowances) checkPlan(plan string) error {
+	if plan == "" || hasPlan(a.conf(), plan) {
 		return nil
 	}
 	var names []string
-	for _, p := range r.conf().Plans {
+	for _, p := range a.conf().Plans {
 		names = append(names, p.Name)
 	}
 	return undefined("plan", plan, names, "define the plan under `plans` in the configuration file")
@@ -191,8 +191,8 @@ func undefined(what, name string, known []string, otherwise string) error {
 }
 
 // limitOf validates a customer's own limit. Of a nil change, it checks only the policy.
-func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
-	policies := r.conf().Policies
+func (a *allowances) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
+	policies := a.conf().Policies
 	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.AnswersTo(policy) })
 	if i < 0 {
 		var names []string
@@ -212,18 +212,18 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		return l, fmt.Errorf("%s: %s does not support burst: remove the `burst` value", policy, policies[i].Algorithm)
 	}
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
-	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
+	if l.Until, err = a.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
 	}
 	return l, nil
 }
 
 // parseEnd reads a future time in usage.timezone, or a duration from now. "" and never give the zero time.
-func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
+func (a *allowances) parseEnd(text string, now time.Time) (time.Time, error) {
 	if text == "" || strings.EqualFold(text, "never") {
 		return time.Time{}, nil
 	}
-	end, err := config.ParseTime(text, r.zone)
+	end, err := config.ParseTime(text, a.zone)
 	if d, ok := parseSpan(text); ok {
 		end = stored.Time(stored.Unix(now.Add(d)))
 		if d <= 0 {
@@ -233,7 +233,7 @@ func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
 		return end, fmt.Errorf("%s is not a valid time or duration: use a value such as 2027-02-01, 2027-02-01T09:00, 30d or 12h", api.Quote(text))
 	}
 	if !end.After(now) {
-		return end, fmt.Errorf("%s is in the past: a date means the start of that day in %s", end.In(r.zone).Format(time.DateTime), r.zone)
+		return end, fmt.Errorf("%s is in the past: a date means the start of that day in %s", end.In(a.zone).Format(time.DateTime), a.zone)
 	}
 	if end.UTC().Year() > 9999 { // JSON has no such time
 		return time.Time{}, nil
@@ -321,6 +321,6 @@ func inheritedTopUps(state *control.State, name string, now time.Time) []string 
 
 // CheckPolicy returns an error unless this gateway has a policy with that present or former name.
 func (r *Registry) CheckPolicy(name string) error {
-	_, err := r.limitOf(name, nil, time.Time{})
+	_, err := r.allowances.limitOf(name, nil, time.Time{})
 	return err
 }

@@ -123,12 +123,12 @@ func TestLimitKeepsTheNameThatAllGatewaysKnow(t *testing.T) {
 	var raise map[string]*api.LimitChange
 	must(t, json.Unmarshal([]byte(`{"daily": {"limit": 60}}`), &raise))
 	for want, changes := range map[int64]map[string]*api.LimitChange{40: nil, 60: raise} {
-		got, err := f.withLimits(had, changes, time.Now())
+		got, err := f.allowances.withLimits(had, changes, time.Now())
 		if err != nil || len(got) != 1 || got[0].Policy != "calls" || got[0].Limit != want {
 			t.Errorf("got %v and %v, want calls=%d", got, err, want)
 		}
 	}
-	if got, err := f.withLimits(had, map[string]*api.LimitChange{"daily": nil}, time.Now()); err != nil || len(got) > 0 {
+	if got, err := f.allowances.withLimits(had, map[string]*api.LimitChange{"daily": nil}, time.Now()); err != nil || len(got) > 0 {
 		t.Errorf("after its removal, got %v and %v", got, err)
 	}
 }

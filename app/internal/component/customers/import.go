@@ -61,7 +61,7 @@ func (o *importOutcome) fault(row keycsv.Row, format string, args ...any) {
 // importKeys checks all rows before it commits any. It is safe to repeat, and only adds unless x asks for more.
 func (r *Registry) importKeys(c *api.Call, x api.APIKeyImport) (done api.ImportedKeys, err error) {
 	c.Write.DryRun = x.DryRun
-	if err := r.checkPlan(x.Plan); err != nil {
+	if err := r.allowances.checkPlan(x.Plan); err != nil {
 		return done, Invalid("plan", err)
 	}
 	options := keycsv.Options{Zone: r.zone, Now: time.Now(), Columns: x.Columns, KeepScheme: readsOnlyWholeKeys(r.conf())}
@@ -299,7 +299,7 @@ func (im *keyImport) addCustomer(o *importOutcome, state *control.State, row key
 	if !named {
 		plan = im.Plan
 	}
-	if err := r.checkPlan(plan); err != nil {
+	if err := r.allowances.checkPlan(plan); err != nil {
 		o.fault(row, "plan: %v", err)
 	} else if plan == "" && len(r.conf().Plans) > 0 {
 		o.fault(row, "there is no customer %q: to create it, specify its plan in a plan column or with --plan", row.Customer)

@@ -187,7 +187,7 @@ func (im *keyImport) comparePlan(o *importOutcome, state *control.State, row key
 	if plans := distinct(im.disabledPlans[row.Customer]); len(plans) > 0 {
 		plan = strings.Join(plans, ", ")
 		named = true
-		canApply = len(plans) == 1 && r.checkPlan(plan) == nil // a former plan must not stop the revocation of keys
+		canApply = len(plans) == 1 && r.allowances.checkPlan(plan) == nil // a former plan must not stop the revocation of keys
 	}
 	current := r.directory.Customer(row.Customer)
 	if !named || current == nil || current.Plan == plan {
@@ -204,7 +204,7 @@ func (im *keyImport) comparePlan(o *importOutcome, state *control.State, row key
 	if !im.differ(o, d) {
 		return
 	}
-	changed, err := r.changed(stored.CustomerIn(state, row.Customer), api.CustomerChange{Plan: &plan}, now)
+	changed, err := r.allowances.changed(stored.CustomerIn(state, row.Customer), api.CustomerChange{Plan: &plan}, now)
 	if err != nil {
 		o.fault(row, "%v", err)
 		return

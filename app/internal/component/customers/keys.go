@@ -92,7 +92,7 @@ func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.Issu
 	if err := customer.CheckScopes(wanted.Scopes); err != nil {
 		return issued, Invalid("scopes", err)
 	}
-	expires, err := r.parseEnd(wanted.Expires, time.Now())
+	expires, err := r.allowances.parseEnd(wanted.Expires, time.Now())
 	if err != nil {
 		return issued, Invalid("expires", err)
 	}
@@ -199,7 +199,7 @@ func (r *Registry) successor(old stored.Key, expires string, now time.Time) (sto
 	next := stored.Key{Customer: old.Customer, Name: old.Name, Scopes: old.Scopes, Expires: old.Expires}
 	next.FirstID = cmp.Or(old.FirstID, old.ID())
 	if expires != "" {
-		end, err := r.parseEnd(expires, now)
+		end, err := r.allowances.parseEnd(expires, now)
 		next.Expires = stored.Unix(end)
 		return next, err
 	}
@@ -215,7 +215,7 @@ func (r *Registry) endAfter(k stored.Key, overlap string, now time.Time) (stored
 		k.Revoked = now.Unix()
 		return k, nil
 	}
-	end, err := r.parseEnd(overlap, now)
+	end, err := r.allowances.parseEnd(overlap, now)
 	if seconds := stored.Unix(end); k.Expires == 0 || seconds != 0 && seconds < k.Expires {
 		k.Expires = seconds
 	}

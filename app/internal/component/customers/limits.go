@@ -15,7 +15,7 @@ import (
 const maxStacked = 8
 
 // withLimits returns a customer's own limits after a change. One that has ended stays for as long as its event may be due.
-func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.LimitChange, now time.Time) ([]customer.Limit, error) {
+func (a *allowances) withLimits(had []customer.Limit, changes map[string]*api.LimitChange, now time.Time) ([]customer.Limit, error) {
 	limits := slices.DeleteFunc(slices.Clone(had), func(l customer.Limit) bool {
 		_, given := changes[l.Policy]
 		return given && hasEnded(l.Until, now) || hasEnded(l.Until, now.Add(-announceEndsFor))
@@ -25,18 +25,18 @@ func (r *Registry) withLimits(had []customer.Limit, changes map[string]*api.Limi
 	storedNames := map[string]string{}
 	for i, l := range limits {
 		if !hasEnded(l.Until, now) { // The name of one that has ended is a part of its event's ID.
-			present := r.allowances.presentName(l.Policy)
+			present := a.presentName(l.Policy)
 			storedNames[present] = cmp.Or(storedNames[present], l.Policy)
 			limits[i].Policy = storedNames[present]
 		}
 	}
 	slices.SortStableFunc(limits, func(a, b customer.Limit) int { return cmp.Compare(a.Policy, b.Policy) })
 	for _, given := range slices.Sorted(maps.Keys(changes)) {
-		present := r.allowances.presentName(given)
+		present := a.presentName(given)
 		name := cmp.Or(storedNames[present], present)
-		l, err := r.limitOf(present, changes[given], now)
+		l, err := a.limitOf(present, changes[given], now)
 		if isFirst := storedNames[present] == "" && changes[given] != nil; isFirst && err == nil {
-			name = r.credit.SharedName(present)
+			name = a.sharedName(present)
 		}
 		l.Policy = name
 		isSame := func(l customer.Limit) bool { return l.Policy == name }

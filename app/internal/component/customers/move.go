@@ -42,10 +42,10 @@ func (r *Registry) parseMove(x api.PlanMoveRequest) (move, error) {
 	if x.Body.To == "" || x.Body.To == x.Name {
 		return move{}, Invalid("to", errors.New("specify a different plan to move the customers to"))
 	}
-	if err := r.checkPlan(x.Body.To); err != nil {
+	if err := r.allowances.checkPlan(x.Body.To); err != nil {
 		return move{}, Invalid("to", err)
 	}
-	from, err := r.parseStart(x.Body.From, time.Now())
+	from, err := r.allowances.parseStart(x.Body.From, time.Now())
 	return move{plan: x.Name, to: x.Body.To, from: from}, err
 }
 
@@ -76,7 +76,7 @@ func (r *Registry) moveCustomers(c *api.Call, x api.PlanMoveRequest) (done api.M
 		return done, err
 	}
 	inStore, inFile := r.customersOf(m)
-	if err := r.checkPlan(m.plan); err != nil && len(inStore) == 0 {
+	if err := r.allowances.checkPlan(m.plan); err != nil && len(inStore) == 0 {
 		return done, Invalid("plan", err)
 	}
 	var skipped []string

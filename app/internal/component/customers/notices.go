@@ -51,11 +51,11 @@ func (n Notice) IsSentIn(state *control.State) bool {
 }
 
 // dueNotices returns the events that are due and that no gateway has sent.
-func (r *Registry) dueNotices(ctx context.Context, now time.Time) []Notice {
-	customers := slices.DeleteFunc(slices.Collect(r.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
-	ended := append(endedLimits(customers, now), r.expiredKeys(now)...)
-	due := slices.DeleteFunc(ended, func(n Notice) bool { return n.IsSentIn(r.store.State()) })
-	return append(due, r.credit.Thresholds(ctx, customers)...)
+func (a *announcer) dueNotices(ctx context.Context, now time.Time) []Notice {
+	customers := slices.DeleteFunc(slices.Collect(a.directory.Billable()), func(c *customer.Customer) bool { return c.Deleted })
+	ended := append(endedLimits(customers, now), a.expiredKeys(now)...)
+	due := slices.DeleteFunc(ended, func(n Notice) bool { return n.IsSentIn(a.store.State()) })
+	return append(due, a.thresholds(ctx, customers)...)
 }
 
 func endedLimits(customers []*customer.Customer, now time.Time) (all []Notice) {
@@ -74,13 +74,13 @@ func endedLimits(customers []*customer.Customer, now time.Time) (all []Notice) {
 	return all
 }
 
-func (r *Registry) expiredKeys(now time.Time) (all []Notice) {
-	for _, k := range r.directory.ExpiredKeys(now.Add(-announceEndsFor), now) {
+func (a *announcer) expiredKeys(now time.Time) (all []Notice) {
+	for _, k := range a.directory.ExpiredKeys(now.Add(-announceEndsFor), now) {
 		n := NewNotice(event.KeyExpired, k.Customer, k.ID, k.Expires.Unix())
 		n.Event.Time = k.Expires
 		n.Until = k.Expires.Add(announceEndsFor)
 		n.Data = events.Data{"customer": k.Customer, "key_id": k.ID, "expires": k.Expires.UTC()}
-		if entry, _ := stored.KeyIn(r.store.State(), k.ID); entry.ReplacedBy != "" {
+		if entry, _ := stored.KeyIn(a.store.State(), k.ID); entry.ReplacedBy != "" {
 			n.Data["replaced_by"] = entry.ReplacedBy
 		}
 		all = append(all, n)

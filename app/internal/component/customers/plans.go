@@ -25,7 +25,7 @@ const (
 )
 
 // withPlan applies a change's plan, at once or from its date. It creates a customer that does not exist.
-func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
+func (a *allowances) withPlan(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
 	c = c.At(now)
 	if change.Plan == nil {
 		if change.From != "" {
@@ -34,10 +34,10 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 		return c.WithPlan(c.Plan(), now), nil
 	}
 	plan := *change.Plan
-	if err := r.checkPlan(plan); err != nil {
+	if err := a.checkPlan(plan); err != nil {
 		return c, Invalid("plan", err)
 	}
-	from, err := r.parseStart(change.From, now)
+	from, err := a.parseStart(change.From, now)
 	if err != nil {
 		return c, err
 	}
@@ -56,8 +56,8 @@ func (r *Registry) withPlan(c stored.Customer, change api.CustomerChange, now ti
 }
 
 // parseStart reads when a plan begins. "" gives the zero time, which means now.
-func (r *Registry) parseStart(text string, now time.Time) (time.Time, error) {
-	from, err := r.parseEnd(text, now)
+func (a *allowances) parseStart(text string, now time.Time) (time.Time, error) {
+	from, err := a.parseEnd(text, now)
 	if err == nil && from.IsZero() && text != "" {
 		err = fmt.Errorf("%s is not a date: use a value such as 2027-02-01", api.Quote(text))
 	}

@@ -9,7 +9,9 @@ import (
 
 	"weir/control"
 	"weir/events"
+	"weir/fleet"
 	"weir/internal/backoff"
+	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
 )
@@ -37,37 +39,55 @@ type sender struct {
 	otherSince time.Time // This gateway first saw otherClaim then, so clocks need not agree.
 }
 
-func (r *Registry) newSender() *sender {
-	return &sender{store: r.store, node: r.process.Conf.Node.Name, commit: r.ownCommit, emit: r.from.EmitAll}
+// announcer finds the notices that come due, and gives them to its sender.
+type announcer struct {
+	store      *control.Store
+	directory  *customer.Directory
+	fleet      *fleet.Fleet
+	shared     func() bool // It reports whether other gateways have the same store.
+	lacksState func() string
+	thresholds func(context.Context, []*customer.Customer) []Notice
+	sender     *sender
 }
 
-// announce sends the notices that come due, until ctx ends.
-func (r *Registry) announce(ctx context.Context) {
-	s := r.newSender()
+func (r *Registry) newAnnouncer() *announcer {
+	return &announcer{
+		store:      r.store,
+		directory:  r.directory,
+		fleet:      r.from.Fleet,
+		shared:     r.from.Store.Shared,
+		lacksState: r.lacksState,
+		thresholds: r.credit.Thresholds,
+		sender:     &sender{store: r.store, node: r.process.Conf.Node.Name, commit: r.ownCommit, emit: r.from.EmitAll},
+	}
+}
+
+// run sends the notices that come due, until ctx ends.
+func (a *announcer) run(ctx context.Context) {
 	var previous time.Duration
 	for pause := minSearchPause; backoff.Sleep(ctx, pause); {
-		if r.lacksState() != "" { // A commit would hide that the store's file is missing.
+		if a.lacksState() != "" { // A commit would hide that the store's file is missing.
 			continue
 		}
 		began := time.Now()
-		due := r.dueNotices(ctx, began)
+		due := a.dueNotices(ctx, began)
 		took := time.Since(began)
 		pause = min(max(pauseFactor*min(took, previous), minSearchPause), maxSearchPause) // One slow search may be a stall.
 		previous = took
-		r.muteUnlessFirst(due)
-		s.send(ctx, due, time.Now())
+		a.muteUnlessFirst(due)
+		a.sender.send(ctx, due, time.Now())
 	}
 }
 
 // muteUnlessFirst is for a cluster whose gateways share no store. There, the first by name sends the events that all can find.
-func (r *Registry) muteUnlessFirst(due []Notice) {
-	running := r.from.Fleet.Running()
-	if r.from.Store.Shared() || len(running) == 0 || slices.Min(running) == r.conf().Node.Name {
+func (a *announcer) muteUnlessFirst(due []Notice) {
+	running := a.fleet.Running()
+	if a.shared() || len(running) == 0 || slices.Min(running) == a.sender.node {
 		return
 	}
 	for i := range due {
 		n := &due[i]
-		n.muted = !n.Local && r.directory.InFile(n.Event.Subject)
+		n.muted = !n.Local && a.directory.InFile(n.Event.Subject)
 	}
 }
 

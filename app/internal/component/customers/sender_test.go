@@ -19,7 +19,7 @@ func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {
 	f.send(changeAcme, `{"limits":{"daily":{"limit":5,"until":"1h"}}}`, 200)
 	f.events = nil
 	backup := f.state().Backup()
-	if due := f.dueNotices(t.Context(), time.Now()); len(due) > 0 {
+	if due := f.newAnnouncer().dueNotices(t.Context(), time.Now()); len(due) > 0 {
 		t.Fatalf("%v is due before its time", due)
 	}
 	f.from.EmitAll = func(_ context.Context, all iter.Seq2[event.Event, events.Data]) {
@@ -28,12 +28,12 @@ func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {
 		}
 	}
 	now := time.Now().Add(2 * time.Hour)
-	crashed := f.newSender()
+	crashed := f.newAnnouncer().sender
 	crashed.node = "crashed"
-	claimed := crashed.claim(t.Context(), f.dueNotices(t.Context(), now), now)
+	claimed := crashed.claim(t.Context(), f.newAnnouncer().dueNotices(t.Context(), now), now)
 
-	s := f.newSender()
-	due := f.dueNotices(t.Context(), now.Add(time.Hour))
+	s := f.newAnnouncer().sender
+	due := f.newAnnouncer().dueNotices(t.Context(), now.Add(time.Hour))
 	if !slices.EqualFunc(claimed, due, func(a, b Notice) bool { return a.Event.ID == b.Event.ID }) {
 		t.Errorf("the events %v have become %v", claimed, due)
 	}
@@ -51,7 +51,7 @@ func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {
 func TestEndedLimitIsDroppedWhenItsEventIsPastDue(t *testing.T) {
 	now := time.Now()
 	had := []customer.Limit{{Policy: "daily", Until: now.Add(-announceEndsFor)}, {Policy: "rate", Until: now}}
-	kept, err := withAcme(t).withLimits(had, nil, now)
+	kept, err := withAcme(t).allowances.withLimits(had, nil, now)
 	must(t, err)
 	if !slices.Equal(kept, had[1:]) {
 		t.Errorf("a change keeps %v, want %v", kept, had[1:])
@@ -71,7 +71,7 @@ func TestNoticeIsSentOnceUnderBothNamesOfAQuota(t *testing.T) {
 			}
 		}
 		for _, n := range order {
-			f.newSender().send(t.Context(), []Notice{n}, time.Now())
+			f.newAnnouncer().sender.send(t.Context(), []Notice{n}, time.Now())
 		}
 		if sent != 1 {
 			t.Errorf("%d events were sent", sent)

@@ -61,7 +61,7 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		view.Next = &api.PlanPeriod{From: r.InZone(c.Ahead[0].From), Plan: c.Ahead[0].Plan}
 	}
 	view.Details = c.Details
-	if err := r.checkPlan(c.Plan); err != nil {
+	if err := r.allowances.checkPlan(c.Plan); err != nil {
 		view.Warnings = append(view.Warnings, err.Error())
 	}
 	view.Warnings = append(view.Warnings, r.credit.Doubts(c, now)...)
@@ -69,7 +69,7 @@ func (r *Registry) customerView(c *customer.Customer, now time.Time) api.Custome
 		if hasEnded(l.Until, now) {
 			continue
 		}
-		if _, err := r.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
+		if _, err := r.allowances.limitOf(l.Policy, &api.LimitChange{Limit: &l.Limit, Burst: l.Burst}, now); err != nil {
 			view.Warnings = append(view.Warnings, "a custom limit has no effect: "+err.Error())
 		}
 		isShared := func(p config.Policy) bool { return p.Name == l.Policy && len(p.Dimensions) == 0 }

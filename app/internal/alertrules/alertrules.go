@@ -44,8 +44,7 @@ type Sources struct {
 	HeldEvents   func() []events.Held
 	IsReceiver   func(sink string) bool     // a failing alert receiver can't be told about itself
 	Journals     map[string]func() []string // the warnings of each journal, by its name
-	CountCopy    func() []alerts.Condition
-	LostCounts   func() []alerts.Condition
+	Counts       func() []alerts.Condition
 	Drift        func() []alerts.Condition
 	Exposures    func() []config.Exposure // the protections that recent reloads have removed
 	LastReload   func() telemetry.ConfigInfo
@@ -84,6 +83,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.counts(conf)
 	r.gaps(conf.Alerts.After)
 	r.certificates(conf)
+	r.quotas(r.from.Forecasts.AtRisk(), conf.Alerts.Receivers)
 	r.analytics()
 	r.reloads(conf.Node.Name, conf.Alerts.After)
 	return append(r.found, r.from.Drift()...)
@@ -210,7 +210,7 @@ func (r *Rules) counts(conf *config.Config) {
 	after := conf.Alerts.After
 	now := mono.Now()
 	policies := r.from.Gateway.Policies
-	r.found = slices.Concat(r.found, r.from.CountCopy(), r.from.LostCounts())
+	r.found = append(r.found, r.from.Counts()...)
 	for _, name := range policies.Crowded(now) {
 		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
 			"policy %s is out of memory for new keys, so new keys share one counter and are not limited individually: raise node.limiter_memory", name)
@@ -320,10 +320,6 @@ func (r *Rules) certificates(conf *config.Config) {
 }
 
 func (r *Rules) analytics() {
-	for _, q := range r.from.Forecasts.AtRisk() {
-		r.add("quota_running_out", alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
-			"quota %s: %s", q.Policy, q.Summary)
-	}
 	for _, x := range r.from.Anomalies() {
 		r.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
 			"%s", x.Summary)

@@ -16,9 +16,10 @@ import (
 
 	"weir/app/internal/component"
 	"weir/app/internal/component/controlstore"
-	"weir/app/internal/component/quotadir"
+	"weir/app/internal/component/counts"
 	"weir/app/internal/component/reloader"
 	"weir/config"
+	"weir/control"
 	"weir/events"
 	"weir/gateway"
 	"weir/gateway/policy"
@@ -61,6 +62,16 @@ type fixture struct {
 	onEmit func()
 }
 
+// noCredit is the Credit of customers without top-ups. Package credit tests both components together.
+type noCredit struct{}
+
+func (noCredit) Record(*api.Call, string, *customer.Customer) []string     { return nil }
+func (noCredit) Doubts(*customer.Customer, time.Time) []string             { return nil }
+func (noCredit) SharedName(policy string) string                           { return policy }
+func (noCredit) Thresholds(context.Context, []*customer.Customer) []Notice { return nil }
+
+func (noCredit) Describe(context.Context, *control.State, *customer.Customer, *api.CustomerDetails) {}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -93,7 +104,7 @@ func startWith(t *testing.T, text string) *fixture {
 	active = reloader.New(p, reloader.Options{
 		Gateway:    gw,
 		Store:      store.Control(),
-		Quotas:     quotadir.New(p, gw, nil, quotadir.Identity{}),
+		Quotas:     counts.NewDir(p, gw, nil, counts.Identity{}),
 		PrepareAll: func(c *config.Config) (component.Change, error) { return active.Prepare(c) },
 	})
 	f.Registry = New(p, Sources{
@@ -109,6 +120,7 @@ func startWith(t *testing.T, text string) *fixture {
 			f.onEmit()
 		},
 	})
+	f.SetCredit(noCredit{})
 	f.SetLimits(func(*customer.Customer) []policy.CustomerLimit { return nil })
 	for _, route := range f.Routes() {
 		f.mux.HandleFunc(route.Pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -119,7 +131,7 @@ func startWith(t *testing.T, text string) *fixture {
 	must(t, store.Start(t.Context()))
 	must(t, f.Start(t.Context()))
 	f.stop = sync.OnceFunc(func() {
-		for _, step := range f.Shutdown()[:2] {
+		for _, step := range f.Shutdown() {
 			must(t, step.Do(component.Deadline{Time: time.Now().Add(time.Minute)}))
 		}
 		must(t, f.store.Close())

@@ -27,21 +27,21 @@ const inheritedKeys = "this reactivates the API keys of a customer with the same
 // withoutPlan is the warning for a customer that is left without a plan although the configuration has plans.
 const withoutPlan = "the customer has no plan, so only the policies' default limits apply and no fee is billed"
 
-// commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
-func (r *Registry) commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
+// Commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
+func (r *Registry) Commit(c *api.Call, action, detail string, edit func(*control.State, time.Time) (values, error)) error {
 	if err := r.store.Missing(); err != nil { // a commit would end that state, and a sign-up must not decide to drop all other keys
 		return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	}
 	err := r.from.Config.Annotate(c.Write, action, detail, func(state *control.State) (values, error) {
-		r.follow()
+		r.Follow()
 		return edit(state, time.Now())
 	})
-	r.follow()
+	r.Follow()
 	return err
 }
 
-// invalid returns the 422 for a field of the request.
-func invalid(field string, err error) error {
+// Invalid returns the 422 for a field of the request.
+func Invalid(field string, err error) error {
 	return &api.Problem{
 		Status: http.StatusUnprocessableEntity,
 		Detail: field + ": " + err.Error(),
@@ -49,7 +49,8 @@ func invalid(field string, err error) error {
 	}
 }
 
-func noCustomer(name string) error {
+// NotFound returns the 404 for a customer.
+func NotFound(name string) error {
 	return fmt.Errorf("%w: there is no customer %s: search with weir customers list --search TEXT", api.ErrNotFound, api.Quote(name))
 }
 
@@ -60,10 +61,10 @@ func inFile(name string) error {
 func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api.Customer, err error) {
 	name := x.Body.Name
 	if err := customer.CheckName(name); err != nil {
-		return view, invalid("name", err)
+		return view, Invalid("name", err)
 	}
 	c.Audit("customer", name)
-	err = r.commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, "create customer", name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, name)
 		if r.directory.InFile(name) {
 			return nil, inFile(name)
@@ -71,7 +72,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		if current.Exists() {
 			return nil, fmt.Errorf("%w: the customer %q already exists: use weir customers set to change it", api.ErrConflict, name)
 		}
-		current, err := r.changed(current, x.Body.CustomerChange, now)
+		current, err := r.allowances.changed(current, x.Body.CustomerChange, now)
 		if err != nil {
 			return nil, err
 		}
@@ -87,7 +88,7 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 	})
 	if err == nil {
 		c.Header().Set("Location", api.ListCustomers.Path()+"/"+url.PathEscape(name))
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, name, nil)...)
+		view.Warnings = append(view.Warnings, r.credit.Record(c, name, nil)...)
 	}
 	return view, err
 }
@@ -102,7 +103,7 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		}
 	}
 	before := r.directory.Customer(x.Name)
-	err = r.commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
+	err = r.Commit(c, action, x.Name, func(state *control.State, now time.Time) (values, error) {
 		current := stored.CustomerIn(state, x.Name)
 		if r.directory.InFile(x.Name) {
 			return nil, inFile(x.Name)
@@ -112,9 +113,9 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 				"run weir block customer=NAME, or create the customer and then suspend it", api.ErrNotFound, api.Quote(x.Name))
 		}
 		if !current.Exists() {
-			return nil, noCustomer(x.Name)
+			return nil, NotFound(x.Name)
 		}
-		current, err := r.changed(current, x.Body, now)
+		current, err := r.allowances.changed(current, x.Body, now)
 		if err != nil {
 			return nil, err
 		}
@@ -131,27 +132,27 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
 	if err == nil {
-		view.Warnings = append(view.Warnings, r.Checkpoints.recordFor(c, x.Name, before)...)
+		view.Warnings = append(view.Warnings, r.credit.Record(c, x.Name, before)...)
 	}
 	return view, err
 }
 
 // changed returns a customer after a change. It creates one that does not exist.
-func (r *Registry) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
-	c, err := r.withPlan(c, change, now)
+func (a *allowances) changed(c stored.Customer, change api.CustomerChange, now time.Time) (stored.Customer, error) {
+	c, err := a.withPlan(c, change, now)
 	if err != nil {
 		return c, err
 	}
 	c.Details, err = withDetails(c.Details, change.Details)
 	if err != nil {
-		return c, invalid("details", err)
+		return c, Invalid("details", err)
 	}
 	if change.Suspended != nil {
 		c.Suspended = *change.Suspended
 	}
-	c.Limits, err = r.withLimits(c.Limits, change.Limits, now)
+	c.Limits, err = a.withLimits(c.Limits, change.Limits, now)
 	if err != nil {
-		return c, invalid("limits", err)
+		return c, Invalid("limits", err)
 	}
 	return c, nil
 }
@@ -166,12 +167,12 @@ func withDetails(details, change map[string]string) (map[string]string, error) {
 }
 
 // checkPlan returns an error unless this gateway's file has the plan. "" is no plan.
-func (r *Registry) checkPlan(plan string) error {
-	if plan == "" || hasPlan(r.conf(), plan) {
+func (a *allowances) checkPlan(plan string) error {
+	if plan == "" || hasPlan(a.conf(), plan) {
 		return nil
 	}
 	var names []string
-	for _, p := range r.conf().Plans {
+	for _, p := range a.conf().Plans {
 		names = append(names, p.Name)
 	}
 	return undefined("plan", plan, names, "define the plan under `plans` in the configuration file")
@@ -190,8 +191,8 @@ func undefined(what, name string, known []string, otherwise string) error {
 }
 
 // limitOf validates a customer's own limit. Of a nil change, it checks only the policy.
-func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
-	policies := r.conf().Policies
+func (a *allowances) limitOf(policy string, change *api.LimitChange, now time.Time) (l customer.Limit, err error) {
+	policies := a.conf().Policies
 	i := slices.IndexFunc(policies, func(p config.Policy) bool { return p.AnswersTo(policy) })
 	if i < 0 {
 		var names []string
@@ -211,18 +212,18 @@ func (r *Registry) limitOf(policy string, change *api.LimitChange, now time.Time
 		return l, fmt.Errorf("%s: %s does not support burst: remove the `burst` value", policy, policies[i].Algorithm)
 	}
 	l = customer.Limit{Policy: policy, Limit: *change.Limit, Burst: change.Burst}
-	if l.Until, err = r.parseEnd(change.Until, now); err != nil {
+	if l.Until, err = a.parseEnd(change.Until, now); err != nil {
 		return l, fmt.Errorf("%s: until: %w", policy, err)
 	}
 	return l, nil
 }
 
 // parseEnd reads a future time in usage.timezone, or a duration from now. "" and never give the zero time.
-func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
+func (a *allowances) parseEnd(text string, now time.Time) (time.Time, error) {
 	if text == "" || strings.EqualFold(text, "never") {
 		return time.Time{}, nil
 	}
-	end, err := config.ParseTime(text, r.zone)
+	end, err := config.ParseTime(text, a.zone)
 	if d, ok := parseSpan(text); ok {
 		end = stored.Time(stored.Unix(now.Add(d)))
 		if d <= 0 {
@@ -232,7 +233,7 @@ func (r *Registry) parseEnd(text string, now time.Time) (time.Time, error) {
 		return end, fmt.Errorf("%s is not a valid time or duration: use a value such as 2027-02-01, 2027-02-01T09:00, 30d or 12h", api.Quote(text))
 	}
 	if !end.After(now) {
-		return end, fmt.Errorf("%s is in the past: a date means the start of that day in %s", end.In(r.zone).Format(time.DateTime), r.zone)
+		return end, fmt.Errorf("%s is in the past: a date means the start of that day in %s", end.In(a.zone).Format(time.DateTime), a.zone)
 	}
 	if end.UTC().Year() > 9999 { // JSON has no such time
 		return time.Time{}, nil
@@ -269,7 +270,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		case listed && !current.Exists():
 			return nil, inFile(x.Name)
 		case !current.Exists():
-			return nil, noCustomer(x.Name)
+			return nil, NotFound(x.Name)
 		case listed:
 			done.Warnings = []string{"the configuration file also defines a customer with this name; that customer remains and keeps the API keys"}
 			done.Warnings = append(done.Warnings, r.cancelledChange(current.At(now), stored.Customer{})...)
@@ -288,7 +289,7 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 		return changed, nil
 	}
 	for {
-		if err := r.commit(c, "delete customer", x.Name, edit); err != nil {
+		if err := r.Commit(c, "delete customer", x.Name, edit); err != nil {
 			return done, partly(err, done.RevokedKeys, "keys were revoked before the error")
 		}
 		done.RevokedKeys += min(len(ids), revokedAtOnce)
@@ -307,4 +308,19 @@ func partly(err error, n int, what string) error {
 	p.Faults = nil
 	p.Detail = fmt.Sprintf("%v; %d %s: retry the request to finish", err, n, what)
 	return p
+}
+
+// inheritedTopUps returns a warning if a new customer's name has top-ups. They go with the name, as its counts do.
+func inheritedTopUps(state *control.State, name string, now time.Time) []string {
+	applies := func(t stored.TopUp) bool { return !t.Canceled && !hasEnded(t.Until, now) }
+	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
+		return nil
+	}
+	return []string{"unspent top-ups from a former customer with this name apply again: run weir customers show to list them"}
+}
+
+// CheckPolicy returns an error unless this gateway has a policy with that present or former name.
+func (r *Registry) CheckPolicy(name string) error {
+	_, err := r.allowances.limitOf(name, nil, time.Time{})
+	return err
 }

@@ -9,7 +9,9 @@ import (
 
 	"weir/control"
 	"weir/events"
+	"weir/fleet"
 	"weir/internal/backoff"
+	"weir/internal/customer"
 	"weir/internal/customer/stored"
 	"weir/internal/event"
 )
@@ -37,42 +39,60 @@ type sender struct {
 	otherSince time.Time // This gateway first saw otherClaim then, so clocks need not agree.
 }
 
-func (r *Registry) newSender() *sender {
-	return &sender{store: r.store, node: r.process.Conf.Node.Name, commit: r.ownCommit, emit: r.from.EmitAll}
+// announcer finds the notices that come due, and gives them to its sender.
+type announcer struct {
+	store      *control.Store
+	directory  *customer.Directory
+	fleet      *fleet.Fleet
+	shared     func() bool // It reports whether other gateways have the same store.
+	lacksState func() string
+	thresholds func(context.Context, []*customer.Customer) []Notice
+	sender     *sender
 }
 
-// announce sends the notices that come due, until ctx ends.
-func (r *Registry) announce(ctx context.Context) {
-	s := r.newSender()
+func (r *Registry) newAnnouncer() *announcer {
+	return &announcer{
+		store:      r.store,
+		directory:  r.directory,
+		fleet:      r.from.Fleet,
+		shared:     r.from.Store.Shared,
+		lacksState: r.lacksState,
+		thresholds: r.credit.Thresholds,
+		sender:     &sender{store: r.store, node: r.process.Conf.Node.Name, commit: r.ownCommit, emit: r.from.EmitAll},
+	}
+}
+
+// run sends the notices that come due, until ctx ends.
+func (a *announcer) run(ctx context.Context) {
 	var previous time.Duration
 	for pause := minSearchPause; backoff.Sleep(ctx, pause); {
-		if r.lacksState() != "" { // A commit would hide that the store's file is missing.
+		if a.lacksState() != "" { // A commit would hide that the store's file is missing.
 			continue
 		}
 		began := time.Now()
-		due := r.notices.dueNotices(ctx, began)
+		due := a.dueNotices(ctx, began)
 		took := time.Since(began)
 		pause = min(max(pauseFactor*min(took, previous), minSearchPause), maxSearchPause) // One slow search may be a stall.
 		previous = took
-		r.notices.muteUnlessFirst(due)
-		s.send(ctx, due, time.Now())
+		a.muteUnlessFirst(due)
+		a.sender.send(ctx, due, time.Now())
 	}
 }
 
 // muteUnlessFirst is for a cluster whose gateways share no store. There, the first by name sends the events that all can find.
-func (f *noticeFinder) muteUnlessFirst(due []notice) {
-	running := f.fleet.Running()
-	if f.shared() || len(running) == 0 || slices.Min(running) == f.allowances.conf().Node.Name {
+func (a *announcer) muteUnlessFirst(due []Notice) {
+	running := a.fleet.Running()
+	if a.shared() || len(running) == 0 || slices.Min(running) == a.sender.node {
 		return
 	}
 	for i := range due {
 		n := &due[i]
-		n.muted = !n.local && f.directory.InFile(n.event.Subject)
+		n.muted = !n.Local && a.directory.InFile(n.Event.Subject)
 	}
 }
 
 // send stops at the first failure of the store, which reports that itself. What it leaves out comes due again.
-func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
+func (s *sender) send(ctx context.Context, due []Notice, now time.Time) {
 	if !s.record(ctx) {
 		return
 	}
@@ -85,9 +105,9 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 		s.emit(ctx, func(yield func(event.Event, events.Data) bool) {
 			for _, n := range batch {
 				for _, key := range n.keys() {
-					s.unrecorded[key] = stored.SentValue(n.until)
+					s.unrecorded[key] = stored.SentValue(n.Until)
 				}
-				if !n.muted && !yield(n.event, n.data) {
+				if !n.muted && !yield(n.Event, n.Data) {
 					return
 				}
 			}
@@ -99,9 +119,9 @@ func (s *sender) send(ctx context.Context, due []notice, now time.Time) {
 }
 
 // claim returns the notices that this gateway may send now.
-func (s *sender) claim(ctx context.Context, due []notice, now time.Time) (unsent []notice) {
+func (s *sender) claim(ctx context.Context, due []Notice, now time.Time) (unsent []Notice) {
 	done, err := s.store.Change(ctx, s.commit(stored.SendAction), func(state *control.State) (values, error) {
-		unsent = slices.DeleteFunc(slices.Clone(due), func(n notice) bool { return n.isSentIn(state) })
+		unsent = slices.DeleteFunc(slices.Clone(due), func(n Notice) bool { return n.IsSentIn(state) })
 		if len(unsent) == 0 || s.mustWait(state.Get(stored.SenderKey).Value, now) {
 			return nil, nil
 		}

@@ -58,7 +58,6 @@ func (spans fileSpans) resolve(main string, line int) (string, int) {
 type composition struct {
 	inputs      *Inputs
 	spans       fileSpans
-	warnings    map[string]string   // by the path of the key
 	emptyDenies map[string]bool     // the keys that name a deny file without addresses
 	denyFiles   map[string]bool     // the address lists that some deny names
 	variables   []Substitution      // in the names of files and of shared settings
@@ -69,19 +68,17 @@ type composition struct {
 // composer builds the tree. It copies the nodes that it changes, because aliases may share them.
 type composer struct {
 	composition
-	env      func(string) (string, bool)
-	faults   *faultList
-	main     []byte
-	patterns []string // of include, with their variables expanded
-	bytes    int      // read so far
-	values   int      // added so far
+	env    func(string) (string, bool)
+	faults *faultList
+	main   []byte
+	bytes  int // read so far
+	values int // added so far
 }
 
 func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), faults *faultList) *composer {
 	c := &composer{env: env, faults: faults, main: main}
 	c.composition = composition{
 		inputs:      inputs,
-		warnings:    map[string]string{},
 		emptyDenies: map[string]bool{},
 		denyFiles:   map[string]bool{},
 		shared:      map[int][]SharedUse{},
@@ -92,7 +89,6 @@ func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), f
 // compose returns the whole tree for the root of the main file.
 func (c *composer) compose(root *yaml.Node) *yaml.Node {
 	root = c.readAddressLists(c.shareSettings(c.includeFiles(root)))
-	c.noteMissedFiles()
 	return root
 }
 

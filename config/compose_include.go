@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -54,63 +53,12 @@ func (c *composer) includeFiles(root *yaml.Node) *yaml.Node {
 	return root
 }
 
-var yamlExtension = regexp.MustCompile(`(?i)\.ya?ml(\.txt)?$`)
-
-// noteMissedFiles warns of the YAML files that a pattern misses only because they are up to two directories deeper, or have
-// another extension, such as .yml, .YAML or .yaml.txt.
-func (c *composer) noteMissedFiles() {
-	var similar []string
-	for _, pattern := range c.patterns {
-		if !yamlExtension.MatchString(pattern) || !strings.ContainsAny(pattern, "*?[") {
-			continue
-		}
-		dir, name := filepath.Split(yamlExtension.ReplaceAllString(pattern, ".[yY]*"))
-		for _, deeper := range []string{"", "*/", "*/*/"} {
-			similar = append(similar, c.inputs.search(dir+deeper+name).Files...)
-		}
-	}
-	isRead := map[string]bool{}
-	for _, span := range c.spans {
-		isRead[span.name] = true
-	}
-	similar = slices.DeleteFunc(similar, func(file string) bool { return isRead[file] || !yamlExtension.MatchString(file) })
-	if len(similar) == 0 {
-		return
-	}
-	for _, span := range c.spans {
-		isRead[realPath(span.name)] = true
-	}
-	slices.Sort(similar)
-	missed := slices.DeleteFunc(slices.Compact(similar), func(file string) bool { return isRead[realPath(file)] })
-	if len(missed) == 0 {
-		return
-	}
-	verb := "is"
-	if len(missed) > 1 {
-		verb = "are"
-	}
-	c.warnings[includeKey] = fmt.Sprintf("%s %s not included, because no pattern matches that directory and extension: "+
-		"move or rename the file, add a pattern, or start the file's name with a dot if that is intended", firstFew(missed), verb)
-}
-
-// realPath returns the absolute path of a file, without symbolic links. After an error, it returns what it has found so far.
-func realPath(file string) string {
-	if absolute, err := filepath.Abs(file); err == nil {
-		file = absolute
-	}
-	if target, err := filepath.EvalSymlinks(file); err == nil {
-		return target
-	}
-	return file
-}
-
 // matches returns the files that the pattern in node n names.
 func (c *composer) matches(n *yaml.Node, path string) []string {
 	pattern, ok := c.text(n, path)
 	if !ok {
 		return nil
 	}
-	c.patterns = append(c.patterns, pattern)
 	found := c.inputs.search(pattern)
 	if found.Err != nil {
 		c.fault(n, path, "%v", found.Err)

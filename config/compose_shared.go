@@ -55,7 +55,6 @@ func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
 	return withEachItem(root, "routes", func(i int, route *yaml.Node) *yaml.Node {
 		use := valueAt(route, useKey)
 		if use == nil {
-			c.noteReplacedGuards(i, route, route, defined)
 			return route
 		}
 		m := merger{composer: c, route: route, use: use, path: fmt.Sprintf("routes[%d]", i)}
@@ -75,9 +74,7 @@ func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
 			}
 		}
 		m.overrides = true
-		result := m.merge(shared, route, "")
-		c.noteReplacedGuards(i, route, result, defined)
-		return result
+		return m.merge(shared, route, "")
 	})
 }
 

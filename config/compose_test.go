@@ -1,9 +1,7 @@
 package config
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -175,7 +173,7 @@ func TestComposeMessages(t *testing.T) {
 }
 
 func TestEmptyDirectoryOrDenyFileNeedsNoWarning(t *testing.T) {
-	folder{"main.yaml": doorMain + routeA, "teams/README": "Add a file for each team."}.expectWarning(t, "")
+	folder{"main.yaml": doorMain + routeA, "teams/archive/old.yaml": routeA}.expectWarning(t, "")
 	folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt']}]", "l.txt": "# none"}.expectWarning(t, "")
 }
 
@@ -356,13 +354,6 @@ func TestWarningsAboutAnotherTeamsFile(t *testing.T) {
 	if got := hidden.mustLoad(t).AccessWarnings(); len(got) > 0 {
 		t.Errorf("with a pool of its own, the warnings are %v", got)
 	}
-	for file, warns := range map[string]bool{"teams/c.yml": true, "teams/c.YAML": true, "teams/c.yaml.txt": true, "teams/c.yaml.tmpl": false} {
-		t.Chdir(t.TempDir())
-		got := folder{"main.yaml": doorMain, "teams/a.yaml": routeA, file: orders}.mustLoad(t).AccessWarnings()
-		if strings.Contains(got.Error(), file+" is not included") != warns {
-			t.Errorf("%s: the warnings are %v", file, got)
-		}
-	}
 }
 
 func TestSharedRefusalsJoinByStatus(t *testing.T) {
@@ -462,74 +453,5 @@ func TestExceptionToAGuard(t *testing.T) {
 		if got := after.AccessWarnings(); len(got) > 0 {
 			t.Errorf("%+v: the warnings are %v", c, got)
 		}
-	}
-}
-
-func TestMergeKeyThatLosesAGuard(t *testing.T) {
-	const main = doorBase + `route_settings:
-  keyed: {auth: {require: [key]}}
-  admin: {auth: {require: [key], scopes: [admin]}}
-  reader: {auth: {require: [key], scopes: [read]}}
-  office: {allow: [10.0.0.1]}
-  anywhere: {allow: [10.0.0.1, 0.0.0.0/0]}
-  slow: {timeout: 1m}
-x-keyed: &keyed {use: [keyed]}
-x-admin: &admin {use: admin}
-x-office: &office {use: [office]}
-x-slow: &slow {use: [slow]}
-x-nested: &nested {<<: *keyed, use: [slow]}
-x-scoped: &scoped {auth: {require: [key], scopes: [admin]}}
-x-tied: &tied {match: {listeners: [web]}}
-`
-	for keys, want := range map[string]string{
-		"<<: *keyed, use: [slow]":             "the route a loses the auth of the shared setting keyed",
-		"<<: [*slow, *keyed]":                 "loses the auth of the shared setting keyed",
-		"<<: *nested":                         "loses the auth of the shared setting keyed",
-		"<<: *admin, use: [reader]":           "loses the auth.scopes of the shared setting admin",
-		"<<: *office, use: [anywhere]":        "loses the allow of the shared setting office",
-		"<<: *scoped, auth: {require: [key]}": "loses the auth.scopes on line 15",
-		"<<: *tied, match: {path: /a}":        "loses the match.listeners on line 16",
-
-		"<<: *keyed":                                           "",
-		"<<: *keyed, use: [keyed, slow]":                       "",
-		"<<: *keyed, use: [admin]":                             "",
-		"<<: *slow, use: [keyed]":                              "",
-		"<<: *office, use: [slow], allow: [10.0.0.2]":          "",
-		"<<: *scoped, auth: {require: [key], scopes: [write]}": "",
-	} {
-		folder{"main.yaml": main + "routes: [{name: a, pool: p, " + keys + "}]"}.expectWarning(t, want)
-	}
-}
-
-func TestFilesThatAPatternMisses(t *testing.T) {
-	const none = "routes: []"
-	for _, c := range []struct {
-		files folder
-		want  string
-	}{
-		{folder{"teams/b/routes.yaml": none}, "teams/b/routes.yaml is not included"},
-		{folder{"teams/b/prod/routes.yml": none}, "teams/b/prod/routes.yml is not included"},
-		{folder{"teams/b.yml": none, "teams/c.yml": none}, "teams/b.yml, teams/c.yml are not included"},
-		{files: folder{"teams/..data/a.yaml": none, "teams/b/.old.yaml": none, "teams/b/notes.txt": none}},
-		{files: folder{"teams/b/routes.yaml": none, "main.yaml": doorBase + "include: [teams/*.yaml, teams/*/*.yaml]"}},
-		{files: folder{
-			"teams/b.yml":       "10.0.0.1",
-			"teams/b/deny.yaml": "10.0.0.2",
-			"teams/b.yaml":      "routes: [{name: b, match: {path: /b}, pool: p, allow: ['file:teams/b.yml'], deny: ['file:./teams/b/deny.yaml']}]",
-		}},
-	} {
-		f := folder{"main.yaml": doorMain, "teams/a.yaml": routeA}
-		maps.Copy(f, c.files)
-		f.expectWarning(t, c.want)
-	}
-
-	// A broken link must not end the search, and the target of an included link counts as included.
-	t.Chdir(t.TempDir())
-	folder{"main.yaml": doorMain, "teams/b/own.yaml": routeA, "teams/c/routes.yaml": none}.mustLoad(t)
-	if err := errors.Join(os.Symlink("missing", "teams/a"), os.Symlink("b/own.yaml", "teams/b.yaml")); err != nil {
-		t.Fatal(err)
-	}
-	if got := (folder{}).mustLoad(t).AccessWarnings().Error(); !strings.Contains(got, "include: teams/c/routes.yaml is not included") {
-		t.Errorf("the warnings are %q", got)
 	}
 }

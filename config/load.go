@@ -85,7 +85,6 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
 	}
-	maps.Copy(c.source.emptyGuards, p.warnings)
 	return &c, faults
 }
 

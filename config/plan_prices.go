@@ -127,16 +127,3 @@ func (c *Config) warnOfShiftedQuotas(warn func(path, format string, args ...any)
 		}
 	}
 }
-
-// warnOfUnbilledFees finds the fees of plans that callers have without being customers.
-func (c *Config) warnOfUnbilledFees(warn func(path, format string, args ...any)) {
-	hasFee := func(name string) bool {
-		return slices.ContainsFunc(c.Plans, func(p Plan) bool { return p.Name == name && p.Fee != nil })
-	}
-	for i := range c.Routes {
-		if a := c.Routes[i].Auth; a != nil && hasFee(a.DefaultPlan) {
-			warn(fmt.Sprintf("routes[%d].auth.default_plan", i),
-				"the fee is charged only to customers explicitly assigned the plan %s: create those customers, or choose a plan without a fee", a.DefaultPlan)
-		}
-	}
-}

@@ -170,7 +170,6 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 	for i := range c.Plans {
 		warnOfPolicies(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
 	}
-	c.warnOfUnbilledFees(warn)
 	c.warnOfRequestsReportedTwice(warn)
 	c.warnOfShiftedQuotas(warn)
 	for i, text := range c.PolicyBillingWarnings() {

@@ -260,7 +260,7 @@ func TestProtectedRouteThatMovesToAnotherHost(t *testing.T) {
 	} {
 		loadGuardedTeam(t)
 		before := site(admin("a.test")).mustLoad(t)
-		all, suspect := site(routes).mustLoad(t).OpenedSince(before)
+		all, suspect := site(routes).mustLoad(t).exposedSince(before)
 		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) || suspect != nil {
 			t.Errorf("%s: got %v and %v", routes, all, suspect)
 		}
@@ -275,7 +275,7 @@ func TestEndOfMaintenanceOpensNothing(t *testing.T) {
 			"teams/0.yaml": "routes: [{name: maintenance, match: {" + match + "}, respond: {status: 503}}]",
 			"teams/z.yaml": strings.Replace(added, "{name: new, match: {path: /new}, pool: p}, ", "", 1),
 		}.mustLoad(t)
-		all, suspect := folder{"teams/0.yaml": "-", "teams/z.yaml": added}.mustLoad(t).OpenedSince(during)
+		all, suspect := folder{"teams/0.yaml": "-", "teams/z.yaml": added}.mustLoad(t).exposedSince(during)
 		if (all != nil) != opens || (suspect != nil) != opens {
 			t.Errorf("%s: got %v and %v", match, all, suspect)
 		}
@@ -289,7 +289,7 @@ func TestProtectedRouteMayReplaceItsMaintenancePage(t *testing.T) {
 	}
 	during := folder{"teams/a.yaml": "routes: [{name: down, match: {path: '/staff/*'}, respond: {status: 503}}]"}.mustLoad(t)
 	after := folder{"teams/a.yaml": "routes: [{name: staff, match: {path: '/staff/*'}, pool: p, allow: [10.0.0.1]}]"}.mustLoad(t)
-	if all, _ := after.OpenedSince(during); all != nil {
+	if all, _ := after.exposedSince(during); all != nil {
 		t.Errorf("got %v", all)
 	}
 }
@@ -301,20 +301,20 @@ func TestMaintenancePageHidesNoMoveToAnotherPool(t *testing.T) {
 		"teams/0.yaml": "routes: [{name: down, respond: {status: 503}}]",
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a}, pool: p, allow: [10.0.0.1]}]",
 	}.mustLoad(t)
-	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoad(t).OpenedSince(during)
+	all, _ := folder{"teams/z.yaml": "routes: [{name: rest, pool: green}]"}.mustLoad(t).exposedSince(during)
 	if !strings.Contains(all.Error(), "no longer use the same pool") {
 		t.Errorf("got %v", all)
 	}
 }
 
-func TestOpenedSinceAtOtherListeners(t *testing.T) {
+func TestExposuresAtOtherListeners(t *testing.T) {
 	loadGuardedTeam(t)
 	tied := folder{
 		"main.yaml":    withListener("address: ':8001'"),
 		"teams/a.yaml": "routes: [{name: a, match: {path: /a, listeners: [web]}, pool: p}]",
 	}.mustLoad(t)
 	for text, want := range map[string]string{routeA: "lost its listeners", "-": "through the route rest"} {
-		if all, _ := (folder{"teams/a.yaml": text}).mustLoad(t).OpenedSince(tied); !strings.Contains(all.Error(), want) {
+		if all, _ := (folder{"teams/a.yaml": text}).mustLoad(t).exposedSince(tied); !strings.Contains(all.Error(), want) {
 			t.Errorf("got %v, want %q", all, want)
 		}
 	}
@@ -326,7 +326,7 @@ func TestRemovalBeforeAnEqualGuardOpensNothing(t *testing.T) {
 		"teams/a.yaml": "routes: [{name: a, match: {path: /admin/a}, pool: p, allow: [10.0.0.1]}]",
 		"teams/b.yaml": "routes: [{name: b, match: {path: '/admin/*'}, pool: p, allow: [10.0.0.1]}]",
 	}.mustLoad(t)
-	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); all != nil {
+	if all, _ := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); all != nil {
 		t.Error(all)
 	}
 }

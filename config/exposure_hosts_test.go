@@ -101,10 +101,10 @@ func TestNewHostThatReachesAProtectedPath(t *testing.T) {
 		}
 		before := with(c.before)
 		after := with(c.after)
-		if lasting, _ := after.OpenedSince(after); lasting != nil {
+		if lasting, _ := after.exposedSince(after); lasting != nil {
 			t.Errorf("%s: no reload can clear %v", name, lasting)
 		}
-		all, suspect := after.OpenedSince(before)
+		all, suspect := after.exposedSince(before)
 		if !slices.EqualFunc(all, strings.FieldsFunc(c.want, func(r rune) bool { return r == '\n' }), says) || suspect != nil {
 			t.Errorf("%s: got %v and %v", name, all, suspect)
 		}
@@ -120,7 +120,7 @@ func TestNewHostAmongManySitesOnOnePool(t *testing.T) {
 	t.Chdir(t.TempDir())
 	before := folder{"main.yaml": doorMain, "teams/a.yaml": "routes:\n" + sites.String()}.mustLoad(t)
 	after := folder{"teams/b.yaml": "routes: [{name: new, match: {hosts: [new.test]}, pool: p}]"}.mustLoad(t)
-	if all, _ := after.OpenedSince(before); len(all) != 1 || !strings.Contains(all.Error(), "on new.test") {
+	if all, _ := after.exposedSince(before); len(all) != 1 || !strings.Contains(all.Error(), "on new.test") {
 		t.Errorf("got %v", all)
 	}
 }
@@ -138,7 +138,7 @@ func TestProtectedRouteThatIsRenamedAndMovedWithoutItsGuard(t *testing.T) {
 			"main.yaml":    withGreenPool(doorMain),
 			"teams/a.yaml": "routes: [{name: admin, match: {path: '/admin/*'}, pool: p, allow: [10.0.0.1]}]",
 		}.mustLoad(t)
-		all, _ := folder{"teams/a.yaml": "routes: [{name: console, pool: green, " + keys + "}]"}.mustLoad(t).OpenedSince(before)
+		all, _ := folder{"teams/a.yaml": "routes: [{name: console, pool: green, " + keys + "}]"}.mustLoad(t).exposedSince(before)
 		if !strings.Contains(all.Error(), want) || (want == "") != (all == nil) {
 			t.Errorf("%s: got %v", keys, all)
 		}
@@ -173,7 +173,7 @@ func TestRefusalForAllHostsThatIsNarrowedOrRemoved(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": "routes: [" + staff + closed("") + sites + "]"}.mustLoad(t)
-		all, _ := folder{"teams/a.yaml": "routes: [" + staff + refusal + sites + "]"}.mustLoad(t).OpenedSince(before)
+		all, _ := folder{"teams/a.yaml": "routes: [" + staff + refusal + sites + "]"}.mustLoad(t).exposedSince(before)
 		if !slices.EqualFunc(all, want, says) {
 			t.Errorf("%s: got %v", refusal, all)
 		}
@@ -188,7 +188,7 @@ func TestNewHostNamesEachProtectedPath(t *testing.T) {
 		return folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + guards + "{name: site, match: {hosts: [" + hosts + "]}, pool: p}]"}.mustLoad(t)
 	}
 	before := with("a.test")
-	all, _ := with("a.test, b.test").OpenedSince(before)
+	all, _ := with("a.test, b.test").exposedSince(before)
 	if !strings.Contains(all.Error(), "/staff/example on b.test") || !strings.Contains(all.Error(), "/metrics on b.test") {
 		t.Errorf("got %v", all)
 	}
@@ -205,7 +205,7 @@ func TestTooManyRoutesToLookForAliases(t *testing.T) {
 	}
 	t.Chdir(t.TempDir())
 	before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": sites("p")}.mustLoad(t)
-	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).OpenedSince(before)
+	all, _ := folder{"teams/a.yaml": sites("green")}.mustLoad(t).exposedSince(before)
 	if len(all) != 1 || !strings.Contains(all.Error(), "too many routes to check them all") {
 		t.Errorf("got %v", all)
 	}
@@ -223,7 +223,7 @@ func TestNewRouteThatSkipsAPolicy(t *testing.T) {
 	reader := strings.NewReplacer("name: lab", "name: alias", "'}", "', methods: [GET]}").Replace(lab)
 	for _, routes := range []string{lab + alias, reader + lab} {
 		for limited, want := range map[string][]string{"lab": {"policy monthly"}, "lab, alias": nil} {
-			if all, _ := with(routes, limited).OpenedSince(before); !slices.EqualFunc(all, want, says) {
+			if all, _ := with(routes, limited).exposedSince(before); !slices.EqualFunc(all, want, says) {
 				t.Errorf("%s with a policy for %s: got %v", routes, limited, all)
 			}
 		}
@@ -254,7 +254,7 @@ func TestEditThatLiftsThePolicyOfAPublicRoute(t *testing.T) {
 		part("bulk", "/d/bulk/*") + data + replace(site, "site", "web"): "",
 		data + part("news", "/news/*") + site:                           "",
 	} {
-		all, _ := with(routes).OpenedSince(before)
+		all, _ := with(routes).exposedSince(before)
 		all = slices.DeleteFunc(all, func(f Fault) bool { return says(f, "policy few") }) // One case moves that route.
 		if !strings.Contains(all.Error(), example) || len(all) != min(len(example), 1) {
 			t.Errorf("%s: got %v", routes, all)

@@ -29,7 +29,7 @@ func TestRemovalOfATiedRoute(t *testing.T) {
 			"teams/a.yaml": "routes: [{name: a, match: {path: '/a/*', listeners: [" + c.tiedTo + "]}, pool: p}]",
 			"teams/z.yaml": "routes: [{name: rest, match: {path: '" + c.rest + "'}, pool: p}]",
 		}.mustLoad(t)
-		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); (suspect != nil) != c.opens {
+		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); (suspect != nil) != c.opens {
 			t.Errorf("%+v: got %v", c, suspect)
 		}
 	}
@@ -51,7 +51,7 @@ func TestDeletedFileOfAGuard(t *testing.T) {
 			"teams/a.yaml": "routes: [{name: a, pool: p, " + c.guard + "}]",
 			"teams/z.yaml": "routes: [{name: rest, match: {" + c.rest + "}, pool: p}]",
 		}.mustLoad(t)
-		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); len(suspect) != 1 {
+		if _, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); len(suspect) != 1 {
 			t.Errorf("%+v: got %v", c, suspect)
 		}
 	}
@@ -73,7 +73,7 @@ func TestDeletedFileBesideOtherHostsAndRewrites(t *testing.T) {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + c.deleted + "]", "teams/z.yaml": "routes: [" + c.before + "]"}.mustLoad(t)
 		after := folder{"teams/a.yaml": "-", "teams/z.yaml": "routes: [" + c.before + c.after + "]"}.mustLoad(t)
-		if _, suspect := after.OpenedSince(before); (suspect != nil) != c.isRefused {
+		if _, suspect := after.exposedSince(before); (suspect != nil) != c.isRefused {
 			t.Errorf("%+v: got %v", c, suspect)
 		}
 	}
@@ -94,7 +94,7 @@ func TestLimitThatIsLostWithItsRoute(t *testing.T) {
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": doorMain, "teams/a.yaml": c.own, "teams/z.yaml": c.others}.mustLoad(t)
-		all, suspect := folder{"teams/a.yaml": c.edited}.mustLoad(t).OpenedSince(before)
+		all, suspect := folder{"teams/a.yaml": c.edited}.mustLoad(t).exposedSince(before)
 		if !strings.Contains(all.Error(), c.want) || len(all) != min(len(c.want), 1) || (suspect != nil) != c.isRefused {
 			t.Errorf("%+v: got %v and %v", c, all, suspect)
 		}
@@ -106,7 +106,7 @@ func TestProtectedHostBesideManyRoutes(t *testing.T) {
 	const staff = "routes: [{name: staff, match: {hosts: [staff.test], methods: [GET, POST, PUT]}, pool: p, allow: [10.0.0.1]}]"
 	public := "routes:\n" + numberedRoutes(10_000, "{name: r#, match: {hosts: [www.test], path: '/api/v1/r#/*'}, pool: p}")
 	before := folder{"main.yaml": withListener("address: ':1'"), "teams/a.yaml": staff, "teams/b.yaml": public}.mustLoad(t)
-	if all, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).OpenedSince(before); all != nil || suspect != nil {
+	if all, suspect := (folder{"teams/a.yaml": "-"}).mustLoad(t).exposedSince(before); all != nil || suspect != nil {
 		t.Errorf("got %v and %v", all, suspect)
 	}
 }
@@ -189,7 +189,7 @@ func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
 	} {
 		loadGuardedTeam(t)
 		before := folder{"teams/b.yaml": fmt.Sprintf(text, ", routes: [rest]")}.mustLoad(t)
-		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
+		if all, _ := (folder{"teams/b.yaml": fmt.Sprintf(text, "")}).mustLoad(t).exposedSince(before); !strings.Contains(all.Error(), want) || len(all) != min(len(want), 1) {
 			t.Errorf("got %v, want %q", all, want)
 		}
 	}
@@ -198,7 +198,7 @@ func TestPolicyOrPlanThatLosesItsRoutes(t *testing.T) {
 func TestListenerThatLosesItsList(t *testing.T) {
 	loadGuardedTeam(t)
 	before := folder{"main.yaml": withListener("address: ':1', allow: [10.0.0.0/8]")}.mustLoad(t)
-	all, _ := folder{"main.yaml": withListener("address: ':1'")}.mustLoad(t).OpenedSince(before)
+	all, _ := folder{"main.yaml": withListener("address: ':1'")}.mustLoad(t).exposedSince(before)
 	if !strings.Contains(all.Error(), "the listener other has lost") {
 		t.Errorf("got %v", all)
 	}
@@ -208,7 +208,7 @@ func TestSharedAuthBecomesOptional(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const main = doorBase + "route_settings: {s: {auth: {require: [key]}}}\nroutes: [{name: a, pool: p, use: s}]"
 	before := folder{"main.yaml": main}.mustLoad(t)
-	all, suspect := folder{"main.yaml": strings.Replace(main, "[key]", "[key], optional: true", 1)}.mustLoad(t).OpenedSince(before)
+	all, suspect := folder{"main.yaml": strings.Replace(main, "[key]", "[key], optional: true", 1)}.mustLoad(t).exposedSince(before)
 	if !strings.Contains(all.Error(), "auth.optional is now true") || suspect != nil {
 		t.Errorf("got %v and %v, want only a warning", all, suspect)
 	}
@@ -283,7 +283,7 @@ func TestMoveToAnotherPoolFileByFile(t *testing.T) {
 		}
 		before := on("p", "p")
 		for after, want := range map[*Config]string{on("green", "p"): want, on("p", "green"): want, on("green", "green"): ""} {
-			if all, _ := after.OpenedSince(before); !strings.Contains(all.Error(), want) || want == "" && all != nil {
+			if all, _ := after.exposedSince(before); !strings.Contains(all.Error(), want) || want == "" && all != nil {
 				t.Errorf("%s: got %v, want %q", keys, all, want)
 			}
 		}
@@ -303,7 +303,7 @@ func TestMoveToAnotherPoolWithOtherEdits(t *testing.T) {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": main, "teams/a.yaml": guarded, "teams/z.yaml": "routes: [{name: rest, pool: p}]"}.mustLoad(t)
 		after := folder{"teams/z.yaml": rest}.mustLoad(t)
-		if all, _ := after.OpenedSince(before); (all != nil) != warns {
+		if all, _ := after.exposedSince(before); (all != nil) != warns {
 			t.Errorf("%s: got %v", rest, all)
 		}
 		if got := after.AccessWarnings().Error(); strings.Contains(got, "no request reaches") {
@@ -327,7 +327,7 @@ func TestRenamingRoutesIsNoMoveToAnotherPool(t *testing.T) {
 	before := folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": fmt.Sprintf(routes, "r1", "r2", "r3")}.mustLoad(t)
 	for _, names := range [][]any{{"read", "write", "rest"}, {"r2", "r1", "r3"}} {
 		after := folder{"teams/a.yaml": fmt.Sprintf(routes, names...)}.mustLoad(t)
-		if all, _ := after.OpenedSince(before); all != nil {
+		if all, _ := after.exposedSince(before); all != nil {
 			t.Errorf("with the names %v: got %v", names, all)
 		}
 	}
@@ -338,7 +338,7 @@ func TestMoveToAnotherPoolBehindForwardAuth(t *testing.T) {
 	const routes = "routes: [{name: a, match: {path: /a}, pool: p, auth: {require: [key]}}, {name: rest, pool: %s}]"
 	main := withGreenPool(strings.Replace(doorMain, "name: web,", "name: web, decide: nginx,", 1)) + "trusted_proxies: [10.0.0.0/8]"
 	before := folder{"main.yaml": main, "teams/a.yaml": fmt.Sprintf(routes, "p")}.mustLoad(t)
-	if all, _ := (folder{"teams/a.yaml": fmt.Sprintf(routes, "green")}).mustLoad(t).OpenedSince(before); all != nil {
+	if all, _ := (folder{"teams/a.yaml": fmt.Sprintf(routes, "green")}).mustLoad(t).exposedSince(before); all != nil {
 		t.Errorf("got %v", all)
 	}
 }
@@ -357,10 +357,10 @@ func TestMoveOfManyRoutesToAnotherPool(t *testing.T) {
 		return folder{"main.yaml": withGreenPool(doorMain), "teams/a.yaml": text.String()}.mustLoad(t)
 	}
 	before := on("p", "p")
-	if all, _ := on("p", "green").OpenedSince(before); all != nil { // No public route overlaps a protected one.
+	if all, _ := on("p", "green").exposedSince(before); all != nil { // No public route overlaps a protected one.
 		t.Errorf("halfway through the move: got %v", all)
 	}
-	if all, _ := on("green", "green").OpenedSince(before); all != nil {
+	if all, _ := on("green", "green").exposedSince(before); all != nil {
 		t.Errorf("after the move: got %v", all)
 	}
 }
@@ -373,15 +373,15 @@ func TestInternalPathBehindARewrite(t *testing.T) {
 		t.Chdir(t.TempDir())
 		main := withGreenPool(withListener("address: '127.0.0.1:1'"))
 		before := folder{"main.yaml": main, opsFile: ops, "teams/m.yaml": canary}.mustLoad(t)
-		all, _ := folder{"teams/m.yaml": fmt.Sprintf(api, "pool: green")}.mustLoad(t).OpenedSince(before)
+		all, _ := folder{"teams/m.yaml": fmt.Sprintf(api, "pool: green")}.mustLoad(t).exposedSince(before)
 		if !strings.Contains(all.Error(), "the route api can now reach the application's /metrics") {
 			t.Errorf("%s, after the rollout: got %v", opsFile, all)
 		}
-		_, suspect := folder{"teams/m.yaml": canary, opsFile: "-"}.mustLoad(t).OpenedSince(before)
+		_, suspect := folder{"teams/m.yaml": canary, opsFile: "-"}.mustLoad(t).exposedSince(before)
 		if !strings.Contains(suspect.Error(), "removed route metrics (for example, GET /v1/metrics") {
 			t.Errorf("%s, after its deletion: got %v", opsFile, suspect)
 		}
-		if all, _ = (folder{opsFile: strings.Replace(ops, "name: metrics", "name: ops", 1)}).mustLoad(t).OpenedSince(before); all != nil {
+		if all, _ = (folder{opsFile: strings.Replace(ops, "name: metrics", "name: ops", 1)}).mustLoad(t).exposedSince(before); all != nil {
 			t.Errorf("%s, after a rename: got %v", opsFile, all)
 		}
 	}
@@ -397,7 +397,7 @@ func TestRemovalOfManyRoutesBehindRewrites(t *testing.T) {
 		"teams/b.yaml": "routes:\n" + numberedRoutes(1000, rewriting),
 		"teams/c.yaml": "routes: [{name: last, match: {path: '/v2/i1000/*'}, rewrite: {strip_prefix: /v2}, pool: p}]",
 	}.mustLoad(t)
-	_, suspect := folder{"teams/a.yaml": "-"}.mustLoad(t).OpenedSince(before)
+	_, suspect := folder{"teams/a.yaml": "-"}.mustLoad(t).exposedSince(before)
 	if !strings.Contains(suspect.Error(), "removed route i1000 (for example, GET /v2/i1000/ops/example") {
 		t.Errorf("got %v", suspect)
 	}

@@ -18,9 +18,6 @@ type Exposure struct {
 	// remark that the list is incomplete.
 	Kind, Name string
 	Message    string
-
-	// StillLimited says that the requests have lost a policy, but keep another one that counts them in the same way.
-	StillLimited bool
 }
 
 // ExposedSince returns the protections of previous that c lacks. Neither Config may have stored changes.
@@ -169,7 +166,7 @@ func (e *edit) findInCutRoutes(isReported map[string]bool) {
 	}
 }
 
-// findInListeners reports the listeners that have lost an address list.
+// findInListeners reports the listeners that have lost an address list, or no longer require client certificates.
 func (e *edit) findInListeners() {
 	for i := range e.was.Listeners {
 		was := &e.was.Listeners[i]
@@ -178,8 +175,12 @@ func (e *edit) findInListeners() {
 			continue
 		}
 		now := &e.now.Listeners[at]
+		listener := Exposure{Kind: "listener", Name: was.Name}
 		if was.Allow != nil && now.Allow == nil || was.Deny != nil && now.Deny == nil {
-			e.add(Exposure{Kind: "listener", Name: was.Name}, "", "the listener "+was.Name+" has lost its allow or deny list")
+			e.add(listener, "", "the listener "+was.Name+" has lost its allow or deny list")
+		}
+		if e.was.requiresCertificates(was) && !e.now.requiresCertificates(now) {
+			e.add(listener, "", "the listener "+was.Name+" no longer requires client certificates")
 		}
 	}
 }

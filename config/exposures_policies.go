@@ -25,14 +25,13 @@ func (r reach) has(route string) bool { return r.isEverywhere || r.routes[route]
 // A new policy that counts the same thing takes the place of an old one, as it does after a rename.
 func (e *edit) findInPolicies() {
 	previous := namesOf(e.was.Policies, func(p *Policy) string { return p.Name })
-	byName, byKind, newByKind := map[string]reach{}, map[string]reach{}, map[string]reach{}
+	byName, newByKind := map[string]reach{}, map[string]reach{}
 	for i := range e.now.Policies {
 		p := &e.now.Policies[i]
 		if p.Mode != "enforce" {
 			continue
 		}
 		byName[p.Name] = reach{}.with(p)
-		byKind[p.kind()] = byKind[p.kind()].with(p)
 		if !previous.has(p.Name) {
 			newByKind[p.kind()] = newByKind[p.kind()].with(p)
 		}
@@ -41,13 +40,13 @@ func (e *edit) findInPolicies() {
 	current := routes.ByName()
 	for i := range e.was.Policies {
 		p := &e.was.Policies[i]
-		own, successors, similar := byName[p.Name], newByKind[p.kind()], byKind[p.kind()]
+		own, successors := byName[p.Name], newByKind[p.kind()]
 		if p.Mode != "enforce" || own.isEverywhere || successors.isEverywhere {
 			continue
 		}
 		file, _ := e.was.source.fileOf("policies", i)
 		if len(p.Routes) == 0 && own.routes == nil && successors.routes == nil {
-			e.add(Exposure{Kind: "policy", Name: p.Name, StillLimited: similar.isEverywhere}, file, "the policy "+p.Name+" no longer limits requests")
+			e.add(Exposure{Kind: "policy", Name: p.Name}, file, "the policy "+p.Name+" no longer limits requests")
 			continue
 		}
 		lost := slices.DeleteFunc(e.was.routesLimitedBy(p), func(name string) bool {
@@ -55,8 +54,7 @@ func (e *edit) findInPolicies() {
 			return !exists || routes.Routes[j].TurnsAway() || own.has(name) || successors.has(name)
 		})
 		if len(lost) > 0 {
-			stillLimited := !slices.ContainsFunc(lost, func(name string) bool { return !similar.has(name) })
-			e.add(Exposure{Kind: "policy", Name: p.Name, StillLimited: stillLimited}, file, "the policy "+p.Name+" no longer limits "+nameRoutes(lost))
+			e.add(Exposure{Kind: "policy", Name: p.Name}, file, "the policy "+p.Name+" no longer limits "+nameRoutes(lost))
 		}
 	}
 }

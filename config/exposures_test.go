@@ -1,6 +1,7 @@
 package config
 
 import (
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -54,13 +55,14 @@ func TestPoliciesThatNoLongerLimit(t *testing.T) {
 		before, after string
 		want          []Exposure
 	}{
-		"it is removed":       {everywhere, "", []Exposure{{"policy", "all", "the policy all no longer limits requests", false}}},
-		"it only counts":      {onLogin, policy("few", "routes: [login], mode: shadow"), []Exposure{{"policy", "few", "the policy few no longer limits the route login", false}}},
-		"it is narrowed":      {everywhere, policy("all", "routes: [login]"), []Exposure{{"policy", "all", "the policy all no longer limits the route rest", false}}},
-		"a similar one stays": {everywhere + onLogin, everywhere, []Exposure{{"policy", "few", "the policy few no longer limits the route login", true}}},
-		"it is renamed":       {onLogin, policy("logins", "routes: [login]"), nil},
-		"it is widened":       {onLogin, policy("few", ""), nil},
-		"it never limited":    {policy("trial", "mode: shadow"), "", nil},
+		"it is removed":         {everywhere, "", []Exposure{{"policy", "all", "the policy all no longer limits requests"}}},
+		"it only counts":        {onLogin, policy("few", "routes: [login], mode: shadow"), []Exposure{{"policy", "few", "the policy few no longer limits the route login"}}},
+		"it is narrowed":        {everywhere, policy("all", "routes: [login]"), []Exposure{{"policy", "all", "the policy all no longer limits the route rest"}}},
+		"a similar one stays":   {everywhere + onLogin, everywhere, []Exposure{{"policy", "few", "the policy few no longer limits the route login"}}},
+		"a narrower one is new": {everywhere, policy("search", `when: 'request.path == "/search"'`), []Exposure{{"policy", "all", "the policy all no longer limits requests"}}},
+		"it is renamed":         {onLogin, policy("logins", "routes: [login]"), nil},
+		"it is widened":         {onLogin, policy("few", ""), nil},
+		"it never limited":      {policy("trial", "mode: shadow"), "", nil},
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": routes + "policies: [" + c.before + "]"}.mustLoad(t)
@@ -93,4 +95,80 @@ func TestLongListOfExposuresIsCut(t *testing.T) {
 	if got := faultsOf(all); len(all) != 30 || len(got) != maxListed+1 || got[maxListed].Message != "only 20 of 30 exposures are listed" {
 		t.Errorf("got %v", got)
 	}
+}
+
+func TestGuardsThatARouteLoses(t *testing.T) {
+	const token = "pool: p, auth: {require: [forward], " + service
+	for _, c := range []struct{ before, after, want string }{
+		{"pool: p, match: {listeners: [other]}", "pool: p, match: {listeners: [other, web]}", "because web now serves it"},
+		{"pool: p, match: {listeners: [other]}", "pool: p, match: {listeners: [web]}", "because web now serves it"},
+		{"pool: p, match: {listeners: [web]}", "pool: p, match: {listeners: [other, web]}", ""},
+		{"respond: {status: 403}", "pool: p", "has lost its refusal"},
+		{"respond: {status: 403}", "pool: p, allow: [10.0.0.1]", ""},
+		{"respond: {status: 503}", "pool: p", ""},
+		{token + ", unknown_customer: deny}", token + "}", "its refusal of unknown customers"},
+		{token + ", default_plan: free}", token + "}", "its default plan"},
+		{token + ", default_plan: free}", token + ", unknown_customer: deny}", ""},
+		{token + ", optional: true, anonymous_plan: free}", token + ", optional: true}", "its plan for anonymous clients"},
+		{"pool: p, allow: [10.0.0.1]", "redirect: {to: /new}", ""},
+	} {
+		t.Chdir(t.TempDir())
+		with := func(keys string) *Config {
+			return folder{"main.yaml": withListener("address: '127.0.0.1:1'") + "plans: [{name: free}]", "teams/a.yaml": "routes: [{name: a, " + keys + "}]"}.mustLoad(t)
+		}
+		before := with(c.before)
+		if got := faultsOf(with(c.after).ExposedSince(before)); !strings.Contains(got.Error(), c.want) || len(got) != min(len(c.want), 1) {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestListenerThatStopsRequiringCertificates(t *testing.T) {
+	with := func(mode string) *Config {
+		c := mustParse(t, openRoute)
+		c.Listeners[0].TLS = true
+		c.TLS.ClientAuth.Mode = mode
+		return c
+	}
+	if got := with("request").ExposedSince(with("require")); len(got) != 1 || got[0].Kind != "listener" {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestConfigsThatWereNotLoaded(t *testing.T) {
+	page := &Config{Routes: []Route{{Name: "down", Respond: &Respond{Status: 503}}}}
+	if files, pages := new(Config).ProtectedFiles(), page.PagesAddedSince(new(Config)); files != nil || !slices.Equal(pages, []string{"down"}) {
+		t.Errorf("got %v and %v", files, pages)
+	}
+	loaded := mustParse(t, openRoute)
+	edited := *loaded
+	edited.Routes = slices.Concat(loaded.Routes, page.Routes)
+	if len(loaded.ServersByRoute()) != 1 || len(edited.ServersByRoute()) != 2 {
+		t.Errorf("got %v and %v", loaded.ServersByRoute(), edited.ServersByRoute())
+	}
+}
+
+// The release d5005b3 wrote the copy for the files of loadGuardedTeam.
+func TestReleasedCopyOfFiles(t *testing.T) {
+	saved, err := os.ReadFile("testdata/included-d5005b3.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	whole := loadGuardedTeam(t)
+	now := folder{"teams/a.yaml": "-"}.mustLoad(t)
+	before, err := now.FromSaved(saved)
+	if err != nil || before.Hash() != whole.Hash() {
+		t.Fatalf("the copy differs from the original, with the error %v", err)
+	}
+	if _, suspect := now.OpenedSince(before); len(suspect) != 1 || len(now.GuardsLostSince(saved)) != 1 || whole.GuardsLostSince(saved) != nil {
+		t.Errorf("got %v and %v", suspect, now.GuardsLostSince(saved))
+	}
+	if repaired, err := now.Repaired(saved); err != nil || repaired.Hash() != whole.Hash() {
+		t.Errorf("the missing file is not restored, with the error %v", err)
+	}
+}
+
+// exposedSince returns what weir reports of an edit, and what node.refuse_vanished_files refuses.
+func (c *Config) exposedSince(previous *Config) (all, vanished Faults) {
+	return faultsOf(c.ExposedSince(previous)), c.ExposedByVanishedFiles(previous)
 }

@@ -15,24 +15,32 @@ import (
 
 // This file turns a configuration into the plain values that the packages routeset and exposure take.
 
-// routeSet returns c's routes, listeners and pools. Stored changes don't affect them.
+// routeSet returns c's routes, listeners and pools. Stored changes don't affect them, so copies of c share the result.
 func (c *Config) routeSet() *routeset.Set {
-	c.source.routesOnce.Do(func() {
-		routes := make([]routeset.Route, len(c.Routes))
-		for i := range c.Routes {
-			routes[i] = c.Routes[i].plain()
-		}
-		listeners := make([]routeset.Listener, len(c.Listeners))
-		for i := range c.Listeners {
-			listeners[i] = c.plainListener(&c.Listeners[i])
-		}
-		pools := make(map[string][]string, len(c.Pools))
-		for i := range c.Pools {
-			pools[c.Pools[i].Name] = c.Pools[i].servers()
-		}
-		c.source.routes = routeset.New(routes, listeners, pools)
-	})
+	if c.source == nil { // It was not loaded from a text.
+		return c.newRouteSet()
+	}
+	c.source.routesOnce.Do(func() { c.source.routes = c.newRouteSet() })
+	if len(c.source.routes.Routes) != len(c.Routes) { // A caller has edited its copy.
+		return c.newRouteSet()
+	}
 	return c.source.routes
+}
+
+func (c *Config) newRouteSet() *routeset.Set {
+	routes := make([]routeset.Route, len(c.Routes))
+	for i := range c.Routes {
+		routes[i] = c.Routes[i].plain()
+	}
+	listeners := make([]routeset.Listener, len(c.Listeners))
+	for i := range c.Listeners {
+		listeners[i] = c.plainListener(&c.Listeners[i])
+	}
+	pools := make(map[string][]string, len(c.Pools))
+	for i := range c.Pools {
+		pools[c.Pools[i].Name] = c.Pools[i].servers()
+	}
+	return routeset.New(routes, listeners, pools)
 }
 
 // forExposures returns what the search for exposures needs of the files.
@@ -45,8 +53,8 @@ func (c *Config) forExposures() *exposure.Config {
 	return &exposure.Config{Set: c.routeSet(), Limits: c.limitsByRoute(isActive), PolicyKinds: kinds}
 }
 
-// kind returns a text that is equal for policies which count the same thing in the same mode.
-func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.Dimensions, p.Mode) }
+// kind returns a text that is equal for policies which count the same thing, under the same condition and in the same mode.
+func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.Dimensions, p.When, p.Mode) }
 
 // policyLimit begins the text of a policy in [routeset.Limits].
 const policyLimit = "policy "
@@ -152,7 +160,7 @@ func (a *RouteAuth) plain() *routeset.Auth {
 func (c *Config) plainListener(l *Listener) routeset.Listener {
 	address, _ := netip.ParseAddrPort(l.Address)
 	isEverywhere := strings.HasPrefix(l.Address, ":") || address.Addr().IsUnspecified()
-	isGuarded := l.Allow != nil || l.TLS && c.TLS.ClientAuth.Mode == "require"
+	isGuarded := l.Allow != nil || c.requiresCertificates(l)
 	servesAll := l.Decide == "" && !l.RedirectHTTPS
 	return routeset.Listener{
 		Name:          l.Name,
@@ -162,6 +170,10 @@ func (c *Config) plainListener(l *Listener) routeset.Listener {
 		IsOpenToAll:   isEverywhere && !isGuarded && servesAll,
 		IsLocal:       address.Addr().IsLoopback() && l.Decide == "" && len(c.TrustedProxies) == 0,
 	}
+}
+
+func (c *Config) requiresCertificates(l *Listener) bool {
+	return l.TLS && c.TLS.ClientAuth.Mode == "require"
 }
 
 // mayBeBehindProxy reports whether another HTTP proxy may end the TLS connections of a listener's clients.

@@ -148,7 +148,5 @@ func TestDefaultSiteMayCloseThePathThatEachSiteProtects(t *testing.T) {
 	const admin = "{name: admin, match: {hosts: [a.test, www.a.test], path: '/admin/*'}, pool: p, allow: [10.0.0.1]}, "
 	const site = "{name: site, match: {hosts: [a.test, www.a.test]}, pool: p}"
 	const rest = "routes: [{name: closed, match: {path: '/admin/*'}, respond: {status: 404}}, {name: rest, pool: p}]"
-	for routes, want := range map[string]string{admin + site: "", site: ""} {
-		folder{"main.yaml": doorBase + "include: ['teams/*.yaml']", "teams/a.yaml": "routes: [" + routes + "]", "teams/z.yaml": rest}.expectWarning(t, want)
-	}
+	folder{"main.yaml": doorMain, "teams/a.yaml": "routes: [" + admin + site + "]", "teams/z.yaml": rest}.expectWarning(t, "")
 }

@@ -154,9 +154,10 @@ func adminRequests(s *Snapshot) map[string][]string {
 
 var exampleRequest = regexp.MustCompile(`\(for example, (\S+) (\S+)(?: on (\S+))? at the listener (\w+)(, with the header X-Beta)?(?:, with a different Host header)?\)`)
 
-// checkExamples fails unless s forwards the example request of each message.
-func checkExamples(t *rapid.T, s *Snapshot, messages config.Faults) {
-	for _, example := range exampleRequest.FindAllStringSubmatch(messages.Error(), -1) {
+// checkExamples fails unless s forwards the example request of each message, and returns their number.
+func checkExamples(t *rapid.T, s *Snapshot, messages config.Faults) int {
+	examples := exampleRequest.FindAllStringSubmatch(messages.Error(), -1)
+	for _, example := range examples {
 		field := ""
 		if example[5] != "" {
 			field = "X-Beta: 1\r\n"
@@ -166,6 +167,7 @@ func checkExamples(t *rapid.T, s *Snapshot, messages config.Faults) {
 			t.Fatalf("the gateway doesn't forward %s", example[0])
 		}
 	}
+	return len(examples)
 }
 
 // doorEdit is a random edit, with the warnings about it.
@@ -231,10 +233,14 @@ func TestWarningsShowRealRequests(t *testing.T) {
 	t.Parallel()
 	g := New(Options{Hub: telemetry.NewHub(), Log: slog.New(slog.DiscardHandler)})
 	t.Cleanup(g.Close)
+	checked := 0
 	rapid.Check(t, func(t *rapid.T) {
-		s := drawDoorEdit(t, g, proxyListeners).after
-		checkExamples(t, s, s.Conf.AccessWarnings())
+		s := drawDoorEdit(t, g, proxyListeners).before
+		checked += checkExamples(t, s, s.Conf.AccessWarnings())
 	})
+	if checked == 0 {
+		t.Error("no warning had an example")
+	}
 }
 
 // With forward auth, another proxy chooses the servers. Any request that a protected route no longer keeps out is exposed.

@@ -38,7 +38,7 @@ type Snapshot struct {
 	Switches *switches.Set
 	Blocks   *blocklist.List // the gateway's, which changes without a new snapshot
 
-	router         *routing.Router            // It has Table.
+	router         *routing.Router            // Table is router.Table.
 	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
 
@@ -74,7 +74,7 @@ type Route struct {
 	FallsBack  [verdict.Reasons]bool
 
 	onlyDecides      bool                  // it has no target
-	routing          *routing.Route        // The router knows the route as this.
+	routing          *routing.Route        // This is the route's entry in the router.
 	limits           []int                 // See limitsByRoute.
 	ranges           *iprange.Filter       // nil: every address
 	newPathGuard     *routing.NewPathGuard // nil: only the client's path is judged

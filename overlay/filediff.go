@@ -18,13 +18,16 @@ const maxFileDiff = 200
 // DiffFiles compares two configurations. It matches routes, pools, policies, switches, plans and customers by name.
 func DiffFiles(old, conf *config.Config) []Difference {
 	all := diffFiles(newVersion(old, nil), newVersion(conf, nil), maxFileDiff)
+	for i, d := range all { // Viewers may read the history, so it also hides what only might be a secret.
+		all[i] = Difference{Path: d.Path, Old: config.Redact(d.Path, d.Old), New: config.Redact(d.Path, d.New)}
+	}
 	if len(all) > maxFileDiff {
 		all = append(all[:maxFileDiff:maxFileDiff], Difference{Path: "…", New: "additional differences are not listed"})
 	}
 	return all
 }
 
-// DiffReviews is DiffFiles without a bound. It compares variables and secrets by their references.
+// DiffReviews is DiffFiles without a bound, and hides only secrets. It compares variables and secrets by their references.
 func DiffReviews(old, next *config.Review) []Difference {
 	return diffFiles(newVersion(old.Config, old.References), newVersion(next.Config, next.References), math.MaxInt)
 }
@@ -232,7 +235,7 @@ func (f *fileDiff) compareLists(path string, was, now map[string][]value) {
 }
 
 func (f *fileDiff) add(path string, old, now any) {
-	f.all = append(f.all, Difference{Path: path, Old: config.Redact(path, old), New: config.Redact(path, now)})
+	f.all = append(f.all, Difference{Path: path, Old: old, New: now})
 }
 
 func isSingle(values []value) bool { return len(values[0].steps) == 0 }

@@ -1,4 +1,4 @@
-// Package routing decides which routes have a say in a request, beyond the first one that matches it.
+// Package routing decides which routes apply to a request, beyond the first one that matches it.
 //
 // A request may be another spelling of a guarded route's path, may ask for a path that only other listeners serve, or may be
 // rewritten to a path that another route protects. The gateway applies these rules to real requests. The search for exposures

@@ -36,7 +36,7 @@ func (r *Report) sections() (all []section) {
 		{title: "Counters that reset", lines: r.Resets},
 		{title: "Settings that need a restart", lines: r.Restart},
 		{title: "Changes", lines: changes, isDiff: true},
-		{title: "Compared by name only", lines: r.Unknown},
+		{title: "Values not available", lines: r.Unknown},
 	} {
 		if len(s.lines) > 0 {
 			all = append(all, s)

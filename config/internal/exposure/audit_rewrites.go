@@ -28,7 +28,7 @@ func (s *audit) checkRewrite(j int) {
 		if q, closedBy := s.findRewriteOnto(n, j); closedBy != nil {
 			advice := "set `judge: new_path` in the `rewrite` section of " + open.Name + " to refuse such requests, or " +
 				"`judge: client_path` to allow them"
-			if s.closerOfAll(j, neighbors) != nil {
+			if s.neighborBlockingAll(j, neighbors) != nil {
 				advice = adviceIfAllAreClosed(open, closedBy)
 			}
 			s.report(j, &s.now.Routes[closedBy.Route], closedBy.Lacks, q, advice)
@@ -59,7 +59,7 @@ func (s *audit) findRewriteOnto(n routing.Neighbor, j int) (_ probe, closedBy *r
 
 // checkJudged reports the route j if judge: new_path leaves it no requests.
 func (s *audit) checkJudged(j int, neighbors []routing.Neighbor) {
-	n := s.closerOfAll(j, neighbors)
+	n := s.neighborBlockingAll(j, neighbors)
 	if n == nil {
 		return
 	}
@@ -69,8 +69,8 @@ func (s *audit) checkJudged(j int, neighbors []routing.Neighbor) {
 	s.found = append(s.found, Exposure{Route: j, Guard: guard.Name, Message: message})
 }
 
-// closerOfAll returns a neighbor of the route j if judge: new_path refuses every request that the search can think of, or else nil.
-func (s *audit) closerOfAll(j int, neighbors []routing.Neighbor) (closedBy *routing.Neighbor) {
+// neighborBlockingAll returns a neighbor of the route j if judge: new_path refuses every probe, or else nil.
+func (s *audit) neighborBlockingAll(j int, neighbors []routing.Neighbor) (closedBy *routing.Neighbor) {
 	r := &s.now.Routes[j]
 	if neighbors == nil || r.HasOpaqueRegex() && r.EndpointPattern() == "/*" {
 		return nil

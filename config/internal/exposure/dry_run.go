@@ -116,14 +116,14 @@ func (d *dryRun) closedBy(i int, q probe) *routing.Neighbor {
 	if d.newPathGuards[i] == nil {
 		d.newPathGuards[i], _ = d.router.NewPathGuard(i, d.endpointPaths().Neighbors(i))
 	}
-	_, neighbor, _ := d.newPathGuards[i].Judge(&q, q.path) // An invalid path is nobody's.
+	_, neighbor, _ := d.newPathGuards[i].Judge(&q, q.path) // An invalid path matches no route.
 	return neighbor
 }
 
 // takes reports whether the route i gets q in its plain spelling, on one of its own listeners.
 func (d *dryRun) takes(i int, q probe) bool { return d.router.Table.Match(d.plainAt(i, q)) == i }
 
-// matches is takes without regard to earlier routes.
+// matches is like takes, but ignores earlier routes.
 func (d *dryRun) matches(i int, q probe) bool { return d.router.Table.Matches(i, d.plainAt(i, q)) }
 
 func (d *dryRun) plainAt(i int, q probe) *probe {

@@ -1,7 +1,9 @@
 package exposure
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"weir/config/internal/routeset"
 )
@@ -15,31 +17,64 @@ func (s *comparison) findLostGuards() {
 		if !exists || s.now.Routes[j].TurnsAway() {
 			continue
 		}
-		if lost := lostGuard(was, &s.now.Routes[j]); lost != "" {
+		now := &s.now.Routes[j]
+		if lost := cmp.Or(lostGuard(was, now), s.lostListeners(was, now)); lost != "" {
 			s.found = append(s.found, Exposure{Route: j, Guard: was.Name, Message: "the route " + was.Name + " has lost " + lost, IsLost: true})
 		}
 	}
 }
 
-// lostGuard names what a route no longer has, or returns "".
+// lostListeners says that a route which was tied to listeners now serves other clients too, or returns "".
+func (s *comparison) lostListeners(was, now *routeset.Route) string {
+	if was.Match.Listeners == nil {
+		return ""
+	}
+	if now.Match.Listeners == nil {
+		return "its listeners"
+	}
+	if s.was.IsPublic(was) {
+		return ""
+	}
+	for _, l := range s.was.Listeners { // New listeners don't count, because they may be old ones with other names.
+		if l.UsesRoutes && now.IsServedAt(l.Name) && !was.IsServedAt(l.Name) {
+			return "its restriction to the listeners " + strings.Join(was.Match.Listeners, ", ") + ", because " + l.Name + " now serves it"
+		}
+	}
+	return ""
+}
+
+// lostGuard names an access control that a route no longer has, or returns "".
 func lostGuard(was, now *routeset.Route) string {
+	isPermanentRefusal := was.OnlyRefuses() && !was.ReportsAnOutage()
 	switch {
+	case isPermanentRefusal && now.LetsThrough() && now.AdmitsAnyone():
+		return "its refusal, and forwards anybody's requests"
 	case was.Auth.RestrictsAnonymous() && now.Auth == nil:
 		return "its auth"
-	case was.Match.Listeners != nil && now.Match.Listeners == nil:
-		return "its listeners"
 	case was.Allow != nil && now.Allow == nil:
 		return "its allow list"
 	case was.Deny != nil && now.Deny == nil:
 		return "its deny list"
 	case was.Auth == nil || now.Auth == nil:
 		return ""
-	case !was.Auth.Optional && now.Auth.Optional:
+	}
+	return lostPartOfAuth(was.Auth, now.Auth)
+}
+
+func lostPartOfAuth(was, now *routeset.Auth) string {
+	switch {
+	case !was.Optional && now.Optional:
 		return "its auth requirement, because auth.optional is now true"
-	case len(was.Auth.Scopes) > 0 && len(now.Auth.Scopes) == 0:
+	case was.RestrictsAnonymous() && !now.RestrictsAnonymous():
+		return "its plan for anonymous clients"
+	case len(was.Scopes) > 0 && len(now.Scopes) == 0:
 		return "its scopes"
-	case slices.Contains(now.Auth.Require, "jwt") && dropsAClaim(was.Auth.Claims, now.Auth.Claims):
+	case slices.Contains(now.Require, "jwt") && dropsAClaim(was.Claims, now.Claims):
 		return "a required claim"
+	case was.DeniesUnknown && !now.DeniesUnknown:
+		return "its refusal of unknown customers"
+	case was.DefaultPlan != "" && now.DefaultPlan == "" && !now.DeniesUnknown:
+		return "its default plan"
 	}
 	return ""
 }

@@ -41,14 +41,14 @@ func (s *Set) Skips(r, guard *Route, l *Listener) bool {
 	if guard.IsServedAt(l.Name) {
 		return r.LackedGuard(guard) != "" && !isInternal
 	}
-	addsNobody := s.isPublic(guard) && (l.IsLocal || isInternal)
+	addsNobody := s.IsPublic(guard) && (l.IsLocal || isInternal)
 	return guard.LetsThrough() && !addsNobody
 }
 
 // IsInternalBeside reports whether the listeners of r keep out clients that can reach another route.
 // They then take the place of that route's access controls.
 func (s *Set) IsInternalBeside(r, other *Route) bool {
-	if r.Match.Listeners == nil || s.isPublic(r) || !s.isMoreExposed(other, r) {
+	if r.Match.Listeners == nil || s.IsPublic(r) || !s.isMoreExposed(other, r) {
 		return false
 	}
 	var isRemote, otherAddsRemote bool
@@ -63,14 +63,14 @@ func (s *Set) IsInternalBeside(r, other *Route) bool {
 
 // isMoreExposed reports whether the listeners of r may let in clients that those of another route keep out.
 func (s *Set) isMoreExposed(r, other *Route) bool {
-	isPublic := s.isPublic(other)
+	isPublic := s.IsPublic(other)
 	return slices.ContainsFunc(s.Listeners, func(l Listener) bool {
 		addsNobody := !l.UsesRoutes || isPublic && l.IsLocal
 		return r.IsServedAt(l.Name) && !other.IsServedAt(l.Name) && !addsNobody
 	})
 }
 
-// isPublic reports whether a listener that is open to all serves r.
-func (s *Set) isPublic(r *Route) bool {
+// IsPublic reports whether a listener that is open to all serves r.
+func (s *Set) IsPublic(r *Route) bool {
 	return slices.ContainsFunc(s.Listeners, func(l Listener) bool { return l.IsOpenToAll && r.IsServedAt(l.Name) })
 }

@@ -31,13 +31,14 @@ type datedExposure struct {
 	at time.Time
 }
 
-// add records the exposures of a reload, and keeps the latest one of each owner. It omits those that need no alert.
+// add records the exposures of a reload, and keeps the latest one of each owner.
 func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	needsNoAlert := func(e config.Exposure) bool { return e.Kind == "" || e.StillLimited }
-	exposures = slices.DeleteFunc(slices.Clone(exposures), needsNoAlert)
 	for _, e := range exposures[:min(len(exposures), maxExposures)] {
+		if e.Kind == "" {
+			continue
+		}
 		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.Kind == e.Kind && old.Name == e.Name })
 		r.all = append(r.all, datedExposure{Exposure: e, at: now})
 	}

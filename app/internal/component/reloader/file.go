@@ -119,6 +119,9 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 	losses = append(losses, file.RenamedCustomers(previousFile.KeyOwners())...)
 	r.logEach(deferred)
 	r.logEach(losses)
+	if file.Hash() != previousFile.Hash() { // This edit may have undone the watcher's.
+		r.untold = nil
+	}
 	done.Warnings = append(done.Warnings, r.withUntoldLocked(losses, w.From == byWatcher)...)
 	if source := r.options.Source; source.Text != nil {
 		message := "the configuration was read from " + source.Name + " and cannot be reloaded: restart the gateway to change it"

@@ -160,3 +160,17 @@ func TestWatcherWaitsForARemovedFile(t *testing.T) {
 	f.fileChanged()
 	f.expect("b")
 }
+
+func TestWatcherReloadsAFileThatReturnsUnchanged(t *testing.T) {
+	f := newFixture(t)
+	name := f.options.Source.Name
+	must(t, os.Rename(name, name+".old"))
+	if _, err := f.reloadLocked(&api.Write{}, true); err == nil {
+		t.Fatal("a reload without the file has succeeded")
+	}
+	must(t, os.Rename(name+".old", name))
+	f.fileChanged()
+	if !f.LastReload().ReloadOK {
+		t.Errorf("the reload still counts as failed: %+v", f.LastReload())
+	}
+}

@@ -18,7 +18,7 @@ import (
 // settleTime is how long all files must stay the same before an automatic reload, because a sync writes them one by one.
 const settleTime = 300 * time.Millisecond
 
-// watched is the main file, the included files and the address lists of the last load, even if that failed.
+// watched tracks the main file, the included files and the address lists of the last load, even if that failed.
 // Reloader.loading guards it.
 type watched struct {
 	watcher *filewatch.Watcher
@@ -45,8 +45,10 @@ func newWatched(source config.Source, loaded os.FileInfo) *watched {
 
 // noteMain remembers the main file's bytes. Call it before a load.
 func (w *watched) noteMain() {
-	if text, err := textfile.ReadFile(w.main, maxFile); err == nil {
-		w.mainSum = sha256.Sum256(text)
+	text, err := textfile.ReadFile(w.main, maxFile)
+	w.mainSum = sha256.Sum256(text)
+	if err != nil { // The load will fail, so the same bytes need another one when they return.
+		clear(w.mainSum[:])
 	}
 }
 

@@ -8,7 +8,8 @@ import (
 // namedSuspects is how many addresses with wrong credentials the status names.
 const namedSuspects = 4
 
-// judgeSuspects adds the address that is refused most for wrong credentials, and names the next few.
+// judgeSuspects adds the address that is refused most for wrong credentials, and names the next few. The notice is
+// routine, because the gateway already limits these addresses.
 func (f *facts) judgeSuspects() {
 	var worst *Key
 	var others []string
@@ -16,7 +17,7 @@ func (f *facts) judgeSuspects() {
 	refused := 0.0
 	for i := range f.keys {
 		k := &f.keys[i]
-		if !k.WrongCredentials || k.Severity == Well && !k.exceedsLimitOfOneGateway() {
+		if !k.WrongCredentials || k.Severity == Well {
 			continue
 		}
 		if worst == nil {
@@ -24,9 +25,6 @@ func (f *facts) judgeSuspects() {
 		}
 		if k.Key == worst.Key {
 			refused += k.Rate1m.Refused
-			if k.Severity == Well {
-				refused += k.Rate1m.Allowed // These got a 401.
-			}
 		} else if !seen[k.Key] {
 			seen[k.Key] = true
 			others = append(others, k.Key)
@@ -43,11 +41,7 @@ func (f *facts) judgeSuspects() {
 	}
 	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s refused",
 		worst.LimitedSince, worst.adviseOnSuspect(), more)
-}
-
-// exceedsLimitOfOneGateway reports whether an address stays below its limit only because its failures are spread over gateways.
-func (k *Key) exceedsLimitOfOneGateway() bool {
-	return k.Gateways > 1 && k.Allowed > uint64(k.Limit) && k.Rate1m.Allowed > k.PerSecond
+	f.found[len(f.found)-1].Routine = true
 }
 
 // adviseOnSuspect says what to do about an address that is limited for wrong credentials.

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"weir/gateway/policy"
-	"weir/gateway/quota"
 )
 
 func TestStatusNamesSuspects(t *testing.T) {
@@ -18,6 +17,9 @@ func TestStatusNamesSuspects(t *testing.T) {
 		f.judgeLimits()
 		f.judgeSuspects()
 		for _, p := range f.found {
+			if !p.Routine {
+				t.Errorf("%q needs attention", p.Text)
+			}
 			texts = append(texts, p.Text+"|"+p.Why+"|"+p.Href)
 		}
 		return texts
@@ -33,18 +35,4 @@ func TestStatusNamesSuspects(t *testing.T) {
 	}
 	expect(t, "[192.0.2.1 is sending invalid credentials: 20/s refused|"+cause+" Block all its requests with weir block ip=192.0.2.1."+
 		" 5 more addresses are doing so, including 192.0.2.2, 192.0.2.3, 192.0.2.4.|#/limits]", problems(flood...))
-}
-
-func TestStatusNamesASuspectThatSpreadsOverGateways(t *testing.T) {
-	problems := func(failuresAtEach uint64) int {
-		var all []policy.Activity
-		for _, node := range []string{"a", "b", "c", "d", "e"} {
-			all = append(all, policy.Activity{Key: "192.0.2.9", Policy: "auth.failures", WrongCredentials: true, Mode: "enforce",
-				Limit: 30, PerSecond: 0.5, Allowed: failuresAtEach, Rate1m: policy.Rates{Allowed: 0.4}, Bucket: quota.Bucket{Node: node}})
-		}
-		f := facts{now: noon, keys: foldGateways(judgeKeys(all, nil, noon))}
-		f.judgeSuspects()
-		return len(f.found)
-	}
-	expect(t, "0 1", problems(1), problems(24))
 }

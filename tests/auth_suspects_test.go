@@ -20,6 +20,7 @@ routes: [{name: api, respond: {body: ok}, auth: {require: [key]}}]
 		w.send(t, "GET", "/", "X-Api-Key: a-guess", "X-Forwarded-For: 203.0.113.7")
 	}
 	w.awaitStatus("203.0.113.7 is sending invalid credentials", true)
+	w.ctl(t, "status --fail-on notice", 0, "203.0.113.7")
 	keys := func(query string) string {
 		_, body := w.admin("GET", "/api/v1/keys"+query, "")
 		return body

@@ -380,7 +380,7 @@ runCases('wrong credentials', startGuarded, {
     await page.goto(`${guarded[2].url}/console/`);
     await login(ADMIN);
     await see('.now .over li', /127\.0\.0\.1.*auth\.failures.*Block/);
-    await click('h1 a', '127.0.0.1 is sending invalid credentials');
+    await click('.problems a', '127.0.0.1 is sending invalid credentials');
     await see('.suspects li', 'Seen on 2 gateways');
     await inspect('suspects');
     await press('.suspects li', '127.0.0.1', 'Block');

@@ -43,7 +43,6 @@ func TestPostgresSearchPath(t *testing.T) {
 		for _, w := range []*weir{first, joined} {
 			w.warns(store+".postgres: this gateway keeps using its tables in the schema public", true)
 		}
-		other.warns(store+".postgres: this gateway uses the schema staging, and ignores the tables in public", true)
 		eventually(t, renewedWithin, "the log has the warning", func() bool {
 			return strings.Contains(first.log.String(), store+".postgres needs attention")
 		})
@@ -52,6 +51,7 @@ func TestPostgresSearchPath(t *testing.T) {
 	other.ctl(t, "usage --csv", 0, "acme,1,")
 	joined.api("GET", "/api/v1/policies/first", "", 200)
 	other.api("GET", "/api/v1/policies/first", "", 404)
+	other.warns("search_path", false)
 }
 
 // warns waits until the output of weir status has, or lacks, a text.

@@ -29,8 +29,8 @@ func change(t *testing.T, s *control.Store, key string, want error) {
 
 func warns(t *testing.T, l *Log, text string) {
 	t.Helper()
-	if got := fmt.Sprint(l.Home().Warnings()); !strings.Contains(got, text) {
-		t.Errorf("the warnings are %s, want %q", got, text)
+	if got := strings.Join(l.Home().Warnings(), "\n"); (got == "") != (text == "") || !strings.Contains(got, text) {
+		t.Errorf("the warnings are %q, want %q", got, text)
 	}
 }
 
@@ -44,7 +44,7 @@ func secondFleet(t *testing.T, pg *servers.Postgres) {
 	defer pg.SQL("DROP SCHEMA staging CASCADE")
 	staging := storeOn(log)
 	change(t, staging, "staging", nil)
-	warns(t, log, "ignores the tables in public")
+	warns(t, log, "")
 
 	known := []postgres.Place{{ID: production.State().Log}}
 	upgraded := open(t, dsn, "weir")

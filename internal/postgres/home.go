@@ -114,8 +114,8 @@ func (h *Home) Choose(ctx context.Context, l *Layout, held map[string]string) (C
 	first := l.Usable[0]
 	missing := l.missingFirst()
 	schema := l.find(h.Own(), held)
-	later := slices.IndexFunc(l.Usable, func(s string) bool { return held[s] != "" && (s != first || missing != "") })
-	if schema == "" && later >= 0 {
+	hasLater := slices.ContainsFunc(l.Usable, func(s string) bool { return held[s] != "" && (s != first || missing != "") })
+	if schema == "" && hasLater {
 		schema = l.find(h.Others(ctx), held)
 	}
 	fix := fmt.Sprintf("the first schema in search_path, %s, does not exist or is not accessible to %s", missing, l.User)
@@ -133,9 +133,6 @@ func (h *Home) Choose(ctx context.Context, l *Layout, held map[string]string) (C
 	case c.Schema != first:
 		warn("this gateway keeps using its tables in the schema %s, although search_path begins with %s: put %[1]s first, "+
 			"or remove it from search_path if those tables belong to another fleet", c.Schema, first)
-	case later >= 0:
-		warn("this gateway uses the schema %s, and ignores the tables in %s, which comes later in search_path: "+
-			"put %[2]s first if those tables belong to this fleet; otherwise, remove it from search_path", first, l.Usable[later])
 	}
 	return c, nil
 }

@@ -88,7 +88,7 @@ func secondFleet(s site) {
 	s.take(staging, "the first schema in search_path, staging, does not exist")
 	s.db.SQL("CREATE SCHEMA staging")
 	s.take(staging, "")
-	s.warns(staging, "ignores the tables in public")
+	s.warns(staging, "")
 
 	// This pooler drops the option, and gives both fleets the same server connection.
 	pooler := s.db.Pooler()

@@ -18,6 +18,7 @@ type Bundle struct {
 	certs    []*x509.Certificate // never empty
 	unparsed [][]byte            // intact blocks that crypto/x509 rejects
 	problems []string
+	isChain  bool // the certificates are sent with a key, and are not trust anchors
 }
 
 // conversions are the commands that turn a container into plain PEM, by label.
@@ -78,13 +79,17 @@ func (b *Bundle) Pool() *x509.CertPool {
 }
 
 // Warnings names the certificates that could not be read, are not valid at now, or expire soon. Soon is the last tenth of a
-// certificate's lifetime and 14 days at most, so one that is renewed on schedule causes no warning.
+// certificate's lifetime and 14 days at most, so one that is renewed on schedule causes no warning. Neither does an expired
+// trust anchor beside an unexpired one: system bundles have several.
 func (b *Bundle) Warnings(now time.Time) []string {
 	const layout = "2006-01-02 15:04 UTC"
 	warnings := slices.Clone(b.problems)
+	hasAnchor := !b.isChain && slices.ContainsFunc(b.certs, func(c *x509.Certificate) bool { return now.Before(c.NotAfter) })
 	for _, c := range b.certs {
 		var state string
 		switch left := c.NotAfter.Sub(now); {
+		case left < 0 && hasAnchor:
+			continue
 		case left < 0:
 			state = "expired on " + c.NotAfter.UTC().Format(layout) + ": replace it"
 		case now.Before(c.NotBefore):
@@ -128,6 +133,7 @@ func KeyPair(certFile, keyFile File) (*tls.Certificate, *Bundle, error) {
 		if next < 0 {
 			continue
 		}
+		b.isChain = true
 		pair := &tls.Certificate{PrivateKey: key, Leaf: b.certs[next]}
 		rest := slices.Clone(b.certs)
 		for next >= 0 {

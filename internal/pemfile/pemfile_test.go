@@ -131,6 +131,21 @@ func TestValidity(t *testing.T) {
 	}
 }
 
+func TestExpiredAuthorityMattersOnlyInAChain(t *testing.T) {
+	old := *root.cert
+	old.NotBefore = now.AddDate(-2, 0, 0)
+	old.NotAfter = now.AddDate(-1, 0, 0)
+	expired := encode("CERTIFICATE", must(x509.CreateCertificate(rand.Reader, &old, &old, root.key.Public(), root.key)))
+
+	if w := must(Certificates(File{"c", []byte(expired + middle.pem)})).Warnings(now); len(w) > 0 {
+		t.Errorf("trust anchors: %q", w)
+	}
+	_, b, err := KeyPair(File{"c", []byte(leaf.pem + middle.pem + expired)}, File{"k", []byte(leaf.keyPEM)})
+	if w := must(b, err).Warnings(now); len(w) != 1 || !strings.Contains(w[0], `"root" in c expired on`) {
+		t.Errorf("a chain: %q", w)
+	}
+}
+
 func FuzzKeyPair(f *testing.F) {
 	f.Add([]byte(root.pem + leaf.pem + leaf.keyPEM))
 	f.Add(leaf.cert.Raw)

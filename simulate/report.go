@@ -138,9 +138,6 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 			r.AllGoodClients++
 		}
 	}
-	if rec.brief() {
-		r.Warnings = append(r.Warnings, "the requests cover a day or less, so clients are treated as good clients even if they were seen on only one day")
-	}
 	timeline, step := rec.timeline(r.From, r.To)
 	r.StepSeconds = int64(step / time.Second)
 	start := timeline[0].Time.UnixNano()

@@ -108,7 +108,6 @@ func (l *Log) Suggest(share float64) (s *Suggestion, err error) {
 	if slices.ContainsFunc(s.Halves, func(h Half) bool { return float64(h.RefusedClients) > (1-share)*float64(h.Clients) }) {
 		s.Warnings = append(s.Warnings, "a limit based on half of the log's days refuses good clients on the other days, so try the limit in shadow mode first")
 	}
-	s.Warnings = append(s.Warnings, "a rate limit does not stop slow scanners", "a log shows only what earlier limits, caches and CDNs let through")
 	return s, nil
 }
 

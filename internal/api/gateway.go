@@ -66,10 +66,7 @@ type RedisView struct {
 // EvictionWarnings names the servers that may evict keys.
 func (v RedisView) EvictionWarnings() (all []string) {
 	for _, s := range v.Servers {
-		switch {
-		case s.Eviction == "" && s.Up:
-			all = append(all, "redis "+s.Address+" does not report its maxmemory-policy in INFO: make sure it is noeviction")
-		case s.Eviction != "" && s.Eviction != "noeviction":
+		if s.Eviction != "" && s.Eviction != "noeviction" {
 			all = append(all, "redis "+s.Address+" has maxmemory-policy "+s.Eviction+
 				", and an evicted key resets a rate limit counter: set maxmemory-policy noeviction")
 		}

@@ -101,9 +101,10 @@ func TestServerLoadSaysWhatIsMissing(t *testing.T) {
 	w := startWeir(t, config, map[string]string{"model": serve(t, likeVLLM(new(atomic.Int64))).addr})
 	says := func(path, want string) {
 		t.Helper()
-		eventually(t, 10*time.Second, "the API and the log say: "+want, func() bool {
+		eventually(t, 10*time.Second, "the load and the status say: "+want, func() bool {
 			fetch(t, "GET", w.url(path), "")
-			return strings.Contains(w.reportedLoad().Unreported["model"], want) && strings.Contains(w.log.String(), "pool=model")
+			_, status := w.admin("GET", "/api/v1/status", "")
+			return strings.Contains(w.reportedLoad().Unreported["model"], want) && strings.Contains(status, want)
 		})
 	}
 	says("/stream", "do not include an ORCA load report")

@@ -73,7 +73,7 @@ func (a *announcer) announce(log *slog.Logger, s *survey) {
 		a.waiting, a.since = why, time.Now()
 	} else if why != a.logged && time.Since(a.since) > 3*time.Second {
 		if a.logged = why; why != "" {
-			log.Warn("the control store is waiting for members", "reason", why)
+			log.Info("the control store is waiting for members", "reason", why)
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 	if flood, frame := hc.Serve(); flood != h2.NoFlood {
 		l.floods[flood].Inc()
 		if suppressed, ok := s.floods.Allow(mono.Now()); ok {
-			s.opts.Log.Warn("closed an HTTP/2 connection because the client sent a flood of frames",
+			s.opts.Log.Info("closed an HTTP/2 connection because the client sent a flood of frames",
 				"peer", nc.Remote, "listener", l.Name, "limit", floodNames[flood], "frame", frame.String(), "suppressed", suppressed)
 		}
 	}

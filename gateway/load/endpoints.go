@@ -3,9 +3,7 @@ package load
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"weir/internal/mono"
 	"weir/shaping"
@@ -14,18 +12,11 @@ import (
 // ErrNoReports is the reading of a pool whose endpoints have not responded lately. That is normal for an idle pool.
 var ErrNoReports = errors.New("no endpoint has reported its load recently")
 
-// warnEvery is the least time between two warnings about one pool's reports.
-const warnEvery = time.Minute
-
 // endpointSignal is a pool's state of the signal that its endpoints report.
 type endpointSignal struct {
 	source  atomic.Pointer[func(mono.Time) shaping.Reading] // nil: the signal is off for this pool
 	reading atomic.Pointer[shaping.Reading]                 // of the last tick; nil while the signal is off
 	sheds   atomic.Bool
-
-	// The monitor's mutex guards these.
-	failing, warned bool
-	since, warnFrom mono.Time
 }
 
 // ReadEndpointsFrom sets the function that gives the mean utilization of the pool's endpoints at each tick. nil turns that
@@ -61,7 +52,7 @@ func (p *Pool) Endpoints() shaping.Reading {
 func (p *Pool) ShedsForEndpoints() bool { return p.endpoints.sheds.Load() }
 
 // readEndpointsLocked gives the pool's meter the utilization of its endpoints.
-func (p *Pool) readEndpointsLocked(log *slog.Logger, now mono.Time) {
+func (p *Pool) readEndpointsLocked(now mono.Time) {
 	source := p.endpoints.source.Load()
 	if source == nil || p.gauge.meter == nil {
 		return
@@ -69,35 +60,6 @@ func (p *Pool) readEndpointsLocked(log *slog.Logger, now mono.Time) {
 	r := (*source)(now)
 	p.endpoints.reading.Store(&r)
 	p.gauge.meter.SetEndpoints(r)
-	if p.endpoints.shouldWarn(problemOf(r) != nil, now) {
-		log.Warn("cannot read backpressure.signals.endpoints for a pool, ignoring this load signal",
-			"pool", p.name, "error", r.Err, "advice", "if the endpoints do not send load reports, set the pool's `load_metric` to `off`")
-	}
-}
-
-// problemOf returns the error of a reading, unless the pool is only idle.
-func problemOf(r shaping.Reading) error {
-	if errors.Is(r.Err, ErrNoReports) {
-		return nil
-	}
-	return r.Err
-}
-
-// shouldWarn reports true once for each period in which the signal fails. Sparse reports make many such periods, so
-// warnings are at least warnEvery apart.
-func (s *endpointSignal) shouldWarn(failing bool, now mono.Time) bool {
-	if failing != s.failing {
-		s.failing = failing
-		s.since = now
-		s.warned = false
-	}
-	due := now.Sub(s.since) > unreadFor && now >= s.warnFrom
-	if !failing || s.warned || !due {
-		return false
-	}
-	s.warned = true
-	s.warnFrom = now.Add(warnEvery)
-	return true
 }
 
 // noteShedCause records whether the endpoints' signal is what sheds, after a tick that has found load l.
@@ -110,8 +72,8 @@ func (p *Pool) noteShedCause(l *shaping.Load, threshold float64) {
 // addEndpointProblems lists the pools whose responses give no utilization, and makes the first the error of the signal.
 func (v *View) addEndpointProblems(pools []*Pool) {
 	for _, p := range pools {
-		err := problemOf(p.Endpoints())
-		if err == nil {
+		err := p.Endpoints().Err
+		if err == nil || errors.Is(err, ErrNoReports) {
 			continue
 		}
 		if v.Unreported == nil {

@@ -224,7 +224,7 @@ func (m *Monitor) Tick(now mono.Time) {
 		requests += st.InFlight + st.Waiting
 		r := p.readQueueLocked(&st, now)
 		r[shaping.Peers].Value = m.peers.mean(p.name, p.gauge.last().Own)
-		p.readEndpointsLocked(m.log, now)
+		p.readEndpointsLocked(now)
 		l := p.tickLocked(now, &r)
 		p.noteShedCause(&l, s.shed.Threshold)
 		if l.Level > worst {
@@ -247,7 +247,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	change := m.degrader.Tick(now, worst)
 	m.degraded.Store(m.degrader.Active())
 	if change.From != change.To {
-		m.log.Warn("the set of disabled features changed because of load", "load", math.Round(100*worst)/100, "signal", signal, "levels", change.To,
+		m.log.Info("the set of disabled features changed because of load", "load", math.Round(100*worst)/100, "signal", signal, "levels", change.To,
 			"without", m.Degraded().String())
 	}
 }

@@ -188,8 +188,8 @@ func TestMissingMetricIsNotSilent(t *testing.T) {
 	t.Cleanup(r.Close)
 	reload(t, r, byReports+poolYAML("", "127.0.0.1:1"))
 	now := r.tickFor(5*time.Second, nil, mono.Now())
-	if strings.Contains(log.String(), "WARN") {
-		t.Errorf("an idle pool warns: %s", &log)
+	if v := r.Load.View(); v.Unreported != nil {
+		t.Errorf("an idle pool: %+v", v)
 	}
 
 	const seen = "only named_metrics.kv"
@@ -199,8 +199,8 @@ func TestMissingMetricIsNotSilent(t *testing.T) {
 	if !strings.Contains(v.Unreported["api"], seen) || !strings.Contains(v.Signals["endpoints"].Error, seen) {
 		t.Errorf("%+v", v)
 	}
-	if strings.Count(log.String(), seen) != 1 {
-		t.Errorf("want one warning: %s", &log)
+	if strings.Contains(log.String(), "WARN") {
+		t.Errorf("the log repeats what the status and the alert say: %s", &log)
 	}
 
 	reload(t, r, byReports+poolYAML("    load_metric: named_metrics.kv\n", "127.0.0.1:1"))

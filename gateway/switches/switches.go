@@ -140,7 +140,7 @@ func (s *Set) Tick(now mono.Time, load float64, log *slog.Logger) {
 			l.since = mono.Never
 			l.off.Store(!off)
 			if t.State == "on" {
-				log.Warn("feature flag changed because of load", "switch", t.Name, "on", off, "load", math.Round(100*load)/100, "off_above", limit)
+				log.Info("feature flag changed because of load", "switch", t.Name, "on", off, "load", math.Round(100*load)/100, "off_above", limit)
 			}
 		}
 	}

@@ -44,7 +44,6 @@ type fileProblem struct{ cause, outcome string }
 type users struct {
 	byName   map[string]*user
 	decoy    string // a hash that the passwords of unknown users are checked with, so that they take as long
-	weakness string // see htpasswd.Weakness
 	badLines string // what is wrong with them; "" if there are none
 }
 
@@ -76,9 +75,6 @@ func (s *Set) passwordFile(path string, previous *Set) (f *passwordFile, err err
 		next, err := loadUsers(path, &last)
 		if err == nil {
 			last = *next
-			if next.weakness != "" {
-				log.Warn("the password file has weak hashes", "file", path, "warning", next.weakness)
-			}
 		}
 		return next, err
 	}
@@ -111,7 +107,7 @@ func loadUsers(path string, old *users) (*users, error) {
 	if err != nil {
 		return nil, err
 	}
-	u := &users{byName: make(map[string]*user, len(hashes)), badLines: describeBadLines(badLines), weakness: htpasswd.Weakness(hashes)}
+	u := &users{byName: make(map[string]*user, len(hashes)), badLines: describeBadLines(badLines)}
 	for name, hash := range hashes {
 		u.byName[name] = &user{name: name, hash: hash}
 		if same := old.byName[name]; same != nil && same.hash == hash {

@@ -64,7 +64,7 @@ dimensions: [{name: tenant, from: "header:x-tenant"}]
 routes:
   - {name: export, match: {path: /export}, respond: {}, auth: {require: [key]}}
   - {name: api, respond: {}}
-policies: [{name: per-tenant, dimensions: [tenant], limit: 1000}]
+policies: [{name: per-tenant, dimensions: [tenant], limit: 1000}, {name: per-customer, dimensions: [customer], limit: 1000}]
 plans: [{name: free, routes: [api]}]
 `, map[string]string{"data": t.TempDir()})
 	send := func(n int, fields ...string) {

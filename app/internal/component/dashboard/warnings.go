@@ -22,8 +22,11 @@ func (d *Dashboard) accessWarnings() (all []string) {
 		all = appendNew(all, active.Conf.WithoutPlanWarning())
 	}
 	for _, t := range d.from.Gateway.Snapshot().Policies.Tallies() {
-		if t.Lacks != "" {
-			all = append(all, skippedWarning(active.Conf, t.Policy, t.Lacks))
+		// It is normal for public routes to lack a built-in dimension, such as customer.
+		if slices.ContainsFunc(active.Conf.Dimensions, func(d config.Dimension) bool { return d.Name == t.Lacks }) {
+			all = append(all, fmt.Sprintf("the policy %s is skipped for most requests, because they have no %s: fix the dimension's `from` "+
+				"setting, or give the dimension a default value. If this is intended, set the policy's `when` condition to %[2]s != \"\"",
+				t.Policy, t.Lacks))
 		}
 	}
 	return all
@@ -35,13 +38,4 @@ func appendNew(all []string, warning string) []string {
 		return all
 	}
 	return append(all, warning)
-}
-
-func skippedWarning(c *config.Config, policy, dimension string) string {
-	remedy := "limit the policy to routes whose requests have that dimension"
-	if slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == dimension }) {
-		remedy = "fix the dimension's `from` setting, or give the dimension a default value"
-	}
-	return fmt.Sprintf("the policy %s is skipped for most requests, because they have no %s: %s. If this is intended, set the policy's `when` condition to %s != \"\"",
-		policy, dimension, remedy, dimension)
 }

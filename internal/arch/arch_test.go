@@ -149,8 +149,9 @@ var floors = map[string][]string{
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
-	"internal/billing/archive": {"internal/filelock"},
-	"internal/billing/proof":   {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+	"internal/billing/archive":  {"internal/filelock"},
+	"internal/billing/handover": {"internal/rpc", "cluster", "usage/books", "usage/filebooks"},
+	"internal/billing/proof":    {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
 	"gateway/internal/rls": {"config", "internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
 
@@ -167,7 +168,7 @@ var floors = map[string][]string{
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
 	"app":  {"app/internal/systemd", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,17 +51,7 @@ func awaitFreshPeriod(period, enough time.Duration) {
 func TestFleetWithRaft(t *testing.T) {
 	needCluster(t)
 	r, sold := liveThroughChanges(t, "raft", 3)
-
-	var statement invoice.Statement
-	must(t, r.weirJSON("invoice --allow-incomplete", &statement))
-	var named []string
-	for _, gap := range statement.Gaps {
-		named = append(named, gap.Gateway)
-	}
-	slices.Sort(named)
-	if statement.Complete || !slices.Equal(named, []string{"weir-3", "weir-4"}) {
-		t.Errorf("the invoice should name the removed pods, and has the gaps %+v", statement.Gaps)
-	}
+	r.checkInvoice(sold) // The removed pods have handed over their usage.
 
 	r.upgrade("importUsage.pods={3,4}", 3)
 	r.checkInvoice(sold)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"weir/store"
@@ -155,37 +154,4 @@ func addHistory(ctx context.Context, tx *store.Tx, part string, h books.History)
 		tx.Put(deleted, spanKey(books.Span{Start: h.DeletedBefore, End: h.DeletedBefore}), nil)
 	}
 	return nil
-}
-
-// Export hands each part of dir/usage.db to take. No gateway may be using the file.
-func Export(ctx context.Context, dir string, take func(context.Context, books.History) error) error {
-	return export(ctx, filepath.Join(dir, fileName), take)
-}
-
-func export(ctx context.Context, path string, take func(context.Context, books.History) error) error {
-	file, err := openFile(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }() // it was only read
-	return file.View(func(tx *store.Tx) error {
-		held, err := heldIn(tx, nil)
-		if err != nil {
-			return err
-		}
-		whole := index(tx)
-		periods := periodsByPart(tx, merged, recent)
-		for part, records := range held.Parts() {
-			h := books.History{Index: whole, Journals: records}
-			h.Periods = periods[part]
-			h.Read = func(p books.Period) (books.Sums, error) {
-				sums := books.Sums{}
-				return sums, newReader(nil).read(tx, p, only(part), sums)
-			}
-			if err := take(ctx, h); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }

@@ -36,7 +36,7 @@ postgres:
 # By default, the chart creates and keeps one. `helm template` and Argo CD can't read it, so provide your own with those tools.
 existingSecret: ""
 
-# After scaling a StatefulSet down, list the removed pods. A Job runs `weir usage import` on each pod's volume.
+# List the removed pods that `weir usage gaps` names after scaling down. A Job runs `weir usage import` on their volumes.
 importUsage:
   pods: [] # pod ordinals, such as [3, 4]
   flags: [] # extra flags, such as --admin and --cacert if config.admin has a certificate

@@ -42,6 +42,7 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 
 	held = books.Journals{}
 	skip = map[string][]string{}
+	var counted []string
 	for _, p := range parts {
 		fresh := held.Lacks(p.journals)
 		if fresh == 0 && !p.Shared {
@@ -52,6 +53,15 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 			gaps = append(gaps, twice(p.Keeper, p.journals, now))
 		}
 		held.Merge(p.journals)
+		counted = append(counted, p.name)
+	}
+	// A handover may bring a part to a second file between the audit and a query.
+	for _, s := range stores {
+		for _, name := range counted {
+			if name != "" && !s.Shared && s.journals[name] == nil {
+				skip[s.Keeper] = append(skip[s.Keeper], name)
+			}
+		}
 	}
 	return held, skip, gaps
 }

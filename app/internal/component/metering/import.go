@@ -78,7 +78,7 @@ func (m *Metering) importDir(ctx context.Context, dir string) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	in := &intake{store: kept, fleet: m.proof.FleetHolds()}
+	in := &intake{store: kept, fleet: m.proof.FleetHolds(), isFile: m.database == nil}
 	if filebooks.Exist(dir) {
 		if err := filebooks.Export(ctx, dir, in.takePart); err != nil {
 			return in.records, fmt.Errorf("importing usage.db: %w", err)
@@ -93,6 +93,7 @@ func (m *Metering) importDir(ctx context.Context, dir string) (uint64, error) {
 // intake gives a store what no store of the fleet has.
 type intake struct {
 	store   usage.Books
+	isFile  bool
 	fleet   books.Journals // grows with what is taken
 	records uint64
 	skipped error // why some parts were left out
@@ -100,7 +101,9 @@ type intake struct {
 
 func (in *intake) takePart(ctx context.Context, h books.History) error {
 	lacking := in.fleet.Lacks(h.Journals)
-	if lacking == 0 {
+	// A file also takes a run that was handed over to another one, because the ledger will name it as the run's holder.
+	mayCopy := in.isFile && h.Journals.Parts()[""] == nil
+	if lacking == 0 && !mayCopy {
 		return nil
 	}
 	err := in.store.(books.Inventory).Import(ctx, h)

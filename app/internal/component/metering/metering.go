@@ -16,6 +16,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/billing"
+	"weir/internal/billing/handover"
 	"weir/internal/billing/proof"
 	"weir/internal/event"
 	"weir/internal/postgres"
@@ -50,6 +51,7 @@ type Metering struct {
 	proof    *proof.Keeper
 	reader   *report.Reader
 	callers  *report.Callers
+	handover *handover.Handover
 	upkeep   *upkeep
 	biller   *billing.Biller
 	heap     tightHeap
@@ -66,6 +68,7 @@ func New(p component.Process, gw *gateway.Gateway, f *fleet.Fleet, secret [16]by
 	m.proof = m.newProof(f)
 	m.reader = report.NewReader(m.local(p.Conf), f)
 	m.callers = report.NewCallers(m.reader)
+	m.handover = m.newHandover(f)
 	all.Add(m.recorder.Sinks)
 	all.AddWarnings(m.hashKey.warnings)
 	all.AddWarnings(m.recorder.Warnings)

@@ -14,7 +14,7 @@ const (
 	lastChance   = 100 * time.Millisecond // for a step that follows one which has used up its time
 )
 
-// Shutdown saves the last counts, and then tells the fleet about them. It fails if usage that somebody bills by is lost.
+// Shutdown saves the last counts, and then gives them to the fleet. It fails if usage that somebody bills by is lost.
 func (m *Metering) Shutdown() []component.Step {
 	left := make(chan time.Duration, 1) // of the recorder's time, once it has closed
 	closeRecorder := func(d component.Deadline) error {
@@ -24,9 +24,15 @@ func (m *Metering) Shutdown() []component.Step {
 		return m.closeRecorder(timeout)
 	}
 	endRun := func(d component.Deadline) error {
-		timeout := min(max(<-left, lastChance), component.FleetGrace)
+		unused := <-left
+		timeout := min(max(unused, lastChance), component.FleetGrace)
 		if m.database != nil {
 			timeout = d.Left(component.FleetGrace, closeTimeout)
+		}
+		var giving sync.WaitGroup
+		defer giving.Wait()
+		if unused > 0 { // Otherwise the disk hangs, and the file is still open.
+			giving.Go(func() { m.giveUsage(d.Left(timeout, giveUsageTimeout)) })
 		}
 		m.endRun(timeout)
 		return nil

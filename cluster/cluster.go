@@ -236,8 +236,10 @@ func (c *Cluster) Leave(timeout time.Duration) error {
 	if left := time.Until(deadline); left > 0 {
 		err = errors.Join(err, c.list.Leave(left))
 	}
+	// If all peers have left meanwhile, the broadcasts time out because nobody is there to receive them.
+	missed := err != nil && c.list.NumMembers() > 0
 	c.stop()
-	if err != nil {
+	if missed {
 		return fmt.Errorf("leaving the cluster: %w", err)
 	}
 	return nil

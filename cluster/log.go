@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,6 +110,10 @@ func (l *asyncLog) Write(line []byte) (int, error) {
 				level = slog.LevelWarn
 			}
 		}
+	}
+	// A node that restarts hears of its own departure, and one that stops may close its socket during a send.
+	if strings.Contains(text, "Refuting a dead message") || strings.Contains(text, net.ErrClosed.Error()) {
+		level = slog.LevelDebug
 	}
 	if l.to.Enabled(context.Background(), level) {
 		if l.mayWrite(mono.Now()) {

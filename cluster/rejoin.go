@@ -19,6 +19,7 @@ const (
 	joinsAtOnce   = 8
 	lookupTimeout = 2 * time.Second
 	maxBackoff    = 30 * time.Second
+	strandedAfter = 5 * time.Minute  // Until then, the other gateways may still be starting.
 	maxContested  = 4 * time.Second  // the same while our name is contested
 	contestFor    = 30 * time.Second // after the last sign of it: some nodes learn later than others that its old bearer is dead
 )
@@ -116,13 +117,22 @@ func (r *rejoiner) join(a netip.AddrPort) (reached bool) {
 		return !attempt.unreachable
 	}
 	c.count.rejoinErrors.Add(1)
-	c.log.once("join "+a.String(), slog.LevelWarn, "cannot join a gateway", "address", a, "error", err)
+	level := slog.LevelWarn
+	if attempt.unreachable && !r.isStranded() {
+		level = slog.LevelInfo // That gateway has not started yet, or has left.
+	}
+	c.log.once("join "+a.String(), level, "cannot join a gateway", "address", a, "error", err)
 	if attempt.answered.Load() {
 		c.strangers.note(a, "")
 	} else {
 		c.strangers.forget(a)
 	}
 	return !attempt.unreachable
+}
+
+// isStranded reports whether this node is still without a peer, long after its start.
+func (r *rejoiner) isStranded() bool {
+	return mono.Now().Sub(r.c.started) > strandedAfter && r.c.list.NumMembers() == 1
 }
 
 // missing returns the addresses of the seeds and of dead members without those of members, but for the ones that came back. When

@@ -40,6 +40,7 @@ func TestCredit(t *testing.T) {
 			t.Parallel()
 			control := servers.StartPostgres(t)
 			f := newFleet(t, seed, storeOf(seed))
+			f.watched = true
 			f.control = control.DSN
 			f.start(f.create(), f.create(), f.create())
 			f.signUp("buyer", "free")

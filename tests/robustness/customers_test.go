@@ -32,6 +32,7 @@ func TestCustomers(t *testing.T) {
 			t.Parallel()
 			control := servers.StartPostgres(t)
 			f := newFleet(t, seed, storeOf(seed))
+			f.watched = true
 			f.control = control.DSN
 			f.start(f.create(), f.create(), f.create())
 			for _, c := range f.load.tenants {

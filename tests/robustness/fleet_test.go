@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -30,6 +31,11 @@ type fleet struct {
 	overloaded bool   // the gateways guard an overloaded server, and have no policies
 	staffPath  string // If it is set, gateways that start or reload protect this path.
 
+	voters     []string      // If there are any, the control store is Raft among them.
+	startApart time.Duration // between gateways that start together
+	watched    bool          // The gateways' problems and alerts are recorded.
+	watching   sync.WaitGroup
+
 	members []*gateway // those that run, or will again
 	all     []*gateway // also those that are gone
 	retired []*gateway // those that are gone, and not yet imported
@@ -40,6 +46,7 @@ func (f *fleet) create() *gateway {
 	name := fmt.Sprint("g", len(f.all)+1)
 	g := &gateway{name: name, dir: filepath.Join(f.dir, name), web: freeAddr(f.t), admin: freeAddr(f.t), gossip: freeAddr(f.t)}
 	g.control = f.control
+	g.voters = f.voters
 	g.overloaded = f.overloaded
 	if f.database != nil {
 		g.database = f.database.DSN
@@ -63,7 +70,10 @@ func (f *fleet) shuffled() []*gateway {
 // hold only once they have found each other, so requests wait for that.
 func (f *fleet) start(gateways ...*gateway) {
 	f.history.note("start %v", gateways)
-	for _, g := range gateways {
+	for i, g := range gateways {
+		if i > 0 {
+			time.Sleep(f.startApart)
+		}
 		g.binary = f.binary
 		g.staffPath = f.staffPath
 		g.join = nil
@@ -72,9 +82,15 @@ func (f *fleet) start(gateways ...*gateway) {
 		}
 		g.writeConfig(f.t, f.load.upstream(), f.plan)
 		g.launch(f.t)
+		if f.watched {
+			f.watch(g)
+		}
 	}
 	for _, g := range gateways {
 		g.awaitReady(f.t)
+		if f.voters != nil {
+			eventually(f.t, g.name+" has a control store", g.hasControlStore)
+		}
 		if !f.overloaded {
 			g.applyPolicies(f.t, f.plan)
 		}
@@ -99,6 +115,7 @@ func (f *fleet) stop(gateways ...*gateway) {
 		defer f.history.begin(event{kind: stopped, gateway: g.name})()
 		f.load.remove(g)
 		g.signal(f.t, syscall.SIGTERM)
+		g.handedOver = true
 	}
 	for _, g := range gateways {
 		if code := g.awaitExit(f.t); code != 0 {

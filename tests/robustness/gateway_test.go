@@ -34,11 +34,15 @@ type gateway struct {
 	join               []string
 	database           string // connection string; empty with the file
 	control            string // likewise, of the control store
+	voters             []string
 	overloaded         bool
 	staffPath          string
 
 	imported []*gateway // whose usage it has taken in
 	mended   []func()   // end the excuses that an import of its data directory ends
+
+	handedOver bool // It has stopped cleanly before, so other gateways may have its usage.
+	damaged    bool // An accident may have cost some of its usage.
 
 	cmd    *exec.Cmd // nil while it doesn't run
 	exited chan struct{}
@@ -57,6 +61,10 @@ func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	if g.staffPath != "" {
 		rest = withStaffRoute(rest, g.staffPath)
 	}
+	if g.voters != nil {
+		rest += "control: {members: [" + strings.Join(g.voters, ", ") + "]}\n"
+	}
+	rest += fmt.Sprintf("alerts: {after: %v}\n", alertAfter)
 	connections := "{}"
 	if g.overloaded {
 		connections, rest = fmt.Sprintf("{max: %d}", permits), overloadConfig
@@ -156,6 +164,11 @@ func (g *gateway) sees(gateways []*gateway) bool {
 		}
 	}
 	return true
+}
+
+func (g *gateway) hasControlStore() bool {
+	var view struct{ Health, Leader string }
+	return g.api("GET", "/api/v1/control", nil, &view) == nil && view.Health == "ok" && view.Leader != ""
 }
 
 var errNotFound = errors.New("404 Not Found")

@@ -86,7 +86,8 @@ type history struct {
 	mu     sync.Mutex
 	calls  map[counter][]call
 	visits []visit // to the overloaded server
-	stays  []span  // of requests at that server
+	alarms []alarm
+	stays  []span // of requests at that server
 }
 
 func newHistory() *history { return &history{start: time.Now(), calls: map[counter][]call{}} }

@@ -127,6 +127,7 @@ func killAndReplace(f *fleet) {
 	f.kill(g)
 	f.forget(g)
 	f.excuseUntilImport(g, g, "unreached")
+	f.loseFile(g)
 	f.start(f.create())
 }
 

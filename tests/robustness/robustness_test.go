@@ -44,6 +44,7 @@ func TestRobustness(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			f := newFleet(t, seed, storeOf(seed))
+			f.watched = true
 			f.start(f.create(), f.create(), f.create())
 			f.load.start(seed, 900)
 			for range operationsPerSeed {
@@ -128,6 +129,7 @@ func newFleet(t *testing.T, seed uint64, s store) *fleet {
 				end()
 			}
 		}
+		f.watching.Wait()
 		f.load.stop()
 		f.load.server.Close()
 		f.verdict(seed)
@@ -153,6 +155,9 @@ func (f *fleet) verdict(seed uint64) {
 	violations := slices.Concat(judgeCustomers(f.history), judgeBills(f.history), judgeOverload(f.history), judge(f.history))
 	for _, v := range violations[:min(len(violations), maxViolations)] {
 		t.Error("wrong count:", v) // With these words, the runner does not try the test again.
+	}
+	for _, v := range judgeAlarms(f.history) {
+		t.Error("nothing but orderly operations came before", v)
 	}
 	for _, g := range f.all {
 		log, _ := os.ReadFile(g.logFile()) // it may never have started

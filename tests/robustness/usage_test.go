@@ -30,6 +30,7 @@ func (g *gateway) usageFile() string { return filepath.Join(g.dataDir(), "usage.
 
 // excuse allows gaps of some kinds in g's usage, until end is called.
 func (f *fleet) excuse(g *gateway, kinds ...string) (end func()) {
+	g.damaged = true
 	return f.history.begin(event{kind: mayLack, gateway: g.name, gaps: kinds})
 }
 
@@ -39,13 +40,25 @@ func (f *fleet) excuseUntilImport(g, holder *gateway, kinds ...string) {
 }
 
 // leave notes what usage goes with a gateway that won't come back. With PostgreSQL that is none, unless it was killed.
+// A file is handed over, except by the last release. What an accident has cost is then reported as out of reach.
 func (f *fleet) leave(g *gateway) {
 	f.retired = append(f.retired, g)
 	if f.store == postgres {
 		return
 	}
 	for _, owner := range append(g.imported, g) {
-		f.excuseUntilImport(owner, g, "unreached")
+		if owner.damaged || g.binary != f.binary {
+			f.excuseUntilImport(owner, g, "unreached")
+		}
+	}
+}
+
+// loseFile notes that the usage which others have handed over to g, or which it has imported, may go with it.
+func (f *fleet) loseFile(g *gateway) {
+	for _, owner := range f.all {
+		if f.store == file && (owner.handedOver || slices.Contains(g.imported, owner)) {
+			f.excuseUntilImport(owner, g, "unreached")
+		}
 	}
 }
 

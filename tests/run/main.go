@@ -30,7 +30,7 @@ const (
 
 	// These long tests are the fleet suite. The blackbox suite has the fleet's other mechanisms.
 	fleetTests      = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease)$`
-	robustnessTests = `^Test(Robustness|RollingUpgrade)$`
+	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`
 )
 
 // longPackages hold nothing but long simulations.
@@ -154,7 +154,7 @@ func findSuites() (map[string][]job, error) {
 		"race":       {unitTests(raced, "-race", "-short", "-skip="+propertyTests)},
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
-		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=3")},
+		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=4")},
 		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, owners, robustness("3")},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
 		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTests, "-count=1", "-parallel=10"}, binary: true}},

@@ -1,0 +1,158 @@
+package robustness
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+)
+
+const (
+	watchEvery = 300 * time.Millisecond
+	// alertAfter is alerts.after. It is short, so that a condition which lasts through a step of an operation fires its alert.
+	alertAfter = time.Second
+	// alertTime is enough for the gateways to find a gap, and to fire its alert.
+	alertTime = 4 * time.Second
+)
+
+// TestOrderlyOperations takes a fleet with Raft and usage files through everything that must raise no problem and no alert.
+func TestOrderlyOperations(t *testing.T) {
+	prepare(t)
+	t.Parallel()
+	seed := number(t, "SEED", 1)
+	f := newFleet(t, seed, file)
+	f.voters = []string{"g1", "g2", "g3"}
+	f.startApart = time.Second
+	f.watched = true
+	f.start(f.create(), f.create(), f.create())
+	f.startApart = 0
+	f.load.start(seed, 900)
+	f.do(operation{name: "rolling restart", run: rollingRestart})
+	f.do(operation{name: "scale to 5 and back", run: scaleAndBack})
+	f.do(operation{name: "restart of all", run: restartAll})
+	f.do(operation{name: "reboot", run: reboot})
+	f.load.stop()
+	f.auditInvoices()
+}
+
+func scaleAndBack(f *fleet) {
+	extra := []*gateway{f.create(), f.create()}
+	f.start(extra...)
+	time.Sleep(time.Second / 2)
+	f.stop(extra...)
+	for _, g := range extra {
+		f.forget(g)
+	}
+}
+
+// reboot keeps a gateway down for long enough that an alert could fire.
+func reboot(f *fleet) {
+	members := f.shuffled()
+	f.restartWith(members[0], func() {
+		time.Sleep(alertTime)
+		f.bill(false, members[1:]...)
+	})
+}
+
+// alarm is a problem in a gateway's status, or an alert that it lists.
+type alarm struct {
+	at      time.Duration
+	gateway string
+	subject string
+	detail  string
+}
+
+// watch records the alarms of g's process until it ends.
+func (f *fleet) watch(g *gateway) {
+	exited := g.exited
+	f.watching.Go(func() {
+		for {
+			select {
+			case <-exited:
+				return
+			case <-time.After(watchEvery):
+				f.history.addAlarms(g.alarms())
+			}
+		}
+	})
+}
+
+// alarms returns nothing while the gateway starts or stops.
+func (g *gateway) alarms() (found []alarm) {
+	var status struct {
+		Problems []struct {
+			Level     int
+			Text, Why string
+			Routine   bool
+		}
+	}
+	_ = g.api("GET", "/api/v1/status", nil, &status)
+	for _, p := range status.Problems {
+		if p.Level == 2 && !p.Routine {
+			found = append(found, alarm{gateway: g.name, subject: "problem: " + p.Text, detail: p.Why})
+		}
+	}
+	var view struct {
+		Alerts []struct{ Kind, Summary string }
+	}
+	_ = g.api("GET", "/api/v1/alerts", nil, &view)
+	for _, a := range view.Alerts {
+		found = append(found, alarm{gateway: g.name, subject: "alert: " + a.Kind, detail: a.Summary})
+	}
+	return found
+}
+
+func (h *history) addAlarms(alarms []alarm) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, a := range alarms {
+		a.at = h.now()
+		h.alarms = append(h.alarms, a)
+	}
+}
+
+// isAccident reports whether an event may call for an operator. Its traces stay until the end of the run.
+func isAccident(e *event) bool {
+	return e.kind == killed || e.kind == stalled || e.kind == mayLack || e.kind == apart && e.gateway != ""
+}
+
+// judgeAlarms returns the first alarm about each subject that came before any accident.
+func judgeAlarms(h *history) (violations []string) {
+	quietUntil := forever
+	if i := slices.IndexFunc(h.events, isAccident); i >= 0 {
+		quietUntil = h.events[i].from
+	}
+	// The clients cause this alert, by using up their quotas.
+	seen := map[string]bool{"alert: quota_running_out": true}
+	for _, a := range h.alarms {
+		if a.at < quietUntil && !seen[a.subject] {
+			seen[a.subject] = true
+			violations = append(violations, fmt.Sprintf("%07.3fs at %s, %s: %s", a.at.Seconds(), a.gateway, a.subject, a.detail))
+		}
+	}
+	return violations
+}
+
+// TestJudgeAlarms shows that only an earlier accident excuses an alarm.
+func TestJudgeAlarms(t *testing.T) {
+	before := span{time.Second, time.Second}
+	for name, c := range map[string]struct {
+		event event
+		want  int
+	}{
+		"after a clean stop": {event{kind: stopped, gateway: "a", span: before}, 2},
+		"after an edit":      {event{kind: apart, policy: "quota", span: before}, 2},
+		"after a kill":       {event{kind: killed, gateway: "a", span: before}, 0},
+		"after a long pause": {event{kind: apart, gateway: "a", span: before}, 0},
+		"before a kill":      {event{kind: killed, gateway: "a", span: span{time.Hour, time.Hour}}, 2},
+	} {
+		h := newHistory()
+		h.events = []*event{&c.event}
+		for _, subject := range []string{"problem: x", "alert: y", "problem: x"} {
+			h.alarms = append(h.alarms, alarm{at: time.Minute, subject: subject})
+		}
+		if violations := judgeAlarms(h); len(violations) != c.want {
+			t.Errorf("%s: violations are %q", name, violations)
+		}
+	}
+}

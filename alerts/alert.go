@@ -39,6 +39,9 @@ type Condition struct {
 
 	After time.Duration `json:"-"` // how long it must hold before an alert begins
 	Faint bool          `json:"-"` // it keeps an alert firing, but begins none
+
+	// Transient marks a condition that orderly restarts cause too. It needs no attention until it has become an alert.
+	Transient bool `json:"-"`
 }
 
 func (c Condition) key() string {

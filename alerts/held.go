@@ -17,7 +17,7 @@ func (n *Notifier) Holding() []Held {
 }
 
 // hold returns the conditions with their beginnings, at most maxPerKind of a kind. A faint one holds only if it is among
-// those that keep an alert firing.
+// those that keep an alert firing. One that is among those is no longer transient.
 func hold(before []Held, conditions, alerting []Condition, now time.Time) (all []Held) {
 	began, count := map[string]time.Time{}, map[string]int{}
 	for _, h := range before {
@@ -32,6 +32,7 @@ func hold(before []Held, conditions, alerting []Condition, now time.Time) (all [
 			continue
 		}
 		h := Held{c.cleaned(), c.key(), now}
+		h.Transient = c.Transient && !isAlerting[h.key()]
 		if since, ok := began[h.Key]; ok {
 			h.Since = since
 		}

@@ -68,7 +68,7 @@ If admin.tokens is set, everything except readiness requires a token.`,
 	}
 	gw.add(c)
 	jsonFlag(c, &asJSON)
-	c.Flags().StringVar(&failOn, "fail-on", "", "also exit 1 at this `level`: problem (requests are affected) or notice (anything that is not routine)")
+	c.Flags().StringVar(&failOn, "fail-on", "", "also exit 1 at this `level`: problem (somebody must act now) or notice (anything that is not routine)")
 	return c
 }
 

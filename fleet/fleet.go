@@ -23,6 +23,9 @@ import (
 	"weir/limiter"
 )
 
+// RestartTakes is how long a gateway that has not crashed may be down before somebody must act.
+const RestartTakes = 5 * time.Minute
+
 // Fleet is this gateway's membership in a cluster. A nil Fleet stands for a gateway that runs alone.
 type Fleet struct {
 	Limits  *limiter.Fleet // to be passed to the gateway

@@ -65,6 +65,7 @@ func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
 
 func TestHeadlines(t *testing.T) {
 	out := pool.EndpointView{State: "ejected", Reason: "5 failures in a row"}
+	restarting := alerts.Condition{Kind: "control_store", Severity: alerts.Critical, Transient: true}
 	for want, change := range map[string]func(*facts){
 		"0 All is well": func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
 		"1 Gateway b is running a different configuration": func(f *facts) { f.health["b"].Config = "new" },
@@ -123,6 +124,22 @@ func TestHeadlines(t *testing.T) {
 				{Name: "rejoined", State: "alive", Since: noon, FirstSeen: noon.Add(-time.Hour)},
 				{Name: "lost", State: "dead", Since: noon.Add(-time.Minute)},
 			}
+		},
+		"0 All is well [The control store is failing]": func(f *facts) {
+			f.health["b"].Conditions = []alerts.Held{{Condition: restarting}}
+		},
+		"2 The control store is failing": func(f *facts) {
+			f.health["a"].Conditions = []alerts.Held{{Condition: restarting}}
+			f.health["b"].Conditions = []alerts.Held{{Condition: restarting}}
+			f.health["b"].Conditions[0].Transient = false
+		},
+		"0 All is well []": func(f *facts) {
+			f.members = []fleet.MemberView{{Name: "c", Since: noon.Add(-time.Second)}}
+			f.unreachable = []string{"c"}
+		},
+		"1 Gateway c is not reporting": func(f *facts) {
+			f.members = []fleet.MemberView{{Name: "c", Since: noon.Add(-time.Minute)}}
+			f.unreachable = []string{"c"}
 		},
 		"2 Redis is unavailable": func(f *facts) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "redis_down", Severity: alerts.Critical}}}

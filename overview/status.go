@@ -21,14 +21,15 @@ import (
 const (
 	Well    = iota
 	Notable // worth a look
-	Serious // requests suffer
+	Serious // somebody must act now
 )
 
 const (
 	slowQueueMS  = 50
 	failingShare = 0.05
-	fullFor      = 3 * time.Second // until a pool that only queues briefly is worth a look
-	maxPerKind   = 5               // conditions that are listed
+	fullFor      = 3 * time.Second  // until a pool that only queues briefly is worth a look
+	startTakes   = 15 * time.Second // from a gateway's join until it reports
+	maxPerKind   = 5                // conditions that are listed
 )
 
 // Status is the response to GET /api/v1/status.
@@ -235,7 +236,7 @@ func (f *facts) judgeGateways() {
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
 			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers")
-		case slices.Contains(f.unreachable, m.Name):
+		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes:
 			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow, unreachable or running an older version", "The gateway's traffic is not included in these numbers")
 		case h == nil:
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
@@ -288,6 +289,7 @@ func (f *facts) judgeConditions() {
 		for _, c := range f.health[node].Conditions {
 			s := cmp.Or(all[c.Key], &sighting{Held: c})
 			all[c.Key], s.Since, s.nodes = s, earlier(s.Since, c.Since), append(s.nodes, node)
+			s.Transient = s.Transient && c.Transient
 		}
 	}
 	listed := map[string]int{}
@@ -297,13 +299,17 @@ func (f *facts) judgeConditions() {
 		if listed[c.Kind]++; what == "" || listed[c.Kind] > maxPerKind {
 			continue
 		}
-		if c.Severity == alerts.Critical {
+		note := ""
+		if c.Transient {
+			note = "This is expected while gateways start or restart"
+		} else if c.Severity == alerts.Critical {
 			level = Serious
 		}
 		if len(c.nodes) < len(f.health) && c.Kind != "anomaly" {
 			where = "Reported by " + strings.Join(c.nodes, ", ")
 		}
-		f.add(level, s, what, c.Since, c.Summary, where)
+		f.add(level, s, what, c.Since, c.Summary, where, note)
+		f.found[len(f.found)-1].Routine = c.Transient
 		if href := ownPage(c.Condition); href != "" {
 			f.found[len(f.found)-1].Href = href
 		}

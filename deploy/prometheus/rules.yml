@@ -50,16 +50,17 @@ groups:
   # Each expression ends with its threshold. TestLongMonitoring removes that, and expects data from healthy gateways.
   - name: weir-alerts
     rules:
+      # The rules about one gateway and about the control store allow five minutes for a reboot.
       - alert: WeirGatewayDown
         expr: max by (instance) (up{job="weir"}) == 0
-        for: 1m
+        for: 5m
         labels: {severity: critical}
         annotations: {summary: "Prometheus cannot scrape {{ $labels.instance }}."}
       - alert: WeirNoGateways
-        expr: (count(up{job="weir"}) or vector(0)) == 0
-        for: 5m
+        expr: (sum(up{job="weir"}) or vector(0)) == 0
+        for: 1m
         labels: {severity: critical}
-        annotations: {summary: "The weir job has no targets."}
+        annotations: {summary: "Prometheus cannot scrape any gateway."}
       - alert: WeirServerErrors
         expr: route:weir_http_errors:ratio_rate3m > 0.05
         for: 5m
@@ -136,7 +137,7 @@ groups:
         annotations: {summary: "Gateway {{ $labels.instance }} cannot authenticate callers with {{ $labels.name }}."}
       - alert: WeirControlStoreDown
         expr: weir_control_up == 0
-        for: 2m
+        for: 5m
         labels: {severity: critical}
         annotations: {summary: "Gateway {{ $labels.instance }} cannot write to the control store. See weir control status."}
       - alert: WeirControlStoreRewound

@@ -10,9 +10,15 @@ tests:
       - {series: 'up{job="weir",instance="a"}', values: 1x9 0x30}
       - {series: 'up{job="other",instance="b"}', values: 0x40}
     alert_rule_test:
-      - {alertname: WeirGatewayDown, eval_time: 10m}
+      - {alertname: WeirGatewayDown, eval_time: 14m}
+      - {alertname: WeirNoGateways, eval_time: 10m}
+      - alertname: WeirNoGateways
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
       - alertname: WeirGatewayDown
-        eval_time: 12m
+        eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "Prometheus cannot scrape a."}
@@ -21,12 +27,23 @@ tests:
     input_series:
       - {series: 'up{job="weir"}', values: 1x9 stale}
     alert_rule_test:
-      - {alertname: WeirNoGateways, eval_time: 14m}
+      - {alertname: WeirNoGateways, eval_time: 10m}
       - alertname: WeirNoGateways
-        eval_time: 16m
+        eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "The weir job has no targets."}
+            exp_annotations: {summary: "Prometheus cannot scrape any gateway."}
+
+  # One gateway reboots, and misses three scrapes.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="weir",instance="a"}', values: 1x9 0x2 1x20}
+      - {series: 'up{job="weir",instance="b"}', values: 1x40}
+      - {series: 'weir_control_up{instance="b"}', values: 1x9 0x2 1x20}
+    alert_rule_test:
+      - {alertname: WeirGatewayDown, eval_time: 12m}
+      - {alertname: WeirNoGateways, eval_time: 12m}
+      - {alertname: WeirControlStoreDown, eval_time: 12m}
 
   - interval: 1m
     input_series:
@@ -161,9 +178,9 @@ tests:
     input_series:
       - {series: 'weir_control_up{instance="a"}', values: 1x9 0x30}
     alert_rule_test:
-      - {alertname: WeirControlStoreDown, eval_time: 11m}
+      - {alertname: WeirControlStoreDown, eval_time: 14m}
       - alertname: WeirControlStoreDown
-        eval_time: 13m
+        eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations: {summary: "Gateway a cannot write to the control store. See weir control status."}

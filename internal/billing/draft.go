@@ -60,7 +60,7 @@ func (b *Biller) draft(ctx context.Context, c *catalog, m *basis, q usage.Query,
 	d.Seller = m.conf.Invoices.Seller
 	d.Footer = m.conf.Invoices.Footer
 
-	findings := slices.Concat(c.findings(month), b.planFindings(m, q), watched.findings(), m.findings)
+	findings := slices.Concat(c.findings(month), b.doubtedCustomers(m, q), m.planFindings(q), watched.findings(), m.findings)
 	if m.plans != nil {
 		findings = append(findings, b.unsharedCustomers(ctx)...)
 	}

@@ -53,7 +53,7 @@ func onlyKnownCustomers(conf *config.Config) bool {
 }
 
 // planFindings says why the customers' plans can't be billed as they are.
-func (b *Biller) planFindings(m *basis, q usage.Query) (findings []finding) {
+func (m *basis) planFindings(q usage.Query) []finding {
 	if m.plans == nil { // the only plan that cost something may have left the file
 		defined := map[string]bool{}
 		for _, plan := range slices.Concat(m.terms().Plans, m.history[0].Plans, m.current.Plans) {
@@ -61,11 +61,17 @@ func (b *Biller) planFindings(m *basis, q usage.Query) (findings []finding) {
 		}
 		return missingPlans(m.customers.during(q), defined)
 	}
-	if why := b.DoubtCustomers(q.To); why != "" {
-		findings = append(findings, wrongSum(kindPlan, "check weir status, fix the cause, and try again",
-			"this gateway may not know the customers' plans: %s", why))
+	return slices.Concat(missingPlans(m.plans.Periods, m.terms().pricedPlans()), m.strandedCustomers(q))
+}
+
+// doubtedCustomers says why this gateway may lack a customer's plan. Only invoices say so, because the cause has its own warning.
+func (b *Biller) doubtedCustomers(m *basis, q usage.Query) []finding {
+	why := b.DoubtCustomers(q.To)
+	if m.plans == nil || why == "" {
+		return nil
 	}
-	return slices.Concat(findings, missingPlans(m.plans.Periods, m.terms().pricedPlans()), m.strandedCustomers(q))
+	return []finding{wrongSum(kindPlan, "check weir status, fix the cause, and try again",
+		"this gateway may not know the customers' plans: %s", why)}
 }
 
 // strandedCustomers finds the customers that would pay for the rest of the month, although their plan has left the file.

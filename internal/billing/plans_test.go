@@ -135,7 +135,8 @@ func TestPlansThatCannotBeBilledSaySo(t *testing.T) {
 		g.shows("2000-02", "acme=310.00")
 		f.doubt = "it is cut off"
 		g.shows("2000-02", "acme=310.00 !plan")
-		g.warns("may be wrong: this gateway may not know the customers' plans")
+		f.subscribe("acme", "1999-06-01T00 gold")
+		g.warns("") // The cause of the doubt has its own warning.
 	})
 }
 

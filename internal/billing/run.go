@@ -84,7 +84,7 @@ func (b *Biller) inspect(ctx context.Context, c *catalog, conf *config.Config) e
 		if b.DoubtCustomers(q.To) != "" {
 			verdict = "may be wrong"
 		}
-		for _, f := range slices.Concat(findings, b.planFindings(m, q)) {
+		for _, f := range slices.Concat(findings, m.planFindings(q)) {
 			if f.wrongSum {
 				doubts.addGap(wrongSum(f.Kind, f.fix, "the invoices for %s %s: %s", month, verdict, f.Detail))
 			}

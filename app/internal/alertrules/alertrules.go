@@ -18,7 +18,6 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/billing"
 	"weir/internal/mono"
 	"weir/telemetry"
 	"weir/tls"
@@ -76,13 +75,14 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.tokenKeys(conf.Alerts.After)
 	r.authSources(conf.Alerts.After)
 	r.redis(conf)
+	r.controlStore(conf, r.from.Fleet.Lost())
 	r.stores(conf.Alerts.After)
 	r.settles(conf.Alerts.After)
 	r.envoyCalls(conf.Alerts.After)
 	r.plans(conf.Alerts.After)
 	r.blocks(conf.Alerts.After)
 	r.counts(conf)
-	r.gaps(conf.Alerts.After)
+	r.gaps(conf.Alerts.After, r.from.Fleet.Lost())
 	r.certificates(conf)
 	r.analytics()
 	r.reloads(conf.Node.Name, conf.Alerts.After)
@@ -174,10 +174,6 @@ func (r *Rules) redis(conf *config.Config) {
 }
 
 func (r *Rules) stores(after time.Duration) {
-	if self := r.from.ControlStore(); self.Error != "" || self.FileError != "" {
-		r.add("control_store", alerts.Critical, after, nil,
-			"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
-	}
 	for _, p := range r.from.Secrets() {
 		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
 			"%s is still using its previous value: %s", p.Key, p.Cause)
@@ -227,6 +223,7 @@ func (r *Rules) counts(conf *config.Config) {
 		r.add("counts_unshared", alerts.Warning, after, alerts.Labels{"peer": conf.Node.Name},
 			"gateway %s has not reached any address in cluster.join since it started, so its usage counters may be incomplete: "+
 				"start the other gateways, or check cluster.join", conf.Node.Name)
+		r.allowForRestart()
 	}
 	for _, name := range unshared.Twins {
 		r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": name},
@@ -240,18 +237,6 @@ func (r *Rules) counts(conf *config.Config) {
 	for _, name := range unshared.Older {
 		r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
 			"gateway %s runs an older version of weir, so shared counters are not exact: upgrade it", name)
-	}
-}
-
-// gaps adds one condition for each gateway and kind of gap.
-func (r *Rules) gaps(after time.Duration) {
-	seen := map[[2]string]bool{}
-	for _, g := range r.from.UsageGaps() {
-		if cause := [2]string{g.Gateway, g.Kind}; !seen[cause] {
-			seen[cause] = true
-			r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind},
-				"%s", billing.Describe(g))
-		}
 	}
 }
 

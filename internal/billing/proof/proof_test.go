@@ -201,7 +201,10 @@ func TestKilledGatewayTouchesItsOwnTime(t *testing.T) {
 		a = f.start("a", a.dir)
 		a.expect("", "0")
 		a.expect("last", "0 b:unreached:50")
-		if warnings := a.keeper.Warnings(time.UTC); len(warnings) != 1 || !strings.Contains(warnings[0], "at least 50 requests") {
+		if gaps := a.keeper.Recent(time.UTC); len(gaps) != 1 || !strings.Contains(gaps[0].String(), "at least 50 requests") {
+			f.Errorf("gaps: %v", gaps)
+		}
+		if warnings := a.keeper.Warnings(time.UTC); len(warnings) != 0 {
 			f.Errorf("warnings: %q", warnings)
 		}
 		a.accept(a.expect("last", "0 b:unreached:50"), "gone")

@@ -59,9 +59,10 @@ func (k *Keeper) Recent(zone *time.Location) []report.Gap {
 	})
 }
 
-// Warnings says what is wrong with the usage of this month and the last.
+// Warnings says what is wrong with the usage of this month and the last. It leaves a gateway that is down to the alert rules,
+// which allow for a restart.
 func (k *Keeper) Warnings(zone *time.Location) (warnings []string) {
-	gaps := k.Recent(zone)
+	gaps := slices.DeleteFunc(k.Recent(zone), func(g report.Gap) bool { return g.Kind == kindUnreached })
 	for _, g := range gaps[:min(len(gaps), maxWarnings)] {
 		warnings = append(warnings, g.String())
 	}

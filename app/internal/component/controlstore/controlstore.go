@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/app/internal/component"
@@ -53,6 +54,7 @@ type Store struct {
 	applier Applier
 	hung    error // why control.db was given up
 	start   sync.Once
+	overdue atomic.Bool // The Raft group has waited for a member for longer than a restart takes.
 }
 
 // Open reads control.db. If the disk hangs, the gateway runs without that file. Call SetApplier before anything else.
@@ -139,6 +141,15 @@ func (s *Store) Start(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// Run implements component.Component.
+func (s *Store) Run(ctx context.Context) {
+	if s.backend.raft != nil {
+		s.watchMembers(ctx)
+	} else {
+		s.logTableWarnings(ctx)
+	}
 }
 
 // getCopy tries the store, and then the other gateways.

@@ -102,29 +102,6 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 	return v, nil
 }
 
-func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool) {
-	raft := s.backend.raft.Status()
-	v.Leader = raft.Leader
-	for _, m := range raft.Members {
-		v.Members = append(v.Members, m.Name)
-		switch {
-		case !local && !slices.ContainsFunc(v.Gateways, func(g api.ControlGateway) bool { return g.Name == m.Name }):
-			absent := api.ControlGateway{Name: m.Name, Health: api.HealthUnreachable, Error: "this Raft member is not in the cluster"}
-			v.Gateways = append(v.Gateways, absent)
-		case m.Problem != "":
-			warn(v, "member %s: %s", m.Name, m.Problem)
-		case m.Role == "joining" || m.Role == "leaving":
-			warn(v, "member %s is %s", m.Name, m.Role)
-		}
-	}
-	if raft.Waiting != "" && !strings.Contains(self.Error, raft.Waiting) {
-		warn(v, "raft: %s", raft.Waiting)
-	}
-	if raft.Err != nil && !strings.Contains(self.Error, raft.Err.Error()) {
-		warn(v, "raft: %v", raft.Err)
-	}
-}
-
 func rewound(g api.ControlGateway) bool { return g.Health == api.HealthRewound && !g.Separate }
 
 // warn adds a warning of one line.

@@ -45,8 +45,8 @@ func (s *Store) tableWarnings() []string {
 	return nil
 }
 
-// Run logs each new warning about the table in PostgreSQL.
-func (s *Store) Run(ctx context.Context) {
+// logTableWarnings logs each new warning about the table in PostgreSQL.
+func (s *Store) logTableWarnings(ctx context.Context) {
 	var logged []string
 	for s.home() != nil && backoff.Sleep(ctx, 200*time.Millisecond) {
 		warnings := s.tableWarnings()

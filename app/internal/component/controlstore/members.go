@@ -1,0 +1,58 @@
+package controlstore
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/control/raftlog"
+	"weir/fleet"
+	"weir/internal/api"
+	"weir/internal/backoff"
+)
+
+// watchMembers notes how long the Raft group has been waiting for a member.
+func (s *Store) watchMembers(ctx context.Context) {
+	settled := time.Now()
+	for backoff.Sleep(ctx, time.Second) {
+		if isSettled(s.backend.raft.Status()) {
+			settled = time.Now()
+		}
+		s.overdue.Store(time.Since(settled) > fleet.RestartTakes)
+	}
+}
+
+func isSettled(raft raftlog.Status) bool {
+	return raft.Waiting == "" && !slices.ContainsFunc(raft.Members, isAwaited)
+}
+
+func isAwaited(m raftlog.Member) bool {
+	return m.Problem != "" || m.Role == "joining" || m.Role == "leaving"
+}
+
+// addRaft describes the members. A local view feeds the gateway's status, so it leaves out what a restart explains.
+func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool) {
+	raft := s.backend.raft.Status()
+	quiet := local && !s.overdue.Load()
+	v.Leader = raft.Leader
+	for _, m := range raft.Members {
+		v.Members = append(v.Members, m.Name)
+		switch {
+		case !local && !slices.ContainsFunc(v.Gateways, func(g api.ControlGateway) bool { return g.Name == m.Name }):
+			absent := api.ControlGateway{Name: m.Name, Health: api.HealthUnreachable, Error: "this Raft member is not in the cluster"}
+			v.Gateways = append(v.Gateways, absent)
+		case quiet && isAwaited(m):
+		case m.Problem != "":
+			warn(v, "member %s: %s", m.Name, m.Problem)
+		case isAwaited(m):
+			warn(v, "member %s is %s", m.Name, m.Role)
+		}
+	}
+	if raft.Waiting != "" && !quiet && !strings.Contains(self.Error, raft.Waiting) {
+		warn(v, "raft: %s", raft.Waiting)
+	}
+	if raft.Err != nil && !strings.Contains(self.Error, raft.Err.Error()) {
+		warn(v, "raft: %v", raft.Err)
+	}
+}

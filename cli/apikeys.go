@@ -91,13 +91,11 @@ func apiKeysListCommand() *cobra.Command {
 				q.Paging = paging
 				reply, err := sendCustomers(cmd.Context(), &gw, api.ListAPIKeys, q)
 				all.Keys = append(all.Keys, reply.Value.Keys...)
-				all.Warnings = slices.Compact(append(all.Warnings, reply.Value.Warnings...))
 				return len(reply.Value.Keys), reply.Value.Next, err
 			})
 			if err != nil {
 				return err
 			}
-			printNotes(cmd, all.Warnings)
 			if asJSON {
 				return writeJSON(cmd.OutOrStdout(), all)
 			}

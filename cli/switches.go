@@ -135,9 +135,6 @@ func setSwitch(cmd *cobra.Command, gw *apiFlags, name string, edit func(*api.Swi
 	if err != nil {
 		return withoutPositions(err)
 	}
-	if !after.Durable { // an older gateway sends no warning
-		gw.warnOnce("this gateway cannot store changes, so this change will be lost on restart: see weir control status")
-	}
 	if isNew { // or a misspelled name would look like success
 		fmt.Fprintf(cmd.OutOrStdout(), "created feature flag %s\n", name)
 	}

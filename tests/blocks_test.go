@@ -137,7 +137,6 @@ func TestBlocksWarnOfWhatTheyMiss(t *testing.T) {
 	w.ctl(t, "block method=DELTE", 0, "not a common HTTP method")
 	w.ctl(t, "check --key x", 0)
 	w.ctl(t, "block ip=203.0.113.9", 0, "some recent checks had no `ip`")
-	w.apiShows("POST", "blocks", `{"dimension": "ip", "value": "203.0.113.10", "for": ""}`, 201, "`for` is empty")
 	w.apiShows("GET", "api-keys?customer=", "", 400, "customer parameter is empty")
 }
 

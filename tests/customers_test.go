@@ -234,7 +234,7 @@ func TestImportOfKeys(t *testing.T) {
 	w.ctl(t, "api-keys revoke "+first, 0)
 	w.ctl(t, "customers set 'auth0|1/2' --plan free", 0)
 	w.ctl(t, "customers delete ada@example.com", 0)
-	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, existing keys: 2", "already revoked or expired: 2 keys")
+	w.ctl(t, "api-keys import keys.csv --plan free", 0, "new keys: 0, new customers: 0, existing keys: 2")
 	w.keyGets(t, 401, first, second)
 	w.hasPlans(t, "'auth0|1/2'", "gold,free")
 }
@@ -280,7 +280,7 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.rewrite(t, "customers: []", fmt.Sprintf(
 		"customers: [{name: acme, plan: gold, since: 2026-03-01, former_plans: [{plan: free, from: 2026-01-10}], keys: [{sha256: %q}]}]", keyHashOf(key)))
 	w.apiShows("POST", "config/reload", "", 200)
-	w.apiShows("GET", "status", "", 200, "the customers acme are in both")
+	w.apiShows("GET", "status", "", 200, "All is well")
 	w.hasPlans(t, "acme", "free,gold")
 	w.ctl(t, "customers set acme --plan free", 1, "is defined in the configuration file")
 	w.ctl(t, "customers delete acme", 0, "keeps the API keys")
@@ -299,7 +299,7 @@ func TestCustomersInTheFile(t *testing.T) {
 	w.rewrite(t, "keys: [", fmt.Sprintf("keys: [{sha256: %q, expires: 2026-01-01}, ", keyHashOf(expired)))
 	w.apiShows("POST", "config/reload", "", 200)
 	noError(t, os.WriteFile(filepath.Join(w.dir, "keys.csv"), []byte("customer,key\nacme,"+expired), 0o600))
-	w.ctl(t, "api-keys import keys.csv", 0, "new keys: 0", "already revoked or expired: 1 key")
+	w.ctl(t, "api-keys import keys.csv", 0, "new keys: 0")
 	w.keyGets(t, 401, expired)
 
 	for _, path := range []string{"config", "config/sources", "changes"} {
@@ -382,5 +382,7 @@ func TestWhatKeepsACustomerFromItsLimitsShows(t *testing.T) {
 	w.ctl(t, "customers show acme", 0, "customer=acme is blocked")
 	w.writeConfig(strings.ReplaceAll(customersConfig, "monthly", "renamed"))
 	w.output(t, "reload")
-	w.awaitStatus("there is no policy monthly, so the custom limits of acme have no effect", true)
+	w.awaitLog("there is no policy monthly, so the custom limits of acme have no effect")
+	w.ctl(t, "customers show acme", 0, "a custom limit has no effect")
+	w.awaitStatus("custom limits", false)
 }

@@ -37,7 +37,7 @@ func TestNoWayBackLetsInUnasked(t *testing.T) {
 	w.output(t, "control backup backup.json")
 	w.output(t, "customers suspend late")
 	w.output(t, "customers delete gone")
-	w.ctl(t, "api-keys rotate "+leaked, 0, "inherits the old key's expiry (2127-02-01")
+	w.ctl(t, "api-keys rotate "+leaked, 0, "is valid until 2127-02-01")
 	allStaySo := func() {
 		t.Helper()
 		w.ctl(t, "api-keys list --search "+leaked, 0, "replaced by")

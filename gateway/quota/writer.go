@@ -131,10 +131,10 @@ type writer struct {
 	imported sync.Map     // the identities of the formers that have been read
 
 	// Only the goroutine uses these.
-	kept            countWriter
-	store           Store
-	expired         mono.Time
-	failing, skewed bool // already logged
+	kept    countWriter
+	store   Store
+	expired mono.Time
+	failing bool // already logged
 }
 
 // loading asks the writer to restore quotas.
@@ -304,12 +304,7 @@ func (w *writer) expire(now mono.Time, wall time.Time) {
 	}
 	w.expired = now
 	own := time.Unix(0, w.epoch+int64(now))
-	if skew := wall.Sub(own); skew.Abs() > maxSkew {
-		if !w.skewed {
-			w.log.Warn("the system clock was changed after startup: "+
-				"old quota periods stay on disk until a restart", "by", skew.Round(time.Second).String())
-		}
-		w.skewed = true
+	if wall.Sub(own).Abs() > maxSkew {
 		return
 	}
 	w.counts.mu.Lock()

@@ -105,7 +105,7 @@ type NewAPIKey struct {
 	Customer string   `json:"customer" doc:"The customer that owns the API key."`
 	Name     string   `json:"name,omitempty" doc:"A descriptive name for the API key."`
 	Scopes   []string `json:"scopes,omitempty" doc:"The scopes granted to the API key."`
-	Expires  string   `json:"expires,omitempty" ifempty:"the API key never expires" doc:"When the API key expires: a date or time in usage.timezone, or a duration such as 90d. Defaults to no expiry."`
+	Expires  string   `json:"expires,omitempty" doc:"When the API key expires: a date or time in usage.timezone, or a duration such as 90d. Defaults to no expiry."`
 }
 
 // APIKeyRevocation asks to revoke a key.
@@ -135,8 +135,8 @@ type APIKeyRotation struct {
 
 // Rotation says how long two keys work. Each is a date or time in usage.timezone, or a duration.
 type Rotation struct {
-	Overlap string `json:"overlap,omitempty" ifempty:"the old key stays valid for the default overlap" doc:"How long the old key stays valid: a duration, or a date or time in usage.timezone. Defaults to 24h. 0 revokes it immediately."`
-	Expires string `json:"expires,omitempty" ifempty:"the new key inherits the old key's expiry" doc:"When the new key expires: a date or time in usage.timezone, a duration, or never. Defaults to the old key's original expiry."`
+	Overlap string `json:"overlap,omitempty" doc:"How long the old key stays valid: a duration, or a date or time in usage.timezone. Defaults to 24h. 0 revokes it immediately."`
+	Expires string `json:"expires,omitempty" doc:"When the new key expires: a date or time in usage.timezone, a duration, or never. Defaults to the old key's original expiry."`
 
 	Customer NonEmpty `json:"customer,omitempty" doc:"The expected owner of the API key. If the key belongs to another customer, the request fails with 404."`
 }

@@ -46,7 +46,7 @@ var (
 type BlockRequest struct {
 	Dimension string    `json:"dimension" doc:"The dimension that the block matches, such as ip."`
 	Value     string    `json:"value" doc:"The value to block. Address dimensions also accept a CIDR range, and secret dimensions accept the hash that weir displays."`
-	For       string    `json:"for,omitempty" ifempty:"the block has no duration" doc:"How long the block lasts, such as 30m, 2h or 7d, up to ten years. A block without an expiry lasts until it is removed."`
+	For       string    `json:"for,omitempty" doc:"How long the block lasts, such as 30m, 2h or 7d, up to ten years. A block without an expiry lasts until it is removed."`
 	Until     time.Time `json:"until,omitzero" doc:"When the block expires, at most ten years from now. Can't be combined with a duration."`
 	Note      string    `json:"note,omitempty" doc:"The reason for the block."`
 }

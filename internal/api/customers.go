@@ -99,7 +99,7 @@ type CustomerUpdate struct {
 // CustomerChange sets a customer's properties. Those that it leaves out stay as they are.
 type CustomerChange struct {
 	Plan      *string                 `json:"plan,omitempty" doc:"The plan to assign. An empty string removes the plan. Omit it to keep the current plan."`
-	From      string                  `json:"from,omitempty" ifempty:"the plan takes effect now" doc:"When the plan takes effect: a date or time in usage.timezone, or a duration from now. Defaults to now."`
+	From      string                  `json:"from,omitempty" doc:"When the plan takes effect: a date or time in usage.timezone, or a duration from now. Defaults to now."`
 	Details   map[string]string       `json:"details,omitempty" doc:"Billing details to show on invoices. Null or an empty string removes an entry, and omitted entries are unchanged."`
 	Suspended *bool                   `json:"suspended,omitempty" doc:"Whether to suspend the customer. Omit it to keep the current state."`
 	Limits    map[string]*LimitChange `json:"limits,omitempty" doc:"Custom limits, by policy. Null removes a custom limit, and omitted policies are unchanged."`
@@ -109,7 +109,7 @@ type CustomerChange struct {
 type LimitChange struct {
 	Limit *int64 `json:"limit" doc:"The custom limit, in units. -1 means unlimited."`
 	Burst int64  `json:"burst,omitempty" doc:"The custom burst size, in units, if any."`
-	Until string `json:"until,omitempty" ifempty:"the custom limit never expires" doc:"When the custom limit expires: a date or time in usage.timezone, or a duration such as 30d. Defaults to no expiry."`
+	Until string `json:"until,omitempty" doc:"When the custom limit expires: a date or time in usage.timezone, or a duration such as 30d. Defaults to no expiry."`
 }
 
 // Customer is a customer as the API shows it.

@@ -132,8 +132,5 @@ func (c *Call) decodeBody(request any, f field, v reflect.Value) error {
 	if err := decodeJSON(body, v.Addr().Interface()); err != nil {
 		return BadRequest(malformed, place(body, err))
 	}
-	if c.spec.Audit != "" {
-		c.Write.warnOfEmptyFields(body, v.Type())
-	}
 	return nil
 }

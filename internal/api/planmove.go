@@ -19,7 +19,7 @@ type PlanMoveRequest struct {
 // PlanMove says where the customers go, and when.
 type PlanMove struct {
 	To   string `json:"to" doc:"The plan to move the customers to."`
-	From string `json:"from,omitempty" ifempty:"the plan takes effect now" doc:"When the plan takes effect: a date or time in usage.timezone, or a duration from now. Defaults to now."`
+	From string `json:"from,omitempty" doc:"When the plan takes effect: a date or time in usage.timezone, or a duration from now. Defaults to now."`
 }
 
 // MovedCustomers is the response to a move.

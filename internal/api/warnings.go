@@ -2,9 +2,6 @@ package api
 
 import (
 	"cmp"
-	"encoding/json"
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -18,34 +15,6 @@ func (x *Write) Warn(text string) {
 		x.answer.Set(WarningHeader, text)
 	case !strings.Contains(earlier, text):
 		x.answer.Set(WarningHeader, earlier+"; also, "+text)
-	}
-}
-
-// warnOfEmptyFields warns of each field with the tag ifempty that a JSON value of type t sets to "". Such a field counts as
-// omitted, but it often comes from a variable that has no value. The tag states the effect.
-func (x *Write) warnOfEmptyFields(value []byte, t reflect.Type) {
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	var members map[string]json.RawMessage
-	if t.Kind() != reflect.Struct && t.Kind() != reflect.Map || json.Unmarshal(value, &members) != nil {
-		return
-	}
-	for _, name := range slices.Sorted(maps.Keys(members)) {
-		if t.Kind() == reflect.Map {
-			x.warnOfEmptyFields(members[name], t.Elem())
-			continue
-		}
-		for _, f := range reflect.VisibleFields(t) {
-			key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-			if !strings.EqualFold(key, name) {
-				continue
-			}
-			if effect := f.Tag.Get("ifempty"); effect != "" && string(members[name]) == `""` {
-				x.Warn("the field `" + key + "` is empty, so " + effect + ": set a value, or omit the field if that is intended")
-			}
-			x.warnOfEmptyFields(members[name], f.Type)
-		}
 	}
 }
 

@@ -3,7 +3,6 @@ package api
 import (
 	"log/slog"
 	"net/http"
-	"reflect"
 	"strings"
 	"testing"
 )
@@ -27,30 +26,4 @@ func TestWarningsAreInTheHeaderAndTheBody(t *testing.T) {
 	if got := strings.Join(reply.Value.Warnings, ","); got != "own" {
 		t.Errorf("a command would print %q beside the header", got)
 	}
-}
-
-func TestEmptyTimesAreWarnedOf(t *testing.T) {
-	f := func(request any, body string, fields ...string) {
-		t.Helper()
-		w := &Write{answer: http.Header{}}
-		w.warnOfEmptyFields([]byte(body), reflect.TypeOf(request))
-		got := w.answer.Get(WarningHeader)
-		if strings.Count(got, "is empty") != len(fields) {
-			t.Errorf("%s: got %q, want warnings of %q", body, got, fields)
-		}
-		for _, name := range fields {
-			if !strings.Contains(got, "`"+name+"` is empty") {
-				t.Errorf("%s: got %q, want a warning of %s", body, got, name)
-			}
-		}
-	}
-	f(NewAPIKey{}, `{"customer": "acme", "name": "", "Expires": ""}`, "expires")
-	f(NewAPIKey{}, `{"customer": "acme", "expires": null}`)
-	f(NewAPIKey{}, `{"customer": "acme", "expires": "90d"}`)
-	f(&Rotation{}, `{"overlap": "", "expires": ""}`, "overlap", "expires")
-	f(CustomerChange{}, `{"plan": "", "from": "", "details": {"until": ""}}`, "from")
-	f(CustomerChange{}, `{"limits": {"a": null, "b": {"limit": 5, "until": ""}}}`, "until")
-	f(NewCustomer{}, `{"name": "acme", "limits": {"b": {"limit": 5, "until": ""}}}`, "until")
-	f(PlanMove{}, `{"to": "pro", "from": ""}`, "from")
-	f(BlockRequest{}, `{"dimension": "ip", "value": "192.0.2.1", "for": ""}`, "for")
 }

@@ -46,7 +46,6 @@ type Directory struct {
 	mu       sync.RWMutex // changes of these also hold writing
 	accounts map[string]*account
 	plans    map[string]int
-	limited  map[string]int // by policy
 }
 
 // shards spreads the requests of many cores over several locks.
@@ -211,13 +210,6 @@ func (d *Directory) Plans() map[string]int {
 	return maps.Clone(d.plans)
 }
 
-// LimitedPolicies returns how many customers have their own limit for each policy, also one that has ended.
-func (d *Directory) LimitedPolicies() map[string]int {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return maps.Clone(d.limited)
-}
-
 // Incomplete reports whether the directory lacks the control store's state, so that an unknown key may well be valid.
 func (d *Directory) Incomplete() bool { return d.incomplete.Load() }
 
@@ -229,19 +221,6 @@ func (d *Directory) InFile(name string) bool {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	return d.file[name] != nil
-}
-
-// Shadowed returns the sorted names of the stored customers that the file defines too.
-func (d *Directory) Shadowed() (names []string) {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	for name := range d.file {
-		if stored := d.accounts[name].stored; stored != nil && !stored.Deleted {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
 }
 
 // OwnerlessKeys returns, by name, the ids of the keys that would work if a customer had that name.

@@ -124,7 +124,6 @@ func (d *Directory) accountLocked(name string) *account {
 	if d.accounts == nil {
 		d.accounts = map[string]*account{}
 		d.plans = map[string]int{}
-		d.limited = map[string]int{}
 	}
 	d.accounts[name] = a
 	return a
@@ -150,15 +149,8 @@ func (d *Directory) countLocked(c *Customer, change int) {
 	if c == nil || c.Deleted {
 		return
 	}
-	addCount(d.plans, c.Plan, change)
-	for _, l := range c.Limits {
-		addCount(d.limited, l.Policy, change)
-	}
-}
-
-func addCount(counts map[string]int, name string, change int) {
-	counts[name] += change
-	if counts[name] == 0 {
-		delete(counts, name)
+	d.plans[c.Plan] += change
+	if d.plans[c.Plan] == 0 {
+		delete(d.plans, c.Plan)
 	}
 }

@@ -69,7 +69,7 @@ func TestMaximum(t *testing.T) {
 		all := map[string]*blocklist.Block{}
 		addUsers(all, "lasting", lasting, time.Time{})
 		addUsers(all, "ended", ended, noon)
-		values, _, err := add(all, &blocklist.Block{Dimension: "user", Value: user}, rules, noon)
+		values, err := add(all, &blocklist.Block{Dimension: "user", Value: user}, rules, noon)
 		if len(values) != wantValues || !errors.Is(err, wantErr) {
 			t.Errorf("%s beside %d and %d ended: %d values, %v", user, lasting, ended, len(values), err)
 		}

@@ -65,30 +65,22 @@ func (b *Blocks) block(c *api.Call, x api.NewBlock) (blocklist.View, error) {
 	block.Who, block.Note = c.Write.Who, c.Write.Note
 	c.Audit("name", block.ID())
 	if conf := b.config.Conf(); block.Hashed() && conf.NamesKey("") == "" && conf.Node.DataDir != "" { // hashes go by the node's secret
-		if err := b.config.KeepSecret(); err != nil {
-			c.Write.Warn("the displayed hash will change after a restart because the gateway cannot save its hashing secret: set usage.hash_key")
-		}
+		_ = b.config.KeepSecret() // Without it, a restart changes only the displayed hash.
 	}
-	var replaced *blocklist.Block
-	err = b.config.Annotate(c.Write, "block", "", func(state *control.State) (values map[string]string, err error) {
-		values, replaced, err = add(b.in(state), block, rules, now)
-		return values, err
+	err = b.config.Annotate(c.Write, "block", "", func(state *control.State) (map[string]string, error) {
+		return add(b.in(state), block, rules, now)
 	})
 	if err != nil {
 		return blocklist.View{}, err
-	}
-	if replaced != nil && !block.Until.IsZero() && !replaced.Ended(block.Until) {
-		c.Write.Warn("the new block replaces one that would have lasted longer")
 	}
 	b.warnIfUnmatched(c.Write, rules, block, x.Body.Value)
 	return *block.View(rules), nil
 }
 
-// add returns the values that store a block beside all the others, and the block of the same thing that it replaces, or nil.
-func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request.Rules, now time.Time) (
-	values map[string]string, replaced *blocklist.Block, err error,
-) {
-	values = map[string]string{}
+// add returns the values that store a block beside all the others. It replaces a block of the same thing.
+func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request.Rules, now time.Time) (map[string]string, error) {
+	values := map[string]string{}
+	var replaced *blocklist.Block
 	others := 0
 	for key, old := range all {
 		switch {
@@ -101,7 +93,7 @@ func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request
 		}
 	}
 	if others >= blocklist.Max {
-		return nil, nil, fmt.Errorf("%w: the limit of %d blocks has been reached: remove some, block wider ranges, "+
+		return nil, fmt.Errorf("%w: the limit of %d blocks has been reached: remove some, block wider ranges, "+
 			"or list addresses under `deny` in the configuration file", api.ErrConflict, others)
 	}
 	if len(all) >= 2*blocklist.Max { // short blocks come faster than Run removes them
@@ -111,7 +103,7 @@ func add(all map[string]*blocklist.Block, block *blocklist.Block, rules *request
 		block.Digest, block.HashKey = replaced.Digest, ""
 	}
 	values[blocklist.Prefix+block.ID()] = block.Encode()
-	return values, replaced, nil
+	return values, nil
 }
 
 // warnIfUnmatched says when a block names something that no request is likely to have. text is the value as it was written.
@@ -119,7 +111,6 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 	i, _ := rules.Lookup(block.Dimension) // parse has found it
 	conf := b.config.Conf()
 	builtIn := slices.Contains(conf.CallerDimensions(), block.Dimension)
-	p, isRange := block.Range()
 	if rules.Dimensions[i].IsAddress() && !conf.AuthSettings().StrictChecks && b.gateway.Blocks.MissesAddresses(mono.Now()) {
 		w.Warn("some recent checks had no `ip` in their metadata, and the block does not apply to such checks: " +
 			"send `ip` with every check, and set auth.strict_checks to require it")
@@ -133,8 +124,6 @@ func (b *Blocks) warnIfUnmatched(w *api.Write, rules *request.Rules, block *bloc
 			w.Warn("the block does not cover requests that the following routes rewrite to this path, unless the rewrite sets `judge` to `new_path`: " +
 				printable.List(names, 5))
 		}
-	case isRange && slices.ContainsFunc(conf.Trusted(), p.Overlaps):
-		w.Warn("the range includes trusted proxies: requests that those proxies forward are matched by the client's address instead")
 	case builtIn && block.Dimension == "customer" && b.gateway.Customers.Customer(block.Value) == nil:
 		w.Warn("there is no such customer: the block applies only if a token, a certificate or a future customer uses that name")
 	case builtIn && block.Dimension == "plan" && !rules.HasPlan(block.Value):

@@ -73,16 +73,17 @@ func (s *Store) peers(ctx context.Context) (all []api.ControlGateway) {
 }
 
 // rulesVersion is 1 for gateways that refuse a deleted customer's login, and match blocks as routes do.
+// Release d5005b3 warns of a gateway that reports less.
 const rulesVersion = 1
 
-// Separate returns the names of the cluster's gateways that use another store, of those that follow this one by older rules, and
-// of those that don't answer. It leaves out dead gateways that others have replaced.
-func (s *Store) Separate(ctx context.Context) (names, older, silent []string) {
+// Separate returns the names of the cluster's gateways that use another store, and of those that don't answer.
+// It leaves out dead gateways that others have replaced.
+func (s *Store) Separate(ctx context.Context) (names, silent []string) {
 	return classify(s.peers(ctx), fleet.Successors(s.fleet.View(nil).Members))
 }
 
 // classify is Separate for given peers, and the successors of the dead ones.
-func classify(peers []api.ControlGateway, successors map[string]string) (separate, older, silent []string) {
+func classify(peers []api.ControlGateway, successors map[string]string) (separate, silent []string) {
 	for _, g := range peers {
 		switch {
 		case successors[g.Name] != "":
@@ -90,11 +91,9 @@ func classify(peers []api.ControlGateway, successors map[string]string) (separat
 			silent = append(silent, g.Name)
 		case g.Separate:
 			separate = append(separate, g.Name)
-		case g.Rules < rulesVersion:
-			older = append(older, g.Name)
 		}
 	}
-	return separate, older, silent
+	return separate, silent
 }
 
 // sharingPeers returns the reachable peers that use the same store.

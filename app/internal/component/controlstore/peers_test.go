@@ -42,14 +42,14 @@ func TestPageOf(t *testing.T) {
 }
 
 func TestClassify(t *testing.T) {
-	separate, older, silent := classify([]api.ControlGateway{
+	separate, silent := classify([]api.ControlGateway{
 		{Name: "current", Rules: rulesVersion},
 		{Name: "apart", Rules: rulesVersion, Separate: true},
 		{Name: "old"},
 		{Name: "paused", Health: api.HealthUnreachable},
 		{Name: "replaced", Health: api.HealthUnreachable},
 	}, map[string]string{"replaced": "current"})
-	if got, want := fmt.Sprint(separate, older, silent), "[apart] [old] [paused]"; got != want {
+	if got, want := fmt.Sprint(separate, silent), "[apart] [paused]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

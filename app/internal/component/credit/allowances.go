@@ -35,20 +35,12 @@ func (a *allowances) quotaNamed(names ...string) (policy.CustomerQuota, bool) {
 	return policy.CustomerQuota{}, false
 }
 
-func (a *allowances) topUpWarnings(p *config.Policy, owner *customer.Customer, b policy.Balance, next customer.Checkpoint) (all []string) {
-	owed := b.Credit.Plus(customer.Credit{Checkpoint: next}).Owed()
-	if b.Limit == config.Unlimited {
-		all = append(all, p.Name+" is unlimited for this customer, so the top-up has no effect for now")
-	} else if owed > 0 {
-		all = append(all, fmt.Sprintf("the customer had overdrawn %s by %d, which its top-ups pay off first", p.Name, owed))
-	}
-	if owner.Suspended {
-		all = append(all, "the customer is suspended, so its requests get 403 until it is resumed")
-	}
+// scopeWarnings warns of a quota whose top-ups every gateway grants in full.
+func (a *allowances) scopeWarnings(p *config.Policy) []string {
 	if p.Scope == "local" && a.conf().Cluster.Enabled {
-		all = append(all, p.Name+" has local scope, so the customer gets these units on every gateway; set the policy's `scope` to `cluster`")
+		return []string{p.Name + " has local scope, so the customer gets these units on every gateway; set the policy's `scope` to `cluster`"}
 	}
-	return all
+	return nil
 }
 
 // owed returns the units that a customer with top-ups has spent beyond its limit and its top-ups.

@@ -163,7 +163,6 @@ func (w *Wallets) Doubts(c *customer.Customer, now time.Time) []string {
 // Describe implements [customers.Credit].
 func (w *Wallets) Describe(ctx context.Context, state *control.State, c *customer.Customer, view *api.CustomerDetails) {
 	now := time.Now()
-	view.Warnings = append(view.Warnings, pendingCostsOf(c, now)...)
 	view.TopUps = w.topUpViews(state, c.Name, now)
 	quotas := w.allowances.quotas()
 	for i, l := range view.Left {

@@ -22,17 +22,6 @@ func doubtsOf(c *customer.Customer, since time.Time) (warnings []string) {
 	return warnings
 }
 
-// pendingCostsOf returns a warning for each of a customer's balances that late costs may still change.
-func pendingCostsOf(c *customer.Customer, now time.Time) (warnings []string) {
-	for _, credit := range c.Credits {
-		if credit.AwaitsLateCosts() && !credit.EndedBy(now) {
-			warnings = append(warnings, "the "+credit.Policy+" balance is provisional, because weir hasn't yet recorded the final "+
-				"cost of requests that began under a higher limit")
-		}
-	}
-	return warnings
-}
-
 // doubtWarnings names the customers for which doubtsOf has a warning.
 func doubtWarnings(customers []*customer.Customer, since time.Time) []string {
 	var names []string

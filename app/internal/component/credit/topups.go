@@ -128,7 +128,7 @@ func (w *Wallets) newTopUp(ctx context.Context, state *control.State, x api.TopU
 	if t.Number == 0 {
 		return t, nil, errCountUnknown
 	}
-	return t, w.allowances.topUpWarnings(p, owner, b, t.Checkpoint), nil
+	return t, w.allowances.scopeWarnings(p), nil
 }
 
 func (w *Wallets) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err error) {

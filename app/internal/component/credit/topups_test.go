@@ -52,7 +52,9 @@ func TestTopUpAddsOnceAndOutlastsChanges(t *testing.T) {
 
 	f.send("DELETE "+customersPath+"/acme", "", 200)
 	f.refuses(topUpAcme, `{"policy":"credit","units":1}`, 404, "no customer")
-	expectWarning(t, call[api.Customer](f, "POST "+customersPath, `{"name":"acme"}`, 201).Warnings, "top-ups from a former customer")
+	if got := f.send("POST "+customersPath, `{"name":"acme"}`, 201); strings.Contains(got, "top-ups") {
+		t.Errorf("a customer that returns gets a warning about its top-ups: %s", got)
+	}
 	f.send(topUpAcme, payment, 200)
 	f.expectLimit("acme", "credit", 0, 16)
 

@@ -213,6 +213,16 @@ func (f *fixture) expectEvents(want ...string) {
 	f.events = nil
 }
 
+// expectNoWarning ignores the warning that every change gets in a fixture without a data directory.
+func expectNoWarning(t *testing.T, warnings []string) {
+	t.Helper()
+	for _, warning := range warnings {
+		if !strings.HasSuffix(warning, "node.data_dir is empty") {
+			t.Errorf("unexpected warning: %s", warning)
+		}
+	}
+}
+
 func expectWarning(t *testing.T, warnings []string, part string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(warnings, "\n"), part) {

@@ -24,7 +24,7 @@ const revokedAtOnce = 1000
 // inheritedKeys begins the warning for a new customer whose name still has stored keys. That lets a customer move out of the file.
 const inheritedKeys = "this reactivates the API keys of a customer with the same name that was removed from the configuration file: "
 
-// withoutPlan is the warning for a customer that is left without a plan although the configuration has plans.
+// withoutPlan is the warning for a new customer without a plan, if the configuration has plans.
 const withoutPlan = "the customer has no plan, so only the policies' default limits apply and no fee is billed"
 
 // Commit makes an edit of the latest state. The directory has at least that state while edit runs, and the commit afterwards.
@@ -83,7 +83,6 @@ func (r *Registry) createCustomer(c *api.Call, x api.CustomerCreation) (view api
 		if ids := r.workingKeys(state, name, now); len(ids) > 0 {
 			view.Warnings = append(view.Warnings, inheritedKeys+some(ids))
 		}
-		view.Warnings = append(view.Warnings, inheritedTopUps(state, name, now)...)
 		return values{stored.CustomerPrefix + name: current.Encode()}, nil
 	})
 	if err == nil {
@@ -120,14 +119,6 @@ func (r *Registry) changeCustomer(c *api.Call, x api.CustomerUpdate) (view api.C
 			return nil, err
 		}
 		view = r.customerView(current.Named(x.Name), now)
-		if plan := x.Body.Plan; plan != nil && *plan == "" && len(r.conf().Plans) > 0 {
-			warning := withoutPlan
-			if current.Plan() != "" {
-				warning = "after the scheduled change, " + warning
-			}
-			view.Warnings = append(view.Warnings, warning)
-		}
-		view.Warnings = append(view.Warnings, r.cancelledChange(stored.CustomerIn(state, x.Name).At(now), current)...)
 		view.Warnings = append(view.Warnings, r.allowances.limitWarnings(current.Named(x.Name), x.Body, now)...)
 		return values{stored.CustomerPrefix + x.Name: current.Encode()}, nil
 	})
@@ -273,7 +264,6 @@ func (r *Registry) deleteCustomer(c *api.Call, x api.CustomerPath) (done api.Del
 			return nil, NotFound(x.Name)
 		case listed:
 			done.Warnings = []string{"the configuration file also defines a customer with this name; that customer remains and keeps the API keys"}
-			done.Warnings = append(done.Warnings, r.cancelledChange(current.At(now), stored.Customer{})...)
 		default:
 			ids = r.workingKeys(state, x.Name, now)
 		}
@@ -308,15 +298,6 @@ func partly(err error, n int, what string) error {
 	p.Faults = nil
 	p.Detail = fmt.Sprintf("%v; %d %s: retry the request to finish", err, n, what)
 	return p
-}
-
-// inheritedTopUps returns a warning if a new customer's name has top-ups. They go with the name, as its counts do.
-func inheritedTopUps(state *control.State, name string, now time.Time) []string {
-	applies := func(t stored.TopUp) bool { return !t.Canceled && !hasEnded(t.Until, now) }
-	if !slices.ContainsFunc(stored.TopUpsOf(state, name), applies) {
-		return nil
-	}
-	return []string{"unspent top-ups from a former customer with this name apply again: run weir customers show to list them"}
 }
 
 // CheckPolicy returns an error unless this gateway has a policy with that present or former name.

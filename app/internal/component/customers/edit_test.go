@@ -105,16 +105,13 @@ func TestDeletionThatFailsHalfWayCanBeRepeated(t *testing.T) {
 	}
 }
 
-func TestRemovingAPlanWarns(t *testing.T) {
+func TestOnlyAForgottenPlanWarns(t *testing.T) {
 	f := withAcme(t)
-	for _, c := range []struct {
-		body  string
-		warns bool
-	}{{`{"plan":"pro"}`, false}, {`{"plan":""}`, true}, {`{"suspended":true}`, false}} {
-		if got := f.send(changeAcme, c.body, 200); strings.Contains(got, "has no plan") != c.warns {
-			t.Errorf("%s: got %s", c.body, got)
-		}
+	expectWarning(t, call[api.Customer](f, "POST "+customersPath, `{"name":"beta"}`, 201).Warnings, withoutPlan)
+	for _, body := range []string{`{"plan":"pro","from":""}`, `{"plan":""}`, `{"suspended":true}`} {
+		expectNoWarning(t, call[api.Customer](f, changeAcme, body, 200).Warnings)
 	}
+	expectNoWarning(t, f.issueKey("acme", "").Warnings)
 }
 
 func TestLimitKeepsTheNameThatAllGatewaysKnow(t *testing.T) {

@@ -128,23 +128,9 @@ func (r *Registry) Warnings() (all []string) {
 	if ids := r.placeholderKeys(); len(ids) > 0 {
 		add("the API keys %s are placeholders such as NULL, which anyone can guess: revoke them with weir api-keys revoke ID", some(ids))
 	}
-	if keys := r.directory.OwnerlessKeys(time.Now()); len(keys) > 0 {
-		ids := slices.Concat(slices.Collect(maps.Values(keys))...)
-		slices.Sort(ids)
-		add("the customers %s are no longer in the configuration file, but their stored API keys %s would work for a new customer of the "+
-			"same name: revoke the keys with weir api-keys revoke ID", some(slices.Sorted(maps.Keys(keys))), some(ids))
-	}
 	all = append(all, r.missingPlans(r.conf())...)
-	all = append(all, r.idleLimits()...)
-	if names := r.directory.Shadowed(); len(names) > 0 {
-		add("the customers %s are in both the configuration file and the control store, and the file takes precedence: "+
-			"run weir customers delete NAME to remove the stored customer and keep its keys", some(names))
-	}
 	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
 		add("ignoring unreadable stored entries (%s): create them again", some(have.damaged))
-	}
-	if err := r.uses.failure(); err != nil {
-		add("last-used times of API keys will be lost on restart: %v", err)
 	}
 	return all
 }
@@ -168,22 +154,23 @@ func (r *Registry) placeholderKeys() (ids []string) {
 	return ids
 }
 
-// idleLimits names the customers whose own limits are for a policy that is gone.
-func (r *Registry) idleLimits() (warnings []string) {
-	gone := r.directory.LimitedPolicies()
-	for i := range r.conf().Policies {
-		delete(gone, r.conf().Policies[i].Name)
-		for _, name := range r.conf().Policies[i].FormerNames {
-			delete(gone, name)
+// strandedLimits names the customers whose custom limits are for a policy that a reload removes.
+func (r *Registry) strandedLimits(active, file *config.Config) (warnings []string) {
+	gone := map[string]bool{}
+	for _, p := range active.Policies {
+		for _, name := range p.Names() {
+			gone[name] = !p.FromAPI()
 		}
 	}
-	if len(gone) == 0 {
-		return nil
+	for _, p := range file.Policies {
+		for _, name := range p.Names() {
+			delete(gone, name)
+		}
 	}
 	names := map[string][]string{} // by policy
 	for c := range r.directory.Billable() {
 		for _, l := range c.Limits {
-			if gone[l.Policy] > 0 && !c.Deleted && !hasEnded(l.Until, time.Now()) {
+			if gone[l.Policy] && !c.Deleted && !hasEnded(l.Until, time.Now()) {
 				names[l.Policy] = append(names[l.Policy], c.Name)
 			}
 		}
@@ -191,8 +178,7 @@ func (r *Registry) idleLimits() (warnings []string) {
 	for _, policy := range slices.Sorted(maps.Keys(names)) {
 		slices.Sort(names[policy])
 		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the custom limits of %s have no effect: "+
-			"if a rename is under way, reload this gateway, and otherwise list %[1]s under the policy's `former_names`; "+
-			"if the policy is gone for good, run weir customers set NAME --limit %[1]s=plan", policy, some(slices.Compact(names[policy]))))
+			"if the policy was renamed, list %[1]s under its `former_names`", policy, some(slices.Compact(names[policy]))))
 	}
 	return warnings
 }
@@ -236,7 +222,7 @@ func (r *Registry) isStored(name string) bool {
 	return len(stored.CustomerIn(r.store.State(), name).History) > 0
 }
 
-// Prepare warns of a file that drops a customer or a plan in use, or that revives stored keys.
+// Prepare warns of a file that drops a customer, plan or policy in use, or that revives stored keys.
 func (r *Registry) Prepare(file *config.Config) (change component.Change, err error) {
 	active := r.from.Config.Active()
 	if active == nil {
@@ -264,7 +250,7 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 			warn("%s: %s%s", name, inheritedKeys, some(ids))
 		}
 	}
-	for _, text := range r.missingPlans(file) {
+	for _, text := range append(r.missingPlans(file), r.strandedLimits(active.Conf, file)...) {
 		warn("%s", text)
 	}
 	return change, nil

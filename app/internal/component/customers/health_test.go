@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 )
@@ -91,18 +92,35 @@ func TestUnusableEntriesAreReported(t *testing.T) {
 	})
 	must(t, err)
 	f.Follow()
-	expectWarning(t, f.Warnings(), "there is no policy former, so the custom limits of acme")
-	expectWarning(t, f.Warnings(), "the customers listed are in both")
 	expectWarning(t, f.Warnings(), "ignoring unreadable stored entries")
 
-	// The advice of the warnings works.
-	f.send(changeAcme, `{"limits":{"former":null}}`, 200)
-	f.send("DELETE "+customersPath+"/listed", "", 200)
+	// The other entries need no action, and the advice works.
 	f.create("broken", "free")
 	if got := f.Warnings(); got != nil {
 		t.Errorf("the warnings are still %q", got)
 	}
+	expectWarning(t, call[api.Customer](f, changeAcme, `{"plan":"pro"}`, 200).Warnings, "a custom limit has no effect")
+	f.send(changeAcme, `{"limits":{"former":null}}`, 200)
+	f.send("DELETE "+customersPath+"/listed", "", 200)
 	f.expectKey(fileKey, 0, customer.Valid)
+}
+
+func TestReloadWarnsOfCustomLimitsThatLoseTheirPolicy(t *testing.T) {
+	f := withAcme(t)
+	name := f.conf().Policies[0].Name
+	f.send(changeAcme, `{"limits":{"`+name+`":{"limit":7}}}`, 200)
+	next := parse(t, file(""))
+	next.Policies[0].Name = "renamed"
+	change, err := f.Prepare(next)
+	must(t, err)
+	expectWarning(t, []string{change.Warnings.Error()}, "there is no policy "+name+", so the custom limits of acme have no effect")
+
+	next.Policies[0].FormerNames = []string{name}
+	change, err = f.Prepare(next)
+	must(t, err)
+	if change.Warnings != nil {
+		t.Errorf("with former_names, the warnings are %q", change.Warnings)
+	}
 }
 
 func TestReloadWarnsOfAPlanInUse(t *testing.T) {
@@ -163,16 +181,18 @@ func TestCustomersOfAMissingPlanAreNamed(t *testing.T) {
 	expectWarning(t, f.Warnings(), `the plan "former" is not in the configuration file, so requests from 2 customers (ada, bolt)`)
 }
 
-func TestKeysThatOutlastTheirCustomerAreReported(t *testing.T) {
+func TestKeysThatOutlastTheirCustomerAreReportedWhenTheyWorkAgain(t *testing.T) {
 	f := start(t, "")
 	key := f.issueKey("listed", "")
 	f.directory.SetFile(nil, nil)
-	expectWarning(t, f.Warnings(), "their stored API keys "+key.ID)
+	expectNoWarning(t, f.Warnings())
 	change, err := f.Prepare(parse(t, file("")))
 	must(t, err)
 	expectWarning(t, []string{change.Warnings.Error()}, inheritedKeys+key.ID)
 	f.send("POST /api/v1/api-keys/"+key.ID+"/revoke", "", 200)
-	if warnings := f.Warnings(); warnings != nil {
-		t.Errorf("after the revocation: %q", warnings)
+	change, err = f.Prepare(parse(t, file("")))
+	must(t, err)
+	if change.Warnings != nil {
+		t.Errorf("after the revocation: %q", change.Warnings)
 	}
 }

@@ -39,17 +39,13 @@ type importOutcome struct {
 	values values
 	faults config.Faults
 
-	ended, short int                 // keys
-	pending      map[string][]string // the keys or customers whose differences are not applied, by the format of their warning
-	otherPlan    []string            // customers of the file
-	notCreated   []string            // customers that have only disabled or expired keys
-	twins        []string            // pairs of working ids of one key, with and without its scheme
-	successors   []string            // ids of keys that a rotation made from one that the table ends
-	prolonged    []string            // ids of keys of the file that move to the store with a later end
-	shortened    []string            // ids of those that move with an earlier end
-	rescoped     []string            // ids of those that move with other scopes
-	inherited    []string            // ids of stored keys whose customer has left the file
-	revived      []string            // deleted customers that a new key creates again
+	short      int                 // keys
+	pending    map[string][]string // the keys or customers whose differences are not applied, by the format of their warning
+	notCreated []string            // customers that have only disabled or expired keys
+	twins      []string            // pairs of working ids of one key, with and without its scheme
+	successors []string            // ids of keys that a rotation made from one that the table ends
+	inherited  []string            // ids of stored keys whose customer has left the file
+	revived    []string            // deleted customers that a new key creates again
 }
 
 func (o *importOutcome) fault(row keycsv.Row, format string, args ...any) {
@@ -251,15 +247,9 @@ func (im *keyImport) planKey(o *importOutcome, state *control.State, row keycsv.
 		return false
 	case endsBefore(known.Expires, end) && !im.table.HasExpiry:
 		end = known.Expires
-	case endsBefore(known.Expires, end):
-		o.prolonged = append(o.prolonged, known.ID())
-	case endsBefore(end, known.Expires):
-		o.shortened = append(o.shortened, known.ID())
 	}
 	if exists && !im.table.HasScopes {
 		scopes = distinct(known.Scopes)
-	} else if exists && !slices.Equal(scopes, distinct(known.Scopes)) {
-		o.rescoped = append(o.rescoped, known.ID())
 	}
 	k := stored.Key{
 		Hash:     row.Hash[:],
@@ -277,9 +267,6 @@ func (im *keyImport) planKey(o *importOutcome, state *control.State, row keycsv.
 	o.Keys++
 	if row.Short {
 		o.short++
-	}
-	if k.EndedBy(now) {
-		o.ended++
 	}
 	return true
 }
@@ -316,14 +303,8 @@ func (o *importOutcome) warnings() []string {
 		all = append(all, "importing a new key recreates these deleted customers, "+
 			"so those customers' other credentials also work again: "+printable.List(o.revived, 5))
 	}
-	if o.ended > 0 {
-		all = append(all, "already revoked or expired: "+count(o.ended, "key"))
-	}
 	if o.short > 0 {
 		all = append(all, "easy to guess (shorter than 16 characters): "+count(o.short, "key")+"; rotate these keys soon")
-	}
-	if o.otherPlan != nil {
-		all = append(all, "these customers are defined in the configuration file, so the different plans in the table are ignored: "+some(o.otherPlan))
 	}
 	if len(o.notCreated) > 0 {
 		all = append(all, "these customers are skipped because all their rows are disabled or expired: "+some(o.notCreated))
@@ -334,17 +315,6 @@ func (o *importOutcome) warnings() []string {
 	}
 	if o.successors != nil {
 		all = append(all, "the imported file marks these rotated keys as disabled or expired, but their replacements still work: "+some(o.successors))
-	}
-	if o.prolonged != nil {
-		all = append(all, "these keys move from the configuration file to the control store, "+
-			"and the table extends or removes their expiry: "+some(o.prolonged))
-	}
-	if o.shortened != nil {
-		all = append(all, "these keys move from the configuration file to the control store, "+
-			"and the table gives them an earlier expiry: "+some(o.shortened))
-	}
-	if o.rescoped != nil {
-		all = append(all, "these keys move from the configuration file to the control store, and the table changes their scopes: "+some(o.rescoped))
 	}
 	if o.inherited != nil {
 		all = append(all, inheritedKeys+some(o.inherited))

@@ -122,9 +122,6 @@ func (im *keyImport) compareKey(o *importOutcome, state *control.State, row keyc
 		o.values[stored.KeyPrefix+k.ID()] = value
 	}
 	o.Known++
-	if k.EndedBy(now) {
-		o.ended++
-	}
 }
 
 // isDisabledOrExpired reports whether the key of a row no longer works.
@@ -194,12 +191,8 @@ func (im *keyImport) comparePlan(o *importOutcome, state *control.State, row key
 		return
 	}
 	d := api.KeyTableDifference{Line: row.Line, Customer: row.Customer, Field: "plan", Stored: current.Plan, Table: plan, Needs: needsUpdate}
-	if !canApply {
+	if !canApply || r.directory.InFile(row.Customer) {
 		d.Needs = ""
-	}
-	if r.directory.InFile(row.Customer) {
-		d.Needs = ""
-		o.otherPlan = append(o.otherPlan, row.Customer)
 	}
 	if !im.differ(o, d) {
 		return

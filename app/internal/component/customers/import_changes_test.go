@@ -178,7 +178,8 @@ func TestKeyOfTheFileKeepsItsEndUnlessTheTableHasOne(t *testing.T) {
 		t.Errorf("the key is %+v", k)
 	}
 	done := f.expectDifferences("?update", "customer,plan,key,expires\nlisted,pro,b,\n", "plan  false")
-	expectWarning(t, done.Warnings, "extends or removes their expiry: "+idOf("b"))
+	expectWarning(t, done.Warnings[:1], "easy to guess")
+	expectNoWarning(t, done.Warnings[1:])
 }
 
 func TestTableRevokesAKeyOfTheFileOnlyWithUpdate(t *testing.T) {
@@ -203,8 +204,8 @@ func TestKeyOfTheFileKeepsItsScopesUnlessTheTableHasSome(t *testing.T) {
 	f.directory.SetFile([]*customer.Customer{{Name: "listed", Plan: "free"}}, keys)
 	f.expectImport("", "customer,key\nlisted,a\nlisted,Bearer b\n", 2, 0, 1)
 	done := f.expectImport("", "customer,key,scopes,expires\nlisted,c,write,2099-01-01\n", 1, 0, 0)
-	expectWarning(t, done.Warnings, "changes their scopes: "+idOf("c"))
-	expectWarning(t, done.Warnings, "an earlier expiry: "+idOf("c"))
+	expectWarning(t, done.Warnings[:1], "easy to guess")
+	expectNoWarning(t, done.Warnings[1:])
 	for secret, want := range map[string]string{"a": "read", "b": "read", "c": "write"} {
 		if got := f.keyNamed(secret).Scopes; !slices.Equal(got, []string{want}) {
 			t.Errorf("%s has the scopes %q, want %s", secret, got, want)

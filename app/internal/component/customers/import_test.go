@@ -69,7 +69,7 @@ func TestImport(t *testing.T) {
 
 	// A repetition revives neither a key nor a customer.
 	f.send(deleteAcme, "", 200)
-	expectWarning(t, f.expectImport("?plan=free", rows, 0, 0, 3).Warnings, "revoked or expired: 1 key")
+	f.expectImport("?plan=free", rows, 0, 0, 3)
 	if f.directory.Customer("acme") != nil {
 		t.Error("the deleted customer is back")
 	}

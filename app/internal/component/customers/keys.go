@@ -109,9 +109,6 @@ func (r *Registry) createKey(c *api.Call, x api.APIKeyCreation) (issued api.Issu
 		return api.IssuedKey{}, err
 	}
 	c.Audit("key_id", issued.ID)
-	if owner := r.directory.Customer(k.Customer); owner != nil && owner.Suspended {
-		issued.Warnings = []string{"the customer is suspended, so its requests get 403 until it is resumed"}
-	}
 	return issued, nil
 }
 
@@ -131,10 +128,6 @@ func (r *Registry) revokeKey(c *api.Call, x api.APIKeyRevocation) (view api.APIK
 		}
 		k.Revoked = cmp.Or(k.Revoked, now.Unix())
 		view = r.keyView(k, now)
-		if _, isListed := r.directory.FileKey(id); isListed {
-			view.Warnings = append(view.Warnings, "the key is revoked, but the configuration file still lists it: remove it there too, "+
-				"because a gateway that starts with an empty control store would accept it")
-		}
 		return values{stored.KeyPrefix + id: k.Encode()}, nil
 	})
 	return view, err
@@ -174,10 +167,6 @@ func (r *Registry) rotateKey(c *api.Call, x api.APIKeyRotation) (issued api.Issu
 		return api.IssuedKey{}, err
 	}
 	c.Audit("new_key_id", issued.ID)
-	if how.Expires == "" && !issued.Expires.IsZero() {
-		issued.Warnings = append(issued.Warnings, fmt.Sprintf("the new key inherits the old key's expiry (%s): to extend it, "+
-			"rotate the new key with --expires", issued.Expires.Format(time.RFC3339)))
-	}
 	return issued, nil
 }
 

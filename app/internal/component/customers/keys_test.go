@@ -129,23 +129,20 @@ func TestRotationKeepsTheEnd(t *testing.T) {
 		next := call[api.IssuedKey](f, rotate(trial.ID), "", 201)
 		f.expectKey(next.Key, time.Hour-time.Second, customer.Valid)
 		f.expectKey(next.Key, time.Hour, customer.Expired)
-		expectWarning(t, next.Warnings, "inherits the old key's expiry ("+trial.Expires.Format(time.RFC3339))
+		expectNoWarning(t, next.Warnings)
 
 		time.Sleep(time.Hour)
 		f.refuses(rotate(next.ID), "", 422, "the key has expired")
 		renewed := call[api.IssuedKey](f, rotate(next.ID), `{"expires":"5h"}`, 201)
 		f.expectKey(renewed.Key, 4*time.Hour, customer.Valid)
 		f.expectKey(next.Key, 0, customer.Expired)
-		if strings.Contains(fmt.Sprint(renewed.Warnings), "inherits") {
-			t.Errorf("a rotation with an end warns: %q", renewed.Warnings)
-		}
 	})
 }
 
-func TestRevokingAKeyOfTheFileSaysToRemoveIt(t *testing.T) {
+func TestRevokingAKeyOfTheFileIsQuiet(t *testing.T) {
 	f := start(t, "")
 	id := call[api.APIKeyPage](f, "GET "+keysPath, "", 200).Keys[0].ID
-	expectWarning(t, call[api.APIKey](f, "POST "+keysPath+"/"+id+"/revoke", "", 200).Warnings, "remove it there too")
+	expectNoWarning(t, call[api.APIKey](f, "POST "+keysPath+"/"+id+"/revoke", "", 200).Warnings)
 }
 
 func TestChangeOfAKeyCanNameItsOwner(t *testing.T) {

@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"weir/app/internal/component"
@@ -38,7 +37,6 @@ type lastUses struct {
 	process   component.Process
 	directory *customer.Directory
 	fleet     *fleet.Fleet
-	failed    atomic.Pointer[error]
 
 	mu     sync.Mutex // guards the file, and the rest
 	loaded bool
@@ -51,28 +49,26 @@ func newLastUses(p component.Process, d *customer.Directory, f *fleet.Fleet) *la
 	return &lastUses{process: p, directory: d, fleet: f}
 }
 
-// exchange tells the other gateways of some uses and takes their later ones. It returns those that did not respond.
-func (u *lastUses) exchange(ctx context.Context, uses customer.Uses) (silent []string) {
+// exchange tells the other gateways of some uses and takes their later ones. It reports whether all of them responded.
+func (u *lastUses) exchange(ctx context.Context, uses customer.Uses) (complete bool) {
 	if len(uses) == 0 {
-		return nil
+		return true
 	}
+	complete = true
 	for _, reply := range rpc.CallAll(ctx, u.fleet, usesMethod, []byte(uses)) {
 		u.directory.MergeUses(reply.Value)
 		if reply.Err != nil && !errors.Is(reply.Err, rpc.ErrNoHandler) { // an older release accepts no keys
-			silent = append(silent, reply.Node)
+			complete = false
 		}
 	}
-	return silent
+	return complete
 }
 
-// refresh asks the fleet about some keys, and returns a warning for a response that may lack uses.
-func (u *lastUses) refresh(ctx context.Context, ids []string) (warnings []string) {
+// refresh asks the fleet about some keys. A gateway that doesn't respond has shared all but its last shareEvery of uses.
+func (u *lastUses) refresh(ctx context.Context, ids []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if silent := u.exchange(ctx, u.directory.UsesOf(ids)); silent != nil {
-		return []string{some(silent) + " did not respond, so a key may have been used more recently than shown"}
-	}
-	return nil
+	u.exchange(ctx, u.directory.UsesOf(ids))
 }
 
 func (u *lastUses) run(ctx context.Context) {
@@ -134,16 +130,14 @@ func (u *lastUses) sync(ctx context.Context) {
 		return
 	}
 	began := time.Now()
-	if u.fleet != nil && u.exchange(ctx, u.directory.UsesSince(u.shared)) == nil {
+	if u.fleet != nil && u.exchange(ctx, u.directory.UsesSince(u.shared)) {
 		u.shared = began
 	}
 	uses := u.directory.UsesSince(time.Unix(1, 0))
 	if u.path() == "" || len(uses) == 0 || fingerprint(uses) == u.saved {
 		return
 	}
-	err := statefile.Replace(u.path(), slices.Concat([]byte(usesHeader), uses))
-	u.failed.Store(&err)
-	if err == nil {
+	if statefile.Replace(u.path(), slices.Concat([]byte(usesHeader), uses)) == nil { // control.db reports a disk that fails
 		u.saved = fingerprint(uses)
 	}
 }
@@ -154,14 +148,6 @@ func fingerprint(uses customer.Uses) (sum uint64) {
 		sum += uint64(crc32.ChecksumIEEE(use))
 	}
 	return sum
-}
-
-// failure returns why the last save has failed, or nil.
-func (u *lastUses) failure() error {
-	if err := u.failed.Load(); err != nil {
-		return *err
-	}
-	return nil
 }
 
 // close is a step of the shutdown. It abandons a disk that hangs.

@@ -1,7 +1,6 @@
 package customers
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,16 +64,6 @@ func (a *allowances) parseStart(text string, now time.Time) (time.Time, error) {
 		return from, Invalid("from", fmt.Errorf("%w; omit the date to change the plan now", err))
 	}
 	return from, nil
-}
-
-// cancelledChange returns a warning if an edit has removed or replaced a scheduled change of plan.
-func (r *Registry) cancelledChange(before, after stored.Customer) []string {
-	was := before.Next
-	if was == nil || after.Next != nil && after.Next.Plan == was.Plan && after.Next.From.Equal(was.From) {
-		return nil
-	}
-	return []string{fmt.Sprintf("this cancels the change to %s that was scheduled for %s",
-		cmp.Or(was.Plan, "no plan"), r.InZone(was.From).Format(time.RFC3339))}
 }
 
 // missingNextPlans names the stored customers that are scheduled to get a plan which conf lacks.

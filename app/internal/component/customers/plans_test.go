@@ -27,7 +27,7 @@ func TestChangeOfPlanDatedAhead(t *testing.T) {
 	f.refuses("POST "+customersPath, `{"name":"new","plan":"pro","from":"1h"}`, 422, "create the customer first")
 
 	f.send(change, `{"plan":"pro","from":"1h"}`, 200)
-	expectWarning(t, call[api.Customer](f, change, `{"plan":"free"}`, 200).Warnings, "cancels the change to pro")
+	expectNoWarning(t, call[api.Customer](f, change, `{"plan":"free"}`, 200).Warnings)
 	f.expectPlan("acme", 2*time.Hour, "free")
 
 	from := call[api.Customer](f, change, `{"plan":"pro","from":"1h"}`, 200).Next.From

@@ -74,7 +74,7 @@ func (r *Registry) revokeAgain(ctx context.Context) {
 		return
 	}
 	if done != nil {
-		r.process.Log.Warn("reapplied access restrictions or top-ups that were lost when the control store was restored", "entries", len(done.Changes))
+		r.process.Log.Info("reapplied access restrictions or top-ups that were lost when the control store was restored", "entries", len(done.Changes))
 	}
 	r.Follow()
 	r.following.Lock()

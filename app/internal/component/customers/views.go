@@ -112,17 +112,17 @@ func stateOf(k stored.Key, now time.Time) string {
 }
 
 // keyViews describes keys with their last use at any gateway.
-func (r *Registry) keyViews(ctx context.Context, keys []stored.Key) (views []api.APIKey, warnings []string) {
+func (r *Registry) keyViews(ctx context.Context, keys []stored.Key) []api.APIKey {
 	var ids []string
 	for _, k := range keys {
 		ids = append(ids, k.ID())
 	}
-	warnings = r.uses.refresh(ctx, ids)
-	views = []api.APIKey{}
+	r.uses.refresh(ctx, ids)
+	views := []api.APIKey{}
 	for _, k := range keys {
 		views = append(views, r.keyView(k, time.Now()))
 	}
-	return views, warnings
+	return views
 }
 
 func contains(text, lowerPart string) bool {
@@ -207,7 +207,7 @@ func (r *Registry) listKeys(c *api.Call, q api.APIKeysQuery) (page api.APIKeyPag
 		}
 		keys = append(keys, k)
 	}
-	page.Keys, page.Warnings = r.keyViews(c.Context(), keys)
+	page.Keys = r.keyViews(c.Context(), keys)
 	return page, nil
 }
 
@@ -224,10 +224,7 @@ func (r *Registry) showKey(c *api.Call, p api.APIKeyPath) (view api.APIKey, err 
 	if !ok {
 		return view, noKey(id)
 	}
-	views, warnings := r.keyViews(c.Context(), []stored.Key{k})
-	view = views[0]
-	view.Warnings = append(view.Warnings, warnings...)
-	return view, nil
+	return r.keyViews(c.Context(), []stored.Key{k})[0], nil
 }
 
 func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.CustomerDetails, err error) {
@@ -252,10 +249,8 @@ func (r *Registry) showCustomer(c *api.Call, p api.CustomerPath) (view api.Custo
 		}
 	}
 	keys := slices.Concat(working, ended)
-	var warnings []string
 	view.KeyCount = len(keys)
-	view.Keys, warnings = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
-	view.Warnings = append(view.Warnings, warnings...)
+	view.Keys = r.keyViews(c.Context(), keys[:min(len(keys), maxShownKeys)])
 	view.Warnings = append(view.Warnings, r.blocked(found)...)
 	view.Left = r.limits(found)
 	r.credit.Describe(c.Context(), state, found, &view)

@@ -27,8 +27,8 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 		{shared, "", "customer/acme", active, ""},
 	} {
 		f := start(t, openStore(t, nil), t.TempDir(), routes("a")+c.file)
-		f.options.Separate = func(context.Context) (names, older, silent []string) {
-			return []string{"there"}, nil, []string{"gone"}
+		f.options.Separate = func(context.Context) (names, silent []string) {
+			return []string{"there"}, []string{"gone"}
 		}
 		got := write(c.query, func(w *api.Write) error {
 			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return map[string]string{c.key: c.value}, nil })
@@ -39,23 +39,9 @@ func TestChangeThatOtherGatewaysLackIsWarnedOf(t *testing.T) {
 	}
 }
 
-func TestDeletionNamesOlderGateways(t *testing.T) {
-	f := start(t, openStore(t, nil), t.TempDir(), routes("a")+"cluster: {enabled: true}\ncontrol: {postgres: 'postgres://127.0.0.1:1/weir'}\n")
-	f.options.Separate = func(context.Context) (names, older, silent []string) { return nil, []string{"old"}, nil }
-	for state, want := range map[string]bool{"deleted": true, "suspended": false} {
-		values := map[string]string{"customer/" + state: `{"` + state + `":true,"history":[{}]}`}
-		got := write("", func(w *api.Write) error {
-			return f.Annotate(w, "", "", func(*control.State) (map[string]string, error) { return values, nil })
-		}).Header().Get(api.WarningHeader)
-		if strings.Contains(got, "older version (old) still accept") != want {
-			t.Errorf("%s: the warning is %q", state, got)
-		}
-	}
-}
-
 func TestChangeOfPlanNamesSilentGateways(t *testing.T) {
 	f := start(t, openStore(t, nil), t.TempDir(), routes("a")+"cluster: {enabled: true}\ncontrol: {postgres: 'postgres://127.0.0.1:1/weir'}\n")
-	f.options.Separate = func(context.Context) (names, older, silent []string) { return nil, nil, []string{"gone"} }
+	f.options.Separate = func(context.Context) (names, silent []string) { return nil, []string{"gone"} }
 	for _, step := range []struct {
 		plan  string
 		warns bool

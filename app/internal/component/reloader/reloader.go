@@ -37,9 +37,8 @@ type Options struct {
 	PrepareAll func(*config.Config) (component.Change, error)
 	// Validate returns a configuration's warnings, or the reason why a gateway can't run it.
 	Validate func(*config.Config) (config.Faults, error)
-	// Separate names the cluster's gateways that use another control store, that follow this one by older rules, and that
-	// don't answer.
-	Separate func(context.Context) (names, older, silent []string)
+	// Separate names the cluster's gateways that use another control store, and those that don't answer.
+	Separate func(context.Context) (names, silent []string)
 }
 
 // Reloader is the component. It is safe for concurrent use.

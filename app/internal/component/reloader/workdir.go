@@ -16,14 +16,9 @@ func currentWorkDir() workDir {
 }
 
 // swapWarnings warns if a relative configuration path is stuck in an old release, because the directory's name now leads elsewhere.
-// systemd doesn't pass on that name, so there it warns of any relative path.
 func (dir workDir) swapWarnings(source config.Source) config.Faults {
 	if source.Text != nil || filepath.IsAbs(source.Name) {
 		return nil
-	}
-	if os.Getenv("INVOCATION_ID") != "" && os.Getenv("PWD") == "" {
-		return config.Faults{{Message: "the path " + source.Name + " is relative, so reloads will keep reading the old file if " +
-			"WorkingDirectory is replaced: pass an absolute path to -c in ExecStart"}}
 	}
 	if !existsApartFrom(string(dir), ".") {
 		return nil

@@ -30,25 +30,15 @@ func TestReloadWarnsOfASwappedWorkingDirectory(t *testing.T) {
 	}
 }
 
-func TestRelativePathUnderSystemd(t *testing.T) {
+func TestRelativePathUnderSystemdIsSound(t *testing.T) {
 	f := startTeams(t, staffRoute, false)
 	t.Chdir(f.path(""))
-	absolute := f.options.Source.Name
 	t.Setenv("PWD", "")
-	for _, c := range []struct {
-		name, invocation string
-		warns            bool
-	}{
-		{name: "weir.yaml", invocation: "1", warns: true},
-		{name: absolute, invocation: "1"},
-		{name: "weir.yaml"},
-	} {
-		t.Setenv("INVOCATION_ID", c.invocation)
-		f.options.Source.Name = c.name
-		must(t, f.boot(f.options.Source, f.options.Store))
-		if got := f.PathWarnings().Error(); strings.Contains(got, "ExecStart") != c.warns {
-			t.Errorf("%+v: the warnings are %q", c, got)
-		}
+	t.Setenv("INVOCATION_ID", "1")
+	f.options.Source.Name = "weir.yaml"
+	must(t, f.boot(f.options.Source, f.options.Store))
+	if got := f.PathWarnings(); got != nil {
+		t.Errorf("the warnings are %q", got)
 	}
 }
 

@@ -330,3 +330,10 @@ func (c *Config) Repaired(data []byte) (*Config, error) {
 	}
 	return c.rebuild(new(parser), c.source.text, inputs)
 }
+
+// CredentialDimensions names the dimensions that are secret, and the key of a check, which may be one.
+//
+// Deprecated: Use [Config.Secrets].
+func (c *Config) CredentialDimensions() []string {
+	return slices.Compact(slices.Sorted(slices.Values(append(c.Secrets().dimensions, keyDimension))))
+}

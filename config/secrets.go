@@ -129,11 +129,6 @@ func (s *Secrets) Fields() (secret, public []string) {
 	return slices.Clone(s.fields), slices.Clone(s.public)
 }
 
-// CredentialDimensions names the dimensions that are secret, and the key of a check, which may be one.
-func (c *Config) CredentialDimensions() []string {
-	return slices.Compact(slices.Sorted(slices.Values(append(c.Secrets().dimensions, keyDimension))))
-}
-
 // NamesKey returns the key of the hashes that stand for secret values. All gateways of a cluster have the same. own is the
 // secret of a gateway that is alone.
 func (c *Config) NamesKey(own string) string {

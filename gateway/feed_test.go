@@ -208,5 +208,6 @@ func TestIdleStreamIsNoFailureOfItsRoute(t *testing.T) {
 	f("{idle: 50ms}", "Content-Type", "text/event-stream", 0)
 	f("{idle: 50ms}", "Content-Type", "application/x-ndjson", 0)
 	f("{idle: 50ms}", "Content-Length", "100", 1)
+	f("{idle: 50ms}", "Content-Type", "application/json", 1)
 	f("{total: 1s}", "Content-Type", "application/x-ndjson", 1)
 }

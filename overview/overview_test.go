@@ -77,13 +77,6 @@ func TestHeadlines(t *testing.T) {
 		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
 		"0 All is well [\\u001b[2J is over its limit":      func(f *facts) { f.keys = overLimit("\x1b[2J") },
 		"1 The fleet is over its limit":                    func(f *facts) { f.keys = overLimit("") },
-		"0 All is well []": func(f *facts) {
-			f.keys = judgeKeys([]policy.Activity{{Policy: "q", Key: "acme", Algorithm: "quota", Mode: "enforce"}}, nil, noon)
-		},
-		"2 Gateway b may be exposing protected routes": func(f *facts) {
-			f.health[f.node].WouldExpose = true
-			f.health["b"].Config = "new"
-		},
 		"1 Pool p is recovering": func(f *facts) {
 			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
 		},
@@ -131,7 +124,8 @@ func TestHeadlines(t *testing.T) {
 			f.health["b"].Conditions = []alerts.Held{{Condition: restarting}}
 			f.health["b"].Conditions[0].Transient = false
 		},
-		"0 All is well []": func(f *facts) {
+		"0 All is well []": func(f *facts) { // A quota has a limit of 0, and a gateway has just joined.
+			f.keys = judgeKeys([]policy.Activity{{Policy: "q", Key: "acme", Algorithm: "quota", Mode: "enforce"}}, nil, noon)
 			f.members = []fleet.MemberView{{Name: "c", Since: noon.Add(-time.Second)}}
 			f.unreachable = []string{"c"}
 		},

@@ -256,26 +256,11 @@ func (f *facts) judgeGateways() {
 				effect = "The gateway is using the files that it found at startup, with its saved copy in place of the damaged ones"
 			}
 			f.add(Serious, s, "could not reload its configuration", h.ReloadFailed, effect, cause)
-		case f.refuserBeside(h) != "":
-			refusal := f.refuserBeside(h) + " has rejected a missing or truncated file, but this gateway has not"
-			f.add(Serious, s, "may be exposing protected routes", time.Time{}, refusal, "Restore the file unless its routes are meant to go")
 		case h.differsFrom(own):
 			f.add(Notable, s, "is running a different configuration", time.Time{},
 				"Routes, limits or API keys may differ depending on which gateway receives a request", "Give all gateways the same files and variables")
 		}
 	}
-}
-
-// refuserBeside returns a gateway that keeps another configuration than h's, because a reload would have exposed routes.
-func (f *facts) refuserBeside(h *Health) string {
-	for _, node := range slices.Sorted(maps.Keys(f.health)) {
-		other := f.health[node]
-		areBothCurrent := min(h.ConfigAge, f.now.Sub(other.ReloadFailed)) > usableFor // Reports of a reload take a moment to arrive.
-		if other.WouldExpose && other.Config != h.Config && areBothCurrent {
-			return node
-		}
-	}
-	return ""
 }
 
 // judgeConditions adds the conditions of package alerts, each once for all gateways that see it.

@@ -385,4 +385,6 @@ func TestWhatKeepsACustomerFromItsLimitsShows(t *testing.T) {
 	w.awaitLog("there is no policy monthly, so the custom limits of acme have no effect")
 	w.ctl(t, "customers show acme", 0, "a custom limit has no effect")
 	w.awaitStatus("custom limits", false)
+	w.stop()
+	w.again().awaitLog("there is no policy monthly, so the custom limits of acme have no effect")
 }

@@ -104,7 +104,7 @@ groups:
       - alert: WeirPolicyRefusingMost
         expr: max by (policy) (policy_mode:weir_limiter_refused:ratio_rate3m{mode!="shadow"}) > 0.5
         for: 15m
-        labels: {severity: warning}
+        labels: {severity: info} # One noisy client can cause this.
         annotations: {summary: "Policy {{ $labels.policy }} is rejecting over half of its requests."}
       - alert: WeirLimiterMemoryFull
         expr: sum by (instance) (rate(weir_limiter_overflow_total[3m])) > 0

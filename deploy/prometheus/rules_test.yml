@@ -138,7 +138,7 @@ tests:
       - alertname: WeirPolicyRefusingMost
         eval_time: 28m
         exp_alerts:
-          - exp_labels: {severity: warning, policy: p}
+          - exp_labels: {severity: info, policy: p}
             exp_annotations: {summary: "Policy p is rejecting over half of its requests."}
 
   - interval: 1m

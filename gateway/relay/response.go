@@ -438,8 +438,20 @@ func (r *Relay) cut(err error, byClient bool) {
 	r.release(false)
 }
 
-// isStream reports whether the response may stay silent for long. Any other response of known length is a download.
-func (r *Relay) isStream() bool { return r.conn.Body.Left() < 0 || tunnel.IsEventStream(r.Response) }
+// streamTypes begin the content types of responses that may stay silent for long.
+var streamTypes = []string{"text/event-stream", "application/grpc", "application/x-ndjson", "application/jsonl", "application/json-seq"}
+
+// isStream reports whether the response may stay silent for long, by its content type or by its route's settings.
+// Any other response is a download, which an endpoint should finish.
+func (r *Relay) isStream() bool {
+	contentType, _ := r.Response.Lookup("content-type")
+	isOfType := func(prefix string) bool {
+		return len(contentType) >= len(prefix) && http1.EqualFold(contentType[:len(prefix)], prefix)
+	}
+	route := r.route.Conf
+	isForStreams := route.Hold == "headers" || route.Stream.IdleTimeout != nil
+	return slices.ContainsFunc(streamTypes, isOfType) || isForStreams && r.conn.Body.Left() < 0
+}
 
 // exceedsTotal reports whether the pool's timeout.total has passed.
 func (r *Relay) exceedsTotal() bool {

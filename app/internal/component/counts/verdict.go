@@ -10,7 +10,7 @@ import (
 
 // evidence is what a start knows about earlier counts.
 type evidence struct {
-	disk, peer bool // They have supplied the counts.
+	disk, peer bool // The disk or a peer has supplied the counts.
 	backup     foundBackup
 	empty      bool // The gateway has no counts.
 	ranBefore  bool // The fleet has had a quota.

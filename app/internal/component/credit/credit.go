@@ -6,8 +6,6 @@ package credit
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,6 +19,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/mono"
+	"weir/internal/printable"
 	"weir/internal/rpc"
 )
 
@@ -186,10 +185,4 @@ func (w *Wallets) SharedName(present string) string {
 type values = map[string]string
 
 // some lists the first few names.
-func some(names []string) string {
-	const most = 5
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-}
+func some(names []string) string { return printable.List(names, 5) }

@@ -55,11 +55,8 @@ func (w *Wallets) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp,
 		view.Warnings = warnings
 		return values{key: t.Encode()}, nil
 	})
-	if err == nil && !c.Write.DryRun {
-		if !view.Repeated {
-			w.recorder.spread(c.Context())
-		}
-		view.Warnings = append(view.Warnings, w.health.olderWarnings(c.Context())...)
+	if err == nil && !c.Write.DryRun && !view.Repeated {
+		w.recorder.spread(c.Context())
 	}
 	return view, err
 }

@@ -32,22 +32,6 @@ func hasTopUps(store *control.Store) bool {
 	return false
 }
 
-// olderWarnings names the gateways whose release has no top-ups. They are those that lack reservedMethod.
-func (h *topUpHealth) olderWarnings(ctx context.Context) []string {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	var names []string
-	for _, reply := range rpc.CallAll(ctx, h.fleet, reservedMethod, reservedQuery{}) {
-		if fleet.IsOlder(reply.Err) {
-			names = append(names, reply.Node)
-		}
-	}
-	if names == nil {
-		return nil
-	}
-	return []string{"gateways running an older release ignore top-ups and may refuse customers who have paid: upgrade " + some(names)}
-}
-
 // storedName returns the name under which a customer's next top-up counts at every gateway, even during a rolling rename.
 // It prefers the name of the customer's earlier top-ups, which a gateway that is down may still have.
 // A gateway that lacks the name reports that in its status.

@@ -142,6 +142,10 @@ func (r *Registry) Start(ctx context.Context) error {
 	}
 	r.Follow()
 	r.directory.SetIncomplete(r.lacksState() != "")
+	conf := r.from.Config.Conf()
+	for _, warning := range r.strandedLimits(func(policy string) bool { return !hasPolicy(conf, policy) }) {
+		r.process.Log.Warn("configuration warning", "warning", warning) // The edit may have arrived with this start.
+	}
 	component.Within(time.Second, func() { r.uses.load() }) // a disk may hang
 	if r.store.Status().Entries >= rowsAtOnce {
 		debug.FreeOSMemory() // reading so many entries takes several times their memory

@@ -154,28 +154,32 @@ func (r *Registry) placeholderKeys() (ids []string) {
 	return ids
 }
 
-// strandedLimits names the customers whose custom limits are for a policy that a reload removes.
-func (r *Registry) strandedLimits(active, file *config.Config) (warnings []string) {
-	gone := map[string]bool{}
-	for _, p := range active.Policies {
-		for _, name := range p.Names() {
-			gone[name] = !p.FromAPI()
-		}
+// removedPolicies returns a function that reports whether a reload removes a policy, with all its names.
+func removedPolicies(active, file *config.Config) func(name string) bool {
+	return func(name string) bool {
+		wasInFile := slices.ContainsFunc(active.Policies, func(p config.Policy) bool { return !p.FromAPI() && slices.Contains(p.Names(), name) })
+		return wasInFile && !hasPolicy(file, name)
 	}
-	for _, p := range file.Policies {
-		for _, name := range p.Names() {
-			delete(gone, name)
-		}
-	}
+}
+
+func hasPolicy(conf *config.Config, name string) bool {
+	return slices.ContainsFunc(conf.Policies, func(p config.Policy) bool { return slices.Contains(p.Names(), name) })
+}
+
+// strandedLimits names the customers whose custom limits are for a policy that is gone.
+func (r *Registry) strandedLimits(isGone func(policy string) bool) (warnings []string) {
 	names := map[string][]string{} // by policy
 	for c := range r.directory.Billable() {
 		for _, l := range c.Limits {
-			if gone[l.Policy] && !c.Deleted && !hasEnded(l.Until, time.Now()) {
+			if !c.Deleted && !hasEnded(l.Until, time.Now()) {
 				names[l.Policy] = append(names[l.Policy], c.Name)
 			}
 		}
 	}
 	for _, policy := range slices.Sorted(maps.Keys(names)) {
+		if !isGone(policy) {
+			continue
+		}
 		slices.Sort(names[policy])
 		warnings = append(warnings, fmt.Sprintf("there is no policy %s, so the custom limits of %s have no effect: "+
 			"if the policy was renamed, list %[1]s under its `former_names`", policy, some(slices.Compact(names[policy]))))
@@ -250,7 +254,7 @@ func (r *Registry) Prepare(file *config.Config) (change component.Change, err er
 			warn("%s: %s%s", name, inheritedKeys, some(ids))
 		}
 	}
-	for _, text := range append(r.missingPlans(file), r.strandedLimits(active.Conf, file)...) {
+	for _, text := range append(r.missingPlans(file), r.strandedLimits(removedPolicies(active.Conf, file))...) {
 		warn("%s", text)
 	}
 	return change, nil

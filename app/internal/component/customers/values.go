@@ -1,12 +1,11 @@
 package customers
 
 import (
-	"fmt"
 	"math"
-	"strings"
 	"time"
 
 	"weir/config"
+	"weir/internal/printable"
 )
 
 // values are the entries that an edit writes.
@@ -23,10 +22,4 @@ func finite(limit int64) int64 {
 }
 
 // some lists the first few names.
-func some(names []string) string {
-	const most = 5
-	if len(names) <= most {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-}
+func some(names []string) string { return printable.List(names, 5) }

@@ -80,6 +80,9 @@ func (f *diffFlags) run(cmd *cobra.Command, files []string) error {
 	}
 	old, oldErr := loadForReview(cmd, files[0], files[1], vars)
 	next, nextErr := loadForReview(cmd, files[1], files[0], vars)
+	if oldErr != nil && nextErr == nil {
+		return fmt.Errorf("%w\nonly the old configuration is invalid: compare with the last valid one, which the gateways still run", oldErr)
+	}
 	if err := errors.Join(oldErr, nextErr); err != nil {
 		return err
 	}

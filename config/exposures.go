@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"path/filepath"
 	"reflect"
@@ -18,6 +19,9 @@ type Exposure struct {
 	// remark that the list is incomplete.
 	Kind, Name string
 	Message    string
+
+	// ID tells the exposures of one owner apart. It is the same on gateways that keep their files in different directories.
+	ID string
 }
 
 // ExposedSince returns the protections of previous that c lacks. Neither Config may have stored changes.
@@ -86,6 +90,7 @@ func (e *edit) findAll(retired []exposure.Retirement) {
 // add records an exposure. file had the protection, and may be "".
 func (e *edit) add(x Exposure, file, message string) Exposure {
 	x.Message = message
+	x.ID = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(message)))
 	if cause := e.damage[file]; cause != "" {
 		x.Message = file + " " + cause + ", so " + message
 	} else if file != "" {

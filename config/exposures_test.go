@@ -15,6 +15,8 @@ func TestExposedSince(t *testing.T) {
 		rest   = "- {name: rest, pool: p}\n"
 		sites  = "- {name: rest, match: {hosts: [a.test, b.test]}, pool: p}\n"
 		other  = "- {name: other, match: {path: /other}, pool: p}\n"
+		promo  = "- {name: promo, respond: {status: 200}, deny: [10.0.0.2]}\n"
+		health = "- {name: health, match: {path: /staff/health}, pool: p}\n"
 		sale   = "policies: [{name: sale, limit: 1, window: 1s}]\n"
 	)
 	single := func(routes string) folder { return folder{"main.yaml": doorBase + "routes:\n" + routes} }
@@ -25,11 +27,12 @@ func TestExposedSince(t *testing.T) {
 		before, after folder
 		want          []string
 	}{
-		"a single file loses an allow list": {single(staff + rest), single(public + rest), []string{"route staff"}},
-		"a single file loses a route":       {single(staff + rest), single(rest), []string{"route staff"}},
-		"a route is no longer served":       {single(staff + other), single(other), nil},
-		"a guard is added for one host":     {single(sites), single(onHost + sites), nil},
-		"a file is deleted":                 {teams("routes:\n" + staff + sale), teams("-"), []string{"route staff", "policy sale"}},
+		"a single file loses an allow list":      {single(staff + rest), single(public + rest), []string{"route staff"}},
+		"a single file loses a route":            {single(staff + rest), single(rest), []string{"route staff"}},
+		"a route is no longer served":            {single(staff + other), single(other), nil},
+		"a guard is added for one host":          {single(sites), single(onHost + sites), nil},
+		"a route that hid the guard is reverted": {single(promo + health + staff), single(health + staff), nil},
+		"a file is deleted":                      {teams("routes:\n" + staff + sale), teams("-"), []string{"route staff", "policy sale"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())
@@ -53,22 +56,22 @@ func TestPoliciesThatNoLongerLimit(t *testing.T) {
 	everywhere, onLogin := policy("all", ""), policy("few", "routes: [login]")
 	for name, c := range map[string]struct {
 		before, after string
-		want          []Exposure
+		want          string
 	}{
-		"it is removed":         {everywhere, "", []Exposure{{"policy", "all", "the policy all no longer limits requests"}}},
-		"it only counts":        {onLogin, policy("few", "routes: [login], mode: shadow"), []Exposure{{"policy", "few", "the policy few no longer limits the route login"}}},
-		"it is narrowed":        {everywhere, policy("all", "routes: [login]"), []Exposure{{"policy", "all", "the policy all no longer limits the route rest"}}},
-		"a similar one stays":   {everywhere + onLogin, everywhere, []Exposure{{"policy", "few", "the policy few no longer limits the route login"}}},
-		"a narrower one is new": {everywhere, policy("search", `when: 'request.path == "/search"'`), []Exposure{{"policy", "all", "the policy all no longer limits requests"}}},
-		"it is renamed":         {onLogin, policy("logins", "routes: [login]"), nil},
-		"it is widened":         {onLogin, policy("few", ""), nil},
-		"it never limited":      {policy("trial", "mode: shadow"), "", nil},
+		"it is removed":         {everywhere, "", "the policy all no longer limits requests"},
+		"it only counts":        {onLogin, policy("few", "routes: [login], mode: shadow"), "the policy few no longer limits the route login"},
+		"it is narrowed":        {everywhere, policy("all", "routes: [login]"), "the policy all no longer limits the route rest"},
+		"a similar one stays":   {everywhere + onLogin, everywhere, "the policy few no longer limits the route login"},
+		"a narrower one is new": {everywhere, policy("search", `when: 'request.path == "/search"'`), "the policy all no longer limits requests"},
+		"it is renamed":         {onLogin, policy("logins", "routes: [login]"), ""},
+		"it is widened":         {onLogin, policy("few", ""), ""},
+		"it never limited":      {policy("trial", "mode: shadow"), "", ""},
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": routes + "policies: [" + c.before + "]"}.mustLoad(t)
 		after := folder{"main.yaml": routes + "policies: [" + c.after + "]"}.mustLoad(t)
-		if got := after.ExposedSince(before); !slices.Equal(got, c.want) {
-			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
+		if got := faultsOf(after.ExposedSince(before)).Error(); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }

@@ -87,6 +87,7 @@ func (s *Store) report(err error) {
 	if err == nil {
 		s.confirmed = time.Now()
 	}
+	isStarting := s.confirmed.IsZero()
 	s.mu.Unlock()
 	switch log, revision := s.options.Log, s.State().Revision; {
 	case !changed:
@@ -96,6 +97,8 @@ func (s *Store) report(err error) {
 		log.Error("the control store was emptied or rolled back: this gateway keeps its state until you run `weir control restore` "+
 			"or `weir control accept`",
 			"revision", revision, "error", err)
+	case isStarting: // The other members may be starting too. The status and an alert report it if it lasts.
+		log.Info("the control store is unavailable so far: requests are served, but changes are refused", "revision", revision, "error", err)
 	default:
 		log.Warn("the control store is unavailable: requests are still served, but changes are refused", "revision", revision, "error", err)
 	}

@@ -22,7 +22,7 @@ func TestChoose(t *testing.T) {
 		{path: `"$user", public`, usable: "weir public", held: inPublic, own: Place{ID: "p"}, want: "{public [this gateway keeps"},
 		{path: `"$user", public`, usable: "public", held: inPublic, own: Place{ID: "w", Schema: "weir"}, want: "weir, which contained"},
 		{path: `pg_catalog,"A""b",public`, usable: `A"b public`, want: `{A"b []}`},
-		{path: "Staging,public", usable: "staging public", held: inPublic, want: "{staging [this gateway uses the schema staging, and ignores"},
+		{path: "Staging,public", usable: "staging public", held: inPublic, want: "{staging []}"},
 		{path: both, usable: "staging public", held: inBoth, own: Place{ID: "p"}, want: "{public [this gateway keeps"},
 		{path: both, usable: "staging public", held: inBoth, peer: Place{ID: "p"}, want: "{public [this gateway keeps"},
 		{path: both, usable: "staging public", held: inBoth, own: Place{ID: "s"}, peer: Place{ID: "p"}, want: "{staging"},

@@ -83,7 +83,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.counts(conf)
 	r.gaps(conf.Alerts.After, r.from.Fleet.Lost())
 	r.certificates(conf)
-	r.quotas(r.from.Forecasts.AtRisk(), conf.Alerts.Receivers)
+	r.quotas(r.from.Forecasts.AtRisk(), conf)
 	r.analytics()
 	r.reloads(conf.Node.Name, conf.Alerts.After)
 	return append(r.found, r.from.Drift()...)

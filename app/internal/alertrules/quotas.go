@@ -8,15 +8,18 @@ import (
 	"weir/config"
 )
 
-// quotas reports the quotas that all clients share and that are running out. It is normal for one client to reach its own quota,
-// so that is reported only if a receiver takes the kind.
-func (r *Rules) quotas(atRisk []outlook.Quota, receivers []config.Receiver) {
+// quotas reports the quotas that are running out. It is normal for one client to reach its own quota, so that is reported only if
+// a receiver takes the kind. For a customer, the receiver must name the kind, because every trial ends that way.
+func (r *Rules) quotas(atRisk []outlook.Quota, conf *config.Config) {
 	const kind = "quota_running_out"
-	wantsClients := slices.ContainsFunc(receivers, func(to config.Receiver) bool {
-		return len(to.Kinds) == 0 || slices.Contains(to.Kinds, kind)
-	})
+	isNamed := slices.ContainsFunc(conf.Alerts.Receivers, func(to config.Receiver) bool { return slices.Contains(to.Kinds, kind) })
+	takesAll := slices.ContainsFunc(conf.Alerts.Receivers, func(to config.Receiver) bool { return len(to.Kinds) == 0 })
 	for _, q := range atRisk {
-		if q.Limit > 0 && (q.Key == "" || wantsClients) {
+		isByCustomer := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
+			return p.Name == q.Policy && slices.Contains(p.Dimensions, "customer")
+		})
+		isWanted := q.Key == "" || isNamed || takesAll && !isByCustomer
+		if q.Limit > 0 && isWanted {
 			r.add(kind, alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
 				"quota %s: %s", q.Policy, q.Summary)
 		}

@@ -12,8 +12,12 @@ func TestQuotaOfOneClientAlertsOnlyForAReceiver(t *testing.T) {
 	check := func(receivers []config.Receiver, want ...string) {
 		t.Helper()
 		atRisk := []outlook.Quota{{Policy: "shared", Limit: 10}, {Policy: "own", Key: "acme", Limit: 10}, {Policy: "ended", Key: "acme"}}
+		atRisk = append(atRisk, outlook.Quota{Policy: "trial", Key: "acme", Limit: 10})
 		var r Rules
-		r.quotas(atRisk, receivers)
+		r.quotas(atRisk, &config.Config{
+			Alerts:   config.Alerts{Receivers: receivers},
+			Policies: []config.Policy{{Name: "trial", Dimensions: []string{"customer"}}},
+		})
 		var got []string
 		for _, c := range r.found {
 			got = append(got, c.Labels["policy"])
@@ -24,6 +28,6 @@ func TestQuotaOfOneClientAlertsOnlyForAReceiver(t *testing.T) {
 	}
 	check(nil, "shared")
 	check([]config.Receiver{{Kinds: []string{"pool_down"}}}, "shared")
-	check([]config.Receiver{{Kinds: []string{"quota_running_out"}}}, "shared", "own")
+	check([]config.Receiver{{Kinds: []string{"quota_running_out"}}}, "shared", "own", "trial")
 	check([]config.Receiver{{}}, "shared", "own")
 }

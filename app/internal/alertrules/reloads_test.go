@@ -28,6 +28,6 @@ func TestReloads(t *testing.T) {
 	}
 	check(true, nil)
 	check(false, nil, "reload_failed map[peer:gw-1] 1m0s")
-	check(true, []config.Exposure{{Kind: "route", Name: "a"}, {Kind: "listener", Name: "web"}},
-		"protection_lost map[route:a] 0s", "protection_lost map[listener:web] 0s")
+	check(true, []config.Exposure{{Kind: "route", Name: "a", ID: "1"}, {Kind: "listener", Name: "web", ID: "2"}},
+		"protection_lost map[exposure:1 route:a] 0s", "protection_lost map[exposure:2 listener:web] 0s")
 }

@@ -16,9 +16,10 @@ import (
 type Report struct {
 	Changes   []Change   `json:"changes"`
 	Exposures []Exposure `json:"exposures"`
-	Resets    []string   `json:"resets"`  // Each is a sentence about counters that start again.
-	Restart   []string   `json:"restart"` // These keys change only when the gateway restarts.
-	Unknown   []string   `json:"unknown"` // The values of these variables and address lists were not available.
+	Resets    []string   `json:"resets"`   // Each is a sentence about counters that start again.
+	Restart   []string   `json:"restart"`  // These keys change only when the gateway restarts.
+	Warnings  []string   `json:"warnings"` // Only the new configuration has these.
+	Unknown   []string   `json:"unknown"`  // The values of these variables and address lists were not available.
 }
 
 // Change is one changed value, or a whole route, pool, policy, switch, plan or customer.
@@ -39,7 +40,7 @@ type Exposure struct {
 // Compare returns what changes if next replaces old. It fails if the policies don't compile.
 func Compare(old, next *config.Review) (*Report, error) {
 	restore := func(text string) string { return old.Restore(next.Restore(text)) }
-	r := &Report{Changes: []Change{}, Exposures: []Exposure{}, Resets: []string{}}
+	r := &Report{Changes: []Change{}, Exposures: []Exposure{}, Resets: []string{}, Warnings: []string{}}
 	r.Unknown = sortedSet(slices.Concat(old.Unknown, next.Unknown))
 	for _, d := range overlay.DiffReviews(old, next) {
 		r.Changes = append(r.Changes, changeOf(d, restore))
@@ -55,6 +56,9 @@ func Compare(old, next *config.Review) (*Report, error) {
 	}
 	for _, reset := range append(resets, next.Config.RenamedCustomers(old.Config.KeyOwners())...) {
 		r.Resets = append(r.Resets, restore(reset.Message))
+	}
+	for _, warning := range slices.Concat(newWarnings(old.Config, next.Config), unbilledRoutes(old.Config, next.Config)) {
+		r.Warnings = append(r.Warnings, restore(warning))
 	}
 	return r, nil
 }

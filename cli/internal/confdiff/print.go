@@ -35,6 +35,7 @@ func (r *Report) sections() (all []section) {
 		{title: "Requests that lose a guard or limit", lines: exposures},
 		{title: "Counters that reset", lines: r.Resets},
 		{title: "Settings that need a restart", lines: r.Restart},
+		{title: "New warnings", lines: r.Warnings},
 		{title: "Changes", lines: changes, isDiff: true},
 		{title: "Values not available", lines: r.Unknown},
 	} {

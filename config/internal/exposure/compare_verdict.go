@@ -20,7 +20,8 @@ func (s *comparison) isException(j int, q probe, p *protection) bool {
 	guard, table := &s.now.Routes[p.successor], s.now.Table()
 	refusesTheRest := guard.OnlyRefuses() && !guard.Match.HasPath()
 	mayShareServers := open.OnlyDecides || routeset.Intersect(s.now.Servers()[j], p.movedTo)
-	if open.AdmitsAnyone() && mayShareServers && !refusesTheRest {
+	_, wasHidden := s.was.Hidden()[p.at] // The edit may only bring both routes back.
+	if open.AdmitsAnyone() && mayShareServers && !refusesTheRest && !wasHidden {
 		return false
 	}
 	isPart := open.EndpointPattern() != "/*" && routeset.Encloses(p.path, open.EndpointPattern())

@@ -31,7 +31,7 @@ type datedExposure struct {
 	at time.Time
 }
 
-// add records the exposures of a reload, and keeps the latest one of each owner.
+// add records the exposures of a reload. One that is known already is shown anew.
 func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,7 +39,7 @@ func (r *recentExposures) add(exposures []config.Exposure, now time.Time) {
 		if e.Kind == "" {
 			continue
 		}
-		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.Kind == e.Kind && old.Name == e.Name })
+		r.all = slices.DeleteFunc(r.all, func(old datedExposure) bool { return old.ID == e.ID })
 		r.all = append(r.all, datedExposure{Exposure: e, at: now})
 	}
 }

@@ -116,3 +116,15 @@ func TestEachExposureEndsByItself(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondLossOfARouteGetsItsOwnAlert(t *testing.T) {
+	f := startTeams(t, staffRoute, false)
+	withException := strings.Replace(staffRoute, "routes: [", "routes: [{name: read, match: {path: /law, methods: [GET]}, pool: app}, ", 1)
+	must(t, os.WriteFile(f.path("team-law.yaml"), []byte(withException), 0o600))
+	must(t, f.reload(teamsMain))
+	must(t, os.Remove(f.path("team-law.yaml")))
+	must(t, f.reload(teamsMain))
+	if got := f.Exposures(); len(got) != 2 || got[0].Name != "law" || got[1].Name != "law" || got[0].ID == got[1].ID {
+		t.Errorf("the alert gets %+v", got)
+	}
+}

@@ -43,10 +43,10 @@ func TestPostgresSearchPath(t *testing.T) {
 		for _, w := range []*weir{first, joined} {
 			w.warns(store+".postgres: this gateway keeps using its tables in the schema public", true)
 		}
-		eventually(t, renewedWithin, "the log has the warning", func() bool {
-			return strings.Contains(first.log.String(), store+".postgres needs attention")
-		})
 	}
+	eventually(t, renewedWithin, "the log has the warning", func() bool {
+		return strings.Contains(first.log.String(), "usage.postgres needs attention")
+	})
 	joined.ctl(t, "usage --csv", 0, "acme,2,")
 	other.ctl(t, "usage --csv", 0, "acme,1,")
 	joined.api("GET", "/api/v1/policies/first", "", 200)

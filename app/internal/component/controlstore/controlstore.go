@@ -146,9 +146,7 @@ func (s *Store) Start(ctx context.Context) error {
 // Run implements component.Component.
 func (s *Store) Run(ctx context.Context) {
 	if s.backend.raft != nil {
-		s.watchMembers(ctx)
-	} else {
-		s.logTableWarnings(ctx)
+		s.watchMembers(ctx, s.backend.raft.Status)
 	}
 }
 

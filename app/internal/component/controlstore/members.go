@@ -13,10 +13,10 @@ import (
 )
 
 // watchMembers notes how long the Raft group has been waiting for a member.
-func (s *Store) watchMembers(ctx context.Context) {
+func (s *Store) watchMembers(ctx context.Context, status func() raftlog.Status) {
 	settled := time.Now()
 	for backoff.Sleep(ctx, time.Second) {
-		if isSettled(s.backend.raft.Status()) {
+		if isSettled(status()) {
 			settled = time.Now()
 		}
 		s.overdue.Store(time.Since(settled) > fleet.RestartTakes)

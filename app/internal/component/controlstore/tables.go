@@ -2,11 +2,9 @@ package controlstore
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"weir/control/pglog"
-	"weir/internal/backoff"
 	"weir/internal/postgres"
 )
 
@@ -43,18 +41,4 @@ func (s *Store) tableWarnings() []string {
 		return home.Warnings()
 	}
 	return nil
-}
-
-// logTableWarnings logs each new warning about the table in PostgreSQL.
-func (s *Store) logTableWarnings(ctx context.Context) {
-	var logged []string
-	for s.home() != nil && backoff.Sleep(ctx, 200*time.Millisecond) {
-		warnings := s.tableWarnings()
-		for _, w := range warnings {
-			if !slices.Contains(logged, w) {
-				s.process.Log.Warn("control.postgres needs attention", "warning", w)
-			}
-		}
-		logged = warnings
-	}
 }

@@ -59,6 +59,7 @@ type Rules struct {
 	from    Sources
 	queued  map[string]uint64       // by pool: requests that had found no free concurrency permit, as of the last evaluation
 	windows map[string]*routeWindow // by route, and by route/pool for splits
+	unread  map[string]time.Time    // by gateway: since when it has been running while its usage can't be read
 	found   []alerts.Condition
 }
 
@@ -81,7 +82,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.plans(conf.Alerts.After)
 	r.blocks(conf.Alerts.After)
 	r.counts(conf)
-	r.gaps(conf.Alerts.After, r.from.Fleet.Lost())
+	r.gaps(conf.Alerts.After, r.from.Fleet.Lost(), r.from.Fleet.Running(), time.Now())
 	r.certificates(conf)
 	r.quotas(r.from.Forecasts.AtRisk(), conf.Alerts.Receivers)
 	r.analytics()

@@ -14,6 +14,9 @@ import (
 
 // This file has the rules whose conditions also hold while gateways start, or are down after a clean stop.
 
+// storeOpensWithin is how long a running gateway's usage may be unreadable because the gateway is starting or stopping.
+const storeOpensWithin = 30 * time.Second
+
 // allowForRestart marks the last condition as one that ends by itself when the gateways are back.
 func (r *Rules) allowForRestart() {
 	c := &r.found[len(r.found)-1]
@@ -21,7 +24,7 @@ func (r *Rules) allowForRestart() {
 	c.Transient = true
 }
 
-// controlStore reports a store that takes no changes, or whose copy can't be saved. crashed names gateways.
+// controlStore reports a store that takes no changes, or whose copy can't be saved. crashed lists the gateways that have crashed.
 func (r *Rules) controlStore(conf *config.Config, crashed []string) {
 	self := r.from.ControlStore()
 	if self.Error == "" && self.FileError == "" {
@@ -36,8 +39,10 @@ func (r *Rules) controlStore(conf *config.Config, crashed []string) {
 	}
 }
 
-// gaps adds one condition for each gateway and kind of gap. crashed names gateways.
-func (r *Rules) gaps(after time.Duration, crashed []string) {
+// gaps adds one condition for each gateway and kind of gap. crashed and running list the gateways in those states.
+func (r *Rules) gaps(after time.Duration, crashed, running []string, now time.Time) {
+	before := r.unread
+	r.unread = map[string]time.Time{}
 	seen := map[[2]string]bool{}
 	for _, g := range r.from.UsageGaps() {
 		cause := [2]string{g.Gateway, g.Kind}
@@ -46,7 +51,15 @@ func (r *Rules) gaps(after time.Duration, crashed []string) {
 		}
 		seen[cause] = true
 		r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind}, "%s", billing.Describe(g))
-		if g.Kind == "unreached" && !slices.Contains(crashed, g.Gateway) {
+		if g.Kind != "unreached" || slices.Contains(crashed, g.Gateway) {
+			continue
+		}
+		since := now
+		if slices.Contains(running, g.Gateway) {
+			since = cmp.Or(before[g.Gateway], now)
+			r.unread[g.Gateway] = since
+		}
+		if now.Sub(since) < storeOpensWithin {
 			r.allowForRestart()
 		}
 	}

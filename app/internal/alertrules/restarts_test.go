@@ -33,8 +33,30 @@ func TestOnlyAGatewayThatHasNotCrashedGetsTimeToReturn(t *testing.T) {
 		"its usage is lost":   {"lost", nil, false},
 	} {
 		r := New(Sources{UsageGaps: func() []report.Gap { return []report.Gap{{Gateway: "a", Kind: c.kind}} }})
-		r.gaps(30*time.Second, c.crashed)
+		r.gaps(30*time.Second, c.crashed, nil, time.Now())
 		expectWait(t, name, r, c.transient)
+	}
+}
+
+func TestRunningGatewayGetsLittleTimeToOpenItsUsageStore(t *testing.T) {
+	r := New(Sources{UsageGaps: func() []report.Gap { return []report.Gap{{Gateway: "a", Kind: "unreached"}} }})
+	began := time.Now()
+	for _, step := range []struct {
+		name      string
+		second    time.Duration
+		running   []string
+		transient bool
+	}{
+		{"it has closed its store to stop", 0, []string{"a"}, true},
+		{"it has left", 10, nil, true},
+		{"it is rebooting", 119, nil, true},
+		{"it has just joined", 120, []string{"a"}, true},
+		{"it may still be starting", 149, []string{"a"}, true},
+		{"its store stays unreadable", 150, []string{"a"}, false},
+	} {
+		r.found = nil
+		r.gaps(30*time.Second, nil, step.running, began.Add(step.second*time.Second))
+		expectWait(t, step.name, r, step.transient)
 	}
 }
 

@@ -45,6 +45,7 @@ type fleet struct {
 func (f *fleet) create() *gateway {
 	name := fmt.Sprint("g", len(f.all)+1)
 	g := &gateway{name: name, dir: filepath.Join(f.dir, name), web: freeAddr(f.t), admin: freeAddr(f.t), gossip: freeAddr(f.t)}
+	g.received = map[*gateway]bool{}
 	g.control = f.control
 	g.voters = f.voters
 	g.overloaded = f.overloaded
@@ -88,6 +89,9 @@ func (f *fleet) start(gateways ...*gateway) {
 	}
 	for _, g := range gateways {
 		g.awaitReady(f.t)
+		if f.watched {
+			must(f.t, f.readAlarms(g))
+		}
 		if f.voters != nil {
 			eventually(f.t, g.name+" has a control store", g.hasControlStore)
 		}
@@ -115,8 +119,8 @@ func (f *fleet) stop(gateways ...*gateway) {
 		defer f.history.begin(event{kind: stopped, gateway: g.name})()
 		f.load.remove(g)
 		g.signal(f.t, syscall.SIGTERM)
-		g.handedOver = true
 	}
+	f.noteHandover(gateways)
 	for _, g := range gateways {
 		if code := g.awaitExit(f.t); code != 0 {
 			f.t.Errorf("%s exits with %d after SIGTERM", g, code)

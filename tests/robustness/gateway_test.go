@@ -38,11 +38,11 @@ type gateway struct {
 	overloaded         bool
 	staffPath          string
 
-	imported []*gateway // whose usage it has taken in
-	mended   []func()   // end the excuses that an import of its data directory ends
+	imported []*gateway        // whose usage it has taken in
+	received map[*gateway]bool // whose usage it may have from a handover
+	mended   []func()          // end the excuses that an import of its data directory ends
 
-	handedOver bool // It has stopped cleanly before, so other gateways may have its usage.
-	damaged    bool // An accident may have cost some of its usage.
+	damaged bool // An accident may have cost some of its usage.
 
 	cmd    *exec.Cmd // nil while it doesn't run
 	exited chan struct{}

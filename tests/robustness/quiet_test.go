@@ -1,8 +1,10 @@
 package robustness
 
 import (
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -27,12 +29,32 @@ func TestOrderlyOperations(t *testing.T) {
 	f.start(f.create(), f.create(), f.create())
 	f.startApart = 0
 	f.load.start(seed, 900)
-	f.do(operation{name: "rolling restart", run: rollingRestart})
-	f.do(operation{name: "scale to 5 and back", run: scaleAndBack})
-	f.do(operation{name: "restart of all", run: restartAll})
-	f.do(operation{name: "reboot", run: reboot})
+	for _, o := range []operation{
+		{name: "rolling restart", run: rollingRestart},
+		{name: "scale to 5 and back", run: scaleAndBack},
+		{name: "restart of all", run: restartAll},
+		{name: "reboot", run: reboot},
+	} {
+		f.do(o)
+		for _, g := range f.members {
+			must(t, f.readAlarms(g))
+		}
+	}
 	f.load.stop()
 	f.auditInvoices()
+	f.do(operation{name: "kill", run: killAndAwaitAlarms})
+}
+
+// killAndAwaitAlarms shows that the watchers would have noticed a problem and an alert.
+func killAndAwaitAlarms(f *fleet) {
+	f.kill(f.members[0])
+	for _, prefix := range []string{"problem: ", "alert: "} {
+		eventually(f.t, "a watcher records the kill's "+prefix, func() bool {
+			f.history.mu.Lock()
+			defer f.history.mu.Unlock()
+			return slices.ContainsFunc(f.history.alarms, func(a alarm) bool { return strings.HasPrefix(a.subject, prefix) })
+		})
+	}
 }
 
 func scaleAndBack(f *fleet) {
@@ -62,7 +84,8 @@ type alarm struct {
 	detail  string
 }
 
-// watch records the alarms of g's process until it ends.
+// watch records the alarms of g's process until it ends. Readings fail while a gateway starts or stops, so fleet.start
+// requires a first one.
 func (f *fleet) watch(g *gateway) {
 	exited := g.exited
 	f.watching.Go(func() {
@@ -71,14 +94,15 @@ func (f *fleet) watch(g *gateway) {
 			case <-exited:
 				return
 			case <-time.After(watchEvery):
-				f.history.addAlarms(g.alarms())
+				_ = f.readAlarms(g)
 			}
 		}
 	})
 }
 
-// alarms returns nothing while the gateway starts or stops.
-func (g *gateway) alarms() (found []alarm) {
+// readAlarms records the alarms that g has now.
+func (f *fleet) readAlarms(g *gateway) error {
+	var found []alarm
 	var status struct {
 		Problems []struct {
 			Level     int
@@ -86,7 +110,7 @@ func (g *gateway) alarms() (found []alarm) {
 			Routine   bool
 		}
 	}
-	_ = g.api("GET", "/api/v1/status", nil, &status)
+	statusErr := g.api("GET", "/api/v1/status", nil, &status)
 	for _, p := range status.Problems {
 		if p.Level == 2 && !p.Routine {
 			found = append(found, alarm{gateway: g.name, subject: "problem: " + p.Text, detail: p.Why})
@@ -95,11 +119,12 @@ func (g *gateway) alarms() (found []alarm) {
 	var view struct {
 		Alerts []struct{ Kind, Summary string }
 	}
-	_ = g.api("GET", "/api/v1/alerts", nil, &view)
+	alertsErr := g.api("GET", "/api/v1/alerts", nil, &view)
 	for _, a := range view.Alerts {
 		found = append(found, alarm{gateway: g.name, subject: "alert: " + a.Kind, detail: a.Summary})
 	}
-	return found
+	f.history.addAlarms(found)
+	return errors.Join(statusErr, alertsErr)
 }
 
 func (h *history) addAlarms(alarms []alarm) {

@@ -1,10 +1,12 @@
 package robustness
 
 import (
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -53,10 +55,34 @@ func (f *fleet) leave(g *gateway) {
 	}
 }
 
+// noteHandover notes that the first gateway by name that stays takes the usage of those that stop. If that gateway is not
+// sure to respond, because of an earlier accident, any other may take it.
+func (f *fleet) noteHandover(stopping []*gateway) {
+	staying := slices.DeleteFunc(slices.Clone(f.members), func(m *gateway) bool { return m.cmd == nil || slices.Contains(stopping, m) })
+	slices.SortFunc(staying, func(a, b *gateway) int { return strings.Compare(a.name, b.name) })
+	if !slices.ContainsFunc(f.history.events, isAccident) {
+		staying = staying[:min(len(staying), 1)]
+	}
+	// Gateways that stop together get their signals one by one, so they may take each other's usage too.
+	for _, receiver := range slices.Concat(staying, stopping) {
+		for _, g := range stopping {
+			receiver.receive(g)
+		}
+	}
+}
+
+// receive notes that g may have the usage in another gateway's file.
+func (g *gateway) receive(from *gateway) {
+	maps.Copy(g.received, from.received)
+	for _, owner := range append(from.imported, from) {
+		g.received[owner] = true
+	}
+}
+
 // loseFile notes that the usage which others have handed over to g, or which it has imported, may go with it.
 func (f *fleet) loseFile(g *gateway) {
 	for _, owner := range f.all {
-		if f.store == file && (owner.handedOver || slices.Contains(g.imported, owner)) {
+		if f.store == file && (g.received[owner] || slices.Contains(g.imported, owner)) {
 			f.excuseUntilImport(owner, g, "unreached")
 		}
 	}
@@ -133,6 +159,7 @@ func copyUsageFile(f *fleet) {
 	backup := f.backUpUsageFile(from)
 	g := f.create()
 	f.history.note("%s gets the usage.db of %s", g, from)
+	g.receive(from)
 	must(f.t, os.Mkdir(g.dataDir(), 0o700))
 	must(f.t, os.WriteFile(g.usageFile(), backup, 0o600))
 	f.start(g)
@@ -164,6 +191,7 @@ func (f *fleet) importAt(g, retired *gateway) {
 	f.history.note("import %s at %s", retired, g)
 	must(f.t, command(f.binary, "usage", "import", retired.dataDir(), "--admin", "http://"+g.admin))
 	g.imported = slices.Concat(g.imported, retired.imported, []*gateway{retired})
+	g.receive(retired)
 	for _, end := range retired.mended {
 		end()
 	}

@@ -58,6 +58,16 @@ func (js Journals) Size() (size uint64) {
 	return size
 }
 
+// Abridged reports whether any of the journals is abridged.
+func (js Journals) Abridged() bool {
+	for _, j := range js {
+		if j.Abridged {
+			return true
+		}
+	}
+	return false
+}
+
 // Lacks returns how many of o's records js lacks.
 func (js Journals) Lacks(o Journals) (n uint64) {
 	for name := range o {
@@ -75,6 +85,7 @@ func (js Journals) Merge(o Journals) {
 		ours := js[name]
 		overlaps := o.Taken(name).Minus(ours.Taken).Size() < o.Taken(name).Size()
 		ours.Taken = js.Taken(name).Plus(theirs.Taken)
+		ours.Abridged = ours.Abridged || theirs.Abridged
 		if overlaps {
 			continue
 		}
@@ -91,7 +102,7 @@ func (js Journals) Parts() map[string]Journals {
 	for name, j := range js {
 		described := j.Described()
 		if len(described) > 0 {
-			parts[name] = Journals{name: {Gateway: j.Gateway, Taken: described, Ranges: j.Ranges}}
+			parts[name] = Journals{name: {Gateway: j.Gateway, Taken: described, Ranges: j.Ranges, Abridged: j.Abridged}}
 		}
 		older := js.Taken(name).Minus(described)
 		if len(older) == 0 {
@@ -111,6 +122,7 @@ var ErrOverlap = errors.New("the usage store already has some of these records, 
 // Inventory is a store that can say which records it has, and take in the history of another.
 type Inventory interface {
 	// Held returns those of the named journals that the store has. Without names it returns all.
+	// A journal without records is being imported: queries already count some of its sums.
 	Held(ctx context.Context, names ...string) (Journals, error)
 	// Import adds one part of a history, unless the store has it. After an error, the same call continues the work.
 	Import(ctx context.Context, h History) error

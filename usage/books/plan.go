@@ -73,8 +73,8 @@ func (x Index) Plan(q usage.Query, zone *time.Location) (map[time.Time][]Period,
 		reason, whole := "usage from %s to %s is stored as an hourly total: query whole hours", p.Span
 		switch {
 		case x.Folded[p.Day]:
-			reason, whole = "usage from %s to %s has been rolled up into a daily total (usage.keep.hours): query whole days, "+
-				"and don't group by hour", p.Day
+			reason, whole = "usage from %s to %s has been rolled up into a daily total (usage.keep.hours, or a handover): "+
+				"query whole days, and don't group by hour", p.Day
 		case p.IsDay():
 			continue
 		case fits:

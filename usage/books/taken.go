@@ -14,6 +14,9 @@ type Journal struct {
 	Gateway string      `json:"gateway"`
 	Taken   [][2]uint64 `json:"taken"`            // the first and last number of each run, in order
 	Ranges  []Range     `json:"ranges,omitempty"` // describe Taken, except what older versions took
+
+	// Abridged marks a copy from which a handover has left out the hours of some days.
+	Abridged bool `json:"abridged,omitempty"`
 }
 
 // Add notes the numbers from first to last, and reports whether any is new.

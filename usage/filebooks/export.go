@@ -1,6 +1,7 @@
 package filebooks
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"path/filepath"
@@ -26,6 +27,30 @@ func (p Part) Size() (size int) {
 		}
 	}
 	return size
+}
+
+// Abridge folds the part's oldest days until its size is within limit, except the days that need their hours. It stays larger if
+// that is not enough. The part must have a name.
+func (p *Part) Abridge(limit int, needsHours func(day books.Span) bool) {
+	size := p.Size()
+	slices.SortFunc(p.Index.Periods, func(a, b books.Period) int { return cmp.Compare(a.Day.Start, b.Day.Start) })
+	var kept []books.Period
+	for _, period := range p.Index.Periods {
+		folds := p.Index.Folded[period.Day] || size > limit && !needsHours(period.Day)
+		if period.IsDay() || !folds {
+			kept = append(kept, period)
+			continue
+		}
+		for _, block := range p.Blocks[period] {
+			size -= len(block)
+		}
+		delete(p.Blocks, period)
+		if !p.Index.Folded[period.Day] {
+			p.Index.Folded[period.Day] = true
+			p.Journals[p.Name].Abridged = true
+		}
+	}
+	p.Index.Periods = kept
 }
 
 // History returns the part in the form that any store can import.
@@ -69,13 +94,14 @@ func readParts(path string, visit func(Part) error) error {
 		if err != nil {
 			return err
 		}
-		whole := index(tx)
+		whole := index(tx, only(""))
 		periods := periodsByPart(tx, merged, recent)
 		blocks := blocksByPart(tx)
 		parts := held.Parts()
 		for _, name := range slices.Backward(slices.Sorted(maps.Keys(parts))) {
 			part := Part{Name: name, Index: whole, Journals: parts[name], Blocks: blocks[name]}
 			part.Index.Periods = periods[name]
+			part.Index.Folded = foldedDays(tx, only(name))
 			if err := visit(part); err != nil {
 				return err
 			}

@@ -33,12 +33,13 @@ const (
 const (
 	merged   = "sums"     // period, part → block
 	recent   = "recent"   // hour's period, serial number, part → block that neither the hour nor its day has yet
-	folded   = "folded"   // day's span → nothing
+	folded   = "folded"   // day's span, and a part if only that one lacks the hours → nothing
 	deleted  = "deleted"  // day's span → nothing
 	journals = "journals" // name → books.Journal as JSON
 )
 
 const (
+	spanKeySize   = 16
 	periodKeySize = 32
 	serialSize    = 8
 )
@@ -176,11 +177,19 @@ func periods(tx *store.Tx, tables ...string) (list []books.Period) {
 	return list
 }
 
-func index(tx *store.Tx) books.Index {
-	x := books.Index{Periods: periods(tx, merged, recent), Folded: map[books.Span]bool{}}
+// foldedDays returns the days whose hours any of the selected parts lacks.
+func foldedDays(tx *store.Tx, selected selection) map[books.Span]bool {
+	days := map[books.Span]bool{}
 	for key := range tx.Scan(folded, nil) {
-		x.Folded[spanOf(key)] = true
+		if part := string(key[spanKeySize:]); part == "" || selected(part) {
+			days[spanOf(key)] = true
+		}
 	}
+	return days
+}
+
+func index(tx *store.Tx, selected selection) books.Index {
+	x := books.Index{Periods: periods(tx, merged, recent), Folded: foldedDays(tx, selected)}
 	for key := range tx.Scan(deleted, nil) {
 		x.DeletedBefore = max(x.DeletedBefore, spanOf(key).End)
 	}
@@ -190,12 +199,12 @@ func index(tx *store.Tx) books.Index {
 // Query implements usage.Books. It returns a *books.RangeError if no exact answer exists.
 func (b *Books) Query(ctx context.Context, q usage.Query) (answer []usage.Sum, err error) {
 	err = b.file.View(func(tx *store.Tx) error {
-		plan, err := index(tx).Plan(q, b.options.Location())
+		selected := except(q.Skip)
+		plan, err := index(tx, selected).Plan(q, b.options.Location())
 		if err != nil {
 			return err
 		}
 		r := newReader(&q)
-		selected := except(q.Skip)
 		for start, periods := range plan {
 			sums := books.Sums{}
 			for _, p := range periods {

@@ -24,6 +24,8 @@ func partOf(table string, key []byte) string {
 
 func mergedKey(p books.Period, part string) []byte { return append(periodKey(p), part...) }
 
+func foldedKey(day books.Span, part string) []byte { return append(spanKey(day), part...) }
+
 // A selection chooses parts.
 type selection func(part string) bool
 
@@ -92,7 +94,8 @@ func writeJournals(tx *store.Tx, all books.Journals) {
 	}
 }
 
-// Import implements books.Inventory. A later state of a part replaces the one that the file has.
+// Import implements books.Inventory. A later state of a part replaces the one that the file has, and a full copy replaces
+// an abridged one.
 func (b *Books) Import(ctx context.Context, h books.History) error {
 	parts := slices.Collect(maps.Keys(h.Journals.Parts()))
 	if len(parts) != 1 {
@@ -101,13 +104,19 @@ func (b *Books) Import(ctx context.Context, h books.History) error {
 	part := parts[0]
 	return b.file.Update(func(tx *store.Tx) error {
 		held, err := heldIn(tx, nil)
-		if err != nil || held.Lacks(h.Journals) == 0 {
+		if err != nil {
 			return err
+		}
+		earlier := held.Parts()[part]
+		replaces := earlier != nil && h.Journals.Lacks(earlier) == 0
+		restoresHours := replaces && earlier.Abridged() && !h.Journals.Abridged()
+		if held.Lacks(h.Journals) == 0 && !restoresHours {
+			return nil
 		}
 		if err := merge(tx); err != nil {
 			return err
 		}
-		if earlier := held.Parts()[part]; earlier != nil && h.Journals.Lacks(earlier) == 0 {
+		if replaces {
 			forget(tx, held, part, earlier)
 		}
 		if held.Lacks(h.Journals) < h.Journals.Size() {
@@ -124,11 +133,15 @@ func (b *Books) Import(ctx context.Context, h books.History) error {
 func forget(tx *store.Tx, held books.Journals, part string, records books.Journals) {
 	for _, p := range periodsByPart(tx, merged)[part] {
 		tx.DeleteKey(merged, mergedKey(p, part))
+		if part != "" { // That key folds the day for all parts.
+			tx.DeleteKey(folded, foldedKey(p.Day, part))
+		}
 	}
 	for name := range records {
 		held[name].Taken = held.Taken(name).Minus(records.Taken(name))
 		if part != "" {
 			held[name].Ranges = nil
+			held[name].Abridged = false
 		}
 	}
 }
@@ -147,7 +160,7 @@ func addHistory(ctx context.Context, tx *store.Tx, part string, h books.History)
 		}
 		tx.Put(merged, mergedKey(p, part), encode(sums.Rows()))
 		if h.Folded[p.Day] {
-			tx.Put(folded, spanKey(p.Day), nil)
+			tx.Put(folded, foldedKey(p.Day, part), nil)
 		}
 	}
 	if h.DeletedBefore != 0 {

@@ -1,8 +1,10 @@
 package filebooks
 
 import (
+	"errors"
 	"slices"
 	"testing"
+	"time"
 
 	"weir/usage"
 	"weir/usage/books"
@@ -57,4 +59,62 @@ func TestImportAddsOnlyWhatIsNew(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAbridgedCopy(t *testing.T) {
+	dir := t.TempDir()
+	owner, err := Open(dir, books.Options{})
+	must(t, err)
+	var three []usage.Record // They are two days and the first hours of a third.
+	for hour := range 50 {
+		minute := december.Add(time.Duration(hour) * time.Hour)
+		three = append(three, usage.Record{Journal: "a", Number: uint64(hour + 1), Minute: minute, Rows: []usage.Row{row}})
+	}
+	must(t, owner.Take(t.Context(), three))
+	must(t, owner.Close())
+
+	receiverDir := t.TempDir()
+	receiver, err := Open(receiverDir, books.Options{})
+	must(t, err)
+	must(t, receiver.Take(t.Context(), records("b", 1, 3)))
+	importAbridged := func(into *Books) {
+		must(t, ReadParts(dir, func(p Part) error {
+			p.Abridge(p.Size()-1, func(books.Span) bool { return false })
+			return into.Import(t.Context(), p.History())
+		}))
+	}
+	// expect checks the hourly sums from a day on. want is -1 if the query must be refused.
+	expect := func(name string, b *Books, day int, want int64, skip ...string) {
+		t.Helper()
+		q := usage.Query{From: december.AddDate(0, 0, day), To: december.AddDate(0, 1, 0), By: []string{usage.ByHour}, Skip: skip}
+		sums, err := b.Query(t.Context(), q)
+		var got int64
+		for _, s := range sums {
+			got += s.Requests
+		}
+		if errors.As(err, new(*books.RangeError)) {
+			got = -1
+		}
+		if got != want {
+			t.Errorf("%s: got %d, %v; want %d", name, got, err, want)
+		}
+	}
+
+	importAbridged(receiver)
+	if got := requestsIn(t, receiver); got != 53 {
+		t.Errorf("the days have %d requests", got)
+	}
+	expect("the oldest day has no hours", receiver, 0, -1)
+	expect("the newer days have theirs", receiver, 1, 26)
+	expect("the owner's copy counts instead", receiver, 0, 3, "a")
+
+	must(t, receiver.Close())
+	next := open(t, nil)
+	must(t, Export(t.Context(), receiverDir, next.Import))
+	expect("a copy of the copy has no hours either", next, 0, -1)
+	expect("other runs keep their hours in it", next, 0, 3, "a")
+	must(t, Export(t.Context(), dir, next.Import))
+	expect("the full copy replaces it", next, 0, 53)
+	importAbridged(next)
+	expect("the full copy stays", next, 0, 53)
 }

@@ -12,12 +12,12 @@ import (
 // Scan implements books.Scanner. It visits the rows of each block, payer by payer.
 func (b *Books) Scan(ctx context.Context, q usage.Query, visit func(usage.Sum)) error {
 	return b.file.View(func(tx *store.Tx) error {
-		plan, err := index(tx).Plan(q, b.options.Location())
+		selected := except(q.Skip)
+		plan, err := index(tx, selected).Plan(q, b.options.Location())
 		if err != nil {
 			return err
 		}
 		r := newReader(&q)
-		selected := except(q.Skip)
 		for start, periods := range plan {
 			r.visit = func(key usage.Key, counts usage.Counts) { visit(usage.Sum{Key: key, Start: start, Counts: counts}) }
 			for _, p := range periods {

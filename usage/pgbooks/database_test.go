@@ -3,6 +3,7 @@ package pgbooks
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -23,6 +24,7 @@ func TestDatabases(t *testing.T) {
 		"restore in sections": restoreInSections,
 		"views":               viewsSumOverPlans,
 		"older dump":          olderDump,
+		"unfinished import":   unfinishedImport,
 		"script":              script,
 		"encoding":            encoding,
 		"SQL_ASCII":           sqlASCII,
@@ -183,6 +185,31 @@ func script(s site) {
 	s.db.SQL(Migrations("staging", []string{"plain"}))
 	s.take(s.open(s.db.DSN+"&user=plain&search_path=staging"), "")
 	s.holds("staging", "1")
+}
+
+func unfinishedImport(s site) {
+	b := s.open(s.db.DSN)
+	day := books.DayOf(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC), time.UTC)
+	history := books.History{
+		Index:    books.Index{Periods: []books.Period{{Day: day, Span: day}}},
+		Journals: books.Journals{"run": {Gateway: "gw", Taken: books.Numbers{{1, 5}}}},
+	}
+	for _, step := range []struct {
+		failure error
+		records uint64
+	}{{context.Canceled, 0}, {nil, 5}} {
+		history.Read = func(books.Period) (books.Sums, error) {
+			return books.Sums{{Payer: "tenant=acme"}: {Requests: 5}}, step.failure
+		}
+		if err := b.Import(s.Context(), history); !errors.Is(err, step.failure) {
+			s.Fatal(err)
+		}
+		for _, names := range [][]string{nil, {"run"}} {
+			if held, err := b.Held(s.Context(), names...); err != nil || held["run"] == nil || held.Size() != step.records {
+				s.Errorf("got %v, %v; want the run with %d records", held, err, step.records)
+			}
+		}
+	}
 }
 
 func encoding(s site) {

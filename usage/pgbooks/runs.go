@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// The journals of an import that has not finished are left out, because some of their sums are missing.
-	readHeld = `SELECT json_object_agg(journal, j) FROM weir_usage_journals j
-		WHERE NOT EXISTS (SELECT FROM weir_usage_imports WHERE history = '` + unfinished + `' AND part = j.journal)`
-	readHeldOf = readHeld + ` AND journal = ANY (ARRAY(SELECT json_array_elements_text($1::json)))`
+	// The journals of an import that has not finished have no records, because some of their sums are missing.
+	readHeld = `SELECT json_object_agg(journal, CASE WHEN i.part IS NULL THEN to_json(j) ELSE '{}' END) FROM weir_usage_journals j
+		LEFT JOIN weir_usage_imports i ON i.history = '` + unfinished + `' AND i.part = j.journal`
+	readHeldOf = readHeld + ` WHERE journal = ANY (ARRAY(SELECT json_array_elements_text($1::json)))`
 
 	// Writers take turns, so changed rises in the order of commits. It follows the clock, so it also rises after a restore.
 	writeRuns = `INSERT INTO weir_usage_runs AS stored

@@ -22,7 +22,7 @@ restartOnChange: true
 raft:
   members: 3 # 1, 3, 5 or 7, and no more than replicas. Additional pods follow the Raft members
 persistence: # one PersistentVolumeClaim per pod; these values cannot be changed in an upgrade
-  size: 5Gi
+  size: 5Gi # stopping pods copy their usage to the first pod, so allow for the whole fleet's usage
   storageClass: "" # default: the Kubernetes cluster's default storage class
 
 # With PostgreSQL the fleet is a Deployment, and the database is the control store and the usage store.

@@ -5,6 +5,7 @@
 package handover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,8 +20,11 @@ import (
 )
 
 const (
-	// maxPart bounds the bytes of a part. The receiver imports a part in one transaction, which takes a multiple of that in memory.
-	maxPart = 32 << 20
+	// A part of more bytes than this is sent without its oldest hours. The receiver imports a part in one transaction, which
+	// takes a multiple of its size in memory.
+	abridgeAbove = 32 << 20
+	// maxPart bounds the bytes of an abridged part, so that it fits in one call.
+	maxPart = cluster.MaxCall - 4<<20
 	// offerTimeout keeps a silent gateway from using up the time of the handover.
 	offerTimeout = 2 * time.Second
 )
@@ -41,8 +45,12 @@ type offer struct {
 	Held  books.Journals // These records are in its file.
 }
 
-// ErrNoReceiver means that the fleet has no gateway to hand over to, for example because all are stopping.
-var ErrNoReceiver = errors.New("no other gateway can take the usage")
+var (
+	// ErrNoReceiver means that this gateway has no peers, or that all of them are stopping or have no usage.db.
+	ErrNoReceiver = errors.New("no other gateway can take the usage")
+	// ErrOlderPeer means that a peer runs a release without handovers.
+	ErrOlderPeer = errors.New("a peer runs an older release")
+)
 
 // Peers is the cluster.
 type Peers interface {
@@ -57,6 +65,9 @@ type Options struct {
 	Dir      string // This directory has usage.db. It is empty if the gateway keeps no such file.
 	Peers    Peers
 	Stopping context.Context // It ends when the shutdown begins.
+
+	// NeedsHours reports whether invoices need a day's hourly sums.
+	NeedsHours func(day books.Span) bool
 
 	// Held and Import are those of books.Inventory, for the gateway's file. Import must fail once the file is closed.
 	Held   func(ctx context.Context, names ...string) (books.Journals, error)
@@ -102,16 +113,16 @@ func (h *Handover) Give(ctx context.Context) error {
 	}
 	var skipped error
 	err = filebooks.ReadParts(h.options.Dir, func(part filebooks.Part) error {
-		switch {
-		case held.Lacks(part.Journals) == 0:
-		case part.Name == "":
-			// The receiver would add these sums to its own, and could not leave them out when this gateway returns.
-		case part.Size() > maxPart:
-			skipped = fmt.Errorf("the usage of run %s is larger than %d MiB", part.Name, maxPart>>20)
-		default:
-			return h.send(ctx, receivers, part)
+		// The receiver would add the sums of the part "" to its own, and could not leave them out when this gateway returns.
+		if part.Name == "" || held.Lacks(part.Journals) == 0 {
+			return nil
 		}
-		return nil
+		part.Abridge(abridgeAbove, h.options.NeedsHours)
+		if part.Size() > maxPart {
+			skipped = fmt.Errorf("the usage of run %s is larger than %d MiB even without its older hours", part.Name, maxPart>>20)
+			return nil
+		}
+		return h.send(ctx, receivers, part)
 	})
 	return errors.Join(err, skipped)
 }
@@ -132,10 +143,16 @@ func (h *Handover) findReceivers(ctx context.Context) (receivers []string, held 
 	calls.Wait()
 
 	held = books.Journals{}
+	var failures error
 	for i, name := range names {
-		// The reports of the oldest releases would count a part twice once this gateway is back.
+		// The reports of release c28d375 would count a part twice once this gateway is back, and this call can't tell it
+		// from the later releases without handovers.
 		if errors.Is(errs[i], rpc.ErrNoHandler) || errors.Is(errs[i], cluster.ErrOld) {
-			return nil, nil, fmt.Errorf("%w while %s runs an older version", ErrNoReceiver, name)
+			return nil, nil, fmt.Errorf("%w: %s", ErrOlderPeer, name)
+		}
+		// A peer that has left since the call was stopping too.
+		if errs[i] != nil && slices.Contains(h.options.Peers.Running(), name) {
+			failures = errors.Join(failures, fmt.Errorf("%s: %w", name, errs[i]))
 		}
 		if offers[i].Takes {
 			receivers = append(receivers, name)
@@ -143,7 +160,7 @@ func (h *Handover) findReceivers(ctx context.Context) (receivers []string, held 
 		}
 	}
 	if len(receivers) == 0 {
-		return nil, nil, ErrNoReceiver
+		return nil, nil, cmp.Or(failures, ErrNoReceiver)
 	}
 	return receivers, held, nil
 }

@@ -3,6 +3,7 @@ package handover
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,6 +17,9 @@ import (
 )
 
 var december = time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
+
+// priceChanges is the day whose hours the invoices need.
+var priceChanges = december.AddDate(0, 0, 9)
 
 // fleet has gateways with real files, whose calls stay in memory.
 type fleet map[string]*gateway
@@ -45,7 +49,15 @@ func (f fleet) start(t *testing.T, name string, runs ...string) *gateway {
 	}
 	stopping, stop := context.WithCancel(t.Context())
 	g.stop = stop
-	g.handover = New(Options{Gateway: name, Dir: dir, Peers: g, Stopping: stopping, Held: file.Held, Import: file.Import})
+	g.handover = New(Options{
+		Gateway:    name,
+		Dir:        dir,
+		Peers:      g,
+		Stopping:   stopping,
+		NeedsHours: func(day books.Span) bool { return day.Start == priceChanges.Unix() },
+		Held:       file.Held,
+		Import:     file.Import,
+	})
 	f[name] = g
 	return g
 }
@@ -141,7 +153,12 @@ func TestNoReceiver(t *testing.T) {
 	for name, change := range map[string]func(f fleet){
 		"all are stopping":     func(f fleet) { f["b"].stop() },
 		"the peer has no file": func(f fleet) { f["b"].handover.options.Dir = "" },
-		"one peer is older":    func(f fleet) { clear(f.start(t, "c").handlers) },
+		"the peer leaves during the call": func(f fleet) {
+			f["b"].handover.options.Held = func(context.Context, ...string) (books.Journals, error) {
+				delete(f, "b")
+				return nil, errors.New("connection reset")
+			}
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := fleet{}
@@ -156,13 +173,77 @@ func TestNoReceiver(t *testing.T) {
 	}
 }
 
+func TestOlderPeerPreventsTheHandover(t *testing.T) {
+	f := fleet{}
+	b := f.start(t, "b")
+	clear(f.start(t, "c").handlers)
+	if err := f.start(t, "a", "a1").leave(); !errors.Is(err, ErrOlderPeer) {
+		t.Errorf("got %v", err)
+	}
+	b.has()
+}
+
+func TestFailedOfferIsReported(t *testing.T) {
+	f := fleet{}
+	f.start(t, "b").handover.options.Held = func(context.Context, ...string) (books.Journals, error) {
+		return nil, errors.New("usage.db is damaged")
+	}
+	if err := f.start(t, "a", "a1").leave(); fmt.Sprint(err) != "b: usage.db is damaged" {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestOversizedPartDoesNotHoldBackTheOthers(t *testing.T) {
 	f := fleet{}
 	a := f.start(t, "a", "a1")
 	b := f.start(t, "b")
-	a.count("a2", 1, usage.Payer("tenant="+strings.Repeat("x", maxPart/2))) // It counts for its hour and its day.
-	if err := a.leave(); err == nil || !strings.Contains(err.Error(), "run a2 is larger than 32 MiB") {
+	a.count("a2", 1, usage.Payer("tenant="+strings.Repeat("x", maxPart)))
+	if err := a.leave(); err == nil || !strings.Contains(err.Error(), "run a2 is larger than 60 MiB") {
 		t.Errorf("got %v", err)
 	}
 	b.has("a1")
+}
+
+// TestLongRun has the 1,000 tenants and 20 routes of docs/bench/books.md for 120 days. To save time, each day's traffic
+// is in one hour, which leaves the size of the daily totals as it is.
+func TestLongRun(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it writes 200 MB")
+	}
+	const days = 120
+	rows := make([]usage.Row, 1000*20)
+	var perDay int64
+	for i := range rows {
+		n := int64(24 * (1 + i%720))
+		perDay += n
+		rows[i].Key = usage.Key{Payer: usage.Payer(fmt.Sprint("tenant=tenant-", i/20)), Route: fmt.Sprint("route-", i%20)}
+		rows[i].Counts = usage.Counts{
+			Requests: n, Refused: n / 20, Errors: n / 100, Units: n,
+			BytesIn: n * 500, BytesOut: n * 4000, Time: time.Duration(n * 20_123_457),
+		}
+	}
+	f := fleet{}
+	a := f.start(t, "a")
+	b := f.start(t, "b")
+	for day := range days {
+		record := usage.Record{Journal: "a1", Number: uint64(day + 1), Minute: december.AddDate(0, 0, day), Rows: rows}
+		if err := a.file.Take(t.Context(), []usage.Record{record}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a.leaves()
+
+	sums, err := b.file.Query(t.Context(), usage.Query{From: december, To: december.AddDate(1, 0, 0), By: []string{usage.ByDay}})
+	if err != nil || len(sums) != days || slices.ContainsFunc(sums, func(s usage.Sum) bool { return s.Requests != perDay }) {
+		t.Errorf("got %+v, %v; want %d days with %d requests each", sums, err, days, perDay)
+	}
+	byHour := func(day time.Time) ([]usage.Sum, error) {
+		return b.file.Query(t.Context(), usage.Query{From: day, To: day.AddDate(0, 0, 1), By: []string{usage.ByHour}})
+	}
+	if sums, err := byHour(priceChanges); err != nil || len(sums) != 1 || sums[0].Requests != perDay {
+		t.Errorf("the day of the price change has %+v, %v", sums, err)
+	}
+	if sums, err := byHour(december); !errors.As(err, new(*books.RangeError)) {
+		t.Errorf("a folded day has %+v, %v", sums, err)
+	}
 }

@@ -26,19 +26,22 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 	type part struct {
 		holding
 		name string
-		size uint64
+		rank uint64 // Of two copies, the one with more records counts, and then the one that is not abridged.
 	}
 	var parts []part
 	for _, s := range stores {
 		for name, records := range s.journals.Parts() {
-			p := part{holding: holding{s.Store, records}, name: name, size: records.Size()}
+			p := part{holding: holding{s.Store, records}, name: name, rank: 2 * records.Size()}
+			if records.Abridged() {
+				p.rank--
+			}
 			if s.Shared {
-				p.size = ^uint64(0) // a database can't skip anything
+				p.rank = ^uint64(0) // a database can't skip anything
 			}
 			parts = append(parts, p)
 		}
 	}
-	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(cmp.Compare(b.size, a.size), cmp.Compare(a.Keeper, b.Keeper)) })
+	slices.SortFunc(parts, func(a, b part) int { return cmp.Or(cmp.Compare(b.rank, a.rank), cmp.Compare(a.Keeper, b.Keeper)) })
 
 	held = books.Journals{}
 	skip = map[string][]string{}
@@ -49,7 +52,10 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 			skip[p.Keeper] = append(skip[p.Keeper], p.name)
 			continue
 		}
-		if fresh < p.journals.Size() {
+		if g, ok := beingImported(p.journals, stores); ok {
+			skip[p.Keeper] = append(skip[p.Keeper], p.name)
+			gaps = append(gaps, g)
+		} else if fresh < p.journals.Size() {
 			gaps = append(gaps, twice(p.Keeper, p.journals, now))
 		}
 		held.Merge(p.journals)
@@ -64,6 +70,22 @@ func countOnce(stores []holding, now time.Time) (held books.Journals, skip map[s
 		}
 	}
 	return held, skip, gaps
+}
+
+// beingImported returns a gap if a database is importing any of the records. Its queries already count some of them, so no file may.
+func beingImported(records books.Journals, stores []holding) (g gap, found bool) {
+	for _, s := range stores {
+		for name, j := range records {
+			if theirs := s.journals[name]; s.Shared && theirs != nil && len(theirs.Taken) == 0 {
+				g.Gateway = j.Gateway
+				g.Kind = kindUndelivered
+				g.Detail = "the import of the gateway's usage into PostgreSQL has not finished"
+				g.Fix = "check weir status on the gateways that have switched to PostgreSQL, and try again"
+				return g, true
+			}
+		}
+	}
+	return g, false
 }
 
 // twice returns the gap for records of which some count in another store too.

@@ -1,12 +1,14 @@
 package proof
 
 import (
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"weir/usage/books"
 	"weir/usage/filebooks"
+	"weir/usage/report"
 )
 
 func TestPartThatArrivesAfterTheAuditCountsOnce(t *testing.T) {
@@ -31,4 +33,33 @@ func TestPartThatArrivesAfterTheAuditCountsOnce(t *testing.T) {
 		}
 		b.expect("2026-12", "5")
 	})
+}
+
+// holdingRun returns a store that has the first records of a run of g2.
+func holdingRun(keeper string, records uint64) holding {
+	j := &books.Journal{Gateway: "g2", Taken: books.Numbers{{1, records}}, Ranges: []books.Range{{First: 1, Last: records}}}
+	return holding{report.Store{Keeper: keeper}, books.Journals{"run": j}}
+}
+
+func TestFullCopyCountsBeforeAnAbridgedOne(t *testing.T) {
+	for records, skipped := range map[uint64]string{10: "g1", 11: "g2"} {
+		abridged := holdingRun("g1", records)
+		abridged.journals["run"].Abridged = true
+		_, skip, gaps := countOnce([]holding{abridged, holdingRun("g2", 10)}, time.Now())
+		if len(skip) != 1 || len(skip[skipped]) != 1 || len(gaps) != 0 {
+			t.Errorf("the abridged copy has %d records: skip is %v, and the gaps are %+v", records, skip, gaps)
+		}
+	}
+}
+
+func TestNoFileCountsARunThatTheDatabaseIsImporting(t *testing.T) {
+	database := holding{report.Store{Keeper: "g1", Shared: true}, books.Journals{"run": {}}}
+	_, skip, gaps := countOnce([]holding{database, holdingRun("g3", 10), holdingRun("g4", 10)}, time.Now())
+	if want := map[string][]string{"g3": {"run"}, "g4": {"run"}}; !reflect.DeepEqual(skip, want) {
+		t.Errorf("skip is %v, want %v", skip, want)
+	}
+	gaps = finish(gaps, nil)
+	if len(gaps) != 1 || gaps[0].Gateway != "g2" || gaps[0].Kind != kindUndelivered || gaps[0].ID != "" {
+		t.Errorf("the gaps are %+v, want one of g2 that can't be accepted", gaps)
+	}
 }

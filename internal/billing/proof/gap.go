@@ -31,10 +31,10 @@ const importBackup = "run weir usage import DATA_DIR with a copy of the gateway'
 
 // remedies say what to do before a gap is accepted, by kind.
 var remedies = map[string]string{
-	kindUnreached:   "start a gateway with that data directory, or run weir usage import DATA_DIR",
+	kindUnreached:   "start a gateway with that data directory, or start the gateway that took its usage, or run weir usage import DATA_DIR",
 	kindUndelivered: "check weir status on that gateway, and try again",
 	kindDropped:     "restore a newer backup of the usage store, or " + importBackup,
-	kindLost:        "restore the gateway's usage store, or " + importBackup,
+	kindLost:        "restore the gateway's usage store, or start the gateway that took its usage, or " + importBackup,
 	kindKilled:      "check the gateway's log for the cause, and see the usage.accept_crashes setting",
 	kindRestored:    "if a gateway was running during that time, " + importBackup,
 	kindUnproven:    "check that usage.db was not restored or replaced",

@@ -87,6 +87,9 @@ func (k *Keeper) learn(ctx context.Context) error {
 	next := map[string]time.Time{} // by gateway: when the following run began
 	for _, name := range slices.Backward(slices.Sorted(maps.Keys(held))) {
 		j := held[name]
+		if len(j.Taken) == 0 {
+			continue // Its import has not finished.
+		}
 		last := self.Seen
 		if began, ok := next[j.Gateway]; ok {
 			last = earliest(last, began.Add(restartOverlap))

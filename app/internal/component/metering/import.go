@@ -101,7 +101,8 @@ type intake struct {
 
 func (in *intake) takePart(ctx context.Context, h books.History) error {
 	lacking := in.fleet.Lacks(h.Journals)
-	// A file also takes a run that was handed over to another one, because the ledger will name it as the run's holder.
+	// A gateway with a usage.db imports a run even if a peer has it from a handover, because the ledger will name this gateway
+	// as the run's holder. A handover may also have left out some of the run's hours.
 	mayCopy := in.isFile && h.Journals.Parts()[""] == nil
 	if lacking == 0 && !mayCopy {
 		return nil

@@ -32,7 +32,7 @@ func (m *Metering) Shutdown() []component.Step {
 		var giving sync.WaitGroup
 		defer giving.Wait()
 		if unused > 0 { // Otherwise the disk hangs, and the file is still open.
-			giving.Go(func() { m.giveUsage(d.Left(timeout, giveUsageTimeout)) })
+			giving.Go(func() { m.giveUsage(d.Left(giveUsageGrace, giveUsageTimeout)) })
 		}
 		m.endRun(timeout)
 		return nil

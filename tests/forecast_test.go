@@ -78,6 +78,7 @@ listeners: [{name: web, address: "@web"}]
 dimensions: [{name: tenant, from: "header:x-tenant"}]
 routes: [{name: api, respond: {body: ok}}]
 policies: [{name: monthly, algorithm: quota, dimensions: [tenant], limit: 1, window: month}]
+alerts: {receivers: [{name: quiet, type: command, command: ["true"]}]}
 `, nil)
 	w.asTenant(t, "acme", "/", 200)
 	eventually(t, 20*time.Second, "the alert", w.alertsShow("quota monthly: acme has run out"))

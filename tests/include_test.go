@@ -92,7 +92,8 @@ func TestLostProtectionIsAppliedAndReported(t *testing.T) {
 	d.awaitStatus("/a", 200)
 	d.awaitLog(loss)
 	d.awaitAlert("protection_lost", loss)
-	d.ctl(t, "changes", 0, loss)
+	d.ctl(t, "changes", 0, "protection lost (route a)")
+	d.ctl(t, "changes --json", 0, loss)
 	d.ctl(t, "status --fail-on notice", 0)
 	d.ctl(t, "reload", 0, loss)
 }
@@ -153,8 +154,8 @@ func TestStatusNamesTheFileOfAWarning(t *testing.T) {
 	t.Parallel()
 	d := startFrontDoor(t)
 	d.put("b.yaml", "routes: [{name: b, match: {path: '/b/*'}, pool: up, use: [keyed]}]")
-	d.put("a.yaml", "routes:\n- {name: a, match: {path: /b/a}, pool: up}")
-	d.weir.awaitStatus("a.yaml:2:20: routes[0].match: the route a", true)
+	d.put("a.yaml", "routes:\n- {name: a, match: {methods: [GET]}, pool: up}")
+	d.weir.awaitStatus("a.yaml:2:3: routes[0]: requests can skip the auth of the route b through the route a", true)
 }
 
 func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {

@@ -141,7 +141,7 @@ routes:
 	}
 	w.awaitStatus("route api is failing: pool canary failed 100%", true)
 	w.awaitStatus("the pool idle has no weight", true)
-	w.awaitStatus("the route site serves the rewritten paths of ops", true)
+	w.awaitStatus("requests can skip the listeners of the route ops through the route site", true)
 }
 
 func TestRoutingTakesOnlyAPathAsAnOuterPrefix(t *testing.T) {

@@ -147,8 +147,7 @@ func judgeAlarms(h *history) (violations []string) {
 	if i := slices.IndexFunc(h.events, isAccident); i >= 0 {
 		quietUntil = h.events[i].from
 	}
-	// The clients cause this alert, by using up their quotas.
-	seen := map[string]bool{"alert: quota_running_out": true}
+	seen := map[string]bool{}
 	for _, a := range h.alarms {
 		if a.at < quietUntil && !seen[a.subject] {
 			seen[a.subject] = true

@@ -58,10 +58,17 @@ func (r *recentExposures) at(now time.Time) (recent []config.Exposure) {
 func (r *Reloader) Exposures() []config.Exposure { return r.exposures.at(time.Now()) }
 
 // describeExposures returns a warning for each of the first exposures, and one line for the history of changes.
+// That line begins with the names, because tables cut it short.
 func describeExposures(exposures []config.Exposure) (warnings config.Faults, detail string) {
-	var messages []string
+	if len(exposures) == 0 {
+		return nil, ""
+	}
+	var names, messages []string
 	for _, e := range exposures[:min(len(exposures), maxExposures)] {
 		messages = append(messages, e.Message)
+		if name := e.Kind + " " + e.Name; e.Kind != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	if len(exposures) > maxExposures {
 		messages = append(messages, fmt.Sprintf("only %d of %d exposures are listed: weir diff shows them all", maxExposures, len(exposures)))
@@ -69,7 +76,7 @@ func describeExposures(exposures []config.Exposure) (warnings config.Faults, det
 	for _, message := range messages {
 		warnings = append(warnings, config.Fault{Message: message})
 	}
-	return warnings, strings.Join(messages, "; ")
+	return warnings, "protection lost (" + strings.Join(names, ", ") + "): " + strings.Join(messages, "; ")
 }
 
 // refuseVanished returns an error if file would expose routes because an included file has gone or is cut short.

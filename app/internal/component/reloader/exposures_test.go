@@ -96,8 +96,8 @@ func TestExampleRequestHidesASecretPath(t *testing.T) {
 }
 
 func TestEachExposureEndsByItself(t *testing.T) {
-	first := config.Exposure{Kind: "route", Name: "a"}
-	second := config.Exposure{Kind: "route", Name: "b"}
+	first := config.Exposure{Kind: "route", Name: "a", ID: "1"}
+	second := config.Exposure{Kind: "route", Name: "b", ID: "2"}
 	remark := config.Exposure{Message: "there are too many routes to check them all"}
 	var recent recentExposures
 	var start time.Time

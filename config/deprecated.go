@@ -106,14 +106,7 @@ func (c *Config) OpenedSince(previous *Config) (all, suspect Faults) {
 		return nil, nil
 	}
 	e := newEdit(previous, c)
-	if isTruncated(previous.source.text, c.source.text) {
-		e.damage[previous.source.name] = fileCut
-	}
 	e.findAll(previous.source.retired)
-	findCutItems(e, "policies", "policy", previous.Policies, c.Policies, func(p *Policy) string { return p.Name })
-	findCutItems(e, "plans", "plan", previous.Plans, c.Plans, func(p *Plan) string { return p.Name })
-	findCutItems(e, "customers", "customer", previous.Customers, c.Customers, func(c *Customer) string { return c.Name })
-	e.findInLists()
 	return faultsOf(e.withoutSecrets(e.all)), faultsOf(e.withoutSecrets(e.vanished))
 }
 

@@ -111,32 +111,6 @@ func TestProtectedHostBesideManyRoutes(t *testing.T) {
 	}
 }
 
-func TestDenyFileThatLosesItsEnd(t *testing.T) {
-	const line = "10.0.0.12\n"
-	list := strings.Repeat(line, 20)
-	loadGuardedTeam(t)
-	before := folder{"l.txt": list}.mustLoad(t)
-	for lost, warns := range map[int]bool{len(line): false, len(line) + 1: false, 2: true, 11 * len(line): true} {
-		all, _ := folder{"l.txt": list[:len(list)-lost]}.mustLoad(t).OpenedSince(before)
-		if strings.Contains(all.Error(), "no longer denied") != warns {
-			t.Errorf("without its last %d bytes: got %v", lost, all)
-		}
-	}
-}
-
-func TestAllowFileThatLosesItsEnd(t *testing.T) {
-	const list = "10.0.0.1 # Ann\n192.0.0.0/24\n"
-	loadGuardedTeam(t)
-	before := folder{"teams/a.yaml": strings.Replace(guardedTeam, "deny:", "allow:", 1), "l.txt": list}.mustLoad(t)
-	for kept, warns := range map[string]bool{
-		"10.0.0.1 # Ann\n192.0.0.0/2": true, "10.0.0.1 # Ann\n": false, "10.0.0.1 # A": false, "10.0.0.1": false,
-	} {
-		if all, _ := (folder{"l.txt": kept}).mustLoad(t).OpenedSince(before); strings.Contains(all.Error(), "allows other addresses") != warns {
-			t.Errorf("%q: got %v", kept, all)
-		}
-	}
-}
-
 func TestUncoveredHosts(t *testing.T) {
 	secure, plain, redirecting := Listener{Name: "s", TLS: true}, Listener{Name: "p"}, Listener{Name: "r", RedirectHTTPS: true}
 	expect := func(want int, match Match, listeners ...Listener) {
@@ -161,24 +135,6 @@ func TestChallengesDoNotSkipClientCertificates(t *testing.T) {
 	c.TLS.ClientAuth.Mode = "require"
 	if c.TakesChallenges(&Route{Pool: "p"}) || !c.TakesChallenges(&Route{Match: Match{Path: "/.well-known/acme-challenge/*"}}) {
 		t.Error("only a route that is written for challenges may get them without a client certificate")
-	}
-}
-
-func TestRestrictionsAtTheEndOfAFile(t *testing.T) {
-	for _, c := range []struct{ kept, lost, want string }{
-		{"plans:\n- name: free\n", "  routes: [staff]\n", "the plan free has lost some of its settings (routes)"},
-		{"policies:\n- name: few\n  limit: 5\n  routes:\n  - staff\n", "  - rest\n", "the policy few has lost some of its settings (routes)"},
-		{"policies:\n- name: few\n  limit: 5\n", "  window: 24h\n", "the policy few has lost some of its settings (window"},
-		{
-			"customers:\n- name: acme\n  keys:\n  - sha256: " + strings.Repeat("ab", 32) + "\n", "    expires: 2020-01-01\n",
-			"the customer acme has lost some of its settings (keys)",
-		},
-	} {
-		loadGuardedTeam(t)
-		before := folder{"teams/b.yaml": c.kept + c.lost}.mustLoad(t)
-		if all, _ := (folder{"teams/b.yaml": c.kept}).mustLoad(t).OpenedSince(before); !strings.Contains(all.Error(), c.want) {
-			t.Errorf("got %v, want %s", all, c.want)
-		}
 	}
 }
 
@@ -249,8 +205,7 @@ route_settings:
 		want    string
 		suspect bool
 	}{
-		{change: folder{"main.yaml": main + scope}, want: "main.yaml is truncated, so requests for the removed route own"},
-		{change: folder{"main.yaml": main}, want: "pay has lost some of its shared access controls"},
+		{change: folder{"main.yaml": main + scope}, want: "in main.yaml, requests for the removed route own"},
 		{change: folder{"teams/a.yaml": strings.Replace(pay, "hr, ", "", 1)}, want: "pay has lost a required claim"},
 		{change: folder{"teams/a.yaml": strings.Replace(pay, "use:", "auth: {jwt: {claims: [{name: sub, values: [ann]}]}}, use:", 1)}},
 		{change: folder{"main.yaml": strings.Replace(main, ", values: [hr]", "", 1) + scope + ownRoute}, want: "pay has lost a required claim"},
@@ -258,7 +213,7 @@ route_settings:
 	} {
 		t.Chdir(t.TempDir())
 		before := folder{"main.yaml": main + scope + ownRoute, "teams/a.yaml": pay, "teams/z.yaml": rest}.mustLoad(t)
-		all, suspect := c.change.mustLoad(t).OpenedSince(before)
+		all, suspect := c.change.mustLoad(t).exposedSince(before)
 		if !strings.Contains(all.Error(), c.want) || (c.want == "") != (all == nil) || c.suspect != (suspect != nil) {
 			t.Errorf("got %v and %v, want %q", all, suspect, c.want)
 		}

@@ -114,15 +114,11 @@ func (e *edit) withoutSecrets(all []Exposure) []Exposure {
 	return all
 }
 
-func (e *edit) isCut(file string) bool {
-	return e.damage[file] == fileCut || e.damage[file] == fileMovedAndCut
-}
-
-// addRoute reports the previous route i. The main file never counts as vanished, because an edit of it is never refused.
+// addRoute reports the previous route i.
 func (e *edit) addRoute(i int, message string, mayBeVanished bool) {
 	file := e.was.routeFile(i)
 	x := e.add(Exposure{Kind: "route", Name: e.was.Routes[i].Name}, file, message)
-	if mayBeVanished && e.damage[file] != "" && file != e.was.source.name {
+	if mayBeVanished && e.damage[file] != "" {
 		e.vanished = append(e.vanished, x)
 	}
 }
@@ -155,18 +151,11 @@ func (e *edit) findInCutRoutes(isReported map[string]bool) {
 	for i := range before.Routes {
 		was := &before.Routes[i]
 		j, exists := current[was.Name]
-		if !exists || isReported[was.Name] || after.Routes[j].OnlyRefuses() {
+		if !exists || isReported[was.Name] || e.damage[e.was.routeFile(i)] != fileCut || after.Routes[j].OnlyRefuses() {
 			continue
 		}
-		isCut := e.isCut(e.was.routeFile(i))
-		keepsGuards := after.Routes[j].HasGuardsOf(was)
-		switch {
-		case isCut && !keepsGuards:
-			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls", true)
-		case isCut && !reflect.DeepEqual(was.Match, after.Routes[j].Match):
-			e.addRoute(i, "the route "+was.Name+" has lost some of its match conditions", true)
-		case !keepsGuards && e.isCut(e.was.source.name) && e.was.source.shared[i] != nil:
-			e.add(Exposure{Kind: "route", Name: was.Name}, e.was.source.name, "the route "+was.Name+" has lost some of its shared access controls")
+		if now := &after.Routes[j]; !now.HasGuardsOf(was) || !reflect.DeepEqual(was.Match, now.Match) {
+			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls or conditions", true)
 		}
 	}
 }

@@ -38,9 +38,8 @@ func (c *Config) warnOfForwardAuth(warn warnFunc) {
 			c.warnOfDecidedRoute(r, fmt.Sprintf("routes[%d]", i), warn)
 		}
 	}
-	covers := func(routes []string) bool {
-		return len(routes) == 0 && len(decided.list) > 0 || slices.ContainsFunc(routes, decided.has)
-	}
+	// A setting for all routes is sound if the gateway proxies some of them.
+	covers := func(routes []string) bool { return onlyDecides || slices.ContainsFunc(routes, decided.has) }
 	for i := range c.Policies {
 		if p := &c.Policies[i]; !p.api && p.Mode != "off" && !p.byDescriptor && covers(p.Routes) {
 			warnOfUnseenEnd(p, fmt.Sprintf("policies[%d]", i), "forward auth", warn)

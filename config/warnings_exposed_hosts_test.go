@@ -69,8 +69,6 @@ func TestWarningOfARewriteIntoAnotherHostsApplication(t *testing.T) {
 	const cms = "  - {name: cms, match: {hosts: [edit.test], path: '/cms/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /cms}}\n"
 	const media = "  - {name: media, match: {hosts: [www.test], path: '/media/*'}, pool: app, rewrite: {strip_prefix: /media, @}}\n"
 	warnsUntil(t, twoPools+cms+media, "skip the allow list of the route cms", "judge: client_path")
-	warnsUntil(t, twoPools+strings.Replace(cms, "/cms}", "/cms, judge: client_path}", 1)+strings.Replace(media, "@", "judge: new_path", 1),
-		"the route media answers every request with 403")
 }
 
 func TestWarningOfAnotherHostForAWildcard(t *testing.T) {

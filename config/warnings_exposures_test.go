@@ -103,7 +103,6 @@ func TestWarningOfARewrittenPathThatClientsCanSend(t *testing.T) {
 	warnsNot(t, strings.Replace(whole, "routes:\n", "routes:\n  - {name: logo, match: {path: '/wiki/logo/*'}, pool: app}\n", 1))
 
 	const plain = twoPools + "  - {name: admin, match: {path: '/wiki/admin/*'}, pool: app, allow: [10.0.0.1], rewrite: {strip_prefix: /wiki, judge: new_path}}\n"
-	warnsUntil(t, plain+"  - {name: closed, match: {path: '/admin/*'}, respond: {status: 404}}\n"+site, "admin answers every request with 403")
 	warnsNot(t, plain+"  - {name: site, pool: other}\n")
 	warnsNot(t, plain+"  - {name: health, match: {path: /health}, pool: app}\n")
 }

@@ -25,14 +25,7 @@ func TestWarningsOfARewriteOntoAGuardedPath(t *testing.T) {
 			warnsUntil(t, pools+guard+route, "through the route open", "judge: new_path", "judge: client_path")
 		}
 		onlyOntoIt := pools + guard + open("/v1/*", "strip_prefix: /v1, prefix: /admin, @")
-		warnsUntil(t, onlyOntoIt, "change the path or rewrite of open", "judge: client_path")
-		judged := strings.Replace(onlyOntoIt, "@", "judge: new_path", 1)
-		warnsUntil(t, judged, "the route open answers every request with 403")
-		warnsNot(t, strings.Replace(judged, "'/admin/*'", "'/admin/*', methods: [POST]", 1))
-		withHelp := strings.Replace(judged, "routes:\n", "routes:\n  - {name: help, match: {path: /admin/help}, pool: app}\n", 1)
-		warnsNot(t, withHelp)
-		warnsNot(t, strings.Replace(withHelp, "/v1/*", "/v1/help", 1))
-		warnsNot(t, strings.Replace(withHelp, "/admin/help", "'/admin/help/*'", 1))
+		warnsUntil(t, onlyOntoIt, "GET /v1/example", "judge: client_path")
 	}
 	stripping := open("/v1/*", "strip_prefix: /v1")
 	onlyGets := strings.Replace(hidden, "'/admin/*'", "'/v1/admin/*', methods: [GET]", 1)

@@ -141,7 +141,7 @@ routes:
 	}
 	w.awaitStatus("route api is failing: pool canary failed 100%", true)
 	w.awaitStatus("the pool idle has no weight", true)
-	w.awaitStatus("requests can skip the listeners of the route ops through the route site", true)
+	w.awaitStatus("the route ops", false) // Its only listener is the public one, so no request can skip it.
 }
 
 func TestRoutingTakesOnlyAPathAsAnOuterPrefix(t *testing.T) {

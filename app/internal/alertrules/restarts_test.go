@@ -43,7 +43,7 @@ func TestRunningGatewayGetsLittleTimeToOpenItsUsageStore(t *testing.T) {
 	began := time.Now()
 	for _, step := range []struct {
 		name      string
-		second    time.Duration
+		second    int
 		running   []string
 		transient bool
 	}{
@@ -55,7 +55,7 @@ func TestRunningGatewayGetsLittleTimeToOpenItsUsageStore(t *testing.T) {
 		{"its store stays unreadable", 150, []string{"a"}, false},
 	} {
 		r.found = nil
-		r.gaps(30*time.Second, nil, step.running, began.Add(step.second*time.Second))
+		r.gaps(30*time.Second, nil, step.running, began.Add(time.Duration(step.second)*time.Second))
 		expectWait(t, step.name, r, step.transient)
 	}
 }

@@ -85,9 +85,11 @@ func New(o Options) *Handover {
 	return h
 }
 
+func (h *Handover) takesParts() bool { return h.options.Dir != "" && h.options.Stopping.Err() == nil }
+
 // offer leaves out the records of a stopping gateway. Otherwise two that stop together would each rely on the other's copy.
 func (h *Handover) offer(ctx context.Context, _ rpc.None) (offer, error) {
-	if h.options.Dir == "" || h.options.Stopping.Err() != nil {
+	if !h.takesParts() {
 		return offer{}, nil
 	}
 	held, err := h.options.Held(ctx)
@@ -96,7 +98,7 @@ func (h *Handover) offer(ctx context.Context, _ rpc.None) (offer, error) {
 
 // take finishes the import even if the sender has run out of time.
 func (h *Handover) take(ctx context.Context, part filebooks.Part) (rpc.None, error) {
-	if h.options.Dir == "" || h.options.Stopping.Err() != nil {
+	if !h.takesParts() {
 		return rpc.None{}, ErrNoReceiver
 	}
 	return rpc.None{}, h.options.Import(context.WithoutCancel(ctx), part.History())

@@ -138,10 +138,11 @@ func (r *Relay) Deliver() {
 // sendStream sends r.head, and then the response body piece by piece, each as it comes.
 func (r *Relay) sendStream() {
 	body := &r.conn.Body
-	if body.Left() < 0 && tunnel.IsEventStream(r.Response) {
+	isEventStream := tunnel.IsEventStream(r.Response)
+	if body.Left() < 0 && isEventStream {
 		r.feed = r.startFeed()
 	}
-	if r.isStream() { // A download may finish.
+	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.
 		r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &r.conn.Conn)
 	}
 	r.Client.Begin(&r.head)

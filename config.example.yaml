@@ -492,6 +492,18 @@ policies:                       # limits; a request is charged to every policy t
     parent: per-user            # parent policy; a request is charged to both policies or to neither. Omitted keys are inherited, except for overrides and burst (which follows limit)
     dimensions: [user_id, api_key]
     limit: 25%                  # percentage of the parent's limit; default: 100%
+  - name: scanners              # see docs/recipes.md for logins, sign-ups and scrapers
+    dimensions: [ip]
+    distinct: path              # counts different values of this dimension instead of requests
+    limit: 50
+    window: 10m
+    cost: "0"
+    settle: "response.status == 404 ? 1 : 0"
+    reset_when: ""              # CEL condition on the response that resets the key's usage, such as response.status == 302
+    penalty:                    # refuses a key for a time after it has exceeded the limit. Not inherited
+      for: 10m                  # how long the first penalty lasts
+      max: 24h                  # each repeat doubles the penalty up to this length; defaults to for
+    mode: shadow
   - name: monthly
     dimensions: [api_key]
     algorithm: quota            # survives restarts, with node.data_dir

@@ -31,6 +31,7 @@ import (
 	"weir/app/internal/component/membership"
 	"weir/app/internal/component/memory"
 	"weir/app/internal/component/metering"
+	"weir/app/internal/component/penalties"
 	"weir/app/internal/component/proxy"
 	"weir/app/internal/component/reloader"
 	"weir/app/internal/component/secrets"
@@ -234,6 +235,7 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
 		counters,
+		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: overview.Board().ApplyReset, Emit: events.Emit}),
 		requests,
 		changes.New(a.config, gw),
 		simulator.New(gw, cluster),

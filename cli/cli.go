@@ -74,7 +74,8 @@ The examples in this help use the gateway from the tutorial "Sell an API with th
 	addGroup(root, "Configure a gateway",
 		validateCommand(), diffCommand(), configCommand(), explainCommand(), reloadCommand(), schemaCommand(), translateCommand())
 	addGroup(root, "Control traffic",
-		policiesCommand(), checkCommand(), blockCommand(), unblockCommand(), blocksCommand(), switchesCommand(), purgeCommand())
+		policiesCommand(), checkCommand(), blockCommand(), unblockCommand(), blocksCommand(), penaltiesCommand(),
+		switchesCommand(), purgeCommand())
 	addGroup(root, "Test limits", simulateCommand(), suggestCommand(), loadCommand())
 	addGroup(root, "Manage customers and billing", customersCommand(), apiKeysCommand(), usageCommand(), invoiceCommand())
 	addGroup(root, "Monitor", statusCommand(), alertsCommand(), eventsCommand(), withCSV(anomaliesCommand()), forecastCommand())

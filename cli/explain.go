@@ -159,6 +159,9 @@ func policyLine(p *policy.Explained) string {
 	case "":
 		of = fmt.Sprintf("%d at once", p.Limit)
 	}
+	if p.Distinct != "" {
+		of = strings.Replace(of, " ", " different values of "+p.Distinct+" ", 1)
+	}
 	if p.Limit == policy.Unlimited {
 		of = "unlimited"
 	}
@@ -168,7 +171,9 @@ func policyLine(p *policy.Explained) string {
 	if p.Override != "" {
 		of += ", because " + p.Override
 	}
-	if p.Cost != 1 {
+	if p.Counted {
+		of += "; this value is already counted"
+	} else if p.Cost != 1 {
 		of += fmt.Sprintf("; costs %d", p.Cost)
 	}
 	how := p.Mode
@@ -178,6 +183,8 @@ func policyLine(p *policy.Explained) string {
 	switch {
 	case p.Limit == policy.Unlimited:
 		return fmt.Sprintf("%s (%s): allows (%s)", p.Policy, how, of)
+	case p.Penalized:
+		return fmt.Sprintf("%s (%s): the key is under a penalty, and can retry in %s (%s)", p.Policy, how, readableMS(p.RetryAfterMS), of)
 	case p.Limit == 0 && !p.Allowed:
 		return fmt.Sprintf("%s (%s): always refuses (%s)", p.Policy, how, of)
 	case p.Allowed && p.WaitMS > 0:

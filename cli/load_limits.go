@@ -73,6 +73,8 @@ func modelLimit(s api.PolicyKeys, p *policy.Explained, dimensions map[string]str
 		l.Caveat = "assumes the configured limit"
 	case p.Action == "queue":
 		l.Caveat = "assumes that no request waits"
+	case s.Distinct != "" || s.Penalty != nil || s.ResetWhen != "":
+		l.Caveat = "`distinct`, `penalty` and `reset_when` are not modeled"
 	case s.Settle != "":
 		l.Caveat = "assumes that the `settle` expression does not change any costs"
 	}

@@ -88,7 +88,7 @@ func (b bodyUse) inExpression(source string, kind expr.Kind) bool {
 
 func (b bodyUse) inPolicy(p *Policy) bool {
 	inOverride := slices.ContainsFunc(p.Overrides, func(o Override) bool { return b.inExpression(o.When, expr.Bool) })
-	return inOverride || b.inDimensions(p.Dimensions...) || b.inExpression(p.When, expr.Bool) || b.inExpression(p.Cost, expr.Int)
+	return inOverride || b.inDimensions(p.needs()...) || b.inExpression(p.When, expr.Bool) || b.inExpression(p.Cost, expr.Int)
 }
 
 // checkBodyUse finds what needs a body where none is read.

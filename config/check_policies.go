@@ -40,6 +40,8 @@ func (b *policySet) check() {
 		b.checkExpressions(i)
 		if !b.text(i).broken {
 			b.checkAlgorithm(i)
+			b.checkDistinct(i)
+			b.checkPenalty(i)
 			b.checkScope(i)
 			b.checkShares(i)
 			b.checkNumbers(i)
@@ -136,7 +138,10 @@ func (b *policySet) checkExpressions(i int) {
 		}
 	}
 	if p.Settle != "" && t.has("settle") {
-		check("settle", b.known.exprs.compileSettle(p.Settle))
+		check("settle", b.known.exprs.compileOnResponse(p.Settle, (*expr.Env).CompileSettle))
+	}
+	if p.ResetWhen != "" && t.has("reset_when") {
+		check("reset_when", b.known.exprs.compileOnResponse(p.ResetWhen, (*expr.Env).CompileResponseCondition))
 	}
 }
 
@@ -195,9 +200,36 @@ func (b *policySet) checkAlgorithm(i int) {
 	if p.Algorithm == "concurrency" && p.Settle != "" {
 		b.fault(i, "settle", "a concurrency policy releases its permits when the request finishes, so there is nothing to settle: remove `settle`")
 	}
+	if p.Algorithm == "concurrency" && p.ResetWhen != "" {
+		b.fault(i, "reset_when", "a concurrency policy releases its permits when the request finishes, so there is nothing to reset: remove `reset_when`")
+	}
 	if per := p.Window.Every; p.Algorithm == "sliding_window" && per > 0 && per/time.Duration(p.Granularity) < minPart {
 		b.fault(i, "granularity", "%d sub-windows of %v would be shorter than %v each; set `granularity: %d` or less, or a longer window",
 			p.Granularity, p.Window, minPart, per/minPart)
+	}
+}
+
+// checkDistinct checks that a policy can count the different values that it names.
+func (b *policySet) checkDistinct(i int) {
+	p := &b.policies[i]
+	switch {
+	case p.Distinct == "":
+	case !b.known.dimensions.has(p.Distinct):
+		b.fault(i, "distinct", "%s", b.hints.undefined("dimension", p.Distinct, b.known.dimensions.list))
+	case slices.Contains(p.Dimensions, p.Distinct):
+		b.fault(i, "distinct", "%s is part of the policy's key, so each key has only one value of it: remove it from `dimensions`", quote(p.Distinct))
+	case !p.hasWindows():
+		b.fault(i, "algorithm", "%s cannot count distinct values: use sliding_window, fixed_window or quota", p.Algorithm)
+	case p.Algorithm != "quota" && p.Window.Calendar == "" && p.Window.Every < time.Second:
+		b.fault(i, "window", "a policy with `distinct` needs a window of at least 1s")
+	case p.Cost != "1" && (p.Cost != "0" || p.Settle == ""):
+		b.fault(i, "cost", "with `distinct`, each new value costs one unit: remove `cost`, or set it to 0 and let `settle` decide")
+	}
+}
+
+func (b *policySet) checkPenalty(i int) {
+	if p := b.policies[i].Penalty; p != nil && p.Max != 0 && p.Max < p.For {
+		b.fault(i, "penalty.max", "the longest penalty is shorter than the first one: raise `max`, or remove it")
 	}
 }
 

@@ -182,6 +182,9 @@ func (b *policySet) take(i int) {
 			drop()
 		}
 	}
+	unless(p.Distinct == "" || p.hasWindows(), "algorithm", func() { p.Algorithm = "sliding_window" })
+	unless(p.Distinct == "" || p.Cost == "0" && p.Settle != "", "cost", func() { p.Cost = usual.Cost })
+	unless(p.Algorithm != "concurrency", "reset_when", func() { p.ResetWhen = usual.ResetWhen })
 	unless(p.Algorithm == "sliding_window", "granularity", func() { p.Granularity = usual.Granularity })
 	unless(p.Algorithm == "quota", "timezone", func() { p.Timezone = usual.Timezone })
 	unless(p.Algorithm == "quota", "status", func() { p.Status = usual.Status })
@@ -221,7 +224,7 @@ func (b *policySet) takeFrom(i int, parent *Policy) {
 			continue
 		}
 		switch f.key {
-		case "name", "former_names", "parent", "overrides", "burst":
+		case "name", "former_names", "parent", "overrides", "burst", "penalty":
 		case "limit":
 			p.Limit = Amount{Share: 1}
 		default:

@@ -88,12 +88,12 @@ func (e *expressions) compile(src string, kind expr.Kind) string {
 	return ""
 }
 
-// compileSettle returns what is wrong with an expression on a response, or "".
-func (e *expressions) compileSettle(src string) string {
+// compileOnResponse returns what is wrong with an expression on a response, or "".
+func (e *expressions) compileOnResponse(src string, compile func(*expr.Env, string) (*expr.Settle, error)) string {
 	if e.env == nil {
 		return ""
 	}
-	if _, err := e.env.CompileSettle(src); err != nil {
+	if _, err := compile(e.env, src); err != nil {
 		return fmt.Sprintf("%s%s: %v", brokenExpression, quote(src), err)
 	}
 	return ""

@@ -82,7 +82,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		c.imply(d)
 	}
 	for _, p := range policies {
-		for _, name := range p.Dimensions {
+		for _, name := range p.needs() {
 			c.imply(Dimension{Name: name})
 		}
 		if len(c.Routes) == 0 { // a log may name the routes

@@ -54,7 +54,7 @@ func (c *Config) forExposures() *exposure.Config {
 }
 
 // kind returns a text that is equal for policies which count the same thing, under the same condition and in the same mode.
-func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.Dimensions, p.When, p.Mode) }
+func (p *Policy) kind() string { return fmt.Sprint(p.Algorithm, p.needs(), p.When, p.Mode) }
 
 // policyLimit begins the text of a policy in [routeset.Limits].
 const policyLimit = "policy "

@@ -34,6 +34,10 @@ type Policy struct {
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
+	Penalty   *Penalty `yaml:"penalty" sparse:"view" doc:"refuses a key for a time after it has exceeded the limit. Not inherited"`
+	ResetWhen string   `yaml:"reset_when" sparse:"view" doc:"CEL condition on the request and response; if it is true, the key's usage in this policy is reset"`
+	Distinct  string   `yaml:"distinct" sparse:"view" doc:"dimension whose different values are counted instead of requests; a value that is already counted passes. The algorithm defaults to sliding_window, and can also be fixed_window or quota"`
+
 	FormerNames   []string `yaml:"former_names" sparse:"view" doc:"up to 3 previous names of the policy, so that usage counters survive a rename. Not inherited"`
 	PathSpellings string   `yaml:"path_spellings" default:"auto" enum:"auto,together,apart" sparse:"view" doc:"whether a policy keyed by path treats /a, /A and /a/ as the same path. With 'auto', these variants share one counter, except that quotas keep separate counters and produce a warning"`
 	Sharing       string   `yaml:"sharing" default:"exact" enum:"exact,approximate" sparse:"view" doc:"how a cluster shares a bucket, or a window shorter than a minute. With 'exact', a request near the limit waits for one round trip to another gateway. With 'approximate', requests never wait, but the limit has an error bound that the API reports; use it for gateways in distant regions"`
@@ -56,6 +60,15 @@ type Override struct {
 	Burst Amount `yaml:"burst" min:"1" max:"1000000000000000" doc:"bucket size, in units or as a percentage of the parent policy's burst; defaults to 'limit'"`
 	Name  string `yaml:"name" sparse:"view" doc:"name that preserves the override's buckets when you edit its condition. Must be unique in the policy; may contain letters, digits, underscores, dots and hyphens"`
 }
+
+// Penalty says how long a key is refused after it has exceeded its limit.
+type Penalty struct {
+	For Duration `yaml:"for" required:"true" alone:"true" min:"1s" max:"8760h" doc:"how long a key's first penalty lasts"`
+	Max Duration `yaml:"max" default:"0s" max:"8760h" doc:"longest penalty; each repeat doubles the penalty up to this length. Repeats are forgotten this long after a penalty has ended. Defaults to 'for'"`
+}
+
+// Longest returns the length at which a penalty stops doubling.
+func (p *Penalty) Longest() time.Duration { return max(p.For, p.Max) }
 
 // Numbers are a limit and a burst in units. Both are Unlimited or ZeroLimit if the limit is.
 type Numbers struct{ Limit, Burst int64 }
@@ -82,15 +95,23 @@ func (p *Policy) Relative(override int) bool {
 }
 
 // Counts reports whether the policy is a count rather than a rate: a quota, a concurrency limit, or a fixed or sliding window of a
-// minute or more.
+// minute or more. A window that counts distinct values is a count at any length.
 func (p *Policy) Counts() bool {
 	switch p.Algorithm {
 	case "quota", "concurrency":
 		return true
 	case "fixed_window", "sliding_window":
-		return p.Window.Every >= time.Minute
+		return p.Window.Every >= time.Minute || p.Distinct != ""
 	}
 	return false
+}
+
+// needs returns the dimensions that a request must have for the policy to apply.
+func (p *Policy) needs() []string {
+	if p.Distinct == "" {
+		return p.Dimensions
+	}
+	return append(slices.Clip(p.Dimensions), p.Distinct)
 }
 
 // WaitsForLostGateway reports whether the units that a silent gateway may hold stay reserved.
@@ -135,6 +156,11 @@ func (p *Policy) amounts(override int) (limit, burst Amount) {
 // bursts reports whether the algorithm has a burst.
 func (p *Policy) bursts() bool {
 	return !slices.Contains([]string{"sliding_window", "fixed_window", "concurrency", "quota"}, p.Algorithm)
+}
+
+// hasWindows reports whether the algorithm counts in windows or periods.
+func (p *Policy) hasWindows() bool {
+	return slices.Contains([]string{"sliding_window", "fixed_window", "quota"}, p.Algorithm)
 }
 
 // of returns the units that a stands for where the parent has n. It is exact: 29% of 100 is 29, though 0.29×100 is less.

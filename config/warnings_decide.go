@@ -99,6 +99,8 @@ func warnOfUnseenEnd(p *Policy, path, asker string, warn warnFunc) {
 		warn(path+".algorithm", "%s does not report when a request ends, so the policy %s cannot limit concurrent requests: use a rate limit instead", asker, p.Name)
 	case p.Settle != "":
 		warn(path+".settle", "%s does not report responses, so the policy %s charges only the initial cost: remove `settle`", asker, p.Name)
+	case p.ResetWhen != "":
+		warn(path+".reset_when", "%s does not report responses, so the policy %s never resets a key: remove `reset_when`", asker, p.Name)
 	}
 }
 

@@ -56,7 +56,7 @@ func (c *Config) policiesOfRLS() (all nameSet) {
 // idleWarning says which of a policy's dimensions no request on the routes has, or returns "". No routes stands for all. A
 // condition that reads the dimension shows that the author knows.
 func (c *Config) idleWarning(p *Policy, routes []string) string {
-	for _, name := range p.Dimensions {
+	for _, name := range p.needs() {
 		remedy := c.remedyForAbsent(name, routes)
 		if remedy == "" || c.firstRead(p.When, expr.Bool, []string{name}) != "" {
 			continue

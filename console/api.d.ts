@@ -32,6 +32,7 @@ interface Responses {
   'invoice/top': TopInvoices;
   keys: Key[];
   metrics: { policies: { policy: string; rate_1m?: Rate | null }[] };
+  penalties: { penalties: Penalty[]; total: number };
   plans: { plans: Plan[] };
   policies: Policy[];
   pools: Pool[];
@@ -67,7 +68,15 @@ type Problem = {
   why: string;
   since?: string;
 };
-type Limit = { algorithm: string; mode: string; limit: number | string; window?: string; parent?: string };
+type Limit = {
+  algorithm: string;
+  mode: string;
+  limit: number | string;
+  window?: string;
+  parent?: string;
+  distinct?: string;
+};
+type Penalty = { key: string; policy: string; mode: string; gateway?: string; strikes: number; until: string };
 interface Policy extends Limit {
   name: string;
   dimensions: string[];
@@ -80,6 +89,8 @@ interface Policy extends Limit {
   overrides: { when: string; limit: number | string }[];
   source: string;
   durable: boolean;
+  reset_when?: string;
+  penalty?: string | { for: string; max?: string };
   excess?: { bound: number; seen: number };
 }
 interface Key extends Limit {
@@ -368,6 +379,7 @@ interface Explanation {
   upstream?: string;
 }
 interface ExplainedPolicy extends Limit {
+  penalized?: boolean;
   policy: string;
   applies: boolean;
   why?: string;

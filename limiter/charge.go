@@ -301,6 +301,14 @@ func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	p.n, p.spent = n, n > 0
 }
 
+// Keep makes the units of step i final, so that neither Correct nor Refund gives them back. It ignores seats.
+func (c *Charge) Keep(i int) {
+	if p := &c.steps[i]; c.state == charged && !p.seats {
+		p.own, p.more = 0, 0
+		p.spent = false
+	}
+}
+
 // Refund undoes a successful Take, like Correct to 0, and updates the decisions. After Refund or Settle it does nothing.
 func (c *Charge) Refund(now mono.Time) {
 	if c.state != charged {

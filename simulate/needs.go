@@ -58,6 +58,13 @@ func (n needs) policy(p *config.Policy) (parts []part) {
 	for _, d := range p.Dimensions {
 		add("the dimension "+d, n.dimension(d))
 	}
+	if p.Distinct != "" {
+		add("the dimension "+p.Distinct, n.dimension(p.Distinct))
+	}
+	if p.ResetWhen != "" && !policy.ReadsContent(p.ResetWhen) {
+		s, _ := n.rules.Env.CompileResponseCondition(p.ResetWhen) // validated
+		add("reset_when", n.expression(p.ResetWhen, s.Reads(), s.Uses()))
+	}
 	add("when", n.program(p.When, expr.Bool))
 	add("cost", n.program(p.Cost, expr.Int))
 	if len(p.Routes) > 0 {

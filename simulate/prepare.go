@@ -47,7 +47,7 @@ func (rd *reader) compile(in Input) (err error) {
 	}
 	rd.unseen = map[int]bool{}
 	for _, l := range rd.Limits {
-		for _, name := range l.Dimensions {
+		for _, name := range neededBy(&l) {
 			rd.unseen[rd.rules.Index(name)] = true
 		}
 	}
@@ -61,6 +61,14 @@ func (rd *reader) compile(in Input) (err error) {
 		return err
 	}
 	return rd.chooseClients(in.By)
+}
+
+// neededBy returns the dimensions that a request must have for a limit to apply.
+func neededBy(l *policy.Limit) []string {
+	if l.Distinct == "" {
+		return l.Dimensions
+	}
+	return append(slices.Clip(l.Dimensions), l.Distinct)
 }
 
 // maxLimits bounds the limits of one replay, each of which has limiters of its own.
@@ -102,6 +110,9 @@ func (rd *reader) choosePolicies(only []string) error {
 		}
 		if p.Mode != "off" && p.Algorithm == "adaptive" {
 			rd.warn("policy %s is adaptive, but logs don't record load, so the policy is replayed at its configured rate", p.Name)
+		}
+		if p.Mode != "off" && policy.ReadsContent(p.ResetWhen) {
+			rd.warn("the `reset_when` of policy %s reads more of the response than logs record, so no key is reset in the replay", p.Name)
 		}
 	}
 	return nil
@@ -212,7 +223,7 @@ func (rd *reader) checkFields(file string, by []string, formats ...*accesslog.Fo
 func (rd *reader) checkValues() error {
 	rd.has = func(field) bool { return false }
 	for _, l := range rd.Limits {
-		for _, name := range l.Dimensions {
+		for _, name := range neededBy(&l) {
 			if missing := rd.dimension(name); rd.unseen[rd.rules.Index(name)] && len(missing) > 0 {
 				return fmt.Errorf("policy %s: no request in the log has a value for the dimension %s: use another dimension, or %s", l.Policy, name, rd.formats[0].Advice(missing[0]))
 			}

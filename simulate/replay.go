@@ -52,6 +52,7 @@ func (rec *Recording) sort() {
 type replay struct {
 	*Recording
 	limiters []*limiter.Limiter
+	rules    *rules
 	epoch    int64
 	agenda   agenda
 	queues   map[bucket][]*flight // wait for seats, oldest first
@@ -90,6 +91,10 @@ func (rec *Recording) replay(factor float64, skip []bool, refuse func(r *Request
 			return nil, err
 		}
 		p.limiters = append(p.limiters, lim)
+	}
+	var err error
+	if p.rules, err = newRules(rec.Limits, p.epoch); err != nil {
+		return nil, err
 	}
 	immediate := make([]bool, len(rec.Asks))
 	for i, a := range rec.Asks {
@@ -134,14 +139,6 @@ func (rec *Recording) replay(factor float64, skip []bool, refuse func(r *Request
 		}
 		f := p.spare[len(p.spare)-1]
 		p.spare, f.request, f.admitted = p.spare[:len(p.spare)-1], i, false
-		f.charge.Reset()
-		for _, s := range steps {
-			if rec.Limits[s.Limit].Soft {
-				f.charge.AddSoft(p.limiters[s.Limit], s.Key, s.Units)
-			} else {
-				f.charge.Add(p.limiters[s.Limit], s.Key, s.Units)
-			}
-		}
 		p.ask(f, now)
 	}
 	if p.advance(mono.Never); p.exhausted() {
@@ -174,12 +171,13 @@ func (rec *Recording) unaffected(refused []bool) []bool {
 // immediate reports whether a step is simply admitted or refused on arrival.
 func (rec *Recording) immediate(s *policy.Step) bool {
 	l := &rec.Limits[s.Limit]
-	return !l.Soft && l.RetriesFor == 0 && l.Spec.MaxWait == 0 && !rec.lasts(s)
+	return !l.Soft && l.Penalty == nil && l.RetriesFor == 0 && l.Spec.MaxWait == 0 && !rec.lasts(s)
 }
 
 // lasts reports whether the end of a request changes the step's bucket.
 func (rec *Recording) lasts(s *policy.Step) bool {
-	return s.Settled != s.Units || rec.Limits[s.Limit].Spec.Algorithm == limiter.Concurrency
+	l := &rec.Limits[s.Limit]
+	return s.Settled != s.Units || s.Resets || l.Distinct != "" || l.Spec.Algorithm == limiter.Concurrency
 }
 
 // scaled multiplies limit and burst, rounding up. A bucket keeps its exact rate, so half of 1 per second is 1 in two seconds.
@@ -204,11 +202,24 @@ func hasBurst(s limiter.Spec) bool {
 func (p *replay) ask(f *flight, now mono.Time) {
 	r := &p.Requests[f.request]
 	steps, waited := p.Asks[r.Ask].Steps, now.Sub(mono.Time(r.At-p.epoch))
-	f.charge.Again()
+	isTagged := false
+	for i := range steps {
+		switch s := &steps[i]; {
+		case !p.rules.isPenalized(s, now):
+		case p.Limits[s.Limit].Soft:
+			isTagged = true
+		default:
+			p.refuse(r, s.Limit)
+			p.spare = append(p.spare, f)
+			return
+		}
+	}
+	p.plan(f, steps, now)
 	if i := f.charge.Take(now); i >= 0 {
 		s, retry := &steps[i], f.charge.Decisions()[i].Retry
 		switch left := p.Limits[s.Limit].RetriesFor - waited; {
 		case left <= 0, retry > left, retry == limiter.Never, p.exhausted():
+			p.rules.penalize(s, f.charge.Decisions()[i], now)
 			p.refuse(r, s.Limit)
 			p.spare = append(p.spare, f)
 			return
@@ -224,7 +235,13 @@ func (p *replay) ask(f *flight, now mono.Time) {
 	if waited+wait > 0 {
 		p.delayed, p.longestWait = p.delayed+1, max(p.longestWait, waited+wait)
 	}
-	if slices.ContainsFunc(f.charge.Decisions(), func(d limiter.Decision) bool { return !d.OK }) {
+	for i, d := range f.charge.Decisions() {
+		if !d.OK {
+			p.rules.penalize(&steps[i], d, now)
+			isTagged = true
+		}
+	}
+	if isTagged {
 		p.tagged++
 	}
 	for i := range steps {
@@ -235,6 +252,24 @@ func (p *replay) ask(f *flight, now mono.Time) {
 		}
 	}
 	p.spare = append(p.spare, f) // its end changes nothing
+}
+
+// plan sets a request's charge to what its steps cost now.
+func (p *replay) plan(f *flight, steps []policy.Step, now mono.Time) {
+	f.charge.Reset()
+	for i := range steps {
+		s := &steps[i]
+		if p.Limits[s.Limit].Soft {
+			f.charge.AddSoft(p.limiters[s.Limit], s.Key, p.rules.units(s, now))
+		} else {
+			f.charge.Add(p.limiters[s.Limit], s.Key, p.rules.units(s, now))
+		}
+
+		// Units that will be refunded cause no penalty.
+		if p.Limits[s.Limit].Penalty != nil && s.Settled < s.Units {
+			f.charge.Estimate()
+		}
+	}
 }
 
 // advance handles everything that is due by now.
@@ -252,11 +287,16 @@ func (p *replay) advance(now mono.Time) {
 // end settles a request, and offers its seats to the requests that wait for them.
 func (p *replay) end(f *flight) {
 	steps := p.Asks[p.Requests[f.request].Ask].Steps
-	for i, s := range steps {
-		f.charge.Correct(i, s.Settled, f.due)
+	for i, d := range f.charge.Decisions() {
+		if _, _, reserved := f.charge.Step(i); d.OK && (reserved > 0 || p.Limits[steps[i].Limit].Distinct == "") {
+			f.charge.Correct(i, p.rules.settled(&steps[i], f.due), f.due)
+		}
 	}
 	f.charge.Settle(f.due)
 	for _, s := range steps {
+		if s.Resets {
+			p.limiters[s.Limit].Credit(s.Key, p.limiters[s.Limit].Spec().Rate.Burst, f.due)
+		}
 		b := bucket{s.Limit, s.Key}
 		for n := len(p.queues[b]); n > 0 && p.limiters[s.Limit].Peek(s.Key, 1, f.due).OK; n-- {
 			p.wake(p.queues[b][0], f.due)

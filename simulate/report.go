@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"weir/gateway/policy"
 	"weir/limiter"
 )
 
@@ -224,12 +226,24 @@ func (rec *Recording) policies(refused []int) (all []Policy) {
 	}
 	for i, l := range rec.Limits {
 		if i == 0 || l.Policy != rec.Limits[i-1].Policy {
-			all = append(all, Policy{Name: l.Policy, Allows: allows(l.Spec), Dimensions: l.Dimensions})
+			all = append(all, Policy{Name: l.Policy, Allows: describe(&l), Dimensions: l.Dimensions})
 		}
 		p := &all[len(all)-1]
 		p.Requests, p.Refused = p.Requests+asked[i], p.Refused+refused[i]
 	}
 	return all
+}
+
+// describe says what a limit allows, with its distinct values and its penalty.
+func describe(l *policy.Limit) string {
+	text := allows(l.Spec)
+	if l.Distinct != "" {
+		text = strings.Replace(text, " ", " different values of "+l.Distinct+" ", 1)
+	}
+	if l.Penalty != nil {
+		text += ", then a penalty of " + span(l.Penalty.For)
+	}
+	return text
 }
 
 func allows(s limiter.Spec) string {

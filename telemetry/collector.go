@@ -83,6 +83,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Auth, s.authSources)
 	collect(s, src.Plans, s.plans)
 	collect(s, src.Blocks, s.blocks)
+	collect(s, src.Penalties, s.penalties)
 	collectOptional(s, src.Cluster, s.cluster)
 	collect(s, src.Control, s.control)
 	collectOptional(s, src.Cache, s.cache)
@@ -335,6 +336,13 @@ func (s sink) plans(p PlanStats) {
 		s.gauge(planMissing, float64(customers), plan)
 	}
 	s.gauge(planLimitsIdle, float64(p.IdleLimits))
+}
+
+func (s sink) penalties(p PenaltyStats) {
+	for policy, active := range p.Active {
+		s.gauge(penalties, float64(active), policy)
+	}
+	s.counter(penaltiesDropped, p.Dropped)
 }
 
 func (s sink) blocks(b BlockStats) {

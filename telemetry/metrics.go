@@ -100,6 +100,8 @@ var (
 	limiterBytes     = desc("limiter_bytes", "Memory used by a policy's buckets.", "policy")
 	limiterEvictions = desc("limiter_evictions_total", "Refilled buckets that were evicted to make room for another key.", "policy")
 	limiterOverflow  = desc("limiter_overflow_total", "Rate limit decisions that used a bucket shared with other keys because limiter memory was full.", "policy")
+	penalties        = desc("limiter_penalties", "Keys that are under a penalty. Every gateway reports all penalties of a shared policy.", "policy")
+	penaltiesDropped = desc("limiter_penalties_dropped_total", "Penalties that were not imposed because their part of node.limiter_memory was full.")
 	limiterWait      = desc("limiter_wait_seconds", "Time that requests waited for a policy, including those refused afterward.", "policy", "mode")
 	limiterFactor    = desc("limiter_adaptive_factor", "Current multiplier of an adaptive policy's limit.", "policy")
 	limiterMemory    = desc("limiter_memory_bytes", "Memory used by all buckets.")

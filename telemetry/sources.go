@@ -18,6 +18,7 @@ type Sources struct {
 	Auth             func() []AuthSourceStats
 	Plans            func() PlanStats
 	Blocks           func() BlockStats
+	Penalties        func() PenaltyStats
 	Cluster          func() (stats ClusterStats, ok bool)
 	Store            func() (stats StoreStats, ok bool)
 	Control          func() ControlStats
@@ -69,6 +70,12 @@ type AuthSourceStats struct {
 type PlanStats struct {
 	Missing    map[string]int // customers, by a plan that the file lacks
 	IdleLimits int            // of plans, for policies that don't exist
+}
+
+// PenaltyStats counts the penalties that a gateway knows.
+type PenaltyStats struct {
+	Active  map[string]int // by policy
+	Dropped uint64         // for lack of memory
 }
 
 // BlockStats counts the blocks that have not ended.

@@ -75,6 +75,25 @@ runCases('console', start, {
     await gateway.kill();
   },
 
+  async 'a penalty is listed, explained and lifted'() {
+    const gateway = await startGateway('penalties', {
+      routes: [{ name: 'all', respond: { body: 'ok' } }],
+      dimensions: [{ name: 'user', from: 'header:x-user' }],
+      policies: [{ name: 'logins', dimensions: ['user'], limit: 1, window: '1h', penalty: { for: '1h', max: '24h' } }],
+    });
+    const user = { 'x-user': 'a/b <i>?' };
+    assert.deepEqual([await gateway.status('/', user), await gateway.status('/', user)], [200, 429]);
+    await page.goto(`${gateway.url}/#/limits/logins`);
+    await see('.detail', 'doubling with each repeat');
+    await see('.penalties', 'a/b <i>?');
+    await inspect('penalties');
+    await click('.penalties button', 'Lift');
+    await confirm(/until/);
+    await see('main', 'No keys are under a penalty');
+    assert.equal(await gateway.status('/', user), 200);
+    await gateway.kill();
+  },
+
   async 'a caller who is exempt, and one whose limit is 0'() {
     const overrides = [
       { when: 'request.path == "/free"', limit: 'unlimited' },

@@ -114,8 +114,9 @@ function limitStep(policies, passes) {
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
+    const refusal = p.penalized ? 'under a penalty' : p.action === 'queue' ? 'queue full' : 'refused';
     const over = holdsBack(p)
-      ? `${passes ? 'queued' : p.action === 'queue' ? 'queue full' : 'refused'}${retry > 0 ? ` for ${span(retry)}` : ''}`
+      ? `${passes ? 'queued' : refusal}${retry > 0 ? ` for ${span(retry)}` : ''}`
       : 'over the limit, but allowed';
     const verdict = p.allowed
       ? t(

@@ -102,6 +102,10 @@ export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
   if (typeof amount === 'string') return `${amount} of ${limit.parent}`;
   if (limit.algorithm === 'concurrency' || !limit.window) return `${num(amount)} concurrent`;
+  if (limit.distinct) {
+    const period = limit.window === 'never' ? 'in total' : `per ${limit.window}`;
+    return `${num(amount)} different values of ${limit.distinct} ${period}`;
+  }
   if (limit.window === 'never') return `${num(amount)} in total`;
   return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

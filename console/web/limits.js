@@ -8,6 +8,7 @@ import { fill, keyGauge, refused } from './gauge.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useOrder, useSearch } from './parts.js';
+import { Penalties } from './penalties.js';
 import { PolicyDetail } from './policy.js';
 import { Suspects } from './suspects.js';
 
@@ -113,6 +114,7 @@ function List({ policies, item }) {
     found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No matching policies.'),
     found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
     h(Suspects, {}),
+    policies.some(p => p.penalty) && h(Penalties, {}),
     h(Blocks, {}),
   );
 }

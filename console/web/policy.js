@@ -37,6 +37,7 @@ export function PolicyDetail({ policy: p }) {
     p.mode !== 'off' &&
       isRate(p) &&
       typeof p.limit === 'number' &&
+      !(p.distinct || p.penalty || p.reset_when) &&
       h(WhatIf, { key: `${p.limit} ${p.burst}`, policy: p }),
     t('h2', 'Settings'),
     facts([
@@ -44,6 +45,8 @@ export function PolicyDetail({ policy: p }) {
       ['Counted', { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' }[p.scope]],
       ['Routes', p.routes.join(', ') || 'all'],
       ['Condition', p.when && t('code', p.when)],
+      ['Resets when', p.reset_when && t('code', p.reset_when)],
+      ['Penalty', p.penalty && penaltyLength(p.penalty)],
       [
         'Overrides',
         p.overrides.length > 0 && p.overrides.map(o => t('p', `${allowance(p, o.limit)} if `, t('code', o.when))),
@@ -55,6 +58,10 @@ export function PolicyDetail({ policy: p }) {
     ]),
   ];
 }
+
+/** @param {NonNullable<Policy['penalty']>} penalty */
+const penaltyLength = penalty =>
+  typeof penalty === 'string' ? penalty : `${penalty.for}, doubling with each repeat up to ${penalty.max}`;
 
 /** @param {Policy} policy @param {Plan[]} plans */
 function planLimits(policy, plans) {

@@ -128,9 +128,11 @@ func (v *variant) keeps(from *variant) bool {
 // changeOf names the key whose change has cost a policy its counts.
 func (s *Set) changeOf(p, was *policy, old *Set) string {
 	switch {
+	case p.Distinct != was.Distinct:
+		return "`distinct`"
 	case p.Algorithm != was.Algorithm:
 		return "its algorithm"
-	case s.rules.Meaning(p.Dimensions...) != old.rules.Meaning(was.Dimensions...):
+	case p.meaning(s.rules) != was.meaning(old.rules):
 		return "its dimensions or their sources"
 	case p.Window != was.Window:
 		return "its window"
@@ -171,7 +173,7 @@ func (g *Registry) Outlines() (all []quota.Outline) {
 			Name:        p.Name,
 			FormerNames: p.FormerNames,
 			Algorithm:   p.Algorithm,
-			Dimensions:  numberOf(identity.Of(s.rules.Meaning(p.Dimensions...))),
+			Dimensions:  numberOf(identity.Of(p.meaning(s.rules))),
 			Period:      p.Window.Calendar,
 		}
 		if p.Scope == "strict" || slowBucket {

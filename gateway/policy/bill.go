@@ -12,6 +12,7 @@ import (
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/expr"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/limiter"
@@ -58,7 +59,9 @@ type Bill struct {
 
 	reserved []cost.Reservation // The registry points into it until the request ends.
 
-	summary []limiter.Decision // of the uses, after ChargeHits
+	values values
+
+	summary []limiter.Decision // of the uses, after ChargeHits or refuseUnasked
 }
 
 // charged is the part of a Bill that Reset zeroes.
@@ -79,11 +82,22 @@ type charged struct {
 	wantsJSON     bool
 	wantsMessages bool
 
+	penalties penalties
+
 	settled, refunded bool // whichever came first
 	refusedBy         *policy
 
 	calls []batchCall // of a batch; uses has their sums
 	entry
+}
+
+// awaits notes what an expression needs of the response. The expression may be nil.
+func (c *charged) awaits(e *expr.Settle) {
+	if e != nil {
+		c.correctable = true
+		c.wantsJSON = c.wantsJSON || e.Needs().JSON
+		c.wantsMessages = c.wantsMessages || e.Needs().Messages
+	}
 }
 
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
@@ -118,14 +132,10 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	b.set, b.req = route.set, r
 	for i := range b.uses {
 		u := &b.uses[i]
-		b.add(u)
 		b.seated = b.seated || u.p.seats
-		if s := u.p.settle; s != nil {
-			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
-			if u.v.inStore() {
-				b.remote.estimate()
-			}
-		}
+		b.awaits(u.p.settle)
+		b.awaits(u.p.resetWhen)
+		b.add(u)
 	}
 	b.resp.Counting = b.wantsMessages && r.IsGRPC()
 	if b.strict {
@@ -134,7 +144,7 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 
 	// Ask. Windows and seats can't schedule a turn, so a request that may queue there asks again.
 	refused := b.take(r.Arrived())
-	if refused >= 0 && b.uses[refused].p.retriesFor > 0 {
+	if refused >= 0 && b.uses[refused].p.retriesFor > 0 && !b.penalties.refused {
 		cell := b.uses[refused].p.cell
 		b.delayedBy = b.uses[refused].p.Name
 		refused = b.retry(refused, c)
@@ -143,7 +153,9 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 			return verdict.Gone
 		}
 	}
+	b.values.markAll(b, false)
 	ds := b.decisions()
+	b.penalties.impose(b, r, ds, refused)
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
@@ -172,8 +184,9 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 		return
 	}
 	type bucket struct {
-		v   *variant
-		key limiter.Key
+		v     *variant
+		key   limiter.Key
+		value string // A policy that counts distinct values has a use for each.
 	}
 	places := map[bucket]int{}
 	for _, call := range r.Batch() {
@@ -181,7 +194,7 @@ func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) 
 		b.calls = append(b.calls, batchCall{request: call, uses: uses})
 		r.Priority = min(r.Priority, call.Priority)
 		for _, u := range uses {
-			at := bucket{u.v.listed, u.key}
+			at := bucket{u.v.listed, u.key, u.p.distinct.valueOf(call)}
 			if i, ok := places[at]; ok {
 				b.uses[i].n += min(u.n, math.MaxInt64-b.uses[i].n)
 				continue
@@ -199,7 +212,11 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 	if b.strict && b.remote.closed {
 		return verdict.Verdict{Reason: verdict.NoStore, Detail: "policy " + u.p.Name + " depends on a store that is unavailable"}
 	}
-	return verdict.Verdict{Reason: verdict.Limited, Status: u.p.refusalStatus(retry), Limit: &u.v.text, Retry: retry}
+	v := verdict.Verdict{Reason: verdict.Limited, Status: u.p.refusalStatus(retry), Limit: &u.v.text, Retry: retry}
+	if b.penalties.refused {
+		v.Limit = &u.v.banText
+	}
+	return v
 }
 
 // refusalStatus returns 402 if p is set to answer that and the key has run out, or else 0 for the usual status.
@@ -210,12 +227,23 @@ func (p *policy) refusalStatus(retry time.Duration) int {
 	return 0
 }
 
-// add plans the next step. If the store decides it, an empty local step keeps its place.
+// add enters the next use, and plans its step.
 func (b *Bill) add(u *use) {
+	if u.p.distinct != nil {
+		u.n = min(u.n, 1)
+		b.values.add(u, b.local.Len())
+		b.uneven = true
+	}
+	b.penalties.apply = b.penalties.apply || u.p.penalty != nil
 	b.policies += u.p.item
 	b.probes = b.probes || u.probes
 	b.uneven = b.uneven || u.n != b.uses[0].n
 	b.priced = b.priced || b.set.prices(u.p)
+	u.planStep(b)
+}
+
+// planStep plans u as the bill's next step. If the store decides it, an empty local step keeps its place.
+func (u *use) planStep(b *Bill) {
 	if !u.v.inStore() {
 		u.addTo(&b.local)
 		return
@@ -228,13 +256,37 @@ func (b *Bill) add(u *use) {
 	step := remoteStep{use: *u, at: b.local.Len()}
 	step.n = u.needs()
 	r.steps = append(r.steps, step)
-	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.v.soft})
+	isEstimate := u.p.distinct != nil || u.p.settle != nil && b.correctable
+	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.v.soft, Estimate: isEstimate})
 	r.answers = append(r.answers, strict.Answer{})
 	b.local.AddSoft(u.v.limiter, u.key, 0)
 }
 
 // take spends all steps or none, and returns the one that refused, or -1. It may be repeated after a refusal.
 func (b *Bill) take(now mono.Time) int {
+	b.summary = b.summary[:0]
+	if b.penalties.apply {
+		if at, d := b.penalties.find(b.uses, now); at >= 0 {
+			return b.refuseUnasked(at, d)
+		}
+	}
+	if len(b.values.list) > 0 {
+		return b.values.take(b, now)
+	}
+	return b.takeSteps(now)
+}
+
+// refuseUnasked lets the use at refuse with d, without asking any limiter. It returns at.
+func (b *Bill) refuseUnasked(at int, d limiter.Decision) int {
+	for range b.uses {
+		b.summary = append(b.summary, limiter.Decision{OK: true, Left: notAsked})
+	}
+	b.summary[at] = d
+	return at
+}
+
+// takeSteps is take for the steps as they are planned.
+func (b *Bill) takeSteps(now mono.Time) int {
 	b.local.Again()
 	refused := b.takeFrom(&b.local, now)
 	if b.strict {
@@ -251,11 +303,11 @@ func (b *Bill) take(now mono.Time) int {
 
 // decisions returns a decision for each use, or none before take.
 func (b *Bill) decisions() []limiter.Decision {
-	if b.strict {
-		return b.remote.decisions
-	}
 	if len(b.summary) > 0 {
 		return b.summary
+	}
+	if b.strict {
+		return b.remote.decisions
 	}
 	return b.local.Decisions()
 }
@@ -297,7 +349,7 @@ func (b *Bill) retry(refused int, c Client) int {
 	for began := mono.Now(); refused >= 0; {
 		u, retry := &b.uses[refused], b.decisions()[refused].Retry
 		switch left := u.p.retriesFor - mono.Now().Sub(began); {
-		case b.strict && b.remote.closed, left <= 0:
+		case b.strict && b.remote.closed, b.penalties.refused, left <= 0:
 			return refused
 		case retry == limiter.Soon:
 			b.queue(min(left, askStoreEvery), nil, c)
@@ -379,6 +431,9 @@ func (b *Bill) DelayedBy() string {
 func (b *Bill) Settle(now mono.Time) {
 	wasAdmitted := !b.gone && b.refusedBy == nil
 	isOpen := !b.settled && !b.refunded
+	if isOpen {
+		b.values.markAll(b, true)
+	}
 	if b.correctable && wasAdmitted && isOpen && slices.ContainsFunc(b.uses, use.isEstimate) {
 		leave, _ := b.set.registry.enterCount(b.req)
 		defer leave()
@@ -431,6 +486,9 @@ func (b *Bill) Reset() {
 		b.dropBody()
 		b.resp = cost.Response{}
 		b.paidAt = 0
+	}
+	if len(b.values.list) > 0 {
+		b.values.reset()
 	}
 	b.local.Reset()
 	b.summary = b.summary[:0]

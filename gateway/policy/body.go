@@ -74,7 +74,7 @@ func (n *BodyNeeds) add(child *policy) {
 			continue
 		}
 		n.Any = true
-		n.AtSettle = n.AtSettle || p.settle != nil && p.settle.Reads().Body
+		n.AtSettle = n.AtSettle || p.settle != nil && p.settle.Reads().Body || p.resetWhen != nil && p.resetWhen.Reads().Body
 		if !enforced {
 			n.Shadowed |= dims
 			continue

@@ -136,12 +136,19 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		b.reportCharges(r, now)
 	}
 	for i, u := range b.uses {
-		if u.p.seats && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
+		if u.p.distinct != nil {
+			costs[i] = u.n
+		}
+		if u.p.seats && !b.penalties.refused && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
 			ds[i].Left = s.peek(u, 0, now).Left
 		}
 	}
+	spends := q.ByCost || q.Tokens > 0
+	if spends {
+		b.penalties.impose(b, r, ds, refused)
+	}
 	b.count(r, ds, refused)
-	if q.ByCost || q.Tokens > 0 {
+	if spends {
 		noteCaller(s.registry.callers, r, b.uses, 1)
 		used := usage.Counts{Requests: 1}
 		if refused >= 0 {
@@ -160,6 +167,9 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		a.Status = b.uses[refused].p.refusalStatus(ds[refused].Retry)
 	}
 	for i, u := range slices.Backward(b.uses) {
+		if len(b.summary) > 0 && i != refused && !u.p.seats {
+			ds[i].Left = s.peek(u, 0, now).Left // The refusal has asked no limiter.
+		}
 		if i == shown {
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
 		}
@@ -277,7 +287,7 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 	}
 	refused = b.take(now)
 	for i, d := range b.decisions() {
-		if !b.uses[i].p.seats {
+		if !b.uses[i].p.seats || i == refused {
 			ds[i] = d
 		}
 	}

@@ -43,6 +43,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			if fleetWide {
 				p.hasher = request.ClusterHasher(c.Cluster.Name)
 			}
+			p.penalty = compilePenalty(p.Policy, &g.Penalties)
 			p.order = order + 1
 			p.keyGroup = s.keyGroup(p.dims, fleetWide)
 			if i := slices.Index(p.Dimensions, "key_id"); i >= 0 && rules.IsCallerDimension(p.dims[i]) {
@@ -57,6 +58,10 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		if order, s.byName[p.Name] = p.order, p; !p.off {
 			s.policies = append(s.policies, p)
 		}
+		if p.penalty != nil && !p.off {
+			s.penalizing = append(s.penalizing, p)
+			s.penaltyBytes = penaltyBytes(c)
+		}
 	}
 
 	// Parents first: a share needs the parent's numbers.
@@ -66,6 +71,9 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		p.wantsToken = p.wantsToken || p.parent != nil && p.parent.wantsToken
 		if err = p.compileTable(); err == nil {
 			err = s.compileState(p, old)
+		}
+		if err == nil && p.distinct != nil && !p.off {
+			err = p.distinct.compileMarks(s, old, p)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)
@@ -118,7 +126,7 @@ func (p *policy) guardClaims(rules *request.Rules, usageRoutes []string) {
 	}
 	for charged := p; charged != nil; charged = charged.parent {
 		if !charged.off && !charged.shadow {
-			dims := slices.Concat(p.dims, charged.dims)
+			dims := slices.Concat(p.needed(), charged.needed())
 			rules.GuardClaims(request.Limit{Routes: p.Routes, Except: usageRoutes, Dims: dims, When: p.when})
 		}
 	}
@@ -188,6 +196,10 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.dims = append(p.dims, rules.Index(d))
 	}
 	used := slices.Clone(p.dims)
+	if c.Distinct != "" {
+		p.distinct = &distinctRule{dim: rules.Index(c.Distinct)}
+		used = append(used, p.distinct.dim)
+	}
 	compile := func(src string, kind expr.Kind) (*expr.Program, error) {
 		prog, err := rules.Env.Compile(src, kind)
 		if err == nil {
@@ -212,6 +224,13 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		}
 		p.reads = append(p.reads, p.settle.Reads())
 		used = append(used, p.settle.Uses()...)
+	}
+	if c.ResetWhen != "" {
+		if p.resetWhen, err = rules.Env.CompileResponseCondition(c.ResetWhen); err != nil {
+			return nil, fmt.Errorf("reset_when: %w", err)
+		}
+		p.reads = append(p.reads, p.resetWhen.Reads())
+		used = append(used, p.resetWhen.Uses()...)
 	}
 	seen := map[string]int{}
 	for i, o := range c.Overrides {
@@ -319,28 +338,42 @@ var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 *
 
 // describe says what v allows, for RateLimit-Policy and for people.
 func (v *variant) describe() {
-	p, q := v.policy, v.Limit
-	v.text = verdict.Limit{Policy: p.Name, Quoted: strconv.Quote(p.Name), Allows: fmt.Sprintf("%d per %s", q, p.window)}
-	if q == 0 {
-		v.text.Allows = "no requests from this caller"
+	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows()}
+	v.field = v.policyField()
+	if v.policy.Penalty != nil {
+		v.banText = v.text
+		v.banText.Allows += ", and this client is under a penalty for exceeding that"
 	}
+}
+
+func (v *variant) allows() string {
+	p, amount := v.policy, strconv.FormatInt(v.Limit, 10)
+	if p.Distinct != "" {
+		amount += " different values of " + p.Distinct
+	}
+	switch {
+	case v.Limit == 0:
+		return "no requests from this caller"
+	case p.seats:
+		return amount + " at once"
+	case !p.Window.Renews():
+		return amount + " in total"
+	}
+	return amount + " per " + p.window
+}
+
+// policyField returns v's member of RateLimit-Policy.
+func (v *variant) policyField() string {
+	p, q := v.policy, v.Limit
 	if p.seats {
-		if q != 0 {
-			v.text.Allows = fmt.Sprintf("%d at once", q)
-		}
-		v.field = fmt.Sprintf(`%q;q=%d;qu="concurrent-requests"`, p.Name, q)
-		return
+		return fmt.Sprintf(`%q;q=%d;qu="concurrent-requests"`, p.Name, q)
 	}
 	if !p.Window.Renews() {
-		if q != 0 {
-			v.text.Allows = fmt.Sprintf("%d in total", q)
-		}
-		v.field = fmt.Sprintf("%q;q=%d", p.Name, min(q, maxInteger))
-		return
+		return fmt.Sprintf("%q;q=%d", p.Name, min(q, maxInteger))
 	}
 	if d := p.Window.Every; d > 0 && d < time.Second { // w is in whole seconds, so scale q to one second
 		q = int64(min(float64(q)*(float64(time.Second)/float64(d)), maxInteger))
 	}
 	w := cmp.Or(periodSeconds[p.Window.Calendar], int64(math.Ceil(p.Window.Every.Seconds())))
-	v.field = fmt.Sprintf("%q;q=%d;w=%d", p.Name, min(q, maxInteger), w)
+	return fmt.Sprintf("%q;q=%d;w=%d", p.Name, min(q, maxInteger), w)
 }

@@ -34,6 +34,9 @@ type Explained struct {
 	Remaining    int64  `json:"remaining" doc:"The units remaining. -1 means unlimited."`
 	WaitMS       int64  `json:"wait_ms,omitempty" doc:"How long the request would be queued, in milliseconds."`
 	RetryAfterMS int64  `json:"retry_after_ms,omitempty" doc:"Milliseconds until a retry can succeed. -1 means retry after in-flight requests finish, and -2 means a retry will never succeed."`
+	Distinct     string `json:"distinct,omitempty" doc:"The dimension whose different values the policy counts, if any."`
+	Counted      bool   `json:"counted,omitempty" doc:"Whether the request's value of that dimension is already counted, so that it costs nothing."`
+	Penalized    bool   `json:"penalized,omitempty" doc:"Whether the key is under a penalty for exceeding the limit."`
 	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 }
 
@@ -59,7 +62,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		entry := p.pick(call)
 		v := s.variantFor(p.table[entry], entitled, r.Start)
 		x := Explained{Policy: p.Name, Level: p.Depth, Applies: i >= 0, Algorithm: p.Algorithm, Mode: p.Mode, Action: p.Action,
-			Limit: v.Limit, Window: p.window, Burst: v.Burst}
+			Limit: v.Limit, Window: p.window, Burst: v.Burst, Distinct: p.Distinct}
 		_, x.LimitFrom = entitled.numbers(v.listed, r.Start)
 		if !x.Applies {
 			x.Why = p.whyNot(r)
@@ -69,35 +72,38 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		if row := entry / p.columns; row > 0 {
 			x.Override = s.rules.Secrets.Expression(p.Overrides[row-1].When)
 		}
+		if u := &uses[i]; p.distinct != nil && isCounted(s, u, new(p.distinct.markOf(u)), r.Start) {
+			x.Counted = true
+			u.n = 0
+			u.probes = false
+		}
 		x.Cost = uses[i].n
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		if !d.OK && uses[i].awaitsLateCosts(r, r.Start) {
 			d.Retry = limiter.Soon
 		}
-		x.Allowed = d.OK
 		x.Remaining = v.shown(s.peek(uses[i], 0, r.Start).Left)
+		if refusal, isActive := uses[i].penalized(r.Start); isActive {
+			d = refusal
+			x.Penalized = true
+			x.Remaining = 0
+		}
+		x.Allowed = d.OK
 		x.WaitMS = Millis(d.Wait)
 		x.RetryAfterMS = Millis(d.Retry)
 		x.ResetMS = Millis(d.Reset)
 		e.Policies = append(e.Policies, x)
 
-		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON
-		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !v.soft && !queues {
+		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON || p.resetWhen != nil && p.resetWhen.Needs().JSON
+		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !v.soft && (!queues || x.Penalized) {
 			first = min(first, i)
 			l := &uses[first].v.text
+			if _, isActive := uses[first].penalized(r.Start); isActive {
+				l = &uses[first].v.banText
+			}
 			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}
 			e.Verdict.Status = uses[first].p.refusalStatus(e.Verdict.Retry)
 		}
 	}
 	return e
-}
-
-// whyNot says why a policy of r's route does not apply to it.
-func (p *policy) whyNot(r *request.Request) string {
-	for _, d := range p.dims {
-		if _, ok := r.Dimension(d); !ok {
-			return "the request has no " + r.Rules.Dimensions[d].Name
-		}
-	}
-	return "the policy's condition is false"
 }

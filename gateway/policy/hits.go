@@ -200,11 +200,15 @@ func (h *Hit) take(s *Set, deadline mono.Time) {
 		return
 	}
 	b.deadline = deadline
+	if h.Credit || h.Served { // These report on a request that was admitted earlier.
+		b.penalties.apply = false
+	}
 	h.refused = b.take(now)
 	h.decisions = append(h.decisions, b.decisions()...)
 	switch {
 	case h.Credit:
 		h.credit(now)
+	case b.penalties.refused:
 	case h.Hits == 0:
 		h.findOverdraft(now)
 	case h.Served:
@@ -216,6 +220,9 @@ func (h *Hit) take(s *Set, deadline mono.Time) {
 	case b.waited > 0 && h.decisions[h.refused].Retry == limiter.Soon && h.fitsKnownCounts():
 		// The other gateways have not answered in time. Envoy would let the request pass uncounted if we waited on.
 		h.force()
+	}
+	if h.Spends() || h.PaysAfter {
+		b.penalties.impose(b, &h.Request, h.decisions, h.refused)
 	}
 }
 
@@ -330,7 +337,7 @@ func (h *Hit) overdraw(now mono.Time) {
 		rest.uses = append(rest.uses, u)
 		rest.add(&u)
 	}
-	rest.take(now)
+	rest.takeSteps(now)
 	for i, u := range h.bill.uses {
 		if d := &h.decisions[i]; h.refused >= 0 || !d.OK {
 			rest.correctStep(i, u.n, now)
@@ -348,7 +355,7 @@ func (h *Hit) finish(callRefused bool) {
 	}
 	kept := !callRefused || h.Overdraw || h.forced
 	switch {
-	case !h.Spends(), h.forced:
+	case !h.Spends(), h.forced, h.refused >= 0 && b.penalties.refused:
 	case h.Overdraw:
 		h.overdraw(r.Start)
 	case !kept && h.refused < 0:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"weir/gateway/request"
 	"weir/internal/escrow"
 	"weir/internal/expr"
 	"weir/internal/identity"
@@ -65,7 +66,7 @@ func (p *policy) label(row int, n naming) string {
 
 // followsInto reports whether a key of p keeps its count in an override of owner, which is p or an ancestor.
 func (p *policy) followsInto(owner *policy, row int, n naming) bool {
-	return !n.apart && (p.SharedCount || owner.SharedCount) || readsOnly(owner.condition(row), p.dims)
+	return !n.apart && (p.SharedCount || owner.SharedCount) || p.Distinct != "" || readsOnly(owner.condition(row), p.dims)
 }
 
 // readsOnly reports whether a condition reads nothing but these dimensions.
@@ -73,10 +74,18 @@ func readsOnly(when *expr.Program, dims []int) bool {
 	return !when.ReadsRequest() && !slices.ContainsFunc(when.Uses(), func(d int) bool { return !slices.Contains(dims, d) })
 }
 
+// meaning identifies what p counts by.
+func (p *policy) meaning(rules *request.Rules) string {
+	if p.Distinct == "" {
+		return rules.Meaning(p.Dimensions...)
+	}
+	return rules.Meaning(p.Dimensions...) + " distinct " + rules.Meaning(p.Distinct)
+}
+
 // identify returns the identity of a variant's state in a scope, and its first bytes.
 func (s *Set) identify(v *variant, scope string, n naming) (id string, share uint64) {
 	p := v.policy
-	meaning := s.rules.Meaning(p.Dimensions...)
+	meaning := p.meaning(s.rules)
 	id = identity.Of(p.nameUnder(n), p.Algorithm, scope, meaning, p.identityZone(n), v.spec.Calendar.Period, v.overrides(p, n))
 	return id, numberOf(id)
 }
@@ -106,7 +115,7 @@ func (p *policy) gossips() bool {
 func (s *Set) family(v *variant, n naming) string {
 	p := v.policy
 	n.counts = true
-	meaning := s.rules.Meaning(p.Dimensions...)
+	meaning := p.meaning(s.rules)
 	return identity.Of("count", p.nameUnder(n), p.Algorithm, p.Scope == "strict", meaning, v.spec.Calendar.Period, v.overrides(p, n))
 }
 

@@ -49,6 +49,9 @@ func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string
 			continue
 		}
 		d := s.peek(u, 0, mono.Now())
+		if refusal, isActive := u.penalized(mono.Now()); isActive {
+			d = refusal
+		}
 		if p.when != nil && !holds(p.when, r, true) {
 			// The condition may hold for the caller's other requests. Its bucket shows that it has.
 			_, _, used := u.v.limiter.Counts(u.key)
@@ -62,11 +65,4 @@ func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string
 		all = append(all, Left{Policy: p.Name, For: label, Limit: u.v.Limit, Window: p.window, Remaining: max(0, d.Left), ResetMS: Millis(d.Reset)})
 	}
 	return all
-}
-
-// Named returns only the policies that name the route.
-func (r *Route) Named() *Route {
-	named := *r
-	named.everywhere = index{}
-	return &named
 }

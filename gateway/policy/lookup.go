@@ -23,6 +23,7 @@ type KeyCall struct {
 	Local bool // also find the buckets of policies with scope: local
 	Read  []KeyRef
 	Reset []KeyRef
+	Lift  []KeyRef // Their penalties end.
 }
 
 // KeyReply is one gateway's reply to a KeyCall.
@@ -46,6 +47,7 @@ type KeyRef struct {
 	Name           string       // for display
 	Seen           time.Time    // of the last request that is known to have used the variant
 	Caller         quota.Caller // whose numbers apply
+	Penalized      bool
 }
 
 // Serve replies to a call of another gateway, or of this one. It does no I/O.
@@ -62,6 +64,11 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 	}
 	for _, ref := range call.Reset {
 		reply.Cleared = append(reply.Cleared, s.clear(ref, now))
+	}
+	for _, ref := range call.Lift {
+		if v, k := s.resolve(ref); v != nil {
+			v.policy.penalty.lift(k, now)
+		}
 	}
 	return reply
 }
@@ -144,6 +151,7 @@ func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRe
 	ref.Policy, ref.Variant, ref.Count = v.policy.Name, v.share, v.count
 	ref.Caller = s.callerOf(v.policy, values, ref.Caller)
 	ref.Node = s.bucketOf(v, ref.Hash).Node
+	ref.Penalized = v.policy.penalty.holds(ref.Hash, mono.Now())
 	if ref.Node != "" && v.counter == nil {
 		ref.Values = values
 	}
@@ -151,11 +159,11 @@ func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRe
 }
 
 // find returns the buckets that this gateway knows of a key, some of them twice. It reads the key as values of dimensions, as the
-// name of a watched caller or bucket, and as the name of a followed quota.
+// name of a watched caller or bucket, and as the name of a followed quota or of a penalty.
 func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 	callers := s.registry.callers
 	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
-		if _, _, ok := v.limiter.Counts(ref.Hash); ok {
+		if _, _, ok := v.limiter.Counts(ref.Hash); ok || v.policy.penalty.holds(ref.Hash, now) {
 			b := callers.Follow(ref.Name, v.tracked(), ref.Hash, now)
 			ref.Seen = wallOrZero(b.Seen)
 			ref.Caller = b.Caller
@@ -172,7 +180,7 @@ func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen, Caller: r.Caller})
 		}
 	}
-	return refs
+	return appendPenalized(refs, s, key, now)
 }
 
 // findInStore returns the buckets of strict policies that a key has spent from, though no gateway may remember it.
@@ -239,4 +247,10 @@ func wallOrZero(t mono.Time) time.Time {
 		return time.Time{}
 	}
 	return t.Wall()
+}
+
+// clear resets a bucket in this gateway's memory, and reports whether anything was spent of it.
+func (s *Set) clear(ref KeyRef, now mono.Time) bool {
+	v, k := s.resolve(ref)
+	return v != nil && v.limiter.Reset(k, now)
 }

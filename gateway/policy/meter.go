@@ -300,7 +300,7 @@ func (s *Set) prices(p *policy) bool {
 	if s.billedPolicy != "" {
 		return p.Name == s.billedPolicy
 	}
-	return !p.shadow && !p.seats
+	return !p.shadow && !p.seats && p.distinct == nil
 }
 
 // Charges yields what each policy charged. It is valid as long as Units.

@@ -56,6 +56,9 @@ type policy struct {
 	cost      *expr.Program // nil: fixedCost
 	fixedCost int64
 	settle    *expr.Settle
+	resetWhen *expr.Settle  // It is nil if no response resets a key.
+	distinct  *distinctRule // It is nil if the policy counts requests.
+	penalty   *penaltyRule
 	used      []int        // the dimensions of its key and its expressions
 	reads     []expr.Reads // of all its expressions
 
@@ -101,6 +104,7 @@ type variant struct {
 	strict  *strict.Policy // if set, the store decides, and limiter only during an outage
 	field   string         // its member of RateLimit-Policy
 	text    verdict.Limit
+	banText verdict.Limit // This is text for a key under a penalty.
 }
 
 // use is a policy as it applies to one request.
@@ -110,13 +114,14 @@ type use struct {
 	key limiter.Key
 	n   int64 // units
 
-	call *request.Request // in a batch, the first call with this key; otherwise nil
+	call *request.Request // In a batch, this is the first call with this key. Otherwise it is set only if p counts distinct values.
 
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row
 	probes   bool  // n is 0, but a unit must be left; see policy.probes
 	repriced bool  // n comes from the settle expression
 	reported bool  // reportCost has passed n on
+	cleared  bool  // reset_when has reset the key, so n is not charged
 	taped    bool  // the policy's tape has the request, but not its end
 	asked    int64 // n up front, if taped
 }
@@ -283,6 +288,12 @@ func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use
 		return uses
 	}
 	u := use{p: p, v: p.table[p.pick(r)]}
+	if p.distinct != nil {
+		if _, ok := r.Dimension(p.distinct.dim); !ok {
+			return uses
+		}
+		u.call = r
+	}
 	if sameKey {
 		u.key = uses[last].key
 	} else {
@@ -304,19 +315,48 @@ func (p *policy) counted(dim int, value string) string {
 
 // countSkip counts r if the only reason why p does not apply to it is a missing dimension.
 func (p *policy) countSkip(r *request.Request, when *expr.Program) {
-	for _, d := range p.dims {
-		if _, ok := r.Dimension(d); ok {
-			continue
-		}
-		isMeant := true
-		if when != nil {
-			isMeant, _ = when.Bool(r) // a condition may well fail without the dimension
-		}
-		if isMeant {
-			p.skips.Skip(d)
-		}
+	d := p.missing(r)
+	if d < 0 {
 		return
 	}
+	isMeant := true
+	if when != nil {
+		isMeant, _ = when.Bool(r) // a condition may well fail without the dimension
+	}
+	if isMeant {
+		p.skips.Skip(d)
+	}
+}
+
+// missing returns the first dimension that p needs and r lacks, or -1.
+func (p *policy) missing(r *request.Request) int {
+	for _, d := range p.dims {
+		if _, ok := r.Dimension(d); !ok {
+			return d
+		}
+	}
+	if p.distinct != nil {
+		if _, ok := r.Dimension(p.distinct.dim); !ok {
+			return p.distinct.dim
+		}
+	}
+	return -1
+}
+
+// needed returns the dimensions that a request must have for p to apply.
+func (p *policy) needed() []int {
+	if p.distinct == nil {
+		return p.dims
+	}
+	return append(slices.Clip(p.dims), p.distinct.dim)
+}
+
+// whyNot says why a policy of r's route does not apply to it.
+func (p *policy) whyNot(r *request.Request) string {
+	if d := p.missing(r); d >= 0 {
+		return "the request has no " + r.Rules.Dimensions[d].Name
+	}
+	return "the policy's condition is false"
 }
 
 func holds(when *expr.Program, r *request.Request, onError bool) bool {
@@ -357,6 +397,14 @@ func (p *policy) units(r *request.Request) int64 {
 	return n
 }
 
+// limiters returns the variants of p that have a limiter, including the one that marks distinct values.
+func (p *policy) limiters() []*variant {
+	if p.distinct == nil {
+		return p.variants
+	}
+	return append(slices.Clip(p.variants), p.distinct.marks)
+}
+
 // covers reports whether p is configured for a route.
 func (p *policy) covers(route string) bool {
 	return !p.ByDescriptor() && (len(p.Routes) == 0 || slices.Contains(p.Routes, route))
@@ -373,7 +421,7 @@ func (u *use) addTo(c *limiter.Charge) {
 		c.Add(u.v.limiter, u.key, u.needs())
 	}
 	c.Under(u.v.tier)
-	if u.p.settle != nil {
+	if u.p.settle != nil || u.p.distinct != nil {
 		c.Estimate()
 	}
 }

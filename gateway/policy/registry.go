@@ -20,6 +20,7 @@ import (
 	"weir/internal/escrow"
 	"weir/internal/keyowner"
 	"weir/internal/mono"
+	"weir/internal/penalty"
 	"weir/limiter"
 	"weir/predict"
 	"weir/simulate/traffic"
@@ -35,12 +36,13 @@ const (
 
 // Registry holds everything about policies that outlives a reload. It is safe for concurrent use, with one Install at a time.
 type Registry struct {
-	Counts  *escrow.Node    // with a fleet, its owner calls StepCounts and carries the calls
-	Owners  *keyowner.Node  // It is idle until a fleet joins it, carries its messages and calls UseOwners.
-	Quotas  *quota.Keeper   // the caller opens and closes its store
-	Meter   *usage.Meter    // the caller flushes it
-	HashKey string          // stands in for usage.hash_key; set it before Compile
-	Needs   *predict.Memory // of adaptive limits; optional, set it before Tick
+	Counts    *escrow.Node    // with a fleet, its owner calls StepCounts and carries the calls
+	Owners    *keyowner.Node  // It is idle until a fleet joins it, carries its messages and calls UseOwners.
+	Quotas    *quota.Keeper   // the caller opens and closes its store
+	Meter     *usage.Meter    // the caller flushes it
+	Penalties penalty.Table   // The caller saves, shares and expires them.
+	HashKey   string          // stands in for usage.hash_key; set it before Compile
+	Needs     *predict.Memory // of adaptive limits; optional, set it before Tick
 
 	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
 	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.
@@ -103,6 +105,9 @@ type Set struct {
 	redis     storeConfig
 	store     strictStore // nil: strict policies follow on_outage
 
+	penalizing   []*policy // These are the policies that have a penalty.
+	penaltyBytes int64     // This much of the memory is set aside for their penalties.
+
 	forLimits map[time.Duration]string // the policies that count the limits in descriptors, by window
 
 	plans       map[string]*plan
@@ -118,6 +123,13 @@ type Route struct {
 	WantsToken bool // some policy depends on a token, so a bad token must be refused
 
 	selection
+}
+
+// Named returns only the policies that name the route.
+func (r *Route) Named() *Route {
+	named := *r
+	named.everywhere = index{}
+	return &named
 }
 
 // NewRegistry returns a registry without policies. If fleet is nil, policies with scope: cluster count locally.
@@ -147,7 +159,7 @@ func (g *Registry) LoadQuotas(ctx context.Context, s *Set) (undo func(), err err
 // tableBytes is how much memory the buckets and counts of all policies may take.
 func (s *Set) tableBytes() int64 {
 	budget := int64(s.conf.Budgets().Limiter)
-	return max(budget-s.fixed, budget/2)
+	return max(budget-s.fixed, budget/2) - s.penaltyBytes
 }
 
 // bucketBytes is how much memory the buckets of one variant may take.
@@ -169,6 +181,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	}
 	g.Quotas.Install(nil)
 	g.budget.Set(s.tableBytes())
+	g.Penalties.SetMaxBytes(penaltyBytes(s.conf))
 
 	g.Owners.SetMaxWait(s.conf.Cluster.MaxWait)
 	g.installCounts(s)
@@ -187,7 +200,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			allowed, refused := p.cell.Counts()
 			p.skips.Start(allowed+refused, now)
 		}
-		for _, v := range p.variants {
+		for _, v := range p.limiters() {
 			inUse[v.limiter] = true
 			if v.strict != nil {
 				stored = append(stored, v.strict)
@@ -397,7 +410,8 @@ func (s *Set) Excess(name string) (bound, seen float64, shared bool) {
 
 // Memory returns how many bytes the limiters take, and may take.
 func (s *Set) Memory() (used, most int64) {
-	return s.registry.budget.Used() + s.fixed, s.registry.budget.Most() + s.fixed
+	g := s.registry
+	return g.budget.Used() + s.fixed + g.Penalties.Stats().Bytes, g.budget.Most() + s.fixed + s.penaltyBytes
 }
 
 // StoreStats returns the metrics of the store of strict policies, if there is one.

@@ -16,15 +16,19 @@ type Limit struct {
 	Policy     string
 	Dimensions []string
 	Spec       limiter.Spec
-	Soft       bool          // it never refuses
-	RetriesFor time.Duration // how long a refused request may keep asking
+	Soft       bool            // it never refuses
+	RetriesFor time.Duration   // how long a refused request may keep asking
+	Distinct   string          // the dimension whose values it counts, or ""
+	Penalty    *config.Penalty // nil: none
 }
 
 // Step is what a request asks of one Limit.
 type Step struct {
 	Limit          int // an index of Planner.Limits
 	Key            limiter.Key
-	Units, Settled int64 // up front, and after the response
+	Units, Settled int64       // up front, and after the response
+	Value          limiter.Key // With Limit.Distinct, it stands for the key and the value.
+	Resets         bool        // The response resets the key.
 }
 
 // Answer is what a record says about a response.
@@ -114,6 +118,13 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 		}
 		if v.Limit == 0 && u.needs() > 0 {
 			steps[i].Units = v.spec.Rate.Burst + 1 // no Spec has a limit of 0, so ask for more than it ever has
+		}
+		if u.p.distinct != nil {
+			steps[i].Value = u.p.distinct.markOf(&u).key
+		}
+		if u.p.resetWhen != nil && !ReadsContent(u.p.ResetWhen) {
+			isDue, _ := u.p.resetWhen.Cost(r, responseOf(a.Status, a.Bytes)) // An error counts as false.
+			steps[i].Resets = isDue > 0
 		}
 		if u.p.settle == nil {
 			continue

@@ -5,8 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
-	"weir/internal/mono"
+	"weir/internal/penalty"
 	"weir/limiter"
 )
 
@@ -21,6 +22,7 @@ type KeyReset struct {
 	Key         string   `json:"key" doc:"The key, with secret values hashed."`
 	Buckets     int      `json:"buckets" doc:"The number of buckets that were reset. A shared bucket counts once."`
 	Done        string   `json:"done" doc:"The action that was performed. Always 'reset'."`
+	Lifted      int      `json:"penalties_lifted,omitempty" doc:"The number of penalties that were lifted."`
 	Unreachable []string `json:"unreachable,omitempty" doc:"The gateways that did not respond and may still count the key's earlier usage."`
 	Warnings    []string `json:"warnings,omitempty" doc:"Warnings about usage that was not reset."`
 }
@@ -40,12 +42,15 @@ func (s *Set) ResetAmong(peers Peers, key string) (KeyReset, error) {
 type Reset struct {
 	Key, Policy string
 
+	// OnlyPenalized selects only the policies that have penalized the key. It leaves the usage of quotas, which may be paid for.
+	OnlyPenalized bool
+
 	// Before may be nil. It is called with the buckets that are about to be cleared, and its error cancels the reset.
 	Before func([]KeyRef) error
 }
 
 func (q Reset) selects(p *policy) bool {
-	return p.AnswersTo(q.Policy) || q.Policy == "" && p.Window.Renews()
+	return p.AnswersTo(q.Policy) || q.Policy == "" && (p.Window.Renews() || q.OnlyPenalized)
 }
 
 // checkNames returns ErrRenaming if a peer has another name for a selected policy.
@@ -70,6 +75,7 @@ func (q Reset) checkNames(s *Set, replies []KeyReply) error {
 func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string) {
 	for _, ref := range found {
 		switch {
+		case q.OnlyPenalized && !ref.Penalized:
 		case q.selects(s.byName[ref.Policy]):
 			refs = append(refs, ref)
 		case q.Policy == "":
@@ -79,7 +85,7 @@ func (q Reset) narrow(s *Set, found []KeyRef) (refs []KeyRef, warnings []string)
 	return refs, warnings
 }
 
-// Apply clears what the key has spent at all gateways, except for its seats. The error is ErrUnknown, ErrStoreDown,
+// Apply clears what the key has spent at all gateways, except for its seats, and lifts its penalties. The error is ErrUnknown, ErrStoreDown,
 // ErrRenaming or Before's.
 func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	s.syncCounts() // so that nothing unreported survives the reset
@@ -98,9 +104,13 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 			return KeyReset{}, err
 		}
 	}
+	selected := slices.Clone(refs)
+	if q.OnlyPenalized {
+		refs = slices.DeleteFunc(refs, func(ref KeyRef) bool { return s.byName[ref.Policy].Algorithm == "quota" })
+	}
 	call := KeyCall{Reset: refs}
 	replies := append([]KeyReply{s.Serve(call)}, lookup.askPeers(call)...)
-	r := KeyReset{Key: name, Done: "reset", Unreachable: lookup.unreachable, Warnings: spared}
+	r := KeyReset{Key: name, Done: "reset", Warnings: spared}
 	var err error
 	for i, ref := range refs {
 		cleared := 0
@@ -126,6 +136,8 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 			}
 		}
 	}
+	r.Lifted = lookup.lift(selected)
+	r.Unreachable = lookup.unreachable
 	r.Warnings = slices.Compact(r.Warnings)
 	if len(r.Unreachable) > 0 {
 		r.Warnings = append(r.Warnings, "some gateways did not respond and may still count the key's usage: repeat the reset when they are available")
@@ -133,8 +145,25 @@ func (q Reset) Apply(s *Set, peers Peers) (KeyReset, error) {
 	return r, err
 }
 
-// clear resets a bucket in this gateway's memory, and reports whether anything was spent of it.
-func (s *Set) clear(ref KeyRef, now mono.Time) bool {
-	v, k := s.resolve(ref)
-	return v != nil && v.limiter.Reset(k, now)
+// lift ends the penalties of the buckets at all gateways, and returns how many were active. The counts must have been cleared
+// before, or the key's next request would begin a new penalty.
+func (l *keyLookup) lift(refs []KeyRef) (lifted int) {
+	s := l.set
+	refs = slices.DeleteFunc(refs, func(ref KeyRef) bool { return s.byName[ref.Policy].penalty == nil })
+	if len(refs) == 0 {
+		return 0
+	}
+	s.syncCounts()
+	s.Serve(KeyCall{Lift: refs})
+	l.askPeers(KeyCall{Lift: refs})
+
+	// A key has one penalty at a policy, even if overrides give it several buckets.
+	refs = slices.DeleteFunc(refs, func(ref KeyRef) bool { return !ref.Penalized })
+	refs = slices.CompactFunc(refs, func(a, b KeyRef) bool { return a.Policy == b.Policy && a.Node == b.Node && a.Hash == b.Hash })
+
+	// Gateways without a cluster learn of the lift from Redis.
+	if slices.ContainsFunc(refs, func(ref KeyRef) bool { return s.byName[ref.Policy].Scope == "strict" }) {
+		time.Sleep(2 * penalty.PollEvery)
+	}
+	return len(refs)
 }

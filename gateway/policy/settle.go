@@ -36,8 +36,12 @@ func (b *Bill) Begin(status int, fields Fields) {
 	b.dropBody()
 	b.resp.Begin(status, fields)
 	for i := range b.uses {
-		if p := b.uses[i].p; p.settle != nil {
+		p := b.uses[i].p
+		if p.settle != nil {
 			b.resp.Expect(p.settleExpression())
+		}
+		if p.resetWhen != nil {
+			b.resp.Expect(p.resetExpression())
 		}
 	}
 }
@@ -112,8 +116,46 @@ func (b *Bill) Correct(sent int64, whole bool) {
 		b.resp.End(sent, whole)
 		leave, _ := b.set.registry.enterCount(b.req)
 		defer leave()
+		for i := range b.uses {
+			if u := &b.uses[i]; u.p.resetWhen != nil {
+				u.resetIfDue(b, i)
+			}
+		}
 		b.reprice(answered, mono.Now())
 		b.dropBody()
+	}
+}
+
+// resetIfDue resets the key of the bill's use i if the response meets reset_when. Only an endpoint's response can, and a condition
+// that fails is false.
+func (u *use) resetIfDue(b *Bill, i int) {
+	if u.cleared || b.resp.IsOwn() {
+		return
+	}
+	isDue, err := b.resp.Cost(u.p.resetExpression(), b.req, 0)
+	if err != nil {
+		b.set.rules.Errors.Inc()
+	}
+	if isDue == 0 {
+		return
+	}
+
+	// The request's own units go first, because a reset leaves reserved units alone.
+	now := mono.Now()
+	if u.p.distinct != nil {
+		b.values.conclude(b, i, false)
+	}
+	b.correctStep(i, 0, now)
+	u.cleared = true
+	if u.v.inStore() && b.remote.chargedBy == byStore {
+		b.remote.forget(u, b.set.conf.Redis.Timeout)
+	}
+
+	// Limiter.Reset would also void the refunds of other keys in a bucket's shard, and works only at a key's owner.
+	if u.v.counter != nil {
+		u.v.limiter.Reset(u.key, now)
+	} else {
+		u.v.limiter.Credit(u.key, maxHitUnits, now)
 	}
 }
 
@@ -168,9 +210,13 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		case at != running:
 			u.p.cell.Settled()
 		}
-		u.n = n
 		u.repriced = true
-		b.correctStep(i, n, now)
+		if u.p.distinct != nil {
+			b.values.conclude(b, i, n > 0)
+		} else {
+			u.n = n
+			b.correctStep(i, n, now)
+		}
 		u.reportCost(b.set.registry, b.req, now) // This comes first, so that the request is always either running or reported.
 		b.releaseOf(u.p)
 	}
@@ -337,6 +383,10 @@ func (p *policy) settleExpression() cost.Expression {
 	return cost.Expression{Text: p.Settle, Program: p.settle}
 }
 
+func (p *policy) resetExpression() cost.Expression {
+	return cost.Expression{Text: p.ResetWhen, Program: p.resetWhen}
+}
+
 func (p *policy) settleState() cost.Policy {
 	return cost.Policy{Name: p.Name, Expression: p.Settle, Settled: p.cell.Settles()}
 }
@@ -367,7 +417,7 @@ func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
 // correctStep changes what the use i has spent to n units.
 func (b *Bill) correctStep(i int, n int64, now mono.Time) {
 	switch v := b.uses[i].v; {
-	case v.uncounted:
+	case v.uncounted, b.uses[i].cleared:
 	case v.strict != nil:
 		b.remote.correct(i, n, now)
 	default:

@@ -109,7 +109,7 @@ func (s *Set) compileStrict(p *policy, old *Set) (err error) {
 		if v.strict, err = strict.NewPolicy(idOf(v, current), v.spec); err != nil {
 			return fmt.Errorf("scope: strict: %w", err)
 		}
-		if p.settle != nil {
+		if p.settle != nil || p.distinct != nil {
 			v.strict.TrackEstimates()
 		}
 		zoned := idOf(v, naming{counts: current.counts}) // where older versions count

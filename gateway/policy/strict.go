@@ -17,6 +17,7 @@ import (
 // strictStore is a *strict.Store. If a field named that type, every package above this one would compile the Redis client's
 // 700 methods again, for a generic type inside it.
 type strictStore interface {
+	PenaltyStore
 	Take(ctx context.Context, asks []strict.Ask, answers []strict.Answer) (refusedBy int, err error)
 	Peek(ctx context.Context, asks []strict.Ask, answers []strict.Answer) (refusedBy int, err error)
 	Correct(a *strict.Ask, m *strict.Mark, delta int64)
@@ -64,9 +65,6 @@ const (
 	byStore
 	byFallback
 )
-
-// estimate says that the cost of the step that was added last will be corrected.
-func (r *remote) estimate() { r.asks[len(r.asks)-1].Estimate = true }
 
 // take follows b.local.Take, whose result is refused, and returns the result for the whole bill. The store comes last because it is
 // slowest. If it refuses, the local limiters get their units back.
@@ -167,6 +165,26 @@ func (r *remote) correct(at int, n int64, now mono.Time) {
 			r.fallback.Correct(st.fallback, n, now)
 		}
 	}
+}
+
+// keep is limiter.Charge.Keep for the bill's policy at.
+func (r *remote) keep(at int) {
+	for i := range r.steps {
+		switch st := &r.steps[i]; {
+		case st.at != at:
+		case r.chargedBy == byFallback && st.fallback >= 0:
+			r.fallback.Keep(st.fallback)
+		default:
+			st.n = 0
+		}
+	}
+}
+
+// forget deletes the count of a use in the store. If the store fails, the count stays.
+func (r *remote) forget(u *use, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	_ = r.store.Forget(ctx, u.v.strict, u.key, limiter.Key{}) // The store reports its own outages.
 }
 
 // credit gives the bill's policy at n units back that earlier requests spent. The store must have been asked for 0 units.

@@ -119,5 +119,13 @@ func (s *Set) Recorded(name string) (Recorded, bool) {
 
 func (v *variant) limit() Limit {
 	p := v.policy
-	return Limit{Policy: p.Name, Dimensions: p.Dimensions, Spec: v.spec, Soft: p.soft, RetriesFor: p.retriesFor}
+	return Limit{
+		Policy:     p.Name,
+		Dimensions: p.Dimensions,
+		Spec:       v.spec,
+		Soft:       p.soft,
+		RetriesFor: p.retriesFor,
+		Distinct:   p.Distinct,
+		Penalty:    p.Penalty,
+	}
 }

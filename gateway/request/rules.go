@@ -340,7 +340,7 @@ func comparesEscapes(c *config.Config) (found bool) {
 	}
 	for i := range c.Policies {
 		p := &c.Policies[i]
-		look(p.When, p.Cost, p.Settle)
+		look(p.When, p.Cost, p.Settle, p.ResetWhen)
 		for _, o := range p.Overrides {
 			look(o.When)
 		}

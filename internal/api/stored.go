@@ -41,6 +41,9 @@ type PolicyKeys struct {
 	Mode       string   `json:"mode,omitempty" doc:"The policy's mode: enforce, shadow or off."`
 	Settle     string   `json:"settle,omitempty" doc:"The CEL expression that calculates a request's actual cost from its response."`
 	Dimensions []string `json:"dimensions,omitempty" doc:"The dimensions whose values make up the policy's keys."`
+	Distinct   string   `json:"distinct,omitempty" doc:"The dimension whose different values the policy counts, if any."`
+	ResetWhen  string   `json:"reset_when,omitempty" doc:"The CEL condition under which a response resets the key's usage."`
+	Penalty    any      `json:"penalty,omitempty" doc:"How long a key is refused after it has exceeded the limit."`
 }
 
 // Excess is how far a shared policy admits more than its limit, in units.

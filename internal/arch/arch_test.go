@@ -40,6 +40,7 @@ var floors = map[string][]string{
 	"internal/escrow":            {},
 	"internal/keyowner":          {"internal/mono"},
 	"internal/bandwidth":         {"internal/mono"},
+	"internal/penalty":           {},
 	"internal/identity":          {},
 	"internal/textfile":          {},
 	"internal/suggest":           {},

@@ -17,6 +17,8 @@ const MediaType = "application/cloudevents+json"
 // The types of events. docs/events.md describes their data.
 const (
 	LimitReached       = "weir.limit.reached"
+	PenaltyImposed     = "weir.penalty.imposed"
+	PenaltyLifted      = "weir.penalty.lifted"
 	BreakerOpened      = "weir.breaker.opened"
 	BreakerClosed      = "weir.breaker.closed"
 	EndpointOut        = "weir.endpoint.out"
@@ -42,7 +44,7 @@ const (
 var types = []string{
 	LimitReached, BreakerOpened, BreakerClosed, EndpointOut, EndpointBack, ConfigChanged, CertificateRenewed, UsageMinute, InvoiceClosed,
 	CustomerCreated, CustomerChanged, CustomerDeleted, KeyCreated, KeyChanged, KeyRevoked, KeysImported,
-	KeyExpired, LimitEnded, QuotaThreshold, TopUpCreated, TopUpCanceled,
+	KeyExpired, LimitEnded, QuotaThreshold, TopUpCreated, TopUpCanceled, PenaltyImposed, PenaltyLifted,
 }
 
 // Event is a CloudEvent 1.0 with the partitioning extension.

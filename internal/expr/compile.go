@@ -90,10 +90,11 @@ func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 }
 
 var examples = [...]string{
-	Bool:    `request.method != "GET"`,
-	String:  `request.path.split("/")[1]`,
-	Int:     `request.method == "GET" ? 1 : 5`,
-	settled: `response.headers["x-cost"]`,
+	Bool:       `request.method != "GET"`,
+	String:     `request.path.split("/")[1]`,
+	Int:        `request.method == "GET" ? 1 : 5`,
+	settled:    `response.headers["x-cost"]`,
+	onResponse: `response.status == 302`,
 }
 
 // fieldMaps are the variables of fieldsType.

@@ -19,10 +19,11 @@ const (
 	String             // the value of a dimension
 	Int                // a cost; 0 or more
 
-	settled // a cost, as a settle expression may give it
+	settled    // a cost, as a settle expression may give it
+	onResponse // a condition that can read the response
 )
 
-func (k Kind) String() string { return [...]string{"bool", "string", "int", "cost"}[k] }
+func (k Kind) String() string { return [...]string{"bool", "string", "int", "cost", "bool"}[k] }
 
 // fits reports whether an expression of type t gives a k, or may turn out to.
 func (k Kind) fits(t *cel.Type) bool {
@@ -33,6 +34,8 @@ func (k Kind) fits(t *cel.Type) bool {
 		return t.IsExactType(cel.StringType)
 	case Int:
 		return t.IsExactType(cel.IntType)
+	case onResponse:
+		return t.IsExactType(cel.BoolType) || t.IsExactType(cel.DynType)
 	}
 	return t.IsExactType(cel.IntType) || t.IsExactType(cel.StringType) || t.IsExactType(cel.DoubleType) || t.IsExactType(cel.DynType)
 }

@@ -44,6 +44,7 @@ type Needs struct{ Bytes, JSON, Messages, Trailers bool }
 // A Settle is a compiled settle expression. It is immutable and safe for concurrent use.
 type Settle struct {
 	env   *Env
+	kind  Kind
 	cel   cel.Program
 	needs Needs
 	paths *jsonpick.Paths
@@ -57,12 +58,21 @@ type Settle struct {
 // CompileSettle compiles a settle expression. It checks like Compile, except that it makes no worst-case estimate. It also rejects
 // comparisons of whole lists or maps, which the meter does not count.
 func (e *Env) CompileSettle(src string) (s *Settle, err error) {
+	return e.compileOnResponse(src, settled)
+}
+
+// CompileResponseCondition is CompileSettle for a condition. Its Cost is 1 if the condition holds, and otherwise 0.
+func (e *Env) CompileResponseCondition(src string) (*Settle, error) {
+	return e.compileOnResponse(src, onResponse)
+}
+
+func (e *Env) compileOnResponse(src string, kind Kind) (s *Settle, err error) {
 	defer catch(&err)
 	in, err := e.settle()
 	if err != nil {
 		return nil, err
 	}
-	checked, err := in.check(src, settled)
+	checked, err := in.check(src, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +83,7 @@ func (e *Env) CompileSettle(src string) (s *Settle, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("column 1: %s", oneLine(err.Error()))
 	}
-	s = &Settle{env: in, cel: prg, src: src, dims: in.dimensions(checked), reads: readsOf(checked)}
+	s = &Settle{env: in, kind: kind, cel: prg, src: src, dims: in.dimensions(checked), reads: readsOf(checked)}
 	for _, ref := range checked.NativeRep().ReferenceMap() {
 		switch strings.TrimPrefix(ref.Name, ".") {
 		case varBytes:
@@ -153,6 +163,9 @@ func (s *Settle) Cost(r Request, resp Response) (int64, error) {
 	if err != nil {
 		return 0, errors.New(oneLine(err.Error()))
 	}
+	if s.kind == onResponse {
+		return truth(v)
+	}
 	n, err := amount(v)
 	switch {
 	case err != nil:
@@ -161,6 +174,17 @@ func (s *Settle) Cost(r Request, resp Response) (int64, error) {
 		return 0, fmt.Errorf("the cost %d is negative", n)
 	}
 	return n, nil
+}
+
+// truth reads the result of a condition on a response.
+func truth(v ref.Val) (int64, error) {
+	switch v {
+	case types.True:
+		return 1, nil
+	case types.False:
+		return 0, nil
+	}
+	return 0, fmt.Errorf("the condition returned %s instead of a bool", v.Type().TypeName())
 }
 
 // amount reads the result of a settle expression.

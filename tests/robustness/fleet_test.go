@@ -28,7 +28,8 @@ type fleet struct {
 	database *servers.Postgres // nil with the file
 	control  string            // connection string of a shared control store; only a fleet with customers has one
 
-	overloaded bool   // the gateways guard an overloaded server, and have no policies
+	overloaded bool // the gateways guard an overloaded server, and have no policies
+	penalizes  bool
 	staffPath  string // If it is set, gateways that start or reload protect this path.
 
 	voters     []string      // If there are any, the control store is Raft among them.
@@ -49,6 +50,7 @@ func (f *fleet) create() *gateway {
 	g.control = f.control
 	g.voters = f.voters
 	g.overloaded = f.overloaded
+	g.penalizes = f.penalizes
 	if f.database != nil {
 		g.database = f.database.DSN
 	}

@@ -36,6 +36,7 @@ type gateway struct {
 	control            string // likewise, of the control store
 	voters             []string
 	overloaded         bool
+	penalizes          bool
 	staffPath          string
 
 	imported []*gateway        // whose usage it has taken in
@@ -60,6 +61,9 @@ func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	}
 	if g.staffPath != "" {
 		rest = withStaffRoute(rest, g.staffPath)
+	}
+	if g.penalizes {
+		rest = withPenalties(rest)
 	}
 	if g.voters != nil {
 		rest += "control: {members: [" + strings.Join(g.voters, ", ") + "]}\n"

@@ -95,6 +95,9 @@ func (r *Response) BeginOwn(status int, fields Fields) {
 	r.unreadable = errOwnReply
 }
 
+// IsOwn reports whether the response is the gateway's own reply.
+func (r *Response) IsOwn() bool { return errors.Is(r.unreadable, errOwnReply) }
+
 // SetTrailers takes the trailers of a complete response.
 func (r *Response) SetTrailers(trailers Fields) { r.trailers = trailers }
 

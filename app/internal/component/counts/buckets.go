@@ -15,6 +15,7 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/backoff"
 	"weir/internal/mono"
+	"weir/internal/penalty"
 	"weir/internal/statefile"
 	"weir/limiter"
 	"weir/store"
@@ -30,7 +31,7 @@ const bucketsReset = "slow-refilling rate limit buckets were reset by the restar
 
 var errHung = errors.New("the disk is not responding")
 
-// bucketKeeper keeps the token and leaky buckets that take an hour or more to refill.
+// bucketKeeper keeps the token and leaky buckets that take an hour or more to refill, and the penalties.
 type bucketKeeper struct {
 	process  component.Process
 	policies *policy.Registry
@@ -39,10 +40,11 @@ type bucketKeeper struct {
 	report   func(loss string) // It receives the buckets that a restart has refilled.
 	unsaved  atomic.Pointer[string]
 
-	mu      sync.Mutex // held during a save
-	started bool
-	pending savedBuckets // read from the file, for policies that are not active yet
-	saved   debts
+	mu             sync.Mutex // held during a save
+	started        bool
+	pending        savedBuckets // read from the file, for policies that are not active yet
+	saved          debts
+	savedPenalties uint64 // This is penalty.Stats.Changes as of the file.
 }
 
 // load restores the buckets. The gateway must have tried to join its cluster.
@@ -63,6 +65,8 @@ func (k *bucketKeeper) load() {
 	err := within(diskTimeout, func() error { return statefile.Load(path, read) })
 	switch {
 	case err == nil:
+		k.policies.Penalties.Restore(file.Penalties, penalty.TimeOf(mono.Now().Wall()))
+		file.Penalties = nil
 		k.pending = file
 		k.saved = maps.Clone(file.Debts)
 		k.restoreLocked()
@@ -104,7 +108,7 @@ func (k *bucketKeeper) restoreLocked() {
 	}
 }
 
-// save writes the file if a debt has changed.
+// save writes the file if a debt or a penalty has changed.
 func (k *bucketKeeper) save() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -119,9 +123,11 @@ func (k *bucketKeeper) save() error {
 			file.Debts[ids[0]] = list
 		}
 	})
-	if maps.EqualFunc(file.Debts, k.saved, slices.Equal) {
+	penalties := k.policies.Penalties.Stats().Changes
+	if penalties == k.savedPenalties && maps.EqualFunc(file.Debts, k.saved, slices.Equal) {
 		return nil
 	}
+	file.Penalties = k.policies.Penalties.Select(func(*penalty.Record) bool { return true })
 	secret, err := store.Secret(k.dir, k.secret)
 	if err != nil {
 		return err
@@ -133,6 +139,7 @@ func (k *bucketKeeper) save() error {
 		return err
 	}
 	k.saved = file.Debts
+	k.savedPenalties = penalties
 	return nil
 }
 
@@ -152,7 +159,7 @@ func (k *bucketKeeper) run(ctx context.Context) {
 }
 
 func (k *bucketKeeper) noteSave(err error) {
-	const warning = "slow-refilling rate limit buckets cannot be saved in node.data_dir, so a restart may reset them"
+	const warning = "penalties and slow-refilling rate limit buckets cannot be saved in node.data_dir, so a restart may reset them"
 	if err == nil {
 		k.unsaved.Store(nil)
 	} else if k.unsaved.Swap(new(warning+": "+err.Error())) == nil {

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"time"
 
+	"weir/internal/penalty"
 	"weir/limiter"
 )
 
@@ -18,8 +19,9 @@ type debts map[uint64][]limiter.Debt
 
 // savedBuckets is the file's content. It is stored as gob, followed by a CRC-32.
 type savedBuckets struct {
-	At    time.Time
-	Debts debts
+	At        time.Time
+	Debts     debts
+	Penalties []penalty.Record
 }
 
 func (s *savedBuckets) encode() []byte {

@@ -1,6 +1,6 @@
 // Package counts keeps what clients have spent of their limits across restarts, and reports once if a start has lost some.
 //
-// Quotas and long windows are in quota.db, with a backup in PostgreSQL. Slow-refilling buckets are in buckets.state.
+// Quotas and long windows are in quota.db, with a backup in PostgreSQL. Slow-refilling buckets and penalties are in buckets.state.
 // The other gateways have the shared ones too, and package fleet exchanges those.
 package counts
 

@@ -61,7 +61,7 @@ func expressions(conf *config.Config) (all []string) {
 		}
 	}
 	for _, p := range conf.Policies {
-		all = append(all, p.When, p.Cost, p.Settle)
+		all = append(all, p.When, p.Cost, p.Settle, p.ResetWhen)
 		for _, o := range p.Overrides {
 			all = append(all, o.When)
 		}

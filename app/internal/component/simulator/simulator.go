@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
+	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
@@ -73,6 +74,9 @@ func (s *Simulator) simulate(c *api.Call, x api.Simulation) (*simulate.WhatIf, e
 	p, ok := snap.Policies.Recorded(x.Policy)
 	if !ok {
 		return nil, fmt.Errorf("%w: there is no active policy %.100q; use GET /api/v1/policies to list them", api.ErrNotFound, x.Policy)
+	}
+	if key := unrecordedKey(snap.Conf, x.Policy); key != "" {
+		return nil, fmt.Errorf("%w: the recording of recent traffic cannot judge a policy with `%s`; run weir simulate on an access log instead", api.ErrConflict, key)
 	}
 	if snap.Conf.Admin.Recording == 0 {
 		return nil, fmt.Errorf("%w: %w; set it to a size, such as 16MiB", api.ErrConflict, errNotRecording)
@@ -157,4 +161,20 @@ func poolEffect(s *gateway.Snapshot, routes []string, morePerS float64) *simulat
 		}
 	}
 	return nil
+}
+
+// unrecordedKey returns a key of the policy whose effect a recording does not show, or "".
+func unrecordedKey(conf *config.Config, name string) string {
+	for i := range conf.Policies {
+		switch p := &conf.Policies[i]; {
+		case p.Name != name:
+		case p.Distinct != "":
+			return "distinct"
+		case p.Penalty != nil:
+			return "penalty"
+		case p.ResetWhen != "":
+			return "reset_when"
+		}
+	}
+	return ""
 }

@@ -1,0 +1,231 @@
+package policy
+
+import (
+	"encoding/binary"
+	"time"
+
+	"weir/config"
+	"weir/gateway/request"
+	"weir/internal/mono"
+	"weir/limiter"
+)
+
+// This file counts different values, for policies with `distinct`. Such a policy has two ordinary counts. One counts the values of
+// each key against the limit. The other has a limit of 1 for each pair of key and value, and marks the values that are counted.
+//
+// A request whose value is marked costs nothing. Any other reserves a unit, and then tries to mark its value. Only one request
+// succeeds in the whole fleet, and the others return their units. So a value is never marked unless it has been paid for.
+
+// askAgainEvery is how often a request asks again while other requests are marking their values.
+const askAgainEvery = 2 * time.Millisecond
+
+// distinctRule is what a policy needs to count different values.
+type distinctRule struct {
+	dim   int
+	marks *variant
+}
+
+// compileMarks gives p the count that marks its values. It follows the compilation of p's own state.
+func (d *distinctRule) compileMarks(s, old *Set, p *policy) error {
+	c := *p.Policy
+	c.Dimensions = append([]string{p.Distinct}, p.Dimensions...)
+	c.Limit = config.Amount{Units: 1}
+	c.Overrides = nil
+	marks := &policy{Policy: &c, soft: p.soft, window: p.window}
+	if err := marks.compileTable(); err != nil {
+		return err
+	}
+	d.marks = marks.table[0]
+	return s.compileState(marks, old)
+}
+
+// valueOf returns r's value. A nil rule gives "".
+func (d *distinctRule) valueOf(r *request.Request) string {
+	if d == nil {
+		return ""
+	}
+	value, _ := r.Dimension(d.dim)
+	return value
+}
+
+// markOf returns the use that marks the value of u.
+func (d *distinctRule) markOf(u *use) use {
+	var room [128]byte
+	pair := binary.BigEndian.AppendUint64(room[:0], u.key.Hi)
+	pair = binary.BigEndian.AppendUint64(pair, u.key.Lo)
+	pair = append(pair, d.valueOf(u.call)...)
+	return use{p: d.marks.policy, v: d.marks, key: u.p.hasher.Sum(pair), n: 1}
+}
+
+// isMarked reports whether the decision for a mark shows that it has been set. When memory is full, new marks share a count, and
+// that says nothing about this value.
+func isMarked(mark *use, d limiter.Decision) bool {
+	if d.OK || d.Left > 0 {
+		return false
+	}
+	_, _, hasOwnCount := mark.v.limiter.Counts(mark.key)
+	return hasOwnCount || mark.v.inStore()
+}
+
+// isCounted reports whether the value of u is counted already, as far as this gateway or the store knows.
+func isCounted(s *Set, u, mark *use, now mono.Time) bool {
+	return u.v.Limit != 0 && isMarked(mark, s.peek(*mark, 1, now))
+}
+
+// values is the part of a bill that counts different values.
+type values struct {
+	list    []value
+	granted bool // The new values hold their units.
+}
+
+// value is the value of one use.
+type value struct {
+	at   int // This is the use's index in the bill.
+	mark use
+	open bool // The value may be new, so it needs a unit.
+}
+
+// add notes the use that is being added to a bill at that index.
+func (vs *values) add(u *use, at int) {
+	vs.list = append(vs.list, value{at: at, mark: u.p.distinct.markOf(u), open: u.needs() > 0})
+}
+
+func (vs *values) reset() {
+	clear(vs.list)
+	*vs = values{list: vs.list[:0]}
+}
+
+// take is Bill.takeSteps with no cost for the values that are counted.
+func (vs *values) take(b *Bill, now mono.Time) (refused int) {
+	deadline := now.Add(b.set.conf.Cluster.MaxWait)
+	if b.deadline != 0 {
+		deadline = b.deadline
+	}
+	for ; ; now = mono.Now() {
+		if at, d := vs.price(b, now); at >= 0 {
+			b.uses[at].v.limiter.Count(b.uses[at].key, false, now)
+			return b.refuseUnasked(at, d)
+		}
+		refused = b.takeSteps(now)
+		vs.granted = refused < 0
+		v := vs.find(refused)
+		if v == nil || !v.open || b.strict && b.remote.closed {
+			return refused
+		}
+
+		// Another request may have counted the same value meanwhile, or may be about to return its unit.
+		u := &b.uses[refused]
+		if isCounted(b.set, u, &v.mark, mono.Now()) {
+			continue
+		}
+		if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= deadline {
+			return refused
+		}
+		time.Sleep(askAgainEvery)
+		b.waited += askAgainEvery
+		b.delayedBy = u.p.Name
+	}
+}
+
+// price makes the values that are counted free. It returns the use of a new value that is sure to be refused, or -1. That spares
+// the other policies a key for each name that a client makes up.
+func (vs *values) price(b *Bill, now mono.Time) (refused int, d limiter.Decision) {
+	changed := false
+	defer func() {
+		if changed {
+			vs.planAgain(b)
+		}
+	}()
+	for i := range vs.list {
+		v := &vs.list[i]
+		u := &b.uses[v.at]
+		if !v.open {
+			continue
+		}
+
+		// The count is read before the mark, because a value is marked before its unit becomes final.
+		isFull := false
+		if !u.v.soft && !u.v.inStore() {
+			d = u.v.peek(u.key, 1, now)
+			isFull = !d.OK && d.Retry != limiter.Soon
+		}
+		if isCounted(b.set, u, &v.mark, now) {
+			v.open = false
+			u.n = 0
+			u.probes = false
+			changed = true
+		} else if isFull {
+			return v.at, d
+		}
+	}
+	return -1, d
+}
+
+// planAgain plans the bill's steps with their present costs. Nothing may be charged.
+func (vs *values) planAgain(b *Bill) {
+	b.local.Again()
+	b.local.Reset()
+	if b.strict {
+		b.remote.reset()
+	}
+	for i := range b.uses {
+		b.uses[i].planStep(b)
+	}
+}
+
+func (vs *values) find(at int) *value {
+	for i := range vs.list {
+		if vs.list[i].at == at {
+			return &vs.list[i]
+		}
+	}
+	return nil
+}
+
+// markAll marks the new values of an admitted request. Unless final is set, it leaves out those that wait for their response.
+func (vs *values) markAll(b *Bill, final bool) {
+	for i := range vs.list {
+		if v := &vs.list[i]; final || b.uses[v.at].p.settle == nil {
+			vs.conclude(b, v.at, b.uses[v.at].n > 0)
+		}
+	}
+}
+
+// conclude makes a new value's unit final and marks the value. It returns the unit if the value does not count after all, or if
+// another request has marked it first.
+func (vs *values) conclude(b *Bill, at int, counts bool) {
+	v, u := vs.find(at), &b.uses[at]
+	if !v.open || !vs.granted {
+		return
+	}
+	v.open = false
+	if !b.decisions()[at].OK { // The use is soft, and has no unit.
+		return
+	}
+	u.n = 0
+	if counts && v.setMark(b) {
+		u.n = 1
+	}
+	b.correctStep(at, u.n, mono.Now())
+
+	// Other requests with this value may pass from now on, so the unit must outlast a refund.
+	b.local.Keep(at)
+	if b.strict {
+		b.remote.keep(at)
+	}
+}
+
+// setMark marks the value. It is false if the value was marked before.
+func (v *value) setMark(b *Bill) (isNew bool) {
+	own := bills.Get().(*Bill)
+	defer bills.Put(own)
+	defer own.Reset()
+	own.set, own.deadline = b.set, b.deadline
+	own.uses = append(own.uses, v.mark)
+	own.add(&own.uses[0])
+	own.take(mono.Now())
+	own.Settle(mono.Now())
+	b.waited += own.waited
+	isUnknown := own.strict && own.remote.closed
+	return isUnknown || !isMarked(&v.mark, own.decisions()[0])
+}

@@ -1,0 +1,217 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/config"
+	"weir/gateway/internal/busiest"
+	"weir/gateway/request"
+	"weir/internal/mono"
+	"weir/internal/penalty"
+	"weir/limiter"
+	"weir/strict"
+)
+
+// This file applies penalties to requests. Package penalty keeps them.
+
+// maxPenaltyBytes bounds the penalties, so that they fit into one call between gateways.
+const maxPenaltyBytes = 64 << 20
+
+// penaltyBytes is how much of node.limiter_memory the penalties may take.
+func penaltyBytes(c *config.Config) int64 { return min(int64(c.Budgets().Limiter)/8, maxPenaltyBytes) }
+
+// penaltyRule is a policy's penalty. A nil rule penalizes no key.
+type penaltyRule struct {
+	penalty.Rule
+	table *penalty.Table
+}
+
+func compilePenalty(c *config.Policy, table *penalty.Table) *penaltyRule {
+	if c.Penalty == nil {
+		return nil
+	}
+	return &penaltyRule{table: table, Rule: penalty.Rule{
+		Names:  c.Names(),
+		Shadow: c.Mode == "shadow",
+		Scope:  c.Scope,
+		For:    c.Penalty.For,
+		Max:    c.Penalty.Longest(),
+	}}
+}
+
+func penaltyTime(now mono.Time) penalty.Time { return penalty.TimeOf(now.Wall()) }
+
+// refusal returns the decision for a key under a penalty. It is false if the key has none.
+func (pr *penaltyRule) refusal(k limiter.Key, now mono.Time) (limiter.Decision, bool) {
+	if pr == nil {
+		return limiter.Decision{}, false
+	}
+	at := penaltyTime(now)
+	record, isActive := pr.table.Active(&pr.Rule, penalty.Key(k), at)
+	if !isActive {
+		return limiter.Decision{}, false
+	}
+	wait := record.RetryAfter(at)
+	return limiter.Decision{Retry: wait, Reset: wait}, true
+}
+
+func (pr *penaltyRule) holds(k limiter.Key, now mono.Time) bool {
+	_, isActive := pr.refusal(k, now)
+	return isActive
+}
+
+func (pr *penaltyRule) lift(k limiter.Key, now mono.Time) {
+	if pr != nil {
+		pr.table.Lift(&pr.Rule, penalty.Key(k), penaltyTime(now))
+	}
+}
+
+// governs reports whether a record is one of this rule's.
+func (pr *penaltyRule) governs(r *penalty.Record) bool {
+	return pr != nil && r.Shadow == pr.Shadow && slices.Contains(pr.Names, r.Policy)
+}
+
+// penalized returns the decision for a use whose key is under a penalty. An exempt caller never is.
+func (u *use) penalized(now mono.Time) (limiter.Decision, bool) {
+	if u.v.exempt {
+		return limiter.Decision{}, false
+	}
+	return u.p.penalty.refusal(u.key, now)
+}
+
+// isOffense reports whether a decision shows that the key itself has exceeded its limit.
+func (u *use) isOffense(d *limiter.Decision) bool {
+	// The units may be reserved by requests that get a refund, or the request could never pass anyway.
+	if d.OK || u.v.exempt || d.Retry == limiter.Soon || d.Retry == limiter.Never {
+		return false
+	}
+
+	// When memory is full, a new key shares its bucket with others, and they may have emptied it.
+	_, _, hasOwnBucket := u.v.limiter.Counts(u.key)
+	return hasOwnBucket || u.v.inStore()
+}
+
+// penalties is the part of a bill that applies penalties.
+type penalties struct {
+	apply   bool // Some use has a penalty rule.
+	refused bool // A penalty has refused the request, or its refusal has begun one.
+}
+
+// find returns the first enforced use whose key is under a penalty, or -1.
+func (ps *penalties) find(uses []use, now mono.Time) (at int, d limiter.Decision) {
+	for i := range uses {
+		if u := &uses[i]; !u.v.soft {
+			if d, ps.refused = u.penalized(now); ps.refused {
+				return i, d
+			}
+		}
+	}
+	return -1, d
+}
+
+// impose penalizes the keys that have exceeded their limits, and gives their decisions the time to wait. refused is the bill's final
+// result. A policy that never refuses is over its limit for as long as its penalty lasts.
+func (ps *penalties) impose(b *Bill, r *request.Request, ds []limiter.Decision, refused int) {
+	if !ps.apply || ps.refused || b.strict && b.remote.closed {
+		return
+	}
+	now := mono.Now()
+	for i := range b.uses {
+		u := &b.uses[i]
+		isJudged := i == refused || u.v.soft && (refused < 0 || u.p.shadow)
+		if u.p.penalty == nil || !isJudged {
+			continue
+		}
+		if u.isOffense(&ds[i]) && !u.p.penalty.holds(u.key, now) {
+			offense := penalty.Offense{Key: penalty.Key(u.key), Name: offenderName(cmp.Or(u.call, r), u.p), Retry: max(0, ds[i].Retry)}
+			u.p.penalty.table.Impose(&u.p.penalty.Rule, offense, penaltyTime(now))
+		}
+		if d, isActive := u.penalized(now); isActive {
+			ds[i] = d
+			ps.refused = ps.refused || i == refused
+		}
+	}
+}
+
+// offenderName names r's key at p. The one key of a policy without dimensions is *.
+func offenderName(r *request.Request, p *policy) string {
+	name := appendValues(nil, r, p.dims)
+	return cmp.Or(strings.ToValidUTF8(string(name[:min(len(name), busiest.MaxNameBytes)]), "?"), "*")
+}
+
+// Penalty is a key that a policy refuses for a time, because the key has exceeded its limit.
+type Penalty struct {
+	Key     string    `json:"key" doc:"The key, with secret values hashed."`
+	Policy  string    `json:"policy" doc:"The policy's name."`
+	Mode    string    `json:"mode" doc:"The policy's mode. In shadow mode, the key is not refused."`
+	Gateway string    `json:"gateway,omitempty" doc:"The only gateway that refuses the key, if the policy's scope is local."`
+	Strikes int       `json:"strikes" doc:"The number of penalties that the key has had in a row, including this one."`
+	Since   time.Time `json:"since" doc:"When the penalty began."`
+	Until   time.Time `json:"until" doc:"When the penalty ends."`
+}
+
+// PenaltyOf describes a record. It is false if no active policy has such penalties.
+func (g *Registry) PenaltyOf(r *penalty.Record) (Penalty, bool) {
+	s := g.current.Load()
+	i := slices.IndexFunc(s.penalizing, func(p *policy) bool { return p.penalty.governs(r) })
+	if i < 0 {
+		return Penalty{}, false
+	}
+	p := s.penalizing[i]
+	view := Penalty{
+		Key:     shownName(s, p, r),
+		Policy:  p.Name,
+		Mode:    p.Mode,
+		Strikes: r.Strikes,
+		Since:   r.Since.Wall().UTC().Truncate(time.Millisecond),
+		Until:   r.Until.Wall().UTC().Truncate(time.Millisecond),
+	}
+	if r.Scope == "local" {
+		view.Gateway = s.conf.Node.Name
+	}
+	return view, true
+}
+
+// shownName returns a record's name, or its hash if one of p's dimensions has become secret since.
+func shownName(s *Set, p *policy, r *penalty.Record) string {
+	if s.showsSecret(p, r.Name) {
+		return fmt.Sprintf("#%016x", r.Key.Lo)
+	}
+	return r.Name
+}
+
+// appendPenalized appends the buckets of the keys that are penalized under that name.
+func appendPenalized(refs []KeyRef, s *Set, name string, now mono.Time) []KeyRef {
+	at := penaltyTime(now)
+	for _, p := range s.penalizing {
+		isNamed := func(r *penalty.Record) bool {
+			return r.IsActive(at) && p.penalty.governs(r) && shownName(s, p, r) == name
+		}
+		for _, r := range p.penalty.table.Select(isNamed) {
+			k := limiter.Key(r.Key)
+			for _, v := range p.variants {
+				refs = s.appendRef(refs, v, p.valuesOf(name, k), KeyRef{Hash: k, Name: name})
+			}
+		}
+	}
+	return refs
+}
+
+// PenaltyStore is where gateways share the penalties of strict policies. See [strict.Store.Exchange].
+type PenaltyStore interface {
+	Exchange(ctx context.Context, name string, write []strict.Record, cursor int64) ([]strict.Record, int64, error)
+}
+
+// PenaltyStore returns the store of strict policies, or nil if none of them has a penalty.
+func (g *Registry) PenaltyStore() PenaltyStore {
+	s := g.current.Load()
+	if s.store == nil || !slices.ContainsFunc(s.penalizing, func(p *policy) bool { return p.Scope == "strict" }) {
+		return nil
+	}
+	return s.store
+}

@@ -214,7 +214,7 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 	}
 	v := verdict.Verdict{Reason: verdict.Limited, Status: u.p.refusalStatus(retry), Limit: &u.v.text, Retry: retry}
 	if b.penalties.refused {
-		v.Limit = &u.v.banText
+		v.Limit = &u.v.penaltyText
 	}
 	return v
 }

@@ -341,8 +341,9 @@ func (v *variant) describe() {
 	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows()}
 	v.field = v.policyField()
 	if v.policy.Penalty != nil {
-		v.banText = v.text
-		v.banText.Allows += ", and this client is under a penalty for exceeding that"
+		v.penaltyText = v.text
+		v.penaltyText.IsPenalty = true
+		v.penaltyText.Allows += ", and this client is under a penalty for exceeding that"
 	}
 }
 

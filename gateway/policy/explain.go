@@ -99,7 +99,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			first = min(first, i)
 			l := &uses[first].v.text
 			if _, isActive := uses[first].penalized(r.Start); isActive {
-				l = &uses[first].v.banText
+				l = &uses[first].v.penaltyText
 			}
 			e.Verdict = verdict.Verdict{Reason: verdict.Limited, Limit: l, Detail: "policy " + l.Policy + " allows " + l.Allows, Retry: max(e.Verdict.Retry, d.Retry)}
 			e.Verdict.Status = uses[first].p.refusalStatus(e.Verdict.Retry)

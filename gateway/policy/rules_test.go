@@ -188,7 +188,7 @@ func TestResetWhen(t *testing.T) {
 			b, _ := as("bob").charge(g)
 			b.Failed(504, nil, 0)
 			b.Settle(mono.Now())
-			expect(t, "the gateway's own reply has reset the key", left(t, g, "p", as("bob")) >= 2, false)
+			expect(t, "the gateway's own reply has reset the key", left(t, g, "p", as("bob")) == 3, false)
 		})
 	}
 }

@@ -99,6 +99,8 @@ type Limit struct {
 	Policy string
 	Quoted string // Policy in quotes
 	Allows string // for example "5 per 10s"
+
+	IsPenalty bool // The client is under the policy's penalty.
 }
 
 // Gone is the verdict on a request whose client has left.
@@ -144,6 +146,9 @@ func (v Verdict) RetryAfter() int64 {
 			return 1
 		}
 		s := RoundUp(v.Retry, time.Second)
+		if v.Limit != nil && v.Limit.IsPenalty { // Each client's penalty ends at its own time.
+			return s
+		}
 		return max(1, s+rand.Int64N(min(s/10+1, maxSpread)+1))
 	case Unauthenticated:
 		if v.Status == 0 { // waiting won't fix a bad token

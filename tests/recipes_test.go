@@ -1,0 +1,212 @@
+package tests
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/tests/servers"
+)
+
+// recipe returns the configuration in a section of the manual's page of recipes.
+func recipe(t *testing.T, heading string) string {
+	_, section, _ := strings.Cut(readPage(t, "../docs/recipes.md"), "## "+heading+"\n")
+	_, block, found := strings.Cut(section, "```yaml\n")
+	if !found {
+		t.Fatalf("there is no recipe %q", heading)
+	}
+	block, _, _ = strings.Cut(block, "```")
+	return block
+}
+
+// site sends requests to its gateways in turn.
+type site struct {
+	t        *testing.T
+	gateways []*weir
+	sent     atomic.Int64
+}
+
+// startSite runs a recipe in front of a server.
+func startSite(t *testing.T, gateways int, recipe, server string) *site {
+	config := fmt.Sprintf("trusted_proxies: [127.0.0.1/32]\npools: [{name: api, endpoints: [{address: %q}]}]\n", server) + recipe
+	if !strings.Contains("\n"+recipe, "\nroutes:") {
+		config += "routes: [{name: api, pool: api}]\n"
+	}
+	return &site{t: t, gateways: startGateways(t, gateways, config)}
+}
+
+// onOneAndThree runs a test with a recipe in front of statusServer.
+func onOneAndThree(t *testing.T, heading string, test func(s *site)) {
+	t.Parallel()
+	for _, n := range []int{1, 3} {
+		t.Run(fmt.Sprint(n, " gateways"), func(t *testing.T) {
+			t.Parallel()
+			test(startSite(t, n, recipe(t, heading), statusServer(t)))
+		})
+	}
+}
+
+// send sends a request such as "POST /login username=ann" with header fields such as "X-Status: 404". It follows no redirect.
+func (s *site) send(request string, fields ...string) *http.Response {
+	parts := append(strings.SplitN(request, " ", 3), "")
+	w := s.gateways[int(s.sent.Add(1))%len(s.gateways)]
+	req, err := http.NewRequest(parts[0], w.url(parts[1]), strings.NewReader(parts[2]))
+	noError(s.t, err)
+	if strings.HasPrefix(parts[2], "{") {
+		req.Header.Set("Content-Type", "application/json")
+	} else if parts[2] != "" {
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	for _, field := range fields {
+		name, value, _ := strings.Cut(field, ": ")
+		req.Header.Set(name, value)
+	}
+	resp, err := keepAliveClient.Transport.RoundTrip(req)
+	if err != nil {
+		s.t.Error(err)
+		return &http.Response{}
+	}
+	defer resp.Body.Close()
+	_, _ = io.Copy(io.Discard, resp.Body)
+	return resp
+}
+
+// expect sends a request so many times, and has the server answer with a status. %d in the request is its number.
+func (s *site) expect(times int, request string, status, want int, fields ...string) (last http.Header) {
+	s.t.Helper()
+	for i := range times {
+		resp := s.send(strings.ReplaceAll(request, "%d", strconv.Itoa(i)), append(fields, fmt.Sprint("X-Status: ", status))...)
+		if resp.StatusCode != want {
+			wrongCount(s.t, "%s: request %d of %d got %d, want %d", request, i+1, times, resp.StatusCode, want)
+			break
+		}
+		last = resp.Header
+	}
+	return last
+}
+
+// expectPenalty waits until each gateway refuses a request for about that long.
+func (s *site) expectPenalty(request string, length time.Duration, fields ...string) {
+	s.t.Helper()
+	for _, w := range s.gateways {
+		eventually(s.t, 10*time.Second, "the gateway knows the penalty", func() bool { return w.metric("weir_limiter_penalties{") == 1 })
+	}
+	for range s.gateways {
+		retry, _ := strconv.Atoi(s.expect(1, request, 200, 429, fields...).Get("Retry-After"))
+		if off := (time.Duration(retry)*time.Second - length).Abs(); off > 2*time.Minute {
+			wrongCount(s.t, "%s: Retry-After is %d, want about %v", request, retry, length)
+		}
+	}
+}
+
+const elsewhere = "X-Forwarded-For: 203.0.113.9"
+
+func TestRecipeLogin(t *testing.T) {
+	onOneAndThree(t, "Login", func(s *site) {
+		s.expect(4, "POST /login username=ann", 200, 200)
+		s.expect(1, "POST /login username=ann", 302, 302)
+		s.expect(3, "POST /login username=Ann+", 200, 200)
+		s.expect(2, `POST /login {"username": "ANN"}`, 401, 401)
+		s.expect(1, "POST /login username=ann", 302, 429)
+		s.expectPenalty("POST /login username=ann", time.Hour)
+		s.expect(1, "POST /login username=ann", 302, 302, elsewhere)
+		s.expect(1, "GET /login", 200, 200)
+
+		s.expect(9, "POST /login username=user%d", 302, 302)
+		s.expect(1, "POST /login username=eleventh", 302, 429)
+		s.expect(9, "POST /login username=user%d", 302, 302)
+	})
+}
+
+func TestRecipeSignUp(t *testing.T) {
+	onOneAndThree(t, "Sign-up", func(s *site) {
+		s.expect(10, "POST /users name=taken", 422, 422)
+		s.expect(3, "POST /users name=user%d", 201, 201)
+		s.expect(1, "POST /users name=fourth", 201, 429)
+		s.expect(1, "POST /users name=fourth", 201, 201, elsewhere)
+	})
+}
+
+func TestRecipeScraping(t *testing.T) {
+	onOneAndThree(t, "Scraping", func(s *site) {
+		s.expect(200, "GET /products/%d", 200, 200)
+		s.expect(200, "GET /products/%d?again", 200, 200)
+		s.expect(1, "GET /products/new", 200, 429)
+		s.expectPenalty("GET /products/1", time.Hour)
+		s.expect(1, "GET /about", 200, 200)
+		s.expect(1, "GET /products/new", 200, 200, elsewhere)
+	})
+}
+
+func TestRecipeScanners(t *testing.T) {
+	onOneAndThree(t, "404 scanners", func(s *site) {
+		var browser sync.WaitGroup
+		for i := range 60 {
+			browser.Go(func() { s.expect(1, fmt.Sprint("GET /images/", i), 200, 200) })
+		}
+		browser.Wait()
+		s.expect(50, "GET /favicon.ico", 404, 404)
+		s.expect(19, "GET /wp-admin/%d", 404, 404)
+		s.expect(1, "GET /.env", 404, 429)
+		s.expectPenalty("GET /", 10*time.Minute)
+		s.expect(1, "GET /", 200, 200, elsewhere)
+	})
+}
+
+func TestRecipePoints(t *testing.T) {
+	onOneAndThree(t, "Points, as at GitHub", func(s *site) {
+		const key = "X-Api-Key: one"
+		s.expect(179, "POST /issues {}", 201, 201, key)
+		header := s.expect(5, "GET /issues", 200, 200, key)
+		reset, _ := strconv.ParseInt(header.Get("X-RateLimit-Reset"), 10, 64)
+		if left := time.Until(time.Unix(reset, 0)); header.Get("X-RateLimit-Limit") != "900" || left < 0 || left > 2*time.Minute {
+			s.t.Errorf("the last response has the header %v", header)
+		}
+		s.expect(1, "GET /issues", 200, 429, key)
+		s.expect(1, "POST /issues {}", 201, 201, "X-Api-Key: two")
+	})
+}
+
+func TestDjangoLoginBehindThreeGateways(t *testing.T) {
+	t.Parallel()
+	django := servers.StartDjango(t, "ann", "bob")
+	s := startSite(t, 3, strings.Replace(recipe(t, "Login"), "path: /login", "path: /admin/login/", 1), django.Addr)
+	token := ""
+	for _, cookie := range s.send("GET /admin/login/").Cookies() {
+		if cookie.Name == "csrftoken" {
+			token = cookie.Value
+		}
+	}
+	login := func(name, password string) int {
+		form := url.Values{"csrfmiddlewaretoken": {token}, "username": {name}, "password": {password}, "next": {"/admin/"}}
+		return s.send("POST /admin/login/ "+form.Encode(), "Cookie: csrftoken="+token).StatusCode
+	}
+
+	// Django reads all of these names as ann.
+	names := []string{"ann", " ann", "ann\t", "ａｎｎ"}
+	var guesses sync.WaitGroup
+	for i := range 200 {
+		guesses.Go(func() {
+			if status := login(names[i%len(names)], fmt.Sprint("guess", i)); status != 200 && status != 429 {
+				t.Errorf("a guess got %d", status)
+			}
+		})
+	}
+	guesses.Wait()
+	if status := login("ann", servers.DjangoPassword); status != 429 {
+		wrongCount(t, "the right password of the locked account got %d", status)
+	}
+	if status := login("bob", servers.DjangoPassword); status != 302 {
+		wrongCount(t, "another user at the same address got %d", status)
+	}
+	if failed := django.Logins(200); failed != 5 {
+		wrongCount(t, "Django has checked %d guesses, want 5", failed)
+	}
+}

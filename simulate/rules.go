@@ -58,7 +58,7 @@ func (rs *rules) isPenalized(s *policy.Step, now mono.Time) bool {
 // penalize follows a step's refusal.
 func (rs *rules) penalize(s *policy.Step, d limiter.Decision, now mono.Time) {
 	if rule := rs.byLimit[s.Limit].penalty; rule != nil && d.Retry != limiter.Soon && d.Retry != limiter.Never {
-		rs.penalties.Impose(rule, penalty.Offense{Key: penalty.Key(s.Key)}, penaltyTime(now))
+		rs.penalties.Impose(rule, penalty.Offense{Key: penalty.Key(s.Key), Retry: max(0, d.Retry)}, penaltyTime(now))
 	}
 }
 

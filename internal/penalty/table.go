@@ -53,13 +53,15 @@ func (t *Table) latestLocked(rule *Rule, k Key, now Time) (latest Record) {
 	return latest
 }
 
-// Impose gives a key its next penalty, unless it has an active one, and returns the active one. It is false if there is no room.
-func (t *Table) Impose(rule *Rule, o Offense, now Time) (Record, bool) {
+// Impose gives a key its next penalty, and reports whether it has done so. That needs room, and the last penalty must have ended.
+func (t *Table) Impose(rule *Rule, o Offense, now Time) (imposed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last := t.latestLocked(rule, o.Key, now)
-	if last.IsActive(now) {
-		return last, true
+
+	// Until the limit has admitted the key again, a refusal is for the same excess, and no repeat.
+	if last.Strikes > 0 && last.RetryAfter(now) > 0 {
+		return false
 	}
 	r := Record{
 		ID:      ID{Policy: rule.Names[0], Shadow: rule.Shadow, Key: o.Key},
@@ -72,7 +74,7 @@ func (t *Table) Impose(rule *Rule, o Offense, now Time) (Record, bool) {
 	}
 	r.Until = now.Add(rule.length(r.Strikes))
 	r.Forget = r.Until.Add(rule.Max)
-	return r, t.changeLocked(r, now)
+	return t.changeLocked(r, now)
 }
 
 // Lift ends a key's penalty and forgets its repeats. It reports whether the penalty was active.

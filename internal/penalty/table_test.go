@@ -61,6 +61,9 @@ func TestRetryWaitsForTheLimitButThePenaltyDoesNot(t *testing.T) {
 	if during, after := wait(table, start.Add(time.Minute)), wait(table, start.Add(time.Hour)); during != 179*time.Minute || after != 0 {
 		t.Errorf("the key waits %v during the penalty and %v after it, want 2h59m and 0", during, after)
 	}
+	if table.Impose(logins, ann, start.Add(2*time.Hour)) || !table.Impose(logins, ann, start.Add(3*time.Hour)) {
+		t.Error("a refusal should be a repeat only once the limit has admitted the key again")
+	}
 }
 
 func TestShadowAndRenamedPolicies(t *testing.T) {
@@ -76,7 +79,8 @@ func TestShadowAndRenamedPolicies(t *testing.T) {
 	if _, isActive := table.Active(&renamed, ann.Key, start); !isActive {
 		t.Error("a rename has lifted the penalty")
 	}
-	if r, _ := table.Impose(&renamed, ann, start.Add(time.Hour)); r.Strikes != 2 {
+	table.Impose(&renamed, ann, start.Add(time.Hour))
+	if r, _ := table.Active(&renamed, ann.Key, start.Add(time.Hour)); r.Strikes != 2 {
 		t.Errorf("after a rename, the repeat has %d strikes", r.Strikes)
 	}
 }
@@ -92,7 +96,8 @@ func TestLiftOutlastsAnOldDisk(t *testing.T) {
 	if got := wait(table, start); got != 0 {
 		t.Errorf("the old disk has brought back a penalty of %v", got)
 	}
-	if r, _ := table.Impose(logins, ann, start); r.Strikes != 1 {
+	table.Impose(logins, ann, start)
+	if r, _ := table.Active(logins, ann.Key, start); r.Strikes != 1 {
 		t.Errorf("after a lift, the next penalty has %d strikes", r.Strikes)
 	}
 }
@@ -134,7 +139,7 @@ func TestFloodLiftsNoPenalty(t *testing.T) {
 	brief := &Rule{Names: []string{"flood"}, For: time.Minute, Max: time.Hour}
 	flood := func(first uint64, now Time) (imposed int) {
 		for i := range uint64(10_000) {
-			if _, ok := table.Impose(brief, Offense{Key: Key{Hi: first + i}, Name: fmt.Sprint("name", i)}, now); ok {
+			if table.Impose(brief, Offense{Key: Key{Hi: first + i}, Name: fmt.Sprint("name", i)}, now) {
 				imposed++
 			}
 		}

@@ -8,7 +8,7 @@
 # "# text" is a comment. "#key" is a key that this example doesn't use: remove the # to enable it.
 # A running gateway reloads this file when you save it. If it is invalid, the gateway logs the error and changes nothing.
 #
-# Write durations as 250ms, 5s, 1m or 24h, sizes as 512, 16KiB or 10MiB, and percentages as 20%.
+# Write durations as 250ms, 5s, 1m, 24h or 7d, sizes as 512, 16KiB or 10MiB, and percentages as 20%.
 # ${NAME} and ${NAME:-default} expand environment variables, whose names use uppercase letters, digits and underscores.
 # Quote them inside [ ] and { }, and use $${ for a literal ${. A lowercase ${name} is a dimension, which works in header
 # values and redirects. Anchors (&a), aliases (*a) and merge keys (<<: *a) are supported. A key with no value uses its

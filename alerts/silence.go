@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"weir/internal/credential"
+	"weir/internal/duration"
 	"weir/internal/event"
 )
 
@@ -63,12 +63,12 @@ func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 	if (r.For == "") == r.Until.IsZero() {
 		return s, errors.New(`a silence needs an expiry: set either "for" (such as 2h) or "until", but not both`)
 	}
-	if days, err := strconv.ParseUint(strings.TrimSuffix(r.For, "d"), 10, 16); err == nil && strings.HasSuffix(r.For, "d") {
-		r.Until = now.Add(time.Duration(days) * 24 * time.Hour)
-	} else if d, err := time.ParseDuration(r.For); err == nil {
-		r.Until = now.Add(d)
-	} else if r.For != "" {
-		return s, fmt.Errorf("for: %.60q is not a duration: use a value such as 30m, 2h or 7d", r.For)
+	if r.For != "" {
+		length, err := duration.Parse(r.For)
+		if err != nil {
+			return s, fmt.Errorf("for: %w", err)
+		}
+		r.Until = now.Add(length)
 	}
 	if left := r.Until.Sub(now); left <= 0 || left > maxSilence {
 		return s, errors.New("a silence must expire in the future, at most one year from now")

@@ -136,7 +136,7 @@ func planEventCommand() *cobra.Command {
 	gw.addNote(c)
 	c.Flags().Func("from", "local start `time` of the event, such as 2026-12-24 or '2026-12-24 18:00' (default now)", setLocalTime(&event.From))
 	c.Flags().Func("until", "local end `time` of the event", setLocalTime(&event.Until))
-	c.Flags().DurationVar(&length, "for", 0, "duration of the event")
+	c.Flags().Var(durationFlag(&length, 0), "for", "duration of the event")
 	c.Flags().StringVar(&event.Tenant, "tenant", "", "apply the planned event only to this tenant")
 	c.Flags().StringVar(&event.Route, "route", "", "apply the planned event only to this route")
 	c.Flags().StringSliceVar(&event.Metrics, "metric", nil, "apply the planned event only to these metrics: requests, refusals, errors or latency")

@@ -28,8 +28,7 @@ func withCSV(c *cobra.Command) *cobra.Command {
 	c.Flags().StringVar(&f.file, "csv", "", "analyze a CSV `FILE` of timestamps and values, and print one JSON line per value (- for standard input)")
 	c.Flags().StringVar(&f.Column, "column", "", "with --csv: the name or number of the value column, if there are several")
 	c.Flags().StringVar(&f.Dates, "dates", "", "with --csv: dmy or mdy, for dates such as 01/02/2026")
-	c.Flags().DurationVar(&f.warmUp, "warm-up", 48*time.Hour, "with --csv: hide alarms for this long after the first timestamp in the file")
-	c.Flag("warm-up").DefValue = "48h"
+	c.Flags().Var(durationFlag(&f.warmUp, 48*time.Hour), "warm-up", "with --csv: hide alarms for this long after the first timestamp in the file")
 	c.Example += "\n  weir anomalies --csv requests.csv"
 	askGateway := c.RunE
 	c.RunE = func(cmd *cobra.Command, args []string) error {

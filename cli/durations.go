@@ -3,6 +3,7 @@ package cli
 import (
 	"time"
 
+	"weir/internal/duration"
 	"weir/internal/printable"
 )
 
@@ -19,3 +20,28 @@ func readableDuration(text string) string {
 	}
 	return printable.Duration(d)
 }
+
+// durationValue is the value of a flag. Unlike pflag's own durations, it accepts days.
+type durationValue time.Duration
+
+// durationFlag gives d its default, and returns it as a flag's value.
+func durationFlag(d *time.Duration, byDefault time.Duration) *durationValue {
+	*d = byDefault
+	return (*durationValue)(d)
+}
+
+func (d *durationValue) Set(text string) error {
+	parsed, err := duration.Parse(text)
+	*d = durationValue(parsed)
+	return err
+}
+
+// String returns "0" for zero, which pflag omits from the help.
+func (d *durationValue) String() string {
+	if *d == 0 {
+		return "0"
+	}
+	return printable.ExactDuration(time.Duration(*d))
+}
+
+func (d *durationValue) Type() string { return "duration" }

@@ -40,8 +40,8 @@ The exit code is 1 if a URL never responded.`,
 	}
 	flags, o := c.Flags(), &f.options
 	flags.StringVarP(&f.rate, "rate", "r", strconv.Itoa(loadgen.DefaultRate), "total requests per second across all URLs, or max")
-	flags.DurationVarP(&o.Duration, "duration", "d", loadgen.DefaultDuration, "how long to send requests")
-	flags.DurationVar(&o.Timeout, "timeout", loadgen.DefaultTimeout, "timeout for each request")
+	flags.VarP(durationFlag(&o.Duration, loadgen.DefaultDuration), "duration", "d", "how long to send requests")
+	flags.Var(durationFlag(&o.Timeout, loadgen.DefaultTimeout), "timeout", "timeout for each request")
 	flags.IntVarP(&o.Connections, "connections", "c", loadgen.DefaultConnections, "maximum number of connections per URL")
 	flags.StringVarP(&o.Method, "method", "X", "", "request method (default GET, or POST with --body)")
 	flags.StringArrayVarP(&f.headers, "header", "H", nil, "request header as 'Name: value'; repeatable")

@@ -72,7 +72,7 @@ func TestAdviceCanBePasted(t *testing.T) {
 	f("trusted_proxies: [@]", "10.0.0.1", "'::1'", "10.0.0.1/8", "'::1/64'", "all")
 	f("trusted_proxies: @", "10.0.0.0/8", "'::1/128'")
 	f("policies: [{name: a, limit: @}]", "5/s", "10r/s", "5/min", "5/minute", "5/10s", "5/15m", "5/hour", "5/day", "5/month", "5/", "0/s", "1_000")
-	f("policies: [{name: a, limit: 5, window: @}]", "60", "daily", "1 hour", "1w", "monthly", "minute", "7d", "dya")
+	f("policies: [{name: a, limit: 5, window: @}]", "60", "daily", "1 hour", "1w", "monthly", "minute", "7 days", "dya")
 	f("dimensions: [{name: @, from: host}]", "API-Key")
 	f("dimensions: [{name: a, from: @}]", "clientip", "heder:a", "heder", "hots:a", "host:a", "'client_ip:99'", "header")
 	f("routes: [{name: a, respond: {}, match: {hosts: @}}]", "a.test", "'*.a.test'")

@@ -95,7 +95,7 @@ func reference() string {
 This page lists every configuration key. ` + "`config.example.yaml`" + ` shows them in a working configuration.
 ` + "`weir schema`" + ` prints a JSON Schema for editors, and ` + "`weir validate -c FILE`" + ` reports every error with its line and column.
 
-Write durations as ` + "`250ms`, `5s`, `1m`, `24h`" + `; sizes as ` + "`512`, `16KiB`, `10MiB`" + `; percentages as ` + "`20%`" + `; and numbers from 0 to 1 as ` + "`0.8`" + ` or ` + "`80%`" + `. ` + "`${NAME}`" + ` and
+Write durations as ` + "`250ms`, `5s`, `1m`, `24h`, `7d`" + `; sizes as ` + "`512`, `16KiB`, `10MiB`" + `; percentages as ` + "`20%`" + `; and numbers from 0 to 1 as ` + "`0.8`" + ` or ` + "`80%`" + `. ` + "`${NAME}`" + ` and
 ` + "`${NAME:-default}`" + ` are environment variables if the name is uppercase; ` + "`$${`" + ` is a literal ` + "`${`" + `. Secrets may be
 ` + "`file:/path`" + `. weir looks for input files in the working directory, then next to the configuration file ([files.md](files.md)). A key marked *later* is reserved, and accepts only its
 default. Flags and environment variables override individual values ([files.md](files.md#where-settings-come-from)).

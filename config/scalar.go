@@ -10,10 +10,11 @@ import (
 	"strings"
 	"time"
 
+	"weir/internal/duration"
 	"weir/internal/printable"
 )
 
-// Duration is a span of time, written 250ms, 5s, 1m or 24h.
+// Duration is a span of time, written 250ms, 5s, 1m, 24h or 7d.
 type Duration = time.Duration
 
 // Size is a number of bytes, written 512, 16KiB, 10MiB or 1GiB.
@@ -134,21 +135,17 @@ func isNumber(s string) bool {
 	return err == nil && strings.Trim(s, "0123456789.-+") == ""
 }
 
-// parseDuration reads 250ms, 1m30s, 24h or 0.
+// parseDuration reads 250ms, 1m30s, 24h, 7d or 0.
 func parseDuration(text string) (time.Duration, string) {
-	d, err := time.ParseDuration(text)
+	d, err := duration.Parse(text)
 	if err == nil {
 		if d < 0 {
 			return 0, fmt.Sprintf("%s is negative: use a duration such as 5s", quote(text))
 		}
 		return d, ""
 	}
-	switch {
-	case isNumber(text):
+	if isNumber(text) {
 		return 0, fmt.Sprintf("%s has no unit: use %ss (or %sms, %sm, %sh)", quote(text), text, text, text, text)
-	case strings.HasSuffix(text, "d") && isDigits(text[:len(text)-1]) && len(text) < 6:
-		days, _ := strconv.Atoi(text[:len(text)-1])
-		return 0, fmt.Sprintf("%s is not a valid duration (days are not supported): use %dh", quote(text), 24*days)
 	}
 	if meant := meantDuration(text); meant > 0 {
 		return 0, fmt.Sprintf("%s is not a valid duration: use %s", quote(text), printable.ExactDuration(meant))

@@ -90,7 +90,7 @@ func defaultOf(f *field) any {
 
 const percentPattern = `^(100(\.0*)?|[0-9]{1,2}(\.[0-9]+)?)%$`
 
-const durationPattern = `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$`
+const durationPattern = `^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h|d))+$`
 
 // valueSchema returns the schema of a value of type t in field f.
 func valueSchema(f *field, t reflect.Type, defs schema) schema {

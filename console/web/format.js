@@ -86,13 +86,13 @@ export const dayAfter = (date, days) => new Date(Date.parse(date) + days * 86400
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1).replace(/\.?$/, '.');
 
 /** @type {Record<string, number>} */
-const SECONDS = { ms: 0.001, s: 1, m: 60, h: 3600 };
+const SECONDS = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86400 };
 /** @type {Record<number, string>} */
 const WINDOWS = { 1: '/s', 60: '/min', 3600: '/h' };
 
 /** Reads a window such as 1m30s. */
 export const seconds = (window = '') =>
-  [...window.matchAll(/([\d.]+)(ms|s|m|h)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
+  [...window.matchAll(/([\d.]+)(ms|s|m|h|d)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
 /**
  * Writes an amount in a limit's unit: 100/s, 4 concurrent, 50M per month.

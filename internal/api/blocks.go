@@ -2,13 +2,11 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"net/http"
-	"strconv"
-	"strings"
 	"time"
 
 	"weir/internal/blocklist"
+	"weir/internal/duration"
 )
 
 // The endpoints of blocks. A value may be secret, so it is never a part of a URL.
@@ -66,14 +64,9 @@ func (n *NewBlock) validate(c *Call) error {
 		if !b.Until.IsZero() {
 			return BadRequest(`specify either "for" or "until", not both`)
 		}
-		length, err := time.ParseDuration(b.For)
-		if digits, ok := strings.CutSuffix(b.For, "d"); ok {
-			var days uint64
-			days, err = strconv.ParseUint(digits, 10, 16)
-			length = time.Duration(days) * 24 * time.Hour
-		}
+		length, err := duration.Parse(b.For)
 		if err != nil {
-			return BadRequest(fmt.Sprintf("for: %.60q is not a duration: use a value such as 30m, 2h or 7d", b.For))
+			return BadRequest("for: " + err.Error())
 		}
 		b.Until = now.Add(length)
 	}

@@ -49,6 +49,7 @@ var floors = map[string][]string{
 	"internal/rpc":               {},
 	"internal/statefile":         {},
 	"internal/backoff":           {},
+	"internal/duration":          {},
 	"internal/filewatch":         {"github.com/fsnotify/fsnotify"},
 	"internal/pemfile":           {"internal/filewatch"},
 	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},

@@ -8,7 +8,7 @@ policies:
   - {name: f, limit: 1, algorithm: quota, window: days}
   - {name: g, limit: 1, algorithm: quota, window: mnth}
   - {name: h, limit: 1, window: 60}
-  - {name: i, limit: 1, window: 1d}
+  - {name: i, limit: 1, window: 1 day}
   - {name: j, limit: 1, window: 100us}
   - {name: k, limit: 1, window: 10000h}
   - {name: month, limit: 100, algorithm: quota, window: month}

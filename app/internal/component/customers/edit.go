@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
+	"weir/internal/duration"
 )
 
 // revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.
@@ -232,13 +232,9 @@ func (a *allowances) parseEnd(text string, now time.Time) (time.Time, error) {
 	return end.UTC(), nil
 }
 
-// parseSpan reads a duration such as 90m, or a number of days such as 30d.
+// parseSpan reads a duration such as 90m or 30d, in any letter case.
 func parseSpan(text string) (time.Duration, bool) {
-	if number, ok := strings.CutSuffix(strings.ToLower(text), "d"); ok {
-		days, err := strconv.ParseUint(number, 10, 16)
-		return time.Duration(days) * 24 * time.Hour, err == nil
-	}
-	d, err := time.ParseDuration(strings.ToLower(text))
+	d, err := duration.Parse(strings.ToLower(text))
 	return d, err == nil
 }
 

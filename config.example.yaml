@@ -787,6 +787,7 @@ alerts:                         # weir alerts lists alerts even if no receiver i
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # sends RateLimit and RateLimit-Policy as defined in draft-ietf-httpapi-ratelimit-headers-10; or off
   legacy: false                 # also sends X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset
+  legacy_reset: seconds         # format of X-RateLimit-Reset: the seconds until the reset; or unix, for its Unix time
   reason: true                  # sends the Weir-Reason header when a request is rejected
 
 shutdown_delay: auto            # how long to keep serving after SIGTERM while reporting not ready; auto is 5s in a Kubernetes pod and 0s elsewhere

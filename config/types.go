@@ -186,6 +186,8 @@ type Headers struct {
 	RateLimit string `yaml:"ratelimit" default:"draft10" enum:"draft10,off" doc:"sends the RateLimit and RateLimit-Policy headers defined in draft-ietf-httpapi-ratelimit-headers-10"`
 	Legacy    bool   `yaml:"legacy" doc:"also sends X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset"`
 	Reason    bool   `yaml:"reason" default:"true" doc:"sends the Weir-Reason header when a request is rejected"`
+
+	LegacyReset string `yaml:"legacy_reset" default:"seconds" enum:"seconds,unix" sparse:"view" doc:"format of X-RateLimit-Reset: the seconds until the reset, or its Unix time as at GitHub"`
 }
 
 // Telemetry configures logs and traces.

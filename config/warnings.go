@@ -33,6 +33,9 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	if c.Redis.CA != "" && !c.Redis.TLS {
 		warn("redis.ca", "the certificates are not used, and the connection is in plaintext; add `tls: true`")
 	}
+	if c.Headers.LegacyReset == "unix" && !c.Headers.Legacy {
+		warn("headers.legacy_reset", "X-RateLimit-Reset is not sent, so this setting has no effect; add `legacy: true`")
+	}
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
 	c.warnOfUncoveredHosts(warn)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"weir/gateway/internal/cost"
+	"weir/gateway/internal/limitfields"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -67,6 +68,7 @@ type charged struct {
 	req           *request.Request
 	arrived       mono.Time // if some use is taped
 	deadline      mono.Time // of a wait for the other gateways; 0: cluster.max_wait
+	decided       mono.Time // when the limits were last asked
 	waited        time.Duration
 	delayedBy     string
 	gone          bool // the client left while it waited
@@ -235,6 +237,7 @@ func (b *Bill) add(u *use) {
 
 // take spends all steps or none, and returns the one that refused, or -1. It may be repeated after a refusal.
 func (b *Bill) take(now mono.Time) int {
+	b.decided = now
 	b.local.Again()
 	refused := b.takeFrom(&b.local, now)
 	if b.strict {
@@ -439,7 +442,8 @@ func (b *Bill) Reset() {
 }
 
 // AddFields adds the configured limit fields to a response: RateLimit-Policy and RateLimit (draft-ietf-httpapi-ratelimit-headers-10),
-// and the older X-RateLimit fields. Only enforced policies are shown, the tightest first.
+// and the older X-RateLimit fields. Only enforced policies are shown, the tightest first. The fields that h has
+// already are merged with them.
 func (b *Bill) AddFields(h *http1.Head) { b.addFields(h, b.decisions()) }
 
 func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
@@ -478,39 +482,80 @@ func (b *Bill) addFields(h *http1.Head, ds []limiter.Decision) {
 			buf = append(buf, ", "...)
 		}
 		h.End(buf[:len(buf)-len(", ")])
+		limitfields.MergeLists(h, b.uses[tight].requestsLeft(&ds[tight]))
 	}
-	if b.set.conf.Headers.Legacy {
-		h.AddInt("X-RateLimit-Limit", b.uses[tight].v.Limit)
-		h.AddInt("X-RateLimit-Remaining", ds[tight].Left)
-		if b.uses[tight].p.Window.Renews() {
-			h.AddInt("X-RateLimit-Reset", max(0, resetSeconds(&ds[tight])))
+	if conf := &b.set.conf.Headers; conf.Legacy {
+		u, d := &b.uses[tight], &ds[tight]
+		legacy := limitfields.Legacy{Limit: u.v.Limit, Remaining: d.Left, Requests: u.requestsLeft(d), Renews: u.p.Window.Renews(),
+			Reset: max(0, resetAfter(d)), Unix: conf.LegacyReset == "unix"}
+		if legacy.Unix {
+			legacy.Decided = time.Now().Add(b.decided.Sub(mono.Now()))
 		}
+		legacy.AddTo(h)
 	}
 }
 
-// tightest returns the enforced policy with the smallest share of its bucket left, preferring those that refuse; -1 if there is none.
+// tightest returns the enforced policy that has refused the request, or else the first that would refuse more requests like it.
+// It returns -1 if there is none.
 func (b *Bill) tightest(ds []limiter.Decision) int {
 	t := -1
 	for i := range ds {
 		switch d, u := &ds[i], &b.uses[i]; {
 		case u.v.soft || d.Left == notAsked:
-		case t < 0, !d.OK && ds[t].OK,
-			d.OK == ds[t].OK && float64(d.Left)*float64(b.uses[t].v.Burst) < float64(ds[t].Left)*float64(u.v.Burst):
+		case !d.OK:
+			return i
+		case t < 0 || u.isTighter(d, &b.uses[t], &ds[t]):
 			t = i
 		}
 	}
 	return t
 }
 
-// resetSeconds returns when a refused request would pass, or else when the bucket is full again; -1 if that is unknown or never.
-func resetSeconds(d *limiter.Decision) int64 {
+// isTighter reports whether u, with the decision d, runs out before other does.
+func (u *use) isTighter(d *limiter.Decision, other *use, its *limiter.Decision) bool {
+	left, otherLeft := u.requestsLeft(d), other.requestsLeft(its)
+	switch {
+	case left != otherLeft:
+		return left < otherLeft
+	case u.p.seats != other.p.seats:
+		return other.p.seats
+	case left == math.MaxInt64: // Neither is spent, as in a check that only looks.
+		return d.Left < its.Left
+	}
+	return d.Reset > its.Reset // The client would have to wait longer.
+}
+
+// requestsLeft returns how many more requests of u's cost would pass, one after the other. Those never use up a concurrency limit.
+func (u *use) requestsLeft(d *limiter.Decision) int64 {
+	switch n := u.needs(); {
+	case !d.OK:
+		return 0
+	case n == 0 || u.p.seats:
+		return math.MaxInt64
+	case n > 1:
+		return d.Left / n
+	}
+	return d.Left
+}
+
+// resetAfter returns when a refused request would pass, or else when the bucket is full again; -1 if that is unknown or never.
+func resetAfter(d *limiter.Decision) time.Duration {
 	switch {
 	case !d.OK && d.Retry == limiter.Unknown, d.Reset == limiter.Unknown, d.Reset == limiter.Never:
 		return -1
 	case !d.OK && d.Retry != limiter.Never:
-		return verdict.RoundUp(d.Retry, time.Second)
+		return d.Retry
 	}
-	return verdict.RoundUp(d.Reset, time.Second)
+	return d.Reset
+}
+
+// resetSeconds is resetAfter in seconds.
+func resetSeconds(d *limiter.Decision) int64 {
+	after := resetAfter(d)
+	if after == -1 {
+		return -1
+	}
+	return verdict.RoundUp(after, time.Second)
 }
 
 // AddTags adds Weir-Limited to a request that is over limits with action: tag.

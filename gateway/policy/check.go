@@ -254,6 +254,7 @@ func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses [
 // takeWithoutSeats spends the cost of each use, or nothing. It only looks at seats: if none is free, nothing is spent.
 func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Decision, refused int) {
 	ds, refused = make([]limiter.Decision, len(b.uses)), -1
+	b.decided = now
 	for i := range b.uses {
 		u := &b.uses[i]
 		if u.p.seats {

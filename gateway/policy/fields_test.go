@@ -62,7 +62,7 @@ func TestRateLimitFields(t *testing.T) {
 	f([]int64{3}, []limiter.Rate{per(10, 10, time.Minute)}, `"p0";q=10;w=60`, `"p0";r=6;t=24`)
 	f([]int64{10}, []limiter.Rate{per(10, 10, time.Minute)}, `"p0";q=10;w=60`, `"p0";r=0;t=6`) // refused: when one more is there
 	f([]int64{0}, []limiter.Rate{per(1, 5, 1500*time.Millisecond)}, `"p0";q=1;w=2`, `"p0";r=4;t=2`)
-	// The tightest first: the least share left; the others in their order.
+	// The tightest first: the fewest requests left; the others in their order.
 	f([]int64{0, 8, 0}, []limiter.Rate{per(10, 10, time.Second), per(10, 10, time.Second), per(10, 10, time.Second)},
 		`"p1";q=10;w=1, "p0";q=10;w=1, "p2";q=10;w=1`, `"p1";r=1;t=1, "p0";r=9;t=1, "p2";r=9;t=1`)
 	f([]int64{0, 0}, []limiter.Rate{per(1000, 1000, time.Second), per(10, 10, time.Second)},
@@ -88,6 +88,32 @@ func TestLegacyRateLimitFields(t *testing.T) {
 	}
 }
 
+func TestLegacyFieldsShowTheLimitThatRefusesFirst(t *testing.T) {
+	f := func(wantLimit, wantRemaining string, policies ...string) {
+		t.Helper()
+		yaml := oneRoute + "headers: {legacy: true}\npolicies:\n"
+		for i, p := range policies {
+			yaml += fmt.Sprintf("  - {name: p%d, %s}\n", i, p)
+		}
+		b, _ := plain.charge(newRegistry(t, yaml))
+		lines := added(b.AddFields)
+		limit, _ := headerOf(lines, "X-RateLimit-Limit")
+		remaining, _ := headerOf(lines, "X-RateLimit-Remaining")
+		if limit != wantLimit || remaining != wantRemaining {
+			t.Errorf("%q: %s of %s are left, want %s of %s", policies, remaining, limit, wantRemaining, wantLimit)
+		}
+	}
+	const five = "limit: 5, window: 1d"
+	f("5", "4", "limit: 1000, window: 7d, cost: 10", five)
+	f("1000", "700", five, "limit: 1000, window: 7d, cost: 300")
+	f("10", "8", five, "limit: 10, window: 7d, cost: 2") // Both admit four more, but this one takes longer to refill.
+	f("5", "4", "limit: 1, window: 7d, cost: 0", five)
+	f("1", "1", five, "limit: 1, window: 7d, cost: 0, settle: response.bytes")
+	f("5", "4", "limit: 1, algorithm: concurrency", five)
+	f("3", "2", "limit: 3, algorithm: concurrency")
+	f("9", "9", five, "limit: 9, window: 7d, cost: 10")
+}
+
 // TestRateLimitFieldsParse holds the fields against the standard's grammar and the limiters' own answers.
 func TestRateLimitFieldsParse(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
@@ -110,7 +136,6 @@ func TestRateLimitFieldsParse(t *testing.T) {
 			sets[i] = items
 		}
 		ds := x.decisions()
-		share := func(i int) float64 { return float64(ds[i].Left) / float64(rates[i].Burst) }
 		for k, state := range sets[1] {
 			if state.name != sets[0][k].name {
 				rt.Fatalf("the fields name other policies: %q", lines)
@@ -131,7 +156,7 @@ func TestRateLimitFieldsParse(t *testing.T) {
 			}
 			var first int
 			fmt.Sscanf(sets[1][0].name, "p%d", &first) //nolint:errcheck // it was parsed above
-			if ds[first].OK && share(first) > share(i)+1e-9 {
+			if ds[first].OK && ds[first].Left > ds[i].Left {
 				rt.Fatalf("p%d is tighter than the first: %q", i, lines)
 			}
 		}

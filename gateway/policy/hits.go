@@ -118,6 +118,7 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 			if isReport && isRefused && !h.Served {
 				u.n = 0
 			}
+			b.decided = h.Request.Start
 			b.summarize(u, h.decisions[i])
 		}
 	}

@@ -307,9 +307,9 @@ var noTrailers http1.Head
 
 // AddFields adds the fields of the limits and of the route to a response.
 func (r *Relay) AddFields(h *http1.Head) {
-	r.AddLimits(h)
 	r.AddServiceFields(h)
 	r.Route.Response.AddTo(h, r.Request)
+	r.AddLimits(h) // This comes after the others, because it merges their rate limit headers with its own.
 	if r.Route.CORS != nil {
 		r.Route.CORS.AddFields(h, r.Request)
 	}

@@ -73,5 +73,17 @@ func (h *Head) AddFrom(src *Head, i int) {
 	h.Buf = src.AppendField(h.Buf, i)
 }
 
+// Remove removes field i of a built head.
+func (h *Head) Remove(i int) {
+	f := h.Fields[i]
+	end := f.value + f.valueLen + uint32(len("\r\n"))
+	h.Buf = append(h.Buf[:f.name], h.Buf[end:]...)
+	h.Fields = append(h.Fields[:i], h.Fields[i+1:]...)
+	for j := i; j < len(h.Fields); j++ {
+		h.Fields[j].name -= end - f.name
+		h.Fields[j].value -= end - f.name
+	}
+}
+
 // View returns b as a string without copying. It is valid as long as b is not changed.
 func View(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -250,6 +250,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 			return v
 		}
 		result := relay.Attempt(endpoint)
+		if x.bill.WantsServerTime {
+			x.bill.ServerTime = result.ServerTime(visit.Begun, mono.Now())
+		}
 		if relay.Unfinished() {
 			visit.Abandon(result)
 			v = result.Verdict()

@@ -81,6 +81,10 @@ type charged struct {
 	wantsJSON     bool
 	wantsMessages bool
 
+	// If WantsServerTime is set after Charge, the caller keeps in ServerTime how long it has waited for the endpoint.
+	WantsServerTime bool
+	ServerTime      time.Duration
+
 	settled, refunded bool // whichever came first
 	refusedBy         *policy
 
@@ -124,6 +128,7 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 		b.seated = b.seated || u.p.seats
 		if s := u.p.settle; s != nil {
 			b.correctable, b.wantsJSON, b.wantsMessages = true, b.wantsJSON || s.Needs().JSON, b.wantsMessages || s.Needs().Messages
+			b.WantsServerTime = b.WantsServerTime || s.Needs().ServerTime
 			if u.v.inStore() {
 				b.remote.estimate()
 			}

@@ -180,3 +180,24 @@ func TestStore(t *testing.T) {
 	b.Refund(mono.Now())
 	await(800)
 }
+
+func TestCostFromServerTime(t *testing.T) {
+	f := func(took time.Duration, answered bool, want int64) {
+		t.Helper()
+		g := newRegistry(t, oneRoute+"policies: [{name: p, limit: 1000, window: 1000h, cost: 10, settle: response.server_ms}]")
+		b, _ := plain.charge(g)
+		expect(t, "wanted", b.WantsServerTime, true)
+		b.ServerTime = took
+		if answered {
+			b.Begin(200, nil)
+			b.End(0)
+		} else {
+			b.Unanswered(499, 0)
+		}
+		expect(t, "cost", 1000-left(t, g, "p", plain), want)
+	}
+	f(0, true, 0)
+	f(250*time.Millisecond+1, true, 251)
+	f(250*time.Millisecond, false, 250)
+	f(time.Millisecond, false, 10) // Leaving early never lowers the cost.
+}

@@ -131,12 +131,12 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 
 // responseOf returns a response of which only the status and the size are known.
 func responseOf(status int, bytes int64) *cost.Response {
-	r := &cost.Response{Sent: bytes}
+	r := &cost.Response{Sent: bytes, Waited: -1}
 	r.Begin(status, nil)
 	return r
 }
 
-var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages)|\brequest\s*\.\s*messages`)
+var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms)|\brequest\s*\.\s*messages`)
 
 // ReadsContent reports whether a settle expression needs more of a response than its status and size.
 func ReadsContent(settle string) bool { return content.MatchString(settle) }

@@ -129,9 +129,10 @@ func (b *Bill) Failed(status int, fields Fields, sent int64) {
 // Reopen lets another response correct the costs again, when the first was withheld and a fallback pool is tried.
 func (b *Bill) Reopen() { b.corrected = false }
 
-// Unanswered charges for the messages of a gRPC call that reached an endpoint, but gets the gateway's own reply.
+// Unanswered charges for the gRPC messages and the server's time of a request that reached an endpoint, but gets the gateway's own
+// reply. Otherwise leaving early would be a way to pay less.
 func (b *Bill) Unanswered(status int, sent int64) {
-	if b.resp.Counting && b.WantsResponse() {
+	if (b.resp.Counting || b.WantsServerTime) && b.WantsResponse() {
 		b.corrected = true
 		b.dropBody()
 		b.resp.Begin(status, nil)
@@ -145,20 +146,26 @@ type stage uint8
 
 const (
 	answered   stage = iota // all
-	unanswered              // those that count messages
-	running                 // the same, and only upwards
+	unanswered              // those that count messages, and upwards those that read the server's time
+	running                 // those that count messages, and only upwards
 )
 
 // reprice evaluates the settle expressions. One that fails leaves its charge as it is.
 func (b *Bill) reprice(at stage, now mono.Time) {
+	b.resp.Waited = b.ServerTime
 	for i := range b.uses {
 		u := &b.uses[i]
-		if u.p.settle == nil || at != answered && !u.p.settle.Needs().Messages {
+		if u.p.settle == nil {
+			continue
+		}
+		byMessages := b.resp.Counting && u.p.settle.Needs().Messages
+		byTime := at == unanswered && !byMessages && u.p.settle.Needs().ServerTime
+		if at != answered && !byMessages && !byTime {
 			continue
 		}
 		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n)
 		switch {
-		case at == running && (err != nil || n <= u.n):
+		case (at == running || byTime) && (err != nil || n <= u.n):
 			continue
 		case err != nil:
 			b.set.rules.Errors.Inc()

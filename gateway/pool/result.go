@@ -76,6 +76,14 @@ func (r *Result) Verdict() verdict.Verdict {
 	return verdict.Verdict{Reason: faults[r.Fault].reason, Detail: r.Fault.String(), Close: r.Fault == FaultClient}
 }
 
+// ServerTime returns how long the attempt waited for the endpoint, without the time that the client took to upload its body.
+func (r *Result) ServerTime(begun, ended mono.Time) time.Duration {
+	if !r.Sent {
+		return 0
+	}
+	return max(0, ended.Sub(max(begun, r.UploadEnd)))
+}
+
 // queueVerdicts refuse a request that got no seat.
 var queueVerdicts = [shaping.Refusals]verdict.Verdict{
 	shaping.QueueFull:    {Reason: verdict.QueueFull, Detail: "the pool is at capacity and its queue is full"},

@@ -472,7 +472,7 @@ func (r *Relay) readOn(limit time.Duration) bool {
 	}
 	for end := mono.Now().Add(limit); r.costsMore() && !r.Server.Cutting() && mono.Now() < end; {
 		r.setReadDeadline(end)
-		piece, err := r.conn.Body.Next()
+		piece, err := r.nextPiece()
 		if err != nil {
 			break
 		}
@@ -511,11 +511,22 @@ func (r *Relay) awaitPiece() ([]byte, error) {
 	if !r.costsMore() { // such a response is read on even if the client leaves
 		r.Client.WaitFor(&r.conn.Conn)
 	}
-	piece, err := r.conn.Body.Next()
+	piece, err := r.nextPiece()
 	if !r.Client.Waited() {
 		r.spoiled = true
 		return nil, errClientLeft
 	}
+	return piece, err
+}
+
+// nextPiece reads from the response body. The wait counts as the server's time, unlike the waits for a slow client.
+func (r *Relay) nextPiece() ([]byte, error) {
+	if !r.Bill.WantsServerTime {
+		return r.conn.Body.Next()
+	}
+	since := mono.Now()
+	piece, err := r.conn.Body.Next()
+	r.Bill.ServerTime += mono.Now().Sub(since)
 	return piece, err
 }
 

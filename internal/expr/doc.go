@@ -17,6 +17,7 @@
 // A settle expression computes a request's final cost. It also sees the response:
 //
 //	response.status, response.bytes        ints; bytes counts the body sent to the client
+//	response.server_ms                     int; how long the gateway waited for the endpoint, rounded up
 //	response.headers["name"]               first value; the name is case-insensitive
 //	response.trailers["name"]              likewise
 //	response.json                          a JSON body or stream: response.json.usage.total_tokens

@@ -50,6 +50,7 @@ const (
 
 	varStatus          = "response.status"
 	varBytes           = "response.bytes"
+	varServerMS        = "response.server_ms"
 	varResponseHeaders = "response.headers"
 	varTrailers        = "response.trailers"
 	varJSON            = "response.json"
@@ -137,6 +138,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.CustomTypeAdapter(jsonAdapter{e.cel.CELTypeAdapter()}),
 		cel.Variable(varStatus, cel.IntType),
 		cel.Variable(varBytes, cel.IntType),
+		cel.Variable(varServerMS, cel.IntType),
 		cel.Variable(varResponseHeaders, fieldsType),
 		cel.Variable(varTrailers, fieldsType),
 		cel.Variable(varJSON, cel.DynType),
@@ -146,7 +148,7 @@ func (e *Env) withResponse() (*Env, error) {
 	if err != nil {
 		return nil, fmt.Errorf("declaring the response: %w", err)
 	}
-	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers)
+	names := slices.Insert(slices.Clone(e.names), slices.Index(e.names, varQuery)+1, varMessagesIn, varStatus, varBytes, varResponseHeaders, varJSON, varMessagesOut, varTrailers, varServerMS)
 	return &Env{cel: extended, dims: e.dims, names: names}, nil
 }
 

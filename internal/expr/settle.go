@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"cel.dev/cel-go/cel"
 	"cel.dev/cel-go/common/ast"
@@ -38,8 +39,13 @@ type Trailers interface {
 	Trailer(name string) (string, bool) // first value; name in lower case
 }
 
+// Timed is a Response that knows how long its endpoint took. It is optional, like Trailers.
+type Timed interface {
+	ServerTime() time.Duration // negative if unknown
+}
+
 // Needs lists the inputs that a program may read and that are known only after the body.
-type Needs struct{ Bytes, JSON, Messages, Trailers bool }
+type Needs struct{ Bytes, JSON, Messages, Trailers, ServerTime bool }
 
 // A Settle is a compiled settle expression. It is immutable and safe for concurrent use.
 type Settle struct {
@@ -84,6 +90,8 @@ func (e *Env) CompileSettle(src string) (s *Settle, err error) {
 			s.needs.Messages = true
 		case varTrailers:
 			s.needs.Trailers = true
+		case varServerMS:
+			s.needs.ServerTime = true
 		}
 	}
 	if s.bodyPaths, err = bodyPaths(checked); err != nil {
@@ -220,6 +228,12 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 		return types.Int(out.response.Status()), true
 	case varBytes:
 		return types.Int(out.response.Bytes()), true
+	case varServerMS:
+		timed, ok := out.response.(Timed)
+		if !ok || timed.ServerTime() < 0 {
+			return errNoServerTime, true
+		}
+		return types.Int((timed.ServerTime() + time.Millisecond - 1) / time.Millisecond), true
 	case varMessagesIn, varMessagesOut:
 		in, sent, ok := out.response.Messages()
 		switch {
@@ -247,6 +261,8 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 }
 
 var errNoMessages = types.NewErr("message counts are not available for this type of request")
+
+var errNoServerTime = types.NewErr("the server's time is not known for this response")
 
 var outcomes = sync.Pool{New: func() any { return newOutcome() }}
 

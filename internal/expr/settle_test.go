@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 // response is a Response of fixed values. It counts how often its JSON is asked for.
@@ -207,7 +208,7 @@ func TestCompileSettleErrors(t *testing.T) {
 	f(`[1]`, `returns list(int)`)
 	f(`5u`, `returns uint`)
 	f(`null`, `returns null`)
-	f(`response.size`, `column 9: unknown name "response.size": use one of request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, tenant, user_id`)
+	f(`response.size`, `column 9: unknown name "response.size": use one of request.method, request.host, request.path, request.headers, request.json, request.query, request.messages, response.status, response.bytes, response.headers, response.json, response.messages, response.trailers, response.server_ms, tenant, user_id`)
 	f("1 +\n  foo", `line 2, column 3: unknown name "foo"`)
 	f(`response.headers.size()`, `response.headers can only be accessed by name: use response.headers["name"]`)
 	f(`response.headers == request.headers ? 1 : 2`, `can only be accessed by name`)
@@ -363,4 +364,31 @@ func TestAmountAtItsEdges(t *testing.T) {
 	f("1_000", -1)
 	f("0x10", -1)
 	f("1e3", -1)
+}
+
+// timed is a response whose endpoint took that long.
+type timed struct {
+	response
+	took time.Duration
+}
+
+func (r *timed) ServerTime() time.Duration { return r.took }
+
+func TestServerTime(t *testing.T) {
+	env, err := NewEnv(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := env.CompileSettle("response.server_ms")
+	if err != nil || s.Needs() != (Needs{ServerTime: true}) {
+		t.Fatal(s, err)
+	}
+	if n, err := s.Cost(nil, &timed{took: 1001 * time.Microsecond}); n != 2 || err != nil {
+		t.Errorf("got %d, %v; want 2", n, err)
+	}
+	for _, unknown := range []Response{new(response), &timed{took: -1}} {
+		if _, err := s.Cost(nil, unknown); err == nil || !strings.Contains(err.Error(), "not known") {
+			t.Errorf("%+v gives the error %v", unknown, err)
+		}
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"weir/internal/expr"
 	"weir/internal/http1"
@@ -50,12 +51,16 @@ var (
 	errOwnReply   = errors.New("the endpoint failed, so there is no JSON response to read")
 )
 
-var _ expr.Trailers = (*Response)(nil)
+var (
+	_ expr.Trailers = (*Response)(nil)
+	_ expr.Timed    = (*Response)(nil)
+)
 
 // Response is what settle expressions see. It implements expr.Response. The zero value is ready for Begin.
 // It belongs to one goroutine, except that In and Out may each be fed by another.
 type Response struct {
 	Sent     int64          // body bytes that were passed on
+	Waited   time.Duration  // for the endpoint; negative if unknown
 	Counting bool           // the protocol has messages, and In and Out count them
 	In, Out  MessageCounter // from and to the client
 
@@ -184,6 +189,9 @@ func (r *Response) Status() int { return r.status }
 
 // Bytes implements expr.Response.
 func (r *Response) Bytes() int64 { return r.Sent }
+
+// ServerTime implements expr.Timed.
+func (r *Response) ServerTime() time.Duration { return r.Waited }
 
 // Messages implements expr.Response.
 func (r *Response) Messages() (in, out int64, ok bool) {

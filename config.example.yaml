@@ -213,6 +213,9 @@ pools:                          # groups of endpoints that serve requests
   #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
   #    budget: 20%              # maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
+  #  pause_on_429:              # a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After
+  #    max: 5m                  # longest pause
+  #    default: 1s              # pause after a 429 without a valid Retry-After; 0s ignores such responses
   #  connections:               # connections to each endpoint
   #    max: 1024                # maximum open connections and requests in flight; further requests wait in the queue
   #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope
@@ -381,7 +384,7 @@ routes:                         # the first match wins; weir explain shows which
       pool: ""
       percent: 0%               # percentage of requests that are copied
     #fallback:                  # the response to use when the pool can't serve a request
-    #  on: [breaker_open, no_endpoint, timeout] # also: upstream_error, limited, shed, queue_full, queue_timeout
+    #  on: [breaker_open, no_endpoint, timeout] # also: upstream_error, limited, shed, queue_full, queue_timeout, paused
     #  respond:                 # fixed response to return; an alternative to pool
     #    status: 503
     #    body: "back soon\n"
@@ -500,6 +503,7 @@ policies:                       # limits; a request is charged to every policy t
     status: 429                 # status code when a quota is used up; 402 tells clients to pay rather than retry
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
+    charge_retries: false       # if true, each retry costs as much as the request, and a retry that exceeds the limit is not sent
     path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together, except in a quota
     sharing: exact              # how a cluster shares a bucket or a short window. approximate never waits for another gateway
     on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for concurrency and window: never

@@ -42,6 +42,10 @@ func (p *Pool) probe(ctx context.Context, e *Endpoint) {
 		}
 		last, begun = p.hooks.Now(), true
 		c := p.view.Load().active
+		if p.hooks.SkipsProbes != nil && p.hooks.SkipsProbes() {
+			timer.Reset(hurried(c.Interval))
+			continue
+		}
 		probing, cancel := context.WithTimeout(ctx, c.Timeout)
 		err := p.hooks.Probe(probing, e)
 		cancel()

@@ -71,6 +71,8 @@ type Hooks struct {
 	Now     func() mono.Time                                                            // for Run only; nil is mono.Now
 
 	UsableChanged func() // after Usable or Stranded may have changed, on the goroutine that caused it; it may call only those two
+
+	SkipsProbes func() bool // reports whether the endpoints must be left alone for now; their health then stays as it is
 }
 
 // turnCounter is the counter behind round robin, apart from what leases only read.

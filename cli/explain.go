@@ -79,6 +79,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		w.row("pool",
 			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %s; %d of %d tunnels",
 				p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, permitsInUse(&p), p.Tunnels, p.MaxTunnels))
+		if p.Pause != nil {
+			w.row("pause", pauseLine(p.Pause))
+		}
 		explainSharing(w, &p)
 		if line := queueLine(&p.Queue); line != "" {
 			w.row("queue", line)
@@ -147,6 +150,11 @@ func queueLine(q *pool.ExplainedQueue) string {
 	return line
 }
 
+// pauseLine describes a pool's pause.
+func pauseLine(p *pool.PauseView) string {
+	return fmt.Sprintf("a server responded with 429; %s left, %d waiting", readableMS(p.LeftMS), p.Waiting)
+}
+
 // policyLine says what a policy means for a request.
 func policyLine(p *policy.Explained) string {
 	if !p.Applies {
@@ -170,6 +178,9 @@ func policyLine(p *policy.Explained) string {
 	}
 	if p.Cost != 1 {
 		of += fmt.Sprintf("; costs %d", p.Cost)
+	}
+	if p.ChargeRetries {
+		of += "; retries are charged too"
 	}
 	how := p.Mode
 	if p.Action != "reject" {

@@ -112,6 +112,11 @@ func (r *statusReport) printDetails(w *table) {
 			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
 		}
 	}
+	for _, p := range r.Pools {
+		if p.Pause != nil {
+			w.linef("pool %s is paused: %s", p.Name, pauseLine(p.Pause))
+		}
+	}
 	r.printPermits(w)
 	if r.Redis != nil && r.Redis.Up {
 		w.linef("redis is up (%s)", r.Redis.Mode)

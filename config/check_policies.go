@@ -188,6 +188,9 @@ func (b *policySet) checkAlgorithm(i int) {
 	if p.Sharing != usual.Sharing && p.Counts() {
 		b.fault(i, "sharing", "quotas, concurrency limits and windows of a minute or more are always exact: remove `sharing`")
 	}
+	if p.ChargeRetries && p.Algorithm == "concurrency" {
+		b.fault(i, "charge_retries", "a request keeps its concurrency permit for all its attempts, so there is nothing to charge: remove `charge_retries`")
+	}
 	if p.SharedCount && !p.Counts() {
 		b.fault(i, "shared_count", "%s per %v is a rate limit, so it has no usage counter to share between overrides: remove shared_count, "+
 			"or use quota, concurrency, or a fixed or sliding window of 1m or more", p.Algorithm, p.Window)

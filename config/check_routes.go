@@ -247,7 +247,7 @@ func (k *checker) checkPriority(p *Priority, path string) {
 	}
 }
 
-var fallbackReasons = []string{"breaker_open", "no_endpoint", "timeout", "upstream_error", "limited", "shed", "queue_full", "queue_timeout"}
+var fallbackReasons = []string{"breaker_open", "no_endpoint", "timeout", "upstream_error", "limited", "shed", "queue_full", "queue_timeout", "paused"}
 
 func (k *checker) checkFallback(r *Route, path string) {
 	f := &r.Fallback

@@ -17,6 +17,7 @@ type Pool struct {
 	Retry       Retry       `yaml:"retry" doc:"retries failed attempts on another endpoint"`
 	Connections Connections `yaml:"connections" doc:"connections to each endpoint"`
 	Timeout     PoolTimeout `yaml:"timeout" doc:"response timeouts"`
+	PauseOn429  *PauseOn429 `yaml:"pause_on_429" sparse:"view" doc:"if set, a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After header; use {} for the defaults"`
 
 	own uint64 // bits of the fields of Breaker that the file gives
 }
@@ -87,6 +88,12 @@ type Retry struct {
 	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on 'connect' and gRPC statuses"`
 	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second"`
 	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; the delay doubles for each further retry, with full jitter. The first retry is immediate"`
+}
+
+// PauseOn429 makes a pool obey its servers' 429 responses.
+type PauseOn429 struct {
+	Max     Duration `yaml:"max" default:"5m" min:"1s" max:"168h" doc:"longest pause; a longer Retry-After is shortened to it"`
+	Default Duration `yaml:"default" default:"1s" max:"168h" doc:"pause after a 429 without a valid Retry-After; 0s ignores such responses"`
 }
 
 // Connections bounds the connections to each endpoint.
@@ -254,7 +261,7 @@ type Mirror struct {
 
 // Fallback is what a client gets instead of a refusal for the reasons in On.
 type Fallback struct {
-	On      []string `yaml:"on" doc:"conditions that trigger the fallback: breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout"`
+	On      []string `yaml:"on" doc:"conditions that trigger the fallback: breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout | paused"`
 	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to 'pool'"`
 	Pool    string   `yaml:"pool" doc:"fallback pool, which is tried once"`
 }

@@ -105,7 +105,15 @@ type Quota = {
   runs_out: string | null;
   hours_watched: number;
 };
-type Seats = { seats: number; seats_in_use: number; waiting: number; healthy: number; endpoints: Endpoint[] };
+type Pause = { left_ms: number; waiting: number };
+type Seats = {
+  seats: number;
+  seats_in_use: number;
+  waiting: number;
+  healthy: number;
+  endpoints: Endpoint[];
+  pause?: Pause;
+};
 type FleetPermits = {
   coordinator: string;
   gateways: number;

@@ -41,7 +41,7 @@ type Fleet struct {
 	older          olderGateways
 	carrier        *permitCarrier
 	owners         *ownerCarrier  // nil until Join
-	sharing        sync.WaitGroup // the goroutines that carry permits, keys and bandwidth
+	sharing        sync.WaitGroup // the goroutines that carry permits, keys, pauses and bandwidth
 	stopSharing    context.CancelFunc
 
 	joined   atomic.Pointer[cluster.Cluster] // node, for calls that may run during Join
@@ -91,6 +91,8 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.gw, f.policies = gw, gw.Policies
 	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
 	f.Handle(countsTopic, answerCounts(gw.Policies))
+	pauses := pauseCarrier{fleet: f, pools: gw.Pools}
+	pauses.serve()
 	if f.node, err = cluster.Start(ctx, conf, replica{f}); err != nil {
 		return err
 	}
@@ -101,7 +103,9 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	f.carrier.open(f.Peers())
 	f.sharing.Go(func() { f.carrier.run(sharing, f.node, f.Peers) })
 	f.sharing.Go(func() { f.shareBandwidth(sharing) })
+	f.sharing.Go(func() { pauses.run(sharing) })
 	var joining sync.WaitGroup
+	joining.Go(func() { pauses.fetch(ctx) })
 	joining.Go(func() { f.joinOwners(ctx, sharing) })
 	f.joinCounts(ctx, life)
 	joining.Wait()

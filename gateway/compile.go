@@ -152,6 +152,9 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	for reason := range verdict.Reasons {
 		r.FallsBack[reason] = slices.Contains(c.Fallback.On, reason.String()) || reason == verdict.UpstreamTimeout && slices.Contains(c.Fallback.On, "timeout")
 	}
+	r.fallsBackOnPause = slices.Contains(c.Fallback.On, verdict.Paused.String())
+	mayPause := slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool.Pauses() })
+	r.pausesFirst = mayPause && r.Cache == nil && !r.fallsBackOnPause
 	freesEarly := c.Hold == "headers" || c.Hold == "request"
 	r.HoldsSeat = !freesEarly && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
 	if r.shaping != nil {

@@ -224,7 +224,7 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	e.text = hex.AppendEncode(e.text[:0], r.Trace.ID[:])
 	e.Entry = telemetry.Entry{
 		Dimensions: e.Dimensions[:0], Charges: e.Charges[:0], Cost: x.bill.Units(), DelayedBy: x.bill.DelayedBy(),
-		Start: r.Start.Wall(), Duration: end.Sub(r.Start), Queue: v.Queued, Limit: x.bill.Waited(),
+		Start: r.Start.Wall(), Duration: end.Sub(r.Start), Queue: v.Queued, Pause: v.PausedFor, Limit: x.bill.Waited(),
 		Client: r.Client, TLS: r.Conn.Secure, Proto: r.Proto(), RequestID: r.ID(), TraceID: http1.View(e.text),
 		Method: r.Method(), Host: r.Host(), Path: r.NormalPath, Query: r.RawQuery,
 		Route: r.Route, Cache: cached, Endpoint: v.Endpoint, Attempts: v.Tries,

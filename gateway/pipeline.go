@@ -14,6 +14,7 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/internal/auth"
 	"weir/gateway/load"
+	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
 	"weir/gateway/request"
@@ -112,12 +113,17 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		return v
 	}
 
+	// Has the pool's server asked for a pause? The wait comes before the limits; see awaitPauseAndRecharge. (package pool)
+	if route.pausesFirst && !x.LastHop {
+		x.picked = route.pick(req)
+		if v = visit.AwaitPause(x.picked); v.Refuses() {
+			return v
+		}
+	}
+
 	// May the caller spend this? Every policy that applies is charged, or none. (package policy)
 	if v = x.bill.Charge(route.policies, req, x.client); v.Refuses() {
-		if v.Reason == verdict.Limited && route.FallsBack[v.Reason] && route.fallback == nil {
-			return x.answerByFallback(v)
-		}
-		return v
+		return x.fallBackIfLimited(v)
 	}
 
 	// A question about the caller's usage, a fixed response or a redirect ends here.
@@ -152,8 +158,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		visit.Begun = mono.Now()
 	}
 
-	// Ask a pool. The loop runs again only for a fallback pool, or after a 304 that the cache can't use.
-	x.picked = route.pick(req)
+	// Ask a pool. The loop runs again only for a fallback pool, after a pause, or after a 304 that the cache can't use.
+	if x.picked == nil {
+		x.picked = route.pick(req)
+	}
 	for p := x.picked; ; visit.Begun = mono.Now() {
 		if !v.Refuses() { // the wait for the cache may have failed already
 			v = g.ask(x, p)
@@ -181,12 +189,18 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			continue
 		}
 
-		// It has not. Try a stale response, then the route's fallback, unless the request must keep its permit.
+		// It has not. Wait out a pause, or try a stale response and then the fallback, unless the request must keep its permit.
 		if relay.Unfinished() {
 			return v
 		}
 		visit.Release(mono.Now())
+		mustWait := v.Reason == verdict.Paused && (x.fellBack || !route.fallsBackOnPause)
 		switch {
+		case mustWait && visit.CanAwaitPause(p):
+			if v = x.awaitPauseAndRecharge(p); v.Refuses() {
+				return x.fallBackIfLimited(v)
+			}
+			continue
 		case x.cache.Rescue(v):
 			relay.Reason, x.substituted = v.Reason, true
 			return g.serveStored(x)
@@ -215,6 +229,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = visit.Enter(p, !x.fellBack); v.Refuses() {
 		return v
 	}
+	if v = p.Paused(); v.Refuses() {
+		return v
+	}
 	if x.request.Upgrade {
 		if v = visit.TakeSlot(); v.Refuses() {
 			return v
@@ -237,6 +254,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = visit.TakeSeat(); v.Refuses() {
 		return v
 	}
+	if v = p.Paused(); v.Refuses() { // A pause may have begun during those waits.
+		return v
+	}
 	if route.mirror != nil && !x.fellBack && visit.Degraded&load.Mirror == 0 && rand.Float64() < float64(route.Conf.Mirror.Percent) {
 		g.mirror(x)
 	}
@@ -244,6 +264,10 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	// Try endpoints until one answers well, or no retry is allowed.
 	visit.HasStandby = route.FallsBack[verdict.NoEndpoint] && !x.fellBack
 	visit.Preemptible = route.Conf.Preemptible
+	var retryLimits pool.RetryLimits
+	if !x.fellBack { // A fallback pool leads to other servers than those whose limit a policy models.
+		retryLimits = policy.Retries{Of: &x.bill}
+	}
 	for {
 		endpoint, v := visit.Lease(route.FallsBack[verdict.BreakerOpen] && !x.fellBack)
 		if v.Refuses() {
@@ -260,7 +284,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 			return v
 		}
 		visit.Report(result, relay.Response)
-		if !visit.Retry(relay.SentMethod()) {
+		if !visit.RetryWithin(retryLimits, relay.SentMethod()) {
 			break
 		}
 		relay.Discard()
@@ -282,6 +306,20 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 		return relay.ChangeResponse()
 	}
 	return v
+}
+
+// awaitPauseAndRecharge lets a charged request wait until p is not paused. The request waits without its charge, and passes the
+// limits again. Otherwise all requests that the limits had admitted during the pause would reach the servers at its end.
+func (x *exchange) awaitPauseAndRecharge(p *pool.Pool) verdict.Verdict {
+	x.visit.Restart(mono.Now())
+	if x.visit.Sent { // The charge has paid for an earlier attempt.
+		return x.visit.AwaitPause(p)
+	}
+	x.bill.Refund(mono.Now())
+	if v := x.visit.AwaitPause(p); v.Refuses() {
+		return v
+	}
+	return x.bill.Charge(x.Route.policies, &x.request, x.client)
 }
 
 // serveStored sends the cache's response. If that is stale, a new one is fetched in the background, provided a seat is free.

@@ -219,7 +219,7 @@ func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
 // Retry-After within the call, even until next month.
 func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
 	isLong := v.Retry == limiter.Never || v.Retry != limiter.Unknown && v.Retry > time.Minute
-	return v.Reason == verdict.Limited && isLong && x.isModelSDK()
+	return (v.Reason == verdict.Limited || v.Reason == verdict.Paused) && isLong && x.isModelSDK()
 }
 
 func (x *exchange) isModelSDK() bool { return x.request.Next("x-stainless-retry-count", 0) >= 0 }
@@ -289,6 +289,14 @@ func (x *exchange) answerItself() verdict.Verdict {
 func (x *exchange) answerByFallback(v verdict.Verdict) verdict.Verdict {
 	x.relay.Reason, x.limit, x.substituted = v.Reason, v.Limit, true
 	return x.respond(x.Route.Conf.Fallback.Respond, v.RetryAfter())
+}
+
+// fallBackIfLimited sends the route's fixed fallback if that replaces a limit's refusal. Otherwise it returns v.
+func (x *exchange) fallBackIfLimited(v verdict.Verdict) verdict.Verdict {
+	if v.Reason == verdict.Limited && x.Route.FallsBack[v.Reason] && x.Route.fallback == nil {
+		return x.answerByFallback(v)
+	}
+	return v
 }
 
 // beginFixed starts the head of a response that the configuration spells out.

@@ -73,6 +73,8 @@ type Route struct {
 	WantsToken bool           // something depends on a token, so a bad one is refused
 	FallsBack  [verdict.Reasons]bool
 
+	pausesFirst      bool // Requests wait for a paused pool before the limits, as nothing else could answer them.
+	fallsBackOnPause bool
 	onlyDecides      bool                  // it has no target
 	routing          *routing.Route        // This is the route's entry in the router.
 	limits           []int                 // See limitsByRoute.
@@ -96,6 +98,9 @@ type Route struct {
 
 // fallsBackOn is FallsBack for any reason. A caller who may not call gets no fallback.
 func (r *Route) fallsBackOn(reason verdict.Reason) bool {
+	if reason == verdict.Paused {
+		return r.fallsBackOnPause
+	}
 	return reason < verdict.Reasons && r.FallsBack[reason]
 }
 

@@ -48,7 +48,7 @@ func (r *recorder) record(t telemetry.Traffic, now time.Time) {
 		return n
 	}
 	less := func(a, b uint64) uint64 { return a - min(a, b) }
-	c := counts{Limited: refused(verdict.Limited), NoRoom: refused(verdict.QueueFull, verdict.QueueTimeout, verdict.Shed)}
+	c := counts{Limited: refused(verdict.Limited, verdict.Paused), NoRoom: refused(verdict.QueueFull, verdict.QueueTimeout, verdict.Shed)}
 	broken := refused(verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Internal, verdict.NoStore, verdict.Loop)
 	errors := less(t.ServerErrors, r.early)
 	c.Failed, r.early = max(broken, less(errors, c.NoRoom)), less(c.NoRoom, errors)
@@ -56,7 +56,7 @@ func (r *recorder) record(t telemetry.Traffic, now time.Time) {
 	c.Served = less(t.Requests, c.Limited+c.NoRoom+c.Failed)
 
 	// A flood of instant refusals would hide how long the other requests take. They are taken to be the fastest.
-	instant := refused(verdict.Limited, verdict.QueueFull, verdict.Shed)
+	instant := refused(verdict.Limited, verdict.Paused, verdict.QueueFull, verdict.Shed)
 	for i, n := range t.Latencies {
 		c.Latencies[i], instant = less(n, instant), less(instant, n)
 	}

@@ -100,6 +100,9 @@ func (rd *reader) choosePolicies(only []string) error {
 			p.Mode = "enforce"
 			rd.warn("policy %s is in shadow mode, but is replayed as if it were enforced", p.Name)
 		}
+		if p.Mode != "off" && p.ChargeRetries {
+			rd.warn("policy %s charges retries, but the replay charges each request only once", p.Name)
+		}
 		if p.Mode != "off" && p.Algorithm == "adaptive" {
 			rd.warn("policy %s is adaptive, but logs don't record load, so the policy is replayed at its configured rate", p.Name)
 		}

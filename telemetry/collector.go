@@ -55,6 +55,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Pools, s.poolStats)
 	collect(s, src.Limiters, s.limiters)
 	collect(s, src.Gates, s.gates)
+	collect(s, src.Pauses, s.pauses)
 	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, c.hashed, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
 	collect(s, src.Switches, func(all []SwitchStats) {
@@ -361,6 +362,13 @@ func (s sink) config(c ConfigInfo) {
 	s.gauge(configInfo, 1, c.Hash)
 	s.gauge(reloadSuccess, oneIf(c.ReloadOK))
 	s.gauge(reloadTime, float64(c.ReloadedAt.UnixMilli())/1000)
+}
+
+func (s sink) pauses(all []PauseStats) {
+	for _, p := range all {
+		s.counter(upstreamPauses, p.Pauses, p.Pool)
+		s.gauge(upstreamPauseLeft, p.Left.Seconds(), p.Pool)
+	}
 }
 
 // bandNames are priorities as labels.

@@ -14,6 +14,7 @@ type Entry struct {
 	Upstream time.Duration // from the first attempt's start to the response's header
 	Queue    time.Duration // waited for room
 	Limit    time.Duration // waited for limits
+	Pause    time.Duration // waited for a pool's pause to end
 	Priority string        // if not the usual one
 
 	Method, Host, Path, Proto string // Method and Path always; Path as the client sent it
@@ -97,6 +98,9 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	}
 	if e.Queue != 0 {
 		dst = appendMillis(dst, `,"queue_ms":`, e.Queue)
+	}
+	if e.Pause != 0 {
+		dst = appendMillis(dst, `,"pause_ms":`, e.Pause)
 	}
 	if e.Limit != 0 {
 		dst = appendMillis(dst, `,"limit_wait_ms":`, e.Limit)

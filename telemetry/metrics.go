@@ -93,6 +93,8 @@ var (
 	upstreamPanic          = desc("upstream_panic", "Set to 1 if a pool uses all endpoints because too few are healthy, otherwise 0.", "pool")
 	upstreamDiscoveryUp    = desc("upstream_discovery_up", "Set to 0 if the lookup of a pool's host name or discovery source is failing, otherwise 1. The pool keeps its last known endpoints.", "pool", "source")
 	upstreamRetriesRefused = desc("upstream_retries_refused_total", "Retries that the retry budget did not allow.", "pool")
+	upstreamPauses         = desc("upstream_pauses_total", "Pauses of a pool with pause_on_429. Every gateway counts each pause of the fleet.", "pool")
+	upstreamPauseLeft      = desc("upstream_pause_remaining_seconds", "Time until a pool's pause ends, or 0 if the pool is not paused.", "pool")
 	breakerState           = desc("breaker_state", "State of an endpoint's circuit breaker: 0 closed, 1 half open, 2 open.", "pool", "endpoint")
 	breakerTransitions     = desc("breaker_transitions_total", "State changes of an endpoint's circuit breaker.", "pool", "endpoint")
 

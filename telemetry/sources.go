@@ -23,6 +23,7 @@ type Sources struct {
 	Control          func() ControlStats
 	Cache            func() (stats CacheStats, ok bool)
 	Gates            func() []GateStats
+	Pauses           func() []PauseStats
 	Permits          func() []PermitStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
@@ -165,6 +166,13 @@ type StoreStats struct {
 type GateStats struct {
 	Pool string
 	shaping.GateStats
+}
+
+// PauseStats describes a pool that obeys its servers' 429.
+type PauseStats struct {
+	Pool   string
+	Pauses uint64
+	Left   time.Duration // of the running pause
 }
 
 // LoadStats describes load, shedding and degraded features.

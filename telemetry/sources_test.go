@@ -30,6 +30,7 @@ func someSources() Sources {
 		Analytics: func() AnalyticsStats { return AnalyticsStats{Series: 4} },
 		Switches:  func() []SwitchStats { return []SwitchStats{{Name: "search", Share: 0.25}} },
 		Alerts:    func() map[string]int { return map[string]int{"journal": 1} },
+		Pauses:    func() []PauseStats { return []PauseStats{{Pool: "api", Pauses: 2, Left: 1500 * time.Millisecond}} },
 		Gates: func() []GateStats {
 			g := GateStats{Pool: "api", GateStats: shaping.GateStats{Limit: 20, InFlight: 20, Flows: 2, Delay: 30 * time.Millisecond}}
 			g.Depth[shaping.Low] = 7
@@ -172,6 +173,12 @@ weir_upstream_tunnels{endpoint="127.0.0.1:9003",pool="api"} 0
 # HELP weir_upstream_panic Set to 1 if a pool uses all endpoints because too few are healthy, otherwise 0.
 # TYPE weir_upstream_panic gauge
 weir_upstream_panic{pool="api"} 1
+# HELP weir_upstream_pauses_total Pauses of a pool with pause_on_429. Every gateway counts each pause of the fleet.
+# TYPE weir_upstream_pauses_total counter
+weir_upstream_pauses_total{pool="api"} 2
+# HELP weir_upstream_pause_remaining_seconds Time until a pool's pause ends, or 0 if the pool is not paused.
+# TYPE weir_upstream_pause_remaining_seconds gauge
+weir_upstream_pause_remaining_seconds{pool="api"} 1.5
 # HELP weir_upstream_retries_refused_total Retries that the retry budget did not allow.
 # TYPE weir_upstream_retries_refused_total counter
 weir_upstream_retries_refused_total{pool="api"} 6

@@ -51,6 +51,9 @@ func withContext(t *testing.T, example string) string {
 		}
 		conf[key] = own
 	}
+	if conf["cluster"] == nil && strings.Contains(example, "scope: cluster") {
+		conf["cluster"] = map[string]any{"enabled": true, "bind": "127.0.0.1:7946", "key": fleetKey}
+	}
 	text, err := yaml.Marshal(conf)
 	noError(t, err)
 	return string(text)

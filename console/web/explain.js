@@ -6,7 +6,7 @@ import { allowance, count, num, percent, sentence, span } from './format.js';
 import { gauge } from './gauge.js';
 import { useEffect, useState } from './lib/hooks.js';
 import { permitsInUse, sharing, tenantName } from './permits.js';
-import { isWell } from './pools.js';
+import { isWell, pauseNote } from './pools.js';
 
 /** @import { Child } from './el.js' */
 
@@ -151,6 +151,7 @@ const poolStep = (explained, passes) => {
     passes ? 'ok' : 'later',
     ['Pool ', name(pool), share < 1 && ` (${percent(share)})`],
     t('p', `${endpoints.filter(isWell).length} of ${endpoints.length} endpoints healthy, ${permitsInUse(explained)}.`),
+    pauseNote(explained),
     sharing(explained),
     queue?.fleet?.problems?.map(problem => t('p.fault', sentence(problem))),
     work &&

@@ -84,6 +84,10 @@ function Load() {
   );
 }
 
+/** @param {Seats} pool */
+export const pauseNote = ({ pause }) =>
+  pause && t('p.limited', `Paused after a 429 from a server: ${span(pause.left_ms)} left, ${pause.waiting} waiting.`);
+
 /** A healthy pool stays folded. @param {{pool: RankedPool, found?: Endpoint[], here: boolean}} props */
 function PoolSection({ pool, found, here }) {
   const admin = useAdmin();
@@ -122,6 +126,7 @@ function PoolSection({ pool, found, here }) {
       t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict),
       t('p.why', pool.problem?.why),
     ),
+    pauseNote(pool),
     poolGauge(pool),
     t(
       'p.seats',

@@ -31,7 +31,7 @@ groups:
               rate(weir_http_requests_total{code=~"4xx|5xx"}[3m])
                 or rate(weir_grpc_responses_total{code!="OK"}[3m])
                 or -rate(weir_http_failures_total[3m])),
-            0, scalar(sum(rate(weir_refusals_total{reason=~"limited|queue_full|queue_timeout|shed|preempted|unauthenticated|forbidden|blocked|bad_request|too_large"}[3m])) or vector(0)))
+            0, scalar(sum(rate(weir_refusals_total{reason=~"limited|paused|queue_full|queue_timeout|shed|preempted|unauthenticated|forbidden|blocked|bad_request|too_large"}[3m])) or vector(0)))
       # Refusals and cache hits say nothing about the application, so they are left out.
       - record: route:weir_http_failures:ratio_rate3m
         expr: |

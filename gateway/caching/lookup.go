@@ -236,7 +236,8 @@ func (l *Lookup) HandOver() *Refresh {
 // Rescue reports whether a stale response may be sent in place of a refusal, and makes it Answer.
 func (l *Lookup) Rescue(v verdict.Verdict) bool {
 	switch v.Reason {
-	case verdict.QueueFull, verdict.QueueTimeout, verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Shed:
+	case verdict.QueueFull, verdict.QueueTimeout, verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Shed,
+		verdict.Paused:
 		l.query.Now = mono.Now()
 		return l.flight != nil && l.rescue(l.flight, 0)
 	}

@@ -93,8 +93,13 @@ type charged struct {
 }
 
 // Charge takes the request's cost from every policy that applies, or from none. It waits if a policy says so, and raises r.Priority
-// to that of the policies. r must stay valid until the costs are corrected.
+// to that of the policies. r must stay valid until the costs are corrected. After Refund, it may be called again.
 func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdict {
+	if b.refunded {
+		kept := charged{set: b.set, waited: b.waited, delayedBy: b.delayedBy, entry: b.withoutPolicies()}
+		b.Reset()
+		b.charged = kept
+	}
 	b.onLeave = route.set.registry.beginCharge(r)
 	v := b.admit(route, r, c)
 	b.leaveCount()

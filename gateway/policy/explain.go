@@ -35,6 +35,8 @@ type Explained struct {
 	WaitMS       int64  `json:"wait_ms,omitempty" doc:"How long the request would be queued, in milliseconds."`
 	RetryAfterMS int64  `json:"retry_after_ms,omitempty" doc:"Milliseconds until a retry can succeed. -1 means retry after in-flight requests finish, and -2 means a retry will never succeed."`
 	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
+
+	ChargeRetries bool `json:"charge_retries,omitempty" doc:"Whether each retry of the request would be charged too."`
 }
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
@@ -70,6 +72,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			x.Override = s.rules.Secrets.Expression(p.Overrides[row-1].When)
 		}
 		x.Cost = uses[i].n
+		x.ChargeRetries = p.ChargeRetries
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		if !d.OK && uses[i].awaitsLateCosts(r, r.Start) {
 			d.Retry = limiter.Soon

@@ -69,6 +69,14 @@ type entry struct {
 	entered   bool // the meter's Activity has the request
 }
 
+// withoutPolicies returns e as it was before its policies were added.
+func (e entry) withoutPolicies() entry {
+	e.policies = 0
+	e.uneven = false
+	e.priced = false
+	return e
+}
+
 // recordedCounts is what the meter has of a request so far.
 type recordedCounts struct{ requests, units, bytesIn, bytesOut int64 }
 

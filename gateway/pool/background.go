@@ -83,6 +83,9 @@ func (r *Registry) start(kind string, underWay *atomic.Int64, p *Pool, b *Backgr
 
 // send makes the attempt and reads the response to its end.
 func (r *Registry) send(p *Pool, b *Background) {
+	if p.Paused().Refuses() {
+		return
+	}
 	begun := mono.Now()
 	lease, miss := p.balancer.Lease(b.hash, &balancer.Set{}, begun)
 	if miss != balancer.OK {
@@ -118,6 +121,7 @@ func (r *Registry) send(p *Pool, b *Background) {
 		lease.Report(balancer.Fault, at.Sub(begun), at)
 		return
 	}
+	p.obey(head.Status, head, begun, at)
 	if head.Status >= http.StatusInternalServerError {
 		lease.Report(balancer.Ignore, 0, at) // an error must not make the endpoint look fast or well
 	} else {

@@ -50,11 +50,12 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	if r.Code != grpc.Awaited {
 		v.reportOutcome(v.HeadAt)
 	}
-	if r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable { // a 429 speaks to the client, not to the gateway
+	if r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable {
 		if d, ok := restAsked(response, r.Code); ok {
 			v.Result.rests = v.lease.RestIfFailing(d, v.HeadAt)
 		}
 	}
+	v.Result.obeyed = v.Pool.obey(r.Status, response, v.Begun, v.HeadAt)
 	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
 	if r.Fault != NoFault {
 		v.lease.Done(v.HeadAt)

@@ -16,6 +16,7 @@ import (
 	"weir/balancer"
 	"weir/config"
 	"weir/gateway/internal/discovery"
+	"weir/gateway/internal/pause"
 	"weir/gateway/internal/preempt"
 	"weir/gateway/load"
 	"weir/gateway/probe"
@@ -74,6 +75,10 @@ type state struct {
 	liveCheck  atomic.Pointer[probe.Check]
 
 	preemptible preempt.List
+
+	pause          pause.State
+	pausedRequests atomic.Int64    // waiting for the pause to end
+	pauseBegun     chan<- struct{} // see Registry.PauseBegun
 
 	stop func() // ends probing and resolving, and waits for that; nil until Install
 

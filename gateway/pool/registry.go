@@ -43,6 +43,8 @@ type Registry struct {
 	resolve func(ctx context.Context, host string) ([]string, error)
 	current atomic.Pointer[Set]
 
+	pauseBegun chan struct{} // has room for one
+
 	background             sync.WaitGroup
 	mirrors, revalidations atomic.Int64 // under way
 	mu                     sync.Mutex
@@ -55,6 +57,7 @@ func NewRegistry(hub *telemetry.Hub, log *slog.Logger, floods *conn.FloodLog, re
 		resolve = discovery.LookupHost
 	}
 	r := &Registry{Load: load.NewMonitor(log), hub: hub, log: log, floods: floods, resolve: resolve, sending: map[*upstream.Conn]struct{}{}}
+	r.pauseBegun = make(chan struct{}, 1)
 	r.current.Store(&Set{})
 	return r
 }
@@ -202,7 +205,7 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 	} else {
 		gate, _, tunnels := p.sized(len(p.Conf.Endpoints))
 		p.state = &state{identity: id, gate: shaping.NewGate(gate), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
-			endpoints: map[uint64]*endpoint{}}
+			endpoints: map[uint64]*endpoint{}, pauseBegun: r.pauseBegun}
 		p.maxTunnels.Store(tunnels)
 		p.liveDial.Store(p.dial)
 		if p.Conf.Demo != nil {
@@ -229,6 +232,7 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 	return balancer.Hooks{
 		Now:           mono.Now,
 		UsableChanged: s.followUsable,
+		SkipsProbes:   func() bool { return s.pause.Left(mono.Now()) > 0 },
 		Probe: func(ctx context.Context, e *balancer.Endpoint) error {
 			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
 		},
@@ -297,6 +301,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 func (p *Pool) install(now mono.Time) error {
 	p.liveDial.Store(p.dial)
 	p.liveCheck.Store(p.check)
+	p.pause.SetMax(p.longestPause())
 	p.load.ReadEndpointsFrom(p.utilizationSource())
 	p.load.Work.SetNaming(p.naming)
 	p.balancer.SetDrains(p.drains)

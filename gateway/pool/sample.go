@@ -39,6 +39,8 @@ func (v *Visit) sample() shaping.Sample {
 		return shaping.Ignore
 	case v.LongPoll || r.Fault == FaultPreempted:
 		return shaping.Ignore
+	case r.obeyed: // A refusal is faster than any real work.
+		return shaping.Ignore
 	case v.clientTimedOut():
 		return shaping.Abandoned
 	case r.Fault == FaultTimeout || r.Fault == FaultReset || r.rests:

@@ -44,10 +44,11 @@ func (p *Pool) targetDue(r *request.Request, class shaping.Class, now mono.Time)
 }
 
 // JudgeTarget counts whether a request that has ended met its latency target, and learns the route's service time from it.
-// reason is why the request was refused, if it was. It ignores requests that were not meant for a pool, and long polls.
+// reason is why the request was refused, if it was. It ignores requests that were not meant for a pool or met a
+// pause, and long polls.
 func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 	r := v.Request
-	if r.Targets == nil || v.Pool == nil || v.LongPoll {
+	if r.Targets == nil || v.Pool == nil || v.LongPoll || reason == verdict.Paused {
 		return
 	}
 	succeeded := v.HeadAt > 0 && v.Result.Fault == NoFault && !v.Result.isServerError()

@@ -34,6 +34,7 @@ type View struct {
 	Queue      QueueView      `json:"queue" doc:"The state of the pool's concurrency limit and queue."`
 	Endpoints  []EndpointView `json:"endpoints" doc:"The pool's endpoints."`
 	Lookups    []LookupView   `json:"lookups,omitempty" doc:"The latest DNS or service discovery lookups."`
+	Pause      *PauseView     `json:"pause,omitempty" doc:"The pause that the pool's servers have asked for with a 429. Present only while it lasts."`
 }
 
 // LookupView is the last look-up of a host name or a discovery source, as the admin API shows it.
@@ -137,6 +138,7 @@ func (p *Pool) view() View {
 	attached := p.attached()
 	v := View{Name: s.Name, Balance: s.Balance.String(), Healthy: s.Healthy, Panic: s.Panic, Seats: q.Limit, InUse: q.InFlight,
 		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: int(p.maxTunnels.Load()), Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
+	v.Pause = p.pauseView(mono.Now())
 	for _, l := range s.Lookups {
 		v.Lookups = append(v.Lookups, LookupView(l))
 	}
@@ -208,6 +210,7 @@ type Explained struct {
 	Queue      ExplainedQueue      `json:"queue" doc:"How the pool's queue would handle the request."`
 	Call       *ExplainedCall      `json:"grpc,omitempty" doc:"How the pool would handle the call. Present only for gRPC calls."`
 	Endpoints  []ExplainedEndpoint `json:"endpoints" doc:"The pool's endpoints."`
+	Pause      *PauseView          `json:"pause,omitempty" doc:"The pause that the pool's servers have asked for with a 429. Present only while it lasts."`
 }
 
 // ExplainedEndpoint is an endpoint that the request might go to.
@@ -243,7 +246,7 @@ type ExplainedCall struct {
 func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) {
 	r, class, s := v.Request, p.class(v.Request), p.view()
 	e := Explained{Pool: s.Name, Healthy: s.Healthy, Panic: s.Panic, InUse: s.InUse, Seats: s.Seats, Waiting: s.Waiting,
-		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels, Endpoints: []ExplainedEndpoint{}}
+		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels, Endpoints: []ExplainedEndpoint{}, Pause: s.Pause}
 	for _, ep := range s.Endpoints {
 		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{ep.Name, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels})
 	}
@@ -258,6 +261,9 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	}
 	if r.IsGRPC() {
 		e.Call = v.explainCall(p.Conf)
+	}
+	if !v.CanAwaitPause(p) {
+		refused = cmp.Or(p.Paused(), refused)
 	}
 	return e, cmp.Or(refused, missVerdicts[p.balancer.Peek(hasFallback, r.Start)])
 }

@@ -44,13 +44,14 @@ type Visit struct {
 	Preemptible bool // a request of higher priority may cancel an attempt; see Preempted
 
 	Deadline
-	Pool     *Pool         // nil before Enter
-	Queued   time.Duration // spent waiting for seats
-	Tries    int           // attempts in this pool
-	Endpoint string        // of the last attempt
-	Result   Result        // of the last attempt
-	HeadAt   mono.Time     // when the last attempt got its response head or failed
-	Sent     bool          // some attempt, in any pool, may have reached an endpoint
+	Pool      *Pool         // nil before Enter
+	Queued    time.Duration // spent waiting for seats
+	PausedFor time.Duration // spent waiting for pauses to end
+	Tries     int           // attempts in this pool
+	Endpoint  string        // of the last attempt
+	Result    Result        // of the last attempt
+	HeadAt    mono.Time     // when the last attempt got its response head or failed
+	Sent      bool          // some attempt, in any pool, may have reached an endpoint
 
 	hasFallback bool // see Lease
 	response    *http1.Head
@@ -216,17 +217,49 @@ func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 // Retry decides whether to repeat the last attempt, waits out the backoff, and picks the next endpoint. method is the one that
 // endpoints get. After true, the caller discards the response, if there is one, and calls Lease. After false the last result stands:
 // even an error response is better than none.
-func (v *Visit) Retry(method string) bool {
+func (v *Visit) Retry(method string) bool { return v.RetryWithin(nil, method) }
+
+// RetryLimits are the rate limits that may count a request's retries.
+type RetryLimits interface {
+	// Charged reports whether any limit does.
+	Charged() bool
+	// Charge charges one retry, and may wait for that until due. Unless it refuses, call end once.
+	Charge(due mono.Time, c interface{ Gone() bool }) (end func(sent bool), ok bool)
+}
+
+// RetryWithin is Retry, but it also waits out a pause and charges the retry to limits, which may be nil.
+func (v *Visit) RetryWithin(limits RetryLimits, method string) (again bool) {
 	wait, ok := v.retryAfter(method)
 	if !ok {
 		return false
 	}
-	now, begun := v.HeadAt, v.Begun
-	if wait > 0 { // a waiting request is no load on the endpoints, so others get its seat meanwhile
+	p, now, begun := v.Pool, v.HeadAt, v.Begun
+
+	// If the last attempt has not reached an endpoint, its charge pays for this one.
+	isCharged := limits != nil && v.Result.Sent && limits.Charged()
+	isPaused := p.Paused().Refuses()
+	if isPaused {
+		if !v.CanAwaitPause(p) {
+			return false
+		}
+		v.lease.Done(now) // Otherwise the waiting retries could leave no room for themselves at the endpoint.
+	}
+	waits := wait > 0 || isCharged || isPaused
+	if waits { // a waiting request is no load on the endpoints, so others get its seat meanwhile
 		v.LeaveSeat(now)
 		v.Request.Enter(request.StageBackoff, now)
 		defer v.Request.EnterNow(request.StageResponse)
 		time.Sleep(wait)
+		if v.awaitPause(p, v.latest()).Refuses() {
+			return false
+		}
+		if isCharged {
+			end, ok := limits.Charge(v.latest(), v.Client)
+			if !ok {
+				return false
+			}
+			defer func() { end(again) }()
+		}
 		v.Begun = mono.Now()
 		refused := v.Begun >= v.latest() || v.TakeSeat().Refuses()
 		v.Begun = begun
@@ -235,14 +268,14 @@ func (v *Visit) Retry(method string) bool {
 		}
 		now = mono.Now()
 	}
-	if v.pickAgain(now) != balancer.OK {
-		if wait > 0 { // the last attempt was sampled with the old seat
+	if p.Paused().Refuses() || v.pickAgain(now) != balancer.OK {
+		if waits { // the last attempt was sampled with the old seat
 			v.seat.Leave(shaping.Ignore, 0, now)
 			v.work.End(now)
 		}
 		return false
 	}
-	v.Pool.retries.Inc()
+	p.retries.Inc()
 	return true
 }
 

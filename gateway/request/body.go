@@ -1,6 +1,7 @@
 package request
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -37,12 +38,13 @@ func (f *Facts) Batch() []*Request {
 	return f.Body.Calls
 }
 
-// Arrived returns when the gateway had all that the limits need of the request.
+// Arrived returns when the gateway had all that the limits need of the request, or when the request resumed after a pause.
 func (f *Facts) Arrived() mono.Time {
+	at := cmp.Or(f.Resumed, f.Start)
 	if f.Body == nil {
-		return f.Start
+		return at
 	}
-	return max(f.Start, f.Body.ReadAt)
+	return max(at, f.Body.ReadAt)
 }
 
 // AwaitsBody reports whether dimension i comes from a body that has not been read.

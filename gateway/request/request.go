@@ -72,7 +72,8 @@ type Facts struct {
 	Route     string // "" until it is known
 	Respelled string // the path as the route spells it, if it matches only that way
 	Caller    Caller
-	Body      *Body // nil unless it was read
+	Body      *Body     // nil unless it was read
+	Resumed   mono.Time // when its wait for a paused pool ended; 0 if it has not waited
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
 

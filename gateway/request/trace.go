@@ -45,6 +45,7 @@ const (
 	StageBody      = "request body"
 	StageBandwidth = "bandwidth"
 	StageQueue     = "queue"
+	StagePause     = "pause"
 	StageAttempt   = "attempt"
 	StageBackoff   = "backoff"
 	StageResponse  = "response"

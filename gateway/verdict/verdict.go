@@ -37,6 +37,7 @@ const (
 	Forbidden
 	Blocked
 	Preempted
+	Paused
 	reasonCount
 )
 
@@ -76,6 +77,7 @@ var table = [reasonCount]struct {
 	Forbidden:       {"forbidden", "Forbidden", 403, grpc.PermissionDenied},
 	Blocked:         {"blocked", "Request blocked", 403, grpc.PermissionDenied},
 	Preempted:       {"preempted", "Request preempted", 503, grpc.Unavailable},
+	Paused:          {"paused", "Upstream rate limit exceeded", 429, grpc.ResourceExhausted},
 }
 
 // String returns the reason's token; empty for Pass.
@@ -91,7 +93,7 @@ type Verdict struct {
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused
-	Retry  time.Duration // Limited, Shed, QueueFull, QueueTimeout: when to come back; may be limiter.Never or limiter.Unknown
+	Retry  time.Duration // Limited, Paused, Shed, QueueFull, QueueTimeout: when to come back; may be limiter.Never or limiter.Unknown
 }
 
 // Limit describes a limit to the clients that it refuses.
@@ -145,6 +147,8 @@ func (v Verdict) RetryAfter() int64 {
 		}
 		s := RoundUp(v.Retry, time.Second)
 		return max(1, s+rand.Int64N(min(s/10+1, maxSpread)+1))
+	case Paused: // This has no jitter, like the server's own header.
+		return max(1, RoundUp(v.Retry, time.Second))
 	case Unauthenticated:
 		if v.Status == 0 { // waiting won't fix a bad token
 			return 0
@@ -166,7 +170,7 @@ func (v Verdict) RetryAfter() int64 {
 // It is not ok if the call may have been acted on, or if there is no telling when it will succeed.
 func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 	switch v.Reason {
-	case Limited:
+	case Limited, Paused:
 		switch d := v.Retry; {
 		case d == limiter.Unknown: // when other requests end
 			return time.Second, 2 * time.Second, true

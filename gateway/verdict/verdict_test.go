@@ -30,6 +30,7 @@ func TestRetryAfter(t *testing.T) {
 	f(refusal(100*time.Second), 100, 111)
 	f(refusal(time.Hour), 3600, 3660)
 	f(refusal(31*24*time.Hour), 31*86400, 31*86400+60)
+	f(Verdict{Reason: Paused, Retry: time.Hour - 1}, 3600, 3600)
 	f(Verdict{Reason: Shed, Retry: time.Hour}, 3600, 3660)
 	f(refusal(limiter.Never), 0, 0)
 	f(Verdict{Reason: BreakerOpen}, 1, 3)

@@ -171,7 +171,7 @@ var floors = map[string][]string{
 	"internal/api/server": {"internal/api", "internal/textfile", "config", "console"},
 	"admin":               {"internal/...", "internal/api", "internal/api/server", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
-	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/quota", "telemetry"},
+	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/pool", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
 	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
@@ -189,7 +189,7 @@ var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
-	{"gateway/grpc", "gateway/conn", "gateway/quota"},
+	{"gateway/grpc", "gateway/conn", "gateway/quota", "gateway/internal/limitfields", "gateway/internal/pause"},
 	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips", "gateway/internal/respell"},
 	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},

@@ -78,6 +78,7 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	gw := p.gateway
 	s.Pools = func() []balancer.PoolStats { return gw.Snapshot().Pools.Stats() }
 	s.Gates = func() []telemetry.GateStats { return gw.Snapshot().Pools.GateStats() }
+	s.Pauses = func() []telemetry.PauseStats { return gw.Snapshot().Pools.PauseStats() }
 	s.Permits = p.permitStats
 	s.Pacings = func() []telemetry.PacingStats { return gw.Snapshot().Shaping.Stats() }
 	s.Switches = func() []telemetry.SwitchStats { return gw.Snapshot().Switches.Stats() }

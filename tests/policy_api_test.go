@@ -250,7 +250,7 @@ func TestCheckAPI(t *testing.T) {
 			t.Errorf("decisions %s, want %s", got, want)
 		}
 		f(body, 429, `{"allowed":false,"limit":50,"remaining":10,"reason":"limited; policy=\"by-key\""}`)
-		f(strings.Replace(body, "k1", "k2", 1), 200, `{"limit":100,"remaining":40}`) // the parent is the tighter: 40 % and not 60 %
+		f(strings.Replace(body, "k1", "k2", 1), 200, `{"limit":50,"remaining":30}`) // the child admits one more check, and the parent two
 		f(strings.Replace(body, "k1", "k2", 1), 200, `{"limit":50,"remaining":10}`)
 		f(strings.Replace(body, "k1", "k3", 1), 200, `{"limit":100,"remaining":0}`)
 		f(strings.Replace(body, "k1", "k4", 1), 429, `{"reason":"limited; policy=\"all-keys\""}`)

@@ -8,7 +8,7 @@
 # "# text" is a comment. "#key" is a key that this example doesn't use: remove the # to enable it.
 # A running gateway reloads this file when you save it. If it is invalid, the gateway logs the error and changes nothing.
 #
-# Write durations as 250ms, 5s, 1m or 24h, sizes as 512, 16KiB or 10MiB, and percentages as 20%.
+# Write durations as 250ms, 5s, 1m, 24h or 7d, sizes as 512, 16KiB or 10MiB, and percentages as 20%.
 # ${NAME} and ${NAME:-default} expand environment variables, whose names use uppercase letters, digits and underscores.
 # Quote them inside [ ] and { }, and use $${ for a literal ${. A lowercase ${name} is a dimension, which works in header
 # values and redirects. Anchors (&a), aliases (*a) and merge keys (<<: *a) are supported. A key with no value uses its
@@ -213,6 +213,9 @@ pools:                          # groups of endpoints that serve requests
   #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
   #    budget: 20%              # maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
+  #  pause_on_429:              # a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After
+  #    max: 5m                  # longest pause
+  #    default: 1s              # pause after a 429 without a valid Retry-After; 0s ignores such responses
   #  connections:               # connections to each endpoint
   #    max: 1024                # maximum open connections and requests in flight; further requests wait in the queue
   #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope
@@ -381,7 +384,7 @@ routes:                         # the first match wins; weir explain shows which
       pool: ""
       percent: 0%               # percentage of requests that are copied
     #fallback:                  # the response to use when the pool can't serve a request
-    #  on: [breaker_open, no_endpoint, timeout] # also: upstream_error, limited, shed, queue_full, queue_timeout
+    #  on: [breaker_open, no_endpoint, timeout] # also: upstream_error, limited, shed, queue_full, queue_timeout, paused
     #  respond:                 # fixed response to return; an alternative to pool
     #    status: 503
     #    body: "back soon\n"
@@ -512,6 +515,7 @@ policies:                       # limits; a request is charged to every policy t
     status: 429                 # status code when a quota is used up; 402 tells clients to pay rather than retry
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
+    charge_retries: false       # if true, each retry costs as much as the request, and a retry that exceeds the limit is not sent
     path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together, except in a quota
     sharing: exact              # how a cluster shares a bucket or a short window. approximate never waits for another gateway
     on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for concurrency and window: never
@@ -799,6 +803,7 @@ alerts:                         # weir alerts lists alerts even if no receiver i
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # sends RateLimit and RateLimit-Policy as defined in draft-ietf-httpapi-ratelimit-headers-10; or off
   legacy: false                 # also sends X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset
+  legacy_reset: seconds         # format of X-RateLimit-Reset: the seconds until the reset; or unix, for its Unix time
   reason: true                  # sends the Weir-Reason header when a request is rejected
 
 shutdown_delay: auto            # how long to keep serving after SIGTERM while reporting not ready; auto is 5s in a Kubernetes pod and 0s elsewhere

@@ -38,6 +38,8 @@ type Explained struct {
 	Counted      bool   `json:"counted,omitempty" doc:"Whether the request's value of that dimension is already counted, so that it costs nothing."`
 	Penalized    bool   `json:"penalized,omitempty" doc:"Whether the key is under a penalty for exceeding the limit."`
 	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
+
+	ChargeRetries bool `json:"charge_retries,omitempty" doc:"Whether each retry of the request would be charged too."`
 }
 
 // Explain says which policies apply to r, and why the others of its route don't. It spends nothing, but raises r.Priority as Charge does.
@@ -78,6 +80,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			u.probes = false
 		}
 		x.Cost = uses[i].n
+		x.ChargeRetries = p.ChargeRetries
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		if !d.OK && uses[i].awaitsLateCosts(r, r.Start) {
 			d.Retry = limiter.Soon

@@ -27,7 +27,8 @@ type Result struct {
 	UploadEnd  mono.Time // when a streamed request body ended: 0 if there was none, and mono.Never if it had not ended
 	ClientLeft bool      // the client stopped waiting before the response began
 
-	rests bool // the endpoint keeps asking to be left alone, and is rested
+	rests  bool // the endpoint keeps asking to be left alone, and is rested
+	obeyed bool // it is a 429, and the pool has pause_on_429
 }
 
 // Fault is why an attempt got no response head.
@@ -74,6 +75,14 @@ func (r *Result) Verdict() verdict.Verdict {
 		return r.Client
 	}
 	return verdict.Verdict{Reason: faults[r.Fault].reason, Detail: r.Fault.String(), Close: r.Fault == FaultClient}
+}
+
+// ServerTime returns how long the attempt waited for the endpoint, without the time that the client took to upload its body.
+func (r *Result) ServerTime(begun, ended mono.Time) time.Duration {
+	if !r.Sent {
+		return 0
+	}
+	return max(0, ended.Sub(max(begun, r.UploadEnd)))
 }
 
 // queueVerdicts refuse a request that got no seat.

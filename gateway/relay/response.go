@@ -308,9 +308,9 @@ var noTrailers http1.Head
 
 // AddFields adds the fields of the limits and of the route to a response.
 func (r *Relay) AddFields(h *http1.Head) {
-	r.AddLimits(h)
 	r.AddServiceFields(h)
 	r.Route.Response.AddTo(h, r.Request)
+	r.AddLimits(h) // This comes after the others, because it merges their rate limit headers with its own.
 	if r.Route.CORS != nil {
 		r.Route.CORS.AddFields(h, r.Request)
 	}
@@ -473,7 +473,7 @@ func (r *Relay) readOn(limit time.Duration) bool {
 	}
 	for end := mono.Now().Add(limit); r.costsMore() && !r.Server.Cutting() && mono.Now() < end; {
 		r.setReadDeadline(end)
-		piece, err := r.conn.Body.Next()
+		piece, err := r.nextPiece()
 		if err != nil {
 			break
 		}
@@ -512,11 +512,22 @@ func (r *Relay) awaitPiece() ([]byte, error) {
 	if !r.costsMore() { // such a response is read on even if the client leaves
 		r.Client.WaitFor(&r.conn.Conn)
 	}
-	piece, err := r.conn.Body.Next()
+	piece, err := r.nextPiece()
 	if !r.Client.Waited() {
 		r.spoiled = true
 		return nil, errClientLeft
 	}
+	return piece, err
+}
+
+// nextPiece reads from the response body. The wait counts as the server's time, unlike the waits for a slow client.
+func (r *Relay) nextPiece() ([]byte, error) {
+	if !r.Bill.WantsServerTime {
+		return r.conn.Body.Next()
+	}
+	since := mono.Now()
+	piece, err := r.conn.Body.Next()
+	r.Bill.ServerTime += mono.Now().Sub(since)
 	return piece, err
 }
 

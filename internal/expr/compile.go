@@ -50,7 +50,9 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("column 1: %s", oneLine(err.Error()))
 	}
-	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), reads: reads, request: readsRequest(checked), src: src, metered: limited}
+	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), request: readsRequest(checked), src: src, metered: limited}
+	p.parts = PartsOf(p.dims)
+	p.parts.Reads = reads
 	if k == Bool {
 		p.implied, p.exact = e.implied(checked.NativeRep().Expr(), limited)
 	}

@@ -2,9 +2,11 @@ package expr
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
 	"reflect"
+	"slices"
 	"strings"
 
 	"cel.dev/cel-go/cel"
@@ -21,6 +23,7 @@ type input struct {
 	response       Response // nil but in an outcome
 	headers, query fields
 	body           *bodyReader // nil until the expression reads the body
+	unknown        Parts       // what Decide must not read
 }
 
 func newInput() *input {
@@ -33,6 +36,7 @@ func newInput() *input {
 func (in *input) bind() {
 	in.headers = fields{in: in, get: func(in *input, name string) (string, bool) { return in.request.Header(name) }, lower: true}
 	in.query = fields{in: in, get: func(in *input, name string) (string, bool) { return in.request.Query(name) }}
+	in.headers.unknown, in.query.unknown = &in.unknown.Headers, &in.unknown.Query
 }
 
 // ResolveName implements cel.Activation. A dimension that the request does not have is "".
@@ -48,18 +52,30 @@ func (in *input) ResolveName(name string) (any, bool) {
 		return &in.headers, true
 	case varQuery:
 		return &in.query, true
-	case varBody:
-		return in.bodyReader().root(), true
-	case varBodyBytes:
+	case varBody, varBodyBytes:
+		if in.unknown.Body {
+			return unknownValue(), true
+		}
+		if name == varBody {
+			return in.bodyReader().root(), true
+		}
 		return types.Int(len(in.bodyReader().body.Root())), true
 	}
 	i, ok := in.env.dims[name]
 	if !ok {
 		return nil, false
 	}
+	if in.unknown.Dimensions&(1<<i) != 0 {
+		return unknownValue(), true
+	}
 	s, _ := in.request.Dimension(i)
 	return value(s), true
 }
+
+var errUnknown = errors.New("the value is not known")
+
+// unknownValue returns a new error each time, because CEL writes a position into it.
+func unknownValue() ref.Val { return types.WrapErr(errUnknown) }
 
 func (in *input) bodyReader() *bodyReader {
 	if in.body == nil {
@@ -85,6 +101,8 @@ type fields struct {
 	in    *input
 	get   func(in *input, name string) (string, bool)
 	lower bool // keys are taken in any case
+
+	unknown *[]string // the keys that must not be read; nil for a response
 }
 
 var _ traits.Mapper = (*fields)(nil)
@@ -98,6 +116,9 @@ func (f *fields) Find(key ref.Val) (ref.Val, bool) {
 	s := string(name)
 	if f.lower {
 		s = strings.ToLower(s)
+	}
+	if f.unknown != nil && slices.Contains(*f.unknown, s) {
+		return unknownValue(), false
 	}
 	s, ok = f.get(f.in, s)
 	if !ok {

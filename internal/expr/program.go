@@ -31,7 +31,7 @@ type Program struct {
 	dims []int
 	src  string
 
-	reads   Reads
+	parts   Parts
 	request bool     // it reads more than dimensions
 	metered bool     // its worst case is more than maxCost
 	implied Equality // without values: none
@@ -49,7 +49,7 @@ type Reads struct {
 }
 
 // Reads returns what the expression asks for. The caller must not change it.
-func (p *Program) Reads() Reads { return p.reads }
+func (p *Program) Reads() Reads { return p.parts.Reads }
 
 // Bool evaluates a condition for r. A missing header or an exceeded cost limit gives false and a one-line error. The error may
 // quote the request, so treat it as untrusted and confidential. A call takes about 100 ns, plus a 16-byte allocation per string

@@ -122,6 +122,9 @@ dimensions:                     # request properties that identify a client, for
   #  from: "json:model"         # a field in the JSON request body
   #  values: [small, large]     # any other value becomes the default
   #  default: other
+  #- name: email
+  #  from: ["form:user[email]", "json:user.email"] # a form field, or the same value in a JSON body
+  #  normalize: true            # trimmed, and compared without letter case
 
 jwt:                            # JWT verification for jwt: dimensions; requires secret, jwks_file or jwks_url. An invalid token gets 401
   header: authorization         # header that carries the token, with or without the Bearer prefix

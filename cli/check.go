@@ -84,7 +84,7 @@ Set dimensions with -m; policies that need other dimensions do not apply. Exits 
 	c.Flags().StringArrayVar(&policies, "policy", nil, "charge only this policy and its ancestors; repeatable")
 	c.Flags().StringArrayVarP(&metadata, "metadata", "m", nil, "dimension value as name=value; repeatable")
 	c.Flags().StringVar(&endpoint, "endpoint", "", "request path, for matching routes and policies")
-	c.Flags().StringVarP(&data, "data", "d", "", "JSON request body; use @FILE to read a file or @- for standard input")
+	c.Flags().StringVarP(&data, "data", "d", "", "request body, as JSON or a form; use @FILE to read a file or @- for standard input")
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "request header as 'Name: value'; repeatable")
 	c.Flags().StringVar(&listener, "listener", "", "listener that received the request, for matching routes")
 	jsonFlag(c, &asJSON)

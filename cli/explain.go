@@ -254,7 +254,7 @@ Use -c for a file, or --admin for a running gateway. Listener settings such as r
 	configFlag(c)
 	gw.add(c)
 	c.Flags().StringArrayVarP(&headers, "header", "H", nil, "request header as 'Name: value'; repeatable")
-	c.Flags().StringVarP(&data, "data", "d", "", "JSON request body; use @FILE to read a file or @- for standard input")
+	c.Flags().StringVarP(&data, "data", "d", "", "request body, as JSON or a form; use @FILE to read a file or @- for standard input")
 	c.Flags().StringVar(&listener, "listener", "", "listener that receives the request (default: the one on the URL's port, otherwise the first)")
 	c.Flags().StringVar(&remote, "remote", "", "client IP address (default 127.0.0.1)")
 	c.Flags().StringVar(&customer, "customer", "", "treat the request as coming from this customer, regardless of its "+

@@ -61,7 +61,7 @@ type bodyUse struct {
 func (c *Config) bodyUse() bodyUse {
 	b := bodyUse{c: c}
 	for _, d := range c.Dimensions {
-		if b.inSource(d.From) {
+		if slices.ContainsFunc(d.Sources(), b.inSource) {
 			b.dimensions = append(b.dimensions, d.Name)
 		}
 	}
@@ -70,7 +70,7 @@ func (c *Config) bodyUse() bodyUse {
 
 func (b bodyUse) inSource(from string) bool {
 	kind, arg, _ := strings.Cut(from, ":")
-	return kind == "json" || kind == "expr" && b.inExpression(strings.TrimSpace(arg), expr.String)
+	return kind == "json" || kind == "form" || kind == "expr" && b.inExpression(strings.TrimSpace(arg), expr.String)
 }
 
 func (b bodyUse) inDimensions(names ...string) bool {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"weir/gateway/route"
+	"weir/internal/caseless"
 	"weir/internal/expr"
 )
 
@@ -52,7 +53,21 @@ func (k *checker) checkDimensions() {
 			k.fault(path, "at most %d dimensions are allowed: remove unused dimensions", maxDimensions)
 		}
 		k.checkDimensionName(path+".name", d.Name, first, i)
-		k.checkFrom(path+".from", d)
+		if sources := d.Sources(); len(sources) == 1 {
+			k.checkFrom(path+".from", d)
+		} else {
+			for j, source := range sources {
+				at := fmt.Sprintf("%s.from[%d]", path, j)
+				if problem := listProblem(sources[:j], source); problem != "" {
+					k.fault(at, "%s", problem)
+				} else {
+					k.checkFrom(at, &Dimension{From: source})
+				}
+			}
+		}
+		if key, problem := d.normalizeProblem(); problem != "" {
+			k.fault(path+key, "%s", problem)
+		}
 		k.checkText(path+".default", d.Default)
 		k.checkValues(path+".values", d)
 		if d.Public && (d.Secret || slices.Contains(k.c.Usage.Hash, d.Name)) {
@@ -115,10 +130,52 @@ func (k *checker) checkDimensionName(path, name string, first map[string]int, in
 // sourcesAlone and sourcesOf are what a dimension may be taken from: by itself, or with a name after a colon.
 var (
 	sourcesAlone = []string{"client_ip", "host", "path", "method", "route"}
-	sourcesOf    = []string{"header", "cookie", "query", "cert", "expr", "jwt", "json"}
+	sourcesOf    = []string{"header", "cookie", "query", "cert", "expr", "jwt", "json", "form"}
+
+	// listableSources are the places where a client can send a value.
+	listableSources = []string{"header", "cookie", "query", "form", "json"}
 )
 
-const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, json:PATH, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
+// listProblem says why a source can't follow the earlier ones in a list, or returns "".
+func listProblem(earlier []string, source string) string {
+	kind, _, _ := strings.Cut(source, ":")
+	switch {
+	case slices.Contains(earlier, source):
+		return quote(source) + " is listed twice: remove one"
+	case !slices.Contains(listableSources, kind):
+		return quote(source) + " cannot be in a list of sources: use header:NAME, cookie:NAME, query:NAME, form:NAME or json:PATH"
+	}
+	return ""
+}
+
+// normalizeProblem says which key conflicts with normalize and why, or returns "".
+func (d *Dimension) normalizeProblem() (key, problem string) {
+	kind, _, _ := strings.Cut(d.Sources()[0], ":")
+	switch {
+	case !d.Normalize:
+		return "", ""
+	case slices.Contains(sourcesAlone, kind):
+		return ".normalize", "a value from " + kind + " cannot be normalized: remove normalize"
+	case slices.Contains(callerDimensions, d.Name):
+		return ".normalize", "the dimension " + d.Name + " is compared with names in their exact spelling: remove normalize"
+	}
+	advice := func(value string) string {
+		return fmt.Sprintf("%s is not in normalized form: use %s", quote(value), quote(caseless.Normalize(value)))
+	}
+	if d.Default != caseless.Normalize(d.Default) {
+		return ".default", advice(d.Default)
+	}
+	if d.Values != nil {
+		for i, value := range *d.Values {
+			if value != caseless.Normalize(value) {
+				return fmt.Sprintf(".values[%d]", i), advice(value)
+			}
+		}
+	}
+	return "", ""
+}
+
+const fromForms = "client_ip, header:NAME, cookie:NAME, query:NAME, form:NAME, json:PATH, jwt:CLAIM, cert:cn, host, path, method, route or \"expr: CEL\""
 
 // checkFrom checks the source of a dimension. Expressions may name the dimensions above them.
 func (k *checker) checkFrom(path string, d *Dimension) {
@@ -160,6 +217,8 @@ func (k *checker) checkFrom(path string, d *Dimension) {
 		k.fault(path, "%s needs a claim: use a value such as jwt:sub", quote(d.From))
 	case arg == "":
 		k.fault(path, "%s needs a name: use %s:NAME", quote(d.From), kind)
+	case kind == "form" && strings.Contains(arg, "[]"):
+		k.fault(path, "[] selects multiple values, but a dimension can have only one: use a field such as form:user[email]")
 	case kind == "jwt" && !k.c.JWT.hasKeys() && len(k.c.AuthSettings().Issuers) == 0 && !k.faultyBelow("jwt"):
 		k.fault(path, "no JWT verification keys are configured; add `jwt: {jwks_url: …}` at the top level, or set jwt.jwks_file or jwt.secret")
 	case (kind == "header" || kind == "cookie") && !isToken(arg):

@@ -49,6 +49,10 @@ func (d *decoder) value(n *yaml.Node, v reflect.Value, f *field) {
 		d.structure(n, v, f)
 	case v.Kind() == reflect.Slice:
 		d.list(n, v, f)
+	case f.list && n.Kind == yaml.SequenceNode:
+		var items []string
+		d.list(n, reflect.ValueOf(&items).Elem(), &field{key: f.key, typ: reflect.TypeOf(items)})
+		v.SetString(joinList(items))
 	case v.Kind() == reflect.Map:
 		d.named(n, v, f)
 	case v.Kind() == reflect.Pointer:

@@ -156,6 +156,9 @@ func valueCell(f *field) string {
 		name = map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false", reflect.Int: "number", reflect.Int64: "number",
 			reflect.Map: "keys by name", reflect.Struct: "keys", reflect.Interface: "keys"}[t.Kind()]
 	}
+	if f.list {
+		name += ", or a list"
+	}
 	if f.enum != nil {
 		name = "`" + strings.Join(f.enum, "` `") + "`"
 	}

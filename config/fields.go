@@ -34,6 +34,7 @@ type field struct {
 	rival     string   // rival: a list that says the same in another way; if the file has it, this key's variable is ignored
 	words     []word   // words: named values such as off=0, exempt from min and max
 	write     string   // write: what a value that cannot be read should be
+	list      bool     // list: a string that the file may also give as a list; see joinList
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
 	template  string   // template: text or dimensions; ${names} that are no environment variables are left as they are
 	unwatched bool     // unwatched: a secret that does not follow its file
@@ -85,7 +86,7 @@ func layoutOf(t reflect.Type) *layout {
 			min: sf.Tag.Get("min"), max: sf.Tag.Get("max"), rival: sf.Tag.Get("rival"), untrimmed: sf.Tag.Get("untrimmed") == "true",
 			required: sf.Tag.Get("required") == "true", write: sf.Tag.Get("write"), template: sf.Tag.Get("template"),
 			sparse: sf.Tag.Get("sparse"), restart: sf.Tag.Get("restart") == "true", unwatched: sf.Tag.Get("unwatched") == "true",
-			opens: sf.Tag.Get("opens"), empty: sf.Tag.Get("empty"),
+			opens: sf.Tag.Get("opens"), empty: sf.Tag.Get("empty"), list: sf.Tag.Get("list") == "true",
 		}
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {
 			f.required, f.unless = true, other

@@ -123,6 +123,9 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 		if isRespond && f.key == "body" && respond.File != "" {
 			continue
 		}
+		if f.list && len(splitList(value.String())) > 1 {
+			value = reflect.ValueOf(splitList(value.String()))
+		}
 		o = append(o, member{f.key, d.dump(value)})
 	}
 	return o

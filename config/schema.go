@@ -55,6 +55,9 @@ func structSchema(t reflect.Type, defs schema) schema {
 // fieldSchema returns the schema of a field with its documentation.
 func fieldSchema(f *field, defs schema) schema {
 	s := valueSchema(f, f.typ, defs)
+	if f.list {
+		s = schema{"anyOf": []schema{s, {"type": "array", "items": s, "minItems": 1}}}
+	}
 	doc := f.doc
 	if f.later != "" {
 		doc += " (" + f.later + ")"

@@ -89,15 +89,17 @@ func (s *Secrets) addFields(names ...string) {
 	}
 }
 
-// fields returns the headers and query parameters that d reads, in lower case.
-func (d *Dimension) fields() []string {
-	switch kind, arg, _ := strings.Cut(d.From, ":"); kind {
-	case "header", "query":
-		return []string{strings.ToLower(strings.TrimSpace(arg))}
-	case "expr":
-		return fieldsIn(arg)
+// fields returns the headers and query parameters that d reads, in lower case. A form field can be a query parameter too.
+func (d *Dimension) fields() (names []string) {
+	for _, source := range d.Sources() {
+		switch kind, arg, _ := strings.Cut(source, ":"); kind {
+		case "header", "query", "form":
+			names = append(names, strings.ToLower(strings.TrimSpace(arg)))
+		case "expr":
+			names = append(names, fieldsIn(arg)...)
+		}
 	}
-	return nil
+	return names
 }
 
 func (s *Secrets) holdsCredential(d *Dimension) bool {
@@ -105,14 +107,18 @@ func (s *Secrets) holdsCredential(d *Dimension) bool {
 	switch {
 	case d.Secret || d.Public:
 		return d.Secret
-	case credential.Named(d.Name) || kind == "cookie":
+	case credential.Named(d.Name) || slices.ContainsFunc(d.Sources(), isCredentialSource):
 		return true
-	case kind == "json":
-		return credential.Named(strings.TrimSpace(arg[strings.LastIndexByte(arg, '.')+1:]))
 	case kind == "expr":
 		return s.readIn(arg) && !yieldsLiterals(arg)
 	}
 	return slices.ContainsFunc(d.fields(), s.Field)
+}
+
+// isCredentialSource reports whether a source is a cookie, or a JSON field that is named like a credential.
+func isCredentialSource(source string) bool {
+	kind, arg, _ := strings.Cut(source, ":")
+	return kind == "cookie" || kind == "json" && credential.Named(strings.TrimSpace(arg[strings.LastIndexByte(arg, '.')+1:]))
 }
 
 // Dimension reports whether a dimension's values are secret. Outputs show their hashes.

@@ -2,8 +2,10 @@ package config
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"net/netip"
+	"strings"
 	"time"
 )
 
@@ -151,13 +153,36 @@ type ClientAuth struct {
 // Dimension is a named property of a request.
 type Dimension struct {
 	Name    string `yaml:"name" required:"true" doc:"unique name; may contain lowercase letters, digits and underscores"`
-	From    string `yaml:"from" required:"true" doc:"where the value comes from: client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL"`
+	From    string `yaml:"from" required:"true" list:"true" doc:"where the value comes from: client_ip | client_ip:V4,V6 (prefix lengths) | header:N | cookie:N | query:N | form:N | json:PATH | jwt:CLAIM | cert:cn | host | path | method | route | descriptor | expr: CEL, or a list of header, cookie, query, form and json sources"`
 	Default string `yaml:"default" doc:"value to use when the request has none; without a default, the dimension is absent"`
 	Secret  bool   `yaml:"secret" doc:"if true, the value is hashed in all output, including the usage store. Dimensions that look like credentials are hashed by default everywhere except in the usage store"`
 	Public  bool   `yaml:"public" sparse:"view" doc:"if true, the value is shown even if the dimension or its source looks like a credential"`
 	Trusted bool   `yaml:"trusted" sparse:"view" opens:"any client can set the dimension" doc:"if true, the value is accepted only from trusted_proxies. Those proxies must overwrite any value that clients send"`
 
 	Values *[]string `yaml:"values" sparse:"view" opens:"clients can invent values" doc:"allowed values, up to 10,000; any other value is replaced with the default"`
+
+	Normalize bool `yaml:"normalize" sparse:"view" doc:"if true, the value is trimmed and compared without letter case, after Unicode normalization (NFKC). Use it for user names and e-mail addresses"`
+}
+
+// Sources returns the dimension's sources. From holds a single one as it is written, and several as a JSON array.
+func (d *Dimension) Sources() []string { return splitList(d.From) }
+
+// splitList returns the items of a string field with the tag list.
+func splitList(text string) []string {
+	var items []string
+	if strings.HasPrefix(text, "[") && json.Unmarshal([]byte(text), &items) == nil && len(items) > 1 {
+		return items
+	}
+	return []string{text}
+}
+
+// joinList is the reverse of splitList.
+func joinList(items []string) string {
+	if len(items) < 2 {
+		return strings.Join(items, "")
+	}
+	text, _ := json.Marshal(items) // Strings always encode.
+	return string(text)
 }
 
 // JWT configures token verification. Keys may come from several sources at once.

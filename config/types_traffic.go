@@ -134,7 +134,7 @@ type Route struct {
 
 	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from the 'split' list"`
 	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in the 'split' list, on every gateway"`
-	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON. Dimensions that read the JSON body use their default, and request.json is empty"`
+	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON or a form. Dimensions that read the body use their default, and request.json is empty"`
 
 	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" words:"off=0" default:"off" sparse:"view" doc:"time within which a response should begin. A request that would miss it because of the pool's queue gets 503 at once. A plan's latency_target overrides it"`
 	Preemptible   bool     `yaml:"preemptible" sparse:"view" doc:"if true, the route's newest request is cancelled when a request of higher priority finds the pool full. The cancelled request gets 503 and is not charged"`

@@ -244,6 +244,13 @@ func (a *RouteAuth) settles(dimension string) bool {
 // isChosenByClient reports whether a client can give a dimension another client's value. It can't with a credential, which it
 // would have to know. chosen names the earlier dimensions for which that is true.
 func (c *Config) isChosenByClient(d *Dimension, chosen []string) bool {
+	if sources := d.Sources(); len(sources) > 1 {
+		return slices.ContainsFunc(sources, func(source string) bool {
+			single := *d
+			single.From = source
+			return c.isChosenByClient(&single, chosen)
+		})
+	}
 	kind, arg, _ := strings.Cut(d.From, ":")
 	arg = strings.TrimSpace(arg)
 	isGuessable := func(name string) bool {
@@ -253,7 +260,7 @@ func (c *Config) isChosenByClient(d *Dimension, chosen []string) bool {
 	case d.Trusted:
 	case kind == "header" || kind == "query" || kind == "cookie":
 		return isGuessable(arg)
-	case kind == "json": // beside the customer, it only itemizes usage
+	case kind == "json" || kind == "form": // beside the customer, it only itemizes usage
 		return slices.Contains(callerDimensions, d.Name) || len(c.Usage.By) == 1
 	case kind == "expr":
 		return slices.ContainsFunc(fieldsIn(arg), isGuessable) || c.firstRead(arg, expr.String, chosen) != ""

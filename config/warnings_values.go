@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/internal/caseless"
 	"weir/internal/expr"
 )
 
@@ -13,10 +14,16 @@ import (
 func (c *Config) warnOfUnlistedValues(warn warnFunc) {
 	for i := range c.Dimensions {
 		d := &c.Dimensions[i]
-		if d.Values == nil {
+		if d.Values == nil && !d.Normalize {
 			continue
 		}
 		check := func(owner, source string, kind expr.Kind) {
+			isRespelled := func(literal string) bool { return literal != caseless.Normalize(literal) }
+			if d.Normalize && slices.ContainsFunc(c.comparedWith(d.Name, source, kind), isRespelled) {
+				warn(fmt.Sprintf("dimensions[%d].normalize", i), "the %s compares %s with a value that is not normalized, which never matches: "+
+					"write the value in lower case, without spaces around it", owner, d.Name)
+				return
+			}
 			if value, found := c.unlistedValue(d, source, kind); found {
 				warn(fmt.Sprintf("dimensions[%d].values", i), "the %s compares %s with %q, which never matches: add this value to the dimension's `values` list",
 					owner, d.Name, value)
@@ -39,7 +46,7 @@ func (c *Config) warnOfUnlistedValues(warn warnFunc) {
 // unlistedValue returns a string that an expression compares d with, and that d never has.
 func (c *Config) unlistedValue(d *Dimension, source string, kind expr.Kind) (value string, found bool) {
 	for _, literal := range c.comparedWith(d.Name, source, kind) {
-		if literal != d.Default && !slices.Contains(*d.Values, literal) {
+		if d.Values != nil && literal != d.Default && !slices.Contains(*d.Values, literal) {
 			return literal, true
 		}
 	}

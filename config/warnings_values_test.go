@@ -27,3 +27,15 @@ prices: [{name: tokens, currency: EUR, price: 1}]
 	}
 	warnsNot(t, strings.Replace(text, "@", "b", 1))
 }
+
+func TestWarningOfAValueThatIsNotNormalized(t *testing.T) {
+	const text = `
+routes: [{name: all, respond: {}}]
+dimensions: [{name: user, from: "form:user", normalize: true}]
+policies: [{name: logins, limit: 9, overrides: [{when: 'user == "Admin"', limit: 2}]}]
+`
+	if got := mustParse(t, text).Warnings(time.Now()); !strings.Contains(got.Error(), "a value that is not normalized") {
+		t.Errorf("the warnings are %v", got)
+	}
+	warnsNot(t, strings.Replace(text, "Admin", "admin", 1))
+}

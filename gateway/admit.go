@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/doubts"
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/policy"
 	"weir/gateway/request"
@@ -38,7 +39,10 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 	if v = s.identify(r, by, a); v.Refuses() {
 		return v
 	}
-	return s.authorize(r, a)
+	if v = s.authorize(r, a); v.Refuses() {
+		return v
+	}
+	return s.resolveDoubts(r, &a.Match, nil)
 }
 
 // admitAddress applies the routes' ranges, and the blocks of addresses.
@@ -132,6 +136,20 @@ func (s *Snapshot) applyPlan(r *request.Request, route *Route) verdict.Verdict {
 	return s.Policies.ApplyPlan(r, route.Conf)
 }
 
+// resolveDoubts judges the ambiguous parts of a request whose caller is known. q is nil unless the request is a check's.
+func (s *Snapshot) resolveDoubts(r *request.Request, m *Match, q *policy.CheckQuestion) verdict.Verdict {
+	if m.doubts == nil {
+		return verdict.Verdict{}
+	}
+	readers := doubts.Readers{Policies: s.Policies.ForRoute(""), Check: q, Dimensions: s.callerDimensions | s.Blocks.Dimensions(s.Rules)}
+	if route := m.Route; route != nil {
+		readers.Policies = route.policies
+		readers.Dimensions |= route.reads
+		readers.Priority = route.priorityFrom
+	}
+	return readers.Resolve(r, *m.doubts)
+}
+
 // AdmitBody follows Admit for a request that is only described. It reads text as a listener would read the body.
 func (s *Snapshot) AdmitBody(r *request.Request, text []byte, a *Admission) verdict.Verdict {
 	return s.admitText(r, text, a.Route.body, a, nil)
@@ -142,14 +160,18 @@ func (s *Snapshot) admitText(r *request.Request, text []byte, rules *jsoncall.Ru
 	if rules == nil {
 		return verdict.Verdict{}
 	}
-	if v := rules.ParseDescribed(r, text); v.Refuses() {
+	reading := rules.Plan(r, s.Blocks, q)
+	if !reading.Any {
+		return verdict.Verdict{}
+	}
+	if v := reading.ParseDescribed(r, text); v.Refuses() {
 		return v
 	}
-	return s.admitCalls(r, rules, a, q)
+	return s.admitCalls(r, &reading, a)
 }
 
 // admitCalls admits a single call, or each call of a batch. A batch has the lowest priority of its calls.
-func (s *Snapshot) admitCalls(r *request.Request, rules *jsoncall.Rules, a *Admission, q *policy.CheckQuestion) verdict.Verdict {
+func (s *Snapshot) admitCalls(r *request.Request, reading *jsoncall.Reading, a *Admission) verdict.Verdict {
 	all := r.Batch()
 	inBatch := all != nil
 	if !inBatch {
@@ -161,7 +183,7 @@ func (s *Snapshot) admitCalls(r *request.Request, rules *jsoncall.Rules, a *Admi
 			return v
 		}
 		r.Priority = min(r.Priority, call.Priority)
-		if v := rules.Resolve(call, inBatch, q); v.Refuses() {
+		if v := reading.Resolve(call, inBatch); v.Refuses() {
 			return v
 		}
 		if inBatch && a.Route != nil && !slices.Equal(a.Route.TargetsFor(call), a.Route.TargetsFor(r)) {

@@ -336,9 +336,10 @@ func turnedAway(c *config.Route) verdict.Verdict {
 // headersOnlyProve reports whether a check's header fields can be meant for nothing but its credential: every route has auth,
 // and no dimension reads them.
 func headersOnlyProve(c *config.Config) bool {
-	readsHeaders := func(d config.Dimension) bool {
-		return strings.HasPrefix(d.From, "header:") || strings.HasPrefix(d.From, "cookie:") || strings.Contains(d.From, "request.headers")
+	isHeader := func(from string) bool {
+		return strings.HasPrefix(from, "header:") || strings.HasPrefix(from, "cookie:") || strings.Contains(from, "request.headers")
 	}
+	readsHeaders := func(d config.Dimension) bool { return slices.ContainsFunc(d.Sources(), isHeader) }
 	for i := range c.Routes {
 		if c.Routes[i].Auth == nil {
 			return false
@@ -347,14 +348,20 @@ func headersOnlyProve(c *config.Config) bool {
 	return len(c.Routes) > 0 && !slices.ContainsFunc(c.Dimensions, readsHeaders)
 }
 
-// admitBody reads the body of a check.
+// admitBody refuses a check that is ambiguous to its limits, and reads its body.
 func (c *check) admitBody(r *request.Request) verdict.Verdict {
 	s, q := c.snapshot, c.question
+	if r.NormalPath == "" { // Without an endpoint, no route was looked for.
+		c.noteDoubts(r)
+	}
+	if v := s.resolveDoubts(r, &c.Match, q); v.Refuses() {
+		return v
+	}
 	rules := s.unroutedBody
 	if c.Route != nil {
 		rules = c.Route.body
 	} else if len(q.Policies) > 0 {
-		rules = jsoncall.NewRules(s.bodyReaders.OfPolicies(q.Policies), s.billedByBody(), nil)
+		rules = jsoncall.NewRules(s.bodyReaders.OfPolicies(q.Policies), jsoncall.Own{Dimensions: s.billedByBody()}, nil)
 	}
 	return s.admitText(r, q.Body, rules, &c.Admission, q)
 }

@@ -20,6 +20,7 @@ import (
 	"weir/gateway/transform"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/expr"
 	"weir/internal/iprange"
 	"weir/internal/mono"
 )
@@ -57,7 +58,8 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	}
 	s.bodyReaders = policy.FindBodyReaders(s.Policies)
 	s.bodyReader = recode.Reader(&g.recoding)
-	s.unroutedBody = jsoncall.NewRules(s.bodyReaders.OfRoute("", false), s.billedByBody(), nil)
+	s.unroutedBody = jsoncall.NewRules(s.bodyReaders.OfRoute("", false), jsoncall.Own{Dimensions: s.billedByBody()}, nil)
+	s.callerDimensions = s.findCallerDimensions()
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
@@ -177,8 +179,40 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	if r.Targets == nil {
 		reads = reads[1:] // the route has no queue
 	}
+	r.reads = s.dimensionsOf(r, reads)
 	s.compileBody(r, reads)
 	return r, nil
+}
+
+// dimensionsOf returns a bit for each of reads, and for the dimensions of the route's spare pools and feature flags.
+func (s *Snapshot) dimensionsOf(r *Route, reads []int) uint64 {
+	reads = slices.Clone(reads)
+	if r.fallback != nil {
+		reads = append(reads, r.fallback.HashOn)
+	}
+	if r.mirror != nil {
+		reads = append(reads, r.mirror.HashOn)
+	}
+	for i := range s.Conf.Switches {
+		if flag := &s.Conf.Switches[i]; r.Switches != nil && (len(flag.Routes) == 0 || slices.Contains(flag.Routes, r.Conf.Name)) {
+			reads = append(reads, s.Rules.Index(flag.By))
+		}
+	}
+	return expr.PartsOf(reads).Dimensions
+}
+
+// findCallerDimensions returns a bit for each dimension that selects a request's plan or its billing account.
+func (s *Snapshot) findCallerDimensions() (dims uint64) {
+	names := []string{"customer", "plan"}
+	if s.Conf.Usage.Enabled {
+		names = append(names, s.Conf.Usage.By...)
+	}
+	for _, name := range names {
+		if i, ok := s.Rules.Lookup(name); ok {
+			dims |= 1 << i
+		}
+	}
+	return dims
 }
 
 // compileBody sets r.body. reads is the dimensions that the route itself depends on.
@@ -187,13 +221,14 @@ func (s *Snapshot) compileBody(r *Route, reads []int) {
 	if c.IgnoreBody || c.Respond != nil && r.turnsAway() {
 		return
 	}
-	needs := s.bodyReaders.OfRoute(c.Name, c.Usage)
-	needs.Enforced = needs.Enforced || r.priorityFrom != nil && s.Rules.ReadsBody(r.priorityFrom)
-	dims := s.Rules.FromBody(reads...)
-	if !c.Usage && c.Redirect == nil {
-		dims |= s.billedByBody()
+	own := jsoncall.Own{Dimensions: s.Rules.FromBody(reads...)}
+	if r.priorityFrom != nil && s.Rules.ReadsBody(r.priorityFrom) {
+		own.Priority = r.priorityFrom
 	}
-	r.body = jsoncall.NewRules(needs, dims, &c.Request.JSON)
+	if !c.Usage && c.Redirect == nil {
+		own.Dimensions |= s.billedByBody()
+	}
+	r.body = jsoncall.NewRules(s.bodyReaders.OfRoute(c.Name, c.Usage), own, &c.Request.JSON)
 }
 
 // billedByBody returns a bit for each dimension of the body by which usage is recorded.

@@ -127,16 +127,20 @@ func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 	return v
 }
 
-// readJSON reads the body of an admitted request, and admits its calls.
-func (x *exchange) readJSON() verdict.Verdict {
+// admitBody reads the body of an admitted request if something needs it, and admits its calls.
+func (x *exchange) admitBody() verdict.Verdict {
 	r := &x.request
 	rules := x.Route.body
 	reader := x.snapshot.bodyReader
 	if r.Caller.Proof == request.Preflight {
 		return verdict.Verdict{}
 	}
-	isForm, v := rules.CheckHead(r, x.client.Left())
-	if !rules.Enforced && (v.Refuses() || x.client.Left() < 0) {
+	reading := rules.Plan(r, x.snapshot.Blocks, nil)
+	if !reading.Any {
+		return verdict.Verdict{}
+	}
+	v := reading.CheckHead(r, x.client.Left())
+	if !reading.Enforced && (v.Refuses() || !x.relay.Reserve(reader)) {
 		return verdict.Verdict{}
 	}
 	if v.Refuses() {
@@ -155,13 +159,13 @@ func (x *exchange) readJSON() verdict.Verdict {
 	if waits {
 		r.Body.ReadAt = mono.Now()
 	}
-	if v = rules.Parse(r, text, isForm); v.Refuses() {
+	if v = reading.Parse(r, text); v.Refuses() {
 		return v
 	}
 	if n := len(r.Batch()); n > 0 && !x.relay.Hold(reader, n*jsoncall.Bytes) {
 		return recode.NoRoom
 	}
-	return x.snapshot.admitCalls(r, rules, &x.Admission, nil)
+	return x.snapshot.admitCalls(r, &reading, &x.Admission)
 }
 
 // dropJSON frees a large body when its response begins, unless something may still read it.

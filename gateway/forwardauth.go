@@ -28,7 +28,10 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 	if v := x.admit(by); v.Refuses() {
 		return v
 	}
-	if body := x.Route.body; body != nil && body.Enforced && !x.Preflight {
+	if v := refuseDeceivingFields(r); v.Refuses() {
+		return v
+	}
+	if body := x.Route.body; body != nil && !x.Preflight && body.Plan(r, x.snapshot.Blocks, nil).Enforced {
 		x.relay.Failure = "the route reads the request body, which forward auth does not send; see the ignore_body setting"
 		return verdict.Verdict{Reason: verdict.Internal, Detail: x.relay.Failure}
 	}
@@ -181,14 +184,19 @@ func (x *exchange) refuseDeception(target string) verdict.Verdict {
 	if v := refuseDots(r, target); v.Refuses() {
 		return v
 	}
-	for i := range r.Head.Fields {
-		if r.Deceives(i) {
-			return verdict.Bad(fmt.Sprintf("the header %.64q is repeated, or the endpoint could mistake it for one that weir relies on", r.Head.Name(i)))
-		}
-	}
 	for _, name := range x.snapshot.serviceFields {
 		if r.Head.Next(name, 0) >= 0 {
 			return verdict.Bad("only the authentication service may set " + name)
+		}
+	}
+	return verdict.Verdict{}
+}
+
+// refuseDeceivingFields refuses the header fields that weir would drop. It follows admission, which spares those that nothing reads.
+func refuseDeceivingFields(r *request.Request) verdict.Verdict {
+	for i := range r.Head.Fields {
+		if r.Deceives(i) {
+			return verdict.Bad(fmt.Sprintf("the header %.64q is repeated, or the endpoint could mistake it for one that weir relies on", r.Head.Name(i)))
 		}
 	}
 	return verdict.Verdict{}

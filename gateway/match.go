@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/doubts"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/blocklist"
@@ -22,6 +23,8 @@ type Match struct {
 	respelling *respelling // nil: Route matches the path as it is spelled
 	guards     *[]*Route   // See others. The pointer keeps Match comparable.
 	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
+
+	doubts *[]request.Doubt // nil: all servers read the request alike
 }
 
 // Match finds the route of a request. A refusal has a route too if one matches, for its fields and metrics.
@@ -67,8 +70,8 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	}
 	if m.Preflight {
 		v = m.Route.Transform.CORS.JudgePreflight(r)
-	} else if why := r.Ambiguity(); why != "" {
-		v = verdict.Bad(why)
+	} else {
+		v = m.noteDoubts(r)
 	}
 	if !v.Refuses() && m.respelling != nil {
 		v = m.respelling.apply(r, m.Route.Conf)
@@ -102,6 +105,16 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 		}
 	}
 	return v
+}
+
+// noteDoubts keeps the request's ambiguous parts for resolveDoubts. It refuses at once if the choice of a route depends on one.
+func (m *Match) noteDoubts(r *request.Request) verdict.Verdict {
+	all := r.Rules.Doubts(r)
+	if all == nil {
+		return verdict.Verdict{}
+	}
+	m.doubts = new(all)
+	return doubts.RefuseRouting(all)
 }
 
 // judgeNewPath refuses a request whose rewritten path another route protects or limits.

@@ -104,7 +104,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	// What does the body ask for, and is there a pool for that? (package jsoncall, poolby.go)
 	route := x.Route
 	if route.body != nil {
-		if v = x.readJSON(); v.Refuses() {
+		if v = x.admitBody(); v.Refuses() {
 			return v
 		}
 	}

@@ -47,6 +47,8 @@ type Snapshot struct {
 
 	serviceFields []string // in lower case; a request that another proxy describes must not have them
 
+	callerDimensions uint64 // a bit for each dimension that says who calls or pays, on every route
+
 	bodyReaders  policy.BodyReaders
 	bodyReader   *recode.Route   // gives the memory for bodies
 	unroutedBody *jsoncall.Rules // for checks without a route; may be nil
@@ -85,6 +87,7 @@ type Route struct {
 	targetRecord     *telemetry.Target  // nil: neither the route nor a plan has a latency target
 	mirror, fallback *pool.Pool         // may be nil
 
+	reads  uint64          // a bit for each dimension that the route itself depends on
 	body   *jsoncall.Rules // nil: nothing reads the body
 	choice *poolChoice     // nil: the route has no pool_by
 

@@ -25,6 +25,8 @@ command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/
 command -v promtool >/dev/null || packages+=('?name(^promtool$)')
 # Older releases of Ubuntu have no Caddy, and its tests are then skipped.
 command -v caddy >/dev/null || packages+=('?name(^caddy$)')
+# Debian installs Django for its own Python, which need not be the first on the PATH.
+/usr/bin/python3 -c 'import django' 2>/dev/null || packages+=(python3-django)
 # The race detector links against the C library's headers.
 [[ -e /usr/include/stdlib.h ]] || packages+=(libc6-dev)
 

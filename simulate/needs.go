@@ -77,17 +77,26 @@ func (n needs) policy(p *config.Policy) (parts []part) {
 
 func (n needs) dimension(name string) []field {
 	logged := accesslog.Dimension(name)
-	from := name
+	sources := []string{name}
 	if i := slices.IndexFunc(n.conf.Dimensions, func(d config.Dimension) bool { return d.Name == name }); i >= 0 {
-		if from = n.conf.Dimensions[i].From; n.has(logged) {
+		if sources = n.conf.Dimensions[i].Sources(); n.has(logged) {
 			return nil
 		}
 	}
-	isOfBody := strings.HasPrefix(from, "json:") || strings.Contains(from, "request.json")
-	if isOfBody || from == "key" || slices.Contains(n.conf.CallerDimensions(), name) || strings.HasPrefix(from, "jwt:") || strings.HasPrefix(from, "cert:") {
+	if slices.ContainsFunc(sources, isNeverLogged) || slices.Contains(n.conf.CallerDimensions(), name) {
 		return n.oneOf(logged)
 	}
-	return n.source(from)
+	var missing []field
+	for _, from := range sources {
+		missing = append(missing, n.source(from)...)
+	}
+	return missing
+}
+
+// isNeverLogged reports whether a log can have a source only as the value of its dimension.
+func isNeverLogged(from string) bool {
+	kind, _, _ := strings.Cut(from, ":")
+	return slices.Contains([]string{"json", "form", "key", "jwt", "cert"}, kind) || strings.Contains(from, "request.json")
 }
 
 func (n needs) source(from string) []field {

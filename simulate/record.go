@@ -131,7 +131,7 @@ func (rd *reader) rebuild(r *accesslog.Record) bool {
 		case v == "", f == accesslog.Query:
 		case kind == "dimension":
 			d := rd.rules.Index(name)
-			req.SetDimension(d, v)
+			req.SetDimension(d, rd.rules.Dimensions[d].Normalize(v))
 			if name == "plan" && rd.rules.IsCallerDimension(d) {
 				req.Caller.Plan = v
 			}

@@ -167,6 +167,9 @@ func TestErrors(t *testing.T) {
 		"[~, 3]":                                             "0.yaml:1",
 		"":                                                   "empty",
 		"{dimensions: [{name: sub, from: 'jwt:sub'}], policies: [{limit: 1, dimensions: [sub]}]}": "--map",
+
+		"{dimensions: [{name: email, from: 'form:email'}], policies: [{limit: 1, dimensions: [email]}]}":          "--map",
+		"{dimensions: [{name: email, from: ['query:e', 'json:e']}], policies: [{limit: 1, dimensions: [email]}]}": "--map",
 	} {
 		if _, err := Read(nginx("$remote_addr $remote_user", "0 10.0.0.1 -", policy)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %s", policy, err, want)

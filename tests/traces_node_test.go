@@ -20,9 +20,15 @@ func startNodeApp(t *testing.T, folder string, variables []string) string {
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/"+folder+"/node_modules").CombinedOutput(); err != nil {
 		t.Fatalf("%v (`make deps` installs node and npm)\n%s", err, out)
 	}
+	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
+}
+
+// startScript runs a script that listens on the port in its argument, and returns its address.
+func startScript(t *testing.T, variables []string, interpreter, script string) string {
+	t.Helper()
 	address := freeAddr(t)
 	_, port, _ := net.SplitHostPort(address)
-	app := exec.Command("node", "testdata/"+folder+"/app.js", port)
+	app := exec.Command(interpreter, script, port)
 	app.Env = append(os.Environ(), variables...)
 	app.Stderr = t.Output()
 	app.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

@@ -38,6 +38,7 @@ routes:
   - {name: up, match: {path: "/up/*"}, pool: up, timeout: 1s}
 policies:
   - {name: one-an-hour, limit: 1, window: 1h, routes: [spent]}
+  - {name: reads-all, limit: 1, window: 1h, routes: [up], when: '"nobody" in [tenant, q, sid]'}
 `
 
 // TestWire runs the corpus. Each file has a gateway and an upstream of its own, and its cases run one after the other.

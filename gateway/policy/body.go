@@ -18,7 +18,17 @@ type BodyNeeds struct {
 	Shadowed   uint64 // the same for the policies in shadow mode
 
 	set       *Set
+	route     *Route    // nil for the policies that a check names
 	evaluated []*policy // the enforced policies that have an expression which the body can make fail
+
+	formats request.Formats // all restrictions of the enforced policies
+}
+
+// BodyDemand is what the policies that may apply to one request need of its body.
+type BodyDemand struct {
+	Any      bool            // Some policy reads the body.
+	Enforced bool            // One of those is not in shadow mode.
+	Formats  request.Formats // If Enforced, each enforced policy can read a body of this format. Otherwise some policy can.
 }
 
 // BodyReaders is the policies of a set that read the body, or whose ancestors do.
@@ -42,7 +52,12 @@ func FindBodyReaders(s *Set) BodyReaders {
 
 // OfRoute returns the needs of a route. With onlyNamed, the policies for all routes don't count.
 func (b BodyReaders) OfRoute(route string, onlyNamed bool) BodyNeeds {
-	return b.needs(func(p *policy) bool { return p.covers(route) && (!onlyNamed || len(p.Routes) > 0) })
+	needs := b.needs(func(p *policy) bool { return p.covers(route) && (!onlyNamed || len(p.Routes) > 0) })
+	needs.route = b.set.ForRoute(route)
+	if onlyNamed {
+		needs.route = needs.route.Named()
+	}
+	return needs
 }
 
 // OfPolicies returns the needs of the policies that a check names.
@@ -63,10 +78,7 @@ func (b BodyReaders) needs(applies func(*policy) bool) BodyNeeds {
 // add adds a policy and its ancestors. An ancestor that is off still chooses its children's shares.
 func (n *BodyNeeds) add(child *policy) {
 	rules := n.set.rules
-	enforced := false
-	for p := child; p != nil; p = p.parent {
-		enforced = enforced || !p.shadow && !p.off
-	}
+	enforced := child.enforces()
 	for p := child; p != nil; p = p.parent {
 		dims := rules.FromBody(p.used...)
 		readsJSON := slices.ContainsFunc(p.reads, func(r expr.Reads) bool { return r.Body })
@@ -81,6 +93,7 @@ func (n *BodyNeeds) add(child *policy) {
 		}
 		n.Enforced = true
 		n.Dimensions |= dims
+		n.formats |= rules.FormatsOf(&p.parts)
 		if (readsJSON || costsByBody(p, rules)) && !slices.Contains(n.evaluated, p) {
 			n.evaluated = append(n.evaluated, p)
 		}
@@ -89,6 +102,35 @@ func (n *BodyNeeds) add(child *policy) {
 
 func costsByBody(p *policy, rules *request.Rules) bool {
 	return p.cost != nil && (p.cost.Reads().Body || rules.FromBody(p.cost.Uses()...) != 0)
+}
+
+// Demand returns what the policies need of r's body, judging by its head and its caller. q is nil unless the request is a check's.
+func (n *BodyNeeds) Demand(r *request.Request, q *CheckQuestion) BodyDemand {
+	if !n.Any {
+		return BodyDemand{}
+	}
+	body := r.Rules.BodyParts()
+	in := inquiry{r: r, sought: body, unknown: body, enough: n.formats, withShadow: true}
+	in.shadowFormats = request.OnlyJSON | request.OnlyForm
+	in.run(n.set, n.route, q)
+	if in.isEnforced {
+		return BodyDemand{Any: true, Enforced: true, Formats: in.formats}
+	}
+	if in.shadowFormats != request.OnlyJSON { // Shadow policies that differ get what they can read.
+		in.shadowFormats = 0
+	}
+	return BodyDemand{Any: in.isShadowed, Formats: in.shadowFormats}
+}
+
+// Needed returns some of the unreadable dimensions if an enforced policy that may apply to the call needs any, and otherwise 0.
+func (n *BodyNeeds) Needed(r *request.Request, unreadable uint64, q *CheckQuestion) uint64 {
+	if !n.Any {
+		return 0
+	}
+	parts := expr.Parts{Dimensions: unreadable}
+	in := inquiry{r: r, sought: parts, unknown: parts}
+	in.run(n.set, n.route, q)
+	return in.dimensions & unreadable
 }
 
 var errSettledBatch = errors.New("batches are not supported because this route reads each call's cost from its response: send the calls one by one")
@@ -111,11 +153,11 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 	body := r.JSON()
 	doubtful := body.Fault != nil // a policy in shadow mode may have caused that
 	body.Fault = nil
+	if doubtful {
+		n.reevaluate(r, uses, q)
+	}
 	for _, p := range n.evaluated {
-		if doubtful {
-			p.apply(nil, r, p.when)
-		}
-		if p.indexIn(uses) < 0 || q != nil && !q.ByCost {
+		if p.shadow || p.indexIn(uses) < 0 || q != nil && !q.ByCost {
 			continue
 		}
 		if p.settle != nil {
@@ -129,4 +171,17 @@ func (n *BodyNeeds) Vet(r *request.Request, inBatch bool, q *CheckQuestion) erro
 		}
 	}
 	return body.Fault
+}
+
+// reevaluate repeats the conditions that enforced policies need the JSON for, so that only their faults are noted in the body.
+func (n *BodyNeeds) reevaluate(r *request.Request, uses []use, q *CheckQuestion) {
+	json := expr.Parts{Reads: expr.Reads{Body: true}}
+	in := inquiry{r: r, sought: json, unknown: json, collects: true}
+	in.run(n.set, n.route, q)
+	for _, p := range in.readers {
+		p.apply(nil, r, p.when)
+		if p.indexIn(uses) >= 0 { // It may apply only through a child, or to another spelling of the path.
+			p.pick(r)
+		}
+	}
 }

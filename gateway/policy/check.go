@@ -30,7 +30,7 @@ type CheckQuestion struct {
 	Tokens   int64             // units; 0 peeks
 	Metadata map[string]string // values of dimensions by name; endpoint: the path; method, host
 	Headers  map[string]string // the request's header fields, which CheckHeaders has accepted
-	Body     []byte            // the request's JSON, which Screen reads
+	Body     []byte            // the request's JSON or form, which Screen reads
 	Listener string            // the listener whose routes apply, besides those of all listeners
 	ByCost   bool              // pay each policy's cost, and ignore Tokens
 	Policies []string          // charge only these and their ancestors; empty: all that apply
@@ -228,20 +228,7 @@ func showsUsage(c *config.Config, route string) bool {
 // planNamed is plan for the named policies alone. Their routes matter only if r is routed.
 func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses []use, skipped map[string]string) {
 	named := selection{set: s}
-	skipped = map[string]string{}
-	for _, name := range names {
-		switch p := s.byName[name]; {
-		case p == nil:
-			skipped[name] = "there is no such policy"
-		case p.off:
-			skipped[name] = "the policy's mode is off"
-		case routed && !p.covers(r.Route):
-			skipped[name] = "the endpoint does not match any of the policy's routes"
-		case !slices.Contains(named.policies, p):
-			named.own.always = append(named.own.always, candidate{item: len(named.policies), when: p.when})
-			named.policies = append(named.policies, p)
-		}
-	}
+	skipped = named.addNamed(r, names, routed)
 	uses = named.plan(nil, r)
 	for _, p := range named.policies {
 		if p.indexIn(uses) < 0 {
@@ -249,6 +236,25 @@ func (s *Set) planNamed(r *request.Request, names []string, routed bool) (uses [
 		}
 	}
 	return uses, skipped
+}
+
+// addNamed selects the named policies, and says by name why it has skipped some.
+func (s *selection) addNamed(r *request.Request, names []string, routed bool) (skipped map[string]string) {
+	skipped = map[string]string{}
+	for _, name := range names {
+		switch p := s.set.byName[name]; {
+		case p == nil:
+			skipped[name] = "there is no such policy"
+		case p.off:
+			skipped[name] = "the policy's mode is off"
+		case routed && !p.covers(r.Route):
+			skipped[name] = "the endpoint does not match any of the policy's routes"
+		case !slices.Contains(s.policies, p):
+			s.own.always = append(s.own.always, candidate{item: len(s.policies), when: p.when})
+			s.policies = append(s.policies, p)
+		}
+	}
+	return skipped
 }
 
 // takeWithoutSeats spends the cost of each use, or nothing. It only looks at seats: if none is free, nothing is spent.

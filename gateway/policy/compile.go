@@ -52,7 +52,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			fresh = append(fresh, p)
 		}
 		for _, reads := range p.reads {
-			rules.Guard(reads)
+			rules.GuardWhereRead(reads)
 		}
 		if order, s.byName[p.Name] = p.order, p; !p.off {
 			s.policies = append(s.policies, p)
@@ -92,7 +92,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		}
 		if len(p.Routes) == 0 && !p.ByDescriptor() {
 			s.anyRoute.everywhere.add(i, p.when, rules)
-			s.anyRoute.WantsToken = s.anyRoute.WantsToken || p.wantsToken
+			s.anyRoute.WantsToken = s.anyRoute.WantsToken || p.wantsToken && p.enforces()
 		}
 	}
 	for i, p := range s.policies {
@@ -102,7 +102,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			}
 			r := s.routes[name]
 			r.own.add(i, p.when, rules)
-			r.WantsToken = r.WantsToken || p.wantsToken
+			r.WantsToken = r.WantsToken || p.wantsToken && p.enforces()
 		}
 	}
 	if s.redis, err = compileStore(c, g.log); err != nil {
@@ -197,7 +197,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		return prog, err
 	}
 	if c.When != "" {
-		if p.when, err = compile(c.When, expr.Bool); err != nil {
+		if p.when, err = rules.Env.Compile(c.When, expr.Bool); err != nil {
 			return nil, fmt.Errorf("when: %w", err)
 		}
 	}
@@ -215,7 +215,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 	}
 	seen := map[string]int{}
 	for i, o := range c.Overrides {
-		when, err := compile(o.When, expr.Bool)
+		when, err := rules.Env.Compile(o.When, expr.Bool)
 		if err != nil {
 			return nil, fmt.Errorf("overrides[%d].when: %w", i, err)
 		}
@@ -224,6 +224,16 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.repeats = append(p.repeats, seen[o.When])
 		seen[o.When]++
 	}
+
+	// The conditions come last, because a request that decides them otherwise doesn't need what they read.
+	p.charging = expr.PartsOf(used, p.reads...)
+	for _, when := range append([]*expr.Program{p.when}, p.conditions...) {
+		if when != nil {
+			p.reads = append(p.reads, when.Reads())
+			used = append(used, when.Uses()...)
+		}
+	}
+	p.parts = expr.PartsOf(used, p.reads...)
 	p.used = used
 	p.wantsToken = rules.FromToken(used...)
 	return p, nil

@@ -201,8 +201,9 @@ func (s *Set) eachReading(key string, visit func(v *variant, values []string, re
 	for _, p := range s.policies {
 		for _, values := range splits(key, len(p.dims)) {
 			var name []byte
-			for i, value := range values {
-				name = appendName(name, i, s.rules, p.dims[i], value)
+			for i := range values {
+				values[i] = s.rules.Dimensions[p.dims[i]].Normalize(values[i])
+				name = appendName(name, i, s.rules, p.dims[i], values[i])
 			}
 			ref, visited := KeyRef{Hash: p.hash(values), Name: string(name)}, map[uint64]bool{}
 			for _, v := range p.variants {

@@ -58,6 +58,8 @@ type policy struct {
 	settle    *expr.Settle
 	used      []int        // the dimensions of its key and its expressions
 	reads     []expr.Reads // of all its expressions
+	parts     expr.Parts   // used and reads as one set
+	charging  expr.Parts   // those of the parts that it reads whenever it applies
 
 	overrides  index
 	conditions []*expr.Program // of the overrides
@@ -356,6 +358,9 @@ func (p *policy) units(r *request.Request) int64 {
 	}
 	return n
 }
+
+// enforces reports whether p or one of its ancestors is enforced.
+func (p *policy) enforces() bool { return p != nil && (!p.off && !p.shadow || p.parent.enforces()) }
 
 // covers reports whether p is configured for a route.
 func (p *policy) covers(route string) bool {

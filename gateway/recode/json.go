@@ -15,11 +15,11 @@ import (
 )
 
 // NoRoom refuses a request for whose JSON there is no memory.
-var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many JSON bodies are being processed: node.json_memory is exhausted", Close: true}
+var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many bodies are being processed: node.json_memory is exhausted", Close: true}
 
 // TooLarge refuses a request whose JSON has more bytes than bound.
 func TooLarge(bound int64) verdict.Verdict {
-	return verdict.Verdict{Reason: verdict.TooLarge, Detail: "the JSON body must not exceed " + strconv.FormatInt(bound, 10) + " bytes, before or after it is transformed", Close: true}
+	return verdict.Verdict{Reason: verdict.TooLarge, Detail: "the body must not exceed " + strconv.FormatInt(bound, 10) + " bytes, before or after it is transformed", Close: true}
 }
 
 func unchangeable(why string) verdict.Verdict {

@@ -61,6 +61,19 @@ func (c *Coder) HoldSpare(n int) bool {
 	return memory.Documents.Load()+int64(n) <= memory.limit()/2 && c.Hold(n)
 }
 
+// Reserve takes all memory that reading a body of a known length needs, so that the read can't fail or be evicted for lack of it.
+// It leaves three quarters of the memory to the bodies that must be read.
+func (c *Coder) Reserve(length int) bool {
+	memory := c.route.memory
+	if memory.Documents.Load()+2*int64(length) > memory.limit()/4 || !c.Hold(2*length) {
+		return false
+	}
+	if cap(c.Plain) < length {
+		c.Plain = make([]byte, 0, length)
+	}
+	return true
+}
+
 // HoldCopy makes sure that Plain is counted twice, because it is copied behind its head to be sent.
 func (c *Coder) HoldCopy() bool { return c.Hold(max(0, cap(c.Plain)+len(c.Plain)-int(c.held))) }
 
@@ -69,9 +82,17 @@ func unsupported(detail string) verdict.Verdict {
 }
 
 var (
-	compressed = unsupported("this route does not accept JSON with a Content-Encoding: send it uncompressed")
+	compressed = unsupported("this route does not accept a body with a Content-Encoding: send it uncompressed")
 	otherType  = unsupported("the body must be UTF-8 JSON: send Content-Type: application/json")
 )
+
+// CheckEncoding refuses a request with a compressed body.
+func CheckEncoding(h *http1.Head) verdict.Verdict {
+	if encoded(h) {
+		return compressed
+	}
+	return verdict.Verdict{}
+}
 
 // CheckType refuses a request whose head tells a server to read the body as anything but plain JSON in UTF-8.
 // If it reports a form, call CheckForm too.

@@ -16,7 +16,9 @@ func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v ver
 			return nil, c.Fault(err)
 		}
 	} else {
-		r.reader = reader.Acquire()
+		if r.reader == nil {
+			r.reader = reader.Acquire()
+		}
 		if v = r.reader.ReadRequest(c, r.Request, limit); v.Refuses() {
 			return nil, v
 		}
@@ -27,6 +29,24 @@ func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v ver
 	}
 	r.body = body
 	return body, v
+}
+
+// Reserve precedes ReadAhead for a body that may as well stay unread. It reports whether the body can be read without a refusal.
+func (r *Relay) Reserve(reader *recode.Route) bool {
+	left, limit := r.Client.Left(), r.Client.BodyLimit()
+	if left < 0 || limit > 0 && left > limit {
+		return false
+	}
+	if left <= SmallBody {
+		return true
+	}
+	r.reader = reader.Acquire()
+	if r.reader.Reserve(int(left)) {
+		return true
+	}
+	r.reader.Release()
+	r.reader = nil
+	return false
 }
 
 // Hold counts n more bytes in the memory of reader, for as long as the body. A large n must leave half of it free.

@@ -48,7 +48,7 @@ func (s *Rules) Canonical(i int, text string) (string, error) {
 		}
 		return strings.Clone(r.Path()), nil
 	}
-	if d := &s.Dimensions[i]; d.listed != nil && d.orDefault(text) != text {
+	if d := &s.Dimensions[i]; d.listed != nil && d.orDefault(d.Normalize(text)) != d.Normalize(text) {
 		return "", fmt.Errorf("dimension %s does not list this value, so the value is treated as %q: add it to the dimension's `values` list",
 			d.Name, d.def)
 	}

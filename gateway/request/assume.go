@@ -55,7 +55,9 @@ func (r *Request) Assume(i int, value string) {
 	case fromIP, fromClientIP:
 		value = r.assumeAddress(d, value)
 	}
-	r.SetDimension(i, r.Rules.Dimensions[i].orDefault(value))
+	d := &r.Rules.Dimensions[i]
+	r.SetDimension(i, d.orDefault(d.Normalize(value)))
+	r.assumed |= 1 << i
 }
 
 // assumeAddress returns d's value for an address or a network. Any other text is its own value.

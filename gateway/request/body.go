@@ -1,18 +1,31 @@
 package request
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"slices"
 
+	"weir/gateway/internal/form"
+	"weir/internal/caseless"
 	"weir/internal/expr"
 	"weir/internal/jsondoc"
 	"weir/internal/mono"
 )
 
-// Body is a request's JSON, or one call of a batch.
+// Formats restricts the format of a body. With both bits set, no body can be read.
+type Formats uint8
+
+// The restrictions.
+const (
+	OnlyJSON Formats = 1 << iota
+	OnlyForm
+)
+
+// Body is a request's JSON or form, or one call of a batch.
 type Body struct {
 	expr.Body
+	form   form.Form
 	ReadAt mono.Time  // when its last byte arrived, if the gateway had to wait for that
 	Calls  []*Request // all calls of a batch, beginning with the request itself; otherwise nil
 
@@ -48,6 +61,18 @@ func (f *Facts) Arrived() mono.Time {
 // AwaitsBody reports whether dimension i comes from a body that has not been read.
 func (f *Facts) AwaitsBody(i int) bool { return f.Body == nil && f.Rules.ofBody&^f.known&(1<<i) != 0 }
 
+// ParseForm makes b a form, and keeps the text.
+func (b *Body) ParseForm(kind form.Type, text string) (err error) {
+	b.form, err = form.Parse(kind, text)
+	return err
+}
+
+// Reset drops the body's text.
+func (b *Body) Reset() {
+	b.Body.Reset()
+	b.form = form.Form{}
+}
+
 // Clear makes b ready for another request.
 func (b *Body) Clear() {
 	b.Reset()
@@ -73,6 +98,38 @@ func (b *Body) Fix(r *Request, dims uint64) {
 		r.SetDimension(i, value)
 		b.fixed = append(b.fixed, Field{r.Rules.Dimensions[i].Name, value})
 	}
+}
+
+// FaultOf returns why dimension i can't be read from r's body, or nil. It clears b.Fault.
+func (b *Body) FaultOf(r *Request, i int) error {
+	saved := r.saveDimensions()
+	defer r.restoreDimensions(&saved)
+
+	// A remembered value would hide its fault, also from an expression that uses it.
+	r.known &^= r.Rules.ofBody &^ r.assumed
+	b.Fault = nil
+	r.Dimension(i)
+	err := b.Fault
+	b.Fault = nil
+	return err
+}
+
+// formField returns the value of a form: dimension. Rails, PHP and Go also look for a field in the query, and disagree on which wins.
+func (d *Dimension) formField(r *Request) string {
+	query := form.Query(cmp.Or(r.sentQuery, r.RawQuery))
+	inQuery, queryErr := query.Field(d.arg)
+	inBody, bodyErr := r.Body.form.Field(d.arg)
+	switch {
+	case bodyErr != nil:
+		r.Body.Fail(fmt.Errorf("the field %s %w", d.arg, bodyErr))
+	case queryErr != nil:
+		r.Body.Fail(fmt.Errorf("the field %s in the query %w", d.arg, queryErr))
+	case inBody != "" && inQuery != "" && d.Normalize(inBody) != d.Normalize(inQuery):
+		r.Body.Fail(fmt.Errorf("the field %s has different values in the body and in the query", d.arg))
+	default:
+		return cmp.Or(inBody, inQuery)
+	}
+	return ""
 }
 
 // label returns the value of a json: dimension.
@@ -104,16 +161,38 @@ func (s *Rules) FromBody(dims ...int) (set uint64) {
 	return set
 }
 
+// BodyParts returns the body, with all dimensions that depend on it.
+func (s *Rules) BodyParts() expr.Parts {
+	return expr.Parts{Dimensions: s.ofBody, Reads: expr.Reads{Body: true}}
+}
+
+// FormatsOf returns the format that a body must have for the parts to be read from it.
+func (s *Rules) FormatsOf(p *expr.Parts) (f Formats) {
+	if p.Body || p.Dimensions&s.onlyJSON != 0 {
+		f |= OnlyJSON
+	}
+	if p.Dimensions&s.onlyForm != 0 {
+		f |= OnlyForm
+	}
+	return f
+}
+
+// Formats returns the format that a body must have for d to be read from it.
+func (d *Dimension) Formats() Formats { return d.formats }
+
 // ReadsBody reports whether a dimension depends on the body. It need not be one of s.
 func (s *Rules) ReadsBody(d *Dimension) bool {
-	return d.readsJSON || d.prog != nil && s.FromBody(d.prog.Uses()...) != 0
+	return d.readsBody || d.prog != nil && s.FromBody(d.prog.Uses()...) != 0
 }
 
 // OnlyFromBody reports whether dimension i depends on the body, and on nothing that could identify the caller.
 func (s *Rules) OnlyFromBody(i int) bool {
 	d := &s.Dimensions[i]
+	if d.sources != nil {
+		return !slices.ContainsFunc(*d.sources, func(source Dimension) bool { return !source.readsBody })
+	}
 	if d.prog == nil {
-		return d.readsJSON
+		return d.readsBody
 	}
 	reads := d.prog.Reads()
 	usesOthers := slices.ContainsFunc(d.prog.Uses(), func(used int) bool { return !s.OnlyFromBody(used) })
@@ -127,6 +206,14 @@ func (d *Dimension) Values() []string {
 	}
 	others := slices.DeleteFunc(slices.Clone(*d.listed), func(v string) bool { return v == d.def })
 	return append(others, d.def)
+}
+
+// Normalize returns a value in the spelling that d counts it under.
+func (d *Dimension) Normalize(v string) string {
+	if d.normalizes {
+		return caseless.Normalize(v)
+	}
+	return v
 }
 
 // orDefault replaces a value that is empty, or that the dimension does not list.

@@ -115,7 +115,7 @@ func (r *Request) lacksRequiredValue(when *expr.Program, open uint64) bool {
 	}
 	eq, implied := when.Implies()
 	i, known := r.Rules.Lookup(eq.Name)
-	if !implied || !known || open&(1<<i) == 0 {
+	if !implied || !known || open&(1<<i) == 0 || r.Rules.Dimensions[i].normalizes {
 		return false
 	}
 	claim := r.Rules.Dimensions[i].arg
@@ -145,7 +145,7 @@ func (r *Request) meetsWithSomeValue(l *guardedLimit, when *expr.Program, open u
 		return r.meetsWithSomeValue(l, when, open, trials)
 	}
 	for item := range r.token.claims.Items(claim) {
-		r.SetDimension(i, item)
+		r.SetDimension(i, r.Rules.Dimensions[i].Normalize(item))
 		if r.meetsWithSomeValue(l, when, open, trials) {
 			return true
 		}

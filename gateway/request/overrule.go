@@ -10,12 +10,12 @@ func (s *Rules) findOverruled() {
 	chosen := make([]bool, len(s.Dimensions))
 	for i := range s.Dimensions {
 		d := &s.Dimensions[i]
-		chosen[i] = d.from == fromHeader || d.from == fromCookie || d.from == fromQuery
+		chosen[i] = d.from == fromHeader || d.from == fromCookie || d.from == fromQuery || d.from == fromList
 		if d.prog != nil {
 			reads := d.prog.Reads()
 			chosen[i] = len(reads.Headers)+len(reads.Query) > 0 || slices.ContainsFunc(d.prog.Uses(), func(used int) bool { return chosen[used] })
 		}
-		chosen[i] = (chosen[i] || d.readsJSON) && !d.trusted
+		chosen[i] = (chosen[i] || d.readsBody) && !d.trusted
 		if chosen[i] && d.Name == "customer" {
 			s.overruled = new(*d)
 			d.yields = true

@@ -86,7 +86,9 @@ type Facts struct {
 	id         [40]byte
 	idLen      int
 	known, has uint64 // of values, a bit each
+	assumed    uint64 // of values, a bit for each that a check has set
 	token      bearer
+	spared     *headerNames // See Doubt.Spare. The pointer keeps Facts comparable.
 }
 
 // Priority is how much a request matters. The zero value is Normal.
@@ -268,12 +270,19 @@ func (r *Request) ClusterHash(value string) limiter.Key {
 
 // Value works out a dimension. An empty value counts as none, or a client could leave its bucket by sending an empty header.
 func (r *Request) Value(d *Dimension) (v string) {
-	if d.trusted && !r.Trusted || d.readsJSON && r.Body == nil {
+	if d.trusted && !r.Trusted || d.readsBody && r.Body == nil && d.from != fromList {
 		return d.def
 	}
 	switch r.sourceOf(d) {
 	case fromJSON:
 		v = r.Body.label(d)
+	case fromForm:
+		v = d.formField(r)
+	case fromList:
+		var isAgreed bool
+		if v, isAgreed = d.listValue(r); !isAgreed && d.readsBody && r.Body != nil {
+			r.Body.Fail(errors.New(d.disagreement()))
+		}
 	case fromClientIP:
 		if v = r.Peer.of(r.Client).full; d.bits != [2]int{32, 128} {
 			v = prefixText(r.Client, d.bits)
@@ -314,7 +323,7 @@ func (r *Request) Value(d *Dimension) (v string) {
 			r.Rules.Errors.Inc()
 		}
 	}
-	return d.orDefault(v)
+	return d.orDefault(d.Normalize(v))
 }
 
 // bearer is the result of checking a request's token.
@@ -379,16 +388,8 @@ func (r *Request) Identified() bool { return r.token.claims != nil || r.Conn.Cli
 
 // Ambiguity says why servers could read a query parameter or cookie that limits go by differently than the gateway; "" if they can't.
 func (r *Request) Ambiguity() string {
-	if len(r.Rules.params) > 0 && r.RawQuery != "" {
-		if name, why := ambiguousParam(r.RawQuery, r.Rules.params); why != "" {
-			return "query parameter " + name + " " + why
-		}
-	}
-	for _, name := range r.Rules.cookies {
-		list, _ := r.Header("cookie")
-		if why := cookieFault(list, name); why != "" {
-			return "cookie " + name + " " + why
-		}
+	if doubts := r.Rules.valueDoubts(r); doubts != nil {
+		return doubts[0].Why
 	}
 	return ""
 }
@@ -405,7 +406,7 @@ func (r *Request) repeats(i int) bool {
 	name := r.Head.Name(i)
 	for _, single := range r.Rules.single {
 		if http1.EqualFold(name, single) {
-			return r.Head.Next(single, 0) < i
+			return r.Head.Next(single, 0) < i && !r.spared.has(single)
 		}
 	}
 	return false
@@ -433,7 +434,7 @@ func (r *Request) spoofs(name []byte) bool {
 		if len(s) == len(name) && http1.EqualFold(name, s) {
 			return false // it is that field
 		}
-		found = found || mistakable(name, s)
+		found = found || mistakable(name, s) && !r.spared.has(s)
 	}
 	return found
 }

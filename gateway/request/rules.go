@@ -49,6 +49,12 @@ type Rules struct {
 	single      []string // header fields of which only the first is sent on
 	params      []string // query parameters that limits go by
 	cookies     []string // cookies that limits go by
+	lists       []int    // the dimensions that list several sources outside the body
+
+	everywhere   expr.Parts // what is guarded for all requests; the rest is guarded only where something reads it
+	limitHeaders []string   // the header fields that dimensions and policies read
+	onlyJSON     uint64     // a bit for each dimension that can't be read from a form
+	onlyForm     uint64     // a bit for each dimension that can't be read from JSON
 
 	limits []guardedLimit
 	claims uint64 // a bit for each dimension whose claim one of those limits reads
@@ -60,7 +66,9 @@ const maxDimensions = 64
 type source int8
 
 const (
-	fromJSON source = iota - 1 // Meaning has fixed the numbers of the others
+	fromList source = iota - 3 // Meaning has fixed these numbers, so a new source goes first
+	fromForm
+	fromJSON
 	fromClientIP
 	fromIP // the built-in ip: IPv6 by /64
 	fromHeader
@@ -81,7 +89,7 @@ const (
 
 var sources = map[string]source{"client_ip": fromClientIP, "header": fromHeader, "cookie": fromCookie, "query": fromQuery, "cert": fromCertCN,
 	"host": fromHost, "path": fromPath, "method": fromMethod, "route": fromRoute, "expr": fromExpr, "jwt": fromJWT,
-	"json": fromJSON, config.DescriptorDimension: fromKey}
+	"json": fromJSON, "form": fromForm, config.DescriptorDimension: fromKey}
 
 var callerSources = map[string]source{"customer": fromCustomer, "plan": fromPlan, "key_id": fromKeyID}
 
@@ -97,9 +105,12 @@ type Dimension struct {
 	bits [2]int // fromClientIP: the prefix lengths that count, for IPv4 and IPv6
 	def  string
 
-	path      *[]jsondoc.Step // fromJSON
-	listed    *[]string       // sorted; nil: any value
-	readsJSON bool            // by itself, rather than through another dimension
+	path       *[]jsondoc.Step // fromJSON
+	sources    *[]Dimension    // fromList
+	listed     *[]string       // sorted; nil: any value
+	readsBody  bool            // by itself, rather than through another dimension
+	formats    Formats         // that the body must have, also for the dimensions that it uses
+	normalizes bool
 
 	yields  bool // to the owner of the request's API key
 	trusted bool // only requests from a trusted proxy have a value
@@ -149,19 +160,17 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 		if s.ReadsBody(d) {
 			s.ofBody |= 1 << (builtIn + i)
 		}
-		switch s.Dimensions[builtIn+i] = *d; d.from {
-		case fromHeader:
-			s.GuardHeader(d.arg)
-		case fromQuery:
-			s.GuardParam(d.arg, true)
-		case fromCookie:
-			s.cookies = append(s.cookies, d.arg)
-		case fromExpr:
-			s.Guard(d.prog.Reads())
-		case fromJWT:
-			s.UsesTokens = true
-			s.GuardHeader(s.tokenField)
+		if d.formats&OnlyJSON != 0 {
+			s.onlyJSON |= 1 << (builtIn + i)
 		}
+		if d.formats&OnlyForm != 0 {
+			s.onlyForm |= 1 << (builtIn + i)
+		}
+		if d.hasRivalSources() {
+			s.lists = append(s.lists, builtIn+i)
+		}
+		s.Dimensions[builtIn+i] = *d
+		s.guardSource(d)
 	}
 	s.findOverruled()
 	s.findCallerDimensions()
@@ -176,13 +185,40 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 	return s, nil
 }
 
+// guardSource guards the parts of a request that d comes from.
+func (s *Rules) guardSource(d *Dimension) {
+	switch d.from {
+	case fromHeader:
+		s.GuardWhereRead(expr.Reads{Headers: []string{d.arg}})
+	case fromQuery:
+		s.GuardWhereRead(expr.Reads{Query: []string{d.arg}})
+	case fromCookie:
+		s.cookies = appendNew(s.cookies, d.arg)
+	case fromExpr:
+		s.GuardWhereRead(d.prog.Reads())
+	case fromJWT:
+		s.UsesTokens = true
+		s.GuardHeader(s.tokenField)
+	case fromForm:
+		s.GuardName("content-type")
+	case fromList:
+		for i := range *d.sources {
+			s.guardSource(&(*d.sources)[i])
+		}
+	}
+}
+
 // NewDimension compiles a dimension without adding it to s.
 func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 	kind, arg, _ := strings.Cut(c.From, ":")
 	d = &Dimension{Name: c.Name, Secret: c.Secret, from: sources[kind], arg: strings.TrimSpace(arg), def: c.Default}
 	d.trusted = c.Trusted
+	d.normalizes = c.Normalize
 	if c.Values != nil {
 		d.listed = new(slices.Sorted(slices.Values(*c.Values)))
+	}
+	if list := c.Sources(); len(list) > 1 {
+		return d, s.compileList(d, list)
 	}
 	switch d.from {
 	case fromClientIP:
@@ -193,10 +229,16 @@ func (s *Rules) NewDimension(c *config.Dimension) (d *Dimension, err error) {
 	case fromHeader:
 		d.arg = strings.ToLower(d.arg)
 	case fromExpr:
-		d.prog, err = s.Env.Compile(d.arg, expr.String)
-		d.readsJSON = err == nil && d.prog.Reads().Body
+		if d.prog, err = s.Env.Compile(d.arg, expr.String); err == nil {
+			d.readsBody = d.prog.Reads().Body
+			d.formats = s.FormatsOf(d.prog.Parts())
+		}
+	case fromForm:
+		d.readsBody = true
+		d.formats = OnlyForm
 	case fromJSON:
-		d.readsJSON = true
+		d.readsBody = true
+		d.formats = OnlyJSON
 		d.path = new([]jsondoc.Step)
 		*d.path, err = jsondoc.ParsePath(d.arg)
 	}
@@ -230,6 +272,7 @@ func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err 
 		return rule, nil, fmt.Errorf("when: %w", err)
 	}
 	s.Guard(when.Reads())
+	s.everywhere.Dimensions |= when.Parts().Dimensions
 	rule.Exempts = negatesPath.MatchString(m.When)
 	rule.When = func(h route.Head) bool {
 		if !atListener(h) {
@@ -269,6 +312,9 @@ func (s *Rules) Meaning(names ...string) string {
 	for _, n := range names {
 		d := s.Dimensions[s.Index(n)]
 		fmt.Fprintf(&b, "%q=%d:%q:%q%v;", n, d.from, d.arg, d.def, d.bits)
+		if d.normalizes {
+			b.WriteString("normalized;")
+		}
 	}
 	return b.String()
 }
@@ -293,14 +339,32 @@ func (s *Rules) Guard(r expr.Reads) {
 	}
 }
 
+// GuardWhereRead is Guard for parts that matter only in the requests that a limit or a route reads them from. See [Rules.Doubts].
+func (s *Rules) GuardWhereRead(r expr.Reads) {
+	for _, name := range r.Headers {
+		s.limitHeaders = appendNew(s.limitHeaders, name)
+		s.watchName(name)
+		s.watchRepeats(name)
+	}
+	for _, name := range r.Query {
+		s.params = appendNew(s.params, name)
+	}
+}
+
 // GuardParam notes that limits go by a query parameter: by its value, or only by its presence. See [Request.Ambiguity].
 func (s *Rules) GuardParam(name string, byValue bool) {
 	if !byValue {
 		name = presence + name
 	}
-	if !slices.Contains(s.params, name) {
-		s.params = append(s.params, name)
+	s.params = appendNew(s.params, name)
+	s.everywhere.Query = appendNew(s.everywhere.Query, name)
+}
+
+func appendNew(names []string, name string) []string {
+	if slices.Contains(names, name) {
+		return names
 	}
+	return append(names, name)
 }
 
 // repeatable are header fields that may be repeated: each adds to the first.
@@ -311,17 +375,24 @@ var repeatable = []string{"cookie", "accept", "accept-charset", "accept-encoding
 // GuardHeader notes that limits go by a header field, named in lower case. See [Request.Deceives].
 func (s *Rules) GuardHeader(name string) {
 	s.GuardName(name)
-	if !slices.Contains(repeatable, name) && !slices.Contains(s.single, name) {
-		s.single = append(s.single, name)
-	}
+	s.watchRepeats(name)
 }
 
 // GuardName notes a header field, named in lower case, that clients must not imitate.
 func (s *Rules) GuardName(name string) {
-	if !slices.Contains(s.guarded, name) {
-		s.guarded = append(s.guarded, name)
-		s.oddNames = s.oddNames || strings.ContainsFunc(name, func(c rune) bool { return !plainSign(byte(c)) })
+	s.everywhere.Headers = appendNew(s.everywhere.Headers, name)
+	s.watchName(name)
+}
+
+func (s *Rules) watchRepeats(name string) {
+	if !slices.Contains(repeatable, name) {
+		s.single = appendNew(s.single, name)
 	}
+}
+
+func (s *Rules) watchName(name string) {
+	s.guarded = appendNew(s.guarded, name)
+	s.oddNames = s.oddNames || strings.ContainsFunc(name, func(c rune) bool { return !plainSign(byte(c)) })
 }
 
 // comparesEscapes reports whether an expression looks for an escaped reserved character, such as %40, in the path. It would never

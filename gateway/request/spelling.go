@@ -13,17 +13,6 @@ import (
 // presence prefixes a name whose values may differ, because only its presence matters. Configured names are UTF-8 and never begin with it.
 const presence = "\xff"
 
-// ambiguousParam returns the first of names that servers may read differently in a query, and why. It makes one pass per name.
-func ambiguousParam(query string, names []string) (name, why string) {
-	for _, name := range names {
-		name, repeats := strings.CutPrefix(name, presence)
-		if why := paramFault(query, name, repeats); why != "" {
-			return name, why
-		}
-	}
-	return "", ""
-}
-
 const (
 	faultTwice     = "appears more than once with different values"
 	faultBroken    = "is malformed, so servers may interpret it differently"

@@ -307,3 +307,14 @@ func TestCookie(t *testing.T) {
 	f(";;; a=1 ;", "a", "1")
 	f("", "a", "")
 }
+
+// ambiguousParam returns the first of names that is ambiguous in a query, and why.
+func ambiguousParam(query string, names []string) (name, why string) {
+	for _, name := range names {
+		name, repeats := strings.CutPrefix(name, presence)
+		if why := paramFault(query, name, repeats); why != "" {
+			return name, why
+		}
+	}
+	return "", ""
+}

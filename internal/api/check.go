@@ -45,7 +45,7 @@ type CheckRequest struct {
 	Tokens   *int64            `json:"tokens,omitempty" doc:"The units to charge, from 0 to 1,000,000,000. Defaults to each policy's cost. Use 0 to read the remaining units."`
 	Metadata map[string]string `json:"metadata,omitempty" doc:"Dimension values, by name. Use the name 'endpoint' for the request's path."`
 	Headers  map[string]string `json:"headers,omitempty" doc:"Up to 100 request headers, which are interpreted as they would be for a proxied request."`
-	Body     string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
+	Body     string            `json:"body,omitempty" doc:"The request's JSON or form body, as a string."`
 	Policies []string          `json:"policies,omitempty" doc:"The names of up to 64 policies to charge, along with their parent policies at every level. Defaults to all policies that apply."`
 
 	// One of these names a customer, whose plan then applies.

@@ -93,7 +93,7 @@ type ExplainRequest struct {
 	URL     string            `json:"url" doc:"An absolute URL, or a path that starts with a slash."`
 	Headers map[string]Values `json:"headers" doc:"The request headers. Each value is a string or a list of strings."`
 	Remote  string            `json:"remote" doc:"The client's IP address, with an optional port. Defaults to your own address."`
-	Body    string            `json:"body,omitempty" doc:"The request's JSON body, as a string."`
+	Body    string            `json:"body,omitempty" doc:"The request's JSON or form body, as a string."`
 
 	Listener string `json:"listener,omitempty" doc:"The listener that receives the request. Defaults to the listener on the URL's port, or else the first listener."`
 

@@ -32,6 +32,7 @@ var floors = map[string][]string{
 	"internal/http1":             {},
 	"internal/jsondoc":           {},
 	"internal/jsonpick":          {},
+	"internal/caseless":          {"golang.org/x"},
 	"internal/acmepath":          {},
 	"internal/iprange":           {},
 	"internal/expr":              {"internal/iprange", "internal/jsonpick", "internal/jsondoc", "cel.dev/cel-go"},
@@ -188,12 +189,12 @@ var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
-	{"gateway/grpc", "gateway/conn", "gateway/quota"},
+	{"gateway/grpc", "gateway/conn", "gateway/quota", "gateway/internal/form"},
 	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/cost", "gateway/internal/skips", "gateway/internal/respell"},
 	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
-	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
+	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall", "gateway/internal/doubts"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
 }
 
 func init() {

@@ -132,6 +132,18 @@ func (l *List) OfValues(r *request.Request) *Block {
 	return nil
 }
 
+// Dimensions returns a bit for each dimension that has a blocked value.
+func (l *List) Dimensions(rules *request.Rules) (blocked uint64) {
+	if t := l.table.Load(); t != nil {
+		for _, d := range t.dimensions {
+			if i, ok := rules.Lookup(d.name); ok {
+				blocked |= 1 << i
+			}
+		}
+	}
+	return blocked
+}
+
 func (t *table) find(r *request.Request, addresses bool) *Block {
 	for _, d := range t.dimensions {
 		i, ok := r.Rules.Lookup(d.name)

@@ -1,14 +1,12 @@
-// Package jsoncall turns a request's JSON into the calls that limits count: a single one, or those of a batch.
+// Package jsoncall turns a request's body into the calls that limits count: a form, a single JSON call, or those of a batch.
 // It reads what the server will read, or refuses the request. It does no I/O.
 package jsoncall
 
 import (
-	"cmp"
 	"slices"
 
 	"weir/config"
 	"weir/gateway/policy"
-	"weir/gateway/recode"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/jsondoc"
@@ -22,73 +20,47 @@ const (
 )
 
 var (
-	noUpgrade   = verdict.Bad("protocol upgrades are not allowed on this route, because its limits read the request body")
 	emptyBatch  = verdict.Bad("the batch is empty: send at least one call")
 	editedBatch = verdict.Bad("batches are not supported because this route transforms each call's JSON: send the calls one by one")
 )
 
-// Rules says how a route reads bodies. Unless they are Enforced, a body that can't be read passes as an empty one.
+// Rules says how a route reads bodies.
 type Rules struct {
-	policy.BodyNeeds
-	Limit int64 // Limit is the largest body, in bytes.
+	Limit    int64 // Limit is the largest body, in bytes.
+	AtSettle bool  // A settle expression reads the body.
 
-	edits []edit
+	policies policy.BodyNeeds
+	own      Own
+	edits    []edit
 }
 
-// NewRules returns nil if neither the policies nor any dimension with a bit in dims need the body. changes is nil without a route.
-func NewRules(needs policy.BodyNeeds, dims uint64, changes *config.JSONTransform) *Rules {
-	needs.Dimensions |= dims
-	needs.Enforced = needs.Enforced || needs.Dimensions != 0
-	switch {
-	case !needs.Any && !needs.Enforced:
+// Own is what a route reads of every body, whichever policies apply.
+type Own struct {
+	Dimensions uint64             // It has a bit for each dimension of the body.
+	Priority   *request.Dimension // It is nil unless the priority depends on the body.
+}
+
+func (o Own) readsBody() bool { return o.Dimensions != 0 || o.Priority != nil }
+
+// NewRules returns nil if neither the policies nor the route need the body. changes is nil without a route.
+func NewRules(needs policy.BodyNeeds, own Own, changes *config.JSONTransform) *Rules {
+	if !needs.Any && !own.readsBody() {
 		return nil
-	case changes == nil:
-		return &Rules{BodyNeeds: needs, Limit: config.MaxJSON}
 	}
-	return &Rules{BodyNeeds: needs, Limit: int64(changes.Max), edits: compileEdits(changes.Ops())}
+	b := &Rules{Limit: config.MaxJSON, AtSettle: needs.AtSettle, policies: needs, own: own}
+	if changes != nil {
+		b.Limit = int64(changes.Max)
+		b.edits = compileEdits(changes.Ops())
+	}
+	return b
 }
 
-// CheckHead refuses a body that can't be read, before it is sent. length is -1 if it is unknown.
-func (b *Rules) CheckHead(r *request.Request, length int64) (isForm bool, v verdict.Verdict) {
-	switch {
-	case r.Upgrade:
-		return false, noUpgrade
-	case length == 0:
-		return false, v
-	case length > b.Limit:
-		return false, recode.TooLarge(b.Limit)
-	}
-	return recode.CheckType(r.Head)
-}
-
-// Parse gives r the JSON in text. r.Body must be empty, and isForm comes from CheckHead.
-func (b *Rules) Parse(r *request.Request, text []byte, isForm bool) (v verdict.Verdict) {
-	switch {
-	case len(text) == 0:
-		return v
-	case !b.Enforced:
-		_ = r.Body.Parse(text) // After an error, the body stays empty.
-		return v
-	case isForm:
-		if v = recode.CheckForm(text); v.Refuses() {
-			return v
-		}
-	}
+// parseJSON gives r the call or the batch in text.
+func (b *Rules) parseJSON(r *request.Request, text []byte) verdict.Verdict {
 	if jsondoc.IsBatch(text) {
 		return b.parseBatch(r, text)
 	}
 	return unreadable(b.parseCall(r, text, false))
-}
-
-// ParseDescribed is CheckHead and Parse for a request that a check or an explanation describes.
-func (b *Rules) ParseDescribed(r *request.Request, text []byte) verdict.Verdict {
-	isForm, v := b.CheckHead(r, int64(len(text)))
-	if v.Refuses() && b.Enforced {
-		return v
-	}
-	r.Body = new(request.Body)
-	_, hasType := r.Header("content-type") // A description may leave it out.
-	return b.Parse(r, text, isForm && hasType)
 }
 
 func (b *Rules) parseBatch(r *request.Request, text []byte) verdict.Verdict {
@@ -122,18 +94,6 @@ func (b *Rules) parseCall(call *request.Request, text []byte, inBatch bool) erro
 		}
 	}
 	return err
-}
-
-// Resolve works out the dimensions of a parsed call, and refuses it if its policies can't charge it. q is nil except in a check.
-func (b *Rules) Resolve(call *request.Request, inBatch bool, q *policy.CheckQuestion) verdict.Verdict {
-	call.Body.Fix(call, b.Dimensions)
-	if err := call.Body.Fault; b.Enforced {
-		if err = cmp.Or(err, b.Vet(call, inBatch, q)); err != nil {
-			return unreadable(err)
-		}
-	}
-	call.Body.Fix(call, b.Shadowed)
-	return verdict.Verdict{}
 }
 
 func unreadable(err error) verdict.Verdict {

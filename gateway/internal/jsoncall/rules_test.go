@@ -8,41 +8,47 @@ import (
 	"weir/gateway/body"
 	"weir/gateway/policy"
 	"weir/gateway/request"
+	"weir/internal/blocklist"
 )
 
 // parse expects a refusal with that text, or none if the text is empty.
 func parse(t *testing.T, rules *Rules, text, refusal string) *request.Request {
 	t.Helper()
-	r := new(request.Request)
+	r := request.Blank(new(request.Rules), "POST", 0)
 	r.Body = new(request.Body)
-	if v := rules.Parse(r, []byte(text), false); v.Refuses() != (refusal != "") || !strings.Contains(v.Detail, refusal) {
+	reading := rules.Plan(r, new(blocklist.List), nil)
+	if v := reading.Parse(r, []byte(text)); v.Refuses() != (refusal != "") || !strings.Contains(v.Detail, refusal) {
 		t.Errorf("%.80s: got %q, want %q", text, v.Detail, refusal)
 	}
 	return r
 }
 
 func TestOnlyNeededBodiesAreRead(t *testing.T) {
-	if NewRules(policy.BodyNeeds{}, 0, nil) != nil {
+	if NewRules(policy.BodyNeeds{}, Own{}, nil) != nil {
 		t.Error("a body is read that nothing needs")
 	}
-	parse(t, NewRules(policy.BodyNeeds{Any: true}, 0, nil), "text", "")
-	parse(t, NewRules(policy.BodyNeeds{}, 1, nil), "text", "expected a JSON object")
+	inShadow := Reading{BodyDemand: policy.BodyDemand{Any: true}}
+	if v := inShadow.Parse(&request.Request{Facts: request.Facts{Body: new(request.Body)}}, []byte("text")); v.Refuses() {
+		t.Errorf("a body that only shadow policies read gets %+v", v)
+	}
+	parse(t, NewRules(policy.BodyNeeds{}, Own{Dimensions: 1}, nil), "text", "expected a JSON object")
 }
 
 func TestCheckHead(t *testing.T) {
-	rules := NewRules(policy.BodyNeeds{}, 1, &config.JSONTransform{Max: 10})
+	rules := NewRules(policy.BodyNeeds{}, Own{Dimensions: 1}, &config.JSONTransform{Max: 10})
+	reading := Reading{rules: rules}
 	r := new(request.Request)
-	if _, v := rules.CheckHead(r, 11); !strings.Contains(v.Detail, "10 bytes") {
+	if v := reading.CheckHead(r, 11); !strings.Contains(v.Detail, "10 bytes") {
 		t.Errorf("a long body gets %+v", v)
 	}
 	r.Upgrade = true
-	if _, v := rules.CheckHead(r, 0); v != noUpgrade {
+	if v := reading.CheckHead(r, 0); v != noUpgrade {
 		t.Errorf("an upgrade gets %+v", v)
 	}
 }
 
 func TestBatches(t *testing.T) {
-	rules := NewRules(policy.BodyNeeds{}, 1, nil)
+	rules := NewRules(policy.BodyNeeds{}, Own{Dimensions: 1}, nil)
 	r := parse(t, rules, `[{"a":1}, {"a":2}]`, "")
 	if all := r.Batch(); len(all) != 2 || all[0] != r || string(all[1].Body.Root()) != `{"a":2}` {
 		t.Errorf("the calls are %v", all)
@@ -57,7 +63,7 @@ func TestBatches(t *testing.T) {
 }
 
 func TestCallsCannotEvadeEdits(t *testing.T) {
-	rules := NewRules(policy.BodyNeeds{}, 1, nil)
+	rules := NewRules(policy.BodyNeeds{}, Own{Dimensions: 1}, nil)
 	rules.edits = compileEdits([]body.Op{
 		{Kind: body.Remove, Path: "meta"},
 		{Kind: body.Remove, Path: "user.role"},

@@ -106,7 +106,7 @@ func (s *site) expectPenalty(request string, length time.Duration, fields ...str
 	}
 }
 
-const elsewhere = "X-Forwarded-For: 203.0.113.9"
+const otherAddress = "X-Forwarded-For: 203.0.113.9"
 
 func TestRecipeLogin(t *testing.T) {
 	onOneAndThree(t, "Login", func(s *site) {
@@ -116,7 +116,7 @@ func TestRecipeLogin(t *testing.T) {
 		s.expect(2, `POST /login {"username": "ANN"}`, 401, 401)
 		s.expect(1, "POST /login username=ann", 302, 429)
 		s.expectPenalty("POST /login username=ann", time.Hour)
-		s.expect(1, "POST /login username=ann", 302, 302, elsewhere)
+		s.expect(1, "POST /login username=ann", 302, 302, otherAddress)
 		s.expect(1, "GET /login", 200, 200)
 
 		s.expect(9, "POST /login username=user%d", 302, 302)
@@ -130,7 +130,7 @@ func TestRecipeSignUp(t *testing.T) {
 		s.expect(10, "POST /users name=taken", 422, 422)
 		s.expect(3, "POST /users name=user%d", 201, 201)
 		s.expect(1, "POST /users name=fourth", 201, 429)
-		s.expect(1, "POST /users name=fourth", 201, 201, elsewhere)
+		s.expect(1, "POST /users name=fourth", 201, 201, otherAddress)
 	})
 }
 
@@ -141,7 +141,7 @@ func TestRecipeScraping(t *testing.T) {
 		s.expect(1, "GET /products/new", 200, 429)
 		s.expectPenalty("GET /products/1", time.Hour)
 		s.expect(1, "GET /about", 200, 200)
-		s.expect(1, "GET /products/new", 200, 200, elsewhere)
+		s.expect(1, "GET /products/new", 200, 200, otherAddress)
 	})
 }
 
@@ -156,7 +156,7 @@ func TestRecipeScanners(t *testing.T) {
 		s.expect(19, "GET /wp-admin/%d", 404, 404)
 		s.expect(1, "GET /.env", 404, 429)
 		s.expectPenalty("GET /", 10*time.Minute)
-		s.expect(1, "GET /", 200, 200, elsewhere)
+		s.expect(1, "GET /", 200, 200, otherAddress)
 	})
 }
 

@@ -61,6 +61,8 @@ type policy struct {
 	penalty   *penaltyRule
 	used      []int        // the dimensions of its key and its expressions
 	reads     []expr.Reads // of all its expressions
+	parts     expr.Parts   // used and reads as one set
+	charging  expr.Parts   // those of the parts that it reads whenever it applies
 
 	overrides  index
 	conditions []*expr.Program // of the overrides
@@ -404,6 +406,9 @@ func (p *policy) limiters() []*variant {
 	}
 	return append(slices.Clip(p.variants), p.distinct.marks)
 }
+
+// enforces reports whether p or one of its ancestors is enforced.
+func (p *policy) enforces() bool { return p != nil && (!p.off && !p.shadow || p.parent.enforces()) }
 
 // covers reports whether p is configured for a route.
 func (p *policy) covers(route string) bool {

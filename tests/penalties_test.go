@@ -119,9 +119,6 @@ func TestPenaltyHoldsEverywhereUntilItIsLifted(t *testing.T) {
 				_, list := w.admin("GET", "/api/v1/events?type=penalty."+kind, "")
 				n += strings.Count(list, `"weir.penalty.`+kind)
 			}
-			if scope == "cluster" { // Each gateway lists the events of all.
-				return n / len(gateways)
-			}
 			return n
 		}
 		for _, w := range gateways {

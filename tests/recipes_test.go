@@ -96,7 +96,7 @@ func (s *site) expect(times int, request string, status, want int, fields ...str
 func (s *site) expectPenalty(request string, length time.Duration, fields ...string) {
 	s.t.Helper()
 	for _, w := range s.gateways {
-		eventually(s.t, 10*time.Second, "the gateway knows the penalty", func() bool { return w.metric("weir_limiter_penalties{") == 1 })
+		eventually(s.t, 10*time.Second, "the gateway knows the penalty", func() bool { return w.metric("weir_limiter_penalties") == 1 })
 	}
 	for range s.gateways {
 		retry, _ := strconv.Atoi(s.expect(1, request, 200, 429, fields...).Get("Retry-After"))

@@ -59,6 +59,7 @@ func someSources() Sources {
 		LimiterMemory: func() (int64, int64) { return 400, 1 << 20 },
 		Plans:         func() PlanStats { return PlanStats{Missing: map[string]int{"gold": 2}} },
 		Blocks:        func() BlockStats { return BlockStats{Active: 1} },
+		Penalties:     func() PenaltyStats { return PenaltyStats{Active: map[string]int{"logins": 1}} },
 		Auth: func() []AuthSourceStats {
 			return []AuthSourceStats{{Kind: "issuer", Name: "login", Failures: 1}}
 		},

@@ -126,7 +126,7 @@ func TestPenaltyHoldsEverywhereUntilItIsLifted(t *testing.T) {
 		}
 		eventually(t, 10*time.Second, "one event has been sent", func() bool { return events("imposed") == 1 })
 		gateways[last].ctl(t, "penalties", 0, "ann", "logins")
-		gateways[last].ctl(t, "explain / -H 'x-user: ann'", 1, "under a penalty")
+		gateways[last].ctl(t, "explain GET / -H 'x-user: ann'", 0, "under a penalty")
 		eventually(t, 5*time.Second, "the metric", func() bool { return gateways[0].metric("weir_limiter_penalties", "logins") == 1 })
 
 		gateways[last].ctl(t, "penalties lift bob", 1, "not under a penalty")

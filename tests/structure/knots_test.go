@@ -22,7 +22,7 @@ var knownKnots = map[string]int{
 	"files in the ring of config":         67,
 	"methods of config.Config":            180,
 	"methods of config.checker":           151,
-	"files in the ring of gateway/policy": 27,
+	"files in the ring of gateway/policy": 26,
 	"methods of gateway/policy.Set":       98,
 	"methods of limiter.cell":             88,
 }

@@ -100,8 +100,8 @@ func (s *Snapshot) authorize(r *request.Request, a *Admission) (v verdict.Verdic
 	}
 	if route := a.Route; route != nil {
 		if route.WantsToken {
-			// A bad token matters to a policy only if the policy may apply. An ambiguous request can't rule that out.
-			if v = r.Authenticate(); v.Refuses() && (route.readsToken || a.doubts != nil || route.policies.MayReadToken(r)) {
+			// A bad token matters to a policy only if the policy may apply.
+			if v = r.Authenticate(); v.Refuses() && (route.readsToken || route.policies.MayReadToken(r)) {
 				return v
 			}
 		}

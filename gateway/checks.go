@@ -188,8 +188,10 @@ func (c *check) authorize(r *request.Request) verdict.Verdict {
 	if !v.Refuses() {
 		v = c.admitEndpoint(r)
 	}
-	if !v.Refuses() && c.Route == nil && c.snapshot.Policies.ForRoute("").WantsToken {
-		v = r.Authenticate()
+	if policies := c.snapshot.Policies.ForRoute(""); !v.Refuses() && c.Route == nil && policies.WantsToken {
+		if refusal := r.Authenticate(); refusal.Refuses() && policies.MayReadToken(r) {
+			v = refusal
+		}
 	}
 	if !v.Refuses() {
 		v = c.admitBody(r)

@@ -192,7 +192,7 @@ policies: [{name: a, limit: 99, when: 'request.path == "/login"', dimensions: [e
 
 	s.block("email", "eve")
 	s.post(403, "/", jsonType, `{"email":"eve"}`)
-	s.post(400, "/", jsonType, `{"email":"ann","email":"eve"}`)
+	s.post(200, "/", jsonType, `[1,2]`)
 	s.post(200, "/", uploadType, "pixels")
 	s.post(200, "/", formType, "text=hello")
 }
@@ -220,9 +220,30 @@ func TestAmbiguityInChecks(t *testing.T) {
 
 func TestBadTokenMattersOnlyWhereItsLimitMayApply(t *testing.T) {
 	s := newSite(t, `jwt: {secret: 0123456789abcdef0123456789abcdef}
-dimensions: [{name: user, from: "jwt:sub"}]
-policies: [{name: users, dimensions: [user], limit: 5, when: 'request.path == "/price"'}]`)
+dimensions: [{name: user, from: "jwt:sub"}, {name: id, from: "query:id"}]
+policies: [{name: users, dimensions: [user], limit: 5, when: 'request.path == "/price" || request.path == "/item" && id == "2"'}]`)
 	const bad = "Authorization: Bearer a.b.c"
 	s.get(401, "/price", bad)
-	s.get(200, "/sign-in", bad)
+	s.get(401, "/item?id=1&id=2", bad)
+	s.get(200, "/sign-in?id=1&id=2", bad)
+}
+
+func TestBlockOfListedSourcesNeedsNoBody(t *testing.T) {
+	s := newSite(t, `dimensions: [{name: user, from: ["header:x-user", "form:user"]}]
+policies: [{name: users, routes: [price], dimensions: [user], limit: 5}]`)
+	s.block("user", "eve")
+	s.get(403, "/", "X-User: eve")
+	s.get(200, "/", "X-User: ann")
+}
+
+func TestEndpointGetsOnlyTheHeaderThatTheAuthServiceSaw(t *testing.T) {
+	service := endpoint(t, "http1", func(http.ResponseWriter, *http.Request) {})
+	s := newSite(t, `dimensions: [{name: tag, from: "header:x-tag"}]
+routes:
+  - {name: price, match: {path: /price}, pool: app}
+  - {name: rest, pool: app, auth: {require: [forward], forward: {url: "http://`+service+`", request_headers: [x-tag]}}}
+policies: [{name: tags, routes: [price], dimensions: [tag], limit: 5}]`)
+	if got := s.get(200, "/", "X-Tag: mine", "X-Tag: other", "X_Tag: third").header.Get("X-Tags"); got != "mine" {
+		t.Errorf("the endpoint got %q", got)
+	}
 }

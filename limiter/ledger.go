@@ -32,19 +32,20 @@ func NewOwners(budget *Budget, epoch int64, seed uint64) *keyowner.Node {
 
 func termsOf(s Spec) keyowner.Terms {
 	return keyowner.Terms{
-		Algorithm: uint8(s.Algorithm),
-		MaxWait:   s.MaxWait,
-		Parts:     s.Parts,
-		Limit:     s.Rate.N,
-		Per:       s.Rate.Per,
-		Burst:     s.units(),
-		Permits:   s.Algorithm == Concurrency,
-		Paced:     s.Algorithm == LeakyBucket && s.MaxWait > 0,
+		Algorithm:  uint8(s.Algorithm),
+		MaxWait:    s.MaxWait,
+		Parts:      s.Parts,
+		Limit:      s.Rate.N,
+		Per:        s.Rate.Per,
+		Burst:      s.units(),
+		Permits:    s.Algorithm == Concurrency,
+		Paced:      s.Algorithm == LeakyBucket && s.MaxWait > 0,
+		AlwaysSoon: s.AlwaysSoon,
 	}
 }
 
 func specOf(t keyowner.Terms) Spec {
-	return Spec{Algorithm: Algorithm(t.Algorithm), Rate: rateOf(t), Parts: t.Parts, MaxWait: t.MaxWait}
+	return Spec{Algorithm: Algorithm(t.Algorithm), Rate: rateOf(t), Parts: t.Parts, MaxWait: t.MaxWait, AlwaysSoon: t.AlwaysSoon}
 }
 
 func rateOf(t keyowner.Terms) Rate { return Rate{N: t.Limit, Per: t.Per, Burst: t.Burst} }

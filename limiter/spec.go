@@ -49,6 +49,10 @@ type Spec struct {
 	Parts     int           // SlidingWindow: sub-windows, 1 to MaxParts
 	Calendar  Calendar      // Quota
 	MaxWait   time.Duration // TokenBucket, LeakyBucket, Adaptive: the longest wait; 0 rejects at once
+
+	// AlwaysSoon gives Soon to every request that only estimates keep out, even if its units refill earlier. The caller can
+	// then tell such a request from one that exceeds the limit.
+	AlwaysSoon bool
 }
 
 // Validate returns an error if s is out of range.

@@ -253,7 +253,9 @@ func (s *shard) reserve(k Key, n int64) {
 // shortenRetryLocked tells a request for n units to retry Soon if the units that it lacks are only reserved.
 func (s *shard) shortenRetryLocked(k Key, n int64, d *Decision) {
 	if s.reserved[k] > 0 && d.Retry != Never && n-d.Left <= s.reserved[k] {
-		d.Retry = min(d.Retry, Soon)
+		if d.Retry > Soon || s.owner.spec.Load().AlwaysSoon {
+			d.Retry = Soon
+		}
 	}
 }
 

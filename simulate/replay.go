@@ -236,7 +236,9 @@ func (p *replay) ask(f *flight, now mono.Time) {
 		p.delayed, p.longestWait = p.delayed+1, max(p.longestWait, waited+wait)
 	}
 	for i, d := range f.charge.Decisions() {
-		if !d.OK {
+		if d.OK {
+			p.rules.admit(&f.charge, i, &steps[i], now)
+		} else {
 			p.rules.penalize(&steps[i], d, now)
 			isTagged = true
 		}
@@ -259,10 +261,14 @@ func (p *replay) plan(f *flight, steps []policy.Step, now mono.Time) {
 	f.charge.Reset()
 	for i := range steps {
 		s := &steps[i]
+		units := s.Units
+		if p.rules.isCounted(s, now) {
+			units = 0
+		}
 		if p.Limits[s.Limit].Soft {
-			f.charge.AddSoft(p.limiters[s.Limit], s.Key, p.rules.units(s, now))
+			f.charge.AddSoft(p.limiters[s.Limit], s.Key, units)
 		} else {
-			f.charge.Add(p.limiters[s.Limit], s.Key, p.rules.units(s, now))
+			f.charge.Add(p.limiters[s.Limit], s.Key, units)
 		}
 
 		// Units that will be refunded cause no penalty.
@@ -288,8 +294,8 @@ func (p *replay) advance(now mono.Time) {
 func (p *replay) end(f *flight) {
 	steps := p.Asks[p.Requests[f.request].Ask].Steps
 	for i, d := range f.charge.Decisions() {
-		if _, _, reserved := f.charge.Step(i); d.OK && (reserved > 0 || p.Limits[steps[i].Limit].Distinct == "") {
-			f.charge.Correct(i, p.rules.settled(&steps[i], f.due), f.due)
+		if s := &steps[i]; d.OK && (s.Settles || p.Limits[s.Limit].Distinct == "") {
+			f.charge.Correct(i, p.rules.settled(s, f.due), f.due)
 		}
 	}
 	f.charge.Settle(f.due)

@@ -48,7 +48,7 @@ func penaltyTime(now mono.Time) penalty.Time { return penalty.Time(1).Add(time.D
 
 func (rs *rules) isPenalized(s *policy.Step, now mono.Time) bool {
 	rule := rs.byLimit[s.Limit].penalty
-	if rule == nil || s.Units == 0 {
+	if rule == nil || s.Exempt {
 		return false
 	}
 	_, isActive := rs.penalties.Active(rule, penalty.Key(s.Key), penaltyTime(now))
@@ -62,12 +62,20 @@ func (rs *rules) penalize(s *policy.Step, d limiter.Decision, now mono.Time) {
 	}
 }
 
-// units returns what a step costs up front. A value that is counted already is free.
-func (rs *rules) units(s *policy.Step, now mono.Time) int64 {
-	if marks := rs.byLimit[s.Limit].marks; marks != nil && !marks.Peek(s.Value, 1, now).OK {
-		return 0
+// isCounted reports whether a step's value is counted already, so that it is free.
+func (rs *rules) isCounted(s *policy.Step, now mono.Time) bool {
+	marks := rs.byLimit[s.Limit].marks
+	return marks != nil && !marks.Peek(s.Value, 1, now).OK
+}
+
+// admit follows the admission of step i of a charge. It returns a probe, and marks a value unless the response decides on that.
+func (rs *rules) admit(c *limiter.Charge, i int, s *policy.Step, now mono.Time) {
+	switch {
+	case s.Probes:
+		c.Correct(i, 0, now)
+	case !s.Settles && rs.byLimit[s.Limit].marks != nil:
+		c.Correct(i, rs.settled(s, now), now)
 	}
-	return s.Units
 }
 
 // settled returns what an admitted step costs in the end, and marks its value if that counts.

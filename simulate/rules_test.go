@@ -1,6 +1,9 @@
 package simulate
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestReplayOfLoginRules(t *testing.T) {
 	const variables = "$remote_addr $status $remote_user"
@@ -29,6 +32,23 @@ func TestReplayOfLoginRules(t *testing.T) {
 	} {
 		if got := run(nginx(variables, c.rows, "{name: p, "+c.policy+"}")).Policies[0].Refused; got != c.refused {
 			t.Errorf("%s: %d requests are refused, want %d", c.name, got, c.refused)
+		}
+	}
+}
+
+func TestReplayOfOverlappingRequests(t *testing.T) {
+	for _, c := range []struct{ policy, paths string }{
+		{"", "/a /a /a /a"},
+		{", cost: 0, settle: 'response.status == 404 ? 1 : 0'", "/a /b /c /d"},
+	} {
+		var rows []string
+		for path := range strings.FieldsSeq(c.paths) {
+			rows = append(rows, "5 10.0.0.1 200 3.000 "+path)
+		}
+		policy := "{name: p, dimensions: [ip], distinct: path, limit: 2, window: 1m" + c.policy + "}"
+		in := nginx("$remote_addr $status $request_time $uri", strings.Join(rows, "; "), policy)
+		if got := run(in).Policies[0].Refused; got != 0 {
+			t.Errorf("%s: %d requests are refused", policy, got)
 		}
 	}
 }

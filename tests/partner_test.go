@@ -102,7 +102,7 @@ func TestRecipeCallingAPartner(t *testing.T) {
 			gateways := startGateways(t, n, local.Replace(recipe(t, "Calling a partner")))
 
 			// One request meets a 429. Its retry and 18 more requests wait, and then keep to the limit.
-			const pause, waiting, gap = 3 * time.Second, 18, 100 * time.Millisecond
+			const pause, waiting, gap = 3 * time.Second, 18, time.Second / 9
 			var calls sync.WaitGroup
 			call := func(url string) {
 				calls.Go(func() {

@@ -279,7 +279,8 @@ func (b *Bill) take(now mono.Time) int {
 	b.decided = now
 	b.summary = b.summary[:0]
 	if b.penalties.apply {
-		if at, d := b.penalties.find(b.uses, now); at >= 0 {
+		if at, d := longestPenalty(b.uses, now); at >= 0 {
+			b.penalties.refused = true
 			return b.refuseUnasked(at, d)
 		}
 	}
@@ -593,10 +594,11 @@ func (u *use) isTighter(d *limiter.Decision, other *use, its *limiter.Decision) 
 	return d.Reset > its.Reset // The client would have to wait longer.
 }
 
-// requestsLeft returns how many more requests of u's cost would pass, one after the other. Those never use up a concurrency limit.
+// requestsLeft returns how many more requests of u's cost would pass, one after the other. Those never use up a concurrency limit,
+// and nobody knows whether they use up a limit that charges only after the response.
 func (u *use) requestsLeft(d *limiter.Decision) int64 {
-	switch n := u.needs(); {
-	case !d.OK:
+	switch n := u.n; {
+	case !d.OK, u.probes && d.Left == 0:
 		return 0
 	case n == 0 || u.p.seats:
 		return math.MaxInt64

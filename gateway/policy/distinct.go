@@ -83,6 +83,8 @@ type value struct {
 	at   int // This is the use's index in the bill.
 	mark use
 	open bool // The value may be new, so it needs a unit.
+
+	before limiter.Decision // This is what readCounts has found.
 }
 
 // add notes the use that is being added to a bill at that index.
@@ -102,7 +104,10 @@ func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 		deadline = b.deadline
 	}
 	for ; ; now = mono.Now() {
-		if at, d := vs.price(b, now); at >= 0 {
+		// The counts are read before the marks, because a value is marked before its unit becomes final.
+		vs.readCounts(b, now)
+		vs.freeCounted(b, now)
+		if at, d := vs.findFull(b, now); at >= 0 {
 			b.uses[at].v.limiter.Count(b.uses[at].key, false, now)
 			return b.refuseUnasked(at, d)
 		}
@@ -127,39 +132,73 @@ func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 	}
 }
 
-// price makes the values that are counted free. It returns the use of a new value that is sure to be refused, or -1. That spares
-// the other policies a key for each name that a client makes up.
-func (vs *values) price(b *Bill, now mono.Time) (refused int, d limiter.Decision) {
-	changed := false
-	defer func() {
-		if changed {
-			vs.planAgain(b)
-		}
-	}()
+// readCounts notes what the keys of new values have left, where this gateway has their counts.
+func (vs *values) readCounts(b *Bill, now mono.Time) {
 	for i := range vs.list {
 		v := &vs.list[i]
-		u := &b.uses[v.at]
-		if !v.open {
-			continue
+		if u := &b.uses[v.at]; v.open && !u.v.soft && !u.v.inStore() {
+			v.before = u.v.peek(u.key, 1, now)
 		}
+	}
+}
 
-		// The count is read before the mark, because a value is marked before its unit becomes final.
-		isFull := false
-		if !u.v.soft && !u.v.inStore() {
-			d = u.v.peek(u.key, 1, now)
-			isFull = !d.OK && d.Retry != limiter.Soon
-		}
-		if isCounted(b.set, u, &v.mark, now) {
+// freeCounted takes the cost off the values that are counted.
+func (vs *values) freeCounted(b *Bill, now mono.Time) {
+	changed := false
+	for i := range vs.list {
+		v := &vs.list[i]
+		if u := &b.uses[v.at]; v.open && isCounted(b.set, u, &v.mark, now) {
 			v.open = false
 			u.n = 0
 			u.probes = false
 			changed = true
-		} else if isFull {
-			return v.at, d
+		}
+	}
+	if changed {
+		vs.planAgain(b)
+	}
+}
+
+// findFull returns the use of a new value that is sure to be refused, or -1. That spares the other policies a key for each name
+// that a client makes up.
+func (vs *values) findFull(b *Bill, now mono.Time) (at int, d limiter.Decision) {
+	type bucket struct {
+		count uint64
+		key   limiter.Key
+	}
+	var inBatch map[bucket]int64
+	for i := range vs.list {
+		v := &vs.list[i]
+		u := &b.uses[v.at]
+		if !v.open || u.v.soft {
+			continue
+		}
+		if isFinal(v.before) {
+			return v.at, v.before
+		}
+		if b.calls != nil && inBatch == nil {
+			inBatch = map[bucket]int64{}
+		}
+		if inBatch != nil {
+			inBatch[bucket{u.v.count, u.key}]++
+		}
+	}
+
+	// The new values of a batch must fit together. Otherwise the last would wait for the reservations of the others.
+	for i := 0; i < len(vs.list) && inBatch != nil; i++ {
+		u := &b.uses[vs.list[i].at]
+		if own := (bucket{u.v.count, u.key}); vs.list[i].open && inBatch[own] > 1 {
+			if d = b.set.peek(*u, inBatch[own], now); isFinal(d) {
+				return vs.list[i].at, d
+			}
+			delete(inBatch, own)
 		}
 	}
 	return -1, d
 }
+
+// isFinal reports whether d is a refusal that no refund can change.
+func isFinal(d limiter.Decision) bool { return d.Retry != 0 && d.Retry != limiter.Soon }
 
 // planAgain plans the bill's steps with their present costs. Nothing may be charged.
 func (vs *values) planAgain(b *Bill) {

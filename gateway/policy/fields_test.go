@@ -108,7 +108,7 @@ func TestLegacyFieldsShowTheLimitThatRefusesFirst(t *testing.T) {
 	f("1000", "700", five, "limit: 1000, window: 7d, cost: 300")
 	f("10", "8", five, "limit: 10, window: 7d, cost: 2") // Both admit four more, but this one takes longer to refill.
 	f("5", "4", "limit: 1, window: 7d, cost: 0", five)
-	f("1", "1", five, "limit: 1, window: 7d, cost: 0, settle: response.bytes")
+	f("5", "4", five, "limit: 1, window: 7d, cost: 0, settle: response.bytes")
 	f("5", "4", "limit: 1, algorithm: concurrency", five)
 	f("3", "2", "limit: 3, algorithm: concurrency")
 	f("9", "9", five, "limit: 9, window: 7d, cost: 10")

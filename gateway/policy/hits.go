@@ -299,7 +299,7 @@ func (h *Hit) credit(now mono.Time) {
 			n = entitlement{credits: c.Credits}.credit(u.p, now).Refundable(n, d.Left)
 		}
 		switch {
-		case u.v.uncounted:
+		case u.v.uncounted, u.p.distinct != nil: // The value stays marked, so it must stay paid for.
 		case u.v.inStore() && b.remote.chargedBy == byStore:
 			b.remote.credit(i, n)
 			d.Left = min(d.Left+n, u.v.Burst)
@@ -340,7 +340,8 @@ func (h *Hit) overdraw(now mono.Time) {
 	}
 	rest.takeSteps(now)
 	for i, u := range h.bill.uses {
-		if d := &h.decisions[i]; h.refused >= 0 || !d.OK {
+		// A refused value is not marked, so each of its retries would count as another.
+		if d := &h.decisions[i]; (h.refused >= 0 || !d.OK) && u.p.distinct == nil {
 			rest.correctStep(i, u.n, now)
 			d.Left = max(0, rest.decisions()[i].Left-u.n)
 		}

@@ -29,6 +29,9 @@ func (rt *Route) MayReadToken(r *request.Request) bool {
 	}
 	unknown := r.Rules.BodyParts()
 	unknown.Add(ofToken)
+	for _, doubt := range r.Rules.Doubts(r) {
+		unknown.Add(doubt.Parts)
+	}
 	return rt.MayRead(r, &ofToken, &unknown, nil)
 }
 
@@ -206,9 +209,9 @@ func (in *inquiry) decide(when *expr.Program) (holds, isDecided bool) {
 	return when.Decide(in.r, &in.unknown)
 }
 
-// lacksDimension reports whether the request is sure to have no value for a dimension of p's key.
+// lacksDimension reports whether the request is sure to have no value for a dimension that p needs.
 func (in *inquiry) lacksDimension(p *policy) bool {
-	for _, d := range p.dims {
+	for _, d := range p.needed() {
 		if in.unknown.Dimensions&(1<<d) != 0 {
 			continue
 		}

@@ -102,16 +102,15 @@ type penalties struct {
 	refused bool // A penalty has refused the request, or its refusal has begun one.
 }
 
-// find returns the first enforced use whose key is under a penalty, or -1.
-func (ps *penalties) find(uses []use, now mono.Time) (at int, d limiter.Decision) {
+// longestPenalty returns the enforced use whose key must wait longest for a penalty, or -1.
+func longestPenalty(uses []use, now mono.Time) (at int, longest limiter.Decision) {
+	at = -1
 	for i := range uses {
-		if u := &uses[i]; !u.v.soft {
-			if d, ps.refused = u.penalized(now); ps.refused {
-				return i, d
-			}
+		if d, isActive := uses[i].penalized(now); isActive && !uses[i].v.soft && d.Retry > longest.Retry {
+			at, longest = i, d
 		}
 	}
-	return -1, d
+	return at, longest
 }
 
 // impose penalizes the keys that have exceeded their limits, and gives their decisions the time to wait. refused is the bill's final
@@ -120,6 +119,8 @@ func (ps *penalties) impose(b *Bill, r *request.Request, ds []limiter.Decision, 
 	if !ps.apply || ps.refused || b.strict && b.remote.closed {
 		return
 	}
+	// Requests that have waited for a pool's pause reach the limits together, which is not their client's doing.
+	mayOffend := r.Resumed == 0
 	now := mono.Now()
 	for i := range b.uses {
 		u := &b.uses[i]
@@ -127,7 +128,7 @@ func (ps *penalties) impose(b *Bill, r *request.Request, ds []limiter.Decision, 
 		if u.p.penalty == nil || !isJudged {
 			continue
 		}
-		if u.isOffense(&ds[i]) && !u.p.penalty.holds(u.key, now) {
+		if mayOffend && u.isOffense(&ds[i]) && !u.p.penalty.holds(u.key, now) {
 			offense := penalty.Offense{Key: penalty.Key(u.key), Name: offenderName(cmp.Or(u.call, r), u.p), Retry: max(0, ds[i].Retry)}
 			u.p.penalty.table.Impose(&u.p.penalty.Rule, offense, penaltyTime(now))
 		}

@@ -28,7 +28,10 @@ type Step struct {
 	Key            limiter.Key
 	Units, Settled int64       // up front, and after the response
 	Value          limiter.Key // With Limit.Distinct, it stands for the key and the value.
-	Resets         bool        // The response resets the key.
+	Settles        bool        // The policy has a settle expression.
+	Probes         bool        // The request returns its Units at once.
+	Exempt         bool
+	Resets         bool // The response resets the key.
 }
 
 // Answer is what a record says about a response.
@@ -112,6 +115,9 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 			v = v.listed
 		}
 		steps[i] = Step{Limit: pl.index[numbered{v.listed, v.declared}], Key: u.key, Units: u.needs(), Settled: u.n}
+		steps[i].Settles = u.p.settle != nil
+		steps[i].Probes = u.probes
+		steps[i].Exempt = u.v.exempt
 		if u.v.exempt {
 			steps[i].Units, steps[i].Settled = 0, 0
 			continue

@@ -9,7 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/escrow"
 	"weir/internal/mono"
 	"weir/internal/penalty"
 	"weir/limiter"
@@ -305,4 +307,87 @@ func TestFullMemoryPenalizesNoBystanderAndFreesNoValue(t *testing.T) {
 	}
 	expect(t, "passed", passed, 299)
 	expect(t, "penalties", activePenalties(g), "")
+}
+
+func TestReservedUnitsOfAFastBucketCauseNoPenalty(t *testing.T) {
+	g := newRegistry(t, byUser+"policies: [{name: p, dimensions: [user], limit: 2, burst: 1, window: 1900ms, penalty: 1h, settle: '0'}]")
+	as("ann").charge(g)
+	as("ann").charge(g)
+	expect(t, "penalties", activePenalties(g), "")
+}
+
+func TestRequestsThatWaitedForAPauseCauseNoPenalty(t *testing.T) {
+	g := newRegistry(t, byUser+"policies: [{name: p, dimensions: [user], limit: 1, window: 1h, penalty: 1h}]")
+	play(g, "ann")
+	r := as("ann").request(g)
+	r.Resumed = mono.Now()
+	expect(t, "refused", new(Bill).Charge(g.current.Load().ForRoute("all"), r, plain).Refuses(), true)
+	expect(t, "penalties", activePenalties(g), "")
+}
+
+func TestLongestPenaltyIsShown(t *testing.T) {
+	g := newRegistry(t, byUser+`policies:
+  - {name: short, dimensions: [ip], limit: 2, window: 1m, penalty: 1h}
+  - {name: long, dimensions: [user], limit: 1, window: 1m, penalty: 5h}`)
+	expect(t, "requests", play(g, "ann ann bob cy"), "+-+-")
+	expect(t, "retry", as("ann").respond(g, 200).Retry.Round(time.Hour), 5*time.Hour)
+}
+
+func TestDistinctValuesOfABatchFitTogether(t *testing.T) {
+	inEachScope(t, "dimensions: [ip], distinct: user, limit: 3, window: 1h", func(t *testing.T, g *Registry) {
+		batch := func(users string) time.Duration {
+			r := plain.request(g)
+			r.Body = new(request.Body)
+			for user := range strings.FieldsSeq(users) {
+				r.Body.Calls = append(r.Body.Calls, as(user).request(g))
+			}
+			var b Bill
+			defer b.Settle(mono.Now())
+			return b.Charge(g.current.Load().ForRoute("all"), r, plain).Retry
+		}
+		expect(t, "more than the limit", batch("a b c d"), limiter.Never)
+		expect(t, "repeated values", batch("a a a a b b"), 0)
+		play(g, "a") // This waits for the corrections.
+		expect(t, "more than is left", batch("a c d").Round(time.Hour), time.Hour)
+		expect(t, "what is left", batch("a b c"), 0)
+	})
+}
+
+func TestRulesInEnvoysService(t *testing.T) {
+	g := newRegistry(t, byUser+`policies:
+  - {name: values, dimensions: [ip], distinct: user, limit: 1, window: 1h}
+  - {name: bans, dimensions: [user], limit: 1, window: 1m, penalty: 1h}`)
+	hit := func(user string, ask Ask) Result {
+		h := &Hit{Request: *as(user).request(g), Ask: ask}
+		new(Bill).ChargeHits(g.current.Load(), []*Hit{h}, false, 0)
+		return h.Result
+	}
+	for _, user := range []string{"ann", "bob", "ann", "bob"} {
+		expect(t, user, hit(user, Ask{Policy: "values", Hits: 1, Overdraw: true}).Over, user == "bob")
+	}
+	hit("ann", Ask{Policy: "values", Hits: 1, Credit: true})
+	u := as("ann").plan(g)[0]
+	count := u.v.limiter.Period(mono.Now())
+	count.Key = escrow.Key(u.key)
+	expect(t, "counted", u.v.counter.Peek(&count).Used, 1)
+
+	hit("ann", Ask{Policy: "bans", Hits: 1})
+	for _, hits := range []uint64{1, 0, 1} {
+		got := hit("ann", Ask{Policy: "bans", Hits: hits})
+		expect(t, "under a penalty", got.Over && got.ResetIn > 3000, true)
+	}
+}
+
+func TestLimitThatChargesAfterwardsIsShownOnlyWhenItRunsOut(t *testing.T) {
+	g := newRegistry(t, byUser+`policies:
+  - {name: errors, limit: 2, window: 1h, cost: 0, settle: 'response.status == 404 ? 1 : 0'}
+  - {name: requests, limit: 100, window: 1h}`)
+	shown := func() string {
+		b, _ := plain.charge(g)
+		defer b.Settle(mono.Now())
+		return b.uses[b.tightest(b.decisions())].p.Name
+	}
+	expect(t, "with units left", shown(), "requests")
+	play(g, "ann:404 ann:404")
+	expect(t, "without units", shown(), "errors")
 }

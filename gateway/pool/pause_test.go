@@ -160,12 +160,15 @@ func (u *units) Charge(mono.Time, interface{ Gone() bool }) (func(sent bool), bo
 
 func TestRetryWithinLimits(t *testing.T) {
 	unavailable, unreached := Result{Status: 503, Sent: true}, Result{Fault: FaultConnect}
-	f := func(left int, pauses bool, wantLeft int, script ...Result) {
+	f := func(left int, pause time.Duration, wantLeft int, script ...Result) {
 		t.Helper()
 		inBubble(t, "    pause_on_429: {}\n    retry: {attempts: 3}\n", func(t *testing.T, r *rig) {
 			limits, v := &units{left: left}, r.visit()
-			if pauses {
-				limits.onCharge = func() { r.pool.pause.Begin(time.Minute, mono.Now(), mono.Now()) }
+			if pause > 0 {
+				limits.onCharge = func() {
+					limits.onCharge = nil
+					r.pool.pause.Begin(pause, mono.Now(), mono.Now())
+				}
 			}
 			v.TakeSeat()
 			for again := true; again; again = v.RetryWithin(limits, "GET") {
@@ -181,11 +184,14 @@ func TestRetryWithinLimits(t *testing.T) {
 			}
 		})
 	}
-	f(5, false, 3, unavailable, unavailable, unavailable)
-	f(1, false, 0, unavailable, unavailable)
-	f(0, false, 0, unavailable)
-	f(0, false, 0, unreached, unavailable) // The request's own charge was still unused.
-	f(5, true, 5, unavailable)             // A pause begins while the retry waits for its turn.
+	f(5, 0, 3, unavailable, unavailable, unavailable)
+	f(1, 0, 0, unavailable, unavailable)
+	f(0, 0, 0, unavailable)
+	f(0, 0, 0, unreached, unavailable) // The request's own charge was still unused.
+
+	// A pause begins while the retry waits for its turn.
+	f(5, time.Minute, 5, unavailable)
+	f(5, 100*ms, 4, unavailable, Result{Status: 200, Sent: true})
 }
 
 func TestServerTime(t *testing.T) {

@@ -238,11 +238,8 @@ func (v *Visit) RetryWithin(limits RetryLimits, method string) (again bool) {
 	// If the last attempt has not reached an endpoint, its charge pays for this one.
 	isCharged := limits != nil && v.Result.Sent && limits.Charged()
 	isPaused := p.Paused().Refuses()
-	if isPaused {
-		if !v.CanAwaitPause(p) {
-			return false
-		}
-		v.lease.Done(now) // Otherwise the waiting retries could leave no room for themselves at the endpoint.
+	if isPaused && !v.CanAwaitPause(p) {
+		return false
 	}
 	waits := wait > 0 || isCharged || isPaused
 	if waits { // a waiting request is no load on the endpoints, so others get its seat meanwhile
@@ -250,16 +247,14 @@ func (v *Visit) RetryWithin(limits RetryLimits, method string) (again bool) {
 		v.Request.Enter(request.StageBackoff, now)
 		defer v.Request.EnterNow(request.StageResponse)
 		time.Sleep(wait)
-		if v.awaitPause(p, v.latest()).Refuses() {
+		if !isCharged {
+			limits = nil
+		}
+		end, ok := v.awaitTurn(limits)
+		if !ok {
 			return false
 		}
-		if isCharged {
-			end, ok := limits.Charge(v.latest(), v.Client)
-			if !ok {
-				return false
-			}
-			defer func() { end(again) }()
-		}
+		defer func() { end(again) }()
 		v.Begun = mono.Now()
 		refused := v.Begun >= v.latest() || v.TakeSeat().Refuses()
 		v.Begun = begun
@@ -277,6 +272,27 @@ func (v *Visit) RetryWithin(limits RetryLimits, method string) (again bool) {
 	}
 	p.retries.Inc()
 	return true
+}
+
+// awaitTurn waits until the pool is not paused, and until limits, which may be nil, admit a retry. Its results are those of Charge.
+func (v *Visit) awaitTurn(limits RetryLimits) (end func(sent bool), ok bool) {
+	for p := v.Pool; ; {
+		if p.Paused().Refuses() {
+			v.lease.Done(mono.Now()) // Otherwise the waiting retries could leave no room for themselves at the endpoint.
+			if v.awaitPause(p, v.latest()).Refuses() {
+				return nil, false
+			}
+		}
+		if limits == nil {
+			return func(bool) {}, true
+		}
+		if end, ok = limits.Charge(v.latest(), v.Client); !ok || !p.Paused().Refuses() {
+			return end, ok
+		}
+
+		// Another 429 has begun a pause meanwhile. The retry gives up its turn, so that not all retries leave when the pause ends.
+		end(false)
+	}
 }
 
 // maxPushback is the longest pushback that a retry waits out. Longer waits are left to the client, which holds nothing meanwhile.

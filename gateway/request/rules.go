@@ -384,6 +384,9 @@ func (s *Rules) GuardName(name string) {
 	s.watchName(name)
 }
 
+// NeverSpare says that if a dimension or a policy reads a header field, its repeats and look-alikes are dropped from all requests.
+func (s *Rules) NeverSpare(name string) { s.everywhere.Headers = appendNew(s.everywhere.Headers, name) }
+
 func (s *Rules) watchRepeats(name string) {
 	if !slices.Contains(repeatable, name) {
 		s.single = appendNew(s.single, name)

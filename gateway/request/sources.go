@@ -61,6 +61,14 @@ func (d *Dimension) listValue(r *Request) (value string, isAgreed bool) {
 	return value, true
 }
 
+// ValueInHead returns the value that a dimension has before the body is read, or "". Only a list of sources can have one.
+func (d *Dimension) ValueInHead(r *Request) (value string) {
+	if d.sources != nil {
+		value, _ = d.listValue(r)
+	}
+	return value
+}
+
 func (d *Dimension) disagreement() string {
 	return "the sources of " + d.Name + " have different values"
 }

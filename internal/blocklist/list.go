@@ -152,7 +152,15 @@ func (t *table) find(r *request.Request, addresses bool) *Block {
 				return b
 			}
 		}
-		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses || r.AwaitsBody(i) {
+		if !ok || r.Rules.Dimensions[i].IsAddress() != addresses {
+			continue
+		}
+		if r.AwaitsBody(i) {
+			if value := r.Rules.Dimensions[i].ValueInHead(r); value != "" {
+				if b := d.find(r, value); b != nil {
+					return b
+				}
+			}
 			continue
 		}
 		value, ok := r.Dimension(i)

@@ -79,8 +79,8 @@ func (a *account) blocks(d Decision, n int64) bool {
 
 // shorten tells a request to retry soon if the units that it lacks are only reserved.
 func (a *account) shorten(d Decision, n int64) Decision {
-	if a.blocks(d, n) {
-		d.Retry = min(d.Retry, Soon)
+	if a.blocks(d, n) && (d.Retry > Soon || a.terms.AlwaysSoon && !a.terms.Permits) {
+		d.Retry = Soon
 	}
 	return d
 }

@@ -21,6 +21,7 @@ type Terms struct {
 
 	Permits      bool // Units are held until their charge is closed, and the table has no Ledger.
 	Paced        bool // The owner gives each request its turn, so there are no allowances.
+	AlwaysSoon   bool // A request that only open charges keep out gets Soon, even if its units refill earlier.
 	WaitsForLost bool // The permits of a gateway that does not answer stay in use.
 }
 

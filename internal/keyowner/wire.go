@@ -67,6 +67,7 @@ const (
 	termsPermits = 1 << iota
 	termsPaced
 	termsWaitsForLost
+	termsAlwaysSoon
 )
 
 // Bounds on what a peer may send.
@@ -146,6 +147,7 @@ func (e *encoder) putKeyed(r *record) {
 	if !same {
 		t := &r.terms
 		flags := flagIf(t.Permits, termsPermits) | flagIf(t.Paced, termsPaced) | flagIf(t.WaitsForLost, termsWaitsForLost)
+		flags |= flagIf(t.AlwaysSoon, termsAlwaysSoon)
 		e.b = append(le.AppendUint64(e.b, r.table), t.Algorithm, flags)
 		e.varints(t.Limit, t.Burst, int64(t.Per), int64(t.MaxWait), int64(t.Parts))
 		e.table, e.terms = r.table, r.terms
@@ -301,6 +303,7 @@ func (d *decoder) readTerms(t *Terms) {
 	flags := d.byte()
 	t.Permits = flags&termsPermits != 0
 	t.Paced = flags&termsPaced != 0
+	t.AlwaysSoon = flags&termsAlwaysSoon != 0
 	t.WaitsForLost = flags&termsWaitsForLost != 0
 	t.Limit = d.number(1, maxUnits)
 	t.Burst = d.number(1, maxUnits)

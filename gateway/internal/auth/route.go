@@ -61,6 +61,7 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 			if credential.Named(name) { // the service sees only the first
 				rules.GuardHeader(name)
 			}
+			rules.NeverSpare(name)
 		}
 	}
 	if a.KeepCredentials { // an endpoint must not read a second key or user, which nobody has checked

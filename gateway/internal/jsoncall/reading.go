@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math/bits"
 	"net/http"
-	"strings"
 
 	"weir/gateway/internal/form"
 	"weir/gateway/policy"
@@ -18,7 +17,7 @@ import (
 
 var (
 	noUpgrade = verdict.Bad("protocol upgrades are not allowed on this route, because its limits read the request body")
-	notForm   = unsupported("the body must be a form: send it as application/x-www-form-urlencoded or multipart/form-data")
+	notForm   = unsupported("the body must be a form: send it as application/x-www-form-urlencoded or multipart/form-data. A limit accepts JSON too if its dimension also lists a json: source")
 	noFormat  = unsupported("one limit reads this body as a form and another as JSON: list both sources in each of their dimensions")
 )
 
@@ -31,9 +30,8 @@ func unsupported(detail string) verdict.Verdict {
 type Reading struct {
 	policy.BodyDemand
 
-	rules     *Rules
-	check     *policy.CheckQuestion
-	forBlocks bool // Only a block may need the body.
+	rules *Rules
+	check *policy.CheckQuestion
 
 	// CheckHead sets these.
 	mayBeForm bool // A server may take the body for a form.
@@ -57,10 +55,10 @@ func (b *Rules) Plan(r *request.Request, blocks *blocklist.List, q *policy.Check
 		return rd
 	}
 
-	// A block applies to the whole route, even where the conditions of its limits don't hold.
+	// A block applies to the whole route, even where the conditions of its limits don't hold. There it must not break other
+	// clients' requests, so it checks only the bodies that can be read.
 	if blocked := blocks.Dimensions(r.Rules) & r.Rules.BodyParts().Dimensions; blocked != 0 {
 		rd.Any = true
-		rd.forBlocks = true
 		rd.Formats = r.Rules.FormatsOf(&expr.Parts{Dimensions: blocked})
 		if rd.Formats == request.OnlyJSON|request.OnlyForm {
 			rd.Formats = 0
@@ -79,15 +77,7 @@ func (rd *Reading) CheckHead(r *request.Request, length int64) (v verdict.Verdic
 	case length > rd.rules.Limit:
 		return recode.TooLarge(rd.rules.Limit)
 	}
-	v = rd.checkType(r)
-
-	// A block must not break the uploads of its route, so it refuses only a body that is declared as what it reads.
-	if rd.forBlocks && !v.Refuses() {
-		declared := contentType(r)
-		isForm := declared != "" && rd.readsForm() && (length > 0 || !rd.formType.IsMultipart())
-		rd.Enforced = isForm || strings.Contains(strings.ToLower(declared), "json")
-	}
-	return v
+	return rd.checkType(r)
 }
 
 func (rd *Reading) checkType(r *request.Request) (v verdict.Verdict) {
@@ -157,7 +147,6 @@ func (rd *Reading) ParseDescribed(r *request.Request, text []byte) verdict.Verdi
 	// A description may leave out the type. Its JSON is then taken for JSON.
 	if _, hasType := r.Header("content-type"); !hasType {
 		rd.mayBeForm = rd.readsForm() && rd.formType.Fits(http1.View(text))
-		rd.Enforced = rd.Enforced || rd.forBlocks && !v.Refuses() && !rd.mayBeForm
 	}
 	return rd.Parse(r, text)
 }

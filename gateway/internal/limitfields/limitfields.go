@@ -35,6 +35,7 @@ func (l *Legacy) AddTo(h *http1.Head) {
 	remaining := take(h, "x-ratelimit-remaining")
 	reset := take(h, "x-ratelimit-reset")
 	if left, ok := firstNumber(remaining); !ok || left > float64(l.Requests) {
+		take(h, "x-ratelimit-used") // It would contradict the other numbers.
 		l.addOwn(h)
 		return
 	}

@@ -98,8 +98,10 @@ func (c *Penalties) lift(call *api.Call, q api.LiftRequest) (done policy.KeyRese
 	done, err = c.from.Reset(policy.Reset{Key: q.Key, Policy: q.Policy, OnlyPenalized: true})
 	switch {
 	case errors.Is(err, policy.ErrUnknown):
-		return done, fmt.Errorf("%w: this key is not under a penalty; run weir penalties to list the keys that are", api.ErrNotFound)
-	case errors.Is(err, policy.ErrStoreDown), errors.Is(err, policy.ErrRenaming):
+		return done, fmt.Errorf("%w: this key is not under a penalty; a key has a value for each dimension of its policy, so find it with weir penalties --search", api.ErrNotFound)
+	case errors.Is(err, policy.ErrStoreDown):
+		return done, fmt.Errorf("%w: the penalty was lifted, but %w; repeat the lift if the key is refused again", api.ErrUnavailable, err)
+	case errors.Is(err, policy.ErrRenaming):
 		return done, fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 	case err != nil:
 		return done, err

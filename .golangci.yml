@@ -45,7 +45,7 @@ linters:
       - {path: '_test\.go', linters: [errcheck]}
       - {path: '(^tests/|_test\.go)', linters: [forbidigo]} # inside a synctest bubble sleeping is free
       # These helpers return a response whose body they have read and closed.
-      - {path: '_test\.go', linters: [bodyclose], source: '\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first)\('}
+      - {path: '_test\.go', linters: [bodyclose], source: '\b(fetch|tryFetch|get|tell|ask|call|api|bearer|first|send)\('}
 
 formatters:
   enable: [gofmt]

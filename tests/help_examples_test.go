@@ -43,6 +43,7 @@ var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 	`\.csv|\.log|leaked\.txt|import ratelimit`, // the reader's own files
 	`//10\.|//gw-|psql|jq|--sink|alerts test`,  // other servers and programs
 	`^weir diff `,                     // a Git repository; see TestDiffOfCheckouts
+	`^weir penalties lift `,           // a key under a penalty; see TestExamplesOfLift
 	`control (accept|restore --note)`, // a control store that has lost changes
 }, "|"))
 
@@ -84,6 +85,28 @@ func TestHelpExamples(t *testing.T) {
 			shell.run("set -o pipefail; KEY=$(<key); "+line, 0)
 		})
 	}
+}
+
+func TestExamplesOfLift(t *testing.T) {
+	t.Parallel()
+	const conf = `listeners: [{name: web, address: "127.0.0.1:8000"}]
+trusted_proxies: [127.0.0.1/32]
+dimensions: [{name: email, from: "query:email"}]
+routes: [{name: login, match: {path: /login}, respond: {body: ok}}, {name: other, respond: {body: ok}}]
+policies:
+  - {name: logins, routes: [login], dimensions: [ip, email], limit: 1, window: 1h, penalty: {for: 1h}}
+  - {name: scanners, routes: [other], dimensions: [ip], limit: 1, window: 1h, penalty: {for: 1h}}
+`
+	term := isolatedTerminal(t)
+	noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(conf), 0o600))
+	term.start("weir run", "msg=ready")
+	term.run(`curl -s -H 'X-Forwarded-For: 203.0.113.7' '127.0.0.1:8000/{login,other}?email=ann@example.org&try=[1-2]'`, 0)
+	for line := range strings.Lines(strings.Join(codeBlocksOf(t, "../docs/cli.md", "sh"), "")) {
+		if strings.HasPrefix(line, "weir penalties lift ") {
+			term.run(line, 0)
+		}
+	}
+	term.run("weir penalties | grep 203.0.113.7", 1)
 }
 
 func TestCommandAdviceWorks(t *testing.T) {

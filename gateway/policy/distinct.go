@@ -100,6 +100,9 @@ func (vs *values) reset() {
 // take is Bill.takeSteps with no cost for the values that are counted.
 func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 	deadline := now.Add(b.set.conf.Cluster.MaxWait)
+	if b.strict { // The other request needs two more calls: one marks its value, and one settles its unit.
+		deadline = deadline.Add(2 * b.set.conf.Redis.Timeout)
+	}
 	if b.deadline != 0 {
 		deadline = b.deadline
 	}
@@ -126,7 +129,7 @@ func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 		if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= deadline {
 			return refused
 		}
-		time.Sleep(askAgainEvery)
+		time.Sleep(askAgainEvery) //nolint:forbidigo // the other request may be at another gateway, which announces nothing
 		b.waited += askAgainEvery
 		b.delayedBy = u.p.Name
 	}

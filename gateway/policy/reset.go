@@ -163,7 +163,7 @@ func (l *keyLookup) lift(refs []KeyRef) (lifted int) {
 
 	// Gateways without a cluster learn of the lift from Redis.
 	if slices.ContainsFunc(refs, func(ref KeyRef) bool { return s.byName[ref.Policy].Scope == "strict" }) {
-		time.Sleep(2 * penalty.PollEvery)
+		time.Sleep(2 * penalty.PollEvery) //nolint:forbidigo // they poll, and nothing says when they have
 	}
 	return len(refs)
 }

@@ -43,7 +43,7 @@ func play(g *Registry, requests string) (outcomes string) {
 		user, status := r, 200
 		if name, code, ok := strings.Cut(r, ":"); ok {
 			user = name
-			fmt.Sscan(code, &status) //nolint:errcheck // A typo leaves 200, and fails the test.
+			fmt.Sscan(code, &status) // A typo leaves 200, and fails the test.
 		}
 		outcomes += map[bool]string{false: "+", true: "-"}[as(user).respond(g, status).Refuses()]
 	}

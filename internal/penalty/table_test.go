@@ -38,7 +38,7 @@ func send(from *Table, fromClock Time, to *Table, toClock Time) {
 
 func TestRepeatsDoubleUntilTheyAreForgotten(t *testing.T) {
 	table := newTable(1 << 20)
-	for _, step := range []struct{ hour, wait time.Duration }{
+	for _, step := range []struct{ hour, wait int }{
 		{0, 1},
 		{1, 2},
 		{2, 1}, // An offense during a penalty changes nothing.
@@ -47,9 +47,9 @@ func TestRepeatsDoubleUntilTheyAreForgotten(t *testing.T) {
 		{16, 5}, // The last penalty ended four hours ago.
 		{26, 1}, // It ended five hours ago.
 	} {
-		now := start.Add(step.hour * time.Hour)
+		now := start.Add(time.Duration(step.hour) * time.Hour)
 		table.Impose(logins, ann, now)
-		if got := wait(table, now); got != step.wait*time.Hour {
+		if got := wait(table, now); got != time.Duration(step.wait)*time.Hour {
 			t.Errorf("an offense in hour %d is refused for %v, want %dh", step.hour, got, step.wait)
 		}
 	}

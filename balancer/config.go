@@ -57,6 +57,9 @@ type Config struct {
 	Budget         BudgetConfig
 	MaxConnections int // leases in flight per endpoint; 0 is unlimited
 
+	// Overload is how far above its share an endpoint may be before RingHash passes it over. 0 is 0.25, and +Inf is no bound.
+	Overload float64
+
 	// Resolved holds addresses that the caller has looked up. A host name starts with them, until Run has resolved it.
 	Resolved map[string][]netip.Addr
 }

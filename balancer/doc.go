@@ -10,6 +10,9 @@
 // tier for an untried endpoint with room and a willing breaker, then among those already tried. Consistent hashing covers all
 // members and filters by health, so a failing endpoint moves only its own keys.
 //
+// [Pool.LeaseOwner] and [Pool.LeasePinned] are for clients whose sessions live at one endpoint. Ill health moves them, but load
+// does not.
+//
 // # Health
 //
 // An endpoint is healthy, draining (by the operator), unhealthy (by probes), ejected (by failed requests) or resting (at its own

@@ -25,6 +25,9 @@ func (a *picker) isFull(e *Endpoint) bool {
 		a.crowded = true
 		return true
 	}
+	if a.waits {
+		return false
+	}
 	n := e.inflight.Load()
 	if elsewhere := e.elsewhere.Load(); elsewhere > 0 && !a.alone {
 		n += elsewhere

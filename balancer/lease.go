@@ -220,10 +220,7 @@ func (p *Pool) LeaseWithFallback(hint uint64, tried *Set, now mono.Time) (Lease,
 }
 
 func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lease, Miss) {
-	v := p.view.Load()
-	if now >= v.next {
-		v = p.refresh(now)
-	}
+	v := p.viewAt(now)
 	for range 3 { // all rounds but the last were lost to somebody who took the last room or permit
 		a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 		e := a.pick()

@@ -58,6 +58,7 @@ func (c *Config) check(h *Hooks) ([]parsedEndpoint, error) {
 	}
 	bad(names && h.Resolve == nil, "endpoints with host names require a Resolve hook")
 	bad(int(c.Balance) >= len(balanceNames), "unknown %v", c.Balance)
+	bad(!(c.Overload >= 0), "the overload (%v) must not be negative", c.Overload)
 	bad(c.SlowStart < 0, "the slow start duration (%v) must not be negative", c.SlowStart)
 	if a := &c.Active; a.Enabled {
 		bad(h.Probe == nil, "active health checks require a Probe hook")

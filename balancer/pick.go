@@ -19,6 +19,7 @@ type picker struct {
 	now   mono.Time
 	force bool // only breakers that a failed connection opened count
 	alone bool // the requests of other gateways don't count, nor does a trial that is waiting
+	waits bool // an endpoint without room counts too
 
 	crowded bool // the search has met an endpoint with requests of other gateways, or with such a trial
 }
@@ -262,12 +263,11 @@ func (a *picker) ramped(e *Endpoint) bool {
 	return rand.Float64() < a.ramp(e)
 }
 
-// loadBoundNum / loadBoundDen is how far over its fair share an endpoint may be: consistent hashing with bounded loads (Mirrokni, Thorup and
-// Zadimoghaddam, 2016) with c = 1.25.
-const loadBoundNum, loadBoundDen = 5, 4
+// defaultOverload gives consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, 2016) c = 1.25.
+const defaultOverload = 0.25
 
 // ring walks clockwise from the hint's place to the first endpoint that can be taken and has, with this lease, no more than
-// ⌈1.25 × its share⌉ of what is in flight in its tier.
+// ⌈bound × its share⌉ of what is in flight in its tier.
 func (a *picker) ring(t *tier) *Endpoint {
 	busy := int64(1)
 	for _, e := range t.ends {
@@ -287,7 +287,7 @@ func (a *picker) ring(t *tier) *Endpoint {
 			continue
 		}
 		e := a.v.all[m]
-		if loadBoundDen*sum*a.busy(e) < loadBoundNum*busy*e.weight.Load() && a.only(e) != nil {
+		if float64(sum*a.busy(e)) < a.v.bound*float64(busy*e.weight.Load()) && a.only(e) != nil {
 			return e
 		}
 	}
@@ -320,7 +320,7 @@ func (a *picker) rendezvous(t *tier) *Endpoint {
 	var best *Endpoint
 	highest := uint64(0)
 	for _, e := range t.ends {
-		if h := mix(a.hint ^ e.hash); (best == nil || h > highest) && a.only(e) != nil {
+		if h := e.score(a.hint); (best == nil || h > highest) && a.only(e) != nil {
 			best, highest = e, h
 		}
 	}

@@ -20,8 +20,9 @@ const (
 // view is what leases are picked from: immutable, replaced whole when membership or health changes.
 type view struct {
 	balance Balance
-	limit   int64 // leases in flight per endpoint; 0 none
-	slow    int64 // slow start, ns
+	limit   int64   // leases in flight per endpoint; 0 none
+	slow    int64   // slow start, ns
+	bound   float64 // see Config.Overload; a multiple of the share
 	passive PassiveConfig
 	active  ActiveConfig
 	next    mono.Time   // when an ejection or a rest ends and the view is due for renewal
@@ -61,7 +62,7 @@ func newTier(rank uint8, ends []*Endpoint) tier {
 func (p *Pool) rebuildLocked(now mono.Time) *view {
 	v := &view{balance: p.cfg.Balance, limit: int64(p.cfg.MaxConnections), slow: int64(p.cfg.SlowStart),
 		passive: p.cfg.Passive, active: p.cfg.Active, next: mono.Never, all: p.members, lookup: p.lookup,
-		rank: make([]uint8, len(p.members))}
+		bound: 1 + cmp.Or(p.cfg.Overload, defaultOverload), rank: make([]uint8, len(p.members))}
 	in, well, healthy := 0, 0, 0 // not draining; of these well by probes; of these not ejected
 	for _, e := range p.members {
 		if e.ejected {
@@ -200,6 +201,14 @@ func (v *view) isLast(e *Endpoint, now mono.Time) bool {
 		}
 	}
 	return true
+}
+
+// viewAt returns the view that is in force at now.
+func (p *Pool) viewAt(now mono.Time) *view {
+	if v := p.view.Load(); now < v.next {
+		return v
+	}
+	return p.refresh(now)
 }
 
 // refresh renews the view because an ejection or a rest has ended. Concurrent callers use the old view.

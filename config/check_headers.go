@@ -97,3 +97,25 @@ func (k *checker) checkCORS(r *Route, path string) {
 		}
 	}
 }
+
+const maxLogFields = 32
+
+// check checks the fields that the operator adds to the access log.
+func (l *AccessLog) check(k *checker) {
+	const list = "telemetry.access_log.fields"
+	if len(l.Fields) > maxLogFields {
+		k.fault(list, "has %d fields, but the limit is %d: remove some", len(l.Fields), maxLogFields)
+	}
+	k.checkNames(list, len(l.Fields), func(i int) string { return l.Fields[i].Name })
+	for i := range l.Fields {
+		path := fmt.Sprintf("%s[%d].from", list, i)
+		switch kind, name := l.Fields[i].Source(); {
+		case kind == "dimension":
+			k.checkReference(path, "dimension", name, &k.known.dimensions)
+		case kind != "header" && kind != "response_header":
+			k.fault(path, "%s is not a source for the log: use header:NAME or response_header:NAME, or define a dimension and use dimension:NAME", quote(l.Fields[i].From))
+		case !isToken(name):
+			k.fault(path, "%s is not a valid header name: use letters, digits and -", quote(name))
+		}
+	}
+}

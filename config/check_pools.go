@@ -50,6 +50,12 @@ func (k *checker) checkPool(p *Pool, path string) {
 	case p.Balance == "ring_hash" || p.Balance == "maglev":
 		k.fault(path+".hash_on", "is missing; `balance: %s` needs a dimension to hash, for example `hash_on: ip`", p.Balance)
 	}
+	if p.HashOverload > 0 && p.Balance != "ring_hash" {
+		k.fault(path+".hash_overload", "applies only to `balance: ring_hash`: remove it, or change `balance`")
+	}
+	if c := p.AffinityCookie; c != nil && c.Name != "" && !isToken(c.Name) {
+		k.fault(path+".affinity_cookie.name", "%s is not a valid cookie name: use letters, digits, _ and -", quote(c.Name))
+	}
 	k.checkPoolTLS(&p.TLS, path+".tls")
 	switch {
 	case p.Protocol == "h2" && !p.TLS.Enabled:

@@ -26,7 +26,7 @@ func (k *checker) checkSticky(r *Route, path string) {
 	}
 	k.checkReference(path, "dimension", r.Sticky, &k.known.dimensions)
 	if len(r.Split) == 0 {
-		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set hash_on in the pool")
+		k.fault(path, "`sticky` applies only to routes with `split`; to pin a client to one endpoint, set affinity_cookie or hash_on in the pool")
 	}
 	if r.Auth == nil && slices.Contains(k.c.CallerDimensions(), r.Sticky) {
 		k.fault(path, "the route has no authentication, so its requests have no %s: add `auth`, with `optional: true` if the route is public", r.Sticky)

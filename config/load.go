@@ -131,6 +131,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkAnalytics()
 	k.checkBilling()
 	k.checkTracing()
+	c.Telemetry.AccessLog.check(k)
 	k.checkListeners()
 	k.checkEvents()
 	k.checkAlerts()

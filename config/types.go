@@ -228,6 +228,20 @@ type AccessLog struct {
 	Output string  `yaml:"output" default:"stdout" doc:"where to write the access log: stdout, stderr, off or a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"log format; json writes one object per line"`
 	Sample Percent `yaml:"sample" default:"100%" doc:"percentage of requests that are logged; refusals and 5xx are always logged"`
+
+	Fields []LogField `yaml:"fields" sparse:"view" doc:"further values to log, in the object 'fields' of each line; at most 32"`
+}
+
+// LogField is a value that the operator adds to the access log.
+type LogField struct {
+	Name string `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
+	From string `yaml:"from" required:"true" doc:"where the value comes from: header:N | response_header:N (of the endpoint's response) | dimension:N. Secret values are hashed"`
+}
+
+// Source returns the two parts of From.
+func (f *LogField) Source() (kind, name string) {
+	kind, name, _ = strings.Cut(f.From, ":")
+	return kind, strings.TrimSpace(name)
 }
 
 // Log is the log of the gateway itself.

@@ -19,7 +19,17 @@ type Pool struct {
 	Timeout     PoolTimeout `yaml:"timeout" doc:"response timeouts"`
 	PauseOn429  *PauseOn429 `yaml:"pause_on_429" sparse:"view" doc:"if set, a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After header; use {} for the defaults"`
 
+	HashOverload   Percent         `yaml:"hash_overload" sparse:"view" doc:"with ring_hash, an endpoint that has this much more than its share of the open requests passes further ones to the next endpoint. 25% suits caches. By default, load moves no request"`
+	AffinityCookie *AffinityCookie `yaml:"affinity_cookie" sparse:"view" doc:"if set, weir gives each client a cookie that keeps it on one endpoint; use {} for the defaults"`
+
 	own uint64 // bits of the fields of Breaker that the file gives
+}
+
+// AffinityCookie keeps a client on one endpoint of a pool.
+type AffinityCookie struct {
+	Name     string   `yaml:"name" doc:"the cookie's name; default: weir_ followed by the pool's name"`
+	MaxAge   Duration `yaml:"max_age" default:"0s" max:"9600h" doc:"how long the cookie lasts after the client's last request; with 0s, it lasts until the browser closes"`
+	SameSite string   `yaml:"same_site" default:"lax" enum:"lax,strict,none" doc:"the cookie's SameSite attribute; use none if pages of other sites call the pool, which requires HTTPS"`
 }
 
 // Endpoint is one server of a pool.

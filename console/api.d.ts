@@ -190,7 +190,7 @@ type Route = {
   answers?: string;
   latency_target_ms?: number;
   latency_target_1m?: { requests: number; met: number };
-} & Partial<Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth', string[]>>;
+} & Partial<Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth' | 'guards', string[]>>;
 type Switch = {
   name: string;
   state: string;

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/internal/fastedge"
 	"weir/gateway/internal/jsoncall"
+	"weir/gateway/internal/logfields"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -62,6 +63,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	s.callerDimensions = s.findCallerDimensions()
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
+	s.logFields = logfields.Compile(c.Telemetry.AccessLog.Fields, s.Rules)
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
 	var oldSwitches *switches.Set
 	if old := g.Snapshot(); old != nil {

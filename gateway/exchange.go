@@ -11,6 +11,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/jsoncall"
+	"weir/gateway/internal/logfields"
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -51,6 +52,8 @@ type progress struct {
 	Admission
 	snapshot    *Snapshot
 	limit       *verdict.Limit // that refused
+	detail      string         // of the refusal
+	logged      logfields.Kept // of the endpoint's response
 	picked      *pool.Pool     // the route's first choice, or nil
 	fellBack    bool           // to another pool
 	substituted bool           // a stale or fixed response stood in for the pool's
@@ -227,6 +230,7 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	r, v, out := &x.request, &x.visit, &x.relay.Outcome
 	e.text = hex.AppendEncode(e.text[:0], r.Trace.ID[:])
 	e.Entry = telemetry.Entry{
+		Fields: e.Fields[:0], Detail: x.detail, Upload: x.client.UploadTime(), Connect: out.ConnectTime,
 		Dimensions: e.Dimensions[:0], Charges: e.Charges[:0], Cost: x.bill.Units(), DelayedBy: x.bill.DelayedBy(),
 		Start: r.Start.Wall(), Duration: end.Sub(r.Start), Queue: v.Queued, Pause: v.PausedFor, Limit: x.bill.Waited(),
 		Client: r.Client, TLS: r.Conn.Secure, Proto: r.Proto(), RequestID: r.ID(), TraceID: http1.View(e.text),
@@ -237,6 +241,10 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 	}
 	if v.HeadAt > 0 && v.Result.Fault == pool.NoFault {
 		e.Upstream = v.HeadAt.Sub(r.Start)
+	}
+	e.Server = v.Result.ServerTime(v.Begun.Add(out.ConnectTime), v.HeadAt)
+	if e.Path == "" {
+		e.Method, e.Path, e.Query = x.client.Asked(r.Head)
 	}
 	if r.Priority != request.Normal {
 		e.Priority = r.Priority.String()
@@ -259,10 +267,21 @@ func (x *exchange) describe(e *entry, end mono.Time, cached string) {
 		i := bits.TrailingZeros64(used)
 		d := &r.Rules.Dimensions[i]
 		value, _ := r.Dimension(i)
-		if at := len(e.text); d.Hashed {
-			e.text = e.hashes.appendHash(e.text, x.snapshot.Policies.Payers, value)
-			value = http1.View(e.text[at:])
-		}
-		e.Dimensions = append(e.Dimensions, telemetry.EntryDimension{Name: d.Name, Value: value})
+		e.Dimensions = append(e.Dimensions, telemetry.EntryDimension{Name: d.Name, Value: x.show(e, value, d.Hashed)})
 	}
+	for i, f := range x.snapshot.logFields {
+		if value := x.snapshot.logFields.Value(i, r, x.logged); value != "" {
+			e.Fields = append(e.Fields, telemetry.EntryDimension{Name: f.Name, Value: x.show(e, value, f.Secret)})
+		}
+	}
+}
+
+// show returns a value as e may have it: itself, or its hash if it is secret.
+func (x *exchange) show(e *entry, value string, isSecret bool) string {
+	if !isSecret {
+		return value
+	}
+	at := len(e.text)
+	e.text = e.hashes.appendHash(e.text, x.snapshot.Policies.Payers, value)
+	return http1.View(e.text[at:])
 }

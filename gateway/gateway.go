@@ -95,6 +95,7 @@ func New(o Options) *Gateway {
 	g.auth = auth.NewRegistry(g.Customers, o.Log)
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})
 	g.Policies.HashKey = string(o.Secret[:])
+	g.Pools.Secret = string(o.Secret[:])
 	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)

@@ -172,6 +172,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			if req.Caller.Proof == request.Preflight {
 				return x.relayPreflight()
 			}
+			x.logged = x.snapshot.logFields.Keep(relay.Response)
 			next := caching.Deliver
 			if x.snapshot.cache != nil {
 				next = x.cache.Received(g.Cache, &relay.Outgoing, relay.Response)

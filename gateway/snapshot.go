@@ -10,6 +10,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/jsoncall"
+	"weir/gateway/internal/logfields"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -46,6 +47,8 @@ type Snapshot struct {
 	descriptor int                   // the index of that dimension, if there are domains
 
 	serviceFields []string // in lower case; a request that another proxy describes must not have them
+
+	logFields logfields.List
 
 	callerDimensions uint64 // a bit for each dimension that says who calls or pays, on every route
 

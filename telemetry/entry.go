@@ -11,7 +11,10 @@ import (
 type Entry struct {
 	Start    time.Time     // always; wall clock, when the request's header was complete
 	Duration time.Duration // always; to the last byte of the response
-	Upstream time.Duration // from the first attempt's start to the response's header
+	Upstream time.Duration // from Start to the response's header
+	Upload   time.Duration // waited for the client's body
+	Connect  time.Duration // the last attempt waited for a new connection
+	Server   time.Duration // the last attempt waited for the response's header, once it was connected and the body had arrived
 	Queue    time.Duration // waited for room
 	Limit    time.Duration // waited for limits
 	Pause    time.Duration // waited for a pool's pause to end
@@ -43,6 +46,8 @@ type Entry struct {
 	SampleRate                float64          // the chance that this line had of being written
 	TraceSampled              bool             // written with TraceID: the trace is flagged as sampled, or spans were exported
 	Error                     string           // what went wrong, in words
+	Detail                    string           // why the request was refused, as the client was told
+	Fields                    []EntryDimension // that the operator has added; a query in a value is redacted like Query
 }
 
 // EntryDimension is one of the request's dimensions. The caller hashes secret values.
@@ -93,18 +98,13 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 		dst = appendInt(dst, `,"grpc_status":`, int64(e.GRPCStatus))
 	}
 	dst = appendMillis(dst, `,"duration_ms":`, e.Duration)
-	if e.Upstream != 0 {
-		dst = appendMillis(dst, `,"upstream_ms":`, e.Upstream)
-	}
-	if e.Queue != 0 {
-		dst = appendMillis(dst, `,"queue_ms":`, e.Queue)
-	}
-	if e.Pause != 0 {
-		dst = appendMillis(dst, `,"pause_ms":`, e.Pause)
-	}
-	if e.Limit != 0 {
-		dst = appendMillis(dst, `,"limit_wait_ms":`, e.Limit)
-	}
+	dst = appendWait(dst, `,"upstream_ms":`, e.Upstream)
+	dst = appendWait(dst, `,"upload_ms":`, e.Upload)
+	dst = appendWait(dst, `,"connect_ms":`, e.Connect)
+	dst = appendWait(dst, `,"server_ms":`, e.Server)
+	dst = appendWait(dst, `,"queue_ms":`, e.Queue)
+	dst = appendWait(dst, `,"pause_ms":`, e.Pause)
+	dst = appendWait(dst, `,"limit_wait_ms":`, e.Limit)
 	dst = appendInt(dst, `,"bytes_in":`, e.BytesIn)
 	dst = appendInt(dst, `,"bytes_out":`, e.BytesOut)
 	if e.MessagesIn != 0 || e.MessagesOut != 0 {
@@ -129,6 +129,7 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	dst = appendField(dst, `,"priority":`, e.Priority, maxWord)
 	dst = appendField(dst, `,"policy":`, e.Policy, maxWord)
 	dst = appendField(dst, `,"reason":`, e.Reason, maxWord)
+	dst = appendField(dst, `,"detail":`, e.Detail, maxText)
 	dst = appendField(dst, `,"error":`, e.Error, maxText)
 	dst = appendField(dst, `,"request_id":`, e.RequestID, maxWord)
 	dst = appendField(dst, `,"trace_id":`, e.TraceID, maxWord)
@@ -137,6 +138,7 @@ func appendEntry(dst []byte, e *Entry, secretQuery secretParams) []byte {
 	}
 	dst = appendField(dst, `,"user_agent":`, e.UserAgent, maxText)
 	dst = appendField(dst, `,"referer":`, redactReferer(e.Referer, secretQuery), maxReferer)
+	dst = appendAdded(dst, e.Fields, secretQuery)
 	dst = appendDimensions(dst, e.Dimensions)
 	dst = appendCharges(dst, e.Charges)
 	dst = appendField(dst, `,"delayed_by":`, e.DelayedBy, maxWord)
@@ -157,6 +159,14 @@ func appendField(dst []byte, key, s string, limit int) []byte {
 
 func appendInt(dst []byte, key string, n int64) []byte {
 	return strconv.AppendInt(append(dst, key...), n, 10)
+}
+
+// appendWait is appendMillis, but it appends nothing if d is 0.
+func appendWait(dst []byte, key string, d time.Duration) []byte {
+	if d == 0 {
+		return dst
+	}
+	return appendMillis(dst, key, d)
 }
 
 // appendMillis appends d in milliseconds with three decimals, cut. A negative d is written as 0.
@@ -184,6 +194,22 @@ func appendTime(dst []byte, t time.Time) []byte {
 }
 
 func appendTwo(dst []byte, n int) []byte { return append(dst, byte('0'+n/10), byte('0'+n%10)) }
+
+// appendAdded appends the fields that the operator has added.
+func appendAdded(dst []byte, all []EntryDimension, secretQuery secretParams) []byte {
+	if len(all) == 0 {
+		return dst
+	}
+	sep := `,"fields":{`
+	for _, f := range all[:min(len(all), maxDimensions)] {
+		dst = append(dst, sep...)
+		dst = appendString(dst, f.Name, maxWord)
+		dst = append(dst, ':')
+		dst = appendString(dst, redactReferer(f.Value, secretQuery), maxText)
+		sep = ","
+	}
+	return append(dst, '}')
+}
 
 func appendDimensions(dst []byte, all []EntryDimension) []byte {
 	if len(all) == 0 {

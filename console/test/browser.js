@@ -1,7 +1,31 @@
 // The console in Chromium, against real gateways. The tests share one page and run in order.
 import assert from 'node:assert/strict';
-import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
-import { ADMIN, load, MARKUP, startFleet, startGateway, startLarge, startOverloaded, until, VIEWER } from './rig.js';
+import {
+  click,
+  confirm,
+  count,
+  faults,
+  go,
+  inspect,
+  login,
+  openEveryView,
+  page,
+  runCases,
+  see,
+  seeDiff,
+} from './page.js';
+import {
+  ADMIN,
+  load,
+  MARKUP,
+  startFleet,
+  startGateway,
+  startLarge,
+  startOverloaded,
+  until,
+  upstream,
+  VIEWER,
+} from './rig.js';
 
 let fleet;
 
@@ -41,6 +65,7 @@ runCases('console', start, {
       await go(view);
       await see('main', title);
     }
+    await openEveryView();
   },
 
   async 'buttons remain after the response cache fills up'() {
@@ -57,6 +82,43 @@ runCases('console', start, {
     await go('customers?search=acme');
     await see('main a', 'acme');
     await see('.action', 'Add customer');
+  },
+
+  async "every view opens on the README's gateway, and an error stays in its view"() {
+    const gateway = await startGateway('minimal', {
+      pools: [{ name: 'api', endpoints: [await upstream()] }],
+      routes: [{ name: 'all', pool: 'api' }],
+      policies: [{ name: 'per-client', dimensions: ['ip'], limit: 100, window: '1s', burst: 200 }],
+    });
+    assert.equal(await gateway.status('/'), 200);
+    await page.goto(`${gateway.url}/#/usage`);
+    await see('.busiest tbody tr');
+    await openEveryView();
+
+    await go('now');
+    await page.route('**/usage/gaps*', route => route.fulfill({ json: {} }));
+    await go('usage');
+    await see('.broken', 'The Usage page could not be shown');
+    await go('pools');
+    await see('main', 'api');
+    await page.unroute('**/usage/gaps*');
+    assert.match(faults.splice(0).join(), /toSorted/);
+    await gateway.kill();
+  },
+
+  async 'routes show their guards'() {
+    const auth = { require: ['key'], scopes: ['orders:read'] };
+    const gateway = await startGateway('guards', {
+      routes: [
+        { name: 'office', match: { path: '/office/*' }, allow: ['10.0.0.0/8'] },
+        { name: 'orders', match: { path: '/orders/*' }, auth },
+        { name: 'open' },
+      ].map(route => ({ ...route, respond: { body: 'ok' } })),
+    });
+    await page.goto(`${gateway.url}/#/routes`);
+    await see('.routes tr', /office.*allows only 10\.0\.0\.0\/8/);
+    await see('.routes tr', /orders.*key.*requires scope orders:read/);
+    await gateway.kill();
   },
 
   async 'a policy that is off, and one that queues'() {

@@ -1,7 +1,7 @@
 // The daily work in Chromium, against a fleet that sells an API. Each change is judged by what clients get afterwards.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { click, confirm, count, go, inspect, login, page, runCases, see, seeDiff } from './page.js';
+import { click, confirm, count, go, inspect, login, openEveryView, page, runCases, see, seeDiff } from './page.js';
 import { ADMIN, load, startMembers, until, VIEWER } from './rig.js';
 import { ABUSER, CROWD, keyOf, NEIGHBOUR, PAST_DAYS, startCrowd, startShop, usedOn } from './shop.js';
 
@@ -68,6 +68,7 @@ runCases('daily work', start, {
     await identified;
     await see('.api-keys', 'production');
     assert.equal(await count('.action'), 0);
+    await openEveryView();
     await click('button', 'Sign out');
     await login(ADMIN);
   },

@@ -6,6 +6,9 @@ import { SIZES, startBrowser, stop, until } from './rig.js';
 
 export let page;
 
+/** The page's uncaught errors. A case that expects one must take it out. */
+export const faults = [];
+
 export const see = (selector, hasText) => page.locator(selector, { hasText }).first().waitFor();
 export const click = (selector, hasText) => page.locator(selector, { hasText }).first().click();
 export const count = selector => page.locator(selector).count();
@@ -68,11 +71,31 @@ export async function inspect(name) {
   assert.equal(await count('img, b'), 0, 'markup in a name became an element');
 }
 
+/** Opens each view in the navigation, and then the first item that it links to. None may show an error. */
+export async function openEveryView() {
+  async function open(link) {
+    await go(link.slice('#/'.length));
+    await see(`nav [aria-current=page][href="${link.match(/^#\/\w+/)[0]}"]`);
+    await until(`${link} has loaded`, async () => (await count('.waiting')) === 0);
+    assert.equal(await count('.broken'), 0, `${link} shows an error`);
+    assert.ok((await page.innerText('main')).trim(), `${link} is blank`);
+  }
+  const linksIn = selector => page.$$eval(selector, all => all.map(a => a.getAttribute('href')));
+  await see('header nav a');
+  const views = await linksIn('header nav a');
+  assert.ok(views.includes('#/usage'));
+  for (const view of views) {
+    await open(view);
+    const [item] = await linksIn(`main a[href^="${view}/"]`);
+    if (item) await open(item);
+  }
+}
+
 /** Runs the cases in order on one page, after start. The first failure ends the test, and prints the page. */
 export function runCases(title, start, cases) {
   test(title, async t => {
     t.after(stop);
-    const faults = [];
+    faults.length = 0;
     await start();
     page = await (await startBrowser(faults))();
     for (const [name, run] of Object.entries(cases)) {

@@ -62,7 +62,7 @@ function Detail({ anomaly: a }) {
   const [chosen, choose] = useState(0);
   const by = useData('config').value?.usage.by ?? [];
   const [client] = partsOf(by, a.tenant ?? '');
-  const customer = customerOf(by, a.tenant ?? '');
+  const customer = customerOf(by, a.tenant);
   const shown = Math.min(chosen, a.findings.length - 1);
   const finding = a.findings[shown];
   const rows = a.findings.map((f, i) => {

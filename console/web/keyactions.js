@@ -32,8 +32,8 @@ export const partsOf = (dimensions, key) => {
   return key && isWhole(key) && values.length === dimensions.length ? dimensions.map((id, i) => [id, values[i]]) : [];
 };
 
-/** @type {(dimensions: string[] | undefined, key: string) => string | undefined} */
-export const customerOf = (dimensions, key) =>
+/** @type {(dimensions: string[] | undefined, key: string | undefined) => string | undefined} */
+export const customerOf = (dimensions, key = '') =>
   partsOf(dimensions ?? [], key).find(([id, value]) => id === 'customer' && !isHash(value))?.[1];
 
 /**

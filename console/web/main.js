@@ -10,7 +10,7 @@ import { Explain } from './explain.js';
 import { Fleet } from './fleet.js';
 import { clock } from './format.js';
 import { Invoices } from './invoices.js';
-import { useLayoutEffect, useState } from './lib/hooks.js';
+import { useErrorBoundary, useLayoutEffect, useState } from './lib/hooks.js';
 import { h, render } from './lib/preact.js';
 import { Limits } from './limits.js';
 import { Now } from './now.js';
@@ -73,7 +73,7 @@ function Shell() {
   }, [view, ready]);
 
   function content() {
-    if (ready) return h(view.View, { key: view.id + query, item, query });
+    if (ready) return h(Contained, { key: view.id + query, item, query, view });
     if (session.denied) return h(Login, {});
     if (session.failures)
       return t(
@@ -117,6 +117,24 @@ function Shell() {
     t('main', { tabIndex: -1, class: stale && 'old' }, content()),
     ready && h(Changing, {}),
   ];
+}
+
+/**
+ * Shows a view, or the error that it has thrown. The navigation and the other views keep working.
+ * @param {ReturnType<typeof place>} props
+ */
+function Contained({ view, item, query }) {
+  const [error, retry] = useErrorBoundary(thrown => reportError(thrown));
+  useLayoutEffect(() => retry, [item]);
+  if (!error) return h(view.View, { item, query });
+  return t(
+    'div.inner.narrow.broken',
+    { role: 'alert' },
+    t('h1', `The ${view.title} page could not be shown`),
+    t('p', 'This is a bug in the console. The gateway and the other pages are not affected.'),
+    t('p', t('code', String(error))),
+    t('p', t('button', { onClick: retry }, 'Try again')),
+  );
 }
 
 function togglePause() {

@@ -27,6 +27,12 @@ function latencyTarget({ latency_target_ms: target, latency_target_1m: recent })
   return t('p.why', `${title}: ${percent(share)} met in the last minute`);
 }
 
+/** @param {Route} route */
+function guards({ auth, guards: others }) {
+  if (!auth && !others) return t('span.why', 'none');
+  return [auth?.join(' or '), others?.map(guard => t('p', { class: auth && 'why' }, guard))];
+}
+
 /** @param {{item: string}} props */
 export function Routes({ item }) {
   const search = useSearch('Route, host, path or pool', item);
@@ -49,7 +55,7 @@ export function Routes({ item }) {
         latencyTarget(route),
       ),
       t('td.rare', route.pools ? links('pools', route.pools) : route.answers),
-      t('td.rare', route.auth?.join(' or ') ?? t('span.why', 'none')),
+      t('td.rare', guards(route)),
       t(
         'td.rare',
         policies.length ? links('limits', policies.slice(0, POLICIES)) : t('span.why', 'none'),
@@ -61,7 +67,7 @@ export function Routes({ item }) {
   const heads = [
     t('th', 'Route'),
     t('th.rare', 'Destination'),
-    t('th.rare', 'Authentication'),
+    t('th.rare', 'Guards'),
     t('th.rare', 'Policies'),
     usageHeads(),
   ];

@@ -53,6 +53,8 @@ type current struct {
 	ch        *channel
 	route     *config.Route
 	upload    allowance      // zero until the first wait for the body
+	uploaded  time.Duration  // see UploadTime
+	rejected  string         // the request line of a Malformed head, as far as it is known
 	silenceOK atomic.Bool    // see AllowSilence
 	blame     verdict.Reason // why the request was refused or its body broke off
 	expect    bool           // the client waits for 100 Continue
@@ -190,6 +192,9 @@ func (x *Exchange) Chunked() bool { return x.body.Chunked() }
 // BytesRead returns how much of the request body was read.
 func (x *Exchange) BytesRead() int64 { return x.body.Read() }
 
+// UploadTime returns how long the gateway has waited for the request body. No read may be running.
+func (x *Exchange) UploadTime() time.Duration { return x.uploaded }
+
 // Trailers returns the request's trailers, once the body is done.
 func (x *Exchange) Trailers() *http1.Head { return &x.body.Trailers }
 
@@ -264,7 +269,9 @@ func (x *Exchange) awaitBody(read func() (int, error)) error {
 		x.ch.ReadBy(0)
 	}
 	n, err := read()
-	x.upload.spend(mono.Now().Sub(began), int64(n))
+	waited := mono.Now().Sub(began)
+	x.upload.spend(waited, int64(n))
+	x.uploaded += waited
 	return timeoutAs(why, err)
 }
 

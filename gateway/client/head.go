@@ -1,10 +1,12 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -50,4 +52,43 @@ func (x *Exchange) reject(err error) bool {
 	x.parsed.Reset() // none of it can be trusted
 	x.Refusal, x.Malformed = v, true
 	return true
+}
+
+// maxRejectedLine is how much of a malformed request's first line is kept for the log.
+const maxRejectedLine = 4096
+
+// firstLine returns a copy of the request line at the start of a malformed HTTP/1 head, without the protocol version.
+func firstLine(head []byte) string {
+	head = bytes.TrimLeft(head[:min(len(head), maxRejectedLine)], "\r\n")
+	if end := bytes.IndexAny(head, "\r\n"); end >= 0 {
+		head = head[:end]
+	}
+	if version := bytes.LastIndex(head, []byte(" HTTP/")); version >= 0 {
+		head = head[:version]
+	}
+	return string(head)
+}
+
+// lineOf is firstLine for a malformed HTTP/2 or HTTP/3 head.
+func lineOf(h *http1.Head) string { return string(h.Method()) + " " + string(h.Target()) }
+
+// Asked returns what a refused request asked for, as it was sent. head is x.Head, or the request that a proxy has described in it.
+// A URL loses its scheme and authority, which may hold a password.
+func (x *Exchange) Asked(head *http1.Head) (method, path, query string) {
+	method, target := http1.View(head.Method()), http1.View(head.Target())
+	if x.Malformed {
+		method, target, _ = strings.Cut(x.rejected, " ")
+	}
+	if !http1.Token([]byte(method)) { // This is not HTTP.
+		return "", "", ""
+	}
+	path, query, _ = strings.Cut(target, "?")
+	if !strings.HasPrefix(path, "/") {
+		_, rest, _ := strings.Cut(path, "://")
+		path = ""
+		if start := strings.IndexByte(rest, '/'); start >= 0 {
+			path = rest[start:]
+		}
+	}
+	return method, path, query
 }

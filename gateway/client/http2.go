@@ -99,6 +99,7 @@ func (s *Server) serveStream(sess *session, c *channel) {
 	}
 	if head, fault := st.Head(); fault != http1.None {
 		x.reject(fault)
+		x.rejected = lineOf(head)
 		x.isHEAD = string(head.Method()) == http.MethodHead
 	} else {
 		x.Head = head

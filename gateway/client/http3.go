@@ -74,6 +74,7 @@ func (s *Server) serveQUICStream(sess *session, st *h3.Stream) {
 		x.accept()
 		s.opts.Serve(x)
 	case x.reject(err):
+		x.rejected = lineOf(head)
 		x.isHEAD = string(head.Method()) == http.MethodHead
 		s.opts.Serve(x)
 	}

@@ -257,7 +257,8 @@ func (c *connection) readRequest() bool {
 		x.release()
 		return false
 	default:
-		x.isHEAD = bytes.HasPrefix(bytes.TrimLeft(c.rd.Bytes(), "\r\n"), []byte("HEAD "))
+		x.rejected = firstLine(c.rd.Bytes())
+		x.isHEAD = strings.HasPrefix(x.rejected, "HEAD ")
 	}
 	c.x = x
 	return true

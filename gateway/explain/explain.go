@@ -415,6 +415,7 @@ type RouteView struct {
 	Policies []string `json:"policies,omitempty" doc:"The policies that apply to the route."`
 	Timeout  string   `json:"timeout" doc:"The route's timeout, as a duration such as 30s. 0s means no timeout."`
 	Auth     []string `json:"auth,omitempty" doc:"The authentication methods that the route accepts."`
+	Guards   []string `json:"guards,omitempty" doc:"What else decides who may use the route, in words: listeners, address lists, and the conditions on credentials."`
 
 	Target   float64      `json:"latency_target_ms,omitempty" doc:"The route's latency target in milliseconds. A plan's target overrides it."`
 	Target1m *TargetShare `json:"latency_target_1m,omitempty" doc:"How requests with a latency target have fared on all gateways in about the last minute. Omitted if there were none."` // set by the caller
@@ -438,6 +439,7 @@ func Routes(s *gateway.Snapshot) []RouteView {
 			Methods:  m.Methods,
 			When:     s.Rules.Secrets.Expression(m.When),
 			Policies: s.Policies.Names(c.Name),
+			Guards:   guardsOf(c),
 			Timeout:  c.Timeout.String(),
 			Target:   millis(c.LatencyTarget),
 		}

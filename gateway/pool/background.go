@@ -47,7 +47,7 @@ func (r *Registry) Mirror(p *Pool, b *Background) bool {
 
 // Revalidate sends b to the endpoint of p that req would go to. It reports false if no seat is free, or too many are under way.
 func (r *Registry) Revalidate(p *Pool, req *request.Request, b *Background) (started bool) {
-	b.hash = p.hash(req)
+	b.hash, _ = p.hash(req)
 	if b.seat, started = p.gate.TryEnter(); !started {
 		b.finish()
 	}

@@ -92,8 +92,8 @@ func (v *Visit) pickAgain(now mono.Time) balancer.Miss {
 const maxRoomPoll = 16 * time.Millisecond
 
 // awaitRoom waits until an endpoint has room, for what is left of the request's time in the queue. It is for a request that got
-// its permit just before an endpoint left. The request keeps the permit: the gate is then over its limit and admits no other,
-// so the next free connection goes to this request.
+// its permit just before an endpoint left, or that is tied to a full endpoint. The request keeps the permit, so that the gate admits
+// no other in its place.
 func (v *Visit) awaitRoom() balancer.Miss {
 	conf := &v.Pool.gateConf
 	if conf.MaxLength == 0 {

@@ -8,13 +8,13 @@ package pool
 import (
 	"cmp"
 	"maps"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"weir/balancer"
 	"weir/config"
+	"weir/gateway/internal/affinity"
 	"weir/gateway/internal/discovery"
 	"weir/gateway/internal/pause"
 	"weir/gateway/internal/preempt"
@@ -41,6 +41,8 @@ type Pool struct {
 	sheds    bool // load shedding is configured
 	retryOn  retryOn
 	balance  balancer.Config
+	sticks   bool             // load moves no request that has a value of HashOn
+	cookie   *affinity.Cookie // nil: the pool sets none
 	drains   map[string]bool
 	gateConf shaping.GateConfig       // for one endpoint; see sized
 	tuning   *shaping.EstimatorConfig // as configured; nil: the number of seats is fixed
@@ -143,15 +145,6 @@ func (f *fairness) appendTenant(b []byte, r *request.Request) []byte {
 		return r.Rules.AppendHash(b, v)
 	}
 	return append(b, v...)
-}
-
-// hash returns the number by which the balancer picks the request's endpoint.
-func (p *Pool) hash(r *request.Request) uint64 {
-	if p.HashOn < 0 {
-		return rand.Uint64()
-	}
-	v, _ := r.Dimension(p.HashOn)
-	return r.Hash(v).Lo
 }
 
 // Pressure returns how loaded the pool is, from 0 to 1, for adaptive limits. Calls must not overlap.

@@ -37,6 +37,9 @@ type Registry struct {
 	// Changed, if set before the first Install, gets each transition of an endpoint. It must not block.
 	Changed func(balancer.Event)
 
+	// Secret encrypts affinity cookies, unless the configuration has a key for all gateways. Set it before the first Compile.
+	Secret string
+
 	hub     *telemetry.Hub
 	log     *slog.Logger
 	floods  *conn.FloodLog
@@ -111,6 +114,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		c := &conf.Pools[i]
 		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), fairness: f, sheds: b != nil && b.LoadShedding != nil}
 		if err = p.compile(conf, r.log); err == nil {
+			p.compileSticky(conf.NamesKey(r.Secret))
 			err = r.bind(p, s)
 		}
 		if err != nil {

@@ -56,6 +56,7 @@ type Visit struct {
 	hasFallback bool // see Lease
 	response    *http1.Head
 	hash        uint64
+	tie         tie
 	seat        shaping.Seat
 	work        work.Hold      // counts the seat for its tenant
 	lease, next balancer.Lease // next is held between Retry and Lease
@@ -75,7 +76,7 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 				"and is serving higher-priority requests first"}
 		}
 	}
-	v.hash = p.hash(v.Request)
+	v.findTie()
 	return verdict.Verdict{}
 }
 
@@ -158,7 +159,11 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 		v.Begun = mono.Now()
 	} else {
 		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
-		if miss := v.pickFirst(); miss != balancer.OK {
+		miss := v.pickFirst()
+		if miss == balancer.NoRoom && v.isTied() {
+			return nil, verdict.Verdict{Reason: verdict.QueueFull, Detail: "all connections to the client's endpoint are in use"}
+		}
+		if miss != balancer.OK {
 			return nil, missVerdicts[miss]
 		}
 	}
@@ -205,6 +210,11 @@ func (v *Visit) Abandon(r Result) {
 func (v *Visit) pick(now mono.Time) (miss balancer.Miss) {
 	if v.HasStandby && v.Pool.balancer.FailsProbes(now) {
 		return balancer.NoEndpoint
+	}
+	if v.isTied() {
+		if v.next, miss = v.leaseOwn(now); miss == balancer.OK || miss == balancer.NoRoom {
+			return miss
+		}
 	}
 	if v.hasFallback {
 		v.next, miss = v.Pool.balancer.LeaseWithFallback(v.hash, &v.tried, now)
@@ -305,6 +315,9 @@ func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
 	safe := p.retryOn.codes[r.Code]
 	listed := p.retryOn.faults[r.Fault] || r.Fault == NoFault && (safe || p.retryOn.statuses[r.Status])
 	if !listed || v.Tries >= p.Conf.Retry.Attempts || v.Degraded&load.Retries != 0 {
+		return 0, false
+	}
+	if r.Fault == NoFault && v.tie.byCookie { // The endpoint is alive, and no other one has the client's session.
 		return 0, false
 	}
 	if r.Sent && !safe && !Idempotent(method) || !v.Client.Replayable() {

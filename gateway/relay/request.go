@@ -92,6 +92,7 @@ type Outcome struct {
 	Reason        verdict.Reason // why the client did not get its pool's whole response
 	WentIdle      bool           // a stream that had begun reached its idle timeout or lifetime
 	Failure       string         // who broke the response off, and why
+	ConnectTime   time.Duration  // how long the last attempt waited for a new connection
 }
 
 // SmallBody is the longest request body that is read whole before an endpoint is asked. It can be sent again, and a client that
@@ -234,7 +235,11 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
 	to, err := e.Get(r.Visit.Begun, false, !idempotent)
+	r.ConnectTime = 0
 	for fresh := false; err == nil; fresh = true {
+		if to.Dialed {
+			r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
+		}
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
 		if !r.Visit.ReadsFrom(&to.Conn) {
@@ -256,6 +261,7 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 			return result
 		}
 	}
+	r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
 	result := pool.Result{Fault: pool.FaultConnect, Error: err.Error()}
 	if errors.Is(err, upstream.ErrNoTunnel) {
 		result.Fault = pool.FaultTunnel

@@ -123,6 +123,7 @@ func (r *Relay) Deliver() {
 	}
 	r.Route.AddVia(h, r.conn.HTTP2(), from.Minor)
 	r.AddFields(h)
+	r.Visit.AddCookie(h)
 	if held {
 		r.arrived()
 		now := r.Visit.HeadAt
@@ -548,6 +549,7 @@ func (r *Relay) tunnel() {
 	v.BecomeTunnel(v.HeadAt)
 	head := r.copyHead(&r.Route.Reports, false)
 	r.AddServiceFields(head)
+	v.AddCookie(head)
 	near, early, err := c.Switch(head)
 	if !r.sent(err) {
 		return

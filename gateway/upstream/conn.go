@@ -45,6 +45,8 @@ type Conn struct {
 	toHead     bool // the request is a HEAD
 	persistent bool // the response allows reuse
 
+	Dialed bool // the request had to wait for this connection to be made
+
 	// HTTP/1 only.
 	home     *idleConns
 	head     http1.Head

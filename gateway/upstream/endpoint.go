@@ -94,6 +94,7 @@ func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
 			continue
 		}
 		c.since = max(c.since, now)
+		c.Dialed = false
 		return c, nil
 	}
 	nc, http2, err := d.connect(e.o.Name, e.o.Address, nil)
@@ -132,6 +133,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 		return nil, err
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}
+	c.Dialed = true
 	c.rd = http1.NewReader(&c.Conn)
 	if d.tls == nil {
 		c.UseRaw(raw)
@@ -141,8 +143,9 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 }
 
 // newStream returns the stream that was reserved on l.
-func newStream(d *Dial, l link) *Conn {
+func newStream(d *Dial, l link, dialed bool) *Conn {
 	c := streamConns.Get().(*Conn)
+	c.Dialed = dialed
 	c.stream.begin(l.Client, d.tls != nil)
 	return c
 }
@@ -150,7 +153,7 @@ func newStream(d *Dial, l link) *Conn {
 // getStream returns a stream, or nil if the endpoint speaks HTTP/1. Only one link is dialed at a time. If the dial fails, every
 // request waiting for it fails too.
 func (e *Endpoint) getStream(now mono.Time, d *Dial) (*Conn, error) {
-	for {
+	for waited := false; ; waited = true {
 		e.mu.Lock()
 		if d.protocol == "auto" && now < e.http1Until {
 			e.mu.Unlock()
@@ -159,7 +162,7 @@ func (e *Endpoint) getStream(now mono.Time, d *Dial) (*Conn, error) {
 		for _, l := range e.links {
 			if l.identity == d.identity && l.Reserve() {
 				e.mu.Unlock()
-				return newStream(d, l), nil
+				return newStream(d, l, waited), nil
 			}
 		}
 		e.links = slices.DeleteFunc(e.links, func(l link) bool {
@@ -240,7 +243,7 @@ func (e *Endpoint) addLink(d *Dial, nc net.Conn, until time.Time) (*Conn, error)
 	} else {
 		e.links = append(e.links, l)
 	}
-	return newStream(d, l), nil
+	return newStream(d, l, true), nil
 }
 
 // Idle returns the number of idle HTTP/1 connections.

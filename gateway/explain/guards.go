@@ -1,0 +1,52 @@
+package explain
+
+import (
+	"fmt"
+	"strings"
+
+	"weir/config"
+)
+
+// guardsOf describes what decides who may use a route, apart from the kinds of credentials.
+func guardsOf(c *config.Route) (guards []string) {
+	add := func(what string, items []string) {
+		if len(items) > 0 {
+			guards = append(guards, what+" "+firstOf(items))
+		}
+	}
+	add("only on listener", c.Match.Listeners)
+	if c.Allow != nil {
+		add("allows only", *c.Allow)
+	}
+	if c.Deny != nil {
+		add("denies", *c.Deny)
+	}
+
+	auth := c.Auth
+	if auth == nil {
+		return guards
+	}
+	if auth.Optional {
+		guards = append(guards, "admits anonymous clients")
+	}
+	if auth.UnknownCustomer == "deny" {
+		guards = append(guards, "admits only known customers")
+	}
+	add("requires scope", auth.Scopes)
+	add("accepts issuer", auth.JWT.Issuers)
+	var claims []string
+	for _, claim := range auth.JWT.Claims {
+		claims = append(claims, claim.Name)
+	}
+	add("requires claim", claims)
+	return guards
+}
+
+// firstOf lists the first few items, and counts the others.
+func firstOf(items []string) string {
+	const shown = 3
+	if len(items) <= shown {
+		return strings.Join(items, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(items[:shown], ", "), len(items)-shown)
+}

@@ -188,11 +188,27 @@ func (g *Gateway) Run(ctx context.Context) {
 // Leave turns the gateway unready and asks its clients to reconnect, while it keeps serving. Drain follows.
 func (g *Gateway) Leave() { g.clients.Leave() }
 
-// Drain lets the requests in flight finish, and ends tunnels and event streams over part of the time that ctx has. It returns when no
+// AwaitRequests waits until the requests that are running now have ended, or ctx ends. The gateway keeps serving. Tunnels and
+// event streams that their clients resume don't count.
+func (g *Gateway) AwaitRequests(ctx context.Context) { g.clients.AwaitRequests(ctx) }
+
+// AwaitLull ends the open connections after their current requests, and reports whether Drain would cut none before ctx ends.
+// Call Leave before, and accept no connections meanwhile. The gateway can keep serving afterwards.
+func (g *Gateway) AwaitLull(ctx context.Context) bool { return g.clients.AwaitLull(ctx) }
+
+// Tunnels and event streams never finish by themselves, and their clients reconnect. They must not hold up a shutdown for over 5 s.
+const (
+	streamsWindow = 3500 * time.Millisecond // They are ended politely within this time.
+	streamsCut    = 4200 * time.Millisecond // This leaves the last WebSocket its time to reply to the Close frame.
+)
+
+// Drain lets the requests in flight finish, and ends tunnels and resumable event streams in its first seconds. It returns when no
 // connection is left. If ctx ends first, it cuts the rest and returns how many requests that cost.
 func (g *Gateway) Drain(ctx context.Context) (lost int) {
 	end, _ := ctx.Deadline()
-	g.tunnels.Drain(max(0, time.Until(end)))
+	cancelCut := g.clients.CutResumableAfter(streamsCut)
+	defer cancelCut()
+	g.tunnels.Drain(min(max(0, time.Until(end)), streamsWindow))
 	return g.clients.Drain(ctx)
 }
 

@@ -37,6 +37,8 @@ type channel struct {
 	killed   atomic.Bool
 	answered atomic.Bool // the last response is sent, and the connection only waits for the client to close it
 	unframed atomic.Bool // the response ends with the connection, so a plain close would make it look complete
+
+	resumable atomic.Uint64 // the number of the last request whose response was marked resumable
 }
 
 // framer is an HTTP/2 or HTTP/3 stream, which frames a response by itself.

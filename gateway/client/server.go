@@ -41,6 +41,8 @@ type Server struct {
 	cutting   atomic.Bool
 	shrunk    int // connections at the last forced collection; owned by Sweep
 
+	removed chan struct{} // gets a token when a channel ends while the server is leaving; capacity 1
+
 	mu       sync.Mutex
 	channels map[*channel]string // with their listeners' names
 	sessions map[*session]struct{}
@@ -64,6 +66,7 @@ type session struct {
 // New returns a server without listeners.
 func New(o Options) *Server {
 	s := &Server{opts: o, turnstile: conn.NewTurnstile(), channels: map[*channel]string{}, sessions: map[*session]struct{}{}, emptied: make(chan struct{})}
+	s.removed = make(chan struct{}, 1)
 	s.SetListeners(nil)
 	return s
 }
@@ -98,6 +101,12 @@ func (s *Server) remove(c *channel, sess *session) {
 	defer s.mu.Unlock()
 	delete(s.channels, c)
 	delete(s.sessions, sess)
+	if s.Leaving() {
+		select {
+		case s.removed <- struct{}{}:
+		default:
+		}
+	}
 	if s.Draining() && len(s.channels)+len(s.sessions) == 0 {
 		close(s.emptied)
 		s.emptied = make(chan struct{})
@@ -157,8 +166,8 @@ const (
 )
 
 // Drain closes idle connections, and answers the requests in flight with Connection: close. It returns when no connection is left.
-// If ctx ends first, it cuts the rest and returns how many requests that cost. Tunnels don't count, nor do requests that
-// no client waits for.
+// If ctx ends first, it cuts the rest and returns how many requests that cost. Tunnels and resumable responses don't count,
+// nor do requests that no client waits for.
 func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.draining.Store(true)
 	s.DrainListener("")
@@ -167,8 +176,7 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.cutting.Store(true)
 	s.mu.Lock()
 	for c := range s.channels {
-		phase := c.state.Load() & phaseMask
-		if phase != phaseTunnel && phase != phaseOutlasting && !c.answered.Load() {
+		if c.isRunning() && c.state.Load()&phaseMask != phaseOutlasting {
 			lost++
 		}
 		c.kill(c.unframed.Load())

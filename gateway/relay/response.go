@@ -259,6 +259,7 @@ func (r *Relay) readAhead() bool {
 func (r *Relay) startFeed() *tunnel.Feed {
 	from, stats, lifetime := &r.conn.Conn, &r.route.Metrics.EventStreams, r.route.Conf.Stream.MaxLifetime
 	if r.Request.Method() == http.MethodGet && r.SentMethod() == http.MethodGet {
+		r.Client.MarkResumable()
 		return r.Tunnels.StartFeed(r.place(), from, stats, r.Visit.HeadAt, lifetime)
 	}
 	return r.Tunnels.StartAnswer(from, stats, r.Visit.HeadAt, lifetime)

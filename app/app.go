@@ -85,7 +85,8 @@ func newApp(life context.Context, conf *config.Config, file os.FileInfo, o Optio
 	a := &app{started: make(chan struct{})}
 	p := component.Process{Conf: conf, Version: o.Version, Log: log, Life: life, Started: a.started, Tasks: new(sync.WaitGroup)}
 	p.Stopping, a.beginStop = context.WithCancel(life)
-	p.Sockets = systemd.Inherit()
+	// In a fleet, a refused client goes to another gateway. Only weir.socket makes it wait for this one.
+	p.Sockets = systemd.Inherit(!conf.Cluster.Enabled)
 	p.Unready = func() string { return a.requests.Unready() }
 	a.process = p
 

@@ -56,6 +56,7 @@ func Run(ctx context.Context, o Options) error {
 			if err != nil {
 				return errors.Join(err, a.stop(0))
 			}
+			a.process.Sockets.Started()
 			a.announce(o)
 			a.components.Run(ctx, tasks)
 			tasks.Go(func() { a.onHangups(ctx, hangups) })
@@ -150,12 +151,7 @@ func (a *app) delayStop(signals <-chan os.Signal) {
 	if automatic := delay < 0; automatic && os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		delay = podDelay
 	}
-	select {
-	case <-a.started:
-	default:
-		return // it has had no traffic
-	}
-	if delay <= 0 {
+	if delay <= 0 || !a.isServing() {
 		return
 	}
 	a.process.Log.Info("marked not ready; still serving requests during the shutdown delay", "shutdown_delay", delay)
@@ -207,6 +203,21 @@ func (a *app) stopOn(signals <-chan os.Signal, endLife func()) error {
 
 // stop takes the components through the phases of a shutdown. Requests get timeout to finish. Call it once.
 func (a *app) stop(timeout time.Duration) error {
+	deadline := component.Deadline{Time: time.Now().Add(timeout)}
+	if a.isServing() {
+		deadline.ClientsWait = a.listeners.Pause(deadline.Time) // It still serves new requests, so all components must keep running.
+	}
+	a.process.Sockets.Stopping()
 	a.beginStop()
-	return a.components.Shutdown(shutdownPhases, component.Deadline{Time: time.Now().Add(timeout)})
+	return a.components.Shutdown(shutdownPhases, deadline)
+}
+
+// isServing reports whether the start has succeeded, and the components have not begun to stop.
+func (a *app) isServing() bool {
+	select {
+	case <-a.started:
+		return a.process.Stopping.Err() == nil
+	default:
+		return false
+	}
 }

@@ -75,6 +75,7 @@ type Mux struct {
 	tasks     atomic.Int64  // Serve and handlers
 	idle      chan struct{} // a token when tasks came to nought; capacity 1
 	open      atomic.Int64
+	preparing atomic.Int64 // connections in their PROXY header or TLS handshake
 	accepted  atomic.Uint64
 	limit     atomic.Uint64
 	perIP     atomic.Uint64
@@ -97,6 +98,9 @@ func (m *Mux) Stats() MuxStats {
 	return MuxStats{Open: m.open.Load(), Accepted: m.accepted.Load(), RefusedLimit: m.limit.Load(), RefusedPerIP: m.perIP.Load(),
 		RefusedHandshake: m.handshake.Load(), RefusedProxyProtocol: m.proxy.Load()}
 }
+
+// Handshakes returns how many connections are waiting for their PROXY header or TLS handshake.
+func (m *Mux) Handshakes() int { return int(m.preparing.Load()) }
 
 // Close stops accepting. Open connections and handshakes continue.
 func (m *Mux) Close() error {
@@ -249,6 +253,8 @@ func (m *Mux) run(c *Conn, handle func(*Conn)) {
 // prepare reads the PROXY header and makes the TLS handshake under one deadline, and reports whether the connection is to
 // be handled. It counts what it refuses, and sets key to the client it counted the connection for.
 func (m *Mux) prepare(c *Conn, o *MuxOptions, key *netip.Addr) bool {
+	m.preparing.Add(1)
+	defer m.preparing.Add(-1)
 	c.SetDeadline(time.Now().Add(o.HandshakeTimeout))
 	if o.ProxyProtocol && !m.unwrap(c, o, key) {
 		return false

@@ -22,6 +22,7 @@ type listener struct {
 	raw     syscall.RawConn
 	address *net.TCPAddr
 	try     func(fd uintptr) bool // This is attempt, bound once.
+	shared  bool                  // The socket stays open after Close, and keeps its deferred connections.
 
 	switching          sync.Mutex // It guards the next two fields.
 	deferring, closing bool
@@ -34,7 +35,7 @@ type listener struct {
 }
 
 // takeOver returns a listener on the socket of ln, and closes ln.
-func takeOver(ln *net.TCPListener) (net.Listener, error) {
+func takeOver(ln *net.TCPListener) (*listener, error) {
 	file, err := ln.File()
 	if err = errors.Join(err, ln.Close()); err != nil {
 		return nil, err
@@ -58,6 +59,8 @@ func (l *listener) Close() error {
 	l.switching.Unlock()
 	if wasDeferring {
 		l.deferAccept(false)
+	}
+	if wasDeferring && !l.shared {
 		<-time.After(deferredFor)
 	}
 	return l.file.Close()

@@ -56,3 +56,34 @@ func TestCloseResetsNoDeferredConnection(t *testing.T) {
 	}
 	server.Close()
 }
+
+func TestListenOnLeavesTheSocketOpen(t *testing.T) {
+	original, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer original.Close()
+	file, err := original.File()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	ln, err := ListenOn(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln.(*listener).deferAccept(true)
+	ln.Close()
+	for option, want := range map[int]int{unix.TCP_NODELAY: 1, unix.TCP_DEFER_ACCEPT: 0} {
+		var got int
+		control(file, func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.IPPROTO_TCP, option) })
+		if got != want || err != nil {
+			t.Errorf("option %d is %d, %v; want %d", option, got, err, want)
+		}
+	}
+	client, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatalf("the socket was closed: %v", err)
+	}
+	client.Close()
+}

@@ -4,6 +4,7 @@ package socket
 
 import (
 	"net"
+	"os"
 	"syscall"
 )
 
@@ -32,6 +33,9 @@ func Disconnect(uintptr, bool) { panic(notDirect) }
 
 // Listen listens for TCP connections.
 func Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+
+// ListenOn is Listen for a listening TCP socket that outlives the listener. Close leaves file open.
+func ListenOn(file *os.File) (net.Listener, error) { return net.FileListener(file) }
 
 // AckNow leaves the time of the next ACK to the system.
 func AckNow(syscall.Conn) {}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -20,25 +21,50 @@ const (
 // Listen listens for TCP connections. They inherit the listener's settings, which saves five system calls for each.
 // They implement [TCP], but are not of package net.
 func Listen(address string) (net.Listener, error) {
-	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error {
-		var refused error
-		err := raw.Control(func(fd uintptr) {
-			refused = errors.Join(
-				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
-				unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1),
-				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds),
-				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveSeconds),
-				unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes),
-			)
-		})
-		return errors.Join(err, refused)
-	}}
+	config := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, raw syscall.RawConn) error { return configure(raw) }}
 	config.SetMultipathTCP(false) // older kernels refuse these settings for it
 	ln, err := config.Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	return takeOver(ln.(*net.TCPListener))
+	l, err := takeOver(ln.(*net.TCPListener))
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// ListenOn is Listen for a listening TCP socket that outlives the listener. Close leaves file open, and doesn't wait.
+func ListenOn(file *os.File) (net.Listener, error) {
+	ln, err := net.FileListener(file)
+	if err != nil {
+		return nil, err
+	}
+	l, err := takeOver(ln.(*net.TCPListener))
+	if err != nil {
+		return nil, err
+	}
+	l.shared = true
+	l.deferAccept(false) // A process that was killed may have left it on.
+	if err := configure(l.raw); err != nil {
+		return nil, errors.Join(err, l.Close())
+	}
+	return l, nil
+}
+
+// configure gives a listening socket the settings that its connections inherit.
+func configure(raw syscall.RawConn) error {
+	var refused error
+	err := raw.Control(func(fd uintptr) {
+		refused = errors.Join(
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NODELAY, 1),
+			unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1),
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, keepAliveSeconds),
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, keepAliveSeconds),
+			unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_KEEPCNT, keepAliveProbes),
+		)
+	})
+	return errors.Join(err, refused)
 }
 
 // AckNow acknowledges what has arrived at once. A peer with Nagle's algorithm waits for that before it sends more.

@@ -72,7 +72,7 @@ type Process struct {
 	Started  <-chan struct{} // closed when the last Start has returned
 	Tasks    *sync.WaitGroup // the gateway waits for these after Life has ended
 
-	Sockets *systemd.Sockets // to use instead of opening their addresses
+	Sockets *systemd.Sockets // opens addresses, so that systemd can hold them during a restart
 	Unready func() string    // says why the gateway should get no traffic, or returns ""; call it once Started is closed
 }
 

@@ -98,7 +98,7 @@ func TestShutdown(t *testing.T) {
 				part{steps: []Step{{In: Leave, Do: take("leave", time.Second, nil)}, {In: Drain, Do: take("drain", time.Second, c.drain)}}},
 				part{steps: []Step{{In: Drain, Through: Save, Do: take("slow", 5*time.Second, nil)}, {In: Save, Do: take("save", time.Second, nil)}}},
 			}
-			err := list.Shutdown([]Phase{Drain, Save, Leave}, Deadline{began})
+			err := list.Shutdown([]Phase{Drain, Save, Leave}, Deadline{Time: began})
 			time.Sleep(time.Minute)
 			if !errors.Is(err, c.drain) || calls.String() != c.want {
 				t.Errorf("%s: %v after %s, want %s", name, err, calls, c.want)
@@ -110,7 +110,7 @@ func TestShutdown(t *testing.T) {
 func TestDeadlineAndWithin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for left, want := range map[time.Duration]time.Duration{-time.Hour: time.Second, 2 * time.Second: 2 * time.Second, time.Hour: 3 * time.Second} {
-			if got := (Deadline{time.Now().Add(left)}).Left(time.Second, 3*time.Second); got != want {
+			if got := (Deadline{Time: time.Now().Add(left)}).Left(time.Second, 3*time.Second); got != want {
 				t.Errorf("with %v left: %v, want %v", left, got, want)
 			}
 		}
@@ -119,5 +119,21 @@ func TestDeadlineAndWithin(t *testing.T) {
 		if Within(time.Second, func() { <-disk }) || !Within(time.Second, func() {}) {
 			t.Error("Within mistakes work that hangs for work that ends, or the reverse")
 		}
+	})
+}
+
+func TestBriefDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := func(left time.Duration, clientsWait bool, want time.Duration) {
+			t.Helper()
+			d := Deadline{Time: time.Now().Add(left), ClientsWait: clientsWait}
+			if got := d.Brief().Left(0, time.Hour); got != want {
+				t.Errorf("%v left, clients wait: %v: got %v, want %v", left, clientsWait, got, want)
+			}
+		}
+		f(time.Minute, false, time.Minute)
+		f(time.Minute, true, briefTime)
+		f(briefTime/2, true, briefTime/2)
+		f(-time.Second, true, 0)
 	})
 }

@@ -41,7 +41,21 @@ type Step struct {
 var ErrStuck = errors.New("did not finish within shutdown_timeout")
 
 // Deadline is the end of shutdown_timeout.
-type Deadline struct{ time.Time }
+type Deadline struct {
+	time.Time
+	ClientsWait bool // New connections are queued until the next process has started.
+}
+
+// briefTime is what a step that can be cut short gets while clients wait.
+const briefTime = 200 * time.Millisecond
+
+// Brief returns the deadline for a step that loses no counts if it is cut short. It is close if clients are waiting.
+func (d Deadline) Brief() Deadline {
+	if d.ClientsWait {
+		d.Time = time.Now().Add(d.Left(0, briefTime))
+	}
+	return d
+}
 
 // Left returns the time until the deadline, but no less than least and no more than most.
 func (d Deadline) Left(least, most time.Duration) time.Duration {

@@ -1,106 +1,203 @@
 package systemd
 
 import (
+	"context"
+	"errors"
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/coreos/go-systemd/v22/activation"
 )
 
-// Sockets are the TCP sockets that systemd has opened for this process. They stay open while the process restarts, so clients
-// wait instead of being refused. The zero value has none. It is safe for concurrent use.
+// Sockets are the TCP sockets that systemd holds for this process. They stay open while the process restarts, so clients
+// wait instead of being refused. A socket either belongs to a socket unit, or a gateway has opened it and put it into the
+// service's file descriptor store. The zero value has none, and stores none. It is safe for concurrent use.
 type Sockets struct {
-	mu  sync.Mutex
-	all []*socket
+	capacity int // of the file descriptor store; 0 if it isn't used
+
+	mu      sync.Mutex
+	all     []*socket
+	running bool // between Started and Stopping
 }
 
 type socket struct {
-	file    *os.File
-	address *net.TCPAddr
-	open    int // listeners that accept from it
+	file      *os.File
+	address   *net.TCPAddr
+	stored    bool // it is in the file descriptor store
+	inherited bool // it was open before this process started
+	open      int  // listeners that accept from it
+}
+
+// storedPrefix begins the names in the file descriptor store. A socket unit passes its sockets under the unit's name.
+const storedPrefix = "weir-stored-"
+
+// storedName returns the name of an address in the file descriptor store, which allows no colon.
+func storedName(address *net.TCPAddr) string {
+	return storedPrefix + strings.ReplaceAll(address.String(), ":", "_")
 }
 
 // Inherit takes the sockets that systemd has passed. It ignores any that isn't TCP. Only a process's first call finds them.
-func Inherit() *Sockets { return socketsOf(activation.Files(true)) }
+// With store, the addresses that Listen opens go into the file descriptor store, if the service has one.
+func Inherit(store bool) *Sockets {
+	capacity := 0
+	if store {
+		capacity = storeCapacity()
+	}
+	return socketsOf(activation.Files(true), capacity)
+}
 
-func socketsOf(files []*os.File) *Sockets {
-	s := new(Sockets)
+func socketsOf(files []*os.File, capacity int) *Sockets {
+	s := &Sockets{capacity: capacity}
 	for _, file := range files {
 		ln, err := net.FileListener(file)
 		if err != nil {
 			continue
 		}
 		if address, isTCP := ln.Addr().(*net.TCPAddr); isTCP {
-			s.all = append(s.all, &socket{file: file, address: address})
+			stored := strings.HasPrefix(file.Name(), storedPrefix)
+			s.all = append(s.all, &socket{file: file, address: address, stored: stored, inherited: true})
 		}
 		_ = ln.Close() // a copy
+	}
+	if capacity == 0 {
+		s.dropUnusedLocked(anyAddress)
 	}
 	return s
 }
 
-// Listen returns a listener on the inherited socket for a host:port, or else what open returns. Closing the listener leaves
-// an inherited socket open. A nil Sockets has none.
-func (s *Sockets) Listen(address string, open func(address string) (net.Listener, error)) (net.Listener, error) {
-	inherited := s.find(address)
-	if inherited == nil {
-		return open(address)
-	}
-	ln, err := net.FileListener(inherited.file)
+// Opener says how to listen.
+type Opener struct {
+	Address func(address string) (net.Listener, error) // for an address that systemd won't hold
+	File    func(*os.File) (net.Listener, error)       // for a stored socket; closing the listener must leave the file open
+}
+
+// Listen listens on a host:port. The result is a [*Listener] if systemd holds the socket. A nil Sockets holds none.
+func (s *Sockets) Listen(address string, opener Opener) (net.Listener, error) {
+	held, err := s.acquire(address)
 	if err != nil {
 		return nil, err
 	}
-	s.count(inherited, 1)
-	return &listener{Listener: ln, release: sync.OnceFunc(func() { s.count(inherited, -1) })}, nil
+	if held == nil {
+		return opener.Address(address)
+	}
+	open := net.FileListener // It configures each connection, including those that a socket unit has queued already.
+	if held.stored {
+		open = opener.File
+	}
+	ln, err := newListener(func() (net.Listener, error) { return open(held.file) }, func() { s.release(held) })
+	if err != nil {
+		s.release(held)
+		return nil, err
+	}
+	ln.Inherited = held.inherited
+	return ln, nil
 }
 
-// Has reports whether a host:port is inherited.
-func (s *Sockets) Has(address string) bool { return s.find(address) != nil }
-
-func (s *Sockets) find(address string) *socket {
-	if s == nil || len(s.all) == 0 {
-		return nil
+// acquire returns the socket that systemd holds for an address, and stores a new one if there is room. Otherwise it returns nil.
+func (s *Sockets) acquire(address string) (*socket, error) {
+	if s == nil {
+		return nil, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.all) == 0 && s.capacity == 0 {
+		return nil, nil
 	}
 	want, err := net.ResolveTCPAddr("tcp", address)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	everywhere := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
-	i := slices.IndexFunc(s.all, func(has *socket) bool {
-		sameHost := has.address.IP.Equal(want.IP) || everywhere(has.address.IP) && everywhere(want.IP)
-		return sameHost && has.address.Port == want.Port
-	})
-	if i < 0 {
-		return nil
+	if i := slices.IndexFunc(s.all, func(has *socket) bool { return isSame(has.address, want) }); i >= 0 {
+		s.all[i].open++
+		return s.all[i], nil
 	}
-	return s.all[i]
+	// A socket of the previous configuration would keep the port, such as 127.0.0.1:80 when the new address is :80.
+	s.dropUnusedLocked(func(has *net.TCPAddr) bool { return has.Port == want.Port && (isWildcard(has) || isWildcard(want)) })
+	if len(s.all) >= s.capacity {
+		return nil, nil
+	}
+	held, err := openStored(address)
+	if held != nil {
+		held.open++
+		s.all = append(s.all, held)
+	}
+	return held, err
 }
 
-func (s *Sockets) count(inherited *socket, delta int) {
+// openStored opens an address and gives systemd a copy. It returns nil, and leaves the address free, if systemd is unreachable.
+func openStored(address string) (*socket, error) {
+	var config net.ListenConfig
+	config.SetMultipathTCP(false) // Older kernels refuse the settings of internal/socket for it.
+	ln, err := config.Listen(context.Background(), "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	file, err := ln.(*net.TCPListener).File()
+	if err = errors.Join(err, ln.Close()); err != nil {
+		return nil, err
+	}
+	held := &socket{file: file, address: ln.Addr().(*net.TCPAddr), stored: true}
+	if addToStore(storedName(held.address), file) != nil {
+		return nil, file.Close()
+	}
+	return held, nil
+}
+
+func isWildcard(a *net.TCPAddr) bool { return a.IP == nil || a.IP.IsUnspecified() }
+
+func isSame(a, b *net.TCPAddr) bool {
+	return a.Port == b.Port && (a.IP.Equal(b.IP) || isWildcard(a) && isWildcard(b))
+}
+
+func anyAddress(*net.TCPAddr) bool { return true }
+
+func (s *Sockets) release(held *socket) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	inherited.open += delta
+	held.open--
+	if s.running {
+		s.dropUnusedLocked(anyAddress)
+	}
 }
 
-// Unused returns the addresses of the sockets that nothing accepts from. Their clients wait in vain.
+// dropUnusedLocked closes the stored sockets that match and that nothing accepts from.
+func (s *Sockets) dropUnusedLocked(matches func(*net.TCPAddr) bool) {
+	s.all = slices.DeleteFunc(s.all, func(held *socket) bool {
+		drop := held.stored && held.open == 0 && matches(held.address)
+		if drop {
+			removeFromStore(storedName(held.address), held.file)
+			_ = held.file.Close()
+		}
+		return drop
+	})
+}
+
+// Started closes the stored sockets that the configuration no longer has. From now on, a stored socket closes with its listener.
+func (s *Sockets) Started() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running = true
+	s.dropUnusedLocked(anyAddress)
+}
+
+// Stopping keeps the stored sockets open for the next process when their listeners close.
+func (s *Sockets) Stopping() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running = false
+}
+
+// Unused returns the addresses of a socket unit that nothing accepts from. Their clients wait in vain.
 func (s *Sockets) Unused() (addresses []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, inherited := range s.all {
-		if inherited.open == 0 {
-			addresses = append(addresses, inherited.address.String())
+	for _, held := range s.all {
+		if held.open == 0 && !held.stored {
+			addresses = append(addresses, held.address.String())
 		}
 	}
 	return addresses
-}
-
-type listener struct {
-	net.Listener
-	release func()
-}
-
-func (l *listener) Close() error {
-	l.release()
-	return l.Listener.Close()
 }

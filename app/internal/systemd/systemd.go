@@ -1,5 +1,5 @@
-// Package systemd speaks the service manager's protocols: socket activation, notifications and the journal's priorities.
-// Outside systemd, everything here does nothing.
+// Package systemd speaks the service manager's protocols: socket activation, the file descriptor store, notifications and the
+// journal's priorities. Outside systemd, everything here does nothing.
 package systemd
 
 import (

@@ -23,16 +23,17 @@ func TestSocketsAreFoundByAddress(t *testing.T) {
 	}
 	defer func() { _ = file.Close() }()
 	address := original.Addr().String()
-	s := socketsOf([]*os.File{file, os.Stdin})
+	s := socketsOf([]*os.File{file, os.Stdin}, 0)
 
 	errOpened := errors.New("opened")
-	open := func(string) (net.Listener, error) { return nil, errOpened }
+	open := Opener{Address: func(string) (net.Listener, error) { return nil, errOpened }}
 	everywhere := fmt.Sprintf(":%d", original.Addr().(*net.TCPAddr).Port)
 	for _, other := range []string{everywhere, "127.0.0.1:1"} {
 		if _, err := s.Listen(other, open); !errors.Is(err, errOpened) {
 			t.Errorf("%s: %v", other, err)
 		}
 	}
+	s.Started()
 	for range 2 { // a reload removes the listener, and another puts it back
 		if got := s.Unused(); !slices.Equal(got, []string{address}) {
 			t.Fatalf("unused: %v", got)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
+	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/api/server"
@@ -111,7 +112,10 @@ func (s *Socket) retire(old *listener) {
 }
 
 func (s *Socket) listen(address string) (net.Listener, error) {
-	ln, err := s.process.Sockets.Listen(address, func(a string) (net.Listener, error) { return net.Listen("tcp", a) })
+	ln, err := s.process.Sockets.Listen(address, systemd.Opener{
+		Address: func(a string) (net.Listener, error) { return net.Listen("tcp", a) },
+		File:    net.FileListener,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +147,7 @@ func (s *Socket) Start(ctx context.Context) error {
 // Shutdown closes the addresses, and later any that a last reload has opened.
 func (s *Socket) Shutdown() []component.Step {
 	closeAll := func(d component.Deadline) error {
-		s.current.Load().close(d.Left(closeGrace, closeTimeout))
+		s.current.Load().close(d.Brief().Left(closeGrace, closeTimeout))
 		s.local.Load().close(closeGrace)
 		s.probes.Load().close(closeGrace)
 		return nil

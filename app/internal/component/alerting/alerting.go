@@ -93,7 +93,7 @@ func (a *Alerting) Run(context.Context) { a.start.Do(a.notifier.Start) }
 func (a *Alerting) Shutdown() []component.Step {
 	return []component.Step{{In: component.Drain, Through: component.Save, Do: func(d component.Deadline) error {
 		a.start.Do(func() {})
-		a.notifier.Close(d.Left(0, closeTimeout))
+		a.notifier.Close(d.Brief().Left(0, closeTimeout))
 		return nil
 	}}}
 }

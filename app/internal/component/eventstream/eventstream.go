@@ -206,7 +206,7 @@ func (s *Stream) Run(ctx context.Context) {
 // Shutdown delivers or saves the last events.
 func (s *Stream) Shutdown() []component.Step {
 	return []component.Step{{In: component.Flush, Do: func(d component.Deadline) error {
-		ctx, cancel := d.Context(0, closeTimeout)
+		ctx, cancel := d.Brief().Context(0, closeTimeout)
 		defer cancel()
 		if err := s.events.Close(ctx); err != nil {
 			s.process.Log.Error("some events were neither delivered nor saved", "error", err)

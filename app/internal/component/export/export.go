@@ -67,14 +67,15 @@ func (e *Exporters) Shutdown() []component.Step {
 }
 
 func (e *Exporters) closeMetrics(d component.Deadline) error {
-	ctx, cancel := d.Context(metricsGrace, metricsTimeout)
+	ctx, cancel := d.Brief().Context(metricsGrace, metricsTimeout)
 	defer cancel()
 	e.metrics.Close(ctx)
 	return nil
 }
 
 func (e *Exporters) closeSpans(d component.Deadline) error {
-	ctx, cancel := component.Deadline{Time: d.Add(spansOverrun)}.Context(0, spansTimeout)
+	d.Time = d.Add(spansOverrun)
+	ctx, cancel := d.Brief().Context(0, spansTimeout)
 	defer cancel()
 	e.spans.Close(ctx)
 	return nil

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weir/app/internal/component"
+	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/gateway"
 	ossocket "weir/internal/socket"
@@ -97,7 +98,7 @@ func (ls *Listeners) bind(conf *config.Config) (sockets, error) {
 		if open[l.Address] != nil {
 			continue
 		}
-		ln, err := ls.process.Sockets.Listen(l.Address, ossocket.Listen)
+		ln, err := ls.process.Sockets.Listen(l.Address, systemd.Opener{Address: ossocket.Listen, File: ossocket.ListenOn})
 		if err != nil {
 			added.close()
 			return nil, fmt.Errorf("%s: listener %s: %w", conf.Where(fmt.Sprintf("listeners[%d].address", i)), l.Name, err)
@@ -122,7 +123,7 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 		s.name.Store(&l.Name)
 		s.mux.Reconfigure(ls.muxOptions(conf, l, isNew))
 		if isNew {
-			ls.process.Tasks.Go(func() { ls.serve(s, ls.process.Sockets.Has(l.Address)) })
+			ls.process.Tasks.Go(func() { ls.serve(s) })
 		}
 	}
 	ls.open.Store(&open)
@@ -136,11 +137,11 @@ func (ls *Listeners) use(conf *config.Config, added sockets) {
 	}
 }
 
-func (ls *Listeners) serve(s *socket, inherited bool) {
+func (ls *Listeners) serve(s *socket) {
 	if !ls.process.AwaitStart() {
 		return // the drain closes the socket
 	}
-	if inherited {
+	if held, isHeld := s.ln.(*systemd.Listener); isHeld && held.Inherited {
 		ls.process.AwaitReady() // clients have queued up there during the restart, and would get 503
 	}
 	err := s.mux.Serve(func(c *tls.Conn) { ls.gateway.ServeConn(c, *s.name.Load()) })
@@ -218,6 +219,9 @@ func (ls *Listeners) stats() (all []telemetry.ListenerStats) {
 // Shutdown lets requests finish, and later closes any address that a last reload has opened.
 func (ls *Listeners) Shutdown() []component.Step {
 	drain := func(d component.Deadline) error {
+		if d.ClientsWait { // Pause has given the requests their time.
+			d.Time = time.Now().Add(d.Left(0, pausedDrain))
+		}
 		ctx, cancel := context.WithDeadline(context.Background(), d.Time)
 		defer cancel()
 		if cut := ls.drain(ctx); cut > 0 {
@@ -226,7 +230,7 @@ func (ls *Listeners) Shutdown() []component.Step {
 		return nil
 	}
 	drainAgain := func(d component.Deadline) error {
-		ctx, cancel := d.Context(lateDrainGrace, math.MaxInt64)
+		ctx, cancel := d.Brief().Context(lateDrainGrace, math.MaxInt64)
 		defer cancel()
 		ls.drain(ctx)
 		return nil

@@ -1,0 +1,117 @@
+package listeners
+
+import (
+	"context"
+	"time"
+
+	"weir/app/internal/systemd"
+	"weir/internal/backoff"
+)
+
+// While systemd holds the sockets, a new connection waits for one pause, the drain, the save and the next start.
+// Together they must stay below 3 s.
+const (
+	pauseLimit  = time.Second            // for the running requests to finish during a pause
+	pausedDrain = 500 * time.Millisecond // for tunnels and event streams to end after the last pause
+	catchUp     = 250 * time.Millisecond // the least time between two pauses, to accept the queued connections
+)
+
+const (
+	handshakeWait = pauseLimit / 2 // A stalled handshake must not prevent the restart.
+	handshakePoll = 10 * time.Millisecond
+)
+
+// Pause begins the shutdown of a gateway whose sockets systemd holds, and reports whether it holds any. If so, those sockets are
+// paused when it returns, and clients are waiting for the next process. Requests get until the deadline.
+//
+// Two processes can't share the data directory, so the next one starts only after this one has ended. Refusing or queueing
+// connections until the slowest request has finished would be an outage, so this process serves them meanwhile.
+func (ls *Listeners) Pause(deadline time.Time) bool {
+	held, others := ls.byHolder()
+	if len(held) == 0 {
+		return false
+	}
+	ls.gateway.Leave()
+	ls.process.Tasks.Go(others.close) // Their queues would be reset, so they refuse connections as in any shutdown.
+	if !pauseAtLull(heldSockets{ls, held}, deadline) {
+		ls.process.Log.Warn("requests are still running at the end of shutdown_timeout, and may be interrupted")
+	}
+	return true
+}
+
+// byHolder separates the sockets that systemd holds from the others.
+func (ls *Listeners) byHolder() (held []*systemd.Listener, others sockets) {
+	others = sockets{}
+	for address, s := range *ls.open.Load() {
+		if ln, isHeld := s.ln.(*systemd.Listener); isHeld {
+			held = append(held, ln)
+		} else {
+			others[address] = s
+		}
+	}
+	return held, others
+}
+
+// traffic is what pauseAtLull watches and controls.
+type traffic interface {
+	awaitRequests(context.Context) // waits for the requests that are running now
+	pause(context.Context) bool    // stops accepting, and reports whether all requests have ended before the context
+	resume()
+}
+
+// heldSockets is the traffic of a gateway whose sockets systemd holds.
+type heldSockets struct {
+	owner *Listeners
+	all   []*systemd.Listener
+}
+
+func (h heldSockets) awaitRequests(ctx context.Context) { h.owner.gateway.AwaitRequests(ctx) }
+
+func (h heldSockets) pause(ctx context.Context) bool {
+	h.owner.udp.stop() // UDP has no queue of connections. Clients fall back to TCP.
+	for _, ln := range h.all {
+		ln.Pause()
+	}
+	// The gateway sees a connection only after its handshake.
+	shaking, cancel := context.WithTimeout(ctx, handshakeWait)
+	defer cancel()
+	for _, s := range *h.owner.open.Load() {
+		for s.mux.Handshakes() > 0 && shaking.Err() == nil {
+			backoff.Sleep(shaking, handshakePoll)
+		}
+	}
+	return h.owner.gateway.AwaitLull(ctx)
+}
+
+func (h heldSockets) resume() {
+	for _, ln := range h.all {
+		ln.Resume()
+	}
+}
+
+// pauseAtLull waits for the running requests, and then pauses. If a newer request outlasts the pause, it resumes and tries again.
+// It returns paused, at least pausedDrain before the deadline, and reports whether all requests have finished.
+func pauseAtLull(t traffic, deadline time.Time) bool {
+	lastPauseEnd := deadline.Add(-pausedDrain)
+	lastPauseStart := lastPauseEnd.Add(-pauseLimit)
+	pausing, cancelPausing := context.WithDeadline(context.Background(), lastPauseEnd)
+	defer cancelPausing()
+	serving, cancelServing := context.WithDeadline(pausing, lastPauseStart)
+	defer cancelServing()
+	for {
+		t.awaitRequests(serving)
+		// A pause that failed now would shorten the last one, and with it the time for the last requests.
+		isLast := time.Until(lastPauseStart) < pauseLimit+catchUp
+		if isLast {
+			<-serving.Done()
+		}
+		paused, cancel := context.WithTimeout(pausing, pauseLimit)
+		isLull := t.pause(paused)
+		cancel()
+		if isLull || isLast {
+			return isLull
+		}
+		t.resume()
+		backoff.Sleep(serving, catchUp)
+	}
+}

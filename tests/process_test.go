@@ -33,6 +33,8 @@ type weir struct {
 	ended  bool   // the test has ended the process itself
 	in     *space // network namespace of the process; nil: this one's
 	slow   bool   // Calls of the admin API compute for seconds, so they use slowClient.
+
+	files []*os.File // that the process inherits, from descriptor 3 on
 }
 
 // base is the part of a config that tests do not care about.
@@ -78,6 +80,7 @@ func (w *weir) launch(argv ...string) {
 	argv = append(argv, "run", "-c", w.config)
 	w.cmd = exec.Command(argv[0], argv[1:]...)
 	w.cmd.Dir, w.cmd.Stdout, w.cmd.Stderr = w.dir, &w.log, &w.log
+	w.cmd.ExtraFiles = w.files
 	w.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := w.in.do(w.cmd.Start); err != nil {
 		w.t.Fatal(err)

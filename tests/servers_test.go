@@ -152,7 +152,7 @@ func startLoadIn(in *space, url string, workers, rate int) *load {
 				case <-ctx.Done():
 					return
 				case <-tick.C:
-					l.one(client, url)
+					l.send(client, "GET", url)
 				}
 			}
 		})
@@ -161,9 +161,9 @@ func startLoadIn(in *space, url string, workers, rate int) *load {
 	return l
 }
 
-func (l *load) one(c *http.Client, url string) {
+func (l *load) send(c *http.Client, method, url string) {
 	start := time.Now()
-	resp, _, err := tryFetch(c, "GET", url, "")
+	resp, _, err := tryFetch(c, method, url, "")
 	took := time.Since(start)
 	key := "error: "
 	if err != nil {

@@ -1,7 +1,9 @@
 package tests
 
 import (
+	"crypto/x509"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -126,6 +128,7 @@ func checkSystemd(t *testing.T, dir string) {
 
 	checkRestart(machines[0], machines[1])
 	checkLogs(machines[0])
+	checkLoneUpgrade(machines[2])
 	checkSpareCount(machines[1])
 }
 
@@ -160,6 +163,65 @@ func checkRestart(m, client machine) {
 	if total, _, seen := traffic.stop(); total == 0 || !strings.HasPrefix(seen, fmt.Sprintf("%d × 401 ", total)) {
 		m.t.Errorf("of %d requests, not all got 401: %s", total, seen)
 	}
+	checkRestartDelay(m.t, traffic)
+}
+
+// checkLoneUpgrade runs the packaged configuration with a TLS listener, and only weir.service. It restarts the gateway and upgrades
+// the package under load, while an event stream and a model's answer are open.
+func checkLoneUpgrade(m machine) {
+	t := m.t
+	app := newStreamingApp()
+	server := &http.Server{Handler: app, ErrorLog: quiet}
+	go server.Serve(m.occupy("127.0.0.1:3000"))
+	t.Cleanup(func() { server.Close() })
+	m.run(`systemctl disable --now weir.socket
+		systemctl stop weir
+		rm -r /etc/default/weir /var/lib/weir/data /etc/weir/config.yaml
+		cd /etc/weir
+		weir init
+		openssl req -x509 -newkey rsa:2048 -nodes -keyout api.key -out api.pem -subj /CN=localhost -addext subjectAltName=DNS:localhost
+		chown weir api.key
+		sed -i -e 's/^    demo: .*/    endpoints: [{address: "127.0.0.1:3000"}]/' \
+			-e 's/^listeners:/&\n  - {name: secure, address: ":443", tls: true}/' config.yaml
+		echo 'tls: {certificates: [{cert: /etc/weir/api.pem, key: /etc/weir/api.key}]}' >>config.yaml
+		systemctl start weir`, 0)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(m.run("cat /etc/weir/api.pem", 0)))
+
+	const plain = "http://127.0.0.1:8000"
+	for _, command := range []string{"systemctl restart weir", "dpkg -i weir.deb"} {
+		before := m.run("systemctl show -P MainPID weir", 0)
+		subscription := startResponse(t, m.in, "GET", plain+"/events")
+		answer := startResponse(t, m.in, "POST", plain+"/answer")
+		traffic := startMixedLoad(m.in, plain, "https://localhost", roots)
+		m.run("(until ! curl -fs 127.0.0.1:8080/readyz; do sleep 0.1; done; sleep 4; curl -fs 127.0.0.1:8000/finish) &\n"+
+			command+"; wait $!; sleep 0.5", 0)
+		checkMixedLoad(t, traffic)
+		subscription.expect("data: first\n\n")
+		answer.expect("data: first\n\ndata: last\n\n")
+		if after := m.run("systemctl show -P MainPID weir", 0); after == before {
+			t.Errorf("%s has left process %s running", command, before)
+		}
+	}
+
+	// A request that outlasts shutdown_timeout makes the old process fail, which must not cost the sockets.
+	m.run("echo 'shutdown_timeout: 4s' >>/etc/weir/config.yaml; systemctl restart weir", 0)
+	endless := startResponse(t, m.in, "POST", plain+"/answer")
+	traffic := startMixedLoad(m.in, plain, "https://localhost", roots)
+	m.run("systemctl restart weir; sleep 0.5", 0)
+	checkMixedLoad(t, traffic)
+	endless.expectCut()
+
+	// The stored socket of an old address doesn't block the new one, and a stop closes the ports.
+	m.run(`systemctl stop weir
+		systemctl start weir
+		sed -i 's/address: 127.0.0.1:8000/address: ":8000"/' /etc/weir/config.yaml
+		systemctl restart weir
+		curl -fs gw-3:8000
+		test $(systemctl show -P NFileDescriptorStore weir) = 3
+		systemctl stop weir`, 0)
+	const refused = 7 // curl's exit code
+	m.run("curl -s -m 5 localhost:8000", refused)
 }
 
 // checkLogs wants requests in a rotated file, and a failed reload in the journal and the status.

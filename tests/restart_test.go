@@ -215,8 +215,8 @@ func startMixedLoad(in *space, plainURL, secureURL string, roots *x509.CertPool)
 func checkMixedLoad(t *testing.T, l *load) int {
 	t.Helper()
 	total, failed, seen := l.stop()
-	if t.Log(seen); total == 0 || failed > 0 {
-		t.Errorf("%d of %d requests failed", failed, total)
+	if total == 0 || failed > 0 {
+		t.Errorf("%d of %d requests failed: %s", failed, total, seen)
 	}
 	checkRestartDelay(t, l)
 	return total
@@ -224,8 +224,14 @@ func checkMixedLoad(t *testing.T, l *load) int {
 
 func checkRestartDelay(t *testing.T, l *load) {
 	t.Helper()
-	if longest := l.quantile(1); longest > 3*time.Second+leeway(t) {
-		t.Errorf("a request took %v", longest)
+	limit := 3 * time.Second
+	if !strings.HasPrefix(t.Name(), "TestInstall") { // That suite doesn't share the machine with many other tests.
+		limit += leeway(t)
+	}
+	longest := l.quantile(1)
+	t.Logf("the slowest request took %v", longest)
+	if longest > limit {
+		t.Errorf("a request took over %v", limit)
 	}
 }
 
@@ -422,4 +428,28 @@ func TestRestartWaitsForSlowTransfers(t *testing.T) {
 	}
 	m.startAfter(w.weir)
 	checkMixedLoad(t, traffic)
+}
+
+// An HTTP/3 answer finishes during a restart, and the next process opens the UDP port again.
+func TestRestartWithHTTP3(t *testing.T) {
+	t.Parallel()
+	m := newServiceManager(t)
+	ca := newAuthority(t)
+	cert, key := ca.issue("a", "a.test")
+	vars := map[string]string{"up": serve(t, newStreamingApp().ServeHTTP).addr, "cert": cert, "key": key, "ca": ca.file}
+	r := &h3Rig{weir: startWeirAs(t, fmt.Sprintf(h3Config, "http3: true"), vars, m.command(nil)...), ca: ca}
+	client, _ := r.connect()
+	subscription := startResponseBy(t, client, "GET", "https://a.test/events")
+	answer := startResponseBy(t, client, "POST", "https://a.test/answer")
+	r.signal(syscall.SIGTERM)
+	time.Sleep(2 * time.Second) // This is longer than a pause.
+	fetch(t, "GET", "http://"+r.addr("up")+"/finish", "")
+	answer.expect("data: first\n\ndata: last\n\n")
+	subscription.expect("data: first\n\n")
+	if code := r.wait(10 * time.Second); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+	r.weir = m.startAfter(r.weir)
+	client, _ = r.connect()
+	startResponseBy(t, client, "GET", "https://a.test/").expect("")
 }

@@ -22,6 +22,8 @@ node:                           # this gateway's identity and local resources
   copy_counts: true             # with PostgreSQL, keeps a copy of the counts there, so that they survive the loss of every disk
   #refuse_vanished_files: false # if true, an automatic reload fails when a deleted or truncated included file would expose a protected route
   #json_memory: 256MiB          # memory for all JSON bodies that are read or changed
+  #buffer_disk: 1GiB            # disk space for all request bodies that buffer_requests holds
+  #buffer_dir: /var/tmp         # directory for those bodies; default: the first writable one of systemd's state directory, TMPDIR, data_dir and the working directory
   #limiter_memory: 256MiB       # memory for all buckets; one policy or override can use at most a quarter. When it is full, new clients share buckets and limited clients stay limited. The default shrinks to fit a container
 
 admin:                          # admin API, /metrics, /livez and /readyz; never served on a listener
@@ -216,6 +218,7 @@ pools:                          # groups of endpoints that serve requests
   #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
   #    budget: 20%              # maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
+  #  buffer_requests: false     # if true, weir reads each request body before it takes a permit, and sends it with Content-Length (docs/buffering.md)
   #  pause_on_429:              # a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After
   #    max: 5m                  # longest pause
   #    default: 1s              # pause after a 429 without a valid Retry-After; 0s ignores such responses
@@ -404,6 +407,8 @@ routes:                         # the first match wins; weir explain shows which
     #body_timeout: 5m
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these addresses get 403, even if allow includes them
+    #buffer_requests: true      # overrides the pool's buffer_requests
+    #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/proxying.md)
     ignore_body: false          # if true, limits and usage don't read the body, so it need not be JSON
     encoded_slash: false        # if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400
     via: false                  # if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present

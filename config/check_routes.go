@@ -22,6 +22,10 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkTarget(r, path)
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
+	if r.RawPath && r.Rewrite.ChangesPath() {
+		k.fault(path+".raw_path", "a route cannot both forward paths untouched and rewrite them: "+
+			"remove `raw_path`, or remove `strip_prefix`, `prefix` and `regex` from `rewrite`")
+	}
 	k.checkTransform(&r.Request, path+".request")
 	k.checkTransform(&r.Response, path+".response")
 	if m := &r.Mirror; m.Pool != "" {

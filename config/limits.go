@@ -147,7 +147,7 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	if routes, given := yamltree.Locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
 		for i, r := range routes.Content {
 			if r = yamltree.Follow(r); r != nil && r.Kind == yaml.MappingNode {
-				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash")
+				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash", "raw_path")
 				if auth := yamltree.Follow(yamltree.Lookup(r, "auth")); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
 					key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "auth"}
 					routes.Content[i].Content = append(routes.Content[i].Content, key, withKeys(auth, "require"))

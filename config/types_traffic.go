@@ -19,6 +19,8 @@ type Pool struct {
 	Timeout     PoolTimeout `yaml:"timeout" doc:"response timeouts"`
 	PauseOn429  *PauseOn429 `yaml:"pause_on_429" sparse:"view" doc:"if set, a 429 from an endpoint makes all gateways stop sending to the pool for the time in its Retry-After header; use {} for the defaults"`
 
+	BufferRequests bool `yaml:"buffer_requests" sparse:"view" doc:"if true, weir buffers each request body before the request takes a permit, and sends it with Content-Length. Use it for servers such as gunicorn, whose workers wait for slow uploads. gRPC calls and upgrades are not buffered"`
+
 	own uint64 // bits of the fields of Breaker that the file gives
 }
 
@@ -145,6 +147,9 @@ type Route struct {
 
 	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" words:"off=0" default:"off" sparse:"view" doc:"time within which a response should begin. A request that would miss it because of the pool's queue gets 503 at once. A plan's latency_target overrides it"`
 	Preemptible   bool     `yaml:"preemptible" sparse:"view" doc:"if true, the route's newest request is cancelled when a request of higher priority finds the pool full. The cancelled request gets 503 and is not charged"`
+
+	BufferRequests *bool `yaml:"buffer_requests" sparse:"view" doc:"whether weir buffers request bodies on this route; overrides the pool's buffer_requests"`
+	RawPath        bool  `yaml:"raw_path" sparse:"view" doc:"if true, paths are forwarded exactly as sent, including dot segments, backslashes, %2F, %5C and a stray %, as signed S3 requests need. Other routes' access controls still apply to every way in which an endpoint could read the path"`
 
 	Auth *RouteAuth `yaml:"auth" sparse:"view" opens:"the route is open to all" doc:"how clients authenticate; if omitted, the route is public"`
 

@@ -73,8 +73,11 @@ func (c *check) findRoute(r *request.Request) {
 	s := c.snapshot
 	dots := refuseDots(r, c.question.Metadata["endpoint"])
 	c.unrouted = s.match(r, c.by, &c.Match)
-	if c.Internal != nil {
+	if c.Internal != nil || c.refusesPath {
 		return
+	}
+	if c.isRaw {
+		dots = verdict.Verdict{}
 	}
 	if c.Route == nil {
 		s.respell(&c.Match, -1, r.Lookalikes(s.router.Spellings, -1, ""), false)
@@ -94,7 +97,7 @@ func (c *check) screen(r *request.Request) (v verdict.Verdict) {
 	if r.Client.IsValid() && !c.passesListener(r) {
 		return deniedAtListener
 	}
-	if c.Internal != nil {
+	if c.Internal != nil || c.refusesPath {
 		return c.unrouted
 	}
 	if r.Client.IsValid() {

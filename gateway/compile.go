@@ -11,6 +11,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/internal/fastedge"
 	"weir/gateway/internal/jsoncall"
+	"weir/gateway/internal/spool"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -259,6 +260,7 @@ func (g *Gateway) Install(s *Snapshot) {
 	}
 	g.Cache.Install(s.cache, s.Conf)
 	g.recoding.Limit.Store(int64(s.Conf.Node.JSONMemory))
+	g.spool.Configure(int64(s.Conf.Node.BufferDisk), spool.Dirs(s.Conf.Node.BufferDir, s.Conf.Node.DataDir))
 	g.installCustomers(s.Conf)
 	g.auth.Install(s.Auth, g.activeAuth())
 

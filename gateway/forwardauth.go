@@ -25,8 +25,12 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 		return v
 	}
 	by := auth.Entrance{Decides: true, NoPreflights: listener.RefusePreflights || !isBare(r)}
-	if v := x.admit(by); v.Refuses() {
-		return v
+	admitted := x.admit(by)
+	if p := r.Irregular; p != nil && !x.isRaw && r.SentPath != p.Sent {
+		return dotsRefused
+	}
+	if admitted.Refuses() {
+		return admitted
 	}
 	if v := refuseDeceivingFields(r); v.Refuses() {
 		return v
@@ -181,7 +185,8 @@ func (x *exchange) rebuildRequest() verdict.Verdict {
 // another path or caller than the limits have seen.
 func (x *exchange) refuseDeception(target string) verdict.Verdict {
 	r := &x.request
-	if v := refuseDots(r, target); v.Refuses() {
+	mayBeRaw := r.Irregular != nil && strings.HasPrefix(target, "/") // serveForwardAuth decides once the route is known.
+	if v := refuseDots(r, target); v.Refuses() && !mayBeRaw {
 		return v
 	}
 	for _, name := range x.snapshot.serviceFields {
@@ -205,10 +210,12 @@ func refuseDeceivingFields(r *request.Request) verdict.Verdict {
 // refuseDots refuses a target with dot segments, which the asker's endpoint may leave unresolved.
 func refuseDots(r *request.Request, target string) verdict.Verdict {
 	if path, _, _ := strings.Cut(target, "?"); path != r.SentPath {
-		return verdict.Bad("the request target must be a path without . or .. segments")
+		return dotsRefused
 	}
 	return verdict.Verdict{}
 }
+
+var dotsRefused = verdict.Bad("the request target must be a path without . or .. segments")
 
 // turnsAway reports whether the route answers every request with a redirect or an error.
 func (r *Route) turnsAway() bool {

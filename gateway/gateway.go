@@ -23,6 +23,7 @@ import (
 	"weir/gateway/conn"
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/rls"
+	"weir/gateway/internal/spool"
 	"weir/gateway/load"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
@@ -70,6 +71,7 @@ type Gateway struct {
 	shaping   pace.Registry
 	tunnels   tunnel.Registry
 	recoding  recode.Memory
+	spool     spool.Disk
 	unlimited rls.Troubles
 	clients   *client.Server
 

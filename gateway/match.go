@@ -22,7 +22,10 @@ type Match struct {
 
 	respelling *respelling // nil: Route matches the path as it is spelled
 	guards     *[]*Route   // See others. The pointer keeps Match comparable.
-	paths      *[2]string  // The client's path and the rewritten one, if both are judged.
+	paths      *[]string   // Blocks apply to all of these paths, and limits go by the last. It is nil if there is only one.
+
+	isRaw       bool // Route passes an irregular path on untouched.
+	refusesPath bool // The irregular path is refused.
 
 	doubts *[]request.Doubt // nil: all servers read the request alike
 }
@@ -65,8 +68,16 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	if !m.Preflight {
 		slashed = s.findRoute(r, by, "", m)
 	}
+	var irregular verdict.Verdict
+	if r.Irregular != nil { // This comes before the route is set, because dimensions are remembered from then on.
+		irregular = s.judgeIrregularPath(r, by, m)
+		m.refusesPath = irregular.Refuses()
+	}
 	if m.Route != nil {
 		r.Route = m.Route.Conf.Name
+	}
+	if m.refusesPath {
+		return irregular
 	}
 	if m.Preflight {
 		v = m.Route.Transform.CORS.JudgePreflight(r)
@@ -77,7 +88,7 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 		v = m.respelling.apply(r, m.Route.Conf)
 	}
 	if s.router.HasInternalPaths() {
-		if owner := s.router.InternalOwner(r, r.NormalPath); owner >= 0 {
+		if owner := s.internalOwner(r, m); owner >= 0 {
 			*m = Match{Internal: s.Routes[owner]}
 			r.Route = ""
 		}
@@ -107,6 +118,19 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	return v
 }
 
+// internalOwner returns the index of a route that owns some reading of the path, and that only other listeners serve, or -1.
+func (s *Snapshot) internalOwner(r *request.Request, m *Match) int {
+	if m.paths == nil {
+		return s.router.InternalOwner(r, r.NormalPath)
+	}
+	for _, path := range *m.paths {
+		if owner := s.router.InternalOwner(r, path); owner >= 0 {
+			return owner
+		}
+	}
+	return -1
+}
+
 // noteDoubts keeps the request's ambiguous parts for resolveDoubts. It refuses at once if the choice of a route depends on one.
 func (m *Match) noteDoubts(r *request.Request) verdict.Verdict {
 	all := r.Rules.Doubts(r)
@@ -123,7 +147,7 @@ func (m *Match) judgeNewPath(r *request.Request) verdict.Verdict {
 	if err != nil {
 		return verdict.Bad("the route's rewrite produces an invalid path for this request")
 	}
-	m.paths = &[2]string{r.Path(), newPath}
+	m.paths = &[]string{r.Path(), newPath}
 	if closedBy != nil {
 		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "this path is rewritten to a path that another route protects or limits"}
 	}
@@ -138,6 +162,9 @@ func (s *Snapshot) guardOverride(r *request.Request, by auth.Entrance, m *Match)
 	by.NoPreflights = true
 	v := s.matchMethod(r, by, &overridden)
 	if overridden.Internal != nil || v.Refuses() && v.HTTPStatus() == http.StatusForbidden {
+		return overrideRejected
+	}
+	if m.isRaw && (v.Refuses() || !overridden.isRaw) { // The readings of the path have not been judged for that method.
 		return overrideRejected
 	}
 	if overridden.Route == nil && m.Route.Conf.Match.ExactSpelling {
@@ -175,6 +202,24 @@ var (
 
 // findRoute sets m's route, and reports whether the path has an encoded slash. For announced, see [request.Request.Match].
 func (s *Snapshot) findRoute(r *request.Request, by auth.Entrance, announced string, m *Match) (slashed bool) {
+	p := r.Irregular
+	if p == nil {
+		return s.findRouteOfPath(r, by, announced, m)
+	}
+
+	// A route with raw_path takes the path literally. For any other route, it is normalized as usual.
+	r.NormalPath, r.SentPath = p.Literal, p.Sent
+	s.findRouteOfPath(r, by, announced, m)
+	m.isRaw = m.Route != nil && m.Route.Conf.RawPath
+	if m.isRaw || p.Fault != nil {
+		return false
+	}
+	r.NormalPath, r.SentPath = p.Normal, p.Resolved
+	return s.findRouteOfPath(r, by, announced, m)
+}
+
+// findRouteOfPath is findRoute for the request's NormalPath.
+func (s *Snapshot) findRouteOfPath(r *request.Request, by auth.Entrance, announced string, m *Match) (slashed bool) {
 	*m = Match{}
 	n, slashed := r.Match(s.Table, announced)
 	if n < 0 {
@@ -200,7 +245,7 @@ func (s *Snapshot) admitPaths(r *request.Request, m *Match) (v verdict.Verdict, 
 	if m.paths == nil {
 		return s.AdmitCaller(r)
 	}
-	for _, path := range m.paths {
+	for _, path := range *m.paths {
 		r.SetPath(path)
 		for i := range r.Rules.Dimensions {
 			if r.Rules.Dimensions[i].IsPath() {

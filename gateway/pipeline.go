@@ -238,17 +238,21 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 		}
 	}
 
-	// Read a small body. The deadline runs from its end.
+	// Read a small body, or any body that is to be buffered. The deadline runs from its end.
 	if v = relay.Prepare(); v.Refuses() {
 		return v
+	}
+	if relay.Buffers(p.Conf) {
+		if v = relay.Buffer(&g.spool); v.Refuses() {
+			return v
+		}
 	}
 	if v = visit.SetDeadline(route.Conf.Timeout); v.Refuses() {
 		return v
 	}
 
 	// Wait for bandwidth, then for a seat.
-	body, _ := relay.Stored()
-	if v = visit.Pace(&relay.Upload, int64(len(body))); v.Refuses() {
+	if v = visit.Pace(&relay.Upload, relay.Unpaced()); v.Refuses() {
 		return v
 	}
 	if v = visit.TakeSeat(); v.Refuses() {

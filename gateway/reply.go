@@ -332,7 +332,11 @@ func (x *exchange) redirectToHTTPS() verdict.Verdict {
 	if port := x.client.Listener.RedirectPort; port != 443 {
 		to = strconv.AppendInt(append(to, ':'), int64(port), 10)
 	}
-	to = append(to, strings.TrimPrefix(r.SentPath, "*")...)
+	path := strings.TrimPrefix(r.SentPath, "*")
+	if r.Irregular != nil { // Its route may need it untouched.
+		path = r.Irregular.Sent
+	}
+	to = append(to, path...)
 	if r.RawQuery != "" {
 		to = appendAll(to, "?", r.RawQuery)
 	}

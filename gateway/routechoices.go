@@ -94,12 +94,49 @@ func limitsByRoute(c *config.Config) (named map[string][]int, byRoute bool) {
 	for i := range c.Shaping {
 		add(c.Shaping[i].Routes)
 	}
+	for _, price := range allPrices(c) {
+		add(price.Routes)
+	}
+	return named, byRoute
+}
+
+// limitsReadPath reports whether a policy, a price or a dimension may treat the paths of a route differently.
+func limitsReadPath(c *config.Config, routeName string) bool {
+	var texts []string
+	add := func(routes []string, more ...string) {
+		if len(routes) == 0 || slices.Contains(routes, routeName) {
+			texts = append(texts, more...)
+		}
+	}
+	for i := range c.Dimensions {
+		for _, from := range c.Dimensions[i].Sources() {
+			if from == "path" || strings.HasPrefix(from, "expr:") {
+				add(nil, from)
+			}
+		}
+	}
+	for i := range c.Policies {
+		p := &c.Policies[i]
+		if p.Mode == "off" || p.Mode == "shadow" {
+			continue
+		}
+		add(p.Routes, p.When, p.Cost)
+		add(p.Routes, p.Dimensions...)
+		for _, o := range p.Overrides {
+			add(p.Routes, o.When)
+		}
+	}
+	for _, price := range allPrices(c) {
+		add(price.Routes, price.When)
+	}
+	return slices.ContainsFunc(texts, func(text string) bool { return strings.Contains(text, "path") })
+}
+
+// allPrices returns the general prices and those of the plans.
+func allPrices(c *config.Config) []config.Price {
 	prices := slices.Clone(c.Prices)
 	for i := range c.Plans {
 		prices = append(prices, c.Plans[i].Prices...)
 	}
-	for i := range prices {
-		add(prices[i].Routes)
-	}
-	return named, byRoute
+	return prices
 }

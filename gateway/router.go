@@ -24,6 +24,7 @@ func (s *Snapshot) compileRouter(rules []route.Rule) (err error) {
 			return fmt.Errorf("route %s: %w", r.Conf.Name, err)
 		}
 		r.limits = limits[r.Conf.Name]
+		r.limitsReadPath = r.Conf.RawPath && limitsReadPath(s.Conf, r.Conf.Name)
 		r.routing = &routes[i]
 		r.routing.IsLimited = isLimitedByRoute || r.limits != nil
 		r.routing.Applications = applicationsOf(r.Conf, applications)
@@ -46,6 +47,7 @@ func (s *Snapshot) describeRoute(r *Route, rule route.Rule) (described routing.R
 		Listeners:     c.Match.Listeners,
 		When:          c.Match.When,
 		ExactSpelling: c.Match.ExactSpelling,
+		RawPath:       c.RawPath,
 		IsGuarded:     c.IsGuarded(),
 		OnlyRefuses:   c.OnlyRefuses(),
 		Redirects:     c.Redirect != nil,

@@ -81,6 +81,7 @@ type Route struct {
 	onlyDecides      bool                  // it has no target
 	routing          *routing.Route        // This is the route's entry in the router.
 	limits           []int                 // See limitsByRoute.
+	limitsReadPath   bool                  // The route has raw_path, and a limit or a price depends on its paths.
 	ranges           *iprange.Filter       // nil: every address
 	newPathGuard     *routing.NewPathGuard // nil: only the client's path is judged
 	policies         *policy.Route

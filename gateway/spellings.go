@@ -6,13 +6,15 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/gateway/internal/auth"
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
+	"weir/internal/routing"
 )
 
 // This file keeps /Admin/users, /admin/users/ and /admin;x/users from passing the guards and limits of /admin/users by way of
-// another route. Many applications serve them all alike.
+// another route. Many applications serve them all alike. It does the same for /files/..%5Cadmin on a route with raw_path.
 
 // HasOtherRoutes reports whether the endpoint might treat the request as belonging to another route. Such responses are not
 // cached, because the other route's proof may name a caller that the cache's key lacks.
@@ -79,6 +81,48 @@ func (p *respelling) apply(r *request.Request, c *config.Route) verdict.Verdict 
 		return verdict.Bad("path contains a dot segment with parameters")
 	}
 	r.NormalPath, r.SentPath = p.path, p.path
+	return verdict.Verdict{}
+}
+
+// judgeIrregularPath refuses a path that only routes with raw_path accept, unless m's route is one. It then applies the routes of
+// the path's other readings. See [routing.Router.JudgeRaw].
+func (s *Snapshot) judgeIrregularPath(r *request.Request, by auth.Entrance, m *Match) verdict.Verdict {
+	p := r.Irregular
+	if !m.isRaw && p.Fault != nil {
+		*m = Match{}
+		return verdict.Verdict{Reason: verdict.BadRequest, Detail: p.Fault.Error(), Close: true}
+	}
+	if !m.isRaw || m.Preflight && !by.Decides {
+		return verdict.Verdict{}
+	}
+	readings, err := s.router.JudgeRaw(r, m.Route.routing, &p.RawPath, s.choosesPool(r, by))
+	switch {
+	case err == routing.ErrLeavesRoute:
+		return verdict.Verdict{Reason: verdict.Forbidden, Detail: err.Error()}
+	case err != nil:
+		return verdict.Bad(err.Error())
+	case m.Route.limitsReadPath && p.Climbs():
+		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the path has a .. segment, so the limits that depend on the path cannot be applied"}
+	}
+	isEvaded := func(limit int) bool { return !slices.Contains(m.Route.limits, limit) }
+	for _, n := range readings.Others {
+		other := s.Routes[n]
+		if other.Conf.OnlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name) || slices.ContainsFunc(other.limits, isEvaded) {
+			return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the endpoint could read this path as one that another route rejects or limits"}
+		}
+		if other.Conf.IsGuarded() {
+			m.addGuards(other)
+		}
+	}
+
+	// The reading that limits go by is both first and last, because an expression's dimension keeps its first value.
+	paths := readings.Paths
+	paths = append(paths, paths[0])
+	for i := range paths {
+		paths[i] = r.Rules.Fold(paths[i])
+	}
+	m.paths = &paths
+	r.SetPath(paths[0])
 	return verdict.Verdict{}
 }
 

@@ -10,6 +10,7 @@ wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmana
 wanted+=(prometheus:prometheus)
 wanted+=(gtlsclient:ngtcp2-client)
 wanted+=(knotd:knot)
+wanted+=(gunicorn:gunicorn)
 wanted+=(htpasswd:apache2-utils)
 wanted+=(nft:nftables openssl:openssl python3:python3)
 wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate)
@@ -25,8 +26,9 @@ command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/
 command -v promtool >/dev/null || packages+=('?name(^promtool$)')
 # Older releases of Ubuntu have no Caddy, and its tests are then skipped.
 command -v caddy >/dev/null || packages+=('?name(^caddy$)')
-# Debian installs Django for its own Python, which need not be the first on the PATH.
+# Debian installs Django and boto3 for its own Python, which need not be the first on the PATH.
 /usr/bin/python3 -c 'import django' 2>/dev/null || packages+=(python3-django)
+/usr/bin/python3 -c 'import boto3' 2>/dev/null || packages+=(python3-boto3)
 # The race detector links against the C library's headers.
 [[ -e /usr/include/stdlib.h ]] || packages+=(libc6-dev)
 

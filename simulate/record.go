@@ -76,7 +76,8 @@ func (rd *reader) plan(r *accesslog.Record) int32 {
 			req.Listener = rd.conf.Listeners[0].Name
 		}
 		n, slashed := req.Match(rd.table, "")
-		if ok = n >= 0 && (!slashed || rd.conf.Routes[n].EncodedSlash); ok {
+		isValid := req.Irregular == nil || req.Irregular.Fault == nil
+		if ok = n >= 0 && (rd.conf.Routes[n].RawPath || isValid && (!slashed || rd.conf.Routes[n].EncodedSlash)); ok {
 			req.Route, named = rd.conf.Routes[n].Name, rd.conf.Routes[n].Usage
 		}
 	} else if ok {

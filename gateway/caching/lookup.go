@@ -65,7 +65,7 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	// The endpoint may see path, host and scheme spelled otherwise than in the key's URL, and answer accordingly. Each spelling
 	// is stored apart, and a purge of the URL removes them all.
 	spelling, host := r.Scratch[:0], l.key.Authority()
-	if r.SentPath != r.NormalPath {
+	if r.SentPath != keyPath(r) {
 		spelling = append(append(spelling, r.SentPath...), 0)
 	}
 	if r.Hops > 0 { // a request in a loop would wait for its own response
@@ -152,7 +152,15 @@ func (l *Lookup) setURL(out *transform.Outgoing) {
 	if r.HasQuery {
 		r.Scratch = append(append(r.Scratch, '?'), r.RawQuery...)
 	}
-	l.key.SetURL(out.Scheme(), authority, r.NormalPath, http1.View(r.Scratch))
+	l.key.SetURL(out.Scheme(), authority, keyPath(r), http1.View(r.Scratch))
+}
+
+// keyPath returns the path in the key's URL. It has no dot segments even on a route with raw_path, because a purge resolves them.
+func keyPath(r *request.Request) string {
+	if p := r.Irregular; p != nil && p.Fault == nil && r.NormalPath == p.Literal {
+		return p.Normal
+	}
+	return r.NormalPath
 }
 
 const (

@@ -100,10 +100,12 @@ type Stream struct {
 
 // Request says what g would do with a request under s, by the same code that serves it. An error means that the question is malformed.
 func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation, error) {
+	sent, repaired := q.repairPath(s.Rules)
 	head, from, err := q.wire()
 	if err != nil {
 		return nil, err
 	}
+	head = strings.Replace(head, repaired, sent, 1)
 	r, v := request.Parse(s.Rules, from, head)
 	listener, isCertain, err := q.listener(s.Conf.Listeners)
 	if err != nil {
@@ -138,6 +140,22 @@ func Request(g *gateway.Gateway, s *gateway.Snapshot, q Question) (*Explanation,
 		e.Refusal = fmt.Sprintf("grpc-status %d, pushback %d to %d", v.GRPCStatus().Number(), policy.Millis(wait), policy.Millis(wait+spread))
 	}
 	return e, nil
+}
+
+// urlParts splits a URL before and after its path.
+var urlParts = regexp.MustCompile(`(?s)^((?:[a-zA-Z]+://[^/?#]*)?)(/[^?#]*)(.*)$`)
+
+// repairPath escapes a path that only raw_path accepts, because net/url would refuse or change it. It returns the path before
+// and after that, or two empty strings.
+func (q *Question) repairPath(rules *request.Rules) (sent, repaired string) {
+	parts := urlParts.FindStringSubmatch(q.URL)
+	if parts == nil || policy.CheckEndpoint(parts[2]) == nil || !rules.MayPassRaw(parts[2]) {
+		return "", ""
+	}
+	sent = parts[2]
+	repaired = (&url.URL{Path: sent}).EscapedPath()
+	q.URL = parts[1] + repaired + parts[3]
+	return sent, repaired
 }
 
 // wire returns the question as an HTTP/1 head, and the connection that it would come over.
@@ -222,6 +240,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		v = cmp.Or(s.AdmitBody(r, q.Body, &m), m.Route.RequirePool(r))
 	}
 	e.Route = r.Route
+	if r.Irregular != nil { // The route decides how the path is read.
+		e.Path = r.NormalPath
+	}
 	e.DefinedIn, e.Uses = s.Conf.RouteOrigin(r.Route)
 	if m.Internal != nil {
 		v.Detail = fmt.Sprintf("the path matches route %s, which listener %s does not serve", m.Internal.Conf.Name, r.Listener)

@@ -191,9 +191,9 @@ func (q *CheckQuestion) fill(r *request.Request, rules *request.Rules, now mono.
 	r.MakeBlank(rules, cmp.Or(q.Metadata["method"], "GET"), now)
 	r.AssumeHeaders(q.Headers)
 	unknown = q.describe(r)
-	if e := q.Metadata["endpoint"]; e != "" && CheckEndpoint(e) == nil {
+	if e := q.Metadata["endpoint"]; e != "" && (CheckEndpoint(e) == nil || rules.MayPassRaw(e)) {
 		r.Listener = q.Listener
-		_ = r.SetTarget([]byte(e)) // CheckEndpoint has found no error.
+		_ = r.SetTarget([]byte(e)) // The condition has ruled out an error.
 	}
 	return unknown
 }

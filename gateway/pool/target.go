@@ -24,7 +24,7 @@ func (p *Pool) targetDue(r *request.Request, class shaping.Class, now mono.Time)
 	if r.LatencyTarget == 0 {
 		return mono.Never
 	}
-	due := r.Arrived().Add(r.LatencyTarget - r.Targets.ServiceTime(now))
+	due := max(r.Arrived(), r.Buffered).Add(r.LatencyTarget - r.Targets.ServiceTime(now))
 	f := p.peek(class, now)
 	wait := p.load.ExpectedWait(f)
 	if shared := p.load.Shared(); shared != nil {
@@ -58,7 +58,7 @@ func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 	if r.LatencyTarget == 0 {
 		return
 	}
-	due := r.Arrived().Add(r.LatencyTarget)
+	due := max(r.Arrived(), r.Buffered).Add(r.LatencyTarget)
 	switch {
 	case succeeded && v.HeadAt <= due && !v.Result.ClientLeft:
 		r.Targets.Count(telemetry.TargetMet)

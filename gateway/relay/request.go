@@ -18,6 +18,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/conn"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/spool"
 	"weir/gateway/pace"
 	"weir/gateway/pool"
 	"weir/gateway/recode"
@@ -42,7 +43,7 @@ type Route struct {
 // Relay moves the bytes of one exchange. It belongs to one goroutine, and can be reused after Reset. The calls come in this order:
 //
 //	ReadAhead, if the limits need the body
-//	Prepare
+//	Prepare, then Buffer if the pool or the route asks for it
 //	Attempt, and Discard before the next one
 //	ChangeResponse, then Deliver or Discard; or Finish, if the attempt is Unfinished
 type Relay struct {
@@ -79,6 +80,9 @@ type transfer struct {
 	reader   *recode.Coder // holds the body from ReadAhead, unless that is small
 	feed     *tunnel.Feed
 	web      *grpc.WebStatus // of a gRPC-Web response
+
+	file     *spool.File // holds a buffered body that is too long for memory
+	wasPaced bool        // Buffer has waited for the body's bandwidth
 
 	unfinished bool // see Unfinished
 }
@@ -122,6 +126,7 @@ func (r *Relay) Reset(now mono.Time) {
 	if r.reader != nil {
 		r.reader.Release()
 	}
+	r.closeFile()
 	r.kept = r.kept[:0]
 	if cap(r.kept)+cap(r.head.Buf) > 2*http1.LargeBuffer {
 		r.kept, r.head.Buf = nil, nil
@@ -201,8 +206,11 @@ func (r *Relay) Stored() ([]byte, bool) {
 // Gone reports whether the client has left.
 func (r *Relay) Gone() bool { return r.Client.Gone() }
 
-// Replayable reports whether the request can be sent again: its body is whole in memory, or untouched.
+// Replayable reports whether the request can be sent again: its body is whole in memory or in a file, or untouched.
 func (r *Relay) Replayable() bool {
+	if r.file != nil {
+		return true
+	}
 	if u := r.upload; u != nil {
 		return u.await(0) && u.kept
 	}
@@ -311,7 +319,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		if c.Continue() != nil {
 			return r.failed(errClientLeft)
 		}
-		if c.Chunked() { // it may never end, as a gRPC client stream
+		if c.Chunked() && r.file == nil { // it may never end, as a gRPC client stream
 			r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &u.Conn)
 		}
 		v.Uploads()
@@ -491,6 +499,10 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 			to.Abort()
 		}
 	}()
+	if r.file != nil {
+		r.sendFile(up, to)
+		return
+	}
 	c, p := r.Client, r.Visit.Pool
 	unwanted := func() bool { return c.ReadAborted() || c.Gone() }
 	var failed, err error // of writing, and of reading
@@ -528,8 +540,11 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	}
 	c.ReleaseBody()
 	up.sent, up.kept = failed == nil, keeping && c.Done()
+	r.startResponseClock(up, to)
+}
 
-	// The time for the response runs from now, unless it has begun already.
+// startResponseClock ends an upload. The time for the response runs from now, unless the response has begun already.
+func (r *Relay) startResponseClock(up *upload, to *upstream.Conn) {
 	now, due := mono.Now(), mono.Time(0)
 	if t := r.route.Conf.Timeout; t > 0 {
 		due = now.Add(t)
@@ -537,7 +552,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	if v := r.Visit; v.ByClient && (due == 0 || v.Due < due) {
 		due = v.Due
 	}
-	due = p.HeadDue(now, due)
+	due = r.Visit.Pool.HeadDue(now, due)
 	if !up.sent {
 		due = now.Add(lastWords)
 	}

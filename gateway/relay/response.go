@@ -81,7 +81,8 @@ func (r *Relay) Deliver() {
 	if up := r.upload; up != nil {
 		if up.await(0) || up.readAt.Load() != 0 && up.await(lastPiece) {
 			r.stopUpload()
-		} else {
+			r.closeFile() // No attempt follows, and the response may stream for minutes.
+		} else if r.file == nil {
 			r.Client.CloseAfter() // the rest of the body would be taken for the next request
 		}
 	}

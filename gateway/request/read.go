@@ -109,6 +109,7 @@ func (r *Request) ReadTarget() verdict.Verdict {
 }
 
 // SetTarget sets the paths and the query from a target in origin form. SetHost comes first, if at all.
+// If only a route with raw_path would accept the path, the error is in Irregular, and whoever finds the route must apply it.
 func (r *Request) SetTarget(target []byte) error {
 	if i := bytes.IndexByte(target, '?'); i >= 0 {
 		target, r.RawQuery, r.HasQuery = target[:i], http1.View(target[i+1:]), true
@@ -117,12 +118,20 @@ func (r *Request) SetTarget(target []byte) error {
 		r.rewritten = make([]byte, 0, 256)
 	}
 	p, err := route.Normalize(r.rewritten[len(r.rewritten):], target)
+	normal, resolved := http1.View(p), http1.View(p)
+	if err == nil && !bytes.Equal(p, target) {
+		resolved = http1.View(route.ResolveDots(p[len(p):], target)) // p is a copy, with room behind it
+	}
+	if r.Rules != nil && r.Rules.HasRawPaths {
+		r.Irregular = irregularPath(http1.View(target), normal, resolved, err)
+	}
 	if err != nil {
-		return err
+		if r.Irregular == nil {
+			return err
+		}
+		normal, resolved = r.Irregular.Literal, r.Irregular.Sent
 	}
-	if r.path, r.NormalPath, r.SentPath = http1.View(p), http1.View(p), http1.View(p); !bytes.Equal(p, target) {
-		r.SentPath = http1.View(route.ResolveDots(p[len(p):], target)) // p is a copy, with room behind it
-	}
+	r.path, r.NormalPath, r.SentPath = normal, normal, resolved
 	return nil
 }
 

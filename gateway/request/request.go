@@ -68,16 +68,20 @@ type Facts struct {
 	HasQuery   bool       // there is a question mark
 	Trace      Trace
 
+	// Irregular is nil unless some route has raw_path, and the path needs that. Matching then sets the paths again.
+	Irregular *IrregularPath
+
 	// Set by the pipeline.
 	Route     string // "" until it is known
 	Respelled string // the path as the route spells it, if it matches only that way
 	Caller    Caller
 	Body      *Body     // nil unless it was read
 	Resumed   mono.Time // when its wait for a paused pool ended; 0 if it has not waited
+	Buffered  mono.Time // when buffer_requests had its whole body; 0 if the body was not buffered
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
 
-	LatencyTarget time.Duration     // for the response head, from Arrived; 0: none
+	LatencyTarget time.Duration     // for the response head, from Arrived or Buffered; 0: none
 	Targets       *telemetry.Target // the route's record; nil if none of its requests can have a target
 
 	host, path string

@@ -28,6 +28,7 @@ type Rules struct {
 	Errors      *telemetry.Counter // expressions that could not be evaluated
 	Hasher      limiter.Hasher     // of dimension values
 	HidesClient bool               // a dimension that holds the client's address is Hashed
+	HasRawPaths bool               // some route has raw_path
 	Secrets     *config.Secrets
 
 	// AppendHash appends the hash that stands for a secret value in every output. Compiling the policies sets it.
@@ -130,6 +131,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 	s.routes = make(map[string]bool, len(c.Routes))
 	for i := range c.Routes {
 		s.routes[c.Routes[i].Name] = true
+		s.HasRawPaths = s.HasRawPaths || c.Routes[i].RawPath
 	}
 	s.plans = c.Plans
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {

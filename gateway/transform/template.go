@@ -133,6 +133,9 @@ func (t Template) appendAs(dst []byte, r *request.Request, form paramForm) []byt
 			for strings.HasPrefix(path, "//") { // a Location that begins so names another host
 				path = path[1:]
 			}
+			if strings.HasPrefix(path, `/\`) { // browsers read that as two slashes
+				path = "/%5C" + path[2:]
+			}
 			dst = append(dst, path...)
 			if r.RawQuery != "" {
 				dst = append(append(dst, '?'), r.RawQuery...)

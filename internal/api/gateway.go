@@ -107,7 +107,8 @@ func (e *ExplainCall) validate(c *Call) error {
 	x.Method = cmp.Or(x.Method, "GET")
 	x.Remote = cmp.Or(x.Remote, c.r.RemoteAddr)
 	var faults []config.Fault
-	if u, err := url.Parse(x.URL); err != nil || u.Host == "" && !strings.HasPrefix(u.Path, "/") {
+	escaped := strings.ReplaceAll(x.URL, "%", "%25") // Whether a stray % is valid depends on the routes.
+	if u, err := url.Parse(escaped); err != nil || u.Host == "" && !strings.HasPrefix(u.Path, "/") {
 		message := "must be a URL or a path that begins with /, not " + Quote(x.URL)
 		faults = append(faults, config.Fault{Path: "url", Message: message})
 	}

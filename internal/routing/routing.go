@@ -1,8 +1,8 @@
 // Package routing decides which routes apply to a request, beyond the first one that matches it.
 //
-// A request may be another spelling of a guarded route's path, may ask for a path that only other listeners serve, or may be
-// rewritten to a path that another route protects. The gateway applies these rules to real requests. The search for exposures
-// applies them to made-up ones, so both always agree.
+// A request may be another spelling of a guarded route's path, or may ask for a path that only other listeners serve. It may be
+// rewritten to a path that another route protects, or passed on untouched to an endpoint that reads it as one. The gateway applies
+// these rules to real requests. The search for exposures applies them to made-up ones, so both always agree.
 package routing
 
 import (
@@ -20,6 +20,7 @@ type Route struct {
 	AtAnyListener route.Rule // This is Rule without the test of Listeners. It is needed only if there are some.
 	When          string     // This is the text of the route's condition.
 	ExactSpelling bool
+	RawPath       bool // The route passes paths on untouched.
 
 	IsGuarded   bool // The route has an access control, or refuses all requests.
 	IsLimited   bool // It has a limit or a price that other routes lack.
@@ -85,6 +86,7 @@ type Router struct {
 
 	requests Requests
 	internal *internalPaths // It is nil if no route is tied to listeners.
+	indirect *indirectPaths // It is nil if no route has RawPath.
 }
 
 // Compile returns the router for routes, which it keeps. proxies reports whether a listener serves requests itself.
@@ -105,6 +107,9 @@ func Compile(routes []Route, requests Requests, proxies func(listener string) bo
 		}
 		return r.IsGuarded || r.IsLimited
 	})
+	if t.indirect, err = t.compileIndirectPaths(); err != nil {
+		return nil, err
+	}
 	t.internal, err = t.compileInternalPaths(rules, proxies)
 	return t, err
 }

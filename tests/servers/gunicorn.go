@@ -14,14 +14,13 @@ import (
 //go:embed testdata/sleeper.py
 var sleeper []byte
 
-// Gunicorn serves an application that sleeps for the seconds in a request's X-Work header.
-// Only a benchmark uses it, so scripts/deps.sh doesn't install it.
+// Gunicorn serves a WSGI application.
 type Gunicorn struct{ *process }
 
 // Fault is what is wrong with a Gunicorn. It affects health checks too.
 type Fault string
 
-// These are the faults that the application knows.
+// These are the faults that the application of StartGunicorn knows.
 const (
 	Healthy Fault = ""
 	Failing Fault = "failing" // It answers 500 at once.
@@ -31,15 +30,21 @@ const (
 
 // StartGunicorn returns a server that works on size requests at once. It has that many sync workers, or if threaded,
 // one gthread worker with that many threads. All other settings are gunicorn's defaults.
+// Its application sleeps for the seconds in a request's X-Work header.
 func StartGunicorn(t testing.TB, size int, threaded bool) *Gunicorn {
+	return StartWSGI(t, sleeper, size, threaded)
+}
+
+// StartWSGI is StartGunicorn for another application, which is the source of a Python module.
+func StartWSGI(t testing.TB, application []byte, size int, threaded bool) *Gunicorn {
 	g := &Gunicorn{newProcess(t)}
-	must(t, os.WriteFile(filepath.Join(g.dir, "sleeper.py"), sleeper, 0o600))
+	must(t, os.WriteFile(filepath.Join(g.dir, "app.py"), application, 0o600))
 	sizeFlag := "--workers"
 	if threaded {
 		sizeFlag = "--threads"
 	}
 	// setsid gives the server and its workers a process group of their own, for Kill.
-	g.args = []string{"setsid", "gunicorn", "--bind", g.Addr, sizeFlag, fmt.Sprint(size), "sleeper"}
+	g.args = []string{"setsid", "gunicorn", "--bind", g.Addr, sizeFlag, fmt.Sprint(size), "app"}
 	g.launch()
 	t.Cleanup(g.Kill)
 	g.await(g.answers)

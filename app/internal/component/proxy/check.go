@@ -17,7 +17,8 @@ const never = -2
 type limits struct{ gateway *gateway.Gateway }
 
 func (l limits) CheckFault(r api.CheckRequest) error {
-	if err := policy.CheckEndpoint(r.Metadata["endpoint"]); err != nil {
+	endpoint := r.Metadata["endpoint"]
+	if err := policy.CheckEndpoint(endpoint); err != nil && !l.gateway.Snapshot().Rules.MayPassRaw(endpoint) {
 		return fmt.Errorf("endpoint: %w", err)
 	}
 	if err := policy.CheckHeaders(r.Headers); err != nil {

@@ -22,7 +22,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkTarget(r, path)
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
-	if r.RawPath && r.Rewrite.ChangesPath() {
+	if r.RawPath && cmp.Or(r.Rewrite.StripPrefix, r.Rewrite.Prefix, r.Rewrite.Regex) != "" {
 		k.fault(path+".raw_path", "a route cannot both forward paths untouched and rewrite them: "+
 			"remove `raw_path`, or remove `strip_prefix`, `prefix` and `regex` from `rewrite`")
 	}

@@ -58,9 +58,13 @@ func TestProviderRecipes(t *testing.T) {
 	f(pool, claims{"client_id": "APP_CLIENT_ID", "token_use": "access"}, "Weir-Customer: ann")
 	f(pool, claims{"client_id": "another", "token_use": "access"}, "status 401")
 	f("shop.okta.com/oauth2/default", claims{"aud": "api://default", "uid": "00u1", "scp": []string{"read"}}, "Weir-Customer: 00u1")
+	f("shop.okta.com/oauth2/default", claims{"aud": "api://default", "uid": "00u1", "cid": "0oa1"}, "Weir-Customer: 00u1")
+	f("shop.okta.com/oauth2/default", claims{"aud": "api://default", "cid": "0oa1"}, "Weir-Customer: 0oa1")
 
 	path = "/app/orders" // Cognito's route
 	f(pool, claims{"client_id": "APP_CLIENT_ID", "token_use": "access"}, "Weir-Customer: ann")
+	f(pool, claims{"client_id": "APP_CLIENT_ID", "aud": "https://api.example.com", "token_use": "access"}, "Weir-Customer: ann")
+	f(pool, claims{"client_id": "APP_CLIENT_ID", "aud": "https://other.example.com", "token_use": "access"}, "status 401")
 	f(pool, claims{"aud": "APP_CLIENT_ID", "token_use": "id"}, "status 403")
 }
 

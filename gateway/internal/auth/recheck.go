@@ -89,7 +89,7 @@ func (a *attempt) reproveToken(token *jwt.Token) verdict.Verdict {
 	}
 	for _, from := range a.issuers {
 		if from.verifier.Verified(token) {
-			return a.admitToken(token, from)
+			return a.readmitToken(token, from)
 		}
 	}
 	iss, _ := token.Claim("iss")
@@ -100,11 +100,25 @@ func (a *attempt) reproveToken(token *jwt.Token) verdict.Verdict {
 		}
 		verified, err := from.verifier.Recheck(a.req.Token())
 		if err == nil {
-			return a.admitToken(verified, from)
+			return a.readmitToken(verified, from)
 		}
 		if errors.Is(err, jwt.ErrNoKeys) {
 			v = unavailable(err.Error())
 		}
 	}
 	return v
+}
+
+// readmitToken judges a token that is still valid for one issuer entry. It chooses among the entries as the first proof did.
+func (a *attempt) readmitToken(token *jwt.Token, valid *issuer) verdict.Verdict {
+	chosen, from, err := a.chooseEntry(token, valid, func(v *jwt.Verifier) (*jwt.Token, error) {
+		if v.Verified(token) {
+			return token, nil
+		}
+		return v.Recheck(a.req.Token())
+	})
+	if err != nil {
+		return unavailable(err.Error())
+	}
+	return a.admitToken(chosen, from)
 }

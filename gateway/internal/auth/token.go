@@ -172,8 +172,48 @@ var (
 	errOtherIssuer = errors.New("the token is from a different issuer")
 )
 
-// verify returns a valid token of one of the route's issuers.
+// verify returns a valid token, and the route's issuer entry that names its customer.
 func (r *Route) verify(text string) (*jwt.Token, *issuer, error) {
+	token, from, err := r.verifyAtAny(text)
+	if err != nil {
+		return nil, nil, err
+	}
+	return r.chooseEntry(token, from, func(v *jwt.Verifier) (*jwt.Token, error) { return v.Verify(text) })
+}
+
+// chooseEntry returns the first entry that accepts a token and whose customer claim the token has, or else valid, which has
+// verified the token. One issuer may have several entries, such as one for people and one for machines. The choice must not
+// depend on which of them remembers the token.
+func (r *Route) chooseEntry(token *jwt.Token, valid *issuer, verify func(*jwt.Verifier) (*jwt.Token, error)) (*jwt.Token, *issuer, error) {
+	if len(r.issuers) == 1 {
+		return token, valid, nil
+	}
+	iss, _ := token.Claim("iss")
+	for _, from := range r.issuers {
+		claim := r.customerClaim(from)
+		if _, hasClaim := token.Claim(claim); !hasClaim && !token.IsCompound(claim) {
+			continue
+		}
+		if from == valid {
+			break
+		}
+		namesAlike := claim == r.customerClaim(valid) && from.prefix == valid.prefix
+		if namesAlike || !from.verifier.AcceptsIssuer(iss) {
+			continue
+		}
+		// While an entry has no keys, its callers must not pass as the customers of a later entry.
+		if verified, err := verify(from.verifier); err == nil || errors.Is(err, jwt.ErrNoKeys) {
+			return verified, from, err
+		}
+	}
+	return token, valid, nil
+}
+
+// customerClaim returns the claim that names the customer in the tokens of an issuer.
+func (r *Route) customerClaim(from *issuer) string { return cmp.Or(r.conf.JWT.Customer, from.claim) }
+
+// verifyAtAny returns a valid token of one of the route's issuers.
+func (r *Route) verifyAtAny(text string) (*jwt.Token, *issuer, error) {
 	for _, from := range r.issuers {
 		if token := from.verifier.Remembered(text); token != nil {
 			return token, from, nil
@@ -223,7 +263,7 @@ func (a *attempt) checkSpareToken() verdict.Verdict {
 	}
 	token, from, err := a.verify(text)
 	if err == nil {
-		claim := cmp.Or(a.conf.JWT.Customer, from.claim)
+		claim := a.customerClaim(from)
 		value, _ := token.Claim(claim)
 		a.req.Credentials.Spare, a.req.Credentials.SpareName = token, from.customerName(token, claim, value)
 		a.req.SetToken(token)
@@ -262,7 +302,7 @@ func (i *issuer) customerName(token *jwt.Token, claim, value string) string {
 func (a *attempt) admitToken(token *jwt.Token, from *issuer) verdict.Verdict {
 	a.req.SetToken(token)
 	a.req.Credentials.Scopes = token.AppendScopes(a.req.Credentials.Scopes)
-	claim := cmp.Or(a.conf.JWT.Customer, from.claim)
+	claim := a.customerClaim(from)
 	name, ok := token.Claim(claim)
 	if !ok && token.IsCompound(claim) {
 		return forbidden("the claim " + claim + " identifies the customer, so it must have one value: " +

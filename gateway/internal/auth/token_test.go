@@ -182,3 +182,37 @@ func TestTenantsHaveTheirOwnCustomers(t *testing.T) {
 		t.Error("the stream of the removed tenant must end, and no other")
 	}
 }
+
+func TestTwoEntriesForOneIssuer(t *testing.T) {
+	const entries = `auth: {issuers: [
+  {name: people, issuer: own, audience: api, secret: ` + ownSecret + `, customer: uid},
+  {name: machines, issuer: own, audience: api, secret: ` + ownSecret + `, customer: cid, prefix: app-}]}`
+	person := bearer(ownSecret, claims{"uid": "acme", "cid": "web"})
+	machine := bearer(ownSecret, claims{"cid": "robot"})
+
+	// Only the second entry remembers the person's token, as after a request to another route.
+	f := fixtureWith(t, "require: [jwt], jwt: {issuers: [machines]}", entries)
+	f.expect(f.get(person), "pass app-web/")
+	must(t, f.reload("require: [key, jwt]", entries))
+	f.customers.PutCustomer(&customer.Customer{Name: "paused", Suspended: true})
+	for range 2 {
+		f.expect(f.get(person), "pass acme/pro")
+		f.expect(f.get(machine), "pass app-robot/")
+		f.expect(f.get(bearer(ownSecret, nil)), "403 the token is missing the claim uid")
+		f.expect(f.get(bearer(ownSecret, claims{"uid": "paused", "cid": "web"})), "403 the customer is suspended")
+		f.expect(f.get(bearer(ownSecret, claims{"uid": []string{"a", "b"}, "cid": "web"})), "403 the claim uid")
+		f.expect(f.get(bearer(partnerSecret, claims{"cid": "robot"})), "401")
+	}
+
+	stream := f.get(machine)
+	f.expect(stream, "pass app-robot/")
+	must(t, f.reload("require: [key, jwt]", strings.ReplaceAll(entries, "audience: api, ", ""))) // which replaces both verifiers
+	if !f.holds(stream) {
+		t.Error("the machine's stream has ended")
+	}
+	f.customers.PutCustomer(&customer.Customer{Name: "app-robot", Suspended: true})
+	f.expect(f.get("X-Api-Key: used", machine), "403")
+	if f.holds(stream) {
+		t.Error("the suspended machine's stream goes on")
+	}
+}

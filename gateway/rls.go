@@ -80,13 +80,17 @@ func (c *rlsCall) reset() {
 // serveRLS answers a gRPC call. Envoy lets a request pass unlimited if its call fails, so the operator is told of that.
 func (g *Gateway) serveRLS(x *exchange) verdict.Verdict {
 	r := &x.request
+	isForService := strings.Contains(r.NormalPath, "RateLimitService/")
 	if !r.HTTP2 || !r.IsGRPC() || r.Method() != http.MethodPost {
+		if isForService && !r.HTTP2 && r.Method() == http.MethodPost {
+			g.unlimited.Note("", "the call used HTTP/1.1, but gRPC requires HTTP/2: set http2_protocol_options on Envoy's cluster for weir", r.Start)
+		}
 		return verdict.Verdict{Reason: verdict.NoRoute, Detail: "this listener serves only Envoy's rate limit service over gRPC"}
 	}
 	v := g.serveCall(x)
 	failure := cmp.Or(v.Detail, x.relay.Failure)
 	switch {
-	case !strings.Contains(r.NormalPath, "RateLimitService/"): // no Envoy has asked
+	case !isForService: // no Envoy has asked
 	case v.Refuses():
 		g.unlimited.Note("", cmp.Or(failure, v.Reason.Title()), r.Start)
 	case x.relay.Code != grpc.OK:

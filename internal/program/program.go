@@ -8,16 +8,20 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
 	"weir/internal/system"
 )
 
+// proxyEnv names the variables that a program needs to reach the network through a proxy. Programs differ in the case they read.
+var proxyEnv = []string{"HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "http_proxy", "https_proxy", "all_proxy", "no_proxy"}
+
 // Call is one run of a program, without a shell.
 type Call struct {
 	Argv    []string
-	Env     []string // is added to system.BasicEnv; the rest of the gateway's environment may hold secrets
+	Env     []string // is added to system.BasicEnv and proxyEnv; the rest of the gateway's environment may hold secrets
 	Stdin   []byte
 	Timeout time.Duration // after which the program and its children are killed
 }
@@ -28,7 +32,7 @@ func (c Call) Run(ctx context.Context) (stderr string, err error) {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, c.Argv[0], c.Argv[1:]...)
 	cmd.Env = append([]string{}, c.Env...) // nil would inherit everything
-	for _, name := range system.BasicEnv {
+	for _, name := range slices.Concat(system.BasicEnv, proxyEnv) {
 		if value, ok := os.LookupEnv(name); ok {
 			cmd.Env = append(cmd.Env, name+"="+value)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 // BasicEnv names the environment variables that any program may expect. They hold no secrets.
-var BasicEnv = []string{"PATH", "HOME", "LANG", "TZ"}
+var BasicEnv = []string{"PATH", "HOME", "LANG", "TZ", "TMPDIR"}
 
 // RunInGroup is cmd.Run, but the end of cmd's context kills the program's children too.
 func RunInGroup(cmd *exec.Cmd) error {

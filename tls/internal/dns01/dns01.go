@@ -41,17 +41,24 @@ const (
 
 // Publisher changes records. It is safe for concurrent use.
 type Publisher struct {
-	o        Options
-	log      *slog.Logger
-	lookupNS func(ctx context.Context, name string) ([]*net.NS, error)
-	turn     chan struct{} // allows one change at a time, because a command may rewrite a whole zone
+	o         Options
+	log       *slog.Logger
+	lookupNS  func(ctx context.Context, name string) ([]*net.NS, error)
+	addressOf func(host string) string // of a name server
+	turn      chan struct{}            // allows one change at a time, because a command may rewrite a whole zone
 }
 
 // New returns a publisher. It does not use the network.
 func New(o Options, log *slog.Logger) *Publisher {
 	o.Timeout = cmp.Or(o.Timeout, 2*time.Minute)
 	o.KeyAlgorithm = cmp.Or(o.KeyAlgorithm, "hmac-sha256")
-	return &Publisher{o: o, log: log, lookupNS: net.DefaultResolver.LookupNS, turn: make(chan struct{}, 1)}
+	return &Publisher{
+		o:         o,
+		log:       log,
+		lookupNS:  net.DefaultResolver.LookupNS,
+		addressOf: func(host string) string { return net.JoinHostPort(host, "53") },
+		turn:      make(chan struct{}, 1),
+	}
 }
 
 // Publish adds the records, and waits until the name servers have them. If they don't in time, it only logs a warning, because

@@ -65,11 +65,29 @@ func TestCommand(t *testing.T) {
 }
 
 func TestServersOfTheClosestZone(t *testing.T) {
+	own := servers.StartKnot(t, "api CNAME cdn.test.", "_acme-challenge.api CNAME proofs")
+	cdn := servers.StartKnot(t)
+	addresses := map[string]string{"own.": own.Addr, "cdn.": cdn.Addr, "down.": "127.0.0.1:1"}
 	p := New(Options{}, quiet)
+	p.addressOf = func(host string) string { return addresses[host] }
 	p.lookupNS = func(_ context.Context, name string) ([]*net.NS, error) {
-		return map[string][]*net.NS{"weir.test.": {{Host: "a.test."}, {Host: "b.test."}}, "test.": {{Host: "top.test."}}}[name], nil
+		return map[string][]*net.NS{
+			"api.weir.test.":  {{Host: "down."}, {Host: "cdn."}}, // as a resolver answers for a CNAME
+			"api.other.test.": {{Host: "cdn."}},                  // which refuses the query
+			"weir.test.":      {{Host: "down."}, {Host: "own."}},
+			"test.":           {{Host: "down."}},
+		}[name], nil
 	}
-	if got := p.serversOf(t.Context(), "_acme-challenge.api.weir.test."); !slices.Equal(got, []string{"a.test.:53", "b.test.:53"}) {
-		t.Errorf("the servers are %q", got)
+	for name, want := range map[string][]string{
+		"_acme-challenge.www.weir.test.":  {addresses["down."], own.Addr},
+		"_acme-challenge.api.weir.test.":  {addresses["down."], own.Addr},
+		"_acme-challenge.api.other.test.": {addresses["down."]},
+	} {
+		if got := p.serversOf(t.Context(), name); !slices.Equal(got, want) {
+			t.Errorf("the servers of %s are %q, want %q", name, got, want)
+		}
+	}
+	if got := p.RecordName(t.Context(), "api.weir.test"); got != "proofs.weir.test." {
+		t.Errorf("the record of a host that is a CNAME is %s", got)
 	}
 }

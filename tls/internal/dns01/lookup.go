@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -61,20 +60,34 @@ var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // serversOf returns the servers to ask about a name. By default they are those of its zone, because a resolver would cache
 // that the record is missing.
-func (p *Publisher) serversOf(ctx context.Context, name string) (servers []string) {
+func (p *Publisher) serversOf(ctx context.Context, name string) []string {
 	if len(p.o.CheckServers) > 0 {
 		return p.o.CheckServers
 	}
 	for _, start := range dns.Split(name) {
-		found, _ := p.lookupNS(ctx, name[start:]) // only a zone's apex has any
+		found, _ := p.lookupNS(ctx, name[start:])
+		var servers []string
 		for _, ns := range found {
-			servers = append(servers, net.JoinHostPort(ns.Host, "53"))
+			servers = append(servers, p.addressOf(ns.Host))
 		}
-		if len(servers) > 0 {
-			break
+		// Only a zone's apex has name servers. But a resolver follows a CNAME, and then returns those of its target.
+		if len(servers) > 0 && !disown(ctx, servers, name[start:]) {
+			return servers
 		}
 	}
-	return servers
+	return nil
+}
+
+// disown reports whether some of the servers respond, and none of them has a zone of this name.
+func disown(ctx context.Context, servers []string, zone string) (responded bool) {
+	for _, server := range servers {
+		records, err := query(ctx, "udp", server, zone, dns.TypeSOA)
+		if len(records) > 0 {
+			return false
+		}
+		responded = responded || err == nil || errors.Is(err, errDeclined)
+	}
+	return responded
 }
 
 // await waits until every server has every record.

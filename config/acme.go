@@ -23,8 +23,26 @@ type ACME struct {
 	Key        string `yaml:"key" sparse:"hash" doc:"private key (PEM file) for the certificate in 'cert'"`
 	ServerName string `yaml:"server_name" sparse:"hash" doc:"server name to verify in the certificate; default: the host"`
 
+	EAB *ACMEEAB `yaml:"eab" sparse:"view" doc:"external account binding: the credentials that CAs such as ZeroSSL and Google Trust Services require to create an account"`
+
 	DNS        *ACMEDNS `yaml:"dns" sparse:"view" doc:"validates domains with the DNS-01 challenge, which does not require an open port"`
 	Generation int      `yaml:"generation" default:"0" min:"0" max:"1000000" sparse:"view" doc:"increase this number to replace all certificates and their keys immediately, for example after a revocation"`
+}
+
+// ACMEEAB binds the ACME account to an existing account at the CA (RFC 8555, section 7.3.4).
+type ACMEEAB struct {
+	KeyID   string `yaml:"key_id" required:"true" doc:"the key ID that the CA issued"`
+	HMACKey Secret `yaml:"hmac_key" required:"true" doc:"the HMAC key that the CA issued, in base64url or base64: ${VAR} or file:/path"`
+}
+
+// Key returns the decoded HMAC key, or nil if it is invalid. CAs differ in their alphabet and padding.
+func (e *ACMEEAB) Key() []byte {
+	text := strings.NewReplacer("+", "-", "/", "_").Replace(strings.TrimRight(string(e.HMACKey), "="))
+	key, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil {
+		return nil
+	}
+	return key
 }
 
 // ACMEDNS publishes the TXT records of DNS-01, through a name server or a command.
@@ -67,6 +85,9 @@ func (k *checker) checkACME() {
 	k.checkRoots("tls.acme.ca", a.CA)
 	k.checkPair("tls.acme.cert", a.Cert, "tls.acme.key", a.Key)
 	k.checkServerName("tls.acme.server_name", a.ServerName)
+	if a.EAB != nil && len(a.EAB.Key()) == 0 {
+		k.fault("tls.acme.eab.hmac_key", "is not valid base64url or base64: use the HMAC key exactly as the CA issued it")
+	}
 	if a.DNS != nil {
 		k.checkACMEDNS(a.DNS)
 	}

@@ -23,3 +23,11 @@ tls: {acme: {enabled: true, domains: [a.example], directory: "https://127.0.0.1:
 		}
 	}
 }
+
+func TestEABKeyInEachEncoding(t *testing.T) {
+	for text, want := range map[Secret]string{"-_8": "\xfb\xff", "-_8=": "\xfb\xff", "+/8=": "\xfb\xff", "not base64": ""} {
+		if got := (&ACMEEAB{HMACKey: text}).Key(); string(got) != want {
+			t.Errorf("%s is %q, want %q", string(text), got, want)
+		}
+	}
+}

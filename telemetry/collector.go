@@ -78,6 +78,9 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Certificates, func(all []CertExpiry) {
 		for _, c := range all {
 			s.gauge(certificateExpiry, float64(c.NotAfter.Unix()), c.Name)
+			if c.Lifetime > 0 {
+				s.gauge(certificateLifetime, c.Lifetime.Seconds(), c.Name)
+			}
 		}
 	})
 	collectOptional(s, src.Tokens, s.tokens)

@@ -142,6 +142,9 @@ weir_connections_refused_total{listener="web",reason="connections"} 2
 # HELP weir_tls_certificate_expiry_seconds Unix time at which a certificate expires.
 # TYPE weir_tls_certificate_expiry_seconds gauge
 weir_tls_certificate_expiry_seconds{certificate="a�b"} 1.7e+09
+# HELP weir_tls_certificate_lifetime_seconds Length of a certificate's validity period.
+# TYPE weir_tls_certificate_lifetime_seconds gauge
+weir_tls_certificate_lifetime_seconds{certificate="a�b"} 3600
 # HELP weir_config_info Always 1. The label is the hash of the active configuration.
 # TYPE weir_config_info gauge
 weir_config_info{hash="abc"} 1

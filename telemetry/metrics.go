@@ -184,6 +184,7 @@ var (
 	http3Requests       = desc("http3_requests_total", "Requests received over HTTP/3.", "listener")
 	http3Retries        = desc("http3_retries_total", "QUIC clients that were asked to validate their address because of a flood or a connection limit.", "listener")
 	certificateExpiry   = desc("tls_certificate_expiry_seconds", "Unix time at which a certificate expires.", "certificate")
+	certificateLifetime = desc("tls_certificate_lifetime_seconds", "Length of a certificate's validity period.", "certificate")
 	configInfo          = desc("config_info", "Always 1. The label is the hash of the active configuration.", "hash")
 	reloadSuccess       = desc("config_reload_success", "Set to 1 if the last reload succeeded, otherwise 0.")
 	reloadTime          = desc("config_reload_timestamp_seconds", "Unix time of the last reload attempt.")

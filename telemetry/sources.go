@@ -102,6 +102,7 @@ type HTTP3Stats struct {
 type CertExpiry struct {
 	Name     string
 	NotAfter time.Time
+	Lifetime time.Duration // of its whole validity; 0 if it is unknown
 }
 
 // ConfigInfo describes the active configuration and the last reload attempt, or else the start of the process.

@@ -52,7 +52,9 @@ func someSources() Sources {
 		Connections: func() []ListenerStats {
 			return []ListenerStats{{Name: "web", Open: 3, Accepted: 9, Refused: map[string]uint64{"connections": 2}, HTTP3: &HTTP3Stats{Open: 1}}}
 		},
-		Certificates: func() []CertExpiry { return []CertExpiry{{Name: "a\xffb", NotAfter: time.Unix(1_700_000_000, 0)}} },
+		Certificates: func() []CertExpiry {
+			return []CertExpiry{{Name: "a\xffb", NotAfter: time.Unix(1_700_000_000, 0), Lifetime: time.Hour}}
+		},
 		Config: func() ConfigInfo {
 			return ConfigInfo{Hash: "abc", ReloadOK: true, ReloadedAt: time.Unix(1_600_000_000, 0)}
 		},

@@ -140,6 +140,53 @@ func TestACMEWildcard(t *testing.T) {
 	production.served("shop.weir.test", cert, w)
 }
 
+func TestACMEStartsWithTheChallengeThatWorked(t *testing.T) {
+	t.Parallel()
+	ca := startPebble(t, servers.StartKnot(t), 6*24*time.Hour)
+	config := func(generation int) string {
+		return acmeGateway + fmt.Sprintf("tls: {acme: {%s, generation: %d, domains: [api.weir.test]}}", ca.settings, generation)
+	}
+	w := startWeir(t, config(0), map[string]string{"node": "one", "web": ca.plain}) // Pebble can't reach the TLS listener.
+	first := ca.served("api.weir.test", nil, w)
+	if got := w.metric("weir_tls_certificate_lifetime_seconds"); got != first.NotAfter.Sub(first.NotBefore).Seconds() {
+		t.Errorf("the metric has a lifetime of %v s", got)
+	}
+
+	w.kill()
+	w.writeConfig(config(1))
+	ca.served("api.weir.test", first, w.again())
+	if orders := strings.Count(ca.log.String(), "POST /order-plz"); orders != 3 {
+		t.Errorf("Pebble got %d orders, want two before the restart and one after it", orders)
+	}
+}
+
+func TestACMEExternalAccountBinding(t *testing.T) {
+	t.Parallel()
+	const key = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"
+	ca := startPebble(t, servers.StartKnot(t), time.Hour, `"externalAccountBindingRequired": true`, `"externalAccountMACKeys": {"shop": "`+key+`"}`)
+	config := func(more string) string {
+		return acmeGateway + "tls: {acme: {" + ca.settings + ", domains: [api.weir.test]" + more + "}}"
+	}
+	w := startWeir(t, config(""), map[string]string{"node": "one", "secure": ca.secure})
+	advised := func(times int) func() bool {
+		return func() bool { return strings.Count(w.log.String(), "set tls.acme.eab") >= times }
+	}
+	eventually(t, acmeTimeout, "the missing binding is reported", advised(1))
+
+	secret := filepath.Join(t.TempDir(), "eab")
+	noError(t, os.WriteFile(secret, []byte(strings.ToUpper(key)+"\n"), 0o600))
+	reloadACME(w, config(`, eab: {key_id: shop, hmac_key: "file:`+secret+`"}`))
+	eventually(t, acmeTimeout, "the wrong key is reported", advised(2))
+	noError(t, os.WriteFile(secret, []byte(key+"\n"), 0o600))
+	first := ca.served("api.weir.test", nil, w)
+	if _, shown := w.admin("GET", "/api/v1/config", ""); strings.Contains(shown+w.log.String(), key) {
+		t.Error("the HMAC key is shown")
+	}
+
+	reloadACME(w, config(", generation: 1")) // The account exists, so it needs no binding.
+	ca.served("api.weir.test", first, w)
+}
+
 func TestACMEChallengeOfAnEndpointIsNotRedirected(t *testing.T) {
 	t.Parallel()
 	cert, key := newAuthority(t).issue("keyed", "keyed.test")

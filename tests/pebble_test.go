@@ -40,7 +40,8 @@ var buildPebble = sync.OnceValues(func() (string, error) {
 	return bin, nil
 })
 
-func startPebble(t *testing.T, names *servers.Knot, lifetime time.Duration) *pebble {
+// startPebble runs an authority. members are added to its JSON configuration.
+func startPebble(t *testing.T, names *servers.Knot, lifetime time.Duration, members ...string) *pebble {
 	t.Helper()
 	bin, err := buildPebble()
 	noError(t, err)
@@ -51,10 +52,11 @@ func startPebble(t *testing.T, names *servers.Knot, lifetime time.Duration) *peb
 	p.settings = fmt.Sprintf(`enabled: true, directory: "https://%s/dir", ca: %q, server_name: localhost`, listen, ca.file)
 	port := func(address string) uint16 { return netip.MustParseAddrPort(address).Port() }
 	file := filepath.Join(t.TempDir(), "pebble.json")
+	more := strings.Join(append([]string{""}, members...), ", ")
 	noError(t, os.WriteFile(file, fmt.Appendf(nil, `{"pebble": {"listenAddress": %q, "managementListenAddress": %q,
 		"certificate": %q, "privateKey": %q, "httpPort": %d, "tlsPort": %d, "keyAlgorithm": "ecdsa",
-		"retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": %.0f}}}}`,
-		listen, management, cert, key, port(p.plain), port(p.secure), lifetime.Seconds()), 0o600))
+		"retryAfter": {"authz": 1, "order": 1}, "profiles": {"default": {"validityPeriod": %.0f}}%s}}`,
+		listen, management, cert, key, port(p.plain), port(p.secure), lifetime.Seconds(), more), 0o600))
 	cmd := exec.Command(bin, "-config", file, "-dnsserver", names.Addr)
 	cmd.Env = []string{"PEBBLE_VA_NOSLEEP=1", "PEBBLE_WFE_NONCEREJECT=0", "PEBBLE_AUTHZREUSE=0"}
 	cmd.Stdout, cmd.Stderr = &p.log, &p.log

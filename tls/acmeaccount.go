@@ -67,12 +67,34 @@ func (a *acmeClient) signIn(ctx context.Context, client *acme.Client, store Shar
 	if client.Key, err = a.accountKey(ctx, store); err != nil {
 		return err
 	}
+	directory, err := client.Discover(ctx)
+	if err != nil {
+		return err
+	}
+	// Some authorities accept a binding only once, so an existing account is looked up without it.
+	needsBinding := a.o.EABKeyID != "" || directory.ExternalAccountRequired
+	if needsBinding {
+		known, err := client.GetReg(ctx, "")
+		if err == nil {
+			client.KID = acme.KeyID(known.URI)
+			return nil
+		}
+		if explainOrder(err).outage {
+			return err
+		}
+	}
 	account := new(acme.Account)
+	if a.o.EABKeyID != "" {
+		account.ExternalAccountBinding = &acme.ExternalAccountBinding{KID: a.o.EABKeyID, Key: a.o.EABKey}
+	}
 	if a.o.Email != "" {
 		account.Contact = []string{"mailto:" + a.o.Email}
 	}
 	if _, err = client.Register(ctx, account, acme.AcceptTOS); errors.Is(err, acme.ErrAccountAlreadyExists) {
 		return nil
+	}
+	if err != nil && needsBinding {
+		return bindingError{err}
 	}
 	return err
 }

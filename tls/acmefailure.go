@@ -45,6 +45,21 @@ type challengeError struct {
 
 func (e challengeError) Error() string { return e.kind + ": " + e.cause.Error() }
 
+// bindingError is the failure to create an account that needs an external account binding.
+type bindingError struct{ error }
+
+func (e bindingError) Unwrap() error { return e.error }
+
+// interruptedError ended an order after failed validations, which are what the operator has to fix.
+type interruptedError struct {
+	validations error
+	cause       error
+}
+
+func (e interruptedError) Unwrap() error { return e.cause }
+
+func (e interruptedError) Error() string { return e.validations.Error() + "; then " + e.cause.Error() }
+
 // orderFailure explains why an order failed.
 type orderFailure struct {
 	advice     string
@@ -54,6 +69,11 @@ type orderFailure struct {
 }
 
 func explainOrder(err error) orderFailure {
+	if interrupted, ok := errors.AsType[interruptedError](err); ok {
+		failure := explainOrder(interrupted.cause)
+		failure.advice += "; before that, validation failed: " + explainOrder(interrupted.validations).advice
+		return failure
+	}
 	refusal, refused := errors.AsType[*acme.Error](err)
 	call, unanswered := errors.AsType[*url.Error](err)
 	challenge, unproven := errors.AsType[challengeError](err)
@@ -72,6 +92,8 @@ func explainOrder(err error) orderFailure {
 	case refused && refusal.StatusCode >= http.StatusInternalServerError:
 		advice := fmt.Sprintf("the CA returned status %d", refusal.StatusCode)
 		return orderFailure{advice: advice, outage: true, responded: true}
+	case refused && errors.As(err, new(bindingError)):
+		return orderFailure{advice: "the CA did not create an account: set tls.acme.eab to a valid, unused key from the CA, and check tls.acme.email"}
 	case refused:
 		return orderFailure{advice: "the CA rejected the request: check tls.acme.directory, tls.acme.email and tls.acme.domains"}
 	case unanswered:

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -40,37 +41,61 @@ type order struct {
 	names  subject
 }
 
-// obtain tries the challenge types in turn. Each needs a new order at the authority, because a failed challenge is final.
+// obtain returns a new certificate.
 func (o *order) obtain(ctx context.Context) (*issued, error) {
 	o.withdraw(ctx, o.lease.previous.proofs)
 	if err := o.signIn(ctx, o.client, o.lease.store); err != nil {
 		return nil, err
 	}
-	var kinds []string
+	placed, err := o.authorize(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return o.finalize(ctx, placed)
+}
+
+// challengeTypes returns the types that can validate the names.
+func (o *order) challengeTypes() (kinds []string) {
 	if o.dns != nil {
 		kinds = append(kinds, challengeDNS)
 	}
 	if !o.names.hasWildcard() {
 		kinds = append(kinds, challengeALPN, challengeHTTP)
 	}
-	var failures error
-	for _, kind := range kinds {
+	return kinds
+}
+
+// authorize tries the challenge types in turn, and returns the validated order. It starts with the type that last worked, or
+// with the one after the last failure. Each needs a new order at the authority, because a failed challenge is final.
+func (o *order) authorize(ctx context.Context) (*acme.Order, error) {
+	kinds := o.challengeTypes()
+	history := loadHistory(o.lease.store, &o.dir, o.names)
+	maps.DeleteFunc(history.Failures, func(kind, _ string) bool { return !slices.Contains(kinds, kind) })
+	for failed, kind := range history.ordered(kinds) {
 		placed, err := o.client.AuthorizeOrder(ctx, acme.DomainIDs(o.names...))
-		if err != nil {
-			return nil, err
+		if err == nil {
+			err = o.prove(ctx, placed, kind)
 		}
-		switch err := o.prove(ctx, placed, kind); {
+		failure, isUnproven := errors.AsType[challengeError](err)
+		refusal, isRefused := errors.AsType[*acme.Error](err)
+		isLimited := isRefused && isRateLimit(refusal)
+		switch {
 		case err == nil:
-			return o.finalize(ctx, placed)
-		case !errors.As(err, new(challengeError)):
+			history = challengeHistory{First: kind}
+			history.save(ctx, o.lease.store, &o.dir, o.names)
+			return placed, nil
+		case ctx.Err() != nil: // A shutdown says nothing about the challenge.
 			return nil, err
-		case failures == nil:
-			failures = err
+		case isUnproven:
+			history.fail(failure, kinds)
+			history.save(ctx, o.lease.store, &o.dir, o.names)
+		case failed > 0, isLimited && history.err() != nil: // Earlier failures have probably caused the limit.
+			return nil, interruptedError{validations: history.err(), cause: err}
 		default:
-			failures = fmt.Errorf("%w; %w", failures, err)
+			return nil, err
 		}
 	}
-	return nil, failures
+	return nil, history.err()
 }
 
 // prove has all pending authorizations validated. It publishes their proofs together, because a name and its wildcard share one

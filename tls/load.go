@@ -87,7 +87,13 @@ func (p *pair) info() CertInfo {
 			names = append(names, ip.String())
 		}
 	}
-	return CertInfo{Names: names, NotAfter: p.cert.Leaf.NotAfter, Source: "file", File: p.files.Cert}
+	return CertInfo{
+		Names:    names,
+		NotAfter: p.cert.Leaf.NotAfter,
+		Source:   "file",
+		File:     p.files.Cert,
+		Lifetime: p.cert.Leaf.NotAfter.Sub(p.cert.Leaf.NotBefore),
+	}
 }
 
 // byPreference orders certificates for one name: elliptic curves before RSA, then the one that lasts longest.

@@ -43,6 +43,9 @@ type ACMEOptions struct {
 	Cert, Key  string // PEM files of the client certificate for the directory; both or none
 	ServerName string // verified in the directory's certificate; empty is its host
 
+	EABKeyID string // of the external account binding; empty means none
+	EABKey   []byte // the binding's HMAC key
+
 	DNS        *DNSOptions // enables DNS-01
 	Shared     SharedStore // nil makes this gateway order alone
 	Generation int         // certificates that were ordered under another number are replaced
@@ -78,7 +81,7 @@ type CertInfo struct {
 	Source   string // "file" or "acme"
 	File     string // the certificate file; empty for acme
 
-	Lifetime time.Duration // only for acme
+	Lifetime time.Duration // from the start of its validity to NotAfter
 }
 
 // normalize refuses nonsense and returns o with defaults filled in and domains in their ASCII form.
@@ -146,5 +149,6 @@ func (o ACMEOptions) equal(p ACMEOptions) bool {
 	return o.Enabled == p.Enabled && o.Email == p.Email && slices.Equal(o.Domains, p.Domains) &&
 		o.Directory == p.Directory && o.CAFile == p.CAFile && o.CacheDir == p.CacheDir &&
 		o.Cert == p.Cert && o.Key == p.Key && o.ServerName == p.ServerName &&
+		o.EABKeyID == p.EABKeyID && slices.Equal(o.EABKey, p.EABKey) &&
 		o.Shared == p.Shared && o.Generation == p.Generation && reflect.DeepEqual(o.DNS, p.DNS)
 }

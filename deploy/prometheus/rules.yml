@@ -199,7 +199,12 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "Gateway {{ $labels.instance }} has too many billing accounts to track individually. Raise usage.payers."}
       - alert: WeirCertificateExpiring
-        expr: (min by (certificate) (weir_tls_certificate_expiry_seconds) - time()) / 86400 < 7
+        # A short-lived certificate is renewed with a third of its lifetime left, so the alert waits for the last quarter.
+        expr: >
+          min by (certificate) (
+            (weir_tls_certificate_expiry_seconds - time()) / 86400 < 7
+            unless weir_tls_certificate_expiry_seconds - time() > weir_tls_certificate_lifetime_seconds / 4
+          )
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Certificate {{ $labels.certificate }} expires in less than a week."}

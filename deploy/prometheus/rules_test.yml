@@ -229,6 +229,26 @@ tests:
           - exp_labels: {severity: warning, certificate: c}
             exp_annotations: {summary: "Certificate c expires in less than a week."}
 
+  # Of three six-day certificates, one is new, one is due for renewal, and one is overdue. The fourth lasts 90 days.
+  - interval: 1m
+    input_series:
+      - {series: 'weir_tls_certificate_expiry_seconds{certificate="new"}', values: 518400x40}
+      - {series: 'weir_tls_certificate_lifetime_seconds{certificate="new"}', values: 518400x40}
+      - {series: 'weir_tls_certificate_expiry_seconds{certificate="due"}', values: 172800x40}
+      - {series: 'weir_tls_certificate_lifetime_seconds{certificate="due"}', values: 518400x40}
+      - {series: 'weir_tls_certificate_expiry_seconds{certificate="overdue"}', values: 129600x40}
+      - {series: 'weir_tls_certificate_lifetime_seconds{certificate="overdue"}', values: 518400x40}
+      - {series: 'weir_tls_certificate_expiry_seconds{certificate="long"}', values: 518400x40}
+      - {series: 'weir_tls_certificate_lifetime_seconds{certificate="long"}', values: 7776000x40}
+    alert_rule_test:
+      - alertname: WeirCertificateExpiring
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, certificate: overdue}
+            exp_annotations: {summary: "Certificate overdue expires in less than a week."}
+          - exp_labels: {severity: warning, certificate: long}
+            exp_annotations: {summary: "Certificate long expires in less than a week."}
+
   - interval: 1m
     input_series:
       - {series: 'weir_http_requests_total{route="r",code="2xx"}', values: 0+60x40}

@@ -26,7 +26,7 @@ type Certificates struct {
 	process component.Process
 	store   atomic.Pointer[tls.Store] // nil until a listener speaks TLS
 	shared  *acmestore.Store
-	dnsKey  config.Secret                 // the active TSIG key; only Prepare uses it
+	secrets acmeSecrets                   // the active ones; only Prepare uses them
 	conf    atomic.Pointer[config.Config] // It is the last one that was prepared.
 
 	control  *control.Store
@@ -95,23 +95,33 @@ func (c *Certificates) Prepare(conf *config.Config) (change component.Change, er
 	if o.ACME.Enabled && keys != nil && conf.Control.Backend() != "file" {
 		o.ACME.Shared = c.shared
 	}
-	var dnsKey config.Secret
-	if dns := conf.TLS.ACME.DNS; dns != nil {
-		dnsKey = dns.KeySecret
-	}
+	secrets := acmeSecretsOf(&conf.TLS.ACME)
 	previous := c.shared.SwapKeys(keys)
-	if !conf.IsRenewal() || dnsKey != c.dnsKey { // certificates follow their files by themselves
+	if !conf.IsRenewal() || secrets != c.secrets { // certificates follow their files by themselves
 		if change, err = c.load(o); err != nil {
 			c.shared.SwapKeys(previous)
 			return change, err
 		}
 	}
-	c.dnsKey = dnsKey
+	c.secrets = secrets
 	c.conf.Store(conf)
 	if o.ACME.Shared != nil {
 		c.shared.Reseal()
 	}
 	return change, nil
+}
+
+// acmeSecrets are the ACME settings that can change without a reload, because they follow their files.
+type acmeSecrets struct{ tsigKey, eabKey config.Secret }
+
+func acmeSecretsOf(acme *config.ACME) (s acmeSecrets) {
+	if acme.DNS != nil {
+		s.tsigKey = acme.DNS.KeySecret
+	}
+	if acme.EAB != nil {
+		s.eabKey = acme.EAB.HMACKey
+	}
+	return s
 }
 
 func (c *Certificates) load(o tls.Options) (change component.Change, err error) {
@@ -168,7 +178,7 @@ func (c *Certificates) Expiries() (all []telemetry.CertExpiry) {
 		if name == "" && len(cert.Names) > 0 {
 			name = cert.Names[0]
 		}
-		all = append(all, telemetry.CertExpiry{Name: name, NotAfter: cert.NotAfter})
+		all = append(all, telemetry.CertExpiry{Name: name, NotAfter: cert.NotAfter, Lifetime: cert.Lifetime})
 	}
 	return all
 }
@@ -210,6 +220,10 @@ func tlsOptions(conf *config.Config, log *slog.Logger) tls.Options {
 			Key:        acme.Key,
 			ServerName: acme.ServerName,
 			Generation: acme.Generation,
+		}
+		if eab := acme.EAB; eab != nil {
+			o.ACME.EABKeyID = eab.KeyID
+			o.ACME.EABKey = eab.Key()
 		}
 		if dns := acme.DNS; dns != nil {
 			o.ACME.DNS = &tls.DNSOptions{

@@ -71,7 +71,7 @@ listeners:                      # addresses that accept requests
   #  address: ":8443"
   #  tls: true
 
-#trusted_proxies: [10.0.0.0/8]  # CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted; default: none
+#trusted_proxies: [10.0.0.0/8]  # CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, or file:PATH to read them from a file; default: none
 
 tls:                            # for listeners with tls: true
   min_version: "1.2"            # 1.2 or 1.3; 1.3 refuses old clients
@@ -90,6 +90,9 @@ tls:                            # for listeners with tls: true
     server_name: ""             # server name to verify in the certificate; default: the host
     storage: dir                # where certificates are stored. dir uses node.data_dir/acme, plus the control store if gateways share one
     generation: 0               # increase this number to replace all certificates and their keys immediately, for example after a revocation
+    #eab:                       # external account binding, which CAs such as ZeroSSL and Google Trust Services require
+    #  key_id: example-id       # the key ID that the CA issued
+    #  hmac_key: ZXhhbXBsZS1vbmx5 # base64url or base64; preferably loaded from a variable or file
     #dns:                       # validates domains with DNS-01; without it, the gateway must be reachable on port 80 or 443
     #  nameserver: ns1.example.com:53 # the zone's primary server, which must accept dynamic updates (RFC 2136)
     #  key_name: weir           # name of the TSIG key that signs the updates

@@ -8,6 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/net/http/httpguts"
 
+	"weir/config/internal/addrlist"
 	"weir/config/internal/yamltree"
 )
 
@@ -22,6 +23,8 @@ type checker struct {
 	pools     nameSet
 	routePath string // This is the pattern of the route that is being checked.
 	known     *known // filled by checkDimensions and before; nil: the names are not known
+
+	addressFiles addrlist.Files
 }
 
 // fault records a fault of the value at path, or of its nearest ancestor in the file.

@@ -110,6 +110,12 @@ func (k *checker) checkListener(l *Listener, path string) {
 }
 
 func (k *checker) checkCIDR(path, text string) {
+	if file := k.addressFiles[text]; file != nil {
+		if len(file.Addresses) == 0 {
+			k.fault(path, noAddresses, file.Name)
+		}
+		return
+	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
 		if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {

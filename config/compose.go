@@ -8,11 +8,12 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/addrlist"
 	"weir/config/internal/yamltree"
 )
 
-// Included files, shared settings and address lists are written out in one tree before anything is decoded. So every check,
-// and the hash, treat them like a single file that says the same.
+// Included files and shared settings are written out in one tree before anything is decoded. So every check, and the hash,
+// treat them like a single file that says the same.
 
 const (
 	includeKey  = "include"
@@ -21,7 +22,7 @@ const (
 	freePrefix  = "x-" // top-level keys that start with it only hold anchors
 
 	maxInputs   = 10_000    // included files and address lists
-	maxComposed = 4_000_000 // keys and values that they and shared settings add
+	maxComposed = 4_000_000 // keys and values that included files and shared settings add
 )
 
 // composingKeys has the keys that the composer consumes, by the type that they stand in.
@@ -56,13 +57,13 @@ func (spans fileSpans) resolve(main string, line int) (string, int) {
 
 // composition is what a Config remembers of how its tree was put together.
 type composition struct {
-	inputs      *Inputs
-	spans       fileSpans
-	emptyDenies map[string]bool     // the keys that name a deny file without addresses
-	denyFiles   map[string]bool     // the address lists that some deny names
-	variables   []Substitution      // in the names of files and of shared settings
-	itemLines   map[string][]int    // the line of each item, by section; nil without include
-	shared      map[int][]SharedUse // by the index of the route
+	inputs       *Inputs
+	spans        fileSpans
+	addressFiles addrlist.Files
+	denyFiles    map[string]bool     // the address lists that some deny names
+	variables    []Substitution      // in the names of files and of shared settings
+	itemLines    map[string][]int    // the line of each item, by section; nil without include
+	shared       map[int][]SharedUse // by the index of the route
 }
 
 // composer builds the tree. It copies the nodes that it changes, because aliases may share them.
@@ -78,17 +79,18 @@ type composer struct {
 func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), faults *faultList) *composer {
 	c := &composer{env: env, faults: faults, main: main}
 	c.composition = composition{
-		inputs:      inputs,
-		emptyDenies: map[string]bool{},
-		denyFiles:   map[string]bool{},
-		shared:      map[int][]SharedUse{},
+		inputs:       inputs,
+		addressFiles: addrlist.Files{},
+		denyFiles:    map[string]bool{},
+		shared:       map[int][]SharedUse{},
 	}
 	return c
 }
 
 // compose returns the whole tree for the root of the main file.
 func (c *composer) compose(root *yaml.Node) *yaml.Node {
-	root = c.readAddressLists(c.shareSettings(c.includeFiles(root)))
+	root = c.shareSettings(c.includeFiles(root))
+	c.readAddressLists(root)
 	return root
 }
 
@@ -135,8 +137,8 @@ func (c *composer) admit(added, n *yaml.Node, path string) bool {
 	}
 	c.values += weigh(added)
 	if c.values > maxComposed {
-		c.fault(n, path, "included files, shared settings and address lists exceed the limit of %d keys and values: "+
-			"each use counts separately, so move long address lists to the listener", maxComposed)
+		c.fault(n, path, "included files and shared settings exceed the limit of %d keys and values: "+
+			"each use counts separately, so move long address lists into files, as in `deny: [\"file:banned.txt\"]`", maxComposed)
 	}
 	return c.values <= maxComposed
 }

@@ -7,67 +7,58 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/addrlist"
 	"weir/config/internal/yamltree"
-	"weir/internal/iprange"
 )
 
-// listPrefix marks an item of allow or deny that names a file of addresses.
-const listPrefix = "file:"
-
-// listReader replaces such items with the addresses in their files.
+// listReader reads the files that allow, deny and trusted_proxies name. Their addresses stay out of the tree, so that each file
+// is held once. See expandAddressLists.
 type listReader struct {
 	*composer
-	parsed map[string]*yaml.Node // by file; nil after a fault
+	parsed map[string]*addrlist.File // by path; nil after a fault
 }
 
-func (c *composer) readAddressLists(root *yaml.Node) *yaml.Node {
-	r := listReader{composer: c, parsed: map[string]*yaml.Node{}}
+func (c *composer) readAddressLists(root *yaml.Node) {
+	r := listReader{composer: c, parsed: map[string]*addrlist.File{}}
+	r.read(valueAt(root, "trusted_proxies"), "trusted_proxies")
 	for _, section := range []string{"listeners", "routes"} {
-		root = withEachItem(root, section, func(i int, owner *yaml.Node) *yaml.Node {
+		owners := valueAt(root, section)
+		if owners == nil || owners.Kind != yaml.SequenceNode {
+			continue
+		}
+		for i, owner := range owners.Content {
 			for _, key := range []string{"allow", "deny"} {
-				if list := valueAt(owner, key); list != nil && list.Kind == yaml.SequenceNode {
-					owner = withPair(owner, key, r.expand(list, fmt.Sprintf("%s[%d].%s", section, i, key)))
+				if list := valueAt(owner, key); list != nil {
+					r.read(list, fmt.Sprintf("%s[%d].%s", section, i, key))
 				}
 			}
-			return owner
-		})
+		}
 	}
-	return root
 }
 
-func (r listReader) expand(list *yaml.Node, path string) *yaml.Node {
-	denies := strings.HasSuffix(path, ".deny")
-	var items []*yaml.Node
+// read reads the files of one list, which may be nil.
+func (r listReader) read(list *yaml.Node, path string) {
+	if list == nil || list.Kind != yaml.SequenceNode {
+		return
+	}
 	for _, item := range list.Content {
 		n := yamltree.Follow(item)
-		if !strings.HasPrefix(n.Value, listPrefix) || r.isOnlyOnGateways(n.Value) {
-			items = append(items, item)
+		if !strings.HasPrefix(n.Value, addrlist.Prefix) || r.isOnlyOnGateways(n.Value) {
 			continue
 		}
 		text, ok := r.text(n, path)
 		if !ok {
 			continue
 		}
-		file := r.inputs.findList(strings.TrimPrefix(text, listPrefix))
-		if denies {
+		file := r.inputs.findList(strings.TrimPrefix(text, addrlist.Prefix))
+		if strings.HasSuffix(path, ".deny") {
 			r.denyFiles[file] = true
 		}
-		addresses, known := r.parsed[file]
-		if !known {
-			addresses = r.parse(file, n, path)
-			r.parsed[file] = addresses
+		if _, known := r.parsed[file]; !known {
+			r.parsed[file] = r.parse(file, n, path)
 		}
-		switch {
-		case addresses == nil || !r.admit(addresses, n, path):
-		case len(addresses.Content) > 0:
-			items = append(items, addresses.Content...)
-		case !denies:
-			r.fault(n, path, "the file %s contains no addresses: add one, or remove the file from the list", file)
-		default: // A deny file may be empty, although the key may not.
-			r.emptyDenies[path] = true
-		}
+		r.addressFiles[text] = r.parsed[file]
 	}
-	return withContent(list, items)
 }
 
 // isOnlyOnGateways reports whether a review must do without a list, because its path is unknown, or is absolute and missing.
@@ -75,13 +66,12 @@ func (r listReader) isOnlyOnGateways(item string) bool {
 	if !r.inputs.forReview {
 		return false
 	}
-	file, problem := expand(strings.TrimPrefix(item, listPrefix), r.env, "")
+	file, problem := expand(strings.TrimPrefix(item, addrlist.Prefix), r.env, "")
 	return problem != "" || filepath.IsAbs(file) && r.inputs.read(file).problem != ""
 }
 
-// parse returns the addresses of the file that node n names, as a list. Messages don't quote the file, which may be the wrong one
-// and hold secrets.
-func (r listReader) parse(file string, n *yaml.Node, path string) *yaml.Node {
+// parse returns the file that node n names, or nil after a fault.
+func (r listReader) parse(file string, n *yaml.Node, path string) *addrlist.File {
 	saved, offset, ok := r.open(file, n, path)
 	if !ok {
 		return nil
@@ -94,25 +84,44 @@ func (r listReader) parse(file string, n *yaml.Node, path string) *yaml.Node {
 		r.faults.list = append(r.faults.list, faults.list...)
 		return nil
 	}
-	if strings.TrimSpace(string(text)) == "" {
-		r.fault(n, path, "the file %s is empty: list one address or range per line", file)
-		return nil
+	parsed, problem := addrlist.Parse(file, string(text))
+	if problem != nil {
+		r.faults.add(yamltree.Place{Line: offset + problem.Line, Col: 1}, path, "%s", problem.Message)
 	}
-	list := &yaml.Node{Kind: yaml.SequenceNode}
-	for i, line := range strings.Split(string(text), "\n") {
-		if comment := strings.IndexAny(line, "#;"); comment >= 0 {
-			line = line[:comment]
+	return parsed
+}
+
+// expandAddressLists replaces each item that names a file with the file's addresses. It follows the checks, so that their
+// faults point to the items as they are written.
+func expandAddressLists(c *Config, root *yaml.Node, faults *faultList) {
+	lists := addrlist.NewLists(c.source.addressFiles)
+	c.source.addressLists = lists
+	var isFull bool
+	withFiles := func(path string, items *[]string, asPrefixes bool) *[]string {
+		if items == nil || isFull {
+			return items
 		}
-		address := &yaml.Node{Kind: yaml.ScalarNode, Value: strings.TrimSpace(line), Line: offset + i + 1}
-		if address.Value == "" {
-			continue
+		list, err := lists.Add(path, *items, asPrefixes)
+		if err != nil {
+			isFull = true
+			n, _ := yamltree.Locate(root, path)
+			faults.add(yamltree.PlaceOf(n), path, "%v", err)
 		}
-		if prefix, err := iprange.Parse(address.Value); !prefix.IsValid() {
-			r.fault(address, path, "this line is not a valid address or range: use one such as 203.0.113.7 or 2001:db8::/32")
-		} else if err != nil {
-			r.fault(address, path, "%v", err)
+		if list == nil {
+			return items
 		}
-		list.Content = append(list.Content, address)
+		c.source.review.moveReferences(path, len(*items), list.Index)
+		return list.Addresses
 	}
-	return list
+	c.TrustedProxies = *withFiles("trusted_proxies", &c.TrustedProxies, true)
+	for i := range c.Listeners {
+		l := &c.Listeners[i]
+		l.Allow = withFiles(fmt.Sprintf("listeners[%d].allow", i), l.Allow, false)
+		l.Deny = withFiles(fmt.Sprintf("listeners[%d].deny", i), l.Deny, false)
+	}
+	for i := range c.Routes {
+		r := &c.Routes[i]
+		r.Allow = withFiles(fmt.Sprintf("routes[%d].allow", i), r.Allow, false)
+		r.Deny = withFiles(fmt.Sprintf("routes[%d].deny", i), r.Deny, false)
+	}
 }

@@ -152,7 +152,9 @@ func TestComposeMessages(t *testing.T) {
 		{shared("s: {allow: [10.0.0.1]}, t: {allow: [10.0.0.2]}", "use: [s, t]"), "conflicting values for allow"},
 		{main("route_settings: {s: {deny: [" + strings.Repeat("a,", 5000) + "]}}\nroutes:" + many.String()), "exceed the limit of"},
 		{list("deny", "-"), "the file l.txt does not exist"},
-		{list("deny", "\n"), "l.txt is empty"},
+		{list("allow", ""), "l.txt contains no addresses"},
+		{folder{"main.yaml": doorBase + routeA + "trusted_proxies: ['file:l.txt']", "l.txt": ""}, "l.txt contains no addresses"},
+		{folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt', x]}]", "l.txt": "::1\n::2"}, "main.yaml:3:50: routes[0].deny[1]"},
 		{list("deny", "10.0.0.1\n10.0."), "l.txt:2:1: routes[0].deny: this line is not a valid address"},
 		{list("allow", "10.1.0.0/1"), "has host bits set"},
 		{list("allow", "# none"), "l.txt contains no addresses"},
@@ -174,7 +176,9 @@ func TestComposeMessages(t *testing.T) {
 
 func TestEmptyDirectoryOrDenyFileNeedsNoWarning(t *testing.T) {
 	folder{"main.yaml": doorMain + routeA, "teams/archive/old.yaml": routeA}.expectWarning(t, "")
-	folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt']}]", "l.txt": "# none"}.expectWarning(t, "")
+	for _, text := range []string{"", "\n", "# none"} {
+		folder{"main.yaml": doorBase + "routes: [{name: a, pool: p, deny: ['file:l.txt']}]", "l.txt": text}.expectWarning(t, "")
+	}
 }
 
 const guardedTeam = `routes:

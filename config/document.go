@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"weir/config/internal/addrlist"
 	"weir/config/internal/exposure"
 	"weir/config/internal/routeset"
 	"weir/config/internal/yamltree"
@@ -27,6 +28,7 @@ type document struct {
 	root *yaml.Node
 
 	composition
+	addressLists *addrlist.Lists
 
 	expanded map[string]string // text of the file by what variables made of it
 	written  map[string]string // paths as the file has them, by where they were found

@@ -48,7 +48,7 @@ func (k *checker) checkGuards() {
 	}
 	k.findEmptyGuards(k.root, reflect.ValueOf(k.c).Elem(), "", func(g emptyGuard) {
 		switch {
-		case !k.c.isOpenedBy(g, lastGuarded) || k.faultyBelow(g.path) || k.c.source.emptyDenies[g.path]:
+		case !k.c.isOpenedBy(g, lastGuarded) || k.faultyBelow(g.path):
 		case g.empty == warnAlways || g.empty == warnIfWritten && g.written:
 			k.c.source.emptyGuards[g.path] = g.message()
 		default:

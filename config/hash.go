@@ -5,6 +5,7 @@ import (
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
+	"hash"
 	"math"
 	"reflect"
 	"strconv"
@@ -14,22 +15,25 @@ import (
 // hashRounds makes guessing a weak secret from a hash and the rest of the configuration cost about a millisecond a guess.
 const hashRounds = 10_000
 
+const digestBuffer = 32 << 10 // bytes
+
 // Hash returns 12 hex digits that identify the effective configuration, however the file spells it. It covers secrets and the files of
 // fixed responses. Guessing a secret from the hash is slow by design.
 func (c *Config) Hash() string {
-	d := digester{written: c.source.written}
+	d := digester{written: c.source.written, sum: sha256.New()}
 	d.add(reflect.ValueOf(c).Elem())
 	key, err := pbkdf2.Key(sha256.New, d.secrets.String(), []byte("weir configuration"), hashRounds, sha256.Size)
 	if err != nil {
 		panic("BUG: derive from secrets: " + err.Error())
 	}
-	sum := sha256.Sum256(append(d.open, key...))
-	return hex.EncodeToString(sum[:6])
+	d.sum.Write(append(d.open, key...))
+	return hex.EncodeToString(d.sum.Sum(nil)[:6])
 }
 
 // digester writes values out so that different ones differ, secrets apart from the rest.
 type digester struct {
 	open    []byte
+	sum     hash.Hash // If it is set, it consumes open as that grows, because address lists can be long.
 	secrets strings.Builder
 	written map[string]string // see document: where a file was found does not count
 }
@@ -61,6 +65,10 @@ func (d *digester) add(v reflect.Value) {
 		d.number(v.Len())
 		for i := range v.Len() {
 			d.add(v.Index(i))
+			if d.sum != nil && len(d.open) > digestBuffer {
+				d.sum.Write(d.open)
+				d.open = d.open[:0]
+			}
 		}
 	case reflect.Map:
 		d.number(v.Len())

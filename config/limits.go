@@ -38,8 +38,8 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		faults := &faultList{file: f.Name, body: policyBody}
 		lists = append(lists, faults)
 		root := readTree(f.Text, faults)
+		parts := newComposer(f.Text, newInputs(f.Name), os.LookupEnv, faults)
 		if root != nil {
-			parts := newComposer(f.Text, newInputs(f.Name), os.LookupEnv, faults)
 			root = parts.shareSettings(parts.includeFiles(root))
 		}
 		nodes, rest := splitLimits(root, faults)
@@ -47,6 +47,8 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 			faults.add(yamltree.Start, "", "%s also defines dimensions or routes: keep them in one file", k.faults.file)
 		} else if rest != nil {
 			k.root, k.faults = rest, faults
+			parts.readAddressLists(rest)
+			k.addressFiles = parts.addressFiles
 			decode(rest, &c, faults)
 		}
 		if len(policies)+len(nodes) > maxSections {
@@ -95,6 +97,7 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 	for i, cidr := range c.TrustedProxies {
 		k.checkCIDR(fmt.Sprintf("trusted_proxies[%d]", i), cidr)
 	}
+	c.TrustedProxies = k.addressFiles.Prefixes(c.TrustedProxies)
 	for i := range c.Routes {
 		k.checkMatch(&c.Routes[i].Match, fmt.Sprintf("routes[%d].match", i))
 	}

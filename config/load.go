@@ -81,6 +81,7 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		c.Node.Name, _ = os.Hostname()
 	}
 	check(&c, root, faults)
+	expandAddressLists(&c, root, faults)
 	if faults.err() != nil {
 		faults.hideSecrets(c.Secrets().Hider(&c))
 		return nil, faults
@@ -110,7 +111,7 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 
 // check records every fault of c that decoding could not see. It is silent about paths that have a fault already.
 func check(c *Config, root *yaml.Node, faults *faultList) {
-	k := &checker{c: c, root: root, faults: faults, known: &known{}}
+	k := &checker{c: c, root: root, faults: faults, known: &known{}, addressFiles: c.source.addressFiles}
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })

@@ -4,9 +4,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 	"time"
 
+	"weir/config/internal/addrlist"
 	"weir/config/internal/yamltree"
 	"weir/internal/printable"
 )
@@ -33,10 +35,9 @@ func (o object) MarshalJSON() ([]byte, error) {
 }
 
 // Redacted returns the effective configuration for marshalling as JSON, with the file's keys and units. What [Secrets] hides
-// appears as "[redacted]" or as the ${NAME} that it comes from, and file contents appear as their path.
-func (c *Config) Redacted() any {
-	return redactor{Secrets: c.Secrets()}.tree("", plainly.dump(reflect.ValueOf(c).Elem()), false)
-}
+// appears as "[redacted]" or as the ${NAME} that it comes from, and file contents appear as their path. An address file
+// appears as its addresses, unless it has more than 10,000.
+func (c *Config) Redacted() any { return dumperFor(c.source, addrlist.MaxShown).redact(c) }
 
 // MarshalJSON writes Redacted.
 func (c *Config) MarshalJSON() ([]byte, error) { return json.Marshal(c.Redacted()) }
@@ -44,6 +45,23 @@ func (c *Config) MarshalJSON() ([]byte, error) { return json.Marshal(c.Redacted(
 // dumper turns values into objects, lists, strings, numbers and bools.
 type dumper struct {
 	secret func(Secret) string
+
+	lists         *addrlist.Lists // It may be nil.
+	mostAddresses int             // A longer address file of these lists appears as its path.
+}
+
+// dumperFor returns a dumper that shortens the address lists of a document, which may be nil.
+func dumperFor(s *document, mostAddresses int) dumper {
+	d := plainly
+	if s != nil {
+		d.lists = s.addressLists
+		d.mostAddresses = mostAddresses
+	}
+	return d
+}
+
+func (d dumper) redact(c *Config) any {
+	return redactor{Secrets: c.Secrets()}.tree("", d.dump(reflect.ValueOf(c).Elem()), false)
 }
 
 // plainly shows what defaults and constants of the schema are.
@@ -66,6 +84,8 @@ func (d dumper) dump(v reflect.Value) any {
 		return x.Units
 	case Window:
 		return x.String()
+	case []string:
+		v = reflect.ValueOf(d.lists.Shorten(x, d.mostAddresses))
 	}
 	switch v.Kind() {
 	case reflect.Struct:
@@ -161,7 +181,7 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 
 // SettingsOver is Settings for a file with values laid over it. over returns the source of such a value, and "" for all others.
 func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ignored []string) {
-	all = c.Values()
+	all = valuesIn(c.Redacted())
 	policies := make(map[string]int, len(c.Policies))
 	for i := range c.Policies {
 		policies[c.Policies[i].Name] = i
@@ -172,8 +192,8 @@ func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ign
 	return all, c.source.ignored
 }
 
-// Values is Settings without the sources.
-func (c *Config) Values() []Setting { return valuesIn(c.Redacted()) }
+// Values is Settings without the sources, and with the addresses of every file.
+func (c *Config) Values() []Setting { return valuesIn(plainly.redact(c)) }
 
 // Unredacted is Values with conditions, variables and header values in clear text. It is for comparing, never for showing.
 func (c *Config) Unredacted() []Setting { return valuesIn(plainly.dump(reflect.ValueOf(c).Elem())) }
@@ -207,6 +227,14 @@ func (c *Config) origin(path string, over func(string) string, policies map[stri
 	}
 	if o, ok := c.source.overrides[path]; ok {
 		return o.from
+	}
+	if at := strings.LastIndexByte(path, '['); at > 0 && c.source.addressLists.At(path[:at]) != nil {
+		i, _ := strconv.Atoi(strings.Trim(path[at:], "[]"))
+		item, place := c.source.addressLists.At(path[:at]).Origin(i)
+		if place != "" {
+			return place
+		}
+		path = fmt.Sprintf("%s[%d]", path[:at], item)
 	}
 	if n, given := c.source.locate(path); given {
 		file, line := c.source.spans.resolve(c.source.name, n.Line)

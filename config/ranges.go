@@ -6,6 +6,8 @@ import (
 	"weir/internal/iprange"
 )
 
+const noAddresses = "the file %s contains no addresses: add one, or remove the file from the list"
+
 // checkRanges checks the allow and deny lists of the route or listener at path.
 func (k *checker) checkRanges(path string, allow, deny *[]string) {
 	if allow != nil && len(*allow) == 0 {
@@ -16,8 +18,13 @@ func (k *checker) checkRanges(path string, allow, deny *[]string) {
 			return
 		}
 		for i, text := range *list {
-			if _, err := iprange.Parse(text); err != nil {
-				k.fault(fmt.Sprintf("%s.%s[%d]", path, key, i), "%v", err)
+			at := fmt.Sprintf("%s.%s[%d]", path, key, i)
+			if file := k.addressFiles[text]; file == nil {
+				if _, err := iprange.Parse(text); err != nil {
+					k.fault(at, "%v", err)
+				}
+			} else if len(file.Addresses) == 0 && key == "allow" { // An empty deny file bans nobody.
+				k.fault(at, noAddresses, file.Name)
 			}
 		}
 	}

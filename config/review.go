@@ -84,7 +84,9 @@ func (r *Review) resolve(d *decoder, written string, t reflect.Type, f *field) (
 			reference.Shown = redacted
 		}
 		r.excused[path] = isFile || text != written
-	case isFile && addressListItem.MatchString(path): // The composer has replaced the lists that it could read.
+	case isFile && addressListItem.MatchString(path) && d.source.addressFiles[text] != nil:
+		return text, ""
+	case isFile && addressListItem.MatchString(path):
 		unset = []string{written}
 		fallthrough
 	case len(unset) > 0:
@@ -96,6 +98,23 @@ func (r *Review) resolve(d *decoder, written string, t reflect.Type, f *field) (
 	}
 	r.References[path] = reference
 	return text, ""
+}
+
+// moveReferences gives the references of a list's n items the indexes that the items have beside the addresses of its files.
+// r may be nil.
+func (r *Review) moveReferences(path string, n int, index func(item int) int) {
+	if r == nil {
+		return
+	}
+	moved := map[string]Reference{}
+	for i := range n {
+		at := fmt.Sprintf("%s[%d]", path, i)
+		if reference, ok := r.References[at]; ok {
+			delete(r.References, at)
+			moved[fmt.Sprintf("%s[%d]", path, index(i))] = reference
+		}
+	}
+	maps.Copy(r.References, moved)
 }
 
 // word returns the placeholder for a variable. It is the same in each configuration, and is a valid name or port.

@@ -226,7 +226,7 @@ func (s *Secrets) Hider(part any) func(text string) string {
 			secrets.add(secret)
 		}
 	}}
-	r.tree("", plainly.dump(reflect.ValueOf(part).Elem()), false)
+	r.tree("", dumperFor(s.source, 1).dump(reflect.ValueOf(part).Elem()), false) // Address files hold no secrets.
 	return func(text string) string {
 		if strings.Contains(text, brokenExpression) { // it may have misspelled the secret dimension
 			text = literals.hide(text)

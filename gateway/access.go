@@ -22,10 +22,22 @@ var (
 	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
 )
 
-func (s *Snapshot) compileListenerRanges() error {
+// compileRanges returns the filter of a listener or route. It reuses the lists that the active snapshot has parsed.
+func (g *Gateway) compileRanges(s *Snapshot, allow, deny *[]string) (*iprange.Filter, error) {
+	if s.addressSets == nil {
+		s.addressSets = iprange.Sets{}
+	}
+	var previous iprange.Sets
+	if old := g.Snapshot(); old != nil {
+		previous = old.addressSets
+	}
+	return s.addressSets.Filter(allow, deny, previous)
+}
+
+func (g *Gateway) compileListenerRanges(s *Snapshot) error {
 	for i := range s.Conf.Listeners {
 		l := &s.Conf.Listeners[i]
-		filter, err := iprange.NewFilter(l.Allow, l.Deny)
+		filter, err := g.compileRanges(s, l.Allow, l.Deny)
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}

@@ -21,7 +21,6 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/expr"
-	"weir/internal/iprange"
 	"weir/internal/mono"
 )
 
@@ -41,7 +40,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	if s.Auth, err = g.auth.Compile(c, s.Rules, g.activeAuth()); err != nil {
 		return nil, err
 	}
-	if err = s.compileListenerRanges(); err != nil {
+	if err = g.compileListenerRanges(s); err != nil {
 		return nil, err
 	}
 	if s.Pools, err = g.Pools.Compile(c, s.Rules); err != nil {
@@ -87,7 +86,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	r := &Route{Route: relay.Route{Conf: c, Metrics: g.hub.Route(c.Name)}, shaping: s.Shaping.ForRoute(c.Name),
 		mirror: s.Pools.Get(c.Mirror.Pool), fallback: s.Pools.Get(c.Fallback.Pool)}
 	r.judged = s.judgedCounter(c.Name, g.Snapshot())
-	if r.ranges, err = iprange.NewFilter(c.Allow, c.Deny); err != nil {
+	if r.ranges, err = g.compileRanges(s, c.Allow, c.Deny); err != nil {
 		return nil, err
 	}
 	if r.Transform, err = transform.Compile(c, s.Rules); err != nil {

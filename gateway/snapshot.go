@@ -41,6 +41,7 @@ type Snapshot struct {
 	router         *routing.Router            // Table is router.Table.
 	routeChoices   routeChoices               // what a check must say about its request
 	listenerRanges map[string]*iprange.Filter // by name; nil if no listener has any
+	addressSets    iprange.Sets               // of listeners and routes
 
 	rls        map[string]*rlsDomain // by name
 	descriptor int                   // the index of that dimension, if there are domains

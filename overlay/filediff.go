@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -33,7 +34,7 @@ func DiffReviews(old, next *config.Review) []Difference {
 }
 
 func diffFiles(was, now *version, most int) []Difference {
-	f := &fileDiff{was: was, now: now, most: most}
+	f := &fileDiff{was: was, now: now, most: most, lists: newListChanges(most)}
 	a, b := &was.conf, &now.conf
 	narrow(f, "routes", &a.Routes, &b.Routes, func(r *config.Route) string { return r.Name })
 	narrow(f, "pools", &a.Pools, &b.Pools, func(p *config.Pool) string { return p.Name })
@@ -41,8 +42,38 @@ func diffFiles(was, now *version, most int) []Difference {
 	narrow(f, "switches", &a.Switches, &b.Switches, func(s *config.Switch) string { return s.Name })
 	narrow(f, "plans", &a.Plans, &b.Plans, func(p *config.Plan) string { return p.Name })
 	narrow(f, "customers", &a.Customers, &b.Customers, func(c *config.Customer) string { return c.Name })
+	f.reduceAddressLists()
 	f.compare("", was.values(), now.values())
 	return f.all
+}
+
+// reduceAddressLists leaves only the changes in long address lists, so that a new version of a large file is cheap to compare.
+// It follows narrow, which has paired and copied the routes.
+func (f *fileDiff) reduceAddressLists() {
+	referred := map[string]bool{} // A reference belongs to an index, so its list must stay whole.
+	for _, v := range []*version{f.was, f.now} {
+		for path := range v.references {
+			referred[path[:max(strings.LastIndexByte(path, '['), 0)]] = true
+		}
+	}
+	reduce := func(owner, key string, was, now **[]string) {
+		if !referred[owner+key] {
+			*was, *now = f.lists.reduce(cmp.Or(f.now.names[owner], owner)+key, *was, *now)
+		}
+	}
+	a, b := &f.was.conf, &f.now.conf
+	for i := range b.Routes {
+		reduce(fmt.Sprintf("routes[%d]", i), ".allow", &a.Routes[i].Allow, &b.Routes[i].Allow)
+		reduce(fmt.Sprintf("routes[%d]", i), ".deny", &a.Routes[i].Deny, &b.Routes[i].Deny)
+	}
+	a.Listeners = slices.Clone(a.Listeners)
+	b.Listeners = slices.Clone(b.Listeners)
+	for i := range min(len(a.Listeners), len(b.Listeners)) {
+		if was, now := &a.Listeners[i], &b.Listeners[i]; was.Name == now.Name {
+			reduce(fmt.Sprintf("listeners[%d]", i), ".allow", &was.Allow, &now.Allow)
+			reduce(fmt.Sprintf("listeners[%d]", i), ".deny", &was.Deny, &now.Deny)
+		}
+	}
 }
 
 // version is one side of a comparison.
@@ -131,6 +162,7 @@ func (v *version) values() (all []value) {
 type fileDiff struct {
 	was, now *version
 	most     int // It bounds the changed items of a section.
+	lists    *listChanges
 	all      []Difference
 }
 
@@ -235,7 +267,7 @@ func (f *fileDiff) compareLists(path string, was, now map[string][]value) {
 }
 
 func (f *fileDiff) add(path string, old, now any) {
-	f.all = append(f.all, Difference{Path: path, Old: old, New: now})
+	f.all = append(f.all, Difference{Path: f.lists.restore(path, now == nil), Old: old, New: now})
 }
 
 func isSingle(values []value) bool { return len(values[0].steps) == 0 }

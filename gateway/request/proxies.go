@@ -89,14 +89,7 @@ func ParseAddr(s string) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-func (s *Rules) isTrusted(a netip.Addr) bool {
-	for _, p := range s.trusted {
-		if p.Contains(a) {
-			return true
-		}
-	}
-	return false
-}
+func (s *Rules) isTrusted(a netip.Addr) bool { return s.trusted.Contains(a) }
 
 // PeerText holds a client's address as text. A connection keeps one, so that the text is made once.
 type PeerText struct {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"weir/internal/iprange"
 )
 
 func TestParseAddr(t *testing.T) {
@@ -37,11 +39,8 @@ func TestParseAddr(t *testing.T) {
 }
 
 func trusting(prefixes ...string) *Rules {
-	s := &Rules{}
-	for _, p := range prefixes {
-		s.trusted = append(s.trusted, netip.MustParsePrefix(p))
-	}
-	return s
+	trusted, _ := iprange.ParseSet(prefixes)
+	return &Rules{trusted: trusted}
 }
 
 func TestClientAddr(t *testing.T) {

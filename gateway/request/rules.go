@@ -2,7 +2,6 @@ package request
 
 import (
 	"fmt"
-	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"weir/gateway/route"
 	"weir/internal/expr"
 	"weir/internal/identity"
+	"weir/internal/iprange"
 	"weir/internal/jsondoc"
 	"weir/jwt"
 	"weir/limiter"
@@ -41,7 +41,7 @@ type Rules struct {
 	overruled   *Dimension     // what the client says of the dimension that yields; nil: none does
 	routes      map[string]bool
 	plans       []config.Plan
-	trusted     []netip.Prefix
+	trusted     iprange.Set
 	tokenField  string
 	keepEscapes bool     // an expression looks for %40 or the like in the path, and would never find it decoded
 	guarded     []string // header fields whose look-alikes are not sent on
@@ -123,7 +123,7 @@ func ClusterHasher(name string) limiter.Hasher {
 
 // NewRules compiles the dimensions and trusted proxies of c.
 func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) (s *Rules, err error) {
-	s = &Rules{Errors: errs, Hasher: hasher, index: map[string]int{}, trusted: c.Trusted(), tokenField: strings.ToLower(c.JWT.Header),
+	s = &Rules{Errors: errs, Hasher: hasher, index: map[string]int{}, trusted: iprange.NewSet(c.Trusted()), tokenField: strings.ToLower(c.JWT.Header),
 		Dimensions: []Dimension{{Name: "ip", from: fromIP}, {Name: "host", from: fromHost}, {Name: "path", from: fromPath},
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	s.clusterHasher = ClusterHasher(c.Cluster.Name)

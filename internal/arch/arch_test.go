@@ -90,6 +90,7 @@ var floors = map[string][]string{
 	"config/internal/yamltree": {"internal/textfile", "go.yaml.in/yaml/v3"},
 	"config/internal/sample":   {"gateway/route"},
 	"internal/routing":         {"gateway/route"},
+	"config/internal/addrlist": {"internal/iprange"},
 	"config/internal/routeset": {"internal/iprange", "internal/routing", "gateway/route"},
 	"config/internal/exposure": {"internal/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
 

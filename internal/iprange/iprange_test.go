@@ -27,7 +27,7 @@ func TestParse(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	f, err := NewFilter(&[]string{"10.0.0.0/8", "2001:db8::/32"}, &[]string{"10.1.0.0/16"})
+	f, err := Sets{}.Filter(&[]string{"10.0.0.0/8", "2001:db8::/32"}, &[]string{"10.1.0.0/16"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,8 +3,6 @@ package routeset
 import (
 	"reflect"
 	"slices"
-
-	"weir/internal/iprange"
 )
 
 // Auth says which credentials a route demands.
@@ -72,9 +70,9 @@ func (r *Route) LackedGuard(other *Route) string {
 		return "refusal"
 	case !r.Auth.demandsAllOf(other.Auth):
 		return "auth"
-	case other.Allow != nil && (r.Allow == nil || !isWithin(*r.Allow, *other.Allow)):
+	case other.Allow != nil && !r.lists.compare(r.Allow, other.Allow, within):
 		return "allow list"
-	case other.Deny != nil && !reflect.DeepEqual(r.Deny, other.Deny):
+	case other.Deny != nil && !r.lists.compare(r.Deny, other.Deny, equal):
 		return "deny list"
 	}
 	return ""
@@ -107,24 +105,6 @@ const PlanLimit = "plan "
 func (r *Route) HasGuardsOf(other *Route) bool {
 	return (other.Auth == nil || reflect.DeepEqual(r.Auth, other.Auth)) &&
 		r.KeepsListenersOf(other) &&
-		(other.Allow == nil || reflect.DeepEqual(r.Allow, other.Allow)) &&
-		(other.Deny == nil || reflect.DeepEqual(r.Deny, other.Deny))
-}
-
-// isWithin reports whether each of some address ranges lies within one of the others.
-func isWithin(ranges, others []string) bool {
-	if slices.Equal(ranges, others) {
-		return true
-	}
-	for _, text := range ranges {
-		inner, _ := iprange.Parse(text) // Both lists are validated.
-		contains := func(other string) bool {
-			outer, _ := iprange.Parse(other)
-			return outer.Bits() <= inner.Bits() && outer.Contains(inner.Addr())
-		}
-		if !slices.ContainsFunc(others, contains) {
-			return false
-		}
-	}
-	return true
+		(other.Allow == nil || r.lists.compare(r.Allow, other.Allow, equal)) &&
+		(other.Deny == nil || r.lists.compare(r.Deny, other.Deny, equal))
 }

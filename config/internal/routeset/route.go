@@ -27,6 +27,8 @@ type Route struct {
 	HasPage      bool // The fixed response has a body.
 	Redirects    bool
 	OnlyDecides  bool // The route has no target, so only deciding listeners can use it.
+
+	lists *listComparisons // The routes of a Set share it.
 }
 
 // Match has the conditions of a route.

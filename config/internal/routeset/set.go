@@ -33,6 +33,10 @@ type Set struct {
 
 // New returns a set, which keeps its arguments.
 func New(routes []Route, listeners []Listener, pools map[string][]string) *Set {
+	lists := new(listComparisons)
+	for i := range routes {
+		routes[i].lists = lists
+	}
 	s := &Set{Routes: routes, Listeners: listeners, Pools: pools}
 	s.Table = sync.OnceValue(s.compileTable)
 	s.Hidden = sync.OnceValue(s.findHidden)

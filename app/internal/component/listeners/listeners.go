@@ -9,7 +9,6 @@ import (
 	"math"
 	"net"
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"weir/app/internal/component"
 	"weir/config"
 	"weir/gateway"
+	"weir/internal/iprange"
 	ossocket "weir/internal/socket"
 	"weir/internal/system"
 	"weir/telemetry"
@@ -186,10 +186,8 @@ func descriptorRoom() int {
 }
 
 func trusted(conf *config.Config) func(netip.Addr) bool {
-	prefixes := conf.Trusted()
-	return func(addr netip.Addr) bool {
-		return slices.ContainsFunc(prefixes, func(p netip.Prefix) bool { return p.Contains(addr) })
-	}
+	proxies := iprange.NewSet(conf.Trusted())
+	return proxies.Contains
 }
 
 // Observe implements component.Component.

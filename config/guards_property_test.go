@@ -296,6 +296,8 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 		t.Fatalf("the whole file lets these pass:\n%+v\nwant\n%+v", got, allowed)
 	}
 
+	// An empty deny file is the exception: it bans nobody.
+	unbanned := map[string]string{".listeners[0].deny[0]": "203.0.113.5", ".routes[2].deny[0]": "10.9.1.1"}
 	judged := 0
 	eachValue(root, "", func(value *yaml.Node, path string) {
 		whole := *value
@@ -311,7 +313,12 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 				continue
 			}
 			judged++
-			if got := passing(t, c, refused); len(got) > 0 {
+			got := passing(t, c, refused)
+			if client := unbanned[path]; client != "" && strings.HasPrefix(empty, "file:") {
+				if len(got) != 1 || got[0].from != client {
+					t.Errorf("%s: an empty file lets these pass: %+v; want only %s", path, got, client)
+				}
+			} else if len(got) > 0 {
 				t.Errorf("%s: %s lets these pass: %+v", path, empty, got)
 			}
 			if len(c.Admin.Tokens) == 0 {

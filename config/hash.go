@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"encoding/hex"
@@ -63,12 +62,12 @@ func (d *digester) add(v reflect.Value) {
 		}
 	case reflect.Slice:
 		d.number(v.Len())
+		if v.Type() == reflect.TypeFor[[]string]() && v.CanInterface() { // Address lists are too long for reflection.
+			d.texts(v.Interface().([]string))
+			break
+		}
 		for i := range v.Len() {
 			d.add(v.Index(i))
-			if d.sum != nil && len(d.open) > digestBuffer {
-				d.sum.Write(d.open)
-				d.open = d.open[:0]
-			}
 		}
 	case reflect.Map:
 		d.number(v.Len())
@@ -84,9 +83,7 @@ func (d *digester) add(v reflect.Value) {
 		d.open = append(d.open, '*')
 		d.add(v.Elem())
 	case reflect.String:
-		s := cmp.Or(d.written[v.String()], v.String())
-		d.number(len(s))
-		d.open = append(d.open, s...)
+		d.text(v.String())
 	case reflect.Bool:
 		d.open = strconv.AppendBool(d.open, v.Bool())
 	case reflect.Float64:
@@ -95,6 +92,26 @@ func (d *digester) add(v reflect.Value) {
 		d.open = strconv.AppendInt(d.open, v.Int(), 10)
 	}
 	d.open = append(d.open, ';')
+}
+
+// texts is add for each item.
+func (d *digester) texts(items []string) {
+	for _, s := range items {
+		d.text(s)
+		d.open = append(d.open, ';')
+		if d.sum != nil && len(d.open) > digestBuffer {
+			d.sum.Write(d.open)
+			d.open = d.open[:0]
+		}
+	}
+}
+
+func (d *digester) text(s string) {
+	if written := d.written[s]; written != "" {
+		s = written
+	}
+	d.number(len(s))
+	d.open = append(d.open, s...)
 }
 
 func (d *digester) number(n int) {

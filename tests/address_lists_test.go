@@ -56,7 +56,7 @@ func TestLongAddressListIsHeldOnce(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "abusers")
 
-	// measure returns the resident memory in MiB after the start, and after a change of the list.
+	// measure returns the resident memory in MiB after the start, and after two changes of the list.
 	measure := func(list string, routes int, ownItem string) (started, reloaded int64) {
 		replaceList(t, file, list)
 		config := base + "trusted_proxies: [127.0.0.1/32]\nlisteners: [{name: web, address: \"@web\"}]\nroutes:\n"
@@ -71,11 +71,12 @@ func TestLongAddressListIsHeldOnce(t *testing.T) {
 		awaitClientStatus(w, last, "10.0.0.4", 200)
 		started = w.rss() >> 20
 
-		replaceList(t, file, list+"10.0.0.4\n")
-		awaitClientStatus(w, last, "10.0.0.4", 403)
-		for _, call := range []string{"POST config/reload", "GET status", "GET config", "GET config/sources"} {
-			method, path, _ := strings.Cut(call, " ")
-			if status, body := w.admin(method, "/api/v1/"+path, ""); status != 200 || len(body) > 1<<20 {
+		for _, client := range []string{"10.0.0.4", "10.0.0.5"} {
+			replaceList(t, file, list+client+"\n")
+			awaitClientStatus(w, last, client, 403)
+		}
+		for _, path := range []string{"status", "config", "config/sources"} {
+			if status, body := w.admin("GET", "/api/v1/"+path, ""); status != 200 || len(body) > 1<<20 {
 				t.Errorf("%s got status %d and %d bytes", path, status, len(body))
 			}
 		}
@@ -86,7 +87,7 @@ func TestLongAddressListIsHeldOnce(t *testing.T) {
 	measure("10.0.0.3\n", 20, "")
 	startedOne, reloadedOne := measure(addresses.String(), 1, "")
 	started, reloaded := measure(addresses.String(), 20, "")
-	// One copy of the list takes about 6 MiB. The margin is for the garbage collector.
+	// The margin is for the garbage collector.
 	if started > startedOne+50 || reloaded > reloadedOne+100 {
 		t.Errorf("20 routes take %d and %d MiB, and one route %d and %d MiB", started, reloaded, startedOne, reloadedOne)
 	}

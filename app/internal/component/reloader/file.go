@@ -119,7 +119,7 @@ func (r *Reloader) reloadLocked(w *api.Write, isRequested bool) (*api.Reloaded, 
 	losses = append(losses, file.RenamedCustomers(previousFile.KeyOwners())...)
 	r.logEach(deferred)
 	r.logEach(losses)
-	if file.Hash() != previousFile.Hash() { // This edit may have undone the watcher's.
+	if len(r.untold) > 0 && file.Hash() != previousFile.Hash() { // This edit may have undone the watcher's.
 		r.untold = nil
 	}
 	done.Warnings = append(done.Warnings, r.withUntoldLocked(losses, w.From == byWatcher)...)

@@ -73,7 +73,7 @@ listeners:                      # addresses that accept requests
   #  address: ":8443"
   #  tls: true
 
-#trusted_proxies: [10.0.0.0/8]  # CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, or file:PATH to read them from a file; default: none
+#trusted_proxies: [10.0.0.0/8]  # addresses and CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, or file:PATH to read them from a file; default: none
 
 tls:                            # for listeners with tls: true
   min_version: "1.2"            # 1.2 or 1.3; 1.3 refuses old clients

@@ -116,12 +116,11 @@ func (k *checker) checkCIDR(path, text string) {
 		}
 		return
 	}
+	if ip, err := netip.ParseAddr(text); err == nil && ip.Zone() == "" {
+		return
+	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
-		if ip, ipErr := netip.ParseAddr(text); ipErr == nil && ip.Zone() == "" {
-			k.fault(path, "%s is a single address: use the range %s", quote(text), pastable(netip.PrefixFrom(ip, ip.BitLen()).String()))
-			return
-		}
 		k.fault(path, "%s is not a valid CIDR range: use a value such as 10.0.0.0/8 or 2001:db8::/32", quote(text))
 		return
 	}

@@ -17,7 +17,7 @@ type Config struct {
 	Node            Node          `yaml:"node" doc:"this gateway's identity and local resources"`
 	Admin           Admin         `yaml:"admin" opens:"the admin API needs no token" empty:"warn" doc:"admin API, metrics and health checks"`
 	Listeners       []Listener    `yaml:"listeners" doc:"addresses that accept requests"`
-	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8], or file:PATH to read them from a file; default: none"`
+	TrustedProxies  []string      `yaml:"trusted_proxies" opens:"allow and deny see a proxy's address instead of its client's" empty:"warn" doc:"addresses and CIDRs whose X-Forwarded-For, Forwarded and PROXY headers are trusted, such as [10.0.0.0/8], or file:PATH to read them from a file; default: none"`
 	TLS             TLS           `yaml:"tls" doc:"certificates and client authentication for listeners with 'tls: true'"`
 	Dimensions      []Dimension   `yaml:"dimensions" doc:"request properties that identify a client, for policies, hash_on and header templates"`
 	JWT             JWT           `yaml:"jwt" doc:"JWT verification for dimensions that read a JWT claim; requires 'secret', 'jwks_file' or 'jwks_url'. An invalid token gets 401"`
@@ -286,7 +286,12 @@ type Redis struct {
 func (c *Config) Trusted() []netip.Prefix {
 	prefixes := make([]netip.Prefix, 0, len(c.TrustedProxies))
 	for _, s := range c.TrustedProxies {
-		prefixes = append(prefixes, netip.MustParsePrefix(s))
+		prefix, err := netip.ParsePrefix(s)
+		if err != nil {
+			ip := netip.MustParseAddr(s).Unmap()
+			prefix = netip.PrefixFrom(ip, ip.BitLen())
+		}
+		prefixes = append(prefixes, prefix)
 	}
 	return prefixes
 }

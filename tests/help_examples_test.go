@@ -90,7 +90,7 @@ func TestHelpExamples(t *testing.T) {
 func TestExamplesOfLift(t *testing.T) {
 	t.Parallel()
 	const conf = `listeners: [{name: web, address: "127.0.0.1:8000"}]
-trusted_proxies: [127.0.0.1/32]
+trusted_proxies: [127.0.0.1]
 dimensions: [{name: email, from: "query:email"}]
 routes: [{name: login, match: {path: /login}, respond: {body: ok}}, {name: other, respond: {body: ok}}]
 policies:

@@ -182,7 +182,10 @@ pools:                          # groups of endpoints that serve requests
   #  balance: p2c               # p2c (the faster of two) | round_robin | weighted | least_requests | random | ring_hash | maglev
   #  hash_on: tenant            # ring_hash and maglev only: requests with the same value of this dimension go to the same endpoint
   #  hash_overload: 0%          # ring_hash only: an endpoint this far above its share of the load passes requests on; 0% never does
-  #  affinity_cookie: {}        # gives each client a cookie that keeps it on one endpoint; takes name, max_age and same_site
+  #  affinity_cookie:           # gives each client a cookie that keeps it on one endpoint; {} for the defaults
+  #    name: weir_api           # default: weir_ and the pool's name
+  #    max_age: 0s              # how long browsers keep the cookie after the last response; 0s means until they close
+  #    same_site: lax           # lax, strict or none
   #  protocol: http1            # http1; h2: HTTP/2 over TLS; h2c: HTTP/2 in plaintext; auto: negotiated over TLS, otherwise HTTP/1
   #  tls:                       # TLS settings for connections to the endpoints
   #    enabled: false
@@ -728,7 +731,9 @@ telemetry:
     #output: stdout             # stdout | stderr | off | a file's path
     format: json
     sample: 100%                # percentage of requests that are logged; refusals and 5xx are always logged
-    fields: []                  # further values, such as {name: ray, from: "header:cf-ray"}; also response_header:N and dimension:N
+    #fields:                    # further values for each line
+    #  - name: ray
+    #    from: header:cf-ray    # header:N, response_header:N or dimension:N
   influx:                       # pushes metrics to InfluxDB, VictoriaMetrics or Telegraf
     url: ""                     # the write URL, such as http://db:8086/write?db=weir
     token: ""                   # for InfluxDB 2 and 3

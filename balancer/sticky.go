@@ -17,10 +17,11 @@ func (p *Pool) LeaseOwner(hint uint64, fallback bool, now mono.Time) (Lease, Mis
 // Pin is what a client keeps to find its endpoint again, at any gateway.
 type Pin struct {
 	// Endpoint is a hash of the address. It has no key, so it must be encrypted before a client sees it.
+	// It is 0 at a gateway that can't decrypt it.
 	Endpoint uint64
 
-	// Seed picks the endpoint if Endpoint names no usable one. It picks the same one unless an endpoint has been added, so a
-	// gateway that can't decrypt Endpoint agrees. If the endpoint has failed, all of the client's requests move to one other.
+	// Seed is random, except that it gives the endpoint's position among the pool's, which says nothing about an address. So a
+	// gateway that can't decrypt Endpoint finds the same one. If that has failed, Seed moves all of the client's requests to one other.
 	Seed uint64
 }
 
@@ -32,12 +33,16 @@ func (p *Pool) LeasePinned(pin Pin, fallback bool, now mono.Time) (Lease, Miss) 
 
 // find returns the usable endpoint that pin leads to, or nil.
 func (v *view) find(pin Pin, now mono.Time) *Endpoint {
+	wanted := pin.Endpoint
+	if wanted == 0 && len(v.all) > 0 {
+		wanted = v.sortedHashes()[pin.Seed%uint64(len(v.all))]
+	}
 	var best *Endpoint
 	for i, e := range v.all {
 		if v.rank[i] == unusable || !e.breaker.Ready(now) {
 			continue
 		}
-		if e.hash == pin.Endpoint {
+		if e.hash == wanted {
 			return e
 		}
 		isStandby := v.rank[i]/2 > v.tiers[0].rank/2
@@ -46,6 +51,16 @@ func (v *view) find(pin Pin, now mono.Time) *Endpoint {
 		}
 	}
 	return best
+}
+
+// sortedHashes returns the endpoints' hashes in an order that all gateways agree on.
+func (v *view) sortedHashes() []uint64 {
+	hashes := make([]uint64, len(v.all))
+	for i, e := range v.all {
+		hashes[i] = e.hash
+	}
+	slices.Sort(hashes)
+	return hashes
 }
 
 // score is what rendezvous hashing compares.
@@ -65,16 +80,16 @@ func (v *view) leaseAt(e *Endpoint, fallback bool, now mono.Time) (Lease, Miss) 
 	return Lease{}, BreakerOpen
 }
 
-// Pin returns a new pin for the leased endpoint. With n endpoints, it takes about n × ln n steps.
+// Pin returns a new pin for the leased endpoint.
 func (l *Lease) Pin() Pin {
 	all := l.e.pool.view.Load().all
-	for {
-		seed := rand.Uint64()
-		own := l.e.score(seed)
-		if !slices.ContainsFunc(all, func(e *Endpoint) bool { return e.score(seed) > own }) {
-			return Pin{Endpoint: l.e.hash, Seed: seed}
+	var position uint64
+	for _, e := range all {
+		if e.hash < l.e.hash {
+			position++
 		}
 	}
+	return Pin{Endpoint: l.e.hash, Seed: uint64(rand.Uint32())*uint64(len(all)) + position}
 }
 
 // IsAt reports whether pin names the leased endpoint.

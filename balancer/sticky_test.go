@@ -104,3 +104,17 @@ func TestClientsOfALostEndpointSpread(t *testing.T) {
 		t.Errorf("the clients went to %v, want the three endpoints that are no standby", heirs)
 	}
 }
+
+func TestSeedTellsOnlyAPosition(t *testing.T) {
+	positions := map[string]uint64{}
+	others := newPool(t, Config{Endpoints: hosts(8)[4:]}, Hooks{})
+	for pin, address := range pins(t, newPool(t, Config{Endpoints: hosts(4)}, Hooks{})) {
+		if known, ok := positions[address]; ok && known != pin.Seed%4 {
+			t.Fatalf("%s has the positions %d and %d", address, known, pin.Seed%4)
+		}
+		positions[address] = pin.Seed % 4
+		if got, want := pinned(t, others, Pin{Seed: pin.Seed}), pinned(t, others, Pin{Seed: pin.Seed % 4}); got != want {
+			t.Fatalf("among other endpoints, the seed leads to %s and its position to %s", got, want)
+		}
+	}
+}

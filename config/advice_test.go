@@ -69,7 +69,7 @@ func TestAdviceCanBePasted(t *testing.T) {
 	f("redis: {addresses: [@]}", append(addresses, "unix:///run/a.sock")...)
 	f("redis: {addresses: @}", "a:1", "'[::1]:1'", "'a:1, b:1'", "'${SET}:1'")
 	f("pools: [{name: a, endpoints: [@]}]", "a:1")
-	f("trusted_proxies: [@]", "10.0.0.1", "'::1'", "10.0.0.1/8", "'::1/64'", "all")
+	f("trusted_proxies: [@]", "10.0.0.1/8", "'::1/64'", "all")
 	f("trusted_proxies: @", "10.0.0.0/8", "'::1/128'")
 	f("policies: [{name: a, limit: @}]", "5/s", "10r/s", "5/min", "5/minute", "5/10s", "5/15m", "5/hour", "5/day", "5/month", "5/", "0/s", "1_000")
 	f("policies: [{name: a, limit: 5, window: @}]", "60", "daily", "1 hour", "1w", "monthly", "minute", "7 days", "dya")

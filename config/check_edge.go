@@ -121,7 +121,7 @@ func (k *checker) checkCIDR(path, text string) {
 	}
 	prefix, err := netip.ParsePrefix(text)
 	if err != nil {
-		k.fault(path, "%s is not a valid CIDR range: use a value such as 10.0.0.0/8 or 2001:db8::/32", quote(text))
+		k.fault(path, "%s is not an address or CIDR range: use a value such as 10.0.0.0/8 or 2001:db8::/32", quote(text))
 		return
 	}
 	if prefix.Masked() != prefix {

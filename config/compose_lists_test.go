@@ -46,14 +46,14 @@ func TestRoutesShareALongAddressList(t *testing.T) {
 
 func TestTrustedProxiesFromAFile(t *testing.T) {
 	t.Chdir(t.TempDir())
-	text := doorBase + routeA + "trusted_proxies: [10.0.0.0/8, 'file:cdn.txt']"
+	text := doorBase + routeA + "trusted_proxies: [10.0.0.0/8, 192.0.2.1, 'file:cdn.txt']"
 	c := folder{"main.yaml": text, "cdn.txt": "198.51.100.0/24\n2001:db8::1 # a single address\n"}.mustLoad(t)
 	limits, err := ParseLimits([]Source{{Name: "main.yaml", Text: []byte(text)}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, conf := range []*Config{c, limits} {
-		if got := fmt.Sprint(conf.Trusted()); got != "[10.0.0.0/8 198.51.100.0/24 2001:db8::1/128]" {
+		if got := fmt.Sprint(conf.Trusted()); got != "[10.0.0.0/8 192.0.2.1/32 198.51.100.0/24 2001:db8::1/128]" {
 			t.Errorf("the trusted proxies are %s", got)
 		}
 	}

@@ -91,6 +91,7 @@ func (c *Config) warnOfUnspecifiedAddresses(warn warnFunc) {
 			warn(path, `no client has the address 0.0.0.0 or "::": to match all addresses, write 0.0.0.0/0 and "::/0"`)
 		}
 	}
+	check("trusted_proxies", &c.TrustedProxies)
 	for i := range c.Listeners {
 		check(fmt.Sprintf("listeners[%d].allow", i), c.Listeners[i].Allow)
 		check(fmt.Sprintf("listeners[%d].deny", i), c.Listeners[i].Deny)

@@ -91,5 +91,8 @@ func TestLongAddressListIsHeldOnce(t *testing.T) {
 	if started > startedOne+50 || reloaded > reloadedOne+100 {
 		t.Errorf("20 routes take %d and %d MiB, and one route %d and %d MiB", started, reloaded, startedOne, reloadedOne)
 	}
-	measure(addresses.String(), 20, ", 192.0.2.N")
+	// Lists that differ need a table each, of about 3.5 MiB.
+	if started, _ = measure(addresses.String(), 20, ", 192.0.2.N"); started > startedOne+200 {
+		t.Errorf("20 different lists take %d MiB, and one %d MiB", started, startedOne)
+	}
 }

@@ -71,6 +71,8 @@ runCases('daily work', start, {
     await openEveryView();
     await click('button', 'Sign out');
     await login(ADMIN);
+    await openEveryView();
+    await page.goto(`${shop.gateways[0].url}/#/customers/acme`);
   },
 
   'job: look into an anomaly': job(async () => {

@@ -29,7 +29,7 @@ function latencyTarget({ latency_target_ms: target, latency_target_1m: recent })
 
 /** @param {Route} route */
 function guards({ auth, guards: others }) {
-  if (!auth && !others) return t('span.why', 'none');
+  if (!auth && !others) return t('span.why', 'none on the route');
   return [auth?.join(' or '), others?.map(guard => t('p', { class: auth && 'why' }, guard))];
 }
 

@@ -85,7 +85,7 @@ func (s *Server) isLull() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.channels {
-		if !c.isResumable() && !c.answered.Load() {
+		if c.isRunning() {
 			return false
 		}
 	}

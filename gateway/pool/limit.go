@@ -72,9 +72,25 @@ func (s *state) followUsable() {
 // pickFirst leases the endpoint of the first attempt.
 func (v *Visit) pickFirst() balancer.Miss {
 	miss := v.pick(v.Begun)
+	if miss == balancer.NoRoom && v.isTied() {
+		return v.awaitOwnEndpoint()
+	}
 	if miss == balancer.NoRoom {
 		miss = v.awaitRoom()
 		v.Begun = mono.Now()
+	}
+	return miss
+}
+
+// awaitOwnEndpoint is awaitRoom for a tied request. It waits without its permit, which a client of another endpoint can use.
+func (v *Visit) awaitOwnEndpoint() balancer.Miss {
+	v.seat.Leave(shaping.Ignore, 0, v.Begun)
+	v.work.End(v.Begun)
+	miss := v.awaitRoom()
+	v.Begun = mono.Now()
+	if miss == balancer.OK && v.TakeSeat().Refuses() {
+		v.next.Done(mono.Now())
+		return balancer.NoRoom
 	}
 	return miss
 }
@@ -91,9 +107,8 @@ func (v *Visit) pickAgain(now mono.Time) balancer.Miss {
 // maxRoomPoll is the longest pause between two looks for room.
 const maxRoomPoll = 16 * time.Millisecond
 
-// awaitRoom waits until an endpoint has room, for what is left of the request's time in the queue. It is for a request that got
-// its permit just before an endpoint left, or that is tied to a full endpoint. The request keeps the permit, so that the gate admits
-// no other in its place.
+// awaitRoom waits until an endpoint has room, for what is left of the request's time in the queue. A request that got its
+// permit just before an endpoint left keeps the permit, so that the gate admits no other in its place.
 func (v *Visit) awaitRoom() balancer.Miss {
 	conf := &v.Pool.gateConf
 	if conf.MaxLength == 0 {
@@ -110,7 +125,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		if now.Add(pause) >= due || v.Client.Gone() {
 			break
 		}
-		time.Sleep(pause) //nolint:forbidigo // the balancer announces no free connection, and this wait is rare
+		time.Sleep(pause) //nolint:forbidigo // the balancer announces no free connection
 		now = mono.Now()
 		miss = v.pick(now)
 	}

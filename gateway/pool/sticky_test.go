@@ -3,6 +3,7 @@ package pool
 import (
 	"net/http"
 	"testing"
+	"testing/synctest"
 
 	"weir/gateway/verdict"
 	"weir/internal/mono"
@@ -54,6 +55,44 @@ func TestFullEndpointDoesNotMoveAClient(t *testing.T) {
 	}
 	if got := open(t, g.visit()); got.Refuses() {
 		t.Errorf("a request without a value got %+v", got)
+	}
+}
+
+func TestWaitingClientLeavesItsPermitToOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := hashingRig(t, "    connections: {max: 1}\n")
+		first := g.visit("x-user: ann")
+		open(t, first)
+		refusals := make(chan verdict.Verdict)
+		for range 2 { // With the first one, they would hold all three permits.
+			v := g.visit("x-user: ann")
+			go func() {
+				v.Enter(v.Pool, true)
+				v.TakeSeat()
+				_, refusal := v.Lease(false)
+				v.Leave(mono.Now())
+				refusals <- refusal
+			}()
+			synctest.Wait()
+		}
+		other := g.visit()
+		if got := open(t, other); got.Refuses() || other.Queued > 0 {
+			t.Errorf("another client got %+v after %v", got, other.Queued)
+		}
+		first.Leave(mono.Now())
+		for range 2 {
+			if got := <-refusals; got.Refuses() {
+				t.Errorf("a waiting request got %+v", got)
+			}
+		}
+	})
+}
+
+func TestHashedClientStaysAfterA503(t *testing.T) {
+	v := hashingRig(t, "").visit("x-user: ann")
+	serve(t, v, "GET", response("", ""), Result{Status: 503, Sent: true}, Result{Status: 200, Sent: true})
+	if v.Tries != 1 {
+		t.Errorf("the request had %d attempts", v.Tries)
 	}
 }
 

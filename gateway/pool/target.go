@@ -24,7 +24,7 @@ func (p *Pool) targetDue(r *request.Request, class shaping.Class, now mono.Time)
 	if r.LatencyTarget == 0 {
 		return mono.Never
 	}
-	due := max(r.Arrived(), r.Buffered).Add(r.LatencyTarget - r.Targets.ServiceTime(now))
+	due := targetStart(r).Add(r.LatencyTarget - r.Targets.ServiceTime(now))
 	f := p.peek(class, now)
 	wait := p.load.ExpectedWait(f)
 	if shared := p.load.Shared(); shared != nil {
@@ -58,7 +58,7 @@ func (v *Visit) JudgeTarget(reason verdict.Reason, end mono.Time) {
 	if r.LatencyTarget == 0 {
 		return
 	}
-	due := max(r.Arrived(), r.Buffered).Add(r.LatencyTarget)
+	due := targetStart(r).Add(r.LatencyTarget)
 	switch {
 	case succeeded && v.HeadAt <= due && !v.Result.ClientLeft:
 		r.Targets.Count(telemetry.TargetMet)
@@ -82,4 +82,12 @@ func endedByClient(reason verdict.Reason) bool {
 
 func (r *Result) isServerError() bool {
 	return r.Status >= http.StatusInternalServerError || r.Code.ServerError()
+}
+
+// targetStart returns the time from which a request's latency target counts. A buffered upload comes before it.
+func targetStart(r *request.Request) mono.Time {
+	if r.Buffered == 0 {
+		return r.Arrived()
+	}
+	return max(r.Arrived(), r.Buffered)
 }

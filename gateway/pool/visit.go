@@ -317,7 +317,7 @@ func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
 	if !listed || v.Tries >= p.Conf.Retry.Attempts || v.Degraded&load.Retries != 0 {
 		return 0, false
 	}
-	if r.Fault == NoFault && v.tie.byCookie { // The endpoint is alive, and no other one has the client's session.
+	if r.Fault == NoFault && (v.tie.byCookie || v.tie.byHash) { // The endpoint is alive, and no other one has the client's session.
 		return 0, false
 	}
 	if r.Sent && !safe && !Idempotent(method) || !v.Client.Replayable() {

@@ -1,7 +1,7 @@
 // Package affinity reads and writes the cookie that keeps a client on one endpoint.
 //
-// The value is a [balancer.Pin] in base64url: the seed, and the endpoint's hash encrypted with a pad that is derived from the seed.
-// Without the key, no value says anything about an address, or whether two clients share an endpoint.
+// The value is a [balancer.Pin] in base64url: the seed, the endpoint's hash encrypted with a pad that is derived from the seed, and
+// a check of the key. Without the key, no value says anything about an address.
 package affinity
 
 import (
@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	pinBytes    = 16
-	valueLength = 22 // pinBytes in base64url
+	pinBytes    = 18
+	valueLength = 24 // pinBytes in base64url
 )
 
 // Cookie is the affinity cookie of one pool. It is immutable.
@@ -57,7 +57,9 @@ func (k *Cookie) Read(value string) (pin balancer.Pin, ok bool) {
 		return pin, false
 	}
 	pin.Seed = binary.BigEndian.Uint64(raw[:8])
-	pin.Endpoint = binary.BigEndian.Uint64(raw[8:]) ^ k.pad(pin.Seed)
+	if pad, check := k.pad(pin.Seed); binary.BigEndian.Uint16(raw[16:]) == check {
+		pin.Endpoint = binary.BigEndian.Uint64(raw[8:16]) ^ pad
+	}
 	return pin, true
 }
 
@@ -65,7 +67,9 @@ func (k *Cookie) Read(value string) (pin balancer.Pin, ok bool) {
 func (k *Cookie) Append(dst []byte, pin balancer.Pin, https bool) []byte {
 	var raw [pinBytes]byte
 	binary.BigEndian.PutUint64(raw[:8], pin.Seed)
-	binary.BigEndian.PutUint64(raw[8:], pin.Endpoint^k.pad(pin.Seed))
+	pad, check := k.pad(pin.Seed)
+	binary.BigEndian.PutUint64(raw[8:16], pin.Endpoint^pad)
+	binary.BigEndian.PutUint16(raw[16:], check)
 
 	dst = append(dst, k.Name...)
 	dst = append(dst, '=')
@@ -77,8 +81,9 @@ func (k *Cookie) Append(dst []byte, pin balancer.Pin, https bool) []byte {
 	return dst
 }
 
-func (k *Cookie) pad(seed uint64) uint64 {
+func (k *Cookie) pad(seed uint64) (pad uint64, check uint16) {
 	var text [8]byte
 	binary.BigEndian.PutUint64(text[:], seed)
-	return k.hasher.Sum(text[:]).Lo
+	sum := k.hasher.Sum(text[:])
+	return sum.Lo, uint16(sum.Hi)
 }

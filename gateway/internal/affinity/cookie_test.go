@@ -27,7 +27,7 @@ func TestOnlyTheSameSecretReadsTheEndpoint(t *testing.T) {
 	if got, ok := New("app", &defaults, "ours").Read(value); !ok || got != pin {
 		t.Errorf("the same secret reads %+v, %v", got, ok)
 	}
-	if got, ok := New("app", &defaults, "theirs").Read(value); !ok || got.Seed != pin.Seed || got.Endpoint == pin.Endpoint {
+	if got, ok := New("app", &defaults, "theirs").Read(value); !ok || got != (balancer.Pin{Seed: pin.Seed}) {
 		t.Errorf("another secret reads %+v, %v; want the seed alone", got, ok)
 	}
 }
@@ -43,7 +43,7 @@ func TestClientsOfOneEndpointLookUnrelated(t *testing.T) {
 
 func TestOtherValuesAreNoPins(t *testing.T) {
 	k := New("app", &defaults, "ours")
-	for _, value := range []string{"", "10.0.0.1:80", strings.Repeat("A", 23), strings.Repeat("!", 22), strings.Repeat("A", 20) + "\r\n"} {
+	for _, value := range []string{"", "10.0.0.1:80", strings.Repeat("A", 25), strings.Repeat("!", 24), strings.Repeat("A", 22) + "\r\n"} {
 		if _, ok := k.Read(value); ok {
 			t.Errorf("%q was read as a pin", value)
 		}

@@ -61,6 +61,8 @@ func (l List) Keep(response *http1.Head) Kept {
 // Value returns the value of field i, or "" if there is none. kept may be nil.
 func (l List) Value(i int, r *request.Request, kept Kept) string {
 	switch f := &l[i]; {
+	case f.header == "" && r.AwaitsBody(f.dimension): // Its default would be a value that the client never sent.
+		return ""
 	case f.header == "":
 		value, _ := r.Dimension(f.dimension)
 		return value

@@ -16,6 +16,10 @@ const (
 	catchUp     = 250 * time.Millisecond // the least time between two pauses, to accept the queued connections
 )
 
+// slowPauseLimit replaces pauseLimit for the last pause, if that is enough for the requests that have spoiled the earlier ones.
+// A few seconds more of waiting are better than aborted requests.
+const slowPauseLimit = 5 * time.Second
+
 const (
 	handshakeWait = pauseLimit / 2 // A stalled handshake must not prevent the restart.
 	handshakePoll = 10 * time.Millisecond
@@ -94,24 +98,34 @@ func (h heldSockets) resume() {
 func pauseAtLull(t traffic, deadline time.Time) bool {
 	lastPauseEnd := deadline.Add(-pausedDrain)
 	lastPauseStart := lastPauseEnd.Add(-pauseLimit)
-	pausing, cancelPausing := context.WithDeadline(context.Background(), lastPauseEnd)
-	defer cancelPausing()
-	serving, cancelServing := context.WithDeadline(pausing, lastPauseStart)
-	defer cancelServing()
-	for {
-		t.awaitRequests(serving)
-		// A pause that failed now would shorten the last one, and with it the time for the last requests.
-		isLast := time.Until(lastPauseStart) < pauseLimit+catchUp
-		if isLast {
-			<-serving.Done()
-		}
-		paused, cancel := context.WithTimeout(pausing, pauseLimit)
-		isLull := t.pause(paused)
-		cancel()
-		if isLull || isLast {
-			return isLull
+	until(lastPauseStart, t.awaitRequests)
+
+	// A pause that failed just before the last one would shorten it, and with it the time for the last requests.
+	for rest := catchUp; time.Until(lastPauseStart) >= pauseLimit+catchUp; rest *= 2 {
+		began := time.Now()
+		if pauseUntil(t, began.Add(pauseLimit)) {
+			return true
 		}
 		t.resume()
-		backoff.Sleep(serving, catchUp)
+		resumed := time.Now()
+		until(lastPauseStart, t.awaitRequests)
+		if now := time.Now(); now.Before(lastPauseStart) && now.Sub(began) <= slowPauseLimit {
+			lastPauseStart = lastPauseEnd.Add(-slowPauseLimit)
+		}
+		until(lastPauseStart, func(ctx context.Context) { backoff.Sleep(ctx, time.Until(resumed.Add(rest))) })
 	}
+	backoff.Sleep(context.Background(), time.Until(lastPauseStart))
+	return pauseUntil(t, lastPauseEnd)
+}
+
+// until calls wait with a context that ends at a deadline.
+func until(deadline time.Time, wait func(context.Context)) {
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	wait(ctx)
+}
+
+func pauseUntil(t traffic, deadline time.Time) (isLull bool) {
+	until(deadline, func(ctx context.Context) { isLull = t.pause(ctx) })
+	return isLull
 }

@@ -61,6 +61,14 @@ func TestPauseAtLull(t *testing.T) {
 	f(timeout, "pause 28.5, false 29.5", span{-1, 100})
 	f(timeout, "pause 27, resume 28, pause 28.5, false 29.5", span{-1, 27}, span{26, 100})
 	f(timeout, "pause 28.5, true 29.25", span{-1, 28}, span{27, 29.25})
+
+	// Requests of 2 s begin every half second, so only a longer pause lets all of them finish.
+	var steady []span
+	for from := -1.5; from < 30; from += 0.5 {
+		steady = append(steady, span{from, from + 2})
+	}
+	f(timeout, "pause 2, resume 3, pause 5, resume 6, pause 8, resume 9, pause 11, resume 12, pause 14, resume 15, "+
+		"pause 19, resume 20, pause 24.5, true 26.5", steady...)
 	f(time.Second, "pause 0, false 0.5", span{-1, 100})
 	f(0, "pause 0, false 0", span{-1, 100})
 }

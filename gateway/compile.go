@@ -262,6 +262,11 @@ func (g *Gateway) Install(s *Snapshot) {
 	g.Cache.Install(s.cache, s.Conf)
 	g.recoding.Limit.Store(int64(s.Conf.Node.JSONMemory))
 	g.spool.Configure(int64(s.Conf.Node.BufferDisk), spool.Dirs(s.Conf.Node.BufferDir, s.Conf.Node.DataDir))
+	if s.Conf.Node.BufferDir != "" {
+		if err := g.spool.Check(); err != nil {
+			g.log.Warn("node.buffer_dir is not writable, so large buffered uploads get 500", "error", err)
+		}
+	}
 	g.installCustomers(s.Conf)
 	g.auth.Install(s.Auth, g.activeAuth())
 

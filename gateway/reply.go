@@ -60,6 +60,9 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	if v.Reason == verdict.RequestTimeout {
 		out.Failure = v.EndedBy()
 	}
+	if v.Reason == verdict.ClientGone && x.client.CutOff() {
+		out.Failure = "gateway: the shutdown ended the request before its response"
+	}
 	if v.Close {
 		x.client.CloseAfter()
 	}

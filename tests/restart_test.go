@@ -382,6 +382,33 @@ func TestResumableStreamsDontHoldUpTheStop(t *testing.T) {
 	expectBytes(t, socket, []byte(goingAwayFrame))
 }
 
+// A long poll doesn't hold up the stop if its route says what it is. The log blames the shutdown, not the client.
+func TestPollDoesntHoldUpTheStop(t *testing.T) {
+	t.Parallel()
+	arrived := make(chan struct{})
+	app := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		close(arrived)
+		<-r.Context().Done()
+	})
+	w := startWeir(t, `
+node: {data_dir: ""}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "@dir/access.log"}}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: app, endpoints: [{address: "@app"}]}]
+routes: [{name: poll, pool: app, hold: request}]
+`, map[string]string{"app": app.addr})
+	dial(t, w.addr("web")).send("GET /poll HTTP/1.1\r\nHost: a\r\n\r\n")
+	<-arrived
+	w.signal(syscall.SIGTERM)
+	if code := w.wait(5*time.Second + leeway(t)); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+	if line := readPage(t, filepath.Join(w.dir, "access.log")); !strings.Contains(line, `"error":"gateway: the shutdown ended`) {
+		t.Errorf("the log has %s", line)
+	}
+}
+
 // A model's answer is an event stream too, but its client can't resume it.
 func TestAnswerOutlastsResumableStreams(t *testing.T) {
 	t.Parallel()

@@ -35,6 +35,7 @@ type channel struct {
 	polling  atomic.Bool               // the goroutine is inside Poll, so it can't read, and Close would wait for it
 	fd       uintptr                   // the socket, while polling
 	killed   atomic.Bool
+	cutOff   atomic.Bool // a shutdown has ended the channel
 	answered atomic.Bool // the last response is sent, and the connection only waits for the client to close it
 	unframed atomic.Bool // the response ends with the connection, so a plain close would make it look complete
 
@@ -74,8 +75,10 @@ func (c *channel) endWait(state uint64) {
 	}
 }
 
-// cutWait aborts any wait for an endpoint, also one that outlasts the client.
-func (c *channel) cutWait() {
+// cut ends c for a shutdown. It aborts any wait for an endpoint, also one that outlasts the client.
+func (c *channel) cut() {
+	c.cutOff.Store(true)
+	c.kill(c.unframed.Load())
 	c.endWait(c.state.Load())
 	c.ending.Lock()
 	defer c.ending.Unlock()

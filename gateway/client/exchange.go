@@ -122,6 +122,9 @@ func (x *Exchange) Prefetch() {
 // Gone reports whether the client has left. An HTTP/1 client that half-closes counts as gone. Any goroutine may call it.
 func (x *Exchange) Gone() bool { return x.ch.gone() }
 
+// CutOff reports whether a shutdown has ended the request. The client looks gone then, although it has not left.
+func (x *Exchange) CutOff() bool { return x.ch.cutOff.Load() }
+
 // WaitFor begins a wait for an endpoint. If the client leaves before Waited, reads from upstream are aborted.
 func (x *Exchange) WaitFor(upstream *conn.Conn) {
 	c := x.ch

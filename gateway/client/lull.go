@@ -131,8 +131,7 @@ func (s *Server) CutResumableAfter(d time.Duration) (cancel func() bool) {
 		}
 		for c := range s.channels {
 			if c.isResumable() {
-				c.kill(c.unframed.Load())
-				c.cutWait()
+				c.cut()
 			}
 		}
 	}).Stop

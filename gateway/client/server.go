@@ -91,6 +91,7 @@ func (s *Server) add(c *channel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.channels[c] = c.listener.Name
+	c.cutOff.Store(false)
 	c.closing.Store(s.Draining())
 	c.last.Store(s.Leaving())
 }
@@ -179,8 +180,7 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 		if c.isRunning() && c.state.Load()&phaseMask != phaseOutlasting {
 			lost++
 		}
-		c.kill(c.unframed.Load())
-		c.cutWait()
+		c.cut()
 	}
 	for sess := range s.sessions {
 		sess.transport.Close()

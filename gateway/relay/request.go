@@ -314,6 +314,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	if v.Finishes() {
 		u.AllowResume()
 	}
+	if v.LongPoll && r.Request.Method() == http.MethodGet {
+		c.MarkResumable()
+	}
 	rest, whole, err := r.send()
 	if whole || v.ByClient {
 		u.ReadBy(v.Pool.HeadDue(v.Begun, v.Due))

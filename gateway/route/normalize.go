@@ -11,7 +11,7 @@ var (
 	ErrNotAbsolute  = errors.New("path does not begin with a slash")
 	ErrAboveRoot    = errors.New("path traverses above the root")
 	ErrHiddenDots   = errors.New("path contains a dot segment next to an encoded slash (%2F)")
-	ErrBackslash    = errors.New("path contains a backslash (\\ or %5C)")
+	ErrBackslash    = errors.New("path contains a backslash (\\ or %5C), which is allowed only on routes with raw_path enabled")
 	ErrNUL          = errors.New("path contains a NUL byte")
 	ErrControl      = errors.New("path contains a control character")
 	ErrBadEscape    = errors.New("path contains a % that is not followed by two hexadecimal digits")

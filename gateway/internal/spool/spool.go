@@ -5,6 +5,7 @@ package spool
 
 import (
 	"errors"
+	"math"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -73,6 +74,15 @@ func (d *Disk) Create(announced int64) (*File, error) {
 	return nil, errors.Join(failures...)
 }
 
+// Check returns why no file can be created, or nil.
+func (d *Disk) Check() error {
+	f, err := d.Create(math.MinInt64) // This fits whatever is in use.
+	if err == nil {
+		f.Close()
+	}
+	return err
+}
+
 // File holds one body. One goroutine writes it. After that, any goroutine may read it.
 type File struct {
 	disk *Disk
@@ -103,6 +113,6 @@ func (f *File) ReadAt(p []byte, offset int64) (int, error) { return f.file.ReadA
 
 // Close frees the file and its part of the budget. Call it once.
 func (f *File) Close() {
+	f.disk.used.Add(-f.size) // Closing takes a while, in which the other uploads would find no room either.
 	f.file.Close()
-	f.disk.used.Add(-f.size)
 }

@@ -78,3 +78,15 @@ func TestDirs(t *testing.T) {
 	f("/state", "", "data", "/state", os.TempDir(), "data", ".")
 	f("", "", "", os.TempDir(), ".")
 }
+
+func TestCheck(t *testing.T) {
+	var d Disk
+	d.Configure(1, []string{t.TempDir()})
+	if err := d.Check(); err != nil || d.Used() != 0 {
+		t.Errorf("a good directory gives %v, and %d bytes stay in use", err, d.Used())
+	}
+	d.Configure(1, []string{t.TempDir() + "/missing"})
+	if d.Check() == nil {
+		t.Error("a missing directory passes")
+	}
+}

@@ -415,6 +415,8 @@ routes:                         # the first match wins; weir explain shows which
     #body_timeout: 5m
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these addresses get 403, even if allow includes them
+    #api: openai                # openai, anthropic, gemini, ollama, or a list; policies can then count tokens (docs/models.md)
+    #on_disconnect: finish      # if a client leaves, finish reads a response that has its cost, and cancel stops the server
     #buffer_requests: true      # overrides the pool's buffer_requests
     #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/proxying.md)
     ignore_body: false          # if true, limits and usage don't read the body, so it need not be JSON

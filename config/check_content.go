@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	jsonbody "weir/gateway/body"
 	"weir/gateway/compress"
@@ -230,4 +231,36 @@ const smallestWay = Size(16 << 20)
 func (c *Cache) longest() Size {
 	way := max(c.MaxSize/8, min(c.MaxSize/2, smallestWay))
 	return min(way, (c.MaxSize-way)/2)
+}
+
+// modelTimeout is how long a model may think before it answers, or between two events.
+const modelTimeout = 10 * time.Minute
+
+// applyAPI checks a route with api, and gives it the defaults that models need.
+func (r *Route) applyAPI(k *checker, path string) {
+	known := []string{"openai", "anthropic", "gemini", "ollama"}
+	for i, name := range r.APIs() {
+		if !slices.Contains(known, name) {
+			k.fault(fmt.Sprintf("%s.api[%d]", path, i), "%s", k.hints.undefined("API", name, known))
+		}
+	}
+	if r.Pool == "" && len(r.Split) == 0 && !k.faultyBelow(path) {
+		k.fault(path+".api", "tokens are counted only in the responses of a pool: set `pool`, or remove `api`")
+	}
+	if r.IgnoreBody {
+		k.fault(path+".ignore_body", "a route with `api` reads the body to estimate its tokens: remove ignore_body")
+	}
+
+	if !k.given(path + ".timeout") {
+		r.Timeout = modelTimeout
+	}
+	if !k.given(path + ".request.json.max") {
+		r.Request.JSON.Max = MaxJSON
+	}
+	if r.Body == nil {
+		r.Body = new(r.Request.JSON.Max)
+	}
+	if !k.given(path + ".encoded_slash") { // Many models have a slash in their name.
+		r.EncodedSlash = true
+	}
 }

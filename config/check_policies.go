@@ -140,6 +140,12 @@ func (b *policySet) checkExpressions(i int) {
 	if p.Settle != "" && t.has("settle") {
 		check("settle", b.known.exprs.compileOnResponse(p.Settle, (*expr.Env).CompileSettle))
 	}
+	for _, own := range []struct{ key, src string }{{"cost", p.Cost}, {"settle", p.Settle}} {
+		if t.has(own.key) && b.known.exprs.readsTokens(own.src) {
+			check(own.key, b.known.whyNoTokens(p.Routes))
+			break
+		}
+	}
 	if p.ResetWhen != "" && t.has("reset_when") {
 		check("reset_when", b.known.exprs.compileOnResponse(p.ResetWhen, (*expr.Env).CompileResponseCondition))
 	}

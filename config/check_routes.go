@@ -20,6 +20,9 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkRefusals(r.Refusals, path+".refusals")
 	k.checkPoolBy(r, path)
 	k.checkTarget(r, path)
+	if r.API != "" {
+		r.applyAPI(k, path)
+	}
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
 	if r.RawPath && cmp.Or(r.Rewrite.StripPrefix, r.Rewrite.Prefix, r.Rewrite.Regex) != "" {

@@ -26,6 +26,8 @@ func (s *nameSet) has(name string) bool { return s.set[name] }
 
 // known is what policies may refer to.
 type known struct {
+	modelRoutes map[string]bool // those with api; nil if that is not known
+
 	dimensions nameSet // with those built in
 	routes     nameSet
 	exprs      expressions
@@ -97,6 +99,43 @@ func (e *expressions) compileOnResponse(src string, compile func(*expr.Env, stri
 		return fmt.Sprintf("%s%s: %v", brokenExpression, quote(src), err)
 	}
 	return ""
+}
+
+// readsTokens reports whether a valid cost or settle expression uses the tokens of a model API.
+func (e *expressions) readsTokens(src string) bool {
+	if e.env == nil || !strings.Contains(src, "tokens") {
+		return false
+	}
+	s, _ := e.env.CompileSettle(src) // Its faults are reported elsewhere.
+	return s.ReadsTokens()
+}
+
+// whyNoTokens returns what is wrong with counting tokens on the given routes, or on all if there are none. It returns "" if nothing is.
+func (k *known) whyNoTokens(routes []string) string {
+	const advice = "tokens are counted only on routes with `api`: "
+	if k.modelRoutes == nil {
+		return ""
+	}
+	if len(k.modelRoutes) == 0 {
+		return advice + "set `api: openai` on the route, or anthropic, gemini or ollama"
+	}
+	for _, name := range routes {
+		if k.routes.has(name) && !k.modelRoutes[name] {
+			return advice + "set `api` on the route " + name + ", or remove that route from this policy"
+		}
+	}
+	return ""
+}
+
+// setRoutes notes the routes of a configuration.
+func (k *known) setRoutes(routes []Route) {
+	k.routes = namesOf(routes, func(r *Route) string { return r.Name })
+	k.modelRoutes = map[string]bool{}
+	for i := range routes {
+		if routes[i].API != "" {
+			k.modelRoutes[routes[i].Name] = true
+		}
+	}
 }
 
 // brokenExpression begins the message about an expression that does not compile.

@@ -79,7 +79,11 @@ func ParseLimits(files []Source, implied []Dimension) (*Config, error) {
 		}
 	}
 
-	c.Policies, c.known.routes = policies, namesOf(c.Routes, func(r *Route) string { return r.Name })
+	c.Policies = policies
+	c.known.setRoutes(c.Routes)
+	if len(c.Routes) == 0 { // Any route that a log names may have api.
+		c.known.modelRoutes = nil
+	}
 	for _, d := range implied {
 		c.imply(d)
 	}
@@ -150,7 +154,7 @@ func splitLimits(root *yaml.Node, faults *faultList) (policies []*yaml.Node, res
 	if routes, given := yamltree.Locate(rest, "routes"); given && routes.Kind == yaml.SequenceNode {
 		for i, r := range routes.Content {
 			if r = yamltree.Follow(r); r != nil && r.Kind == yaml.MappingNode {
-				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash", "raw_path")
+				routes.Content[i] = withKeys(r, "name", "match", "usage", "encoded_slash", "raw_path", "api")
 				if auth := yamltree.Follow(yamltree.Lookup(r, "auth")); auth != nil && auth.Kind == yaml.MappingNode { // it brings the caller's dimensions
 					key := &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: "auth"}
 					routes.Content[i].Content = append(routes.Content[i].Content, key, withKeys(auth, "require"))

@@ -114,7 +114,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k := &checker{c: c, root: root, faults: faults, known: &known{}, addressFiles: c.source.addressFiles}
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
-	k.known.routes = namesOf(c.Routes, func(r *Route) string { return r.Name })
+	k.known.setRoutes(c.Routes)
 	k.readOTelEnvironment()
 	k.findFiles()
 	k.defaultPayer()

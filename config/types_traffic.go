@@ -158,6 +158,9 @@ type Route struct {
 	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" words:"off=0" default:"off" sparse:"view" doc:"time within which a response should begin. A request that would miss it because of the pool's queue gets 503 at once. A plan's latency_target overrides it"`
 	Preemptible   bool     `yaml:"preemptible" sparse:"view" doc:"if true, the route's newest request is cancelled when a request of higher priority finds the pool full. The cancelled request gets 503 and is not charged"`
 
+	API          string `yaml:"api" list:"true" enum:"openai,anthropic,gemini,ollama" sparse:"view" doc:"the model API that the pool serves, or a list of them. Policies can then use request.tokens and response.tokens. Paths whose tokens weir can't count get 403. The defaults become timeout: 10m, body: 16MiB and request.json.max: 16MiB"`
+	OnDisconnect string `yaml:"on_disconnect" default:"finish" enum:"finish,cancel" sparse:"view" doc:"what happens if the client leaves before a response that has its cost. 'finish' reads the response and charges that cost. 'cancel' closes the connection to the endpoint, which stops a model, and charges a guess"`
+
 	BufferRequests *bool `yaml:"buffer_requests" sparse:"view" doc:"whether weir buffers request bodies on this route; overrides the pool's buffer_requests"`
 	RawPath        bool  `yaml:"raw_path" sparse:"view" doc:"if true, paths are forwarded exactly as sent, including dot segments, backslashes, %2F, %5C and a stray %, as signed S3 requests need. Other routes' access controls still apply to every way in which an endpoint could read the path"`
 
@@ -175,6 +178,14 @@ type Route struct {
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
 	Via          bool  `yaml:"via" doc:"if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present"`
+}
+
+// APIs returns the names of the model APIs that the route serves.
+func (r *Route) APIs() []string {
+	if r.API == "" {
+		return nil
+	}
+	return splitList(r.API)
 }
 
 // CORS says which other origins may use a route from a browser.

@@ -81,6 +81,14 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		return nil, err
 	}
 	s.routeChoices = newRouteChoices(s.Routes)
+	for _, r := range s.Routes {
+		if r.Conf.API == "" {
+			continue
+		}
+		if err = g.compileModelCalls(s, r); err != nil {
+			return nil, fmt.Errorf("route %s: %w", r.Conf.Name, err)
+		}
+	}
 	return s, nil
 }
 

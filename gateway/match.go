@@ -114,6 +114,9 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 		if m.Route.newPathGuard != nil {
 			v = m.judgeNewPath(r)
 		}
+		if m.Route.apis != nil && !v.Refuses() {
+			v = m.findModelCall(r)
+		}
 	}
 	return v
 }

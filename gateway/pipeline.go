@@ -49,7 +49,7 @@ func (g *Gateway) handle(c *client.Exchange) {
 		x.refuse(v)
 	}
 
-	// With on_disconnect: finish, the request keeps its permit until the endpoint has answered, though the client waits no more.
+	// With on_disconnect: finish, the request keeps its permit and learns its cost, though the client waits no more.
 	if x.relay.Unfinished() {
 		x.cache.Leave() // the response will not be stored, so other requests must not wait for it
 		x.relay.Finish()
@@ -435,7 +435,9 @@ func (x *exchange) record(end mono.Time) {
 	if x.usesCall && x.call.isReport { // an earlier call stood for the request
 		used.Requests = 0
 	}
-	if cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack; cutOff || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
+	cutOff := broke && out.Failure != "" && !x.substituted && !x.fellBack
+	byShutdown := out.Reason == verdict.ClientGone && x.client.CutOff()
+	if cutOff || byShutdown || out.Status >= 500 || out.Code.Known() && out.Code.ServerError() {
 		used.Errors = 1
 	}
 	x.bill.Record(&used)

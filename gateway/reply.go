@@ -36,12 +36,7 @@ func (x *exchange) begin(status int) *http1.Head {
 func (x *exchange) reply(h *http1.Head, body []byte) verdict.Verdict {
 	out := &x.relay.Outcome
 	out.Status = x.status
-	if out.Reason == verdict.UpstreamError || out.Reason == verdict.UpstreamTimeout {
-		// 502 or 504, also if gRPC or a fallback sends another status.
-		x.bill.Failed(verdict.Verdict{Reason: out.Reason}.HTTPStatus(), h, int64(len(body)))
-	} else if x.visit.Sent && out.Reason != verdict.Preempted {
-		x.bill.Unanswered(h.Status, int64(len(body)))
-	}
+	x.relay.BillOwnReply(h, int64(len(body)))
 	if out.Reason == verdict.Pass {
 		x.bill.LeaveSeats()
 	}

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/internal/auth"
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/logfields"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -98,6 +99,9 @@ type Route struct {
 	reads  uint64          // a bit for each dimension that the route itself depends on
 	body   *jsoncall.Rules // nil: nothing reads the body
 	choice *poolChoice     // nil: the route has no pool_by
+
+	apis   modelapi.Set              // nil: the route has no api
+	byCall map[*modelapi.Call]*Route // its copies for the metered calls
 
 	stickyBy int                       // the index of the dimension, if the split is sticky
 	byPool   map[string]*splitCounters // nil: the route has no split

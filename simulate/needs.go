@@ -67,6 +67,9 @@ func (n needs) policy(p *config.Policy) (parts []part) {
 	}
 	add("when", n.program(p.When, expr.Bool))
 	add("cost", n.program(p.Cost, expr.Int))
+	if policy.ReadsContent(p.Cost) {
+		add("cost", n.oneOf(accesslog.Cost))
+	}
 	if len(p.Routes) > 0 {
 		add("route matching", n.source("route"))
 	}

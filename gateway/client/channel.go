@@ -59,6 +59,7 @@ const (
 	phaseEnded             // another goroutine has ended that wait
 	phaseTunnel            // the connection was upgraded
 	phaseOutlasting        // waiting for an endpoint, though the client waits no more
+	phaseMetering          // waiting for a response that has its cost, whether or not the client stays
 
 	phaseBits = 3
 	phaseMask = 1<<phaseBits - 1
@@ -82,7 +83,7 @@ func (c *channel) cut() {
 	c.endWait(c.state.Load())
 	c.ending.Lock()
 	defer c.ending.Unlock()
-	if c.state.Load()&phaseMask == phaseOutlasting {
+	if phase := c.state.Load() & phaseMask; phase == phaseOutlasting || phase == phaseMetering {
 		c.upstream.Load().Abort()
 	}
 }

@@ -157,7 +157,16 @@ func (x *Exchange) Outlast(upstream *conn.Conn) {
 	x.ch.enter(phaseOutlasting)
 }
 
-// Outlasted ends that wait.
+// Meter begins a wait for an endpoint that goes on if the client leaves. A shutdown aborts reads from upstream before Outlasted.
+func (x *Exchange) Meter(upstream *conn.Conn) {
+	x.ch.upstream.Store(upstream)
+	x.ch.enter(phaseMetering)
+	if x.CutOff() { // The shutdown has found nothing to abort.
+		upstream.Abort()
+	}
+}
+
+// Outlasted ends the wait that Outlast or Meter has begun.
 func (x *Exchange) Outlasted() {
 	x.ch.ending.Lock() // an abort must be over before the endpoint's connection is released
 	defer x.ch.ending.Unlock()

@@ -162,8 +162,8 @@ func (s *Server) Sweep() {
 }
 
 const (
-	drainHead = time.Second            // for a request to arrive on a draining connection
-	cutGrace  = 300 * time.Millisecond // for requests that were cut to be settled, so that their cost is saved with the rest
+	drainHead = time.Second // for a request to arrive on a draining connection
+	cutGrace  = time.Second // for requests that were cut to be settled, so that their cost is saved with the rest
 )
 
 // Drain closes idle connections, and answers the requests in flight with Connection: close. It returns when no connection is left.

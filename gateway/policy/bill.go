@@ -90,6 +90,12 @@ type charged struct {
 	WantsServerTime bool
 	ServerTime      time.Duration
 
+	// WantsAnswer is set by Charge if only the endpoint can tell some cost. The response should then be read even if the client leaves.
+	WantsAnswer bool
+
+	// Ending says why the response is incomplete. Set it before Correct, Failed or Unanswered. Begin clears it.
+	Ending cost.Ending
+
 	settled, refunded bool // whichever came first
 	refusedBy         *policy
 
@@ -101,7 +107,7 @@ type charged struct {
 func (c *charged) awaits(e *expr.Settle) {
 	if e != nil {
 		c.correctable = true
-		c.wantsJSON = c.wantsJSON || e.Needs().JSON
+		c.wantsJSON = c.wantsJSON || e.Needs().Body()
 		c.wantsMessages = c.wantsMessages || e.Needs().Messages
 		c.WantsServerTime = c.WantsServerTime || e.Needs().ServerTime
 	}
@@ -147,9 +153,13 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 		b.seated = b.seated || u.p.seats
 		b.awaits(u.p.settle)
 		b.awaits(u.p.resetWhen)
+		b.WantsAnswer = b.WantsAnswer || u.p.settle != nil && u.p.settle.Needs().Answer()
 		b.add(u)
 	}
 	b.resp.Counting = b.wantsMessages && r.IsGRPC()
+	if r.ModelCall != nil && r.Body != nil && b.correctable {
+		b.resp.ModelCall, b.resp.Estimate = r.ModelCall, r.Body.Estimate
+	}
 	if b.strict {
 		r.TimeStages()
 	}

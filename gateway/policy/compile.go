@@ -225,6 +225,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		p.reads = append(p.reads, p.settle.Reads())
 		used = append(used, p.settle.Uses()...)
 	}
+	p.readsTokens = p.cost.ReadsTokens() || p.settle.ReadsTokens()
 	if c.ResetWhen != "" {
 		if p.resetWhen, err = rules.Env.CompileResponseCondition(c.ResetWhen); err != nil {
 			return nil, fmt.Errorf("reset_when: %w", err)

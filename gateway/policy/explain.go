@@ -97,7 +97,7 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 		x.ResetMS = Millis(d.Reset)
 		e.Policies = append(e.Policies, x)
 
-		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().JSON || p.resetWhen != nil && p.resetWhen.Needs().JSON
+		e.WantsJSON = e.WantsJSON || p.settle != nil && p.settle.Needs().Body() || p.resetWhen != nil && p.resetWhen.Needs().Body()
 		if queues := p.retriesFor > 0 && d.Retry <= p.retriesFor && d.Retry != limiter.Never; !d.OK && !v.soft && (!queues || x.Penalized) {
 			first = min(first, i)
 			l := &uses[first].v.text

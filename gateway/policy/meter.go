@@ -297,7 +297,8 @@ func (b *Bill) units(final bool) (most int64) {
 	if b.paysAfter && b.set.billedPolicy == "" {
 		return max(most, b.reported)
 	}
-	if !b.priced && b.set.billedPolicy == "" {
+	isFree := b.asker != nil && b.asker.ModelCall != nil && b.asker.ModelCall.Free
+	if !b.priced && b.set.billedPolicy == "" && !isFree {
 		return 1
 	}
 	return most

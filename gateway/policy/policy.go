@@ -33,6 +33,7 @@ type Pool interface {
 
 // policy is a compiled limit.
 type policy struct {
+	readsTokens bool // Its cost or settle does, so it applies only to the metered calls of model APIs.
 	*config.Policy
 	item       uint64 // its part of usage.ID.Item
 	order      int    // rises through the configuration
@@ -274,6 +275,9 @@ func (p *policy) indexIn(uses []use) int {
 
 // apply appends p to uses if r has all its dimensions and the condition holds. An error counts as true, so it can't lift a limit.
 func (p *policy) apply(uses []use, r *request.Request, when *expr.Program) []use {
+	if p.readsTokens && r.LacksTokens() {
+		return uses
+	}
 	last := len(uses) - 1
 	sameKey := last >= 0 && uses[last].p.keyGroup == p.keyGroup
 	if !sameKey {
@@ -318,7 +322,7 @@ func (p *policy) counted(dim int, value string) string {
 // countSkip counts r if the only reason why p does not apply to it is a missing dimension.
 func (p *policy) countSkip(r *request.Request, when *expr.Program) {
 	d := p.missing(r)
-	if d < 0 {
+	if d < 0 || p.readsTokens && r.LacksTokens() {
 		return
 	}
 	isMeant := true
@@ -355,6 +359,9 @@ func (p *policy) needed() []int {
 
 // whyNot says why a policy of r's route does not apply to it.
 func (p *policy) whyNot(r *request.Request) string {
+	if p.readsTokens && r.LacksTokens() {
+		return "the request uses no tokens"
+	}
 	if d := p.missing(r); d >= 0 {
 		return "the request has no " + r.Rules.Dimensions[d].Name
 	}

@@ -109,7 +109,11 @@ func (pl *Planner) Plan(r *request.Request, named bool, a Answer) []Step {
 	pl.uses = route.plan(pl.uses[:0], r)
 	steps := make([]Step, len(pl.uses))
 	for i, u := range pl.uses {
-		u.estimate(r)
+		if u.p.cost.ReadsTokens() { // A log has no bodies, so the logged cost stands in for the estimate.
+			u.n = max(0, a.Cost)
+		} else {
+			u.estimate(r)
+		}
 		v := u.v
 		if _, listed := pl.index[numbered{v.listed, v.declared}]; !listed {
 			v = v.listed
@@ -153,7 +157,7 @@ func responseOf(status int, bytes int64) *cost.Response {
 	return r
 }
 
-var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms)|\brequest\s*\.\s*messages`)
+var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms|tokens)|\brequest\s*\.\s*(messages|tokens)`)
 
 // ReadsContent reports whether a settle expression needs more of a response than its status and size.
 func ReadsContent(settle string) bool { return content.MatchString(settle) }

@@ -34,6 +34,7 @@ func (b *Bill) Begin(status int, fields Fields) {
 		return
 	}
 	b.dropBody()
+	b.Ending = cost.ClientLeft
 	b.resp.Begin(status, fields)
 	for i := range b.uses {
 		p := b.uses[i].p
@@ -109,11 +110,12 @@ func (b *Bill) End(sent int64) {
 }
 
 // Correct corrects the costs by the response, once. A JSON document that was not read whole never counts, even if it parses. The
-// events of such a stream do count, but can only raise a cost.
+// events of such a stream do count. See [cost.Ending] for whether they can lower a cost.
 func (b *Bill) Correct(sent int64, whole bool) {
 	if b.WantsResponse() {
 		b.corrected = true
 		b.resp.End(sent, whole)
+		b.resp.Ending = b.Ending
 		leave, _ := b.set.registry.enterCount(b.req)
 		defer leave()
 		for i := range b.uses {
@@ -160,7 +162,7 @@ func (u *use) resetIfDue(b *Bill, i int) {
 	}
 }
 
-// Failed corrects the costs by the gateway's own 502 or 504, which has no JSON to read.
+// Failed corrects the costs by the gateway's own 502, 503 or 504, which has no JSON to read.
 func (b *Bill) Failed(status int, fields Fields, sent int64) {
 	if b.WantsResponse() && !b.refunded {
 		b.dropBody()
@@ -172,14 +174,17 @@ func (b *Bill) Failed(status int, fields Fields, sent int64) {
 // Reopen lets another response correct the costs again, when the first was withheld and a fallback pool is tried.
 func (b *Bill) Reopen() { b.corrected = false }
 
-// Unanswered charges for the gRPC messages and the server's time of a request that reached an endpoint, but gets the gateway's own
+// Unanswered charges for the gRPC messages, the tokens and the server's time of a request that reached an endpoint, but gets the gateway's own
 // reply. Otherwise leaving early would be a way to pay less.
 func (b *Bill) Unanswered(status int, sent int64) {
-	if (b.resp.Counting || b.WantsServerTime) && b.WantsResponse() {
+	if (b.resp.Counting || b.WantsServerTime || b.resp.ModelCall != nil) && b.WantsResponse() {
 		b.corrected = true
 		b.dropBody()
 		b.resp.Begin(status, nil)
 		b.resp.Sent = sent
+		b.resp.Ending = b.Ending
+		leave, _ := b.set.registry.enterCount(b.req)
+		defer leave()
 		b.reprice(unanswered, mono.Now())
 	}
 }
@@ -189,7 +194,7 @@ type stage uint8
 
 const (
 	answered   stage = iota // all
-	unanswered              // those that count messages, and upwards those that read the server's time
+	unanswered              // those that count messages or tokens, and upwards those that read the server's time
 	running                 // those that count messages, and only upwards
 )
 
@@ -202,8 +207,9 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			continue
 		}
 		byMessages := b.resp.Counting && u.p.settle.Needs().Messages
-		byTime := at == unanswered && !byMessages && u.p.settle.Needs().ServerTime
-		if at != answered && !byMessages && !byTime {
+		byTokens := at == unanswered && u.p.settle.Needs().Tokens
+		byTime := at == unanswered && !byMessages && !byTokens && u.p.settle.Needs().ServerTime
+		if at != answered && !byMessages && !byTokens && !byTime {
 			continue
 		}
 		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n)

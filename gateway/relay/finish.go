@@ -11,16 +11,17 @@ import (
 )
 
 // This file implements on_disconnect: finish. Some servers keep working on a request whose connection is closed. If the gateway
-// freed the permit of such a request, it would send them more requests than its limit allows.
+// freed the permit of such a request, it would send them more requests than its limit allows. And only a response can tell what
+// some requests cost.
 
 // stopWaiting is like failed, but for an attempt that was waiting for its response. It also notes whether the attempt is Unfinished.
 func (r *Relay) stopWaiting(err error) (pool.Result, error) {
 	v := r.Visit
-	if !v.Finishes() {
+	if !v.Finishes() && !r.awaitsCost() || r.Client.CutOff() {
 		return r.failed(err)
 	}
 	// An endpoint would wait for the rest of an incomplete request. Closing the connection is the only way to tell it.
-	working := r.uploaded() && !isFinal(r.Response)
+	working := r.uploaded() && (!isFinal(r.Response) || r.awaitsCost())
 
 	result, err := r.failed(err)
 	expired := result.Fault == pool.FaultTimeout && v.ByClient && mono.Now() >= v.Due
@@ -49,13 +50,14 @@ func isFinal(h *http1.Head) bool {
 func (r *Relay) Unfinished() bool { return r.unfinished }
 
 // Finish waits until the endpoint begins its response to an unfinished attempt or times out, and reports that to the visit.
-// It drops the response. A server notices the closed connection when it writes, and a stream might never end.
+// It reads the response only if that has the cost. A server notices the closed connection when it writes, and a stream might never end.
 func (r *Relay) Finish() {
 	v, u := r.Visit, r.conn
 	u.ResumeHead(r.finishDue())
 	r.Client.Outlast(&u.Conn)
+	since := mono.Now()
 	h, err := r.awaitFinal()
-	r.Client.Outlasted()
+	r.Bill.ServerTime += mono.Now().Sub(since)
 
 	result := pool.Result{Sent: true}
 	if err != nil {
@@ -73,8 +75,12 @@ func (r *Relay) Finish() {
 	result.UploadEnd = v.Result.UploadEnd
 	result.Error = cmp.Or(result.Error, v.Result.Error)
 	v.Report(result, h)
-	r.release(err == nil)
-	v.Release(v.HeadAt)
+	if r.awaitsCost() {
+		r.settleAlone(h, result)
+	}
+	r.Client.Outlasted()
+	r.release(err == nil && !r.Client.CutOff())
+	v.Release(mono.Now())
 }
 
 // finishDue returns when the timeouts of the route and the pool end an unfinished attempt. No client can end it any more, so it
@@ -91,7 +97,10 @@ func (r *Relay) finishDue() mono.Time {
 
 // awaitFinal skips interim responses, and returns the final head.
 func (r *Relay) awaitFinal() (*http1.Head, error) {
-	if r.Server.Cutting() { // the drain may have ended before Outlast, and then it has aborted nothing
+	if isFinal(r.Response) { // It arrived just as the client left.
+		return r.Response, nil
+	}
+	if r.Client.CutOff() { // the drain may have ended before Outlast, and then it has aborted nothing
 		return nil, conn.ErrAborted
 	}
 	for range maxInterim {

@@ -13,6 +13,7 @@ import (
 
 	"weir/gateway/client"
 	"weir/gateway/conn"
+	"weir/gateway/internal/cost"
 	"weir/gateway/load"
 	"weir/gateway/recode"
 	"weir/gateway/request"
@@ -20,12 +21,6 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
-)
-
-// How long the rest of a response may take that is read only for its cost.
-const (
-	readOnRefused = 5 * time.Second  // the client waits for its refusal meanwhile
-	readOnAlone   = 10 * time.Minute // the client has left; a model may take minutes to finish
 )
 
 // ChangeResponse reads and changes the JSON of the last attempt's response, before any of it is sent. A response that can't be
@@ -62,7 +57,9 @@ func (r *Relay) ChangeResponse() verdict.Verdict {
 		}
 		r.Bill.Keep(coder.Plain)
 		r.Bill.Keep(refused)
-		r.Bill.Correct(0, v.Reason != verdict.UpstreamTimeout && r.readOn(readOnRefused))
+		r.Bill.Ending = r.endingBy(v.Reason)
+		readsOn := v.Reason != verdict.UpstreamTimeout && v.Reason != verdict.ClientGone
+		r.Bill.Correct(0, readsOn && r.meterRest(readOnRefused))
 		r.Discard()
 	}
 	return v
@@ -181,6 +178,7 @@ func (r *Relay) sendStream() {
 			r.finish(&body.Trailers)
 			return
 		case r.Ended != tunnel.NotEnded && r.feed.Resumable(): // to the client it looks like the endpoint's own end
+			r.Bill.Ending = cost.BrokenOff
 			r.Bill.Correct(r.BytesOut, false)
 			r.Client.CloseAfter()
 			r.finish(&noTrailers)
@@ -416,7 +414,10 @@ func (r *Relay) sent(err error) bool {
 
 // cut ends a response that can't be completed, and notes who is to blame.
 func (r *Relay) cut(err error, byClient bool) {
-	r.Bill.Correct(r.BytesOut, byClient && r.readOn(readOnAlone))
+	whole := r.conn == nil // The bill has seen all of a stored response.
+	if !whole && byClient {
+		whole = r.meterRest(r.timeAlone())
+	}
 	switch wrong := r.stopUpload(); {
 	case r.permit.Lost() != tunnel.NotEnded:
 		r.Ended = r.permit.Lost()
@@ -426,7 +427,7 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
 	case err == client.ErrSilent, err == client.ErrTooSlow:
 		r.Reason, r.Failure = verdict.RequestTimeout, "gateway: "+err.Error()
-	case byClient && r.Server.Cutting():
+	case byClient && r.Client.CutOff():
 		r.Reason, r.Failure = verdict.ClientGone, "gateway: shutdown_timeout expired"
 	case byClient:
 		r.Reason, r.Failure = verdict.ClientGone, "client: "+err.Error()
@@ -438,6 +439,8 @@ func (r *Relay) cut(err error, byClient bool) {
 			r.WentIdle = r.isStream() && !r.exceedsTotal()
 		}
 	}
+	r.Bill.Ending = cmp.Or(r.Bill.Ending, r.endingBy(r.Reason)) // The endpoint may have failed after the client left.
+	r.Bill.Correct(r.BytesOut, whole)
 	r.Client.Cut()
 	r.release(false)
 }
@@ -461,31 +464,6 @@ func (r *Relay) isStream() bool {
 func (r *Relay) exceedsTotal() bool {
 	total := r.Visit.Pool.Conf.Timeout.Total
 	return total > 0 && mono.Now() >= r.Visit.Begun.Add(r.Download.Waited+total)
-}
-
-// costsMore reports whether the rest of the response may hold its cost, in JSON or in trailers.
-func (r *Relay) costsMore() bool {
-	return r.Bill.Keeping() || r.Bill.WantsTrailers() && r.conn.Body.Chunked()
-}
-
-// readOn reads the rest of a response for at most limit if that holds its cost, or leaving early would be a way to pay less. It
-// reports whether the end came.
-func (r *Relay) readOn(limit time.Duration) bool {
-	if r.conn == nil {
-		return true // a stored response, which the bill has seen whole
-	}
-	for end := mono.Now().Add(limit); r.costsMore() && !r.Server.Cutting() && mono.Now() < end; {
-		r.setReadDeadline(end)
-		piece, err := r.nextPiece()
-		if err != nil {
-			break
-		}
-		r.Bill.Keep(piece)
-	}
-	if r.conn.Body.Done() {
-		r.Bill.Trailers(&r.conn.Body.Trailers)
-	}
-	return r.conn.Body.Done()
 }
 
 // setReadDeadline applies the timeouts of route and pool to the next read of the response body. If due is not 0, it applies too.
@@ -512,9 +490,16 @@ func (r *Relay) setReadDeadline(due mono.Time) {
 // awaitPiece waits for the next piece of the response body.
 func (r *Relay) awaitPiece() ([]byte, error) {
 	r.setReadDeadline(0)
-	if !r.costsMore() { // such a response is read on even if the client leaves
-		r.Client.WaitFor(&r.conn.Conn)
+	if r.costsMore() && !r.cancels() { // such a response is read on even if the client leaves
+		r.Client.Meter(&r.conn.Conn)
+		piece, err := r.nextPiece()
+		r.Client.Outlasted()
+		if r.Client.CutOff() && err != nil && err != io.EOF {
+			return nil, errClientLeft
+		}
+		return piece, err
 	}
+	r.Client.WaitFor(&r.conn.Conn)
 	piece, err := r.nextPiece()
 	if !r.Client.Waited() {
 		r.spoiled = true

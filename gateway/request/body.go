@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"weir/gateway/internal/form"
+	"weir/gateway/internal/modelapi"
 	"weir/internal/caseless"
 	"weir/internal/expr"
 	"weir/internal/jsondoc"
@@ -29,6 +30,8 @@ type Body struct {
 	ReadAt mono.Time  // when its last byte arrived, if the gateway had to wait for that
 	Calls  []*Request // all calls of a batch, beginning with the request itself; otherwise nil
 
+	Estimate modelapi.Estimate // of a model API's call; it outlasts the text
+
 	fixed []Field // the dimensions that Fix has worked out
 
 	lastLabel string // It outlasts Clear, so that a repeated value is neither checked nor copied again.
@@ -40,6 +43,23 @@ func (f *Facts) JSON() *expr.Body {
 		return nil
 	}
 	return &f.Body.Body
+}
+
+// Tokens implements expr.TokenCounter.
+func (f *Facts) Tokens() (expr.Tokens, error) {
+	if f.ModelCall == nil || f.Body == nil {
+		return expr.Tokens{}, expr.ErrNoTokens
+	}
+	return f.Body.Estimate.Tokens, nil
+}
+
+// LacksTokens reports whether the request has a route without api, or is a call that its API serves for free.
+func (f *Facts) LacksTokens() bool {
+	if f.ModelCall != nil {
+		return f.ModelCall.Free
+	}
+	knowsRoutes := len(f.Rules.modelRoutes) > 0 // A simulation may have only policies.
+	return knowsRoutes && f.Route != "" && !f.Rules.modelRoutes[f.Route]
 }
 
 // Batch returns the calls of a batch, or nil if the request is a single call.
@@ -80,6 +100,7 @@ func (b *Body) Clear() {
 	b.Fault = nil
 	b.ReadAt = 0
 	b.Calls = nil
+	b.Estimate = modelapi.Estimate{}
 	b.fixed = b.fixed[:0]
 }
 

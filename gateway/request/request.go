@@ -16,6 +16,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -75,9 +76,10 @@ type Facts struct {
 	Route     string // "" until it is known
 	Respelled string // the path as the route spells it, if it matches only that way
 	Caller    Caller
-	Body      *Body     // nil unless it was read
-	Resumed   mono.Time // when its wait for a paused pool ended; 0 if it has not waited
-	Buffered  mono.Time // when buffer_requests had its whole body; 0 if the body was not buffered
+	Body      *Body          // nil unless it was read
+	ModelCall *modelapi.Call // nil unless the route has api
+	Resumed   mono.Time      // when its wait for a paused pool ended; 0 if it has not waited
+	Buffered  mono.Time      // when buffer_requests had its whole body; 0 if the body was not buffered
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
 

@@ -29,6 +29,7 @@ type Rules struct {
 	Hasher      limiter.Hasher     // of dimension values
 	HidesClient bool               // a dimension that holds the client's address is Hashed
 	HasRawPaths bool               // some route has raw_path
+	modelRoutes map[string]bool    // those with api
 	Secrets     *config.Secrets
 
 	// AppendHash appends the hash that stands for a secret value in every output. Compiling the policies sets it.
@@ -129,9 +130,13 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			{Name: "method", from: fromMethod}, {Name: "route", from: fromRoute}}}
 	s.clusterHasher = ClusterHasher(c.Cluster.Name)
 	s.routes = make(map[string]bool, len(c.Routes))
+	s.modelRoutes = map[string]bool{}
 	for i := range c.Routes {
 		s.routes[c.Routes[i].Name] = true
 		s.HasRawPaths = s.HasRawPaths || c.Routes[i].RawPath
+		if c.Routes[i].API != "" {
+			s.modelRoutes[c.Routes[i].Name] = true
+		}
 	}
 	s.plans = c.Plans
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {

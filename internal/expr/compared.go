@@ -17,12 +17,7 @@ import (
 func (p *Program) ReadsRequest() bool { return p.request }
 
 func readsRequest(checked *cel.Ast) bool {
-	for _, ref := range checked.NativeRep().ReferenceMap() {
-		if strings.HasPrefix(strings.TrimPrefix(ref.Name, "."), "request.") {
-			return true
-		}
-	}
-	return false
+	return refersTo(checked, "request.")
 }
 
 // Compared returns the literal strings that the expression compares a dimension with, by ==, != or in.

@@ -51,6 +51,7 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 		return nil, fmt.Errorf("column 1: %s", oneLine(err.Error()))
 	}
 	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), request: readsRequest(checked), src: src, metered: limited}
+	p.tokens = refersTo(checked, varRequestTokens)
 	p.parts = PartsOf(p.dims)
 	p.parts.Reads = reads
 	if k == Bool {
@@ -75,6 +76,9 @@ func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 	checked, issues := e.cel.Compile(src)
 	if issues.Err() != nil {
 		return nil, e.issue(issues, src)
+	}
+	if (k == Bool || k == String) && refersTo(checked, varRequestTokens) { // These may run before the body has been read.
+		return nil, errors.New(tokensElsewhere)
 	}
 	ofBody := readsBody(checked)
 	if t := checked.OutputType(); !k.fits(t) && (!ofBody || !t.IsExactType(cel.DynType)) {
@@ -216,6 +220,9 @@ func (e *Env) issue(issues *cel.Issues, src string) error {
 		}
 	}
 	where := place(first.Location.Line(), first.Location.Column(), src)
+	if e.misspellsTokens(src, first.Message) {
+		return errors.New(where + tokensHint)
+	}
 	return errors.New(where + e.advise(oneLine(first.Message)))
 }
 

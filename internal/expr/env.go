@@ -109,6 +109,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 		cel.Variable(varQuery, fieldsType),
 	}
 	opts = append(opts, bodyOptions()...)
+	opts = append(opts, tokenOptions(varRequestTokens)...)
 	var errs []error
 	for i, name := range dimensions {
 		if _, twice := e.dims[name]; twice {
@@ -137,7 +138,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 
 // withResponse returns e with the response's variables.
 func (e *Env) withResponse() (*Env, error) {
-	extended, err := e.cel.Extend(
+	extended, err := e.cel.Extend(append(tokenOptions(varResponseTokens),
 		cel.CustomTypeAdapter(jsonAdapter{e.cel.CELTypeAdapter()}),
 		cel.Variable(varStatus, cel.IntType),
 		cel.Variable(varBytes, cel.IntType),
@@ -147,7 +148,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.Variable(varJSON, cel.DynType),
 		cel.Variable(varMessagesIn, cel.IntType),
 		cel.Variable(varMessagesOut, cel.IntType),
-	)
+	)...)
 	if err != nil {
 		return nil, fmt.Errorf("declaring the response: %w", err)
 	}

@@ -33,6 +33,7 @@ type Program struct {
 
 	parts   Parts
 	request bool     // it reads more than dimensions
+	tokens  bool     // it reads request.tokens
 	metered bool     // its worst case is more than maxCost
 	implied Equality // without values: none
 	exact   bool

@@ -44,8 +44,14 @@ type Timed interface {
 	ServerTime() time.Duration // negative if unknown
 }
 
-// Needs lists the inputs that a program may read and that are known only after the body.
-type Needs struct{ Bytes, JSON, Messages, Trailers, ServerTime bool }
+// Needs lists what a program may read of a response, besides its status.
+type Needs struct{ Bytes, JSON, Messages, Trailers, ServerTime, Headers, Tokens bool }
+
+// Body reports whether the response's body must be parsed, and so must not be compressed.
+func (n Needs) Body() bool { return n.JSON || n.Tokens }
+
+// Answer reports whether the cost is something that only the endpoint can tell.
+func (n Needs) Answer() bool { return n.Body() || n.Headers || n.Trailers }
 
 // A Settle is a compiled settle expression. It is immutable and safe for concurrent use.
 type Settle struct {
@@ -58,6 +64,7 @@ type Settle struct {
 	reads Reads
 	src   string
 
+	tokens    bool // it reads request.tokens
 	bodyPaths [][]jsondoc.Step
 }
 
@@ -102,16 +109,25 @@ func (e *Env) compileOnResponse(src string, kind Kind) (s *Settle, err error) {
 			s.needs.Trailers = true
 		case varServerMS:
 			s.needs.ServerTime = true
+		case varResponseHeaders:
+			s.needs.Headers = true
 		}
 	}
+	s.tokens = refersTo(checked, varRequestTokens)
+	s.needs.Tokens = refersTo(checked, varResponseTokens)
 	if s.bodyPaths, err = bodyPaths(checked); err != nil {
 		return nil, err
 	}
 	if s.needs.JSON {
-		s.paths = jsonpick.Compile(jsonPaths(checked, varJSON))
+		s.paths = jsonpick.Compile(append(jsonPaths(checked, varJSON), errorMember))
 	}
 	return s, nil
 }
+
+// ErrorMember is where a stream's last event says that the server has failed. Paths always keeps whether there is one.
+const ErrorMember = "error"
+
+var errorMember = jsonpick.Path{Steps: []any{ErrorMember}, Optional: true}
 
 // comparison returns the first comparison of lists or maps.
 func comparison(checked *cel.Ast) (fault, bool) {
@@ -151,7 +167,7 @@ func holdsWhole(t *types.Type) bool {
 	return false
 }
 
-// Needs returns the inputs that require the whole body.
+// Needs returns what the expression reads of a response.
 func (s *Settle) Needs() Needs { return s.needs }
 
 // Paths returns what the expression reads of response.json; nil if nothing.
@@ -280,6 +296,9 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 			return types.WrapErr(out.jsonErr), true
 		}
 		return out.json, true
+	}
+	if field, ok := strings.CutPrefix(name, varResponseTokens); ok {
+		return tokenValue(out.response, field), true
 	}
 	return out.input.ResolveName(name)
 }

@@ -17,6 +17,8 @@ type collector struct {
 	kept    []byte  // the text of its values
 	keeping int     // frames that need their text
 	keptTo  int     // if keeping: the piece before this place is in kept
+	passed  int64   // bytes of the pieces before the current one
+	newText textSize
 
 	// The current member of the innermost frame.
 	naming   bool
@@ -29,12 +31,17 @@ type collector struct {
 	documents int
 	stream    bool
 	tooLarge  bool
+	texts     textSize
 }
+
+// textSize measures the strings at the paths with IsText, without the empty ones.
+type textSize struct{ count, bytes int64 }
 
 type frame struct {
 	node     *node
 	elements int // of an array, so far
 	keeps    bool
+	from     int64 // where the value begins, counted over all pieces
 }
 
 // span is a value of the current document. Its text is kept[from:to].
@@ -105,7 +112,7 @@ func (c *collector) beginValue(depth int, first byte, at int) {
 	clear(c.pending[n.id:n.end]) // of the previous document, or of a member with the same name
 	c.pending[n.id].first = first
 	keeps := n.keep == Value || n.keep == Lists && first == '['
-	c.frames = append(c.frames, frame{node: n, keeps: keeps})
+	c.frames = append(c.frames, frame{node: n, keeps: keeps, from: c.passed + int64(at)})
 	if keeps {
 		c.copyTo(at)
 		c.keeping++
@@ -123,6 +130,10 @@ func (c *collector) endValue(depth, end int) {
 		c.copyTo(end)
 		c.keeping--
 		c.pending[f.node.id].to = len(c.kept)
+	}
+	if length := c.passed + int64(end) - f.from - int64(len(`""`)); f.node.isText && c.pending[f.node.id].first == '"' && length > 0 {
+		c.newText.count++
+		c.newText.bytes += length
 	}
 	if depth == 0 {
 		c.commit()
@@ -149,6 +160,7 @@ func (c *collector) endPiece(valid bool) {
 			c.copyName(len(c.piece))
 		}
 	}
+	c.passed += int64(len(c.piece))
 	c.piece = nil
 	c.keptTo, c.nameFrom = 0, 0
 }
@@ -157,6 +169,8 @@ func (c *collector) endPiece(valid bool) {
 func (c *collector) commit() {
 	c.documents++
 	c.stream = c.stream || c.documents > 1
+	c.texts.count += c.newText.count
+	c.texts.bytes += c.newText.bytes
 	for id, s := range c.pending {
 		switch v := &c.values[id]; {
 		case s.first == 0, c.tooLarge:
@@ -175,5 +189,6 @@ func (c *collector) dropDocument() {
 	c.frames = c.frames[:0]
 	c.kept = c.kept[:0]
 	c.keeping = 0
+	c.newText = textSize{}
 	c.naming = false
 }

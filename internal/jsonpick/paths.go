@@ -19,6 +19,7 @@ type Path struct {
 	Steps    []any // a string is a member's name; an int from 0 to MaxIndex is an element's index
 	Keep     Keep
 	Optional bool // null counts as missing, even in a single document
+	IsText   bool // its strings count in Result.Texts and Result.TextBytes
 }
 
 // envelopes are the members in which an event may wrap its usage: Anthropic's message_start, and the events of OpenAI's Responses
@@ -39,6 +40,7 @@ type node struct {
 	children []*node
 	id, end  int // the node and its descendants have the ids from id to end-1
 	keep     Keep
+	isText   bool
 	named    bool    // false: only an envelope leads here
 	nullable bool    // a single document's null is reported
 	wrapped  []*node // the same path inside each envelope
@@ -56,6 +58,7 @@ func Compile(paths []Path) *Paths {
 		}
 		n.keep = max(n.keep, path.Keep)
 		n.nullable = n.nullable || !path.Optional
+		n.isText = n.isText || path.IsText
 	}
 	if usage := p.root.find("usage"); usage != nil {
 		for _, name := range envelopes {

@@ -162,8 +162,12 @@ func (p *Picker) Size() int {
 
 // Result is what a body had at the paths.
 type Result struct {
-	Value   any
-	Partial bool // a stream ended early, so later events might have had other values
+	Value    any
+	IsStream bool
+	Partial  bool // a stream ended early, so later events might have had other values
+
+	// These describe the strings of all events at the paths with IsText, without the empty ones. Escapes count as they are written.
+	Texts, TextBytes int64
 }
 
 // End returns the result. whole says whether the body was read to its end. A single document counts only then.
@@ -193,7 +197,8 @@ func (p *Picker) End(whole bool) (Result, error) {
 		v = map[string]any{}
 	}
 	skipped := p.state == failed && p.format != Document // [DONE] without a line end
-	return Result{Value: v, Partial: !whole || !ended && !skipped}, nil
+	partial := !whole || !ended && !skipped
+	return Result{Value: v, IsStream: p.stream, Partial: partial, Texts: p.texts.count, TextBytes: p.texts.bytes}, nil
 }
 
 // build decodes the value of n, with those of its descendants in place.

@@ -155,6 +155,7 @@ func (a *attempt) hasCredentialField() bool {
 	isSent := func(name string) bool { return credential.Named(name) && has(name) }
 	return a.placedKey() != "" ||
 		a.keyHeader != "" && has(a.keyHeader) ||
+		slices.ContainsFunc(a.sdkHeaders, has) ||
 		(a.keyAsBearer || a.passwords != nil) && has("authorization") ||
 		a.issuers != nil && a.req.TokenField() != "" ||
 		a.service != nil && slices.ContainsFunc(a.service.sent, isSent)

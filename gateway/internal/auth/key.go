@@ -24,6 +24,9 @@ func (a *attempt) placedKey() (key string) {
 	if a.keyHeader != "" {
 		key, _ = a.req.Header(a.keyHeader)
 	}
+	for i := 0; key == "" && i < len(a.sdkHeaders); i++ {
+		key, _ = a.req.Header(a.sdkHeaders[i])
+	}
 	if key == "" && a.keyParams != nil {
 		key, _ = a.req.Query(a.keyParams[0])
 	}

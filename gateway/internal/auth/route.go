@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/request"
 	"weir/internal/credential"
 )
@@ -18,6 +19,7 @@ type Route struct {
 
 	// The proofs that it accepts.
 	keyHeader   string   // in lower case; "": none
+	sdkHeaders  []string // where the SDKs of the route's model APIs send a key, in lower case
 	keyParams   []string // none, or one
 	keyAsBearer bool
 	anyScheme   bool // a key in Authorization need not be a bearer value
@@ -42,7 +44,7 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 	r.passesPreflights = (conf.Pool != "" || len(conf.Split) > 0) && conf.Rewrite.Method == ""
 
 	if a.Accepts("key") {
-		r.compileKey(&a.Key)
+		r.compileKey(&a.Key, modelapi.Named(conf.APIs()))
 	}
 	if a.Accepts("jwt") {
 		r.issuers = slices.DeleteFunc(s.allIssuers(), func(from *issuer) bool { return !c.AcceptsIssuer(a, from.name) })
@@ -68,6 +70,9 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 		if r.keyHeader != "" {
 			rules.GuardHeader(r.keyHeader)
 		}
+		for _, name := range r.sdkHeaders {
+			rules.GuardHeader(name)
+		}
 		rules.GuardHeader("authorization")
 	}
 	r.withheld = append(r.withheld, vouchedFields(c, conf)...)
@@ -75,10 +80,15 @@ func (s *Set) compileRoute(c *config.Config, conf *config.Route, rules *request.
 	return r, nil
 }
 
-func (r *Route) compileKey(k *config.KeyAuth) {
+func (r *Route) compileKey(k *config.KeyAuth, apis modelapi.Set) {
 	switch header := strings.ToLower(k.Header); {
 	case *k == config.KeyAuth{}:
 		r.keyHeader, r.keyAsBearer = "x-api-key", true
+		for _, api := range apis {
+			if api.KeyHeader != "" {
+				r.sdkHeaders = append(r.sdkHeaders, api.KeyHeader)
+			}
+		}
 	case header == "authorization":
 		r.keyAsBearer, r.anyScheme = true, true
 	default:
@@ -89,6 +99,7 @@ func (r *Route) compileKey(k *config.KeyAuth) {
 	}
 	if r.keyHeader != "" && !r.conf.KeepCredentials {
 		r.withheld = append(r.withheld, r.keyHeader)
+		r.withheld = append(r.withheld, r.sdkHeaders...)
 	}
 }
 
@@ -175,6 +186,9 @@ func (r *Route) describeProofs() {
 func (r *Route) keyPlaces() (places []string) {
 	if k := r.conf.Key; r.keyHeader != "" {
 		places = append(places, "the header "+cmp.Or(k.Header, "X-Api-Key"))
+	}
+	for _, name := range r.sdkHeaders {
+		places = append(places, "the header "+name)
 	}
 	if r.keyAsBearer {
 		places = append(places, "Authorization: Bearer")

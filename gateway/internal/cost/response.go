@@ -1,7 +1,7 @@
 // Package cost reads what a request costs from its response.
 //
 // A [Response] collects what settle expressions ask for while the body passes, and evaluates them. It keeps only the JSON values
-// that an expression names, within a [Memory] that all responses share. A response that ends early never lowers a cost.
+// that an expression names, within a [Memory] that all responses share. What an incomplete response costs depends on its [Ending].
 // [Estimates] remembers the expressions that fail, in words that quote neither request nor response.
 package cost
 
@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/gateway/internal/modelapi"
 	"weir/internal/expr"
 	"weir/internal/http1"
 	"weir/internal/jsonpick"
@@ -64,6 +65,10 @@ type Response struct {
 	Counting bool           // the protocol has messages, and In and Out count them
 	In, Out  MessageCounter // from and to the client
 
+	ModelCall *modelapi.Call // nil unless the route has api
+	Estimate  modelapi.Estimate
+	Ending    Ending
+
 	status           int
 	fields, trailers Fields
 	wantsTrailers    bool
@@ -77,7 +82,8 @@ type Response struct {
 	// The evaluation in progress.
 	expression string
 	partial    bool  // it has read something that the missing end might have changed
-	jsonErr    error // of its call to JSON
+	failed     bool  // it has read a stream that has an error event, or no event at all
+	jsonErr    error // of its call to JSON or Tokens
 }
 
 // reader picks the values of one expression. Policies that inherit the expression share it.
@@ -119,7 +125,17 @@ func (r *Response) Keeping() bool { return r.keeping }
 func (r *Response) Expect(e Expression) {
 	needs := e.Program.Needs()
 	r.wantsTrailers = r.wantsTrailers || needs.Trailers
-	if !needs.JSON || r.reader(e.Text) != nil {
+	if needs.JSON {
+		r.pick(e.Text, e.Program.Paths())
+	}
+	if needs.Tokens {
+		r.ExpectTokens()
+	}
+}
+
+// pick adds a reader for some paths, unless there is one of that name.
+func (r *Response) pick(name string, paths *jsonpick.Paths) {
+	if r.reader(name) != nil {
 		return
 	}
 	contentType, _ := r.ResponseHeader("content-type")
@@ -130,9 +146,18 @@ func (r *Response) Expect(e Expression) {
 	case coding != "" && !strings.EqualFold(coding, "identity"):
 		r.unreadable = errCompressed
 	default:
-		r.readers = append(r.readers, reader{e.Text, jsonpick.New(e.Program.Paths(), format)})
+		r.readers = append(r.readers, reader{name, jsonpick.New(paths, format)})
 		r.keeping = true
 	}
+}
+
+// picked returns what the reader of that name has found.
+func (r *Response) picked(name string) (jsonpick.Result, error) {
+	reader := r.reader(name)
+	if reader == nil {
+		return jsonpick.Result{}, cmp.Or(r.unreadable, errNotJSON)
+	}
+	return reader.End(r.whole)
 }
 
 func (r *Response) reader(expression string) *jsonpick.Picker {
@@ -172,16 +197,22 @@ func (r *Response) DropBody(all *Memory) {
 	r.keeping = false
 }
 
-// Cost evaluates an expression. A response that ended early can't lower what was charged.
+// Cost evaluates an expression. charged is what the request has paid so far. See [Ending] for an incomplete response.
 func (r *Response) Cost(e Expression, req expr.Request, charged int64) (int64, error) {
 	r.expression = e.Text
 	r.partial = false
+	r.failed = false
 	r.jsonErr = nil
 	n, err := e.Program.Cost(req, r)
+
+	lacksEnd := r.partial || errors.Is(r.jsonErr, jsonpick.ErrCut) || errors.Is(r.jsonErr, errOwnReply)
+	clientLeft := r.Ending == ClientLeft && (!r.whole || r.IsOwn())
 	switch {
+	case err != nil && (r.failed || lacksEnd && !clientLeft):
+		return 0, nil
 	case err != nil && r.jsonErr != nil:
 		return 0, bodyError{r.jsonErr}
-	case r.partial && (err != nil || n < charged):
+	case r.partial && clientLeft && (err != nil || n < charged):
 		return 0, bodyError{jsonpick.ErrCut}
 	}
 	return n, err
@@ -223,13 +254,10 @@ func lookup(fields Fields, name string) (string, bool) {
 
 // JSON implements expr.Response.
 func (r *Response) JSON() (any, error) {
-	reader := r.reader(r.expression)
-	if reader == nil {
-		r.jsonErr = cmp.Or(r.unreadable, errNotJSON)
-		return nil, r.jsonErr
-	}
-	result, err := reader.End(r.whole)
+	result, err := r.picked(r.expression)
+	members, _ := result.Value.(map[string]any)
 	r.partial = r.partial || result.Partial
+	r.failed = result.IsStream && members[expr.ErrorMember] != nil || errors.Is(err, jsonpick.ErrNoEvents)
 	r.jsonErr = err
 	return result.Value, err
 }

@@ -46,6 +46,9 @@ func (b *Rules) Plan(r *request.Request, blocks *blocklist.List, q *policy.Check
 		if b.own.Priority != nil {
 			formats |= b.own.Priority.Formats()
 		}
+		if b.own.ModelCall != nil {
+			formats |= request.OnlyJSON
+		}
 		if rd.Enforced {
 			formats |= rd.Formats
 		}
@@ -154,6 +157,12 @@ func (rd *Reading) ParseDescribed(r *request.Request, text []byte) verdict.Verdi
 // Resolve works out the dimensions of a parsed call, and refuses it if its route or its policies can't read them.
 func (rd *Reading) Resolve(call *request.Request, inBatch bool) verdict.Verdict {
 	b, body := rd.rules, call.Body
+	if model := b.own.ModelCall; model != nil {
+		var err error
+		if body.Estimate, err = model.Estimate(&body.Document); err != nil {
+			return unreadable(err)
+		}
+	}
 	err := body.Fault // A block or the priority has read the body already.
 	dims := b.own.Dimensions | b.policies.Dimensions
 	body.Fix(call, dims)

@@ -3,9 +3,11 @@
 package jsoncall
 
 import (
+	"cmp"
 	"slices"
 
 	"weir/config"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -21,6 +23,7 @@ const (
 
 var (
 	emptyBatch  = verdict.Bad("the batch is empty: send at least one call")
+	modelBatch  = verdict.Bad("the body must be a JSON object, not a list")
 	editedBatch = verdict.Bad("batches are not supported because this route transforms each call's JSON: send the calls one by one")
 )
 
@@ -38,9 +41,10 @@ type Rules struct {
 type Own struct {
 	Dimensions uint64             // It has a bit for each dimension of the body.
 	Priority   *request.Dimension // It is nil unless the priority depends on the body.
+	ModelCall  *modelapi.Call     // If it is not nil, the body's tokens are estimated.
 }
 
-func (o Own) readsBody() bool { return o.Dimensions != 0 || o.Priority != nil }
+func (o Own) readsBody() bool { return o.Dimensions != 0 || o.Priority != nil || o.ModelCall != nil }
 
 // NewRules returns nil if neither the policies nor the route need the body. changes is nil without a route.
 func NewRules(needs policy.BodyNeeds, own Own, changes *config.JSONTransform) *Rules {
@@ -55,6 +59,14 @@ func NewRules(needs policy.BodyNeeds, own Own, changes *config.JSONTransform) *R
 	return b
 }
 
+// ForModelCall returns the rules, which may be nil, for one call of a model API. changes replaces the route's own.
+func (b *Rules) ForModelCall(call *modelapi.Call, changes *config.JSONTransform) *Rules {
+	b = cmp.Or(b, new(Rules))
+	own := b.own
+	own.ModelCall = call
+	return NewRules(b.policies, own, changes)
+}
+
 // parseJSON gives r the call or the batch in text.
 func (b *Rules) parseJSON(r *request.Request, text []byte) verdict.Verdict {
 	if jsondoc.IsBatch(text) {
@@ -64,6 +76,9 @@ func (b *Rules) parseJSON(r *request.Request, text []byte) verdict.Verdict {
 }
 
 func (b *Rules) parseBatch(r *request.Request, text []byte) verdict.Verdict {
+	if b.own.ModelCall != nil {
+		return modelBatch
+	}
 	if slices.ContainsFunc(b.edits, func(e edit) bool { return !e.inBatch }) {
 		return editedBatch
 	}

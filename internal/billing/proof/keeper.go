@@ -212,8 +212,9 @@ func (k *Keeper) End(ctx context.Context) error {
 		return nil // it has served nothing
 	}
 	delivered := len(k.Recorder.Waiting()) == 0
+	_, isCounted := k.Activity.Idle() // A request that is still running will never be counted, as after a crash.
 	k.own.update(func(r *run) {
-		r.Ended = true
+		r.Ended = isCounted
 		if delivered {
 			r.Delivered = r.Records
 		}

@@ -1,0 +1,135 @@
+package modelapi
+
+import (
+	"net/http"
+
+	"weir/config"
+)
+
+const (
+	get  = http.MethodGet
+	post = http.MethodPost
+)
+
+var apis = map[string]*API{"openai": openAI, "anthropic": anthropic, "gemini": gemini, "ollama": ollama}
+
+// OpenAI's API is also that of Azure, vLLM, llama.cpp and most others. n_predict and n_cmpl are llama.cpp's.
+var (
+	openAI = &API{KeyHeader: "api-key", Calls: []*Call{
+		metered(`/chat/completions`, chatRequest, chatResponse).editing(includeUsage),
+		metered(`/v1/completions`, completionsRequest, chatResponse).editing(includeUsage),
+		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
+		metered(`/embeddings`, requestFields{media: openAIMedia}, chatResponse),
+		free(`/responses/input_tokens`, post),
+		free(`/responses/resp_[\w=-]+(/input_items|/cancel)?`, get, post, http.MethodDelete),
+		free(`/(v1|openai)/models(/.+)?`, get),
+	}}
+
+	// A chat stream reports its usage only on request, and a background response never does.
+	includeUsage = config.JSONTransform{Set: []config.JSONValue{{Path: "stream_options.include_usage", JSON: "true", If: "stream"}}}
+	noBackground = config.JSONTransform{Remove: []string{"background"}}
+
+	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url", "file_data"}
+
+	chatRequest = requestFields{
+		generates: true,
+		limit:     at("max_tokens", "max_completion_tokens", "n_predict"),
+		choices:   at("n", "n_cmpl"),
+		media:     openAIMedia,
+	}
+	completionsRequest = requestFields{
+		generates: true,
+		limit:     at("max_tokens", "n_predict"),
+		choices:   at("n", "n_cmpl", "best_of"),
+		prompts:   "prompt",
+	}
+	chatResponse = responseFields{
+		input:  at("usage.prompt_tokens"),
+		output: at("usage.completion_tokens"),
+		cached: at("usage.prompt_tokens_details.cached_tokens"),
+		total:  at("usage.total_tokens"),
+		text: at("choices[0].text", "choices[0].delta.content", "choices[0].delta.reasoning", "choices[0].delta.reasoning_content",
+			"choices[0].delta.tool_calls[0].function.arguments"),
+		event: at("choices"),
+		end:   at("choices[0].finish_reason"),
+	}
+
+	responsesRequest  = requestFields{generates: true, limit: at("max_output_tokens"), media: openAIMedia}
+	responsesResponse = responseFields{
+		input:     at("usage.input_tokens"),
+		output:    at("usage.output_tokens"),
+		cached:    at("usage.input_tokens_details.cached_tokens"),
+		total:     at("usage.total_tokens"),
+		text:      at("delta"),
+		event:     at("type"),
+		end:       at("type"),
+		endValues: []string{"response.completed", "response.incomplete"},
+	}
+)
+
+var (
+	anthropic = &API{Calls: []*Call{
+		metered(`/v1/messages`, messagesRequest, messagesResponse),
+		free(`/v1/messages/count_tokens`, post),
+		free(`/v1/models(/.+)?`, get),
+	}}
+
+	messagesRequest  = requestFields{generates: true, limit: at("max_tokens"), media: []string{"source.data", "source.url"}}
+	messagesResponse = responseFields{
+		input:      at("usage.input_tokens", "usage.cache_creation_input_tokens", "usage.cache_read_input_tokens"),
+		output:     at("usage.output_tokens"),
+		cached:     at("usage.cache_read_input_tokens"),
+		iterations: at("usage.iterations"),
+		text:       at("delta.text", "delta.thinking", "delta.partial_json"),
+		end:        at("delta.stop_reason"),
+	}
+)
+
+// Gemini accepts each name in two spellings. Its embeddings report no usage.
+var (
+	gemini = &API{KeyHeader: "x-goog-api-key", Calls: []*Call{
+		metered(`/models/[\w.@-]+:(generateContent|streamGenerateContent)`, generateRequest, generateResponse).
+			hiddenBy("fields", "$fields", "x-goog-fieldmask"),
+		free(`/models/[\w.@-]+:countTokens`, post),
+		free(`/v1(alpha|beta)?/models(/[\w.@-]+)?`, get),
+	}}
+
+	generateRequest = requestFields{
+		generates: true,
+		limit: at("generationConfig.maxOutputTokens", "generationConfig.max_output_tokens",
+			"generation_config.maxOutputTokens", "generation_config.max_output_tokens"),
+		choices: at("generationConfig.candidateCount", "generationConfig.candidate_count",
+			"generation_config.candidateCount", "generation_config.candidate_count"),
+		media: []string{"inlineData.data", "inline_data.data"},
+	}
+	generateResponse = responseFields{
+		input:  at("usageMetadata.promptTokenCount", "usageMetadata.toolUsePromptTokenCount"),
+		output: at("usageMetadata.candidatesTokenCount", "usageMetadata.thoughtsTokenCount"),
+		cached: at("usageMetadata.cachedContentTokenCount"),
+		total:  at("usageMetadata.totalTokenCount"),
+		text:   at("candidates[0].content.parts[0].text"),
+		event:  at("candidates"),
+		end:    at("candidates[0].finishReason"),
+	}
+)
+
+// Ollama's older /api/embeddings reports no usage. Its command line begins with HEAD /.
+var (
+	ollama = &API{Calls: []*Call{
+		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse),
+		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse),
+		free(`/api/show`, post),
+		free(`/(api/(tags|ps|version))?`, get, http.MethodHead),
+	}}
+
+	ollamaRequest  = requestFields{generates: true, limit: at("options.num_predict"), media: []string{"images"}}
+	ollamaResponse = responseFields{
+		input:      at("prompt_eval_count"),
+		output:     at("eval_count"),
+		text:       at("response", "thinking", "message.content", "message.thinking"),
+		event:      at("done"),
+		end:        at("done"),
+		omitsZeros: true,
+	}
+	ollamaEmbedResponse = responseFields{input: at("prompt_eval_count"), event: at("embeddings"), omitsZeros: true}
+)

@@ -57,7 +57,10 @@ func modelServer(goOn <-chan struct{}) http.HandlerFunc {
 			name += " stream"
 		}
 		pieces := modelAnswers[name][1:]
-		if want == "no usage" || name == "/v1/chat/completions stream" && (asked.Options == nil || !asked.Options.Usage) {
+		if want == "no usage" {
+			pieces = []string{`{"choices":[]}`}
+		}
+		if name == "/v1/chat/completions stream" && (asked.Options == nil || !asked.Options.Usage) {
 			pieces = pieces[:1]
 		}
 		if want == "timeout" {
@@ -102,13 +105,35 @@ func recipeOf(t *testing.T, page string) string {
 	return base + strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(codeBlocks(readPage(t, "../docs/"+page), "yaml"))
 }
 
-// TestModelRecipe runs the manual's configuration against each API.
+// modelRecipe returns the manual's first configuration for all four APIs, with the endpoint @up.
+func modelRecipe(t *testing.T) string {
+	first := codeBlocksOf(t, "../docs/models.md", "yaml")[0]
+	return strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up", "api: openai", "api: [openai, anthropic, gemini, ollama]").Replace(first)
+}
+
+// tenantRecipe is modelRecipe with customers that X-Tenant names.
+func tenantRecipe(t *testing.T) string {
+	const tenant = `dimensions: [{name: customer, from: "header:x-tenant", default: anonymous}]` + "\n"
+	return base + tenant + strings.Replace(modelRecipe(t), ", auth: {require: [key]}", "", 1)
+}
+
 func TestModelRecipe(t *testing.T) {
 	t.Parallel()
+	checkModelAPIs(t, tenantRecipe(t), true)
+}
+
+func TestModelExpressions(t *testing.T) {
+	t.Parallel()
+	local := strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up")
+	checkModelAPIs(t, base+local.Replace(readPage(t, "testdata/models/expressions.yaml")), false)
+}
+
+// checkModelAPIs runs a configuration against each API.
+func checkModelAPIs(t *testing.T, config string, usesAPI bool) {
 	goOn := make(chan struct{})
 	up := serve(t, modelServer(goOn))
 	t.Cleanup(func() { close(goOn) })
-	w := startWeir(t, recipeOf(t, "models.md"), map[string]string{"up": up.addr})
+	w := startWeir(t, config, map[string]string{"up": up.addr})
 	tenants := 0
 	f := func(path, body, want string, status, tokens int) {
 		t.Helper()
@@ -185,16 +210,59 @@ func TestModelRecipe(t *testing.T) {
 		_, status := w.admin("GET", "/api/v1/status", "")
 		return strings.Contains(status, text)
 	}
-	f("/v1/messages", `{"stream":true}`, "cut", 200, 5+4096)
-	eventually(t, 10*time.Second, "the cut stream in the status", func() bool { return says("was truncated") })
-	f(chat, `{"stream":true}`, "no usage", 200, 5+4096)
-	if n := w.metric("weir_limiter_settles_total", `policy="tokens"`, `result="estimated"`); n != 2 {
+	f("/v1/messages", `{"stream":true}`, "cut", 200, 101)
+	f(chat, `{"stream":true}`, "cut", 200, 0)
+	f(chat, `{}`, "no usage", 200, 4096)
+	if n := w.metric("weir_limiter_settles_total", `policy="tokens"`, `result="estimated"`); n != 1 {
 		t.Errorf("%v requests paid the estimate", n)
 	}
-	eventually(t, 10*time.Second, "the problems in the status", func() bool {
-		return says("Policy tokens cannot settle") && says("usage is missing (status 200)")
+	cause, afterTimeout := "usage is missing (status 200)", 4096
+	if usesAPI {
+		cause, afterTimeout = "the response reports no usage (status 200)", 0
+	}
+	eventually(t, 10*time.Second, "the problems in the status", func() bool { return says("Policy tokens cannot settle") && says(cause) })
+	f(chat, `{}`, "timeout", 504, afterTimeout)
+}
+
+// TestModelPaths: only what weir can meter, or knows to be free, reaches the server. Free calls pass when the quota is used up.
+func TestModelPaths(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"got": %q, "usage": {"input_tokens": 2000000}}`, body)
 	})
-	f(chat, `{}`, "timeout", 504, 4096)
+	config := strings.Replace(tenantRecipe(t), "routes: [", `routes: [{name: files, match: {path: /v1/files/*}, pool: models},
+  {name: moved, match: {path: /ai}, pool: models, api: anthropic, rewrite: {regex: ".*", to: /v1/messages}},
+  `, 1)
+	w := startWeir(t, config, map[string]string{"up": up.addr})
+	f := func(method, path, body string, status int, want string, fields ...string) {
+		t.Helper()
+		if resp, got := fetch(t, method, w.url(path), body, append(fields, jsonHeader)...); resp.StatusCode != status || !strings.Contains(got, want) {
+			t.Errorf("%s %s: %d %s", method, path, resp.StatusCode, got)
+		}
+	}
+	for _, path := range []string{"/v1/batches", "/api/pull", "/api/embeddings", "/v1/chat/completions/", "/V1/Messages", "/v1/chat%2Fcompletions"} {
+		f("POST", path, `{}`, 403, "cannot count the tokens")
+	}
+	f("GET", "/v1/responses", "", 403, "cannot count the tokens", "Connection: Upgrade", "Upgrade: websocket")
+	f("GET", "/v1/models/m:generateContent", "", 403, "cannot count the tokens")
+	f("POST", "/v1beta/models/m:generateContent?fields=candidates", `{}`, 400, "fields is not allowed")
+	f("POST", "/v1/messages", `[{}]`, 400, "must be a JSON object")
+	f("POST", "/v1/messages", `{"max_tokens": "9"}`, 400, "must be a number")
+	f("POST", "/v1/responses", `{"background":true,"input":"a"}`, 200, `{\"input\":\"a\"}`, "X-Tenant: other")
+
+	f("POST", "/ai", `{"stream":true}`, 200, `{\"stream\":true}`)
+	f("POST", "/v1/messages", `{}`, 429, "tokens")
+	for _, path := range []string{"/v1/models", "/v1/models/vendor%2Fm", "/v1beta/models/m", "/api/tags", "/v1/responses/resp_1"} {
+		f("GET", path, "", 200, "got")
+	}
+	for _, path := range []string{"/v1/messages/count_tokens", "/api/show", "/v1beta/models/m:countTokens", "/v1/files"} {
+		f("POST", path, "not JSON", 200, "not JSON")
+	}
+	if n := w.metric("weir_expression_errors_total"); n != 0 {
+		t.Errorf("%v expressions failed", n)
+	}
 }
 
 // TestSettleAfterwards: with cost: 0, a used-up limit refuses in every scope, and a request spends only what is settled.

@@ -1,7 +1,9 @@
 package tests
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"io"
 	"net/http"
 	"os/exec"
@@ -15,7 +17,7 @@ import (
 // TestLongSDKs runs the manual's recipes with real clients.
 func TestLongSDKs(t *testing.T) {
 	t.Parallel()
-	mcp := startNodeApp(t, "models", nil)
+	driver := startNodeApp(t, "models", nil)
 	node := func(t *testing.T, script string, args ...string) (string, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), patience(2*time.Minute))
 		defer cancel()
@@ -46,9 +48,8 @@ func TestLongSDKs(t *testing.T) {
 			w.Header().Set("Content-Type", "application/json")
 			io.WriteString(w, `{"data":[{"id":"m"}],"input_tokens":7}`)
 		})
-		recipe := strings.ReplaceAll(recipeOf(t, "models.md"), "window: month", "window: never")
-		recipe = strings.Replace(recipe, "  load_shedding: {}\n", "", 1) // the machine may be busy
-		recipe += "\n  - {name: pace, when: 'tenant == \"hasty\"', limit: 1, window: 1s}\n"
+		recipe := strings.ReplaceAll(tenantRecipe(t), "window: month", "window: never")
+		recipe += "\n  - {name: pace, when: 'customer == \"hasty\"', limit: 1, window: 1s}\n"
 		w := startWeir(t, recipe, map[string]string{"up": up.addr})
 		if out, err := node(t, "clients.js", w.url("")); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -64,22 +65,31 @@ func TestLongSDKs(t *testing.T) {
 		}
 	})
 
-	t.Run("MCP conformance", func(t *testing.T) {
+	t.Run("interrupted", func(t *testing.T) {
 		t.Parallel()
-		summary := func(url string) string {
-			// The exit code is 1, because the server lacks some of the suite's fixtures.
-			out, _ := node(t, "node_modules/.bin/conformance", "server", "--url", url)
-			_, results, _ := strings.Cut(out, "SUMMARY")
-			if number(results, `Total: (\d+) passed`) < 10 {
-				t.Fatal(out)
+		checkInterruptedCalls(t, func(ctx context.Context, c *modelCall) (string, error) { return callBySDK(ctx, driver, c) })
+	})
+
+	t.Run("refused", func(t *testing.T) {
+		t.Parallel()
+		config := base + strings.Replace(modelRecipe(t), "limit: 1000000", "limit: 50", 1) + "\n" + modelCustomers()
+		w := startWeir(t, config, map[string]string{"up": freeAddr(t)})
+		for api := range modelAPIs {
+			for key, want := range map[string]string{"mistyped": "the API key is not recognized", modelKey(0): "policy tokens allows 50"} {
+				for _, stream := range []bool{false, true} {
+					got, err := callBySDK(t.Context(), driver, &modelCall{API: api, Stream: stream, URL: w.url(""), Key: key})
+					if err == nil || !strings.Contains(err.Error(), want) {
+						t.Errorf("%s with the key %s: %q, %v", api, key, got, err)
+					}
+				}
 			}
-			return results
-		}
-		w := startWeir(t, recipeOf(t, "mcp.md"), map[string]string{"up": mcp})
-		direct, proxied := summary("http://"+mcp+"/mcp"), summary(w.url("/mcp"))
-		t.Log(proxied)
-		if direct != proxied {
-			t.Errorf("directly, the results are: %s", direct)
 		}
 	})
+}
+
+// callBySDK has testdata/models/app.js make a call, and returns the answer's text or the SDK's error.
+func callBySDK(ctx context.Context, driver string, c *modelCall) (string, error) {
+	order, _ := json.Marshal(c)
+	req, _ := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+driver, bytes.NewReader(order))
+	return readModelAnswer(req)
 }

@@ -149,7 +149,7 @@ func TestSettle(t *testing.T) {
 		}
 	})
 	t.Run("no-json", func(t *testing.T) {
-		for _, path := range []string{"/json/broken", "/json/text", "/json/other", "/json/none", "/json/cut"} {
+		for _, path := range []string{"/json/broken", "/json/text", "/json/other", "/json/none"} {
 			before := seen()
 			f(path, "json", 10, true)
 			if n := seen() - before; n != 2 {
@@ -157,6 +157,7 @@ func TestSettle(t *testing.T) {
 			}
 		}
 	})
+	t.Run("broken off", func(t *testing.T) { f("/json/cut", "json", 0, false) })
 	t.Run("hierarchy", func(t *testing.T) { // each by its own expression, inherited here
 		fetch(t, "GET", w.url("/family"), "", "X-Key: k")
 		resp, _ := fetch(t, "GET", w.url("/family"), "", "X-Key: k")

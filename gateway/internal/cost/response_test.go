@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"weir/gateway/internal/modelapi"
 	"weir/internal/expr"
 	"weir/internal/jsonpick"
 )
@@ -146,4 +147,56 @@ func TestMessages(t *testing.T) {
 	if m.n.Load() != 1 || m.left != 1<<32-11 {
 		t.Errorf("the longest message: %d, %d left", m.n.Load(), m.left)
 	}
+}
+
+func TestIncompleteResponses(t *testing.T) {
+	e := compile(t, "response.json.n")
+	f := func(ending Ending, head fields, body string, whole bool, want int64) {
+		t.Helper()
+		r := Response{Ending: ending}
+		r.Begin(200, head)
+		r.Expect(e)
+		r.Keep([]byte(body), new(Memory))
+		r.End(0, whole)
+		expectCost(t, &r, e, want, nil)
+	}
+	for _, ending := range []Ending{BrokenOff, AccessEnded} {
+		f(ending, asEvents, "data: {\"n\": 1}\n\ndata: {\"n\": 2", false, 1)
+		f(ending, asEvents, "data: {}\n\n", false, 0)
+		f(ending, asEvents, "", false, 0)
+		f(ending, asJSON, `{"n": 9`, false, 0)
+	}
+
+	// The server has ended these properly, but without its answer.
+	f(ClientLeft, asEvents, "data: {}\n\ndata: {\"error\": \"broken\"}\n\n", true, 0)
+	f(ClientLeft, asEvents, "", true, 0)
+
+	own := Response{Ending: BrokenOff}
+	own.BeginOwn(504, asJSON)
+	own.End(0, true)
+	expectCost(t, &own, e, 0, nil)
+}
+
+func TestTokensOfAResponse(t *testing.T) {
+	e := compile(t, "response.tokens.total")
+	call := modelapi.Named([]string{"openai"}).Find("POST", []byte("/v1/chat/completions"))
+	f := func(ending Ending, status int, head fields, body string, whole bool, want int64, wantErr error) {
+		t.Helper()
+		r := Response{ModelCall: call, Estimate: modelapi.Estimate{LeastInput: 20}, Ending: ending}
+		r.Begin(status, head)
+		r.Expect(e)
+		r.Keep([]byte(body), new(Memory))
+		r.End(0, whole)
+		expectCost(t, &r, e, want, wantErr)
+	}
+	const word = `data: {"choices": [{"delta": {"content": "Hi"}}]}` + "\n\n"
+	f(ClientLeft, 200, asJSON, `{"usage": {"total_tokens": 1}}`, true, 1, nil)
+	f(ClientLeft, 200, asJSON, `{}`, true, 0, errNoUsage)
+	f(ClientLeft, 200, fields{"content-type": "text/html"}, "", true, 0, errNotJSON)
+	f(ClientLeft, 500, fields{"content-type": "text/html"}, "", true, 0, nil)
+	f(ClientLeft, 400, asJSON, `{`, false, 0, nil)
+	f(ClientLeft, 200, asEvents, word, true, 0, nil)
+	f(ClientLeft, 200, asEvents, word, false, 21, nil)
+	f(AccessEnded, 200, asEvents, word, false, 21, nil)
+	f(BrokenOff, 200, asEvents, word, false, 0, nil)
 }

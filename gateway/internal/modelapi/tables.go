@@ -2,6 +2,7 @@ package modelapi
 
 import (
 	"net/http"
+	"regexp"
 
 	"weir/config"
 )
@@ -21,7 +22,8 @@ var (
 		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
 		metered(`/embeddings`, requestFields{media: openAIMedia}, chatResponse),
 		free(`/responses/input_tokens`, post),
-		free(`/responses/resp_[\w=-]+(/input_items|/cancel)?`, get, post, http.MethodDelete),
+		free(`/responses/resp_[\w=-]+(/input_items)?`, get, http.MethodDelete),
+		free(`/responses/resp_[\w=-]+/cancel`, post),
 		free(`/(v1|openai)/models(/.+)?`, get),
 	}}
 
@@ -119,7 +121,8 @@ var (
 		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse),
 		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse),
 		free(`/api/show`, post),
-		free(`/(api/(tags|ps|version))?`, get, http.MethodHead),
+		free(`/api/(tags|ps|version)`, get, http.MethodHead),
+		{Free: true, path: regexp.MustCompile(`^/$`), methods: []string{get, http.MethodHead}},
 	}}
 
 	ollamaRequest  = requestFields{generates: true, limit: at("options.num_predict"), media: []string{"images"}}

@@ -1,49 +1,73 @@
-// An MCP server with sessions. It has those fixtures of the conformance suite that use the transport in different ways.
-import { randomUUID } from "node:crypto";
-import { createMcpExpressApp } from "@modelcontextprotocol/sdk/server/express.js";
-import { McpServer } from "@modelcontextprotocol/sdk/server/mcp.js";
-import { StreamableHTTPServerTransport } from "@modelcontextprotocol/sdk/server/streamableHttp.js";
+// Each request to this server describes a call, which one of the four SDKs then makes. If the request is aborted, so is the call.
+import { createServer } from "node:http";
+import { json } from "node:stream/consumers";
+import Anthropic from "@anthropic-ai/sdk";
+import { GoogleGenAI } from "@google/genai";
+import { Ollama } from "ollama";
+import OpenAI from "openai";
 
-/** @param {string} words */
-const text = (words) => ({ type: "text", text: words });
+/** @typedef {{API: string, Stream: boolean, URL: string, Key: string, ID: number}} Call */
 
-/** @returns {McpServer} */
-function newServer() {
-  const mcp = new McpServer({ name: "test", version: "1" }, { capabilities: { logging: {} } });
-  const about = { description: "A fixture" };
-  const done = { content: [text("Done")] };
-  const messages = [{ role: "user", content: text("Hi") }];
-  mcp.registerTool("test_simple_text", about, () => done);
-  mcp.registerTool("test_error_handling", about, () => ({ ...done, isError: true }));
-  mcp.registerTool("test_tool_with_logging", about, async (call) => {
-    for (const data of ["one", "two", "three"]) {
-      await call.sendNotification({ method: "notifications/message", params: { level: "info", data } });
-    }
-    return done;
-  });
-  mcp.registerTool("test_sampling", about, async (call) => {
-    const reply = await mcp.server.createMessage({ messages, maxTokens: 9 }, { relatedRequestId: call.requestId });
-    return { content: [reply.content] };
-  });
-  mcp.registerPrompt("test_simple_prompt", about, () => ({ messages }));
-  mcp.registerResource("text", "test://static-text", about, (uri) => ({
-    contents: [{ uri: uri.href, mimeType: "text/plain", text: "Hi" }],
-  }));
-  return mcp;
+const model = "m";
+const messages = [{ role: "user", content: "Hello" }];
+
+/**
+ * @template T
+ * @param {AsyncIterable<T>} events
+ * @param {(event: T) => string | null | undefined} textOf
+ */
+async function join(events, textOf) {
+  let text = "";
+  for await (const event of events) text += textOf(event) ?? "";
+  return text;
 }
 
-/** @type {Map<string, StreamableHTTPServerTransport>} */
-const sessions = new Map();
-const app = createMcpExpressApp();
-app.all("/mcp", async (request, response) => {
-  let transport = sessions.get(request.headers["mcp-session-id"]);
-  if (!transport) {
-    transport = new StreamableHTTPServerTransport({
-      sessionIdGenerator: randomUUID,
-      onsessioninitialized: (id) => sessions.set(id, transport),
-    });
-    await newServer().connect(transport);
+// Retries are off, because the test's ledger has one entry for each call.
+/** @param {Call} call */
+const settings = (call) => ({ apiKey: call.Key, maxRetries: 0, defaultHeaders: { "x-call": `${call.ID}` } });
+
+/** @type {Record<string, (call: Call, signal: AbortSignal) => Promise<string>>} */
+const sdks = {
+  async chat(call, signal) {
+    const client = new OpenAI({ ...settings(call), baseURL: `${call.URL}/v1` });
+    const answer = await client.chat.completions.create({ model, messages, stream: call.Stream }, { signal });
+    return call.Stream ? join(answer, (e) => e.choices[0]?.delta.content) : answer.choices[0].message.content;
+  },
+
+  async responses(call, signal) {
+    const client = new OpenAI({ ...settings(call), baseURL: `${call.URL}/v1` });
+    const answer = await client.responses.create({ model, input: "Hello", stream: call.Stream }, { signal });
+    return call.Stream ? join(answer, (e) => e.delta) : answer.output_text;
+  },
+
+  async anthropic(call, signal) {
+    const client = new Anthropic({ ...settings(call), baseURL: call.URL });
+    const answer = await client.messages.create({ model, messages, max_tokens: 4000, stream: call.Stream }, { signal });
+    return call.Stream ? join(answer, (e) => e.delta?.text) : answer.content[0].text;
+  },
+
+  async gemini(call, signal) {
+    const httpOptions = { baseUrl: call.URL, headers: { "x-call": `${call.ID}` } };
+    const { models } = new GoogleGenAI({ apiKey: call.Key, httpOptions });
+    const request = { model, contents: "Hello", config: { abortSignal: signal } };
+    return call.Stream ? join(await models.generateContentStream(request), (e) => e.text) : (await models.generateContent(request)).text;
+  },
+
+  async ollama(call, signal) {
+    const headers = { authorization: `Bearer ${call.Key}`, "x-call": `${call.ID}` };
+    const client = new Ollama({ host: call.URL, headers, fetch: (url, init) => fetch(url, { ...init, signal }) });
+    const answer = await client.chat({ model, messages, stream: call.Stream });
+    return call.Stream ? join(answer, (e) => e.message.content) : answer.message.content;
+  },
+};
+
+createServer(async (request, response) => {
+  const left = new AbortController();
+  response.on("close", () => response.writableEnded || left.abort());
+  try {
+    const call = /** @type {Call} */ (await json(request));
+    response.end(await sdks[call.API](call, left.signal));
+  } catch (error) {
+    response.writeHead(500).end(`${error.message}`);
   }
-  await transport.handleRequest(request, response, request.body);
-});
-app.listen(Number(process.argv[2]), "127.0.0.1");
+}).listen(Number(process.argv[2]), "127.0.0.1");

@@ -69,6 +69,18 @@ func TestOnlyAnIdleKillIsCleared(t *testing.T) {
 	}
 }
 
+func TestStopWithAnUncountedRequestIsAGap(t *testing.T) {
+	inFleet(t, false, func(f *fleet) {
+		g := f.start("a", "")
+		g.serve("acme", 10)
+		g.meter.Activity.Enter()
+		g.stop()
+		g = f.start("a", g.dir)
+		g.expect("", "10 a:killed:0")
+		g.stop()
+	})
+}
+
 func TestLaterRecordOverrulesTheMark(t *testing.T) {
 	e := evidence{known: entries{"run": {Run: &run{Records: 4}}, idleKey("run", 3): {EndedBy: time.Now()}}}
 	if e.diedIdle("run") {

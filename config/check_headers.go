@@ -102,18 +102,22 @@ const maxLogFields = 32
 
 // check checks the fields that the operator adds to the access log.
 func (l *AccessLog) check(k *checker) {
-	const list = "telemetry.access_log.fields"
-	if len(l.Fields) > maxLogFields {
-		k.fault(list, "has %d fields, but the limit is %d: remove some", len(l.Fields), maxLogFields)
+	if l.Fields == nil {
+		return
 	}
-	k.checkNames(list, len(l.Fields), func(i int) string { return l.Fields[i].Name })
-	for i := range l.Fields {
+	const list = "telemetry.access_log.fields"
+	fields := *l.Fields
+	if len(fields) > maxLogFields {
+		k.fault(list, "has %d fields, but the limit is %d: remove some", len(fields), maxLogFields)
+	}
+	k.checkNames(list, len(fields), func(i int) string { return fields[i].Name })
+	for i := range fields {
 		path := fmt.Sprintf("%s[%d].from", list, i)
-		switch kind, name := l.Fields[i].Source(); {
+		switch kind, name := fields[i].Source(); {
 		case kind == "dimension":
 			k.checkReference(path, "dimension", name, &k.known.dimensions)
 		case kind != "header" && kind != "response_header":
-			k.fault(path, "%s is not a source for the log: use header:NAME or response_header:NAME, or define a dimension and use dimension:NAME", quote(l.Fields[i].From))
+			k.fault(path, "%s is not a source for the log: use header:NAME or response_header:NAME, or define a dimension and use dimension:NAME", quote(fields[i].From))
 		case !isToken(name):
 			k.fault(path, "%s is not a valid header name: use letters, digits and -", quote(name))
 		}

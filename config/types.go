@@ -232,7 +232,7 @@ type AccessLog struct {
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"log format; json writes one object per line"`
 	Sample Percent `yaml:"sample" default:"100%" doc:"percentage of requests that are logged; refusals and 5xx are always logged"`
 
-	Fields []LogField `yaml:"fields" sparse:"view" doc:"further values to log, in the object 'fields' of each line; at most 32"`
+	Fields *[]LogField `yaml:"fields" sparse:"view" doc:"further values to log, in the object 'fields' of each line; at most 32"`
 }
 
 // LogField is a value that the operator adds to the access log.

@@ -55,7 +55,7 @@ func TestBuffer(t *testing.T) {
 			}
 		}})
 		s.SetListeners(client.Compile(conf, hub))
-		go io.WriteString(far, "POST / HTTP/1.1\r\nHost: a\r\n"+rest) //nolint:errcheck // the relay tells
+		go io.WriteString(far, "POST / HTTP/1.1\r\nHost: a\r\n"+rest)
 		s.ServeConn(&tls.Conn{Conn: near}, "web")
 		if !served || disk.Used() != 0 {
 			t.Errorf("%.60q: served: %v, %d bytes are left on disk", rest, served, disk.Used())

@@ -23,11 +23,14 @@ type Field struct {
 type List []Field
 
 // Compile returns the list of a validated configuration.
-func Compile(fields []config.LogField, rules *request.Rules) List {
+func Compile(fields *[]config.LogField, rules *request.Rules) List {
+	if fields == nil {
+		return nil
+	}
 	var list List
-	for i := range fields {
-		f := Field{Name: fields[i].Name}
-		if kind, name := fields[i].Source(); kind == "dimension" {
+	for _, c := range *fields {
+		f := Field{Name: c.Name}
+		if kind, name := c.Source(); kind == "dimension" {
 			f.dimension = rules.Index(name)
 			f.Secret = rules.Dimensions[f.dimension].Hashed
 		} else {

@@ -249,7 +249,7 @@ func TestNeeds(t *testing.T) {
 		}
 	}
 	f(`1`, Needs{})
-	f(`response.headers["x-cost"]`, Needs{})
+	f(`response.headers["x-cost"]`, Needs{Headers: true})
 	f(`response.status == 200 ? size("response.json") : 1`, Needs{})
 	f(`response.bytes`, Needs{Bytes: true})
 	f(`.response.bytes`, Needs{Bytes: true})

@@ -20,7 +20,7 @@ var (
 		metered(`/chat/completions`, chatRequest, chatResponse).editing(includeUsage),
 		metered(`/v1/completions`, completionsRequest, chatResponse).editing(includeUsage),
 		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
-		metered(`/embeddings`, requestFields{media: openAIMedia}, chatResponse),
+		metered(`/(v1|openai|deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
 		free(`/responses/input_tokens`, post),
 		free(`/responses/resp_[\w=-]+(/input_items)?`, get, http.MethodDelete),
 		free(`/responses/resp_[\w=-]+/cancel`, post),

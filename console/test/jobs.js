@@ -68,11 +68,8 @@ runCases('daily work', start, {
     await identified;
     await see('.api-keys', 'production');
     assert.equal(await count('.action'), 0);
-    await openEveryView();
     await click('button', 'Sign out');
     await login(ADMIN);
-    await openEveryView();
-    await page.goto(`${shop.gateways[0].url}/#/customers/acme`);
   },
 
   'job: look into an anomaly': job(async () => {
@@ -365,6 +362,13 @@ runCases('daily work', start, {
     await confirm(/suspended/);
     assert.equal(await gateway.status('/orders/1', { 'x-api-key': keyOf('mer') }), 403);
     assert.ok(Math.max(...sizes) < 100e3, `a response has ${Math.max(...sizes)} bytes`);
+  },
+
+  async 'every view opens for an admin and for a viewer'() {
+    await openEveryView();
+    await click('button', 'Sign out');
+    await login(VIEWER);
+    await openEveryView();
   },
 });
 

@@ -534,6 +534,7 @@ policies:                       # limits; a request is charged to every policy t
     timezone: UTC               # time zone of a quota's calendar, such as Europe/Berlin
     former_names: []            # up to 3 earlier names of the policy, whose counts it keeps
     charge_retries: false       # if true, each retry costs as much as the request, and a retry that exceeds the limit is not sent
+    prepaid: false              # if true, invoices leave out the tokens that this quota has charged by response.price
     path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together, except in a quota
     sharing: exact              # how a cluster shares a bucket or a short window. approximate never waits for another gateway
     on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for concurrency and window: never
@@ -709,7 +710,8 @@ redis:                          # the store for policies with scope: strict
 #    policy: ""                 # bills the usage counted by this policy instead of total usage
 #    former_routes: []          # renamed or removed routes whose usage is still to be priced
 #    former_policies: []        # earlier names of policy
-#    measure: units             # units | requests | successes | bytes_in | bytes_out
+#    measure: units             # units | requests | successes | bytes_in | bytes_out | input_tokens | cached_tokens | output_tokens
+#    unit: calls                # name of the quantity on the invoice
 #    currency: EUR
 #    included: 10000            # free quantity per customer per month
 #    price: 0.50

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"weir/config"
 	"weir/gateway/policy"
 	"weir/internal/api"
 )
@@ -99,7 +100,7 @@ func printCustomerDetails(out io.Writer, c api.CustomerDetails) error {
 }
 
 func addLimitRow(w *table, l policy.CustomerLimit) {
-	limit, left := fmt.Sprint(l.Limit), fmt.Sprint(l.Remaining)
+	limit, left := withMoney(l.Limit, l.Currency), withMoney(int64(l.Remaining), l.Currency)
 	switch {
 	case l.Limit == policy.Unlimited:
 		limit, left = "unlimited", "-"
@@ -121,6 +122,17 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 	w.row(l.Policy, limit, cmp.Or(l.Window, "-"), l.From, left, full)
 }
 
+// withMoney writes units. If they are millionths of a currency, it adds the amount.
+func withMoney(units int64, currency string) string {
+	if currency == "" {
+		return fmt.Sprint(units)
+	}
+	decimals := strings.TrimRight(fmt.Sprintf("%06d", units%1_000_000), "0")
+	decimals += strings.Repeat("0", max(0, config.MinorUnits(currency)-len(decimals)))
+	amount := strings.TrimSuffix(fmt.Sprintf("%d.%s", units/1_000_000, decimals), ".")
+	return fmt.Sprintf("%d (%s %s)", units, amount, currency)
+}
+
 func addBillRows(w *table, bill api.CustomerBill) {
 	switch {
 	case bill.Error != "":
@@ -133,7 +145,7 @@ func addBillRows(w *table, bill api.CustomerBill) {
 	}
 	for _, invoice := range bill.Invoices {
 		for _, line := range invoice.Lines {
-			w.row(line.Name, line.Quantity, fmt.Sprint(line.Amount, " ", invoice.Currency))
+			w.row(line.Name, strings.TrimSpace(fmt.Sprint(line.Quantity, " ", line.Unit)), fmt.Sprint(line.Amount, " ", invoice.Currency))
 		}
 		w.row("total so far", "", fmt.Sprint(invoice.Total, " ", invoice.Currency))
 	}

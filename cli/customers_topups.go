@@ -72,6 +72,6 @@ func (w *customerWrite) printTopUp(cmd *cobra.Command, reply api.Reply[api.TopUp
 func addTopUpRows(w *table, topUps ...api.TopUp) {
 	w.row("TOP-UP", "ADDS", "STATE", "CREATED", "ENDS")
 	for _, t := range topUps {
-		w.row(t.ID, fmt.Sprintf("%s=+%d", t.Policy, t.Units), t.State, moment(t.Created, ""), moment(t.Until, "never"))
+		w.row(t.ID, t.Policy+"=+"+withMoney(t.Units, t.Currency), t.State, moment(t.Created, ""), moment(t.Until, "never"))
 	}
 }

@@ -211,7 +211,14 @@ func warnUnpriced(cmd *cobra.Command, all []invoice.Unpriced) {
 		for _, name := range slices.Sorted(maps.Keys(u.Payer)) {
 			cmd.PrintErrf("%s=%q ", name, u.Payer[name])
 		}
-		cmd.PrintErrf("route=%s requests=%d units=%d: %s\n", u.Route, u.Requests, u.Units, u.Reason)
+		cmd.PrintErrf("route=%s requests=%d", u.Route, u.Requests)
+		if u.Tokens == nil {
+			cmd.PrintErrf(" units=%d", u.Units)
+		}
+		for _, measure := range slices.Sorted(maps.Keys(u.Tokens)) {
+			cmd.PrintErrf(" %s=%d", measure, u.Tokens[measure])
+		}
+		cmd.PrintErrf(": %s\n", u.Reason)
 	}
 	if len(all) > maxUnpriced {
 		cmd.PrintErrf("unpriced: %d more; use --json to list all\n", len(all)-maxUnpriced)

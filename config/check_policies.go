@@ -149,6 +149,25 @@ func (b *policySet) checkExpressions(i int) {
 	if p.ResetWhen != "" && t.has("reset_when") {
 		check("reset_when", b.known.exprs.compileOnResponse(p.ResetWhen, (*expr.Env).CompileResponseCondition))
 	}
+	b.checkPrice(i)
+}
+
+// checkPrice checks a policy that charges money.
+func (b *policySet) checkPrice(i int) {
+	p, t, exprs := &b.policies[i], b.text(i), &b.known.exprs
+	for _, own := range []struct{ key, src string }{{"cost", p.Cost}, {"settle", p.Settle}} {
+		if !t.has(own.key) || !exprs.readsPrice(own.src) {
+			continue
+		}
+		if problem := b.known.prices.whyUnfit(p); problem != "" {
+			b.fault(i, own.key, "%s", problem)
+		}
+		break
+	}
+	isJudged := t.has("prepaid") && exprs.env != nil && !t.faults.paths[t.at("settle")]
+	if isJudged && p.Prepaid && (p.Algorithm != "quota" || !exprs.readsPrice(p.Settle)) {
+		b.fault(i, "prepaid", "only a quota that charges the price can pay for tokens: set `algorithm: quota` and `settle: response.price`")
+	}
 }
 
 // checkAlgorithm checks that a policy has what its algorithm and action need, and itself gives nothing of others.

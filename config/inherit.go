@@ -191,6 +191,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "window", func() { p.Window = usual.Window })
 	unless(p.Algorithm != "concurrency", "settle", func() { p.Settle = usual.Settle })
 	unless(p.Algorithm != "concurrency", "charge_retries", func() { p.ChargeRetries = false })
+	unless(p.Algorithm == "quota", "prepaid", func() { p.Prepaid = false })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
 	unless(p.Counts(), "on_lost_gateway", func() { p.OnLostGateway = usual.OnLostGateway })
 	unless(!p.Counts(), "sharing", func() { p.Sharing = usual.Sharing })

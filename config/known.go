@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"weir/config/internal/routeset"
 	"weir/internal/expr"
 )
 
@@ -27,6 +28,8 @@ func (s *nameSet) has(name string) bool { return s.set[name] }
 // known is what policies may refer to.
 type known struct {
 	modelRoutes map[string]bool // those with api; nil if that is not known
+
+	prices *tokenPrices // nil if they are not known
 
 	dimensions nameSet // with those built in
 	routes     nameSet
@@ -103,7 +106,7 @@ func (e *expressions) compileOnResponse(src string, compile func(*expr.Env, stri
 
 // readsTokens reports whether a valid cost or settle expression uses the tokens of a model API.
 func (e *expressions) readsTokens(src string) bool {
-	if e.env == nil || !strings.Contains(src, "tokens") {
+	if e.env == nil || !strings.Contains(src, "tokens") && !strings.Contains(src, "price") {
 		return false
 	}
 	s, _ := e.env.CompileSettle(src) // Its faults are reported elsewhere.
@@ -122,6 +125,66 @@ func (k *known) whyNoTokens(routes []string) string {
 	for _, name := range routes {
 		if k.routes.has(name) && !k.modelRoutes[name] {
 			return advice + "set `api` on the route " + name + ", or remove that route from this policy"
+		}
+	}
+	return ""
+}
+
+// readsPrice reports whether a valid cost or settle expression uses the price of a model API's call.
+func (e *expressions) readsPrice(src string) bool {
+	if e.env == nil || !strings.Contains(src, "price") {
+		return false
+	}
+	s, _ := e.env.CompileSettle(src) // Its faults are reported elsewhere.
+	return s.ReadsPrice()
+}
+
+// chargesMoney reports whether a policy's units come from prices.
+func (e *expressions) chargesMoney(p *Policy) bool {
+	return e.readsPrice(p.Cost) || e.readsPrice(p.Settle)
+}
+
+// tokenPrices is the prices that request.price and response.price come from.
+type tokenPrices struct {
+	isRecorded bool // Usage is enabled.
+	all        []tokenPrice
+}
+
+type tokenPrice struct {
+	Price
+	limits map[string]PlanLimit // These are its plan's, if it has one.
+}
+
+// whyUnfit returns why a policy can't charge these prices, or "". t may be nil.
+func (t *tokenPrices) whyUnfit(p *Policy) string {
+	switch {
+	case t == nil:
+		return ""
+	case !t.isRecorded:
+		return "prices depend on the dimensions that usage records: set `usage.enabled: true`"
+	case len(t.all) == 0:
+		return "tokens have no price: add prices with `measure: input_tokens` and `measure: output_tokens`"
+	case p.When != "": // Only a request shows which prices it meets.
+		return ""
+	}
+	const leaveOut = "or exempt that price's customers with the policy's `when`, or with `unlimited` in their plan"
+	var first *tokenPrice
+	for i := range t.all {
+		price := &t.all[i]
+		onOtherRoutes := len(p.Routes) > 0 && len(price.Routes) > 0 && !routeset.Intersect(p.Routes, price.Routes)
+		if onOtherRoutes || price.limits[p.Name].Limit == Unlimited {
+			continue
+		}
+		if !price.isFlat() {
+			return fmt.Sprintf("the price %s has `tiers` or `included`, so a single call has no fixed price: use a flat price, %s",
+				quote(price.Name), leaveOut)
+		}
+		if first == nil {
+			first = price
+		}
+		if price.Currency != first.Currency {
+			return fmt.Sprintf("a limit counts one currency, but the price %s is in %s and %s is in %s: use one currency, %s",
+				quote(first.Name), first.Currency, quote(price.Name), price.Currency, leaveOut)
 		}
 	}
 	return ""

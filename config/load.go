@@ -115,6 +115,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.setRoutes(c.Routes)
+	k.known.prices = findTokenPrices(c)
 	k.readOTelEnvironment()
 	k.findFiles()
 	k.defaultPayer()

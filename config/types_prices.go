@@ -14,7 +14,8 @@ type Price struct {
 	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"bills the usage counted by this policy instead of total usage"`
 	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"renamed or removed routes whose usage is also billed. If 'routes' is omitted, only these routes are billed"`
 	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"previous policy names whose usage is also billed. If 'policy' is omitted, only these policies are billed"`
-	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out" doc:"quantity to bill; 'successes' means requests minus errors"`
+	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out,input_tokens,cached_tokens,output_tokens" doc:"quantity to bill; 'successes' means requests minus errors. Tokens are counted on routes with 'api'. Cached tokens without a price of their own are billed as input_tokens"`
+	Unit           string          `yaml:"unit" json:"unit,omitempty" sparse:"view" doc:"name of the quantity on the invoice, such as calls; default: tokens for a price of tokens, and otherwise the measure"`
 	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 currency code, such as EUR"`
 	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free quantity per customer per month"`
 	Price          string          `yaml:"price" json:"price,omitempty" doc:"amount as a decimal number, such as 0.002; an alternative to 'tiers'"`
@@ -25,6 +26,28 @@ type Price struct {
 	// [Config.AllPrices] sets these from the price's plan.
 	Plan           string `json:"plan,omitempty"`
 	WholeAllowance bool   `json:"whole_allowance,omitempty"`
+}
+
+// The measures that count the tokens of model APIs.
+const (
+	InputTokens  = "input_tokens"
+	CachedTokens = "cached_tokens"
+	OutputTokens = "output_tokens"
+)
+
+// CountsTokens reports whether the price bills tokens.
+func (p *Price) CountsTokens() bool {
+	return p.Measure == InputTokens || p.Measure == CachedTokens || p.Measure == OutputTokens
+}
+
+// isFlat reports whether each unit costs the same, whatever the month's usage.
+func (p *Price) isFlat() bool {
+	for _, o := range p.Overrides {
+		if len(o.Tiers) > 0 || o.Included != nil && *o.Included > 0 {
+			return false
+		}
+	}
+	return len(p.Tiers) == 0 && p.Included == 0
 }
 
 // Tier is the price of a part of a month's quantity.

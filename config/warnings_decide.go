@@ -52,7 +52,7 @@ func (c *Config) warnOfForwardAuth(warn warnFunc) {
 	}
 	warnOfPrices := func(list string, prices []Price) {
 		for i, p := range prices {
-			if p.Measure != "units" && p.Measure != "requests" && covers(p.Routes) {
+			if p.Measure != "units" && p.Measure != "requests" && !p.CountsTokens() && covers(p.Routes) {
 				warn(fmt.Sprintf("%s[%d].measure", list, i), "forward auth does not see bodies or responses, so it records 0 bytes and counts every request as a success: price by units or requests")
 			}
 		}

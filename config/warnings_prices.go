@@ -25,6 +25,7 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			p := &c.Policies[i]
 			off := p.Mode == "off"
 			maySetUnits := billsUnits && c.Usage.Units == "" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
+			maySetUnits = maySetUnits && !c.known.exprs.chargesMoney(p)
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):

@@ -230,7 +230,15 @@ interface CustomerDetails extends CustomerSummary {
   top_ups?: TopUp[];
   bill: { month: string; invoices: Invoice[]; complete: boolean; closed: boolean; error?: string };
 }
-type TopUp = { id: string; policy: string; units: number; state: string; created: string; until?: string };
+type TopUp = {
+  id: string;
+  policy: string;
+  units: number;
+  currency?: string;
+  state: string;
+  created: string;
+  until?: string;
+};
 type APIKey = {
   id: string;
   customer: string;
@@ -243,6 +251,7 @@ type APIKey = {
   source: string;
 };
 interface Left {
+  currency?: string;
   topped_up?: number;
   overdrawn?: number;
   policy: string;
@@ -269,6 +278,7 @@ type Plan = {
 type Price = {
   name: string;
   measure: string;
+  unit?: string;
   currency: string;
   included?: number;
   price?: string;
@@ -302,6 +312,7 @@ type Invoice = {
 type InvoiceLine = {
   name: string;
   measure: string;
+  unit?: string;
   tier: number;
   quantity: number;
   price: string;

@@ -35,7 +35,7 @@ func (c *Counts) Add(o Counts) {
 }
 
 // Key says whose counts a row holds. A request counts once under the empty Policy, which has the totals,
-// and once under each policy that charged or refused it.
+// and once under each policy that charged or refused it. A model call also has rows for its tokens; see [TokenKind.Row].
 type Key struct {
 	Payer  Payer
 	Route  string

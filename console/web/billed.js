@@ -23,7 +23,7 @@ export function Billed({ customer: { name: id, bill } }) {
     );
     const lines = invoices.flatMap(invoice => invoice.lines).filter(line => line.trace);
     if (!lines.length) return nothing('This invoice has no daily breakdown.');
-    const prices = Map.groupBy(lines, line => `${line.name} (${line.measure.replace('_', ' ')})`);
+    const prices = Map.groupBy(lines, line => `${line.name} (${line.unit ?? line.measure.replace('_', ' ')})`);
     const signals = [...prices].map(([label, ofPrice]) => {
       const parts = ofPrice.flatMap(line => line.trace ?? []);
       const values = days.map(d => (d > today(zone) ? null : sum(parts.filter(part => part.start.startsWith(d)))));

@@ -20,7 +20,7 @@ import { MONTH, UsageChart, usePeriod } from './history.js';
 import { Bill } from './invoice.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, useFocus } from './parts.js';
-import { topUp, topUps } from './topups.js';
+import { topUp, topUps, worth } from './topups.js';
 
 /** @type {Record<string, string>} */
 const SET_BY = {
@@ -97,7 +97,7 @@ function Limits({ customer: c }) {
           t(
             'span.grow',
             t('a', { href: href('limits', l.policy) }, name(l.policy)),
-            l.remaining !== null && t('strong.left', `${num(l.remaining)} left`),
+            l.remaining !== null && t('strong.left', `${worth(l.remaining, l.currency)} left`),
           ),
           !!isQuota(l) && !l.per && l.from !== 'override' && l.limit >= 0 && act(topUp(c, l)),
           changeable && [l.from === 'customer' && act(endOwnLimit(c, l.policy)), act(raiseLimit(c, l, zone))],
@@ -115,7 +115,7 @@ const terms = l => [
   sentence(
     `${allowance(l)}${l.per ? ` for each ${l.per.join(' and ')}` : ''} (${SET_BY[l.from]}${l.until ? ` until ${day(l.until)}` : ''})`,
   ),
-  !!l.topped_up && ` This includes ${num(l.topped_up)} from top-ups.`,
+  !!l.topped_up && ` This includes ${worth(l.topped_up, l.currency)} from top-ups.`,
   l.scope === 'local' && ' Each gateway counts separately.',
 ];
 

@@ -57,8 +57,8 @@ export const invoiceTable = ({ number, currency, lines, total }) =>
   );
 
 /** @param {InvoiceLine} line */
-function basis({ measure, quantity, price, per, tier, late }) {
+function basis({ measure, unit, quantity, price, per, tier, late }) {
   if (measure === 'days') return `${quantity} of ${per} days, at ${price} a month`;
   const rate = tier === 0 ? 'included' : `at ${price} ${per === 1 ? 'each' : `per ${exact(per)}`}`;
-  return `${exact(quantity)} ${measure.replace('_', ' ')} ${rate}${late ? `, carried over from ${late}` : ''}`;
+  return `${exact(quantity)} ${unit ?? measure.replace('_', ' ')} ${rate}${late ? `, carried over from ${late}` : ''}`;
 }

@@ -46,8 +46,8 @@ const row = (plan, policies) => {
 };
 
 /** @param {Price} price */
-function terms({ measure, currency, included, price = '0', per, tiers = [{ price }], routes }) {
-  const things = measure.replace('_', ' ');
+function terms({ measure, unit: unitName, currency, included, price = '0', per, tiers = [{ price }], routes }) {
+  const things = unitName ?? measure.replace('_', ' ');
   const one = things.replace(/(?<=ss)es\b|s\b/, '');
   const unit = per === 1 ? one : `${exact(per)} ${things}`;
   const steps = tiers.map(

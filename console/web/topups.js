@@ -6,13 +6,23 @@ import { count, day, num } from './format.js';
 
 /** @import { Action } from './dialog.js' */
 
+/** Units of a quota that charges prices are millionths of its currency. @type {(units: number, currency?: string) => string} */
+export const worth = (units, currency) =>
+  currency ? `${(units / 1e6).toFixed(6).replace(/0{1,4}$/, '')} ${currency}` : num(units);
+
 /** The dialog proposes an ID, so that confirming twice adds once. @type {(c: CustomerSummary, l: Left) => Action} */
 export const topUp = (c, l) => ({
   label: 'Top up',
   title: `Top up ${l.policy} for ${c.name}`,
   stake: `The units are added immediately and last until ${l.window === 'never' ? 'they are used' : `this ${l.window} ends`}.`,
   fields: [
-    { name: 'units', label: 'Units', type: 'number', required: true },
+    {
+      name: 'units',
+      label: 'Units',
+      type: 'number',
+      required: true,
+      hint: l.currency && `1000000 units are 1 ${l.currency}.`,
+    },
     { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'Each ID is applied only once.' },
   ],
   request: ({ units, id }) => ['POST', path`customers/${c.name}/top-ups`, { policy: l.policy, units: +units, id }],
@@ -44,7 +54,7 @@ export function topUps(c) {
       { key: one.id, class: one.state !== 'active' && 'why' },
       t('th', name(one.id)),
       t('td.rare', name(one.policy)),
-      t('td.num', num(one.units)),
+      t('td.num', worth(one.units, one.currency)),
       t('td.rare', day(one.created)),
       t('td', one.state, one.state === 'active' && one.until && ` until ${day(one.until)}`),
       t('td.num', one.state === 'active' && act(takeBack(c, one))),

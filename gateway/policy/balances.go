@@ -49,6 +49,14 @@ func CustomerQuotas(s *Set) map[string]CustomerQuota {
 // Config returns the quota's configuration, which the caller must not change.
 func (q CustomerQuota) Config() *config.Policy { return q.policy.Policy }
 
+// Currency returns the currency whose millionths the quota counts for a customer, or "" if it counts no money.
+func (q CustomerQuota) Currency(c *customer.Customer) string {
+	if !q.policy.readsPrice || c == nil {
+		return ""
+	}
+	return q.set.pricer.currency(q.policy, cmp.Or(c.Plan, defaultPlanOf(q.set, q.policy)))
+}
+
 // End returns the end of the period around now, by the quota's time zone. It is zero if the quota never renews.
 func (q CustomerQuota) End(now time.Time) time.Time {
 	if !q.policy.Window.Renews() {

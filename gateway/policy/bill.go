@@ -85,6 +85,7 @@ type charged struct {
 	wantsMessages bool
 
 	penalties penalties
+	tokens    cost.Metered
 
 	// If WantsServerTime is set after Charge, the caller keeps in ServerTime how long it has waited for the endpoint.
 	WantsServerTime bool
@@ -144,7 +145,16 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict {
 	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
 	b.FindPayer()
-	if len(b.uses) == 0 {
+	if r.ModelCall != nil {
+		if v := refuseUnpriced(b.uses, r); v.Refuses() {
+			b.uses = b.uses[:0]
+			return v
+		}
+		if b.meter != nil {
+			b.meterTokens(r, b.uses)
+		}
+	}
+	if len(b.uses) == 0 && !b.correctable {
 		return verdict.Verdict{}
 	}
 	b.set, b.req = route.set, r
@@ -159,6 +169,10 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	b.resp.Counting = b.wantsMessages && r.IsGRPC()
 	if r.ModelCall != nil && r.Body != nil && b.correctable {
 		b.resp.ModelCall, b.resp.Estimate = r.ModelCall, r.Body.Estimate
+		b.resp.Quote = r.Body.Quote
+	}
+	if len(b.uses) == 0 { // Only usage needs the response.
+		return verdict.Verdict{}
 	}
 	if b.strict {
 		r.TimeStages()

@@ -64,6 +64,12 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 		}
 	}
 
+	if slices.ContainsFunc(s.policies, func(p *policy) bool { return p.readsPrice }) {
+		if s.pricer, err = compilePrices(s); err != nil {
+			return nil, err
+		}
+	}
+
 	// Parents first: a share needs the parent's numbers.
 	slices.SortStableFunc(fresh, func(a, b *policy) int { return a.Depth - b.Depth })
 	for _, p := range fresh {
@@ -226,6 +232,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		used = append(used, p.settle.Uses()...)
 	}
 	p.readsTokens = p.cost.ReadsTokens() || p.settle.ReadsTokens()
+	p.readsPrice = p.cost.ReadsPrice() || p.settle.ReadsPrice()
 	if c.ResetWhen != "" {
 		if p.resetWhen, err = rules.Env.CompileResponseCondition(c.ResetWhen); err != nil {
 			return nil, fmt.Errorf("reset_when: %w", err)

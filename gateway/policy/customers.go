@@ -23,6 +23,8 @@ type CustomerLimit struct {
 	Remaining    Remainder `json:"remaining" doc:"The units remaining. Null if there is no limit, there is no single counter per customer, or Redis is unavailable."`
 	ResetAfterMS int64     `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 
+	Currency string `json:"currency,omitempty" doc:"Present if the policy charges prices. Its units are then millionths of this currency."`
+
 	ToppedUp int64 `json:"topped_up,omitempty" doc:"The number of units in the limit that come from top-ups."`
 
 	Overdrawn int64 `json:"overdrawn,omitempty" doc:"The number of units that will be deducted from the customer's next top-up. Estimates of running requests are not included."`
@@ -48,6 +50,7 @@ func (s *Set) CustomerLimits(peers Peers, c *customer.Customer) []CustomerLimit 
 		}
 		v := s.variantFor(listed, e, r.Start)
 		l := CustomerLimit{Policy: p.Name, Limit: v.Limit, Burst: v.Burst, Window: p.window, From: from, Scope: p.Scope, Remaining: notAsked}
+		l.Currency = CustomerQuota{set: s, policy: p}.Currency(c)
 		if v.row == 0 && !v.exempt {
 			l.ToppedUp = e.credit(p, r.Start).Added()
 		}

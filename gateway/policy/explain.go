@@ -11,7 +11,7 @@ import (
 // Explanation is what [Bill.Charge] would do with a request.
 type Explanation struct {
 	Policies  []Explained
-	Verdict   verdict.Verdict // Pass or Limited: Detail names the first policy that refuses, and Retry is the longest of all
+	Verdict   verdict.Verdict // Forbidden without a price, or Pass, or Limited: Detail names the first policy that refuses, and Retry is the longest of all
 	WantsJSON bool            // see [Bill.WantsJSON]
 }
 
@@ -108,5 +108,9 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			e.Verdict.Status = uses[first].p.refusalStatus(e.Verdict.Retry)
 		}
 	}
+	if v := refuseUnpriced(uses, r); v.Refuses() {
+		e.Verdict = v
+	}
+	e.WantsJSON = e.WantsJSON || s.meter != nil && r.ModelCall != nil && !r.ModelCall.Free
 	return e
 }

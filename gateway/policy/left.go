@@ -14,7 +14,8 @@ type Left struct {
 	Limit     int64  `json:"limit"`
 	Window    string `json:"window,omitempty"`
 	Remaining int64  `json:"remaining"`
-	ResetMS   int64  `json:"reset_after_ms"` // -1: when other requests end; -2: never
+	ResetMS   int64  `json:"reset_after_ms"`     // -1: when other requests end; -2: never
+	Currency  string `json:"currency,omitempty"` // If it is set, the units are millionths of it.
 }
 
 // Left returns the enforced limits of r's sender on all routes, and spends nothing.
@@ -42,6 +43,11 @@ func (s *Set) Left(r *request.Request) []Left {
 
 // appendLeft appends what r's sender has left of p, if p limits it.
 func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string) []Left {
+	if p.readsTokens { // The route that shows usage has no tokens, but the sender's other requests do.
+		anyRoute := *r
+		anyRoute.Route = ""
+		r = &anyRoute
+	}
 	uses := p.apply(nil, r, nil)
 	s.entitle(uses, r)
 	for _, u := range uses {
@@ -62,7 +68,9 @@ func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string
 				continue
 			}
 		}
-		all = append(all, Left{Policy: p.Name, For: label, Limit: u.v.Limit, Window: p.window, Remaining: max(0, d.Left), ResetMS: Millis(d.Reset)})
+		left := Left{Policy: p.Name, For: label, Limit: u.v.Limit, Window: p.window, Remaining: max(0, d.Left), ResetMS: Millis(d.Reset)}
+		left.Currency = s.pricer.currency(p, r.Caller.Plan)
+		all = append(all, left)
 	}
 	return all
 }

@@ -2,13 +2,18 @@ package policy
 
 import (
 	"encoding/binary"
+	"fmt"
 	"hash/maphash"
 	"slices"
+	"time"
 
+	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/gateway/verdict"
 	"weir/internal/identity"
 	"weir/limiter"
 	"weir/usage"
+	"weir/usage/invoice"
 )
 
 // The Item of a usage.ID is the sum of the hashes of its route, its plan and its policies, where the totals are the policy "".
@@ -49,6 +54,78 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 		}
 	}
 	return usage.NewPayer(values)
+}
+
+// pricer gives policies the prices that an invoice would use.
+type pricer struct {
+	set    *Set
+	quoter *invoice.Quoter
+}
+
+func compilePrices(s *Set) (*pricer, error) {
+	quoter, err := invoice.NewQuoter(s.conf, s.Payers.Stored)
+	if err != nil {
+		return nil, err
+	}
+	p := &pricer{set: s, quoter: quoter}
+	s.rules.FindQuote = p.findQuote
+	return p, nil
+}
+
+// findQuote looks up the prices of a call once, so that its estimate and its response have the same.
+func (p *pricer) findQuote(r *request.Request) {
+	body := r.Body
+	if body.Quote != nil || body.Unpriced != nil {
+		return
+	}
+	plan := r.Caller.Plan
+	if p.set.plannedDim >= 0 {
+		if recorded := payerPlan(p.set, r); recorded != (usage.Plan{}) {
+			plan = recorded.Name
+		}
+	}
+	generates := body.Estimate.Output > 0
+	body.Quote, body.Unpriced = p.quoter.Quote(p.set.Payer(r), plan, r.Route, generates, time.Now())
+}
+
+// currency returns the currency whose millionths a policy counts under a plan, or "". p may be nil.
+func (p *pricer) currency(of *policy, plan string) string {
+	if p == nil || !of.readsPrice {
+		return ""
+	}
+	return p.quoter.Currency(plan)
+}
+
+// refuseUnpriced refuses a call that has no price, if one of its uses must charge that price.
+func refuseUnpriced(uses []use, r *request.Request) verdict.Verdict {
+	if r.Body == nil || r.Body.Unpriced == nil {
+		return verdict.Verdict{}
+	}
+	i := slices.IndexFunc(uses, use.chargesPrice)
+	if i < 0 {
+		return verdict.Verdict{}
+	}
+	detail := fmt.Sprintf("policy %s cannot charge for this model: %v", uses[i].p.Name, r.Body.Unpriced)
+	return verdict.Verdict{Reason: verdict.Forbidden, Detail: detail}
+}
+
+// chargesPrice reports whether the call's price counts against a limit that is enforced for this caller.
+func (u use) chargesPrice() bool { return u.p.readsPrice && !u.v.soft }
+
+func (u use) isPrepaid() bool { return u.p.Prepaid && u.chargesPrice() }
+
+// meterTokens has usage record the tokens of a request on a route with api.
+func (c *charged) meterTokens(r *request.Request, uses []use) {
+	c.tokens.Recorded = true
+	if r.ModelCall.Free || r.Body == nil {
+		return
+	}
+	c.tokens.Awaited = true
+	c.tokens.Prepaid = slices.ContainsFunc(uses, use.isPrepaid)
+	c.tokens.Tokens = cost.Split(r.Body.Estimate.Tokens)
+	c.correctable = true
+	c.wantsJSON = true
+	c.WantsAnswer = true
 }
 
 // entry is what a Bill keeps to count the request and its units.
@@ -98,23 +175,23 @@ func (b *Bill) FindPayer() {
 		key := b.payerKey()
 		b.payer = usage.PayerID{Hi: key.Hi ^ b.set.payerSalt, Lo: key.Lo}
 		if b.set.plannedDim >= 0 {
-			b.plan = b.payerPlan()
+			b.plan = payerPlan(b.set, b.asker)
 			b.route += maphash.Comparable(planSeed, b.plan)
 		}
 	}
 }
 
 // payerPlan returns the plan of the customer that pays. A file's own dimension may name a customer that is not the caller.
-func (b *Bill) payerPlan() usage.Plan {
-	caller := &b.asker.Caller
-	name, _ := b.asker.PayerValue(b.set.plannedDim)
+func payerPlan(s *Set, r *request.Request) usage.Plan {
+	caller := &r.Caller
+	name, _ := r.PayerValue(s.plannedDim)
 	if name == "" {
 		return usage.Plan{}
 	}
 	if name == caller.Name {
 		return usage.Plan{Name: caller.Plan, Default: caller.Customer == nil || caller.Customer.Plan != caller.Plan || caller.Plan == ""}
 	}
-	if directory := b.set.registry.Customers; directory != nil {
+	if directory := s.registry.Customers; directory != nil {
 		if c := directory.Customer(name); c != nil && c.Plan != "" {
 			return usage.Plan{Name: c.Plan}
 		}
@@ -166,7 +243,7 @@ func (b *Bill) Record(used *usage.Counts) {
 	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
 	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded
-	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 {
+	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 && !b.tokens.Recorded {
 		used.Units = b.uses[0].n
 		if b.meter.Add(b.jointRow(), used) {
 			return
@@ -227,6 +304,14 @@ func (b *Bill) record(used *usage.Counts, final bool) {
 		}
 		if u.inTotals {
 			totals.Item += u.p.item
+		}
+	}
+	if final && b.tokens.Recorded && used.Refused == 0 && !b.refunded {
+		for name, counts := range b.tokens.Rows {
+			id := usage.ID{Payer: totals.Payer, Item: b.route + policyItem(name)}
+			if !b.meter.Add(id, &counts) {
+				totals.Payer = b.beginRow(id, &counts, []byte(name))
+			}
 		}
 	}
 	if !b.meter.Add(totals, used) {
@@ -309,7 +394,7 @@ func (s *Set) prices(p *policy) bool {
 	if s.billedPolicy != "" {
 		return p.Name == s.billedPolicy
 	}
-	return !p.shadow && !p.seats && p.distinct == nil
+	return !p.shadow && !p.seats && p.distinct == nil && !p.readsPrice
 }
 
 // Charges yields what each policy charged. It is valid as long as Units.

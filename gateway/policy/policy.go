@@ -34,6 +34,7 @@ type Pool interface {
 // policy is a compiled limit.
 type policy struct {
 	readsTokens bool // Its cost or settle does, so it applies only to the metered calls of model APIs.
+	readsPrice  bool // Its units are money. This implies readsTokens.
 	*config.Policy
 	item       uint64 // its part of usage.ID.Item
 	order      int    // rises through the configuration

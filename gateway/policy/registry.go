@@ -63,9 +63,10 @@ type Registry struct {
 	kept    cost.Memory         // bytes of JSON values that bills hold
 	current atomic.Pointer[Set] // empty before the first Install
 
-	spenders  busiest.Spenders
-	crowding  busiest.Crowding
-	estimates cost.Estimates
+	spenders   busiest.Spenders
+	crowding   busiest.Crowding
+	estimates  cost.Estimates
+	unreported cost.Estimates // by route: the calls whose estimated tokens were recorded
 
 	reservations cost.Reservations
 	traffic      traffic.Recorder
@@ -89,6 +90,7 @@ type Set struct {
 	plannedDim   int          // The position of the dimension customer if usage records its plan, or -1.
 	payerGroup   int          // their keyGroup
 	payerSalt    uint64       // equal for schemes that give the same payers
+	pricer       *pricer      // nil unless some policy reads prices
 
 	registry  *Registry
 	conf      *config.Config

@@ -157,7 +157,7 @@ func responseOf(status int, bytes int64) *cost.Response {
 	return r
 }
 
-var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms|tokens)|\brequest\s*\.\s*(messages|tokens)`)
+var content = regexp.MustCompile(`\bresponse\s*\.\s*(json|headers|trailers|messages|server_ms|tokens|price)|\brequest\s*\.\s*(messages|tokens|price)`)
 
 // ReadsContent reports whether a settle expression needs more of a response than its status and size.
 func ReadsContent(settle string) bool { return content.MatchString(settle) }

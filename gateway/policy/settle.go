@@ -36,6 +36,9 @@ func (b *Bill) Begin(status int, fields Fields) {
 	b.dropBody()
 	b.Ending = cost.ClientLeft
 	b.resp.Begin(status, fields)
+	if b.tokens.Awaited {
+		b.resp.ExpectTokens()
+	}
 	for i := range b.uses {
 		p := b.uses[i].p
 		if p.settle != nil {
@@ -201,6 +204,12 @@ const (
 // reprice evaluates the settle expressions. One that fails leaves its charge as it is.
 func (b *Bill) reprice(at stage, now mono.Time) {
 	b.resp.Waited = b.ServerTime
+	if b.tokens.Awaited && at != running {
+		// A policy that settles by tokens reports the same failure itself.
+		if err := b.tokens.Settle(&b.resp); err != nil && !slices.ContainsFunc(b.uses, use.settlesByTokens) {
+			b.set.registry.unreported.Note(cost.Policy{Name: b.req.Route}, b.resp.Status(), err, now)
+		}
+	}
 	for i := range b.uses {
 		u := &b.uses[i]
 		if u.p.settle == nil {
@@ -235,6 +244,8 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		b.releaseOf(u.p)
 	}
 }
+
+func (u use) settlesByTokens() bool { return u.p.settle != nil && u.p.settle.Needs().Tokens }
 
 // isEstimate reports whether u's cost is an estimate that nothing has corrected.
 func (u use) isEstimate() bool { return u.p.settle != nil && !u.repriced }
@@ -406,8 +417,10 @@ func (p *policy) settleState() cost.Policy {
 }
 
 // Unsettled describes a policy whose settle expression fails, so that requests pay the estimate.
+// If Route is set instead of Policy, that route's responses report no tokens, so that usage records the estimate.
 type Unsettled struct {
 	Policy   string
+	Route    string
 	Requests int64     // since the failures began
 	Last     mono.Time // of the latest one
 	Cause    string    // of the latest one; it quotes neither request nor response
@@ -423,7 +436,16 @@ func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
 		}
 	}
 	for _, f := range g.estimates.Failing(active, now) {
-		all = append(all, Unsettled(f))
+		all = append(all, Unsettled{Policy: f.Policy, Requests: f.Requests, Last: f.Last, Cause: f.Cause})
+	}
+	var routes []cost.Policy
+	if conf := g.current.Load().conf; conf != nil {
+		for i := range conf.Routes {
+			routes = append(routes, cost.Policy{Name: conf.Routes[i].Name})
+		}
+	}
+	for _, f := range g.unreported.Failing(routes, now) {
+		all = append(all, Unsettled{Route: f.Policy, Requests: f.Requests, Last: f.Last, Cause: f.Cause})
 	}
 	return all
 }
@@ -445,7 +467,14 @@ func (p *policy) probes(cost int64) bool { return cost == 0 && p.settle != nil }
 
 // estimate sets what r costs up front.
 func (u *use) estimate(r *request.Request) {
+	isQuoted := u.p.readsPrice && r.ModelCall != nil && r.Body != nil
+	if isQuoted {
+		r.Rules.FindQuote(r)
+	}
 	u.n = u.p.units(r)
+	if isQuoted && r.Body.Unpriced != nil && u.chargesPrice() { // A check refuses the call by this cost.
+		u.n = maxHitUnits
+	}
 	u.probes = u.p.probes(u.n)
 }
 

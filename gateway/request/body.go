@@ -6,12 +6,14 @@ import (
 	"math/bits"
 	"slices"
 
+	"weir/gateway/internal/cost"
 	"weir/gateway/internal/form"
 	"weir/gateway/internal/modelapi"
 	"weir/internal/caseless"
 	"weir/internal/expr"
 	"weir/internal/jsondoc"
 	"weir/internal/mono"
+	"weir/usage/invoice"
 )
 
 // Formats restricts the format of a body. With both bits set, no body can be read.
@@ -32,6 +34,10 @@ type Body struct {
 
 	Estimate modelapi.Estimate // of a model API's call; it outlasts the text
 
+	// Once a policy has asked for the call's price, one of these is set.
+	Quote    *invoice.Quote
+	Unpriced error
+
 	fixed []Field // the dimensions that Fix has worked out
 
 	lastLabel string // It outlasts Clear, so that a repeated value is neither checked nor copied again.
@@ -51,6 +57,15 @@ func (f *Facts) Tokens() (expr.Tokens, error) {
 		return expr.Tokens{}, expr.ErrNoTokens
 	}
 	return f.Body.Estimate.Tokens, nil
+}
+
+// Price implements expr.Priced. It is 0 without a Quote, so a policy that is enforced must refuse such a call.
+func (f *Facts) Price() (int64, error) {
+	t, err := f.Tokens()
+	if err != nil {
+		return 0, err
+	}
+	return f.Body.Quote.Amount(cost.Split(t))
 }
 
 // LacksTokens reports whether the request has a route without api, or is a call that its API serves for free.
@@ -101,6 +116,7 @@ func (b *Body) Clear() {
 	b.ReadAt = 0
 	b.Calls = nil
 	b.Estimate = modelapi.Estimate{}
+	b.Quote, b.Unpriced = nil, nil
 	b.fixed = b.fixed[:0]
 }
 

@@ -32,6 +32,9 @@ type Rules struct {
 	modelRoutes map[string]bool    // those with api
 	Secrets     *config.Secrets
 
+	// FindQuote sets Quote or Unpriced in the body of a model API's call. Compiling a policy that reads prices sets it.
+	FindQuote func(*Request)
+
 	// AppendHash appends the hash that stands for a secret value in every output. Compiling the policies sets it.
 	AppendHash func(b []byte, value string) []byte
 

@@ -47,6 +47,7 @@ type TopUp struct {
 	ID       string    `json:"id" doc:"The top-up's ID."`
 	Policy   string    `json:"policy" doc:"The quota policy that the top-up applies to."`
 	Units    int64     `json:"units" doc:"The number of units that the top-up adds."`
+	Currency string    `json:"currency,omitempty" doc:"Present if the quota charges prices. The units are then millionths of this currency."`
 	State    string    `json:"state" doc:"The top-up's state: active, ended (expired) or canceled."`
 	Created  time.Time `json:"created" doc:"When the top-up was created."`
 	Until    time.Time `json:"until,omitzero" doc:"When the top-up expires. Omitted if the quota never renews."`

@@ -201,7 +201,7 @@ var stages = [][]string{
 }
 
 func init() {
-	below := []string{"internal/...", "usage/report", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
+	below := []string{"internal/...", "usage/report", "usage/invoice", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
 		"config", "jwt", "predict", "simulate/traffic", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x",
 		"gateway/internal/rls", "gateway/internal/discovery", "gateway/internal/websocket"}
 	for _, floor := range stages {

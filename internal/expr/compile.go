@@ -51,7 +51,8 @@ func (e *Env) Compile(src string, k Kind) (p *Program, err error) {
 		return nil, fmt.Errorf("column 1: %s", oneLine(err.Error()))
 	}
 	p = &Program{env: e, cel: prg, kind: k, dims: e.dimensions(checked), request: readsRequest(checked), src: src, metered: limited}
-	p.tokens = refersTo(checked, varRequestTokens)
+	p.price = refersTo(checked, varRequestPrice)
+	p.tokens = p.price || refersTo(checked, varRequestTokens)
 	p.parts = PartsOf(p.dims)
 	p.parts.Reads = reads
 	if k == Bool {
@@ -79,6 +80,12 @@ func (e *Env) check(src string, k Kind) (*cel.Ast, error) {
 	}
 	if (k == Bool || k == String) && refersTo(checked, varRequestTokens) { // These may run before the body has been read.
 		return nil, errors.New(tokensElsewhere)
+	}
+	if (k == Bool || k == String) && refersTo(checked, varRequestPrice) {
+		return nil, errors.New(priceElsewhere)
+	}
+	if k == onResponse && (refersTo(checked, varRequestPrice) || refersTo(checked, varResponsePrice)) {
+		return nil, errors.New(priceElsewhere)
 	}
 	ofBody := readsBody(checked)
 	if t := checked.OutputType(); !k.fits(t) && (!ofBody || !t.IsExactType(cel.DynType)) {

@@ -7,6 +7,7 @@
 //	request.query["name"]                          first value of a parameter, decoded
 //	request.json, request.json_bytes               the JSON body and its size; see [Body]
 //	request.tokens.total, …                        the estimate of a model API's call, only in a cost; see [Tokens]
+//	request.price                                  what that estimate costs, only in a cost; see [Priced]
 //	tenant, user_id, …                             the dimensions by name, as strings
 //
 // A missing header or parameter is an evaluation error. Guard it with "x-a" in request.headers, has(request.query.page), or
@@ -23,6 +24,7 @@
 //	response.trailers["name"]              likewise
 //	response.json                          a JSON body or stream: response.json.usage.total_tokens
 //	response.tokens.total, …               what a model API has reported
+//	response.price                         what those tokens cost
 //	request.messages, response.messages    message counts of a gRPC call
 //
 // The result is an int, a double (rounded up) or a string of digits. Whole JSON numbers are ints however they are written; use

@@ -107,6 +107,7 @@ func NewEnv(dimensions []string) (*Env, error) {
 		cel.Variable(varPath, cel.StringType),
 		cel.Variable(varHeaders, fieldsType),
 		cel.Variable(varQuery, fieldsType),
+		cel.Variable(varRequestPrice, cel.IntType),
 	}
 	opts = append(opts, bodyOptions()...)
 	opts = append(opts, tokenOptions(varRequestTokens)...)
@@ -148,6 +149,7 @@ func (e *Env) withResponse() (*Env, error) {
 		cel.Variable(varJSON, cel.DynType),
 		cel.Variable(varMessagesIn, cel.IntType),
 		cel.Variable(varMessagesOut, cel.IntType),
+		cel.Variable(varResponsePrice, cel.IntType),
 	)...)
 	if err != nil {
 		return nil, fmt.Errorf("declaring the response: %w", err)

@@ -63,6 +63,9 @@ func (in *input) ResolveName(name string) (any, bool) {
 	}
 	i, ok := in.env.dims[name]
 	if !ok {
+		if name == varRequestPrice {
+			return priceValue(in.request), true
+		}
 		if field, isTokens := strings.CutPrefix(name, varRequestTokens); isTokens {
 			return tokenValue(in.request, field), true
 		}

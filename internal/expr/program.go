@@ -33,7 +33,8 @@ type Program struct {
 
 	parts   Parts
 	request bool     // it reads more than dimensions
-	tokens  bool     // it reads request.tokens
+	tokens  bool     // it reads request.tokens or request.price
+	price   bool     // it reads request.price
 	metered bool     // its worst case is more than maxCost
 	implied Equality // without values: none
 	exact   bool

@@ -64,7 +64,8 @@ type Settle struct {
 	reads Reads
 	src   string
 
-	tokens    bool // it reads request.tokens
+	tokens    bool // it reads request.tokens or request.price
+	price     bool // it reads request.price or response.price
 	bodyPaths [][]jsondoc.Step
 }
 
@@ -113,8 +114,9 @@ func (e *Env) compileOnResponse(src string, kind Kind) (s *Settle, err error) {
 			s.needs.Headers = true
 		}
 	}
-	s.tokens = refersTo(checked, varRequestTokens)
-	s.needs.Tokens = refersTo(checked, varResponseTokens)
+	s.tokens = refersTo(checked, varRequestTokens) || refersTo(checked, varRequestPrice)
+	s.needs.Tokens = refersTo(checked, varResponseTokens) || refersTo(checked, varResponsePrice)
+	s.price = refersTo(checked, varRequestPrice) || refersTo(checked, varResponsePrice)
 	if s.bodyPaths, err = bodyPaths(checked); err != nil {
 		return nil, err
 	}
@@ -283,6 +285,8 @@ func (out *outcome) ResolveName(name string) (any, bool) {
 			return types.Int(in), true
 		}
 		return types.Int(sent), true
+	case varResponsePrice:
+		return priceValue(out.response), true
 	case varResponseHeaders:
 		return &out.fields, true
 	case varTrailers:

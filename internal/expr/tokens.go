@@ -74,10 +74,10 @@ func tokenValue(of any, field string) ref.Val {
 	return types.Int(tokenFields[field](t))
 }
 
-// ReadsTokens reports whether the expression, which may be nil, uses request.tokens.
+// ReadsTokens reports whether the expression, which may be nil, uses request.tokens or request.price.
 func (p *Program) ReadsTokens() bool { return p != nil && p.tokens }
 
-// ReadsTokens reports whether the expression, which may be nil, uses request.tokens or response.tokens.
+// ReadsTokens reports whether the expression, which may be nil, uses the tokens or the price of a request or a response.
 func (s *Settle) ReadsTokens() bool { return s != nil && (s.tokens || s.needs.Tokens) }
 
 // misspellsTokens reports whether CEL's complaint is probably about a field of the tokens.

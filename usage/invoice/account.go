@@ -50,11 +50,39 @@ func (a *account) meter(r *rate) *meter {
 	return m
 }
 
-type unclaimed struct{ requests, units int64 }
+type unclaimed struct {
+	requests, units int64
+	tokens          *unpricedTokens // It is nil if there are none.
+}
 
 func (u *unclaimed) add(requests, units int64) {
 	u.requests += requests
 	u.units = cappedSum(u.units, units)
+}
+
+func (u *unclaimed) addTokens(kind usage.TokenKind, requests, tokens int64) {
+	if u.tokens == nil {
+		u.tokens = new(unpricedTokens)
+	}
+	u.tokens.add(kind, requests, tokens)
+}
+
+func (u *unclaimed) merge(other unclaimed) {
+	u.add(other.requests, other.units)
+	if other.tokens == nil {
+		return
+	}
+	for kind, n := range other.tokens.counts {
+		u.addTokens(usage.TokenKind(kind), other.tokens.requests[kind], n)
+	}
+}
+
+// unclaimedOn returns what no price took on a route.
+func (p *accountPlan) unclaimedOn(route int) *unclaimed {
+	if missing := route + 1 - len(p.unclaimed); missing > 0 {
+		p.unclaimed = append(p.unclaimed, make([]unclaimed, missing)...)
+	}
+	return &p.unclaimed[route]
 }
 
 // cappedSum adds quantities. A cost may come from a client, and must not wrap around.
@@ -125,12 +153,14 @@ func (c *calculation) count(a *account, plan usage.Plan, policy string, it item,
 		c.routes = append(c.routes, s.Route)
 	}
 	p := c.planFor(a, plan, s)
-	claims := p.claim(label{route, policy}, s.Route, it)
+	var claims []*rate
+	if policy == allTokenRows {
+		claims = c.claimTokens(p, route, it, s)
+	} else {
+		claims = p.claim(label{route, policy}, s.Route, it)
+	}
 	if len(claims) == 0 && policy == "" && !c.coversTheRest(p) {
-		if missing := route + 1 - len(p.unclaimed); missing > 0 {
-			p.unclaimed = append(p.unclaimed, make([]unclaimed, missing)...)
-		}
-		p.unclaimed[route].add(s.Requests, s.Units)
+		p.unclaimedOn(route).add(s.Requests, s.Units)
 	}
 	var start time.Time
 	if traced {
@@ -146,6 +176,23 @@ func (c *calculation) count(a *account, plan usage.Plan, policy string, it item,
 		a.pendingFrom = c.reading
 		c.touched = append(c.touched, a)
 	}
+}
+
+// claimTokens returns the price that takes a row of tokens, if there is one and the tokens are not prepaid.
+func (c *calculation) claimTokens(p *accountPlan, route int, it item, s *usage.Sum) []*rate {
+	if !c.sellsTokens(p.name) {
+		return nil
+	}
+	p.claimed.SetBit(&p.claimed, route, 1) // The rows of tokens show what is unpriced on this route.
+	kind, prepaid, _ := usage.ParseTokenRow(s.Policy)
+	if prepaid || s.Units == 0 {
+		return nil
+	}
+	if r := p.tokenRate(kind, s.Route, it); r != nil {
+		return []*rate{r}
+	}
+	p.unclaimedOn(route).addTokens(kind, s.Requests, s.Units)
+	return nil
 }
 
 // add keeps the pending quantities in order of time.
@@ -188,6 +235,10 @@ func (m *meter) lineFor(tier int, price string, from time.Time) *Line {
 	}
 	p := m.price
 	l := &Line{Name: p.Name, Plan: p.Plan, Measure: p.Measure, Policy: p.Policy, Tier: tier, From: from, Price: price, Per: p.Per}
+	l.Unit = p.Unit
+	if l.Unit == "" && p.CountsTokens() {
+		l.Unit = "tokens"
+	}
 	m.lines = append(m.lines, l)
 	return l
 }

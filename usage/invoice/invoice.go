@@ -101,7 +101,9 @@ func MakeWithPlans(
 				Where: map[string]string{},
 			}
 			maps.Copy(part.Where, q.Where)
-			if policy != "" {
+			if policy == allTokenRows {
+				part.By = append(part.By, usage.ByPolicy)
+			} else if policy != "" {
 				part.Where[usage.ByPolicy] = policy
 			}
 			if err := c.read(ctx, books, part, policy, len(q.By) > 0); err != nil {
@@ -136,6 +138,11 @@ func (c *calculation) read(ctx context.Context, books Books, q usage.Query, poli
 	again := map[usage.Payer]bool{}
 	byDay := false
 	visit := func(s usage.Sum) {
+		if policy == allTokenRows {
+			if _, _, isTokens := usage.ParseTokenRow(s.Policy); !isTokens {
+				return
+			}
+		}
 		if a == nil || s.Payer != stored {
 			stored = s.Payer
 			var payer usage.Payer
@@ -198,7 +205,7 @@ func (c *calculation) bill(ctx context.Context) error {
 		for _, p := range a.plans {
 			for route := range p.unclaimed {
 				if p.claimed.Bit(route) == 1 {
-					p.unclaimed[route] = unclaimed{}
+					p.unclaimed[route] = unclaimed{tokens: p.unclaimed[route].tokens}
 				}
 			}
 			if len(c.Unpriced) < maxUnpriced {
@@ -206,7 +213,7 @@ func (c *calculation) bill(ctx context.Context) error {
 				continue
 			}
 			for route, u := range p.unclaimed {
-				rest[route].add(u.requests, u.units)
+				rest[route].merge(u)
 			}
 		}
 	}
@@ -218,9 +225,13 @@ func (c *calculation) bill(ctx context.Context) error {
 func (c *calculation) listUnpriced(byRoute []unclaimed, payer map[string]string, reason string) {
 	start := len(c.Unpriced)
 	for route, u := range byRoute {
-		if u.requests > 0 {
-			c.Unpriced = append(c.Unpriced,
-				Unpriced{Payer: payer, Route: c.routes[route], Requests: u.requests, Units: u.units, Reason: reason})
+		entry := Unpriced{Payer: payer, Route: c.routes[route], Requests: u.requests, Units: u.units, Reason: reason}
+		if u.tokens != nil {
+			entry.Tokens = u.tokens.byMeasure()
+			entry.Requests += slices.Max(u.tokens.requests[:])
+		}
+		if entry.Requests > 0 {
+			c.Unpriced = append(c.Unpriced, entry)
 		}
 	}
 	slices.SortFunc(c.Unpriced[start:], func(a, b Unpriced) int { return strings.Compare(a.Route, b.Route) })

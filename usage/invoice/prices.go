@@ -33,6 +33,7 @@ type priceGroup struct {
 	positions  []int // in priceList.prices
 	conditions []*condition
 	index      conditionIndex
+	hasTokens  bool // Some price counts tokens.
 }
 
 func compile(ctx context.Context, prices []config.Price, s report.Schema, dimensions []string) (*priceList, error) {
@@ -76,6 +77,7 @@ func compile(ctx context.Context, prices []config.Price, s report.Schema, dimens
 		group := cmp.Or(l.groups[p.Plan], new(priceGroup))
 		group.positions = append(group.positions, i)
 		group.conditions = append(group.conditions, conditions[0])
+		group.hasTokens = group.hasTokens || p.CountsTokens()
 		l.groups[p.Plan] = group
 		l.overrides = append(l.overrides, indexConditions(conditions[1:]))
 	}
@@ -123,6 +125,9 @@ func (l *priceList) policies() []string {
 
 // countedBy returns the policies whose sums a price takes. "" stands for the totals.
 func countedBy(p *config.Price) []string {
+	if p.CountsTokens() {
+		return []string{allTokenRows}
+	}
 	if p.Policy == "" && len(p.FormerPolicies) > 0 {
 		return p.FormerPolicies
 	}

@@ -1,6 +1,7 @@
 package invoice
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -57,7 +58,8 @@ type Invoice struct {
 type Line struct {
 	Name     string    `json:"name" doc:"The name of the price or fee."`
 	Plan     string    `json:"plan,omitempty" doc:"The plan that the price or fee belongs to, if any."`
-	Measure  string    `json:"measure" doc:"The unit of measure: units, requests, successes, bytes_in, bytes_out, or days for a monthly fee."`
+	Measure  string    `json:"measure" doc:"The unit of measure: units, requests, successes, bytes_in, bytes_out, input_tokens, cached_tokens, output_tokens, or days for a monthly fee."`
+	Unit     string    `json:"unit,omitempty" doc:"The name to show for the quantity's unit. If it is omitted, show the measure."`
 	Policy   string    `json:"policy,omitempty" doc:"The policy whose usage is billed, if the price specifies one."`
 	Routes   []string  `json:"routes" doc:"The routes whose usage was billed at this price during the month."`
 	Tier     int       `json:"tier" doc:"The price tier, starting at 1. Tier 0 is the included allowance."`
@@ -83,6 +85,7 @@ type Unpriced struct {
 	Route    string            `json:"route" doc:"The route's name."`
 	Requests int64             `json:"requests" doc:"The number of requests that were not billed."`
 	Units    int64             `json:"units" doc:"The number of units that were not billed."`
+	Tokens   map[string]int64  `json:"tokens,omitempty" doc:"The number of tokens that were not billed, by measure. The requests' other tokens may have been billed."`
 	Reason   string            `json:"reason" doc:"Why the usage was not billed."`
 }
 
@@ -93,13 +96,14 @@ func (s *Statement) Table() report.Table { return s.table(false) }
 func (s *Statement) TableWithTotals() report.Table { return s.table(true) }
 
 // table has the columns number and late only if some row needs them. Without totals it is an export, which also has
-// the due date and the details.
+// the due date and the details, and a column for units if some line names one. With totals, a unit replaces its measure.
 func (s *Statement) table(totals bool) report.Table {
 	all := map[string]string{}
-	anyLate := false
+	anyLate, anyUnit := false, false
 	for _, in := range s.Invoices {
 		maps.Copy(all, in.Payer)
 		anyLate = anyLate || slices.ContainsFunc(in.Lines, func(l *Line) bool { return l.Late != "" })
+		anyUnit = anyUnit || slices.ContainsFunc(in.Lines, func(l *Line) bool { return l.Unit != "" })
 	}
 	dimensions := slices.Sorted(maps.Keys(all))
 	if len(s.Invoices) == 0 {
@@ -111,7 +115,7 @@ func (s *Statement) table(totals bool) report.Table {
 		extra = extraColumnsOf(s.Invoices)
 	}
 	extraCells := extra.header()
-	row := func(payer []string, number, late string, cells ...string) {
+	row := func(payer []string, number, late, unit string, cells ...string) {
 		cells = slices.Concat(payer, cells)
 		if s.Closing != nil {
 			cells = append(cells, number)
@@ -119,9 +123,12 @@ func (s *Statement) table(totals bool) report.Table {
 		if anyLate {
 			cells = append(cells, late)
 		}
+		if anyUnit && !totals {
+			cells = append(cells, unit)
+		}
 		t = append(t, append(cells, extraCells...))
 	}
-	row(dimensions, "number", "late", "name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency")
+	row(dimensions, "number", "late", "unit", "name", "tier", "from", "to", "quantity", "measure", "price", "per", "amount", "currency")
 	text := func(n int64) string { return strconv.FormatInt(n, 10) }
 	for _, in := range s.Invoices {
 		extraCells = extra.cells(&in)
@@ -134,14 +141,18 @@ func (s *Statement) table(totals bool) report.Table {
 			if l.Tier > 0 {
 				tier = strconv.Itoa(l.Tier)
 			}
-			row(payer, in.Number, l.Late,
-				l.Name, tier, moment(l.From), moment(l.To), text(l.Quantity), l.Measure, l.Price, text(l.Per), l.Amount, in.Currency)
+			unit, measure := cmp.Or(l.Unit, l.Measure), l.Measure
+			if totals {
+				measure = unit
+			}
+			row(payer, in.Number, l.Late, unit,
+				l.Name, tier, moment(l.From), moment(l.To), text(l.Quantity), measure, l.Price, text(l.Per), l.Amount, in.Currency)
 			for _, p := range l.Trace {
-				row(payer, in.Number, "", l.Name, "trace", p.Start.Format(time.RFC3339), "", text(p.Quantity), l.Measure, "", "", "", "")
+				row(payer, in.Number, "", unit, l.Name, "trace", p.Start.Format(time.RFC3339), "", text(p.Quantity), measure, "", "", "", "")
 			}
 		}
 		if totals {
-			row(payer, in.Number, "", "total", "", "", "", "", "", "", "", in.Total, in.Currency)
+			row(payer, in.Number, "", "", "total", "", "", "", "", "", "", "", in.Total, in.Currency)
 		}
 	}
 	return t

@@ -32,6 +32,12 @@ func (r *rate) sharesWith(other *rate) bool {
 // ownName returns the name without that of the plan.
 func (r *rate) ownName() string { return strings.TrimPrefix(r.Name, r.Plan) }
 
+// covers reports whether the price applies to a route.
+func (r *rate) covers(route string) bool {
+	allRoutes := len(r.Routes)+len(r.FormerRoutes) == 0
+	return allRoutes || slices.Contains(r.Routes, route) || slices.Contains(r.FormerRoutes, route)
+}
+
 // label is a route, by its number in a calculation, and a policy.
 type label struct {
 	route  int
@@ -119,10 +125,8 @@ func (t *tariff) claim(l label, route string, it item) []*rate {
 		if it.is(excluded, r) {
 			continue
 		}
-		allRoutes := len(r.Routes)+len(r.FormerRoutes) == 0
-		onRoute := allRoutes || slices.Contains(r.Routes, route) || slices.Contains(r.FormerRoutes, route)
 		taken := slices.ContainsFunc(claims, func(other *rate) bool { return other.Measure == r.Measure })
-		if onRoute && !taken && slices.Contains(countedBy(&r.Price), l.policy) {
+		if r.covers(route) && !taken && slices.Contains(countedBy(&r.Price), l.policy) {
 			claims = append(claims, r)
 		}
 	}

@@ -248,6 +248,12 @@ func (r *Rules) settles(after time.Duration) {
 	now := mono.Now()
 	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
 		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
+		if u.Route != "" {
+			r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"route": u.Route},
+				"estimated tokens were recorded for %d of the recent requests on route %s, most recently because %s: "+
+					"make the endpoint report its usage", u.Requests, u.Route, u.Cause)
+			continue
+		}
 		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
 			"the `settle` expression of policy %s failed for %d of the recent requests, most recently because %s: "+
 				"make the endpoint report the cost, or handle this case in the expression",

@@ -17,6 +17,7 @@ import (
 	"weir/internal/expr"
 	"weir/internal/http1"
 	"weir/internal/jsonpick"
+	"weir/usage/invoice"
 )
 
 const (
@@ -67,6 +68,7 @@ type Response struct {
 
 	ModelCall *modelapi.Call // nil unless the route has api
 	Estimate  modelapi.Estimate
+	Quote     *invoice.Quote // nil unless a policy charges the call's price
 	Ending    Ending
 
 	status           int

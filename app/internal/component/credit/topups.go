@@ -152,17 +152,20 @@ func (w *Wallets) cancelTopUp(c *api.Call, x api.TopUpPath) (view api.TopUp, err
 }
 
 func (w *Wallets) topUpView(t stored.TopUp, now time.Time) api.TopUp {
+	currency := ""
 	if q, exists := w.allowances.quotaNamed(t.Policy); exists {
 		t.Policy = q.Config().Name
 		t.Until = q.EndOf(t.Credit())
+		currency = q.Currency(w.directory.Customer(t.Customer))
 	}
 	view := api.TopUp{
-		ID:      t.ID,
-		Policy:  t.Policy,
-		Units:   t.Units,
-		State:   "active",
-		Created: w.customers.InZone(t.Created),
-		Until:   w.customers.InZone(t.Until),
+		ID:       t.ID,
+		Policy:   t.Policy,
+		Units:    t.Units,
+		Currency: currency,
+		State:    "active",
+		Created:  w.customers.InZone(t.Created),
+		Until:    w.customers.InZone(t.Until),
 	}
 	if t.Canceled {
 		view.State = "canceled"

@@ -1,0 +1,87 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// This file checks the prices of tokens, and the policies that charge them.
+
+const maxUnitName = 40
+
+// checkMeasure checks what a price counts, and the name of its unit.
+func (p *Price) checkMeasure(k *checker, path string) {
+	if utf8.RuneCountInString(p.Unit) > maxUnitName || strings.ContainsFunc(p.Unit, unicode.IsControl) {
+		k.fault(path+".unit", "use up to %d characters on one line, such as calls", maxUnitName)
+	}
+	if !p.CountsTokens() {
+		return
+	}
+	if p.Policy != "" || len(p.FormerPolicies) > 0 {
+		k.fault(path+".measure", "tokens are recorded without a policy: remove `policy` and `former_policies`")
+	}
+	for i, route := range p.Routes {
+		if k.known.routes.has(route) && !k.known.modelRoutes[route] {
+			k.fault(fmt.Sprintf("%s.routes[%d]", path, i),
+				"tokens are counted only on routes with `api`: set `api` on the route %s, or move it to former_routes", route)
+		}
+	}
+}
+
+// itemDimensions returns the dimensions by which the price may choose a part of a customer's usage. Those of the body always
+// can. Some APIs have the model in the path, so a price of tokens can use any expr: dimension too.
+func (p *Price) itemDimensions(all []Dimension, ofBody []string) []string {
+	if !p.CountsTokens() {
+		return ofBody
+	}
+	items := slices.Clone(ofBody)
+	for i := range all {
+		if slices.ContainsFunc(all[i].Sources(), func(from string) bool { return strings.HasPrefix(from, "expr:") }) {
+			items = append(items, all[i].Name)
+		}
+	}
+	return items
+}
+
+// findTokenPrices returns what policies need to know about the prices.
+func findTokenPrices(c *Config) *tokenPrices {
+	found := &tokenPrices{isRecorded: c.Usage.Enabled}
+	add := func(prices []Price, limits map[string]PlanLimit) {
+		for _, p := range prices {
+			if p.CountsTokens() {
+				found.all = append(found.all, tokenPrice{Price: p, limits: limits})
+			}
+		}
+	}
+	for i := range c.Plans {
+		add(c.Plans[i].Prices, c.Plans[i].Limits)
+	}
+	add(c.Prices, nil)
+	return found
+}
+
+// warnOfTokenPrices finds token prices that bill nothing, and credit that invoices would bill again.
+func warnOfTokenPrices(c *Config, warn warnFunc) {
+	warnOfList := func(list string, prices []Price) {
+		if i := slices.IndexFunc(prices, func(p Price) bool { return p.CountsTokens() }); i >= 0 && len(c.known.modelRoutes) == 0 {
+			warn(fmt.Sprintf("%s[%d].measure", list, i), "tokens are counted only on routes with `api`, so this price bills nothing: set `api` on the route")
+		}
+	}
+	warnOfList("prices", c.Prices)
+	for i := range c.Plans {
+		warnOfList(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
+	}
+	for i := range c.Policies {
+		p, path := &c.Policies[i], fmt.Sprintf("policies[%d]", i)
+		isCredit := !p.Window.Renews() && p.Mode == "enforce" && p.Parent == "" && c.known.exprs.chargesMoney(p)
+		if !isCredit || p.Prepaid || p.api {
+			continue
+		}
+		if _, isChosen := c.source.locate(path + ".prepaid"); !isChosen {
+			warn(path, "invoices also bill the tokens that the policy %s charges: set `prepaid: true` if customers have paid for this credit, or `prepaid: false` if it only caps their spending", p.Name)
+		}
+	}
+}

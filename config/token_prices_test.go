@@ -1,0 +1,41 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestPoliciesThatChargePrices(t *testing.T) {
+	const file = `
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+pools: [{name: models, endpoints: [{url: "http://127.0.0.1:9000"}]}]
+routes: [{name: models, pool: models, api: openai, auth: {require: [key]}}]
+policies: [{name: credit, dimensions: [customer], algorithm: quota, window: never, limit: 5, settle: response.price, %s}]
+%s`
+	const (
+		flat   = "prices: [{name: in, measure: input_tokens, currency: EUR, price: 1}, {name: calls, currency: EUR, price: 1}]\n"
+		tiered = "prices: [{name: in, measure: input_tokens, currency: EUR, included: 5, price: 1}]"
+	)
+	for _, c := range []struct{ policy, rest, want string }{
+		{"prepaid: true", flat, ""},
+		{"prepaid: false", flat, ""},
+		{"", flat, "invoices also bill the tokens"},
+		{"prepaid: true", "", "tokens have no price"},
+		{"prepaid: true", flat + "usage: {enabled: false}", "set `usage.enabled: true`"},
+		{"prepaid: true", flat + "plans: [{name: big, " + tiered + "}]", "no fixed price"},
+		{"prepaid: true", flat + "plans: [{name: big, limits: {credit: {limit: unlimited}}, " + tiered + "}]", ""},
+		{`prepaid: true, when: 'plan != "big"'`, flat + "plans: [{name: big, " + tiered + "}]", ""},
+	} {
+		got := ""
+		if conf, err := Parse("f", fmt.Appendf(nil, file, c.policy, c.rest), noEnv); err != nil {
+			got = err.Error()
+		} else if warnings := conf.Warnings(time.Now()); len(warnings) > 0 {
+			got = warnings.Error()
+		}
+		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"weir/usage/invoice"
+)
+
+// pricedModel reports 100,000 tokens of input, of which 40,000 are cached, and 20,000 of output. The header Want changes that.
+func pricedModel(w http.ResponseWriter, r *http.Request) {
+	var asked struct{ Stream bool }
+	json.NewDecoder(r.Body).Decode(&asked)
+	const counts = `"usage":{"prompt_tokens":100000,"completion_tokens":20000,"prompt_tokens_details":{"cached_tokens":40000}}`
+	w.Header().Set("Content-Type", "application/json")
+	switch {
+	case r.Header.Get("Want") == "error":
+		w.WriteHeader(http.StatusBadRequest)
+		io.WriteString(w, `{"error":{"message":"no"}}`)
+	case r.Header.Get("Want") == "no usage", r.Method == http.MethodGet:
+		io.WriteString(w, `{"choices":[]}`)
+	case strings.Contains(r.URL.Path, ":"):
+		io.WriteString(w, `{"usageMetadata":{"promptTokenCount":100000,"cachedContentTokenCount":40000,"candidatesTokenCount":20000}}`)
+	case asked.Stream:
+		w.Header().Set("Content-Type", "text/event-stream")
+		io.WriteString(w, `data: {"choices":[{"delta":{"content":"Hi"},"finish_reason":"stop"}]}`+"\n\n")
+		w.(http.Flusher).Flush()
+		io.WriteString(w, `data: {"choices":[],`+counts+"}\n\ndata: [DONE]\n\n")
+	default:
+		io.WriteString(w, `{"choices":[],`+counts+"}")
+	}
+}
+
+// startTokenPrices runs the manual's configuration, without what follows cut if that is not empty.
+func startTokenPrices(t *testing.T, cut string) *weir {
+	conf := codeBlocksOf(t, "../docs/token-prices.md", "yaml")[0]
+	if cut != "" {
+		conf, _, _ = strings.Cut(conf, cut)
+	}
+	conf = strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(conf)
+	conf = strings.Replace(conf, "routes: [", "routes: [{name: own, match: {path: /usage}, usage: true, auth: {require: [key]}}, ", 1)
+	const head = "node: {name: g, data_dir: data}\nadmin: {address: \"@admin\"}\ntelemetry: {access_log: {output: \"off\"}}\n"
+	return startWeir(t, head+conf, map[string]string{"up": serve(t, http.HandlerFunc(pricedModel)).addr})
+}
+
+func (w *weir) callPricedModel(t *testing.T, key, path, body string, status int, fields ...string) string {
+	t.Helper()
+	fields = append(fields, "Content-Type: application/json", "Authorization: Bearer "+key)
+	resp, answer, err := tryFetch(plainClient, "POST", w.url(path), body, fields...)
+	if err != nil || resp.StatusCode != status {
+		t.Fatalf("%s %s: %v %v %s", path, body, err, resp, answer)
+	}
+	return answer
+}
+
+// awaitTokenLines waits until a customer's statement has these lines, apart from fees, followed by its unpriced tokens.
+func (w *weir) awaitTokenLines(t *testing.T, customer, want string) {
+	t.Helper()
+	got := ""
+	defer func() { t.Logf("the statement of %s: %s", customer, got) }()
+	eventually(t, time.Minute, want, func() bool {
+		var s invoice.Statement
+		w.decodeAdmin("GET", "invoice?customer="+customer, &s)
+		got = ""
+		for _, in := range s.Invoices {
+			for _, l := range in.Lines {
+				if l.Measure != "days" {
+					got += fmt.Sprintf("%s %d %s %s; ", l.Name, l.Quantity, l.Unit, l.Amount)
+				}
+			}
+		}
+		for _, u := range s.Unpriced {
+			got += fmt.Sprintf("unpriced %v; ", u.Tokens)
+		}
+		return got == want
+	})
+}
+
+func TestTokenPricesForInvoicesAndCredit(t *testing.T) {
+	t.Parallel()
+	const chat = "/v1/chat/completions"
+	w := startTokenPrices(t, "")
+	keys := map[string]string{}
+	for customer, plan := range map[string]string{"acme": "prepaid", "globex": "monthly"} {
+		w.ctl(t, "customers create "+customer+" --plan "+plan, 0)
+		key := w.output(t, "api-keys create --customer "+customer)
+		keys[customer] = key
+		for _, model := range []string{"small", "large"} {
+			w.callPricedModel(t, key, chat, `{"model":"`+model+`"}`, 200)
+			w.callPricedModel(t, key, chat, `{"model":"`+model+`","stream":true}`, 200)
+		}
+		w.callPricedModel(t, key, "/v1beta/models/large:generateContent", `{"model":"small"}`, 200)
+		w.callPricedModel(t, key, chat, `{"model":"large"}`, 400, "Want: error")
+		if resp, _, err := tryFetch(plainClient, "GET", w.url("/v1/models"), "", "Authorization: Bearer "+key); err != nil || resp.StatusCode != 200 {
+			t.Fatal(resp, err)
+		}
+	}
+
+	// A call costs 0.02 + 0.016 EUR with small, and 0.18 + 0.012 + 0.30 EUR with large.
+	const billed = "small input 200000 tokens 0.04; small output 40000 tokens 0.03; " +
+		"large input 180000 tokens 0.54; large cached 120000 tokens 0.04; large output 60000 tokens 0.90; "
+	w.awaitTokenLines(t, "globex", billed)
+	w.awaitBalance(t, 5_000_000, 5_000_000-2*36_000-3*492_000)
+	w.awaitTokenLines(t, "acme", "")
+	w.ctl(t, "customers set acme --limit credit=+20000000", 0, "(20.00 EUR)")
+	w.ctl(t, "customers show acme", 0, "23452000 (23.452 EUR)")
+	w.ctl(t, "usage --by policy --where customer=acme --csv", 0, "prepaid:input,7,0,300000,", "prepaid:cached,5,0,200000,")
+	w.ctl(t, "usage --by total --where customer=acme --csv", 0, "\n7,0,6,")
+	_, own, err := tryFetch(plainClient, "GET", w.url("/usage?by=model,policy"), "", "Authorization: Bearer "+keys["acme"])
+	for _, want := range []string{
+		`"model":"large","policy":"prepaid:output","requests":3,"refused":0,"units":60000,`,
+		`"remaining":23452000,"reset_after_ms":-2,"currency":"EUR"`,
+	} {
+		if !strings.Contains(own, want) {
+			t.Errorf("acme's own usage lacks %s: %s %v", want, own, err)
+		}
+	}
+
+	// A model without a price is neither free nor hidden.
+	if body := w.callPricedModel(t, keys["acme"], chat, `{"model":"new"}`, 403); !strings.Contains(body, "no price for its input_tokens") {
+		t.Errorf("the refusal says %s", body)
+	}
+	w.callPricedModel(t, keys["globex"], chat, `{"model":"new"}`, 200)
+	w.awaitTokenLines(t, "globex", billed+"unpriced map[cached_tokens:40000 input_tokens:60000 output_tokens:20000]; ")
+	w.ctl(t, "invoice", 0, "output_tokens=20000")
+
+	// Only the calls after a change of plan are invoiced.
+	w.ctl(t, "customers set acme --plan monthly", 0)
+	w.callPricedModel(t, keys["acme"], chat, `{"model":"small"}`, 200)
+	const afterChange = "small input 100000 tokens 0.02; small output 20000 tokens 0.02; "
+	w.awaitTokenLines(t, "acme", afterChange)
+	w.ctl(t, "invoice close --early --month "+time.Now().UTC().Format("2006-01"), 0)
+	w.awaitTokenLines(t, "acme", afterChange)
+}
+
+func TestTokensAreRecordedWithoutAPolicy(t *testing.T) {
+	t.Parallel()
+	const chat = "/v1/chat/completions"
+	w := startTokenPrices(t, "policies:")
+	w.ctl(t, "customers create acme", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.callPricedModel(t, key, chat, `{"model":"small","stream":true}`, 200)
+	w.awaitTokenLines(t, "acme", "small input 100000 tokens 0.02; small output 20000 tokens 0.02; ")
+
+	w.callPricedModel(t, key, chat, `{"model":"small","max_tokens":30000}`, 200, "Want: no usage")
+	eventually(t, time.Minute, "the estimate is recorded", func() bool {
+		return strings.Contains(w.output(t, "usage --by policy --csv"), "tokens:output,2,0,50000,")
+	})
+	w.awaitStatus("estimated tokens were recorded for 1 of the recent requests on route models", true)
+}

@@ -1,0 +1,123 @@
+package invoice
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/usage"
+	"weir/usage/report"
+)
+
+// Quoter finds the token prices that an invoice would use for one call. It is safe for concurrent use.
+type Quoter struct {
+	mu   sync.Mutex // It guards the list's cache of tariffs.
+	list *priceList
+}
+
+// NewQuoter compiles the prices of a validated configuration. stored is [report.Schema.Stored].
+func NewQuoter(conf *config.Config, stored func(dimension, value string) string) (*Quoter, error) {
+	prices := conf.AllPrices()
+	schema := report.Schema{Zone: conf.Usage.Location(), By: conf.InvoiceBy(), Stored: stored}
+	dimensions, err := Dimensions(schema.By, prices)
+	if err != nil {
+		return nil, err
+	}
+	list, err := compile(context.Background(), prices, schema, dimensions)
+	return &Quoter{list: list}, err
+}
+
+// Quote is what one token of each kind costs, in millionths of a currency. It is immutable.
+type Quote struct {
+	each [len(tokenMeasures)]*big.Rat // It is nil for a kind without a price.
+}
+
+// Quote returns the prices of a call at a time. payer has all dimensions of usage.by, and plan may be empty.
+// It fails unless the call has a flat price for its input, and for its output if it generates any, all in one currency.
+// The error can be shown to the caller.
+func (q *Quoter) Quote(payer usage.Payer, plan, route string, generates bool, at time.Time) (*Quote, error) {
+	l := q.list
+	q.mu.Lock()
+	t, err := l.tariffOf(payer.Only(l.By), plan)
+	q.mu.Unlock()
+	if err != nil {
+		return nil, errors.New("the condition of a price cannot be evaluated")
+	}
+	var it item
+	if len(l.items) > 0 {
+		it = l.itemOf(payer)
+	}
+
+	quote := new(Quote)
+	currency := ""
+	for kind := range usage.OutputTokens + 1 {
+		r := t.tokenRate(kind, route, it)
+		if r == nil && kind == usage.OutputTokens && !generates {
+			continue
+		}
+		if r == nil {
+			return nil, noPrice(kind)
+		}
+		terms := l.termsAt(&r.Price, at)
+		if terms.Price == "" || terms.Included > 0 {
+			return nil, fmt.Errorf("the price of its %s has tiers or an allowance", r.Measure)
+		}
+		if currency != "" && r.Currency != currency {
+			return nil, fmt.Errorf("its prices are in both %s and %s", currency, r.Currency)
+		}
+		currency = r.Currency
+		quote.each[kind] = new(big.Rat).Mul(decimal(terms.Price), big.NewRat(1_000_000, r.Per))
+	}
+	return quote, nil
+}
+
+func noPrice(kind usage.TokenKind) error {
+	return fmt.Errorf("there is no price for its %s", tokenMeasures[kind])
+}
+
+// Amount returns the price of a call in millionths of the currency, rounded up. A nil Quote charges nothing.
+func (q *Quote) Amount(tokens usage.Tokens) (int64, error) {
+	sum := new(big.Rat)
+	for kind, n := range tokens {
+		if q == nil || n == 0 {
+			continue
+		}
+		if q.each[kind] == nil {
+			return 0, noPrice(usage.TokenKind(kind))
+		}
+		sum.Add(sum, new(big.Rat).Mul(q.each[kind], big.NewRat(n, 1)))
+	}
+	whole, rest := new(big.Int).QuoRem(sum.Num(), sum.Denom(), new(big.Int))
+	whole.Add(whole, big.NewInt(int64(rest.Sign())))
+	if !whole.IsInt64() {
+		return math.MaxInt64, nil
+	}
+	return whole.Int64(), nil
+}
+
+// Currency returns the currency of a plan's token prices, or else that of the top-level ones. It returns "" if there are several.
+func (q *Quoter) Currency(plan string) (currency string) {
+	group := q.list.groups[plan]
+	if group == nil || !group.hasTokens {
+		group = q.list.groups[""]
+	}
+	if group == nil {
+		return ""
+	}
+	for _, position := range group.positions {
+		p := &q.list.prices[position]
+		if !p.CountsTokens() {
+			continue
+		}
+		if currency != "" && p.Currency != currency {
+			return ""
+		}
+		currency = p.Currency
+	}
+	return currency
+}

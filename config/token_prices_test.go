@@ -10,7 +10,7 @@ import (
 func TestPoliciesThatChargePrices(t *testing.T) {
 	const file = `
 listeners: [{name: web, address: "127.0.0.1:8000"}]
-pools: [{name: models, endpoints: [{url: "http://127.0.0.1:9000"}]}]
+pools: [{name: models, endpoints: [{address: "127.0.0.1:9000"}]}]
 routes: [{name: models, pool: models, api: openai, auth: {require: [key]}}]
 policies: [{name: credit, dimensions: [customer], algorithm: quota, window: never, limit: 5, settle: response.price, %s}]
 %s`

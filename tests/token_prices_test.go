@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/tests/servers"
 	"weir/usage/invoice"
 )
 
@@ -36,13 +37,13 @@ func pricedModel(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// startTokenPrices runs the manual's configuration, without what follows cut if that is not empty.
-func startTokenPrices(t *testing.T, cut string) *weir {
+// startTokenPrices runs the manual's configuration, without what follows cut if that is not empty. edits are pairs of old and new text.
+func startTokenPrices(t *testing.T, cut string, edits ...string) *weir {
 	conf := codeBlocksOf(t, "../docs/token-prices.md", "yaml")[0]
 	if cut != "" {
 		conf, _, _ = strings.Cut(conf, cut)
 	}
-	conf = strings.NewReplacer("127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up").Replace(conf)
+	conf = strings.NewReplacer(append(edits, "127.0.0.1:8000", "@web", "127.0.0.1:9000", "@up")...).Replace(conf)
 	conf = strings.Replace(conf, "routes: [", "routes: [{name: own, match: {path: /usage}, usage: true, auth: {require: [key]}}, ", 1)
 	const head = "node: {name: g, data_dir: data}\nadmin: {address: \"@admin\"}\ntelemetry: {access_log: {output: \"off\"}}\n"
 	return startWeir(t, head+conf, map[string]string{"up": serve(t, http.HandlerFunc(pricedModel)).addr})
@@ -102,14 +103,14 @@ func TestTokenPricesForInvoicesAndCredit(t *testing.T) {
 	}
 
 	// A call costs 0.02 + 0.016 EUR with small, and 0.18 + 0.012 + 0.30 EUR with large.
-	const billed = "small input 200000 tokens 0.04; small output 40000 tokens 0.03; " +
-		"large input 180000 tokens 0.54; large cached 120000 tokens 0.04; large output 60000 tokens 0.90; "
+	const billed = "small-input 200000 tokens 0.04; small-output 40000 tokens 0.03; " +
+		"large-input 180000 tokens 0.54; large-cached 120000 tokens 0.04; large-output 60000 tokens 0.90; "
 	w.awaitTokenLines(t, "globex", billed)
 	w.awaitBalance(t, 5_000_000, 5_000_000-2*36_000-3*492_000)
 	w.awaitTokenLines(t, "acme", "")
 	w.ctl(t, "customers set acme --limit credit=+20000000", 0, "(20.00 EUR)")
 	w.ctl(t, "customers show acme", 0, "23452000 (23.452 EUR)")
-	w.ctl(t, "usage --by policy --where customer=acme --csv", 0, "prepaid:input,7,0,300000,", "prepaid:cached,5,0,200000,")
+	w.ctl(t, "usage --by policy --where customer=acme --csv", 0, "prepaid:input,6,0,300000,", "prepaid:cached,5,0,200000,")
 	w.ctl(t, "usage --by total --where customer=acme --csv", 0, "\n7,0,6,")
 	_, own, err := tryFetch(plainClient, "GET", w.url("/usage?by=model,policy"), "", "Authorization: Bearer "+keys["acme"])
 	for _, want := range []string{
@@ -132,7 +133,7 @@ func TestTokenPricesForInvoicesAndCredit(t *testing.T) {
 	// Only the calls after a change of plan are invoiced.
 	w.ctl(t, "customers set acme --plan monthly", 0)
 	w.callPricedModel(t, keys["acme"], chat, `{"model":"small"}`, 200)
-	const afterChange = "small input 100000 tokens 0.02; small output 20000 tokens 0.02; "
+	const afterChange = "small-input 100000 tokens 0.02; small-output 20000 tokens 0.02; "
 	w.awaitTokenLines(t, "acme", afterChange)
 	w.ctl(t, "invoice close --early --month "+time.Now().UTC().Format("2006-01"), 0)
 	w.awaitTokenLines(t, "acme", afterChange)
@@ -145,11 +146,35 @@ func TestTokensAreRecordedWithoutAPolicy(t *testing.T) {
 	w.ctl(t, "customers create acme", 0)
 	key := w.output(t, "api-keys create --customer acme")
 	w.callPricedModel(t, key, chat, `{"model":"small","stream":true}`, 200)
-	w.awaitTokenLines(t, "acme", "small input 100000 tokens 0.02; small output 20000 tokens 0.02; ")
+	w.awaitTokenLines(t, "acme", "small-input 100000 tokens 0.02; small-output 20000 tokens 0.02; ")
 
 	w.callPricedModel(t, key, chat, `{"model":"small","max_tokens":30000}`, 200, "Want: no usage")
 	eventually(t, time.Minute, "the estimate is recorded", func() bool {
 		return strings.Contains(w.output(t, "usage --by policy --csv"), "tokens:output,2,0,50000,")
 	})
 	w.awaitStatus("estimated tokens were recorded for 1 of the recent requests on route models", true)
+}
+
+func TestTokensInPostgres(t *testing.T) {
+	t.Parallel()
+	pg := servers.StartPostgres(t)
+	w := startTokenPrices(t, "", "usage: {", fmt.Sprintf("usage: {postgres: %q, ", servers.DSN(pg.Addr)))
+	w.ctl(t, "customers create acme --plan monthly", 0)
+	w.callPricedModel(t, w.output(t, "api-keys create --customer acme"), "/v1/chat/completions", `{"model":"large"}`, 200)
+	w.awaitTokenLines(t, "acme", "large-input 60000 tokens 0.18; large-cached 40000 tokens 0.01; large-output 20000 tokens 0.30; ")
+	w.ctl(t, "usage --by total --csv", 0, "\n1,0,1,")
+}
+
+func TestLastReleaseReadsUsageWithTokens(t *testing.T) {
+	t.Parallel()
+	w := startTokenPrices(t, "policies:")
+	w.ctl(t, "customers create acme", 0)
+	w.callPricedModel(t, w.output(t, "api-keys create --customer acme"), "/v1/chat/completions", `{"model":"small"}`, 200)
+	w.stop()
+
+	w.writeConfig(creditConfig + "prices: [{name: calls, currency: EUR, price: 1}]\n")
+	w = w.againAs(servers.LastRelease(t))
+	w.ctl(t, "usage --by total --csv", 0, "\n1,0,1,")
+	w.ctl(t, "usage --by policy --csv", 0, "tokens:output,1,0,20000,")
+	w.awaitTokenLines(t, "acme", "calls 1  1.00; ")
 }

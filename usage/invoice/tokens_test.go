@@ -18,7 +18,7 @@ import (
 
 const tokenConfig = `
 listeners: [{name: web, address: ":8000"}]
-pools: [{name: models, endpoints: [{url: "http://127.0.0.1:9000"}]}]
+pools: [{name: models, endpoints: [{address: "127.0.0.1:9000"}]}]
 routes: [{name: models, pool: models, api: openai, auth: {require: [key]}}]
 dimensions: [{name: model, from: "json:model"}]
 usage: {by: [customer, model]}

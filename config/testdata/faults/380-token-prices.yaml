@@ -1,8 +1,8 @@
 listeners: [{name: web, address: ":8000"}]
-pools: [{name: models, endpoints: [{url: "http://127.0.0.1:9000"}]}]
+pools: [{name: models, endpoints: [{address: "127.0.0.1:9000"}]}]
 routes:
   - {name: docs, match: {path: /docs}, respond: {}}
-  - {name: a, match: {host: a.example}, pool: models, api: openai}
+  - {name: a, match: {hosts: [a.example]}, pool: models, api: openai}
   - {name: b, pool: models, api: openai}
 prices:
   - {name: tiered, routes: [a], measure: input_tokens, currency: EUR, included: 1000, price: 1}

@@ -50,7 +50,7 @@ func (w *Wallets) createTopUp(c *api.Call, x api.TopUpCreation) (view api.TopUp,
 		if err != nil {
 			return nil, err
 		}
-		t.ID = id
+		t.Customer, t.ID = x.Name, id
 		view = w.topUpView(t, now)
 		view.Warnings = warnings
 		return values{key: t.Encode()}, nil

@@ -99,10 +99,11 @@ func TestProxyAllocates(t *testing.T) {
 			"traceparent: 00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01\r\ntracestate: a=1,b=2\r\n\r\n"
 		answer = "HTTP/1.1 200 OK\r\nServer: test\r\nDate: Mon, 02 Jan 2006 15:04:05 GMT\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n{}"
 		chunks = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"
+		costly = "  - {name: too-few, when: 'user == \"costly\"', limit: 3, window: 1h, cost: 2}\n"
 	)
 	f := func(name, request, answer, end string, sample float64, status string) {
 		t.Helper()
-		g := newGateway(t, poolYAML("", plainUpstream(t, answer))+threePolicies+"usage: {by: [user], hash: [user], hash_key: sixteen-characters}\n")
+		g := newGateway(t, poolYAML("", plainUpstream(t, answer))+threePolicies+costly+"usage: {by: [user], hash: [user], hash_key: sixteen-characters}\n")
 		if sample > 0 {
 			log, err := telemetry.OpenAccessLog(telemetry.AccessLogOptions{Output: filepath.Join(t.TempDir(), "log"), Sample: sample})
 			if err != nil {
@@ -133,6 +134,7 @@ func TestProxyAllocates(t *testing.T) {
 	f("log 1%", get, answer, "{}", 0.01, "200")
 	f("log 100%", get, answer, "{}", 1, "200")
 	f("refused", "GET /limited/x"+head, answer, "}\n", 0, "429")
+	f("refused for its cost, to an SDK", strings.Replace(get, "somebody", "costly\r\nX-Stainless-Retry-Count: 0", 1), answer, "}\n", 0, "429")
 	f("refused, log 1%", "GET /limited/x"+head, answer, "}\n", 0.01, "429")
 	f("refused, log 100%", "GET /limited/x"+head, answer, "}\n", 1, "429")
 	f("chunked answer", get, chunks, "0\r\n\r\n", 0, "200")

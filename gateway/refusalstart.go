@@ -26,6 +26,7 @@ type refusalKind struct {
 	limit       *verdict.Limit
 	status      int
 	showsReason bool
+	forModelAPI bool
 }
 
 // keep copies the start of a refusal.

@@ -10,6 +10,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/pool"
 	"weir/gateway/relay"
 	"weir/gateway/request"
@@ -136,7 +137,7 @@ func (x *exchange) refuseCall(v verdict.Verdict, contentType string) *http1.Head
 	}
 	b := append(x.body[:0], x.title(v)...)
 	if v.Limit != nil {
-		b = appendAll(b, ": policy ", v.Limit.Policy, " allows ", v.Limit.Allows)
+		b = x.bill.Shortfall.AppendText(appendAllowance(append(b, ": "...), v.Limit))
 	} else if v.Detail != "" {
 		b = appendAll(b, ": ", v.Detail)
 	}
@@ -153,7 +154,7 @@ func (x *exchange) refuseInText(v verdict.Verdict) (*http1.Head, []byte) {
 	x.addReason(h, v)
 	b := append(x.body[:0], x.title(v)...)
 	if v.Limit != nil {
-		b = appendAll(b, " (policy ", v.Limit.Policy, ")")
+		b = x.bill.Shortfall.AppendText(appendAll(b, " (policy ", v.Limit.Policy, ")"))
 	} else if v.Detail != "" {
 		b = appendAll(b, ": ", v.Detail)
 	}
@@ -161,10 +162,14 @@ func (x *exchange) refuseInText(v verdict.Verdict) (*http1.Head, []byte) {
 }
 
 // beginProblem starts the head and the body of a refusal by RFC 9457. A limit's has the type and the member that the RateLimit
-// draft defines.
+// draft defines, and it ends inside the string of its detail.
 func (x *exchange) beginProblem(v verdict.Verdict) (*http1.Head, []byte) {
 	h := x.begin(v.HTTPStatus())
-	h.Add("Content-Type", "application/problem+json")
+	if x.isForModelAPI() { // The Node SDKs of Gemini and Ollama parse no other type.
+		h.Add("Content-Type", "application/json")
+	} else {
+		h.Add("Content-Type", "application/problem+json")
+	}
 	x.addReason(h, v)
 	kind := "about:blank"
 	if v.Reason == verdict.Limited {
@@ -174,7 +179,7 @@ func (x *exchange) beginProblem(v verdict.Verdict) (*http1.Head, []byte) {
 	b = strconv.AppendInt(b, int64(x.status), 10)
 	b = appendAll(b, `,"reason":"`, v.Reason.String(), `"`)
 	if v.Limit != nil {
-		b = appendAll(b, `,"detail":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `","violated-policies":[`)
+		b = appendAllowance(append(b, `,"detail":"`...), v.Limit)
 	} else if v.Detail != "" {
 		b = strconv.AppendQuote(append(b, `,"detail":`...), v.Detail)
 	}
@@ -186,7 +191,12 @@ func (x *exchange) resumeProblem(v *verdict.Verdict) (*http1.Head, []byte) {
 	if x.refusal == nil {
 		x.refusal = new(refusalStart)
 	}
-	kind := refusalKind{limit: v.Limit, status: v.Status, showsReason: x.snapshot.Conf.Headers.Reason}
+	kind := refusalKind{
+		limit:       v.Limit,
+		status:      v.Status,
+		showsReason: x.snapshot.Conf.Headers.Reason,
+		forModelAPI: x.isForModelAPI(),
+	}
 	now := x.request.Arrived().Add(x.bill.Waited())
 	if h := x.refusal.resume(kind, now); h != nil {
 		x.request.EnterNow(request.StageResponse)
@@ -201,17 +211,50 @@ func (x *exchange) resumeProblem(v *verdict.Verdict) (*http1.Head, []byte) {
 // endProblem completes the body with what differs from request to request.
 func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
 	if v.Limit != nil {
+		b = append(x.bill.Shortfall.AppendText(b), `","violated-policies":[`...)
 		b = append(x.bill.AppendViolated(b, v.Limit), ']')
-		if x.isModelSDK() { // It shows only this member.
-			b = appendAll(b, `,"error":{"message":"policy `, v.Limit.Policy, " allows ", v.Limit.Allows, `"}`)
-		}
+		b = x.bill.Shortfall.AppendMembers(b)
 		if v.Retry != limiter.Never && v.Retry != limiter.Unknown {
 			b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
 		}
 	}
+	if x.isForModelAPI() || x.isModelSDK() {
+		b = x.appendError(b, v)
+	}
 	b = append(b, `,"request_id":"`...)
 	b = append(b, x.request.ID()...)
 	return append(b, "\"}\n"...)
+}
+
+// appendError appends the member error, which is all that some SDKs of model APIs show of a refusal.
+func (x *exchange) appendError(b []byte, v *verdict.Verdict) []byte {
+	if !x.isModelSDK() && modelapi.ErrorIsText(x.request.NormalPath) {
+		return x.appendMessage(append(b, `,"error":`...), v)
+	}
+	b = x.appendMessage(append(b, `,"error":{"message":`...), v)
+	return appendAll(b, `,"type":"`, v.Reason.String(), `"}`)
+}
+
+// appendMessage appends the whole reason for a refusal as one JSON string.
+func (x *exchange) appendMessage(b []byte, v *verdict.Verdict) []byte {
+	b = append(b, '"')
+	switch {
+	case v.Limit != nil:
+		b = x.bill.Shortfall.AppendText(appendAllowance(b, v.Limit))
+	case v.Detail == "":
+		b = append(b, x.title(*v)...)
+	default:
+		b = appendAll(b, x.title(*v), ":")
+		quote := len(b)
+		b = strconv.AppendQuote(b, v.Detail)
+		b[quote] = ' ' // The string is open already.
+		return b
+	}
+	return append(b, '"')
+}
+
+func appendAllowance(b []byte, l *verdict.Limit) []byte {
+	return appendAll(b, "policy ", l.Policy, " allows ", l.Allows)
 }
 
 // sleepsInVain reports whether the client is an SDK like OpenAI's or Anthropic's, and should not retry. Those sleep for all of
@@ -221,6 +264,9 @@ func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
 	return (v.Reason == verdict.Limited || v.Reason == verdict.Paused) && isLong && x.isModelSDK()
 }
 
+func (x *exchange) isForModelAPI() bool { return x.Route != nil && x.Route.apis != nil }
+
+// isModelSDK reports whether the client is OpenAI's or Anthropic's SDK. Gemini's and Ollama's show any body as it is.
 func (x *exchange) isModelSDK() bool { return x.request.Next("x-stainless-retry-count", 0) >= 0 }
 
 func appendAll(b []byte, parts ...string) []byte {

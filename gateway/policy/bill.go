@@ -96,6 +96,9 @@ type charged struct {
 	// Ending says why the response is incomplete. Set it before Correct, Failed or Unanswered. Begin clears it.
 	Ending cost.Ending
 
+	// Shortfall is set by Charge if a limit refuses a request whose cost is not 1.
+	Shortfall cost.Shortfall
+
 	settled, refunded bool // whichever came first
 	refusedBy         *policy
 
@@ -181,7 +184,11 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
-		return b.refusal(refused, ds[refused].Retry)
+		v := b.refusal(refused, ds[refused].Retry)
+		if u := &b.uses[refused]; u.n != 1 && v.Limit == &u.v.text { // A penalty or an outage refuses any cost.
+			b.Shortfall = u.shortfall(&ds[refused])
+		}
+		return v
 	}
 
 	if b.correctable && r.Caller.Customer != nil {
@@ -239,6 +246,21 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 		v.Limit = &u.v.penaltyText
 	}
 	return v
+}
+
+// shortfall describes the decision d, which has refused u. It is empty if costs don't matter to u's limit.
+func (u *use) shortfall(d *limiter.Decision) cost.Shortfall {
+	if u.v.Limit == 0 || u.p.distinct != nil {
+		return cost.Shortfall{}
+	}
+	s := cost.Shortfall{Cause: cost.Spent, IsEstimate: u.p.settle != nil, Cost: u.n, Left: d.Left, Capacity: u.v.Burst}
+	switch {
+	case d.Retry == limiter.Never && s.Cost > s.Capacity:
+		s.Cause = cost.TooLarge
+	case d.Retry == limiter.Soon:
+		s.Cause = cost.OnlyReserved
+	}
+	return s
 }
 
 // refusalStatus returns 402 if p is set to answer that and the key has run out, or else 0 for the usual status.

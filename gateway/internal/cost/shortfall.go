@@ -1,0 +1,62 @@
+package cost
+
+import "strconv"
+
+// Shortfall says why a request's cost doesn't fit into a limit. The zero value says nothing. Its methods allocate only to grow
+// the buffer.
+type Shortfall struct {
+	Cause      Cause
+	IsEstimate bool  // The response would have corrected Cost.
+	Cost       int64 // It is 0 if the request pays only afterwards.
+	Left       int64
+	Capacity   int64 // This is the most that the limit ever has left.
+}
+
+// Cause is the kind of a [Shortfall].
+type Cause uint8
+
+// The causes.
+const (
+	Spent        Cause = iota + 1
+	OnlyReserved       // The request may fit when running requests have been settled.
+	TooLarge           // The cost is above the capacity.
+)
+
+// AppendText appends "; " and a clause for people, which needs no escaping in JSON.
+func (s *Shortfall) AppendText(b []byte) []byte {
+	switch {
+	case s.Cause == 0:
+		return b
+	case s.Cost == 0:
+		b = append(b, "; this request is charged afterwards"...)
+	case s.IsEstimate:
+		b = appendNumber(b, "; this request costs an estimated ", s.Cost)
+	default:
+		b = appendNumber(b, "; this request costs ", s.Cost)
+	}
+	b = appendNumber(b, ", with ", s.Left)
+	b = append(b, " left"...)
+
+	switch {
+	case s.Cause == TooLarge:
+		return appendNumber(b, ", and waiting will not help because no request may cost more than ", s.Capacity)
+	case s.Left >= max(1, s.Cost): // Left counts the whole fleet, and this gateway has only a share of it.
+		return append(b, ", but other gateways hold those units for the moment"...)
+	case s.Cause == OnlyReserved:
+		return append(b, ", but more may be free soon because running requests have reserved units"...)
+	}
+	return b
+}
+
+// AppendMembers appends the numbers to a JSON object that has members already.
+func (s *Shortfall) AppendMembers(b []byte) []byte {
+	if s.Cause == 0 {
+		return b
+	}
+	b = appendNumber(b, `,"cost":`, s.Cost)
+	return appendNumber(b, `,"remaining":`, s.Left)
+}
+
+func appendNumber(b []byte, before string, n int64) []byte {
+	return strconv.AppendInt(append(b, before...), n, 10)
+}

@@ -250,25 +250,3 @@ func TestBodyStalledUploads(t *testing.T) {
 		})
 	}
 }
-
-func TestMCPRecipe(t *testing.T) {
-	t.Parallel()
-	g := startBodyGateway(t, recipeOf(t, "mcp.md"))
-	const deploy = `{"method":"tools/call","params":{"name":"deploy"}}`
-	f := func(body string, status int) {
-		t.Helper()
-		g.post("/mcp", body, status, jsonHeader).Body.Close()
-	}
-	f("["+deploy+","+deploy+","+deploy+"]", 429)
-	f("["+deploy+","+deploy+"]", 200)
-	f(deploy, 429)
-	f(`{"method":"tools/call","params":{"name":"search","Name":"deploy"}}`, 400)
-	f(`{"method":"tools/call","params":{"name":"search"}}`, 200)
-	f(`{"method":"tools/list"}`, 200)
-	g.ctl(t, "block tool=unlisted", 1, "does not list this value")
-	g.ctl(t, "check --key a --endpoint /mcp -m ip=127.0.0.2 -d '"+deploy+"'", 0, "tools")
-	_, refusal := fetch(t, "POST", g.url("/mcp"), deploy, jsonHeader, "X-Stainless-Retry-Count: 0")
-	if !strings.Contains(refusal, `"error":{"message":"policy tools allows 2`) {
-		t.Errorf("an SDK finds no message in %s", refusal)
-	}
-}

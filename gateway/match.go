@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -115,7 +116,8 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 			v = m.judgeNewPath(r)
 		}
 		if m.Route.apis != nil && !v.Refuses() {
-			v = m.findModelCall(r)
+			v = findModelCall(r, m.Route.apis, m.Route.Transform)
+			m.Route = cmp.Or(m.Route.byCall[r.ModelCall], m.Route)
 		}
 	}
 	return v

@@ -54,7 +54,7 @@ policies:
   - {name: tokens, dimensions: [customer], algorithm: quota, limit: 100000000, window: never, scope: cluster,
      cost: request.tokens.total, settle: response.tokens.total}
   - {name: credit, dimensions: [customer], algorithm: quota, limit: 100000000, window: never, scope: cluster,
-     cost: request.price, settle: response.price}
+     cost: request.price, settle: response.price, prepaid: false}
 `
 
 // caller makes a call, and returns the answer.

@@ -225,6 +225,9 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		switch {
 		case (at == running || byTime) && (err != nil || n <= u.n):
 			continue
+		case err != nil && b.resp.WasLeft(): // Nothing is wrong with the expression or the server.
+			u.p.cell.Estimated()
+			continue
 		case err != nil:
 			b.set.rules.Errors.Inc()
 			u.p.cell.Estimated()

@@ -208,7 +208,7 @@ func (r *Response) Cost(e Expression, req expr.Request, charged int64) (int64, e
 	n, err := e.Program.Cost(req, r)
 
 	lacksEnd := r.partial || errors.Is(r.jsonErr, jsonpick.ErrCut) || errors.Is(r.jsonErr, errOwnReply)
-	clientLeft := r.Ending == ClientLeft && (!r.whole || r.IsOwn())
+	clientLeft := r.WasLeft()
 	switch {
 	case err != nil && (r.failed || lacksEnd && !clientLeft):
 		return 0, nil
@@ -219,6 +219,9 @@ func (r *Response) Cost(e Expression, req expr.Request, charged int64) (int64, e
 	}
 	return n, err
 }
+
+// WasLeft reports whether the response is incomplete because of its client.
+func (r *Response) WasLeft() bool { return r.Ending == ClientLeft && (!r.whole || r.IsOwn()) }
 
 // Status implements expr.Response.
 func (r *Response) Status() int { return r.status }

@@ -183,7 +183,7 @@ func checkModelAPIs(t *testing.T, config string, usesAPI bool) {
 	if got := 1_000_000 - remainingFor(w, "text", chat); got != 900 {
 		t.Errorf("JSON as text: %d tokens", got)
 	}
-	f(chat, `{"stream":true,"image":"`+strings.Repeat("A", 12<<20)+`"}`, "", 200, 900)
+	f(chat, `{"stream":true,"image_url":"data:image/png;base64,`+strings.Repeat("A", 12<<20)+`"}`, "", 200, 900)
 
 	reserves := func(path, body string, output int) {
 		t.Helper()

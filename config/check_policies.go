@@ -168,6 +168,13 @@ func (b *policySet) checkPrice(i int) {
 	if isJudged && p.Prepaid && (p.Algorithm != "quota" || !exprs.readsPrice(p.Settle)) {
 		b.fault(i, "prepaid", "only a quota that charges the price can pay for tokens: set `algorithm: quota` and `settle: response.price`")
 	}
+	p.statesPrepaid = t.has("prepaid")
+	for _, key := range []string{"on_outage", "prepaid"} { // It may inherit one of them.
+		if t.has(key) && p.Prepaid && p.OnOutage == "open" {
+			b.fault(i, key, "with `prepaid: true` and `on_outage: open`, neither the credit nor the invoice is charged while Redis is down: set `on_outage: closed`")
+			break
+		}
+	}
 }
 
 // checkAlgorithm checks that a policy has what its algorithm and action need, and itself gives nothing of others.

@@ -63,7 +63,7 @@ func findTokenPrices(c *Config) *tokenPrices {
 	return found
 }
 
-// warnOfTokenPrices finds token prices that bill nothing, and credit that invoices would bill again.
+// warnOfTokenPrices finds token prices that bill nothing.
 func warnOfTokenPrices(c *Config, warn warnFunc) {
 	warnOfList := func(list string, prices []Price) {
 		if i := slices.IndexFunc(prices, func(p Price) bool { return p.CountsTokens() }); i >= 0 && len(c.known.modelRoutes) == 0 {
@@ -73,15 +73,5 @@ func warnOfTokenPrices(c *Config, warn warnFunc) {
 	warnOfList("prices", c.Prices)
 	for i := range c.Plans {
 		warnOfList(fmt.Sprintf("plans[%d].prices", i), c.Plans[i].Prices)
-	}
-	for i := range c.Policies {
-		p, path := &c.Policies[i], fmt.Sprintf("policies[%d]", i)
-		isCredit := !p.Window.Renews() && p.Mode == "enforce" && p.Parent == "" && c.known.exprs.chargesMoney(p)
-		if !isCredit || p.Prepaid || p.api {
-			continue
-		}
-		if _, isChosen := c.source.locate(path + ".prepaid"); !isChosen {
-			warn(path, "invoices also bill the tokens that the policy %s charges: set `prepaid: true` if customers have paid for this credit, or `prepaid: false` if it only caps their spending", p.Name)
-		}
 	}
 }

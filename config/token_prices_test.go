@@ -17,11 +17,16 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 	const (
 		flat   = "prices: [{name: in, measure: input_tokens, currency: EUR, price: 1}, {name: calls, currency: EUR, price: 1}]\n"
 		tiered = "prices: [{name: in, measure: input_tokens, currency: EUR, included: 5, price: 1}]"
+
+		overridden = "prices: [{name: in, measure: input_tokens, currency: EUR, price: 1, overrides: [{included: 5, "
 	)
 	for _, c := range []struct{ policy, rest, want string }{
 		{"prepaid: true", flat, ""},
 		{"prepaid: false", flat, ""},
-		{"", flat, "invoices also bill the tokens"},
+		{"", flat, "charges for tokens that invoices also bill"},
+		{"prepaid: true, scope: strict, on_outage: open", flat, "neither the credit nor the invoice is charged"},
+		{"prepaid: true", overridden + `when: 'customer == "big"'}]}]`, ""},
+		{"prepaid: true", overridden + "from: 2026-01-01}]}]", "no fixed price"},
 		{"prepaid: true", "", "tokens have no price"},
 		{"prepaid: true", flat + "usage: {enabled: false}", "set `usage.enabled: true`"},
 		{"prepaid: true", flat + "plans: [{name: big, " + tiered + "}]", "no fixed price"},
@@ -36,6 +41,32 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 		}
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestStoredCreditWarnsOfDoubleBilling(t *testing.T) {
+	const file = `
+listeners: [{name: web, address: "127.0.0.1:8000"}]
+pools: [{name: models, endpoints: [{address: "127.0.0.1:9000"}]}]
+routes: [{name: models, pool: models, api: openai, auth: {require: [key]}}]
+prices: [{name: in, measure: input_tokens, currency: EUR, price: 1}]`
+	const credit = "{name: credit, dimensions: [customer], algorithm: quota, window: never, limit: 5, settle: response.price, %s}"
+	base, err := Parse("f", []byte(file), noEnv)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for keys, want := range map[string]bool{"": true, "prepaid: true": false, "prepaid: false": false} {
+		conf, err := base.With([]Extra{{Name: "credit", Text: fmt.Appendf(nil, credit, keys)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, text := range conf.PolicyBillingWarnings() {
+			got += text
+		}
+		if strings.Contains(got, "invoices also bill") != want {
+			t.Errorf("with %q, the warnings are %q", keys, got)
 		}
 	}
 }

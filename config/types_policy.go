@@ -47,10 +47,12 @@ type Policy struct {
 
 	Depth int // how many ancestors it has: 0 for a policy without parent
 
-	api     bool   // it came by the API
-	differs uint64 // a bit for each sparse key whose value is not its parent's
-	warning string // about its scope
-	reading *byte  // shared by copies; see Same
+	api bool // it came by the API
+
+	statesPrepaid bool   // Its text has the key prepaid, whether true or false.
+	differs       uint64 // a bit for each sparse key whose value is not its parent's
+	warning       string // about its scope
+	reading       *byte  // shared by copies; see Same
 
 	byDescriptor bool
 }

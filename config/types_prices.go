@@ -40,10 +40,11 @@ func (p *Price) CountsTokens() bool {
 	return p.Measure == InputTokens || p.Measure == CachedTokens || p.Measure == OutputTokens
 }
 
-// isFlat reports whether each unit costs the same, whatever the month's usage.
+// isFlat reports whether each unit costs the same, whatever the month's usage. It ignores overrides with a condition,
+// because only a request shows whether they apply.
 func (p *Price) isFlat() bool {
 	for _, o := range p.Overrides {
-		if len(o.Tiers) > 0 || o.Included != nil && *o.Included > 0 {
+		if o.When == "" && (len(o.Tiers) > 0 || o.Included != nil && *o.Included > 0) {
 			return false
 		}
 	}

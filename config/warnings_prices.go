@@ -8,6 +8,9 @@ import (
 	"weir/config/internal/routeset"
 )
 
+// ChargesMoney reports whether the units of one of c's policies come from token prices. Invoices never bill such units.
+func ChargesMoney(c *Config, p *Policy) bool { return c.known != nil && c.known.exprs.chargesMoney(p) }
+
 // PolicyBillingWarnings yields the position of each policy that may change a bill by accident, with the warning.
 func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 	return func(yield func(int, string) bool) {
@@ -25,11 +28,15 @@ func (c *Config) PolicyBillingWarnings() iter.Seq2[int, string] {
 			p := &c.Policies[i]
 			off := p.Mode == "off"
 			maySetUnits := billsUnits && c.Usage.Units == "" && p.Algorithm != "concurrency" && (p.Cost != "1" || p.Settle != "")
-			maySetUnits = maySetUnits && !c.known.exprs.chargesMoney(p)
+			maySetUnits = maySetUnits && !ChargesMoney(c, p)
+			isCredit := !p.Window.Renews() && p.Mode == "enforce" && p.Parent == "" && ChargesMoney(c, p)
 			var text string
 			switch {
 			case off && (priced[p.Name] || billsUnits && c.Usage.Units == p.Name):
 				text = "has `mode: off`, so it records no usage and its requests are not billed; use `mode: shadow` to count requests without rejecting them"
+			case isCredit && !p.Prepaid && !p.statesPrepaid:
+				text = "charges for tokens that invoices also bill: set `prepaid: true` if customers have paid for this credit, or " +
+					"`prepaid: false` if it only caps their spending"
 			case maySetUnits && p.Mode != "enforce":
 				text = fmt.Sprintf("has `mode: %s`, so its cost is not billed; set usage.units to the policy you bill by", p.Mode)
 			case maySetUnits:

@@ -34,7 +34,7 @@ type accountPlan struct {
 	failure   string      // It says why the payer gets no prices at all.
 	used      bool        // Some admitted request has recorded this plan as the customer's own.
 	byDefault bool        // Some usage has it as a route's default plan.
-	claimed   big.Int     // the set of routes on which some price took something
+	claimed   big.Int     // the set of routes on which some price took something other than tokens
 	unclaimed []unclaimed // by route: the totals that no price took
 }
 
@@ -52,6 +52,7 @@ func (a *account) meter(r *rate) *meter {
 
 type unclaimed struct {
 	requests, units int64
+	metered         int64           // These requests have rows of tokens, which show what is unpriced of them.
 	tokens          *unpricedTokens // It is nil if there are none.
 }
 
@@ -65,6 +66,14 @@ func (u *unclaimed) addTokens(kind usage.TokenKind, requests, tokens int64) {
 		u.tokens = new(unpricedTokens)
 	}
 	u.tokens.add(kind, requests, tokens)
+}
+
+// withoutMetered returns u without the requests that have rows of tokens. The units of the others can't be told apart then.
+func (u *unclaimed) withoutMetered() unclaimed {
+	if u.metered == 0 {
+		return *u
+	}
+	return unclaimed{requests: max(0, u.requests-u.metered), tokens: u.tokens}
 }
 
 func (u *unclaimed) merge(other unclaimed) {
@@ -170,7 +179,9 @@ func (c *calculation) count(a *account, plan usage.Plan, policy string, it item,
 		m := a.meter(r)
 		m.add(start, quantity(s.Counts, r.Measure))
 		m.routes.SetBit(&m.routes, route, 1)
-		p.claimed.SetBit(&p.claimed, route, 1)
+		if policy != allTokenRows {
+			p.claimed.SetBit(&p.claimed, route, 1)
+		}
 	}
 	if a.pendingFrom.IsZero() {
 		a.pendingFrom = c.reading
@@ -183,8 +194,10 @@ func (c *calculation) claimTokens(p *accountPlan, route int, it item, s *usage.S
 	if !c.sellsTokens(p.name) {
 		return nil
 	}
-	p.claimed.SetBit(&p.claimed, route, 1) // The rows of tokens show what is unpriced on this route.
 	kind, prepaid, _ := usage.ParseTokenRow(s.Policy)
+	if kind == usage.InputTokens { // Each call has exactly one such row.
+		p.unclaimedOn(route).metered += s.Requests
+	}
 	if prepaid || s.Units == 0 {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/big"
 	"slices"
+	"sync"
 	"time"
 
 	"weir/config"
@@ -26,6 +27,7 @@ type priceList struct {
 	times      map[string]time.Time      // by text
 	clear      map[dimensionValue]string // the values that conditions name, by stored value
 	tariffs    map[string]*tariff        // by the positions of their prices and overrides
+	tariffsMu  sync.Mutex                // It guards tariffs, which the calls of a Quoter share.
 }
 
 // priceGroup is the prices of one plan, or the top-level ones.

@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"math"
 	"math/big"
-	"sync"
+	"slices"
+	"strings"
 	"time"
 
 	"weir/config"
@@ -16,7 +17,6 @@ import (
 
 // Quoter finds the token prices that an invoice would use for one call. It is safe for concurrent use.
 type Quoter struct {
-	mu   sync.Mutex // It guards the list's cache of tariffs.
 	list *priceList
 }
 
@@ -35,6 +35,8 @@ func NewQuoter(conf *config.Config, stored func(dimension, value string) string)
 // Quote is what one token of each kind costs, in millionths of a currency. It is immutable.
 type Quote struct {
 	each [len(tokenMeasures)]*big.Rat // It is nil for a kind without a price.
+
+	currency string
 }
 
 // Quote returns the prices of a call at a time. payer has all dimensions of usage.by, and plan may be empty.
@@ -42,9 +44,7 @@ type Quote struct {
 // The error can be shown to the caller.
 func (q *Quoter) Quote(payer usage.Payer, plan, route string, generates bool, at time.Time) (*Quote, error) {
 	l := q.list
-	q.mu.Lock()
 	t, err := l.tariffOf(payer.Only(l.By), plan)
-	q.mu.Unlock()
 	if err != nil {
 		return nil, errors.New("the condition of a price cannot be evaluated")
 	}
@@ -73,7 +73,30 @@ func (q *Quoter) Quote(payer usage.Payer, plan, route string, generates bool, at
 		currency = r.Currency
 		quote.each[kind] = new(big.Rat).Mul(decimal(terms.Price), big.NewRat(1_000_000, r.Per))
 	}
+	quote.currency = currency
 	return quote, nil
+}
+
+// Currency returns the currency of the prices, or "" if q is nil.
+func (q *Quote) Currency() string {
+	if q == nil {
+		return ""
+	}
+	return q.currency
+}
+
+// IsFree reports whether all prices are zero. It returns false if q is nil.
+func (q *Quote) IsFree() bool {
+	isCharged := func(price *big.Rat) bool { return price != nil && price.Sign() != 0 }
+	return q != nil && !slices.ContainsFunc(q.each[:], isCharged)
+}
+
+// FormatMillionths writes millionths of a currency as an exact amount, such as "0.25 EUR". n must not be negative.
+func FormatMillionths(n int64, currency string) string {
+	decimals := strings.TrimRight(fmt.Sprintf("%06d", n%1_000_000), "0")
+	decimals += strings.Repeat("0", max(0, config.MinorUnits(currency)-len(decimals)))
+	amount := strings.TrimSuffix(fmt.Sprintf("%d.%s", n/1_000_000, decimals), ".")
+	return amount + " " + currency
 }
 
 func noPrice(kind usage.TokenKind) error {

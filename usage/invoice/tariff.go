@@ -62,6 +62,9 @@ func (l *priceList) tariffOf(payer usage.Payer, plan string) (*tariff, error) {
 			key = binary.AppendVarint(key, int64(j))
 		}
 	}
+
+	l.tariffsMu.Lock()
+	defer l.tariffsMu.Unlock()
 	if known := l.tariffs[string(key)]; known != nil {
 		return known, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -86,6 +87,7 @@ func TestTokensOnInvoices(t *testing.T) {
 		return s
 	}
 	used := usage.Tokens{1e6, 2e6, 3e6}
+	uncounted := modelCall("plain", "small", false, used)[:1] // This has only the totals.
 	for name, c := range map[string]struct {
 		rows ledger
 		want []string
@@ -105,6 +107,10 @@ func TestTokensOnInvoices(t *testing.T) {
 		"a forgotten model": {
 			modelCall("gold", "new", false, used),
 			[]string{"gold: out 3000000 tokens 12.00", "unpriced 1 map[cached_tokens:2000000 input_tokens:1000000]"},
+		},
+		"calls from before the route had api": {
+			slices.Concat(uncounted, uncounted, modelCall("plain", "small", false, used), modelCall("plain", "small", true, used)),
+			[]string{"in 3000000 tokens 6.00", "out 3000000 tokens 24.00", "unpriced 2 map[]"},
 		},
 		"a prepaid call":        {modelCall("gold", "small", true, used), nil},
 		"a call without tokens": {modelCall("gold", "new", false, usage.Tokens{}), nil},
@@ -173,4 +179,24 @@ func TestQuotes(t *testing.T) {
 	if got := quoter.Currency("plain") + " " + quoter.Currency("abroad"); got != "EUR USD" {
 		t.Errorf("the currencies are %s", got)
 	}
+}
+
+func TestConcurrentQuotes(t *testing.T) {
+	quoter, err := NewQuoter(parseTokenConfig(t), storedAsIs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	payer := usage.NewPayer(map[string]string{"customer": "acme", "model": "small"})
+	var callers sync.WaitGroup
+	for range 8 {
+		for plan, want := range map[string]int64{"": 10, "plain": 10, "gold": 6} {
+			callers.Go(func() {
+				quote, err := quoter.Quote(payer, plan, "models", true, tokenMonth)
+				if got, _ := quote.Amount(usage.Tokens{1, 0, 1}); err != nil || got != want {
+					t.Errorf("plan %q: got %d and %v, want %d", plan, got, err, want)
+				}
+			})
+		}
+	}
+	callers.Wait()
 }

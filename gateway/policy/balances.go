@@ -49,12 +49,12 @@ func CustomerQuotas(s *Set) map[string]CustomerQuota {
 // Config returns the quota's configuration, which the caller must not change.
 func (q CustomerQuota) Config() *config.Policy { return q.policy.Policy }
 
-// Currency returns the currency whose millionths the quota counts for a customer, or "" if it counts no money.
+// Currency returns the currency whose millionths the quota counts for a customer, or "" if its unit is another.
 func (q CustomerQuota) Currency(c *customer.Customer) string {
 	if !q.policy.readsPrice || c == nil {
 		return ""
 	}
-	return q.set.pricer.currency(q.policy, cmp.Or(c.Plan, defaultPlanOf(q.set, q.policy)))
+	return q.set.pricer.currency(q.policy.Policy, cmp.Or(c.Plan, defaultPlanOf(q.set, q.policy)))
 }
 
 // End returns the end of the period around now, by the quota's time zone. It is zero if the quota never renews.

@@ -18,6 +18,7 @@ import (
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/strict"
+	"weir/usage/invoice"
 )
 
 const (
@@ -97,7 +98,7 @@ type charged struct {
 	// Ending says why the response is incomplete. Set it before Correct, Failed or Unanswered. Begin clears it.
 	Ending cost.Ending
 
-	// Shortfall is set by Charge if a limit refuses a request whose cost is not 1.
+	// Shortfall is set by Charge if a limit refuses a request whose cost is money, or is not 1.
 	Shortfall cost.Shortfall
 
 	settled, refunded bool // whichever came first
@@ -199,8 +200,10 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
 		v := b.refusal(refused, ds[refused].Retry)
-		if u := &b.uses[refused]; u.n != 1 && v.Limit == &u.v.text { // A penalty or an outage refuses any cost.
-			b.Shortfall = u.shortfall(&ds[refused])
+		if u := &b.uses[refused]; v.Limit == &u.v.text { // A penalty or an outage refuses any cost.
+			currency := chargedQuote(u.p.Policy, r).Currency()
+			b.Shortfall = u.shortfall(&ds[refused], currency, b.set.customerDim)
+			v.Limit = u.v.textIn(currency)
 		}
 		return v
 	}
@@ -263,18 +266,29 @@ func (b *Bill) refusal(i int, retry time.Duration) verdict.Verdict {
 }
 
 // shortfall describes the decision d, which has refused u. It is empty if costs don't matter to u's limit.
-func (u *use) shortfall(d *limiter.Decision) cost.Shortfall {
-	if u.v.Limit == 0 || u.p.distinct != nil {
+func (u *use) shortfall(d *limiter.Decision, currency string, customerDim int) cost.Shortfall {
+	if u.n == 1 && currency == "" || u.v.Limit == 0 || u.p.distinct != nil {
 		return cost.Shortfall{}
 	}
-	s := cost.Shortfall{Cause: cost.Spent, IsEstimate: u.p.settle != nil, Cost: u.n, Left: d.Left, Capacity: u.v.Burst}
+	s := cost.Shortfall{Cause: cost.Spent, IsEstimate: u.p.settle != nil, Cost: u.n, Left: d.Left, Capacity: u.v.Burst, Currency: currency}
+	takesTopUps := u.p.Algorithm == "quota" && u.v.row == 0 && slices.Equal(u.p.dims, []int{customerDim})
 	switch {
-	case d.Retry == limiter.Never && s.Cost > s.Capacity:
+	case d.Retry == limiter.Never && s.Cost > s.Capacity && !takesTopUps:
 		s.Cause = cost.TooLarge
 	case d.Retry == limiter.Soon:
 		s.Cause = cost.OnlyReserved
 	}
 	return s
+}
+
+// textIn returns v's text with its limit as an amount of a currency. If that is "", the limit stays in units.
+func (v *variant) textIn(currency string) *verdict.Limit {
+	if currency == "" {
+		return &v.text
+	}
+	text := v.text
+	text.Allows = v.allows(invoice.FormatMillionths(v.Limit, currency))
+	return &text
 }
 
 // refusalStatus returns 402 if p is set to answer that and the key has run out, or else 0 for the usual status.

@@ -357,7 +357,7 @@ var periodSeconds = map[string]int64{"hour": 3600, "day": 24 * 3600, "week": 7 *
 
 // describe says what v allows, for RateLimit-Policy and for people.
 func (v *variant) describe() {
-	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows()}
+	v.text = verdict.Limit{Policy: v.policy.Name, Quoted: strconv.Quote(v.policy.Name), Allows: v.allows(strconv.FormatInt(v.Limit, 10))}
 	v.field = v.policyField()
 	if v.policy.Penalty != nil {
 		v.penaltyText = v.text
@@ -366,8 +366,9 @@ func (v *variant) describe() {
 	}
 }
 
-func (v *variant) allows() string {
-	p, amount := v.policy, strconv.FormatInt(v.Limit, 10)
+// allows describes v, whose limit is written as amount.
+func (v *variant) allows(amount string) string {
+	p := v.policy
 	if p.Distinct != "" {
 		amount += " different values of " + p.Distinct
 	}

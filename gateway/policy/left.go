@@ -69,7 +69,7 @@ func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string
 			}
 		}
 		left := Left{Policy: p.Name, For: label, Limit: u.v.Limit, Window: p.window, Remaining: max(0, d.Left), ResetMS: Millis(d.Reset)}
-		left.Currency = s.pricer.currency(p, r.Caller.Plan)
+		left.Currency = s.pricer.currency(p.Policy, r.Caller.Plan)
 		all = append(all, left)
 	}
 	return all

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"slices"
-	"time"
 
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
@@ -56,44 +55,23 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 	return usage.NewPayer(values)
 }
 
-// pricer gives policies the prices that an invoice would use.
-type pricer struct {
-	set    *Set
-	quoter *invoice.Quoter
-}
-
+// compilePrices lets the policies read the prices of a call.
 func compilePrices(s *Set) (*pricer, error) {
 	quoter, err := invoice.NewQuoter(s.conf, s.Payers.Stored)
 	if err != nil {
 		return nil, err
 	}
-	p := &pricer{set: s, quoter: quoter}
+	planOf := func(r *request.Request) string {
+		if s.plannedDim >= 0 {
+			if recorded := payerPlan(s, r); recorded != (usage.Plan{}) {
+				return recorded.Name
+			}
+		}
+		return r.Caller.Plan
+	}
+	p := &pricer{quoter: quoter, payerOf: s.Payer, planOf: planOf}
 	s.rules.FindQuote = p.findQuote
 	return p, nil
-}
-
-// findQuote looks up the prices of a call once, so that its estimate and its response have the same.
-func (p *pricer) findQuote(r *request.Request) {
-	body := r.Body
-	if body.Quote != nil || body.Unpriced != nil {
-		return
-	}
-	plan := r.Caller.Plan
-	if p.set.plannedDim >= 0 {
-		if recorded := payerPlan(p.set, r); recorded != (usage.Plan{}) {
-			plan = recorded.Name
-		}
-	}
-	generates := body.Estimate.Output > 0
-	body.Quote, body.Unpriced = p.quoter.Quote(p.set.Payer(r), plan, r.Route, generates, time.Now())
-}
-
-// currency returns the currency whose millionths a policy counts under a plan, or "". p may be nil.
-func (p *pricer) currency(of *policy, plan string) string {
-	if p == nil || !of.readsPrice {
-		return ""
-	}
-	return p.quoter.Currency(plan)
 }
 
 // refuseUnpriced refuses a call that has no price, if one of its uses must charge that price.
@@ -306,8 +284,12 @@ func (b *Bill) record(used *usage.Counts, final bool) {
 			totals.Item += u.p.item
 		}
 	}
-	if final && b.tokens.Recorded && used.Refused == 0 && !b.refunded {
-		for name, counts := range b.tokens.Rows {
+	if final && b.tokens.Recorded && used.Refused == 0 {
+		tokens := b.tokens
+		if b.refunded { // Invoices list a request without a row of input as unpriced.
+			tokens.Tokens = usage.Tokens{}
+		}
+		for name, counts := range tokens.Rows {
 			id := usage.ID{Payer: totals.Payer, Item: b.route + policyItem(name)}
 			if !b.meter.Add(id, &counts) {
 				totals.Payer = b.beginRow(id, &counts, []byte(name))

@@ -429,8 +429,8 @@ type Unsettled struct {
 	Cause    string    // of the latest one; it quotes neither request nor response
 }
 
-// Unsettled returns the policies whose settle expression has failed lately, by name. It forgets the failures that are over, and
-// those of an expression that was edited or removed.
+// Unsettled returns the policies whose settle expression has failed lately, and then the routes whose responses have reported no
+// tokens, each by name. It forgets the failures that are over, and those of an edited expression or a removed policy or route.
 func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
 	var active []cost.Policy
 	for _, p := range g.current.Load().policies {
@@ -478,7 +478,8 @@ func (u *use) estimate(r *request.Request) {
 	if isQuoted && r.Body.Unpriced != nil && u.chargesPrice() { // A check refuses the call by this cost.
 		u.n = maxHitUnits
 	}
-	u.probes = u.p.probes(u.n)
+	isFree := isQuoted && chargedQuote(u.p.Policy, r).IsFree()
+	u.probes = u.p.probes(u.n) && !isFree
 }
 
 // estimate sets the costs of r's uses, and raises its priority to that of their policies.

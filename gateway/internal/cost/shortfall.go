@@ -1,15 +1,21 @@
 package cost
 
-import "strconv"
+import (
+	"strconv"
 
-// Shortfall says why a request's cost doesn't fit into a limit. The zero value says nothing. Its methods allocate only to grow
-// the buffer.
+	"weir/usage/invoice"
+)
+
+// Shortfall says why a request's cost doesn't fit into a limit. The zero value says nothing. Without a currency, its methods
+// allocate only to grow the buffer.
 type Shortfall struct {
 	Cause      Cause
 	IsEstimate bool  // The response would have corrected Cost.
 	Cost       int64 // It is 0 if the request pays only afterwards.
 	Left       int64
 	Capacity   int64 // This is the most that the limit ever has left.
+
+	Currency string // If it is set, the numbers are millionths of it.
 }
 
 // Cause is the kind of a [Shortfall].
@@ -19,7 +25,7 @@ type Cause uint8
 const (
 	Spent        Cause = iota + 1
 	OnlyReserved       // The request may fit when running requests have been settled.
-	TooLarge           // The cost is above the capacity.
+	TooLarge           // The cost is above the capacity, and no top-up can raise that.
 )
 
 // AppendText appends "; " and a clause for people, which needs no escaping in JSON.
@@ -30,16 +36,16 @@ func (s *Shortfall) AppendText(b []byte) []byte {
 	case s.Cost == 0:
 		b = append(b, "; this request is charged afterwards"...)
 	case s.IsEstimate:
-		b = appendNumber(b, "; this request costs an estimated ", s.Cost)
+		b = s.appendAmount(b, "; this request costs an estimated ", s.Cost)
 	default:
-		b = appendNumber(b, "; this request costs ", s.Cost)
+		b = s.appendAmount(b, "; this request costs ", s.Cost)
 	}
-	b = appendNumber(b, ", with ", s.Left)
+	b = s.appendAmount(b, ", with ", s.Left)
 	b = append(b, " left"...)
 
 	switch {
 	case s.Cause == TooLarge:
-		return appendNumber(b, ", and waiting will not help because no request may cost more than ", s.Capacity)
+		return s.appendAmount(b, ", and waiting will not help because no request may cost more than ", s.Capacity)
 	case s.Left >= max(1, s.Cost): // Left counts the whole fleet, and this gateway has only a share of it.
 		return append(b, ", but other gateways hold those units for the moment"...)
 	case s.Cause == OnlyReserved:
@@ -54,7 +60,19 @@ func (s *Shortfall) AppendMembers(b []byte) []byte {
 		return b
 	}
 	b = appendNumber(b, `,"cost":`, s.Cost)
-	return appendNumber(b, `,"remaining":`, s.Left)
+	b = appendNumber(b, `,"remaining":`, s.Left)
+	if s.Currency == "" {
+		return b
+	}
+	return strconv.AppendQuote(append(b, `,"currency":`...), s.Currency)
+}
+
+func (s *Shortfall) appendAmount(b []byte, before string, n int64) []byte {
+	if s.Currency == "" {
+		return appendNumber(b, before, n)
+	}
+	b = append(b, before...)
+	return append(b, invoice.FormatMillionths(max(0, n), s.Currency)...)
 }
 
 func appendNumber(b []byte, before string, n int64) []byte {

@@ -20,6 +20,8 @@ func TestShortfall(t *testing.T) {
 		`,"cost":5,"remaining":0`)
 	f(Shortfall{Cause: OnlyReserved, Cost: 5, Left: 5},
 		"; this request costs 5, with 5 left, but other gateways hold those units for the moment", `,"cost":5,"remaining":5`)
+	f(Shortfall{Cause: Spent, Cost: 1_500_000, Left: 42, Currency: "EUR"},
+		"; this request costs 1.50 EUR, with 0.000042 EUR left", `,"cost":1500000,"remaining":42,"currency":"EUR"`)
 	f(Shortfall{Cause: TooLarge, Cost: 11, Left: 3, Capacity: 10},
 		"; this request costs 11, with 3 left, and waiting will not help because no request may cost more than 10",
 		`,"cost":11,"remaining":3`)

@@ -11,9 +11,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weir/config"
 	"weir/gateway/policy"
 	"weir/internal/api"
+	"weir/usage/invoice"
 )
 
 func customersShowCommand() *cobra.Command {
@@ -110,7 +110,7 @@ func addLimitRow(w *table, l policy.CustomerLimit) {
 		left = "unknown"
 	}
 	if l.Overdrawn > 0 {
-		left += fmt.Sprintf(" (overdrawn by %d)", l.Overdrawn)
+		left += " (overdrawn by " + withMoney(l.Overdrawn, l.Currency) + ")"
 	}
 	full := "-"
 	if l.ResetAfterMS > 0 {
@@ -127,10 +127,7 @@ func withMoney(units int64, currency string) string {
 	if currency == "" {
 		return fmt.Sprint(units)
 	}
-	decimals := strings.TrimRight(fmt.Sprintf("%06d", units%1_000_000), "0")
-	decimals += strings.Repeat("0", max(0, config.MinorUnits(currency)-len(decimals)))
-	amount := strings.TrimSuffix(fmt.Sprintf("%d.%s", units/1_000_000, decimals), ".")
-	return fmt.Sprintf("%d (%s %s)", units, amount, currency)
+	return fmt.Sprintf("%d (%s)", units, invoice.FormatMillionths(units, currency))
 }
 
 func addBillRows(w *table, bill api.CustomerBill) {
@@ -143,11 +140,11 @@ func addBillRows(w *table, bill api.CustomerBill) {
 	default:
 		w.row("BILL FOR "+bill.Month, "QUANTITY", "AMOUNT")
 	}
-	for _, invoice := range bill.Invoices {
-		for _, line := range invoice.Lines {
-			w.row(line.Name, strings.TrimSpace(fmt.Sprint(line.Quantity, " ", line.Unit)), fmt.Sprint(line.Amount, " ", invoice.Currency))
+	for _, in := range bill.Invoices {
+		for _, line := range in.Lines {
+			w.row(line.Name, strings.TrimSpace(fmt.Sprint(line.Quantity, " ", line.Unit)), fmt.Sprint(line.Amount, " ", in.Currency))
 		}
-		w.row("total so far", "", fmt.Sprint(invoice.Total, " ", invoice.Currency))
+		w.row("total so far", "", fmt.Sprint(in.Total, " ", in.Currency))
 	}
 	if bill.Closed {
 		w.linef("the month is closed: later charges appear on next month's invoice")

@@ -14,13 +14,13 @@ import {
 } from './customeractions.js';
 import { act } from './dialog.js';
 import { href, name, nothing, t, table } from './el.js';
-import { age, allowance, count, day, num, percent, sentence, span, when } from './format.js';
+import { age, allowance, count, day, num, percent, sentence, span, when, worth } from './format.js';
 import { elapsed, gauge } from './gauge.js';
 import { MONTH, UsageChart, usePeriod } from './history.js';
 import { Bill } from './invoice.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, useFocus } from './parts.js';
-import { topUp, topUps, worth } from './topups.js';
+import { topUp, topUps } from './topups.js';
 
 /** @type {Record<string, string>} */
 const SET_BY = {
@@ -104,7 +104,8 @@ function Limits({ customer: c }) {
         ),
         used !== false && gauge({ used, full: l.remaining === 0, mark: elapsed(l.window, l.reset_after_ms) }),
         t('p.why', terms(l), ' ', !!isQuota(l) && outlook(l, forecast)),
-        !!l.overdrawn && t('p.limited', `The next top-up will be reduced by ${num(l.overdrawn)} to pay off a debt.`),
+        !!l.overdrawn &&
+          t('p.limited', `The next top-up will be reduced by ${worth(l.overdrawn, l.currency)} to pay off a debt.`),
       );
     });
   return rows.length ? t('ul.keys.left', rows) : nothing('No policies have per-customer limits.');

@@ -1,7 +1,7 @@
 // What an admin can do to a customer and its API keys.
 
 import { path } from './el.js';
-import { allowance, dayAfter, today } from './format.js';
+import { allowance, dayAfter, today, unitHint } from './format.js';
 import { untilField } from './keyactions.js';
 
 /** @import { Action, Field, Request } from './dialog.js' */
@@ -67,7 +67,14 @@ export const raiseLimit = (c, l, zone) => {
     title: `Set a custom ${l.policy} limit for ${c.name}`,
     stake: `The current limit is ${allowance(l)}, and it applies again when the new limit expires. Top-ups are added to the new limit. Usage is not reset.`,
     fields: [
-      { name: 'limit', label: 'Limit', type: 'number', value: twice(l.limit - (l.topped_up ?? 0)), required: true },
+      {
+        name: 'limit',
+        label: 'Limit',
+        type: 'number',
+        value: twice(l.limit - (l.topped_up ?? 0)),
+        required: true,
+        hint: unitHint(l.currency),
+      },
       ...(l.burst === l.limit ? [] : [{ name: 'burst', label: 'Burst', type: 'number', value: twice(l.burst) }]),
       ...(l.window === 'never' ? [] : [untilField(zone, end)]),
     ],

@@ -94,9 +94,16 @@ const WINDOWS = { 1: '/s', 60: '/min', 3600: '/h' };
 export const seconds = (window = '') =>
   [...window.matchAll(/([\d.]+)(ms|s|m|h|d)/g)].reduce((sum, [, x, u]) => sum + Number(x) * SECONDS[u], 0);
 
+/** Units of a quota that charges prices are millionths of its currency. @type {(units?: number, currency?: string) => string} */
+export const worth = (units, currency) =>
+  currency && units != null ? `${(units / 1e6).toFixed(6).replace(/0{1,4}$/, '')} ${currency}` : num(units);
+
+/** Explains a field that takes such units. @type {(currency?: string) => string | undefined} */
+export const unitHint = currency => currency && `1000000 units are 1 ${currency}.`;
+
 /**
  * Writes an amount in a limit's unit: 100/s, 4 concurrent, 50M per month.
- * @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string}} limit
+ * @param {Omit<Limit, 'algorithm' | 'mode'> & {algorithm?: string, currency?: string}} limit
  */
 export function allowance(limit, amount = limit.limit) {
   if (amount === 'unlimited' || amount === -1) return 'unlimited';
@@ -106,6 +113,6 @@ export function allowance(limit, amount = limit.limit) {
     const period = limit.window === 'never' ? 'in total' : `per ${limit.window}`;
     return `${num(amount)} different values of ${limit.distinct} ${period}`;
   }
-  if (limit.window === 'never') return `${num(amount)} in total`;
-  return num(amount) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
+  if (limit.window === 'never') return `${worth(amount, limit.currency)} in total`;
+  return worth(amount, limit.currency) + (WINDOWS[seconds(limit.window)] ?? ` per ${limit.window}`);
 }

@@ -2,13 +2,9 @@
 
 import { act } from './dialog.js';
 import { name, path, t, table } from './el.js';
-import { count, day, num } from './format.js';
+import { count, day, unitHint, worth } from './format.js';
 
 /** @import { Action } from './dialog.js' */
-
-/** Units of a quota that charges prices are millionths of its currency. @type {(units: number, currency?: string) => string} */
-export const worth = (units, currency) =>
-  currency ? `${(units / 1e6).toFixed(6).replace(/0{1,4}$/, '')} ${currency}` : num(units);
 
 /** The dialog proposes an ID, so that confirming twice adds once. @type {(c: CustomerSummary, l: Left) => Action} */
 export const topUp = (c, l) => ({
@@ -21,7 +17,7 @@ export const topUp = (c, l) => ({
       label: 'Units',
       type: 'number',
       required: true,
-      hint: l.currency && `1000000 units are 1 ${l.currency}.`,
+      hint: unitHint(l.currency),
     },
     { name: 'id', label: 'ID', value: `console-${Date.now()}`, required: true, hint: 'Each ID is applied only once.' },
   ],
@@ -33,7 +29,7 @@ export const topUp = (c, l) => ({
 const takeBack = (c, one) => ({
   label: 'Cancel top-up',
   title: `Cancel the top-up ${one.id}`,
-  stake: `${c.name} will lose ${count(one.units, 'unit')}. Units that were already used still count toward the limit.`,
+  stake: `${c.name} will lose ${one.currency ? worth(one.units, one.currency) : count(one.units, 'unit')}. Units that were already used still count toward the limit.`,
   request: () => ['POST', path`customers/${c.name}/top-ups/${one.id}/cancel`],
   done: 'Top-up canceled.',
 });
@@ -43,7 +39,7 @@ export function topUps(c) {
   const heads = [
     t('th', 'ID'),
     t('th.rare', 'Policy'),
-    t('th.num', 'Units'),
+    t('th.num', c.top_ups?.some(one => one.currency) ? 'Amount' : 'Units'),
     t('th.rare', 'Added'),
     t('th', 'State'),
     t('th', t('span.unseen', 'Actions')),

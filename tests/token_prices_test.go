@@ -122,13 +122,12 @@ func TestTokenPricesForInvoicesAndCredit(t *testing.T) {
 		}
 	}
 
-	// A model without a price is neither free nor hidden.
-	if body := w.callPricedModel(t, keys["acme"], chat, `{"model":"new"}`, 403); !strings.Contains(body, "no price for its input_tokens") {
-		t.Errorf("the refusal says %s", body)
-	}
-	w.callPricedModel(t, keys["globex"], chat, `{"model":"new"}`, 200)
-	w.awaitTokenLines(t, "globex", billed+"unpriced map[cached_tokens:40000 input_tokens:60000 output_tokens:20000]; ")
-	w.ctl(t, "invoice", 0, "output_tokens=20000")
+	// A model that is not listed has the highest prices.
+	w.callPricedModel(t, keys["acme"], chat, `{"model":"new"}`, 200)
+	w.ctl(t, "customers create initech --plan monthly", 0)
+	w.callPricedModel(t, w.output(t, "api-keys create --customer initech"), chat, `{"model":"new"}`, 200)
+	w.awaitTokenLines(t, "initech", "large-input 100000 tokens 0.30; large-output 20000 tokens 0.30; ")
+	w.ctl(t, "customers show acme", 0, "22852000 (22.852 EUR)")
 
 	// Only the calls after a change of plan are invoiced.
 	w.ctl(t, "customers set acme --plan monthly", 0)
@@ -137,6 +136,53 @@ func TestTokenPricesForInvoicesAndCredit(t *testing.T) {
 	w.awaitTokenLines(t, "acme", afterChange)
 	w.ctl(t, "invoice close --early --month "+time.Now().UTC().Format("2006-01"), 0)
 	w.awaitTokenLines(t, "acme", afterChange)
+}
+
+func TestModelWithoutAPrice(t *testing.T) {
+	t.Parallel()
+	const chat = "/v1/chat/completions"
+	const onlyLarge = ` when: 'model == "large"',`
+	w := startTokenPrices(t, "", "large-input,", "large-input,"+onlyLarge, "large-output,", "large-output,"+onlyLarge)
+	w.ctl(t, "customers create acme --plan prepaid", 0)
+	body := w.callPricedModel(t, w.output(t, "api-keys create --customer acme"), chat, `{"model":"new"}`, 403)
+	if !strings.Contains(body, "no price for its input_tokens") {
+		t.Errorf("the refusal says %s", body)
+	}
+	w.ctl(t, "customers create globex --plan monthly", 0)
+	w.callPricedModel(t, w.output(t, "api-keys create --customer globex"), chat, `{"model":"new"}`, 200)
+	w.awaitTokenLines(t, "globex", "unpriced map[cached_tokens:40000 input_tokens:60000 output_tokens:20000]; ")
+	w.ctl(t, "invoice", 0, "output_tokens=20000")
+}
+
+func TestCreditThatIsUsedUp(t *testing.T) {
+	t.Parallel()
+	const chat = "/v1/chat/completions"
+	w := startTokenPrices(t, "", "limit: 5000000", "limit: 400000", "price: 0.2,", "price: 0,", "price: 0.8,", "price: 0,")
+	w.ctl(t, "customers create acme --plan prepaid", 0)
+	key := w.output(t, "api-keys create --customer acme")
+	w.callPricedModel(t, key, chat, `{"model":"large","max_tokens":10}`, 200)
+	w.awaitBalance(t, 400_000, 0)
+
+	body := w.callPricedModel(t, key, chat, `{"model":"large","max_tokens":100000}`, 402)
+	for _, want := range []string{
+		"allows 0.40 EUR in total; this request costs an estimated 1.5",
+		` EUR, with 0.00 EUR left"`,
+		`"remaining":0,"currency":"EUR"`,
+	} {
+		if !strings.Contains(body, want) {
+			t.Errorf("the refusal lacks %s: %s", want, body)
+		}
+	}
+	w.callPricedModel(t, key, chat, `{"model":"small"}`, 200) // This model is free.
+}
+
+func TestScaledPriceHasNoCurrency(t *testing.T) {
+	t.Parallel()
+	w := startTokenPrices(t, "", "request.price", "request.price / 10000", "response.price", "response.price / 10000")
+	w.ctl(t, "customers create acme --plan prepaid", 0)
+	if shown := w.output(t, "customers show acme"); !strings.Contains(shown, "5000000") || strings.Contains(shown, "EUR)") {
+		t.Errorf("the balance is not in plain units:\n%s", shown)
+	}
 }
 
 func TestTokensAreRecordedWithoutAPolicy(t *testing.T) {

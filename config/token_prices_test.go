@@ -18,7 +18,7 @@ policies: [{name: credit, dimensions: [customer], algorithm: quota, window: neve
 		flat   = "prices: [{name: in, measure: input_tokens, currency: EUR, price: 1}, {name: calls, currency: EUR, price: 1}]\n"
 		tiered = "prices: [{name: in, measure: input_tokens, currency: EUR, included: 5, price: 1}]"
 
-		overridden = "prices: [{name: in, measure: input_tokens, currency: EUR, price: 1, overrides: [{included: 5, "
+		overridden = "usage: {by: [customer]}\nprices: [{name: in, measure: input_tokens, currency: EUR, price: 1, overrides: [{included: 5, "
 	)
 	for _, c := range []struct{ policy, rest, want string }{
 		{"prepaid: true", flat, ""},

@@ -168,7 +168,7 @@ func (c *calculation) count(a *account, plan usage.Plan, policy string, it item,
 	} else {
 		claims = p.claim(label{route, policy}, s.Route, it)
 	}
-	if len(claims) == 0 && policy == "" && !c.coversTheRest(p) {
+	if len(claims) == 0 && policy == "" {
 		p.unclaimedOn(route).add(s.Requests, s.Units)
 	}
 	var start time.Time

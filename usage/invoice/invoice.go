@@ -204,8 +204,9 @@ func (c *calculation) bill(ctx context.Context) error {
 		slices.SortFunc(a.plans, func(p, other *accountPlan) int { return strings.Compare(p.name, other.name) })
 		for _, p := range a.plans {
 			for route := range p.unclaimed {
+				isCovered := p.unclaimed[route].metered == 0 && c.coversTheRest(p) // A fee doesn't cover tokens that are sold.
 				p.unclaimed[route] = p.unclaimed[route].withoutMetered()
-				if p.claimed.Bit(route) == 1 {
+				if isCovered || p.claimed.Bit(route) == 1 {
 					p.unclaimed[route] = unclaimed{tokens: p.unclaimed[route].tokens}
 				}
 			}

@@ -56,7 +56,7 @@ func TestCostFromTrailers(t *testing.T) {
 				f("/", 700)
 				f("/long", 700)
 				if up == "http1" { // a reset stream may lose its head, which makes that a 502
-					f("/cut", 10)
+					f("/cut", 0)
 				}
 			})
 		}
@@ -106,7 +106,7 @@ func TestCostOfOwnFailure(t *testing.T) {
 	f(", fallback: {on: [upstream_error], respond: {status: 200, body: sorry}}", "reset", 502)
 }
 
-// A stream that the gateway ends may have had more usage to report, so it can't lower the estimate.
+// A stream that the gateway ends costs the usage that it has reported.
 func TestCostOfEndedStream(t *testing.T) {
 	address := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "text/event-stream")
@@ -116,7 +116,7 @@ func TestCostOfEndedStream(t *testing.T) {
 	})
 	g := newGateway(t, poolYAML("", address)+"routes: [{name: all, pool: api, stream: {max_lifetime: 1s}}]\n"+settlesBy("response.json.n"))
 	newTrip("GET", "/").run(g)
-	if left := must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; left != 1_000_000-10 {
+	if left := must(g.Snapshot().Policies.Usage("192.0.2.1")).Policies[0].Remaining; left != 1_000_000-1 {
 		t.Errorf("%d left", left)
 	}
 }

@@ -272,6 +272,24 @@ func describeAccounts(w *weir) string {
 	return text
 }
 
+// A server that ignores include_usage costs its customers a guess, not the estimate, and the operator hears of it.
+func TestStreamWithoutUsage(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		for _, piece := range modelAPIs["chat"].stream(tokenCount{})[:2] {
+			io.WriteString(w, piece.text)
+		}
+	})
+	w := startWeir(t, tenantRecipe(t), map[string]string{"up": up.addr})
+	_, err := callByHTTP(t.Context(), &modelCall{API: "chat", Stream: true, URL: w.url("")})
+	noError(t, err)
+	if spent := 1_000_000 - remainingFor(w, "anonymous", "/v1/messages"); spent != 10+2 {
+		t.Errorf("the call cost %d tokens", spent)
+	}
+	w.awaitStatus("the response reports no usage", true)
+}
+
 // With on_disconnect: cancel, the model is stopped. The customer pays for the prompt and the output so far, and not the estimate.
 func TestLeavingStopsTheModel(t *testing.T) {
 	t.Parallel()

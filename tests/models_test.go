@@ -248,6 +248,7 @@ func TestModelPaths(t *testing.T) {
 	f("GET", "/v1/responses", "", 403, "cannot count the tokens", "Connection: Upgrade", "Upgrade: websocket")
 	f("GET", "/v1/models/m:generateContent", "", 403, "cannot count the tokens")
 	f("POST", "/v1beta/models/m:generateContent?fields=candidates", `{}`, 400, "fields is not allowed")
+	f("POST", "/v1beta/models/m:generateContent?alt=proto", `{}`, 400, "alt is not allowed")
 	f("POST", "/v1/messages", `[{}]`, 400, "must be a JSON object")
 	f("POST", "/v1/messages", `{"max_tokens": "9"}`, 400, "must be a number")
 	f("POST", "/v1/responses", `{"background":true,"input":"a"}`, 200, `{\"input\":\"a\"}`, "X-Tenant: other")

@@ -233,6 +233,9 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			u.p.cell.Estimated()
 			b.set.registry.estimates.Note(u.p.settleState(), b.resp.Status(), err, now)
 			continue
+		case u.settlesByTokens() && b.resp.Unreported() != nil:
+			u.p.cell.Estimated()
+			b.set.registry.estimates.Note(u.p.settleState(), b.resp.Status(), b.resp.Unreported(), now)
 		case at != running:
 			u.p.cell.Settled()
 		}

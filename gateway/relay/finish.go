@@ -17,7 +17,7 @@ import (
 // stopWaiting is like failed, but for an attempt that was waiting for its response. It also notes whether the attempt is Unfinished.
 func (r *Relay) stopWaiting(err error) (pool.Result, error) {
 	v := r.Visit
-	if !v.Finishes() && !r.awaitsCost() || r.Client.CutOff() {
+	if !r.finishes() || r.Client.CutOff() {
 		return r.failed(err)
 	}
 	// An endpoint would wait for the rest of an incomplete request. Closing the connection is the only way to tell it.
@@ -29,6 +29,9 @@ func (r *Relay) stopWaiting(err error) (pool.Result, error) {
 	r.unfinished = working && abandoned
 	return result, err
 }
+
+// finishes reports whether the endpoint may finish a request whose client leaves. The route's word comes before the pool's.
+func (r *Relay) finishes() bool { return r.awaitsCost() || r.Visit.Finishes() && !r.cancels() }
 
 // uploaded reports whether the endpoint has been sent the whole request. It waits briefly for an upload that is nearly done.
 func (r *Relay) uploaded() bool {

@@ -311,7 +311,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Pool.Stall()))
-	if v.Finishes() || r.awaitsCost() {
+	if r.finishes() {
 		u.AllowResume()
 	}
 	if v.LongPoll && r.Request.Method() == http.MethodGet {

@@ -35,7 +35,7 @@ type Metered struct {
 	Tokens   usage.Tokens // They are the estimate until Settle.
 }
 
-// Settle takes the tokens of a response that has ended. If that reports none, the estimate stays, and the error says why.
+// Settle takes the tokens of a response that has ended. If that reports none, they are guessed or estimated, and the error says why.
 func (m *Metered) Settle(r *Response) error {
 	t, err := r.Tokens()
 	if err != nil {
@@ -43,7 +43,7 @@ func (m *Metered) Settle(r *Response) error {
 		return bodyError{err}
 	}
 	m.Tokens = Split(t)
-	return nil
+	return r.Unreported()
 }
 
 // Rows yields the name and the counts of each row.

@@ -75,6 +75,8 @@ type Response struct {
 	fields, trailers Fields
 	wantsTrailers    bool
 	whole            bool // it was read to its end
+	hasBody          bool
+	guessed          bool // see Unreported
 
 	unreadable error    // why there are no readers
 	readers    []reader // one for each expression that reads JSON
@@ -100,6 +102,8 @@ func (r *Response) Begin(status int, fields Fields) {
 	r.fields, r.trailers = fields, nil
 	r.unreadable = nil
 	r.whole = false
+	r.hasBody = false
+	r.guessed = false
 }
 
 // BeginOwn is Begin for the gateway's own reply, which has no JSON to read.
@@ -174,6 +178,7 @@ func (r *Response) reader(expression string) *jsonpick.Picker {
 // Keep passes a piece of the body to the readers, and counts their memory in all. It reports whether they want more.
 func (r *Response) Keep(piece []byte, all *Memory) bool {
 	r.keeping = false
+	r.hasBody = r.hasBody || len(piece) > 0
 	size := int64(-freeKept)
 	for _, reader := range r.readers {
 		r.keeping = reader.Write(piece) || r.keeping
@@ -257,12 +262,17 @@ func lookup(fields Fields, name string) (string, bool) {
 	return http1.View(v), ok
 }
 
+// isEmptyStream reports whether a reader has failed because the server ended its stream before the first byte.
+func (r *Response) isEmptyStream(err error) bool {
+	return errors.Is(err, jsonpick.ErrNoEvents) && !r.hasBody
+}
+
 // JSON implements expr.Response.
 func (r *Response) JSON() (any, error) {
 	result, err := r.picked(r.expression)
 	members, _ := result.Value.(map[string]any)
 	r.partial = r.partial || result.Partial
-	r.failed = result.IsStream && members[expr.ErrorMember] != nil || errors.Is(err, jsonpick.ErrNoEvents)
+	r.failed = result.IsStream && members[expr.ErrorMember] != nil || r.isEmptyStream(err)
 	r.jsonErr = err
 	return result.Value, err
 }

@@ -196,6 +196,8 @@ func TestTokensOfAResponse(t *testing.T) {
 	f(ClientLeft, 500, fields{"content-type": "text/html"}, "", true, 0, nil)
 	f(ClientLeft, 400, asJSON, `{`, false, 0, nil)
 	f(ClientLeft, 200, asEvents, word, true, 0, nil)
+	f(ClientLeft, 200, asEvents, word+`data: {"choices": [{"finish_reason": "stop"}]}`+"\n\n", true, 21, nil)
+	f(ClientLeft, 200, asEvents, "data: plain text\n\n", true, 0, jsonpick.ErrNoEvents)
 	f(ClientLeft, 200, asEvents, word, false, 21, nil)
 	f(AccessEnded, 200, asEvents, word, false, 21, nil)
 	f(BrokenOff, 200, asEvents, word, false, 0, nil)

@@ -5,7 +5,6 @@ import (
 	"net/http"
 
 	"weir/internal/expr"
-	"weir/internal/jsonpick"
 )
 
 // Ending says who has ended a response early. A customer never pays more than the response cost, and can't pay less by leaving.
@@ -34,7 +33,7 @@ func (r *Response) ExpectTokens() {
 	}
 }
 
-// Tokens implements expr.TokenCounter. It fails if a complete and successful response reports no usage.
+// Tokens implements expr.TokenCounter. If a complete and successful response reports no usage, it guesses by the text, or fails.
 func (r *Response) Tokens() (expr.Tokens, error) {
 	if r.ModelCall == nil {
 		return expr.Tokens{}, expr.ErrNoTokens
@@ -47,12 +46,23 @@ func (r *Response) Tokens() (expr.Tokens, error) {
 	case isAnswered && r.status >= http.StatusMultipleChoices:
 		return report.Tokens, nil
 	case !isComplete && r.Ending != BrokenOff:
-		return report.Stopped(r.Estimate), nil
-	case !isComplete, report.HasUsage, report.Failed, errors.Is(err, jsonpick.ErrNoEvents):
+		return report.Guess(r.Estimate), nil
+	case !isComplete, report.HasUsage, report.Failed, r.isEmptyStream(err):
 		return report.Tokens, nil
+	case report.HasText:
+		r.guessed = true
+		return report.Guess(r.Estimate), nil
 	case err == nil:
 		err = errNoUsage
 	}
 	r.jsonErr = err
 	return expr.Tokens{}, err
+}
+
+// Unreported returns an error if Tokens had to guess at a complete response. That is a fault of the server.
+func (r *Response) Unreported() error {
+	if r.guessed {
+		return bodyError{errNoUsage}
+	}
+	return nil
 }

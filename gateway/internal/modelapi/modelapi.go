@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 
 	"weir/config"
 	"weir/internal/expr"
@@ -85,8 +86,10 @@ var preflight = &Call{Free: true}
 // Hider returns the name of a parameter or header in r that could remove the usage from the response, or "".
 func (c *Call) Hider(r expr.Request) string {
 	for _, name := range c.hiders {
-		_, isParameter := r.Query(name)
-		if _, isHeader := r.Header(name); isParameter || isHeader {
+		value, isParameter := r.Query(name)
+		_, isHeader := r.Header(name)
+		isReadable := strings.HasSuffix(name, "alt") && (value == "sse" || strings.HasPrefix(value, "json")) // It chooses the format.
+		if isParameter && !isReadable || isHeader {
 			return name
 		}
 	}

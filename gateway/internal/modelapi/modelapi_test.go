@@ -92,6 +92,7 @@ func TestMediaHaveAFlatEstimate(t *testing.T) {
 	f(responses, `{"input": [{"image_url": "data:image/png;base64,@"}, {"file_data": "@"}]}`, 2)
 	f(messages, `{"messages": [{"content": [{"source": {"type": "base64", "data": "@"}}]}]}`, 1)
 	f(generate, `{"contents": [{"parts": [{"inlineData": {"mimeType": "a/b", "data" : "@"}}, {"inline_data": {"data": "@"}}]}]}`, 2)
+	f(generate, `{"contents": [{"parts": [{"fileData": {"fileUri": "https://example.com/a"}}]}]}`, 1)
 	f("/api/chat", `{"messages": [{"images": ["@", "@", "@"], "content": "What?"}]}`, 3)
 
 	for path, body := range map[string]string{
@@ -101,6 +102,9 @@ func TestMediaHaveAFlatEstimate(t *testing.T) {
 		if got, _ := estimate(path, body); got.Input != int64(len(body)/3) {
 			t.Errorf("text at %s counts %d tokens", path, got.Input)
 		}
+	}
+	if got, _ := estimate(responses, `{"input": [{"encrypted_content": "`+photo+`"}]}`); got.LeastInput != 0 {
+		t.Errorf("encrypted reasoning is guessed at %d tokens", got.LeastInput)
 	}
 }
 
@@ -166,12 +170,13 @@ func TestResponsesWithoutUsage(t *testing.T) {
 	f(responses, false, `{"type": "response.created"}`, `{"type": "response.completed"}`)
 	f("/api/chat", true, `{"done": false}`, `{"done": false}`)
 	f("/api/chat", false, `{"another": "format"}`)
+	f("/api/chat", false, `{"message": {"content": "a"}, "done": false}`)
 }
 
 func TestStoppedCall(t *testing.T) {
 	f := func(path string, input, output int64, events ...string) {
 		t.Helper()
-		if got := read(t, path, events...).Stopped(Estimate{LeastInput: 7}); got != (expr.Tokens{Input: input, Output: output}) {
+		if got := read(t, path, events...).Guess(Estimate{LeastInput: 7}); got != (expr.Tokens{Input: input, Output: output}) {
 			t.Errorf("%s: %+v", events, got)
 		}
 	}

@@ -20,6 +20,8 @@ const (
 	// English has a little over four bytes in a token. A reservation should be too high, and a guessed charge too low.
 	bytesPerReservedToken = 3
 	bytesPerGuessedToken  = 5
+
+	longestWord = 1 << 10 // bytes without a space, beyond which a string is probably no text
 )
 
 // requestFields says where a request has what its estimate depends on.
@@ -111,6 +113,7 @@ func (f *requestFields) measure(text []byte) (size promptSize) {
 			case f.holdsMedium(names[depth-1], names[depth]) && isEncoded(content):
 				size.media++
 				size.mediaBytes += int64(len(content))
+			case len(content) > longestWord && isEncoded(content): // Encrypted reasoning, for example, has fewer tokens than text.
 			default:
 				size.textBytes += int64(len(content))
 			}

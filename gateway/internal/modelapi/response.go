@@ -50,6 +50,7 @@ func (c *Call) Paths() *jsonpick.Paths { return c.paths }
 type Report struct {
 	expr.Tokens
 	HasUsage bool
+	HasText  bool // Its output was measured, so Guess has something to go by.
 	Failed   bool // The response has an error, or is a stream without its last event.
 
 	leastOutput int64
@@ -76,18 +77,19 @@ func (c *Call) Read(picked jsonpick.Result) (r Report) {
 	r.Cached = min(r.Cached, r.Input)
 
 	isKnown := first(doc, f.event) != nil
-	isUnfinished := isKnown && picked.IsStream && !f.hasEnded(doc)
-	r.Failed = isUnfinished || first(doc, failure) != nil
-	r.HasUsage = r.HasUsage || f.omitsZeros && isKnown && !r.Failed
-	if isFinal := r.HasUsage && f.hasEnded(doc); !isFinal {
+	hasEnded := f.end == nil || f.hasEnded(doc)
+	r.Failed = isKnown && picked.IsStream && !hasEnded || first(doc, failure) != nil
+	r.HasUsage = r.HasUsage || f.omitsZeros && isKnown && hasEnded && !r.Failed
+	r.HasText = picked.Texts > 0
+	if isFinal := r.HasUsage && hasEnded; !isFinal {
 		r.leastOutput = max(picked.Texts, picked.TextBytes/bytesPerGuessedToken)
 	}
 	return r
 }
 
-// Stopped returns the tokens of a call that was stopped before its end. Where the server has reported less than the request and the
+// Guess returns the tokens of a call whose final usage is unknown. Where the server has reported less than the request and the
 // events show, it guesses low.
-func (r Report) Stopped(e Estimate) expr.Tokens {
+func (r Report) Guess(e Estimate) expr.Tokens {
 	t := r.Tokens
 	if t.Input == 0 {
 		t.Input = e.LeastInput

@@ -31,7 +31,8 @@ var (
 	includeUsage = config.JSONTransform{Set: []config.JSONValue{{Path: "stream_options.include_usage", JSON: "true", If: "stream"}}}
 	noBackground = config.JSONTransform{Remove: []string{"background"}}
 
-	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url", "file_data"}
+	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url",
+		"file_data", "file_id", "file_url"}
 
 	chatRequest = requestFields{
 		generates: true,
@@ -76,7 +77,7 @@ var (
 		free(`/v1/models(/.+)?`, get),
 	}}
 
-	messagesRequest  = requestFields{generates: true, limit: at("max_tokens"), media: []string{"source.data", "source.url"}}
+	messagesRequest  = requestFields{generates: true, limit: at("max_tokens"), media: []string{"source.data", "source.url", "source.file_id"}}
 	messagesResponse = responseFields{
 		input:      at("usage.input_tokens", "usage.cache_creation_input_tokens", "usage.cache_read_input_tokens"),
 		output:     at("usage.output_tokens"),
@@ -91,7 +92,7 @@ var (
 var (
 	gemini = &API{KeyHeader: "x-goog-api-key", Calls: []*Call{
 		metered(`/models/[\w.@-]+:(generateContent|streamGenerateContent)`, generateRequest, generateResponse).
-			hiddenBy("fields", "$fields", "x-goog-fieldmask"),
+			hiddenBy("fields", "$fields", "x-goog-fieldmask", "callback", "$callback", "alt", "$alt"),
 		free(`/models/[\w.@-]+:countTokens`, post),
 		free(`/v1(alpha|beta)?/models(/[\w.@-]+)?`, get),
 	}}
@@ -102,7 +103,7 @@ var (
 			"generation_config.maxOutputTokens", "generation_config.max_output_tokens"),
 		choices: at("generationConfig.candidateCount", "generationConfig.candidate_count",
 			"generation_config.candidateCount", "generation_config.candidate_count"),
-		media: []string{"inlineData.data", "inline_data.data"},
+		media: []string{"inlineData.data", "inline_data.data", "fileData.fileUri", "file_data.file_uri"},
 	}
 	generateResponse = responseFields{
 		input:  at("usageMetadata.promptTokenCount", "usageMetadata.toolUsePromptTokenCount"),

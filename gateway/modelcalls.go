@@ -26,5 +26,5 @@ func findModelCall(r *request.Request, apis modelapi.Set, changes *transform.Rou
 
 var unmetered = verdict.Verdict{
 	Reason: verdict.Forbidden,
-	Detail: "the gateway cannot count the tokens of this method and path, so they need a route of their own without `api`",
+	Detail: "this method and path are not available, because the gateway cannot count the tokens that they use",
 }

@@ -272,6 +272,21 @@ func describeAccounts(w *weir) string {
 	return text
 }
 
+func TestGeminiKeyInTheQuery(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.RequestURI) })
+	config := strings.Replace(base, `output: "off"`, `output: "@dir/access.log"`, 1) + modelRecipe(t) + "\n" + modelCustomers()
+	w := startWeir(t, config, map[string]string{"up": up.addr})
+	if _, got := fetch(t, "GET", w.url("/v1beta/models?pageSize=5&key="+modelKey(0)), ""); got != "/v1beta/models?pageSize=5" {
+		t.Errorf("got %s", got)
+	}
+	fetch(t, "GET", w.url("/v1/files?key="+modelKey(0)), "")
+	w.stop()
+	if log := readPage(t, w.dir+"/access.log"); strings.Count(log, "\n") != 2 || strings.Contains(log, modelKey(0)) {
+		t.Errorf("the log has %s", log)
+	}
+}
+
 // A server that ignores include_usage costs its customers a guess, not the estimate, and the operator hears of it.
 func TestStreamWithoutUsage(t *testing.T) {
 	t.Parallel()

@@ -253,6 +253,9 @@ func TestModelPaths(t *testing.T) {
 	f("POST", "/v1/messages", `{"max_tokens": "9"}`, 400, "must be a number")
 	f("POST", "/v1/responses", `{"background":true,"input":"a"}`, 200, `{\"input\":\"a\"}`, "X-Tenant: other")
 
+	if resp, got := fetch(t, "POST", w.url("/api/generate"), `{"prompt": "Q&A: x=1"}`, "X-Tenant: curl"); resp.StatusCode != 200 {
+		t.Errorf("JSON without its type: %s", got)
+	}
 	f("POST", "/ai", `{"stream":true}`, 200, `{\"stream\":true}`)
 	f("POST", "/v1/messages", `{}`, 429, "tokens")
 	for _, path := range []string{"/v1/models", "/v1/models/vendor%2Fm", "/v1beta/models/m", "/api/tags", "/v1/responses/resp_1"} {

@@ -88,6 +88,9 @@ func (r *Route) compileKey(k *config.KeyAuth, apis modelapi.Set) {
 			if api.KeyHeader != "" {
 				r.sdkHeaders = append(r.sdkHeaders, api.KeyHeader)
 			}
+			if api.KeyParam != "" {
+				r.keyParams = []string{api.KeyParam}
+			}
 		}
 	case header == "authorization":
 		r.keyAsBearer, r.anyScheme = true, true

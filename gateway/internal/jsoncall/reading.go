@@ -131,7 +131,7 @@ func (rd *Reading) Parse(r *request.Request, text []byte) (v verdict.Verdict) {
 		return v
 	case rd.Formats == request.OnlyForm:
 		return notForm
-	case rd.mayBeForm:
+	case rd.mayBeForm && (rd.rules.own.ModelCall == nil || !rd.rules.own.ModelCall.IgnoresType):
 		if v = recode.CheckForm(text); v.Refuses() {
 			return v
 		}

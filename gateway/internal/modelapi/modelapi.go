@@ -20,6 +20,9 @@ import (
 type Call struct {
 	Free bool // It makes no model work, so it has no tokens.
 
+	// IgnoresType says that the server reads JSON whatever the Content-Type is, so no body can be taken for a form.
+	IgnoresType bool
+
 	// Edit is what must change in the request's JSON for the response to report its usage.
 	Edit config.JSONTransform
 
@@ -38,6 +41,7 @@ var Unknown = metered("", requestFields{generates: true}, responseFields{})
 // API is the table of one API.
 type API struct {
 	KeyHeader string // Its SDKs send the key in this header, if not in Authorization or X-Api-Key. It is in lower case.
+	KeyParam  string // Its documentation sends the key in this parameter, if in any.
 	Calls     []*Call
 }
 
@@ -97,6 +101,7 @@ func (c *Call) Hider(r expr.Request) string {
 }
 
 // pattern compiles the end of a path. Providers and proxies put segments of their own before it, as in /openai/v1.
+// In end, ^ stands for no such segments.
 func pattern(end string) *regexp.Regexp { return regexp.MustCompile(`^(/[\w.@-]+)*` + end + `$`) }
 
 func free(end string, methods ...string) *Call {
@@ -115,6 +120,11 @@ func metered(end string, request requestFields, response responseFields) *Call {
 
 func (c *Call) editing(edit config.JSONTransform) *Call {
 	c.Edit = edit
+	return c
+}
+
+func (c *Call) ignoringType() *Call {
+	c.IgnoresType = true
 	return c
 }
 

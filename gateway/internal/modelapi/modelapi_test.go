@@ -35,9 +35,9 @@ func TestFind(t *testing.T) {
 			}
 		}
 	}
-	f(all, "metered", "POST "+chat, "POST /chat/completions", "POST /openai/deployments/gpt-4.1/chat/completions", "POST /v1/responses/compact",
+	f(all, "metered", "POST "+chat, "POST /chat/completions", "POST /embeddings", "POST /openai/deployments/gpt-4.1/chat/completions", "POST /v1/responses/compact",
 		"POST /v1/projects/p/locations/l/publishers/google/models/m:streamGenerateContent", "POST /api/generate", "POST /api/embed")
-	f(all, "free", "GET /v1/models", "GET /v1/models/llama3:8b", "GET /v1beta/models/m", "POST /api/show", "HEAD /", "OPTIONS "+chat,
+	f(all, "free", "GET /v1/models", "GET /models", "GET /v1/models/llama3:8b", "GET /v1beta/models/m", "POST /api/show", "HEAD /", "OPTIONS "+chat,
 		"POST /v1/responses/input_tokens", "DELETE /v1/responses/resp_1", "POST /v1/responses/resp_1/cancel")
 	f(all, "unknown", "GET "+chat, "POST "+chat+"/", "POST /v1/files", "POST /v1/messages/batches", "POST /v1/threads/t/messages",
 		"DELETE /v1/models/m", "POST /api/pull", "POST /api/embeddings", "POST /completion", "POST /v1beta/models/m:embedContent",

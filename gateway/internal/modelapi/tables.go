@@ -2,7 +2,6 @@ package modelapi
 
 import (
 	"net/http"
-	"regexp"
 
 	"weir/config"
 )
@@ -20,11 +19,11 @@ var (
 		metered(`/chat/completions`, chatRequest, chatResponse).editing(includeUsage),
 		metered(`/v1/completions`, completionsRequest, chatResponse).editing(includeUsage),
 		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
-		metered(`/(v1|openai|deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
+		metered(`(^|/v1|/openai|/deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
 		free(`/responses/input_tokens`, post),
 		free(`/responses/resp_[\w=-]+(/input_items)?`, get, http.MethodDelete),
 		free(`/responses/resp_[\w=-]+/cancel`, post),
-		free(`/(v1|openai)/models(/.+)?`, get),
+		free(`(^|/v1|/openai)/models(/.+)?`, get),
 	}}
 
 	// A chat stream reports its usage only on request, and a background response never does.
@@ -90,7 +89,7 @@ var (
 
 // Gemini accepts each name in two spellings. Its embeddings report no usage.
 var (
-	gemini = &API{KeyHeader: "x-goog-api-key", Calls: []*Call{
+	gemini = &API{KeyHeader: "x-goog-api-key", KeyParam: "key", Calls: []*Call{
 		metered(`/models/[\w.@-]+:(generateContent|streamGenerateContent)`, generateRequest, generateResponse).
 			hiddenBy("fields", "$fields", "x-goog-fieldmask", "callback", "$callback", "alt", "$alt"),
 		free(`/models/[\w.@-]+:countTokens`, post),
@@ -119,11 +118,11 @@ var (
 // Ollama's older /api/embeddings reports no usage. Its command line begins with HEAD /.
 var (
 	ollama = &API{Calls: []*Call{
-		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse),
-		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse),
+		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse).ignoringType(),
+		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse).ignoringType(),
 		free(`/api/show`, post),
 		free(`/api/(tags|ps|version)`, get, http.MethodHead),
-		{Free: true, path: regexp.MustCompile(`^/$`), methods: []string{get, http.MethodHead}},
+		free(`^/`, get, http.MethodHead),
 	}}
 
 	ollamaRequest  = requestFields{generates: true, limit: at("options.num_predict"), media: []string{"images"}}

@@ -248,10 +248,14 @@ func TestModelPaths(t *testing.T) {
 	f("GET", "/v1/responses", "", 403, "cannot count the tokens", "Connection: Upgrade", "Upgrade: websocket")
 	f("GET", "/v1/models/m:generateContent", "", 403, "cannot count the tokens")
 	f("POST", "/v1beta/models/m:generateContent?fields=candidates", `{}`, 400, "fields is not allowed")
+	f("POST", "/v1beta/models/m:generateContent?alt=proto", `{}`, 400, "alt is not allowed")
 	f("POST", "/v1/messages", `[{}]`, 400, "must be a JSON object")
 	f("POST", "/v1/messages", `{"max_tokens": "9"}`, 400, "must be a number")
 	f("POST", "/v1/responses", `{"background":true,"input":"a"}`, 200, `{\"input\":\"a\"}`, "X-Tenant: other")
 
+	if resp, got := fetch(t, "POST", w.url("/api/generate"), `{"prompt": "Q&A: x=1"}`, "X-Tenant: curl"); resp.StatusCode != 200 {
+		t.Errorf("JSON without its type: %s", got)
+	}
 	f("POST", "/ai", `{"stream":true}`, 200, `{\"stream\":true}`)
 	f("POST", "/v1/messages", `{}`, 429, "tokens")
 	for _, path := range []string{"/v1/models", "/v1/models/vendor%2Fm", "/v1beta/models/m", "/api/tags", "/v1/responses/resp_1"} {

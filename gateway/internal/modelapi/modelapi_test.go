@@ -35,9 +35,9 @@ func TestFind(t *testing.T) {
 			}
 		}
 	}
-	f(all, "metered", "POST "+chat, "POST /chat/completions", "POST /openai/deployments/gpt-4.1/chat/completions", "POST /v1/responses/compact",
+	f(all, "metered", "POST "+chat, "POST /chat/completions", "POST /embeddings", "POST /openai/deployments/gpt-4.1/chat/completions", "POST /v1/responses/compact",
 		"POST /v1/projects/p/locations/l/publishers/google/models/m:streamGenerateContent", "POST /api/generate", "POST /api/embed")
-	f(all, "free", "GET /v1/models", "GET /v1/models/llama3:8b", "GET /v1beta/models/m", "POST /api/show", "HEAD /", "OPTIONS "+chat,
+	f(all, "free", "GET /v1/models", "GET /models", "GET /v1/models/llama3:8b", "GET /v1beta/models/m", "POST /api/show", "HEAD /", "OPTIONS "+chat,
 		"POST /v1/responses/input_tokens", "DELETE /v1/responses/resp_1", "POST /v1/responses/resp_1/cancel")
 	f(all, "unknown", "GET "+chat, "POST "+chat+"/", "POST /v1/files", "POST /v1/messages/batches", "POST /v1/threads/t/messages",
 		"DELETE /v1/models/m", "POST /api/pull", "POST /api/embeddings", "POST /completion", "POST /v1beta/models/m:embedContent",
@@ -92,6 +92,7 @@ func TestMediaHaveAFlatEstimate(t *testing.T) {
 	f(responses, `{"input": [{"image_url": "data:image/png;base64,@"}, {"file_data": "@"}]}`, 2)
 	f(messages, `{"messages": [{"content": [{"source": {"type": "base64", "data": "@"}}]}]}`, 1)
 	f(generate, `{"contents": [{"parts": [{"inlineData": {"mimeType": "a/b", "data" : "@"}}, {"inline_data": {"data": "@"}}]}]}`, 2)
+	f(generate, `{"contents": [{"parts": [{"fileData": {"fileUri": "https://example.com/a"}}]}]}`, 1)
 	f("/api/chat", `{"messages": [{"images": ["@", "@", "@"], "content": "What?"}]}`, 3)
 
 	for path, body := range map[string]string{
@@ -101,6 +102,9 @@ func TestMediaHaveAFlatEstimate(t *testing.T) {
 		if got, _ := estimate(path, body); got.Input != int64(len(body)/3) {
 			t.Errorf("text at %s counts %d tokens", path, got.Input)
 		}
+	}
+	if got, _ := estimate(responses, `{"input": [{"encrypted_content": "`+photo+`"}]}`); got.LeastInput != 0 {
+		t.Errorf("encrypted reasoning is guessed at %d tokens", got.LeastInput)
 	}
 }
 
@@ -166,12 +170,13 @@ func TestResponsesWithoutUsage(t *testing.T) {
 	f(responses, false, `{"type": "response.created"}`, `{"type": "response.completed"}`)
 	f("/api/chat", true, `{"done": false}`, `{"done": false}`)
 	f("/api/chat", false, `{"another": "format"}`)
+	f("/api/chat", false, `{"message": {"content": "a"}, "done": false}`)
 }
 
 func TestStoppedCall(t *testing.T) {
 	f := func(path string, input, output int64, events ...string) {
 		t.Helper()
-		if got := read(t, path, events...).Stopped(Estimate{LeastInput: 7}); got != (expr.Tokens{Input: input, Output: output}) {
+		if got := read(t, path, events...).Guess(Estimate{LeastInput: 7}); got != (expr.Tokens{Input: input, Output: output}) {
 			t.Errorf("%s: %+v", events, got)
 		}
 	}

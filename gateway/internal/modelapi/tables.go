@@ -2,7 +2,6 @@ package modelapi
 
 import (
 	"net/http"
-	"regexp"
 
 	"weir/config"
 )
@@ -20,18 +19,19 @@ var (
 		metered(`/chat/completions`, chatRequest, chatResponse).editing(includeUsage),
 		metered(`/v1/completions`, completionsRequest, chatResponse).editing(includeUsage),
 		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
-		metered(`/(v1|openai|deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
+		metered(`(^|/v1|/openai|/deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
 		free(`/responses/input_tokens`, post),
 		free(`/responses/resp_[\w=-]+(/input_items)?`, get, http.MethodDelete),
 		free(`/responses/resp_[\w=-]+/cancel`, post),
-		free(`/(v1|openai)/models(/.+)?`, get),
+		free(`(^|/v1|/openai)/models(/.+)?`, get),
 	}}
 
 	// A chat stream reports its usage only on request, and a background response never does.
 	includeUsage = config.JSONTransform{Set: []config.JSONValue{{Path: "stream_options.include_usage", JSON: "true", If: "stream"}}}
 	noBackground = config.JSONTransform{Remove: []string{"background"}}
 
-	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url", "file_data"}
+	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url",
+		"file_data", "file_id", "file_url"}
 
 	chatRequest = requestFields{
 		generates: true,
@@ -76,7 +76,7 @@ var (
 		free(`/v1/models(/.+)?`, get),
 	}}
 
-	messagesRequest  = requestFields{generates: true, limit: at("max_tokens"), media: []string{"source.data", "source.url"}}
+	messagesRequest  = requestFields{generates: true, limit: at("max_tokens"), media: []string{"source.data", "source.url", "source.file_id"}}
 	messagesResponse = responseFields{
 		input:      at("usage.input_tokens", "usage.cache_creation_input_tokens", "usage.cache_read_input_tokens"),
 		output:     at("usage.output_tokens"),
@@ -89,9 +89,9 @@ var (
 
 // Gemini accepts each name in two spellings. Its embeddings report no usage.
 var (
-	gemini = &API{KeyHeader: "x-goog-api-key", Calls: []*Call{
+	gemini = &API{KeyHeader: "x-goog-api-key", KeyParam: "key", Calls: []*Call{
 		metered(`/models/[\w.@-]+:(generateContent|streamGenerateContent)`, generateRequest, generateResponse).
-			hiddenBy("fields", "$fields", "x-goog-fieldmask"),
+			hiddenBy("fields", "$fields", "x-goog-fieldmask", "callback", "$callback", "alt", "$alt"),
 		free(`/models/[\w.@-]+:countTokens`, post),
 		free(`/v1(alpha|beta)?/models(/[\w.@-]+)?`, get),
 	}}
@@ -102,7 +102,7 @@ var (
 			"generation_config.maxOutputTokens", "generation_config.max_output_tokens"),
 		choices: at("generationConfig.candidateCount", "generationConfig.candidate_count",
 			"generation_config.candidateCount", "generation_config.candidate_count"),
-		media: []string{"inlineData.data", "inline_data.data"},
+		media: []string{"inlineData.data", "inline_data.data", "fileData.fileUri", "file_data.file_uri"},
 	}
 	generateResponse = responseFields{
 		input:  at("usageMetadata.promptTokenCount", "usageMetadata.toolUsePromptTokenCount"),
@@ -118,11 +118,11 @@ var (
 // Ollama's older /api/embeddings reports no usage. Its command line begins with HEAD /.
 var (
 	ollama = &API{Calls: []*Call{
-		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse),
-		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse),
+		metered(`/api/(chat|generate)`, ollamaRequest, ollamaResponse).ignoringType(),
+		metered(`/api/embed`, requestFields{}, ollamaEmbedResponse).ignoringType(),
 		free(`/api/show`, post),
 		free(`/api/(tags|ps|version)`, get, http.MethodHead),
-		{Free: true, path: regexp.MustCompile(`^/$`), methods: []string{get, http.MethodHead}},
+		free(`^/`, get, http.MethodHead),
 	}}
 
 	ollamaRequest  = requestFields{generates: true, limit: at("options.num_predict"), media: []string{"images"}}

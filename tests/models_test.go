@@ -230,7 +230,7 @@ func TestModelPaths(t *testing.T) {
 	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		w.Header().Set("Content-Type", "application/json")
-		fmt.Fprintf(w, `{"got": %q, "usage": {"input_tokens": 2000000}}`, body)
+		fmt.Fprintf(w, `{"got": %q, "done": true, "usage": {"input_tokens": 2000000}}`, body)
 	})
 	config := strings.Replace(tenantRecipe(t), "routes: [", `routes: [{name: files, match: {path: /v1/files/*}, pool: models},
   {name: moved, match: {path: /ai}, pool: models, api: anthropic, rewrite: {regex: ".*", to: /v1/messages}},

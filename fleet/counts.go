@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -46,6 +47,12 @@ func answerCounts(g *policy.Registry) cluster.Handler {
 func (f *Fleet) carryCounts(ctx context.Context) {
 	var calling sync.WaitGroup
 	defer calling.Wait()
+	lines := map[string]*countsLine{}
+	defer func() {
+		for _, l := range lines {
+			close(l.calls)
+		}
+	}()
 	node := f.policies.Counts
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -54,32 +61,46 @@ func (f *Fleet) carryCounts(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-f.membersChanged:
-			node.SetMembers(f.others())
+			others := f.others()
+			node.SetMembers(others)
+			for name, l := range lines {
+				if !slices.Contains(others, name) { // A further call gets a new line.
+					close(l.calls)
+					delete(lines, name)
+				}
+			}
 		case <-node.Wake():
 		case <-timer.C:
 		}
 		calls, wait := f.policies.StepCounts(mono.Now())
 		for _, c := range calls {
-			calling.Go(func() { f.callCounts(ctx, c) })
+			if lines[c.To] == nil {
+				l := &countsLine{fleet: f, to: c.To, calls: make(chan escrow.Call, 1)}
+				lines[c.To] = l
+				calling.Go(func() { l.run(ctx) })
+			}
+			select {
+			case lines[c.To].calls <- c:
+			default: // The node has forgotten this gateway twice while a call to it hangs.
+				node.Failed(c.To, false, f.policies.CountsNow())
+			}
 		}
 		timer.Reset(wait)
 	}
 }
 
-func (f *Fleet) callCounts(ctx context.Context, c escrow.Call) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	reply, err := f.Reach(ctx, c.To, countsTopic, c.Message)
+// concludeCountsCall tells the node how a call has ended.
+func (f *Fleet) concludeCountsCall(to string, reply []byte, err error) {
 	older := IsOlder(err)
 	if older || err == nil {
-		f.older.set(c.To, older)
+		f.older.set(to, older)
 	}
 	g := f.policies
 	if err != nil {
-		g.Counts.Failed(c.To, older || system.IsRefused(err), g.CountsNow())
+		g.Counts.Failed(to, older || system.IsRefused(err), g.CountsNow())
 		return
 	}
-	g.Counts.Replied(c.To, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence
+	g.Counts.Replied(to, reply, g.CountsNow()) //nolint:errcheck // it counts as a failed call, and Status shows the silence
 }
 
 // HandOver gives the other gateways the last counts and the keys that this one owns, and takes their counts for the disk. Call it

@@ -67,6 +67,7 @@ func New(conf *config.Config, version string, log *slog.Logger) *Fleet {
 		conf:           clusterConfig(conf, version, log),
 		interval:       conf.Cluster.Interval,
 		membersChanged: make(chan struct{}, 1),
+		older:          olderGateways{found: make(chan struct{}, 1)},
 	}
 }
 
@@ -89,7 +90,7 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	conf.Streams = f.streamHandler
 	conf.OwnsKeys = true
 	f.gw, f.policies = gw, gw.Policies
-	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
+	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, limits: f.Limits, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
 	f.Handle(countsTopic, answerCounts(gw.Policies))
 	pauses := pauseCarrier{fleet: f, pools: gw.Pools}
 	pauses.serve()
@@ -115,8 +116,11 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 }
 
 func (f *Fleet) streamHandler(topic string) cluster.StreamHandler {
-	if topic == keyowner.Topic {
+	switch topic {
+	case keyowner.Topic:
 		return f.owners.handler()
+	case countsStreamTopic:
+		return f.serveCounts
 	}
 	return f.carrier.handler(topic)
 }
@@ -137,6 +141,8 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	measured, pressed := mono.Now(), mono.Time(0)
+	var report []byte
+	wasCalm := false
 	outdated, purges := gw.Cache.Outdated(), purgeSender{}
 	for {
 		select {
@@ -152,9 +158,17 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 		for _, b := range frames {
 			f.node.Broadcast(cluster.KindSpending, b)
 		}
-		if now.Sub(pressed) >= load.FrameEvery {
+
+		// While the limits rest, a report that says nothing new goes only with their frames, so that the others wake once for both.
+		rests := f.Limits.Rests()
+		if now.Sub(pressed) >= load.FrameEvery || rests && len(frames) > 0 {
 			pressed = now
-			f.node.Broadcast(cluster.KindPressure, gw.Pools.Load.AppendFrame(nil, cluster.ID(f.conf.Name)))
+			report = gw.Pools.Load.AppendFrame(report[:0], cluster.ID(f.conf.Name))
+			isCalm := load.IsCalm(report)
+			if !rests || !isCalm || !wasCalm || len(frames) > 0 {
+				f.node.Broadcast(cluster.KindPressure, report)
+			}
+			wasCalm = isCalm
 		}
 		next = min(next, purges.step(now, gw.Cache.TakeOutdated, func(frame []byte) { f.node.Broadcast(cluster.KindPurge, frame) }))
 		if now.Sub(measured) > time.Second {

@@ -35,6 +35,7 @@ func IsOlder(err error) bool { return errors.Is(err, ErrOld) || errors.Is(err, E
 // olderGateways is the set of members that don't know the counts' topic.
 type olderGateways struct {
 	names sync.Map
+	found chan struct{} // It gets a signal whenever one of them is called, and has room for one.
 
 	mu      sync.Mutex
 	states  [][]byte // received before the stored policies were known
@@ -72,6 +73,7 @@ func (f *Fleet) CatchUp(ctx context.Context) {
 func (o *olderGateways) set(name string, older bool) {
 	if older {
 		o.names.Store(name, true)
+		signal(o.found)
 	} else {
 		o.names.Delete(name)
 	}
@@ -88,11 +90,23 @@ func (f *Fleet) olderMembers() []string {
 
 // bridgeOlder tells older gateways what this one spends, and asks what they do, until ctx ends.
 func (f *Fleet) bridgeOlder(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.older.found:
+			f.bridgeWhileOlder(ctx)
+		}
+	}
+}
+
+// bridgeWhileOlder returns when no older gateway is left, or ctx ends.
+func (f *Fleet) bridgeWhileOlder(ctx context.Context) {
 	told := map[limiter.Tally]bool{}
 	tell := time.Tick(tellOlderEvery)
 	ask := time.Tick(askOlderEvery)
 	retell := time.Tick(retellAfter)
-	for {
+	for len(f.olderMembers()) > 0 {
 		var tallies []limiter.Tally
 		select {
 		case <-ctx.Done():
@@ -102,9 +116,7 @@ func (f *Fleet) bridgeOlder(ctx context.Context) {
 		case <-ask:
 			tallies = f.askOlder(ctx)
 		case <-tell:
-			if len(f.olderMembers()) > 0 {
-				tallies = f.gw.Snapshot().Policies.OlderTallies()
-			}
+			tallies = f.gw.Snapshot().Policies.OlderTallies()
 		}
 		tallies = slices.DeleteFunc(tallies, func(t limiter.Tally) bool { return told[t] })
 		for _, t := range tallies {

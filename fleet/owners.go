@@ -15,12 +15,14 @@ import (
 	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/internal/permits"
+	"weir/limiter"
 )
 
 // ownerCarrier carries the messages of a keyowner.Node over the cluster's streams.
 type ownerCarrier struct {
 	name           string
 	policies       *policy.Registry
+	limits         *limiter.Fleet
 	log            *slog.Logger
 	members        func() []cluster.Member
 	membersChanged chan struct{} // has room for one
@@ -64,6 +66,7 @@ func (c *ownerCarrier) followMembers() {
 
 	// An older gateway would not hear of what the owners grant, so all gateways share limits as it does.
 	c.policies.UseOwners(!hasOlder)
+	c.limits.AllowRest(!hasOlder)
 }
 
 // step lets the node do what is due, until ctx ends.

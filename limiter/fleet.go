@@ -80,6 +80,10 @@ type Fleet struct {
 	unsent   recordBatch // told out of turn
 	looks    uint64      // at cells, by Step
 	stats    FleetStats
+
+	mayRest   bool
+	rest      time.Duration // after the last regular frame; 0: interval
+	recounted mono.Time     // when the members, or those heard, last changed
 }
 
 // view is what cells need to know of the fleet.
@@ -99,6 +103,7 @@ type peer struct {
 	failed                bool      // removed, and not by its own will
 	deaf                  mono.Time // since then it says that it does not hear this node; 0: it does
 	incarnation, seq      uint32
+	rest                  time.Duration // the pause that its last frame has announced
 }
 
 // NewFleet returns a fleet that contains only this node.
@@ -129,6 +134,10 @@ func (f *Fleet) call(c *cell) {
 	f.calls.Lock()
 	f.calls.cells = append(f.calls.cells, c)
 	f.calls.Unlock()
+	f.wakeUp()
+}
+
+func (f *Fleet) wakeUp() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -240,6 +249,9 @@ func (f *Fleet) recount(now mono.Time) {
 		}
 	}
 	old := f.seen.Swap(v)
+	if old != nil && !slices.Equal(old.others, v.others) {
+		f.recounted = now
+	}
 	if old != nil && old.n != v.n {
 		for _, l := range f.limiters {
 			l.reshare(now)
@@ -250,7 +262,9 @@ func (f *Fleet) recount(now mono.Time) {
 // silence is how long a peer may say nothing and still count.
 func (f *Fleet) silence() time.Duration { return 4 * (f.interval + f.delay) }
 
-func (f *Fleet) silent(now mono.Time, p *peer) bool { return now.Sub(p.heard) > f.silence() }
+func (f *Fleet) silent(now mono.Time, p *peer) bool {
+	return now.Sub(p.heard) > max(f.silence(), 4*(p.rest+f.delay))
+}
 
 // FleetStats holds a fleet's counters and current size.
 type FleetStats struct {

@@ -61,6 +61,7 @@ func (f *Fleet) head(now mono.Time, regular bool) []byte {
 	if regular {
 		b[1] = 1
 	}
+	b[1] |= byte(f.rest/restUnit) << 1
 	b = binary.LittleEndian.AppendUint64(b, f.self)
 	b = binary.LittleEndian.AppendUint32(b, f.incarnation)
 	b = binary.LittleEndian.AppendUint32(b, f.seq)
@@ -106,6 +107,7 @@ func (f *Fleet) Receive(frame []byte, now mono.Time) error {
 		p.incarnation, p.seq = incarnation, 0
 	}
 	p.seq = max(p.seq, seq)
+	p.rest = time.Duration(frame[1]>>1) * restUnit
 	if !f.meet(now, i, mutual) {
 		return nil
 	}

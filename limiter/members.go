@@ -79,6 +79,10 @@ func (f *Fleet) Members(alive, left []uint64, now mono.Time) {
 	f.total = max(f.total, live, 1)
 	f.recount(now)
 	f.each(func(c *cell) { c.draw(now) })
+	if f.rest > 0 { // A new member must hear this node at once.
+		f.recounted = now
+		f.wakeUp()
+	}
 }
 
 // live counts the members that are not known to be dead, this node included.

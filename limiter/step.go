@@ -15,10 +15,11 @@ func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
 	if f.started == 0 {
 		f.started = now
 	}
-	regular := now >= f.next.Add(-f.interval/50)
+	regular := now >= f.next.Add(-f.interval/50) || f.rest > 0 && f.restFor(now) == 0
 	if regular {
-		f.next = now.Add(f.interval)
 		f.liveness(now)
+		f.rest = f.restFor(now)
+		f.next = now.Add(max(f.interval, f.rest))
 	}
 	if f.gainAt != 0 && now >= f.gainAt {
 		f.applyGains(now)
@@ -38,7 +39,10 @@ func (f *Fleet) Step(now mono.Time) (frames [][]byte, next mono.Time) {
 			c.listed = false
 		}
 	})
-	next = f.nextStep(mono.Time(f.agenda.tick+1) * mono.Time(midGap))
+	next = f.next
+	if f.rest == 0 {
+		next = f.nextStep(mono.Time(f.agenda.tick+1) * mono.Time(midGap))
+	}
 	if len(w.records) == 0 && !regular {
 		return nil, next
 	}

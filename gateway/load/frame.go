@@ -50,6 +50,12 @@ func (m *Monitor) AppendFrame(b []byte, self uint64) []byte {
 	return b
 }
 
+// calmLoad is the load below which a gateway's exact figure hardly changes the fleet's mean.
+const calmLoad = 0.25
+
+// IsCalm reports whether a frame has only a low load. Its receivers keep it longer, so it can be repeated less often.
+func IsCalm(frame []byte) bool { return len(frame) == frameHeader && readLoad(frame[9:]) < calmLoad }
+
 // Hear takes in another gateway's frame. It skips unknown pools. A malformed frame has no effect.
 func (m *Monitor) Hear(frame []byte, now mono.Time) error {
 	if len(frame) < frameHeader || frame[0] != frameVersion {
@@ -71,7 +77,7 @@ func (m *Monitor) Hear(frame []byte, now mono.Time) error {
 			}
 		}
 	}
-	m.peers.put(node, report{loads, now})
+	m.peers.put(node, report{loads: loads, at: now, isCalm: IsCalm(frame)})
 	return nil
 }
 

@@ -258,6 +258,10 @@ const wholeNode = ""
 const (
 	reportLasts = 3 * time.Second
 	maxPeers    = 1024
+
+	// A larger fleet repeats its calm reports less often.
+	calmLastsPerPeer = 600 * time.Millisecond
+	calmLastsAtMost  = 12 * time.Second
 )
 
 // peers holds the latest report of each other gateway.
@@ -267,8 +271,9 @@ type peers struct {
 }
 
 type report struct {
-	loads map[string]float64 // by pool, and of the wholeNode
-	at    mono.Time
+	loads  map[string]float64 // by pool, and of the wholeNode
+	at     mono.Time
+	isCalm bool
 }
 
 func (p *peers) put(node uint64, r report) {
@@ -283,7 +288,11 @@ func (p *peers) put(node uint64, r report) {
 func (p *peers) count(now mono.Time) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.reports, func(_ uint64, r report) bool { return now.Sub(r.at) > reportLasts })
+	calmLasts := min(time.Duration(len(p.reports))*calmLastsPerPeer, calmLastsAtMost)
+	maps.DeleteFunc(p.reports, func(_ uint64, r report) bool {
+		age := now.Sub(r.at)
+		return age > reportLasts && (!r.isCalm || age > calmLasts)
+	})
 	return len(p.reports)
 }
 

@@ -13,6 +13,10 @@ const (
 	dropAfter       = 2 * time.Second        // without a message from a peer that is no member
 	redialAfter     = 100 * time.Millisecond // after a call has failed
 	maxPeers        = 1024
+
+	// A large fleet without trouble sends its heartbeats less often.
+	heartbeatPerPeer = 250 * time.Millisecond
+	longestHeartbeat = 10 * time.Second
 )
 
 // link is a gateway's name, by which it is called.
@@ -224,11 +228,12 @@ type Call struct {
 // dueCalls returns a call to each gateway that needs one and has none in flight, and when the next one is due.
 func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
 	next = math.MaxInt64
+	heartbeat := n.heartbeat()
 	for _, l := range n.links {
 		if l.calling {
 			continue
 		}
-		at := l.replied.Add(heartbeatEvery)
+		at := l.replied.Add(heartbeat)
 		if p := l.peer; p == nil || l.probe || l.owed != 0 || (p.confirmed < n.flushed || p.in.behind) && p.state != left {
 			at = l.failed.Add(redialAfter)
 		}
@@ -243,6 +248,15 @@ func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
 		calls = append(calls, Call{To: l.name, Message: n.compose(l.peer)})
 	}
 	return calls, next
+}
+
+// heartbeat returns how long a gateway that has confirmed everything goes without a call.
+func (n *Node) heartbeat() time.Duration {
+	inTrouble := func(l *link) bool { return l.silent || !l.member }
+	if len(n.peers) != len(n.links) || slices.ContainsFunc(n.links, inTrouble) {
+		return heartbeatEvery
+	}
+	return min(max(heartbeatEvery, time.Duration(len(n.links))*heartbeatPerPeer), longestHeartbeat)
 }
 
 // Failed says that a call got no reply. absent says that certainly no such node runs there, so there is no need to wait for it.

@@ -47,7 +47,8 @@ func (l *countsLine) call(ctx context.Context, message []byte) ([]byte, error) {
 
 	// The stream may have ended with an earlier run of that gateway. A message that arrives twice changes nothing.
 	if l.stream != nil {
-		if reply, err := l.exchange(ctx, message); err == nil || ctx.Err() != nil {
+		reply, err := l.exchange(ctx, message)
+		if isOpen := l.stream != nil; isOpen || ctx.Err() != nil {
 			return reply, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"weir/cluster"
 	"weir/gateway/policy"
+	"weir/internal/backoff"
 	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/internal/permits"
@@ -69,6 +70,9 @@ func (c *ownerCarrier) followMembers() {
 	c.limits.AllowRest(!hasOlder)
 }
 
+// idleBeat is the period of the wake-ups that an idle gateway has anyway.
+const idleBeat = 100 * time.Millisecond
+
 // step lets the node do what is due, until ctx ends.
 func (c *ownerCarrier) step(ctx context.Context) {
 	node := c.policies.Owners
@@ -81,7 +85,11 @@ func (c *ownerCarrier) step(ctx context.Context) {
 		case <-node.Wake():
 		case <-timer.C:
 		}
-		timer.Reset(node.Step(mono.Now()).Sub(mono.Now()))
+		wait := node.Step(mono.Now()).Sub(mono.Now())
+		if wait > idleBeat*9/10 { // Nothing is due but the next look at the peers, which may as well come earlier.
+			wait = backoff.UntilBeat(idleBeat)
+		}
+		timer.Reset(wait)
 	}
 }
 

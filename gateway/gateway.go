@@ -31,6 +31,7 @@ import (
 	"weir/gateway/recode"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/backoff"
 	"weir/internal/blocklist"
 	"weir/internal/customer"
 	"weir/internal/h3"
@@ -170,6 +171,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	var rechecks sync.WaitGroup
 	defer rechecks.Wait()
 	rechecks.Go(func() { g.recheckCallers(ctx) })
+	backoff.Beat(ctx, load.TickEvery) // The tickers then share most of their wake-ups with other periodic work.
 	for sweep, measure := time.Tick(250*time.Millisecond), time.Tick(load.TickEvery); ; {
 		select {
 		case <-ctx.Done():

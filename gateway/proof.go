@@ -31,7 +31,7 @@ func (g *Gateway) activeAuth() *auth.Set {
 // recheckCallers does the periodic work of auth until ctx ends. It measures the rates of wrong proofs, follows the password
 // files, and ends the tunnels and streams of callers that have lost their right.
 func (g *Gateway) recheckCallers(ctx context.Context) {
-	for backoff.Sleep(ctx, recheckEvery) {
+	for backoff.Beat(ctx, recheckEvery) {
 		if s := g.Snapshot(); s != nil {
 			g.auth.Tick(mono.Now())
 			s.Auth.FollowFiles()

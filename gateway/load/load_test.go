@@ -1,6 +1,7 @@
 package load
 
 import (
+	"encoding/binary"
 	"log/slog"
 	"testing"
 	"time"
@@ -151,6 +152,22 @@ func TestPeers(t *testing.T) {
 	}
 	if n := m.peers.count(now.Add(4 * time.Second)); n != 0 {
 		t.Errorf("%d peers after four seconds", n)
+	}
+}
+
+func TestCalmReportsLastLongerInALargeFleet(t *testing.T) {
+	m, _ := newMonitor(t)
+	now := mono.Now()
+	for node := range uint64(20) {
+		frame := binary.BigEndian.AppendUint64([]byte{frameVersion}, node)
+		if err := m.Hear(appendLoad(frame, float64(node%2)), now); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, step := range []struct{ seconds, peers int }{{2, 20}, {4, 10}, {7, 0}} {
+		if got := m.peers.count(now.Add(time.Duration(step.seconds) * time.Second)); got != step.peers {
+			t.Errorf("%d peers after %d s, want %d", got, step.seconds, step.peers)
+		}
 	}
 }
 

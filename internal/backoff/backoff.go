@@ -53,3 +53,12 @@ func SleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) boo
 	}
 	return ctx.Err() == nil
 }
+
+// UntilBeat returns the time until the clock next shows a multiple of period. Periodic work that waits so long shares its wake-ups
+// with all other such work, and those are most of what an idle process costs.
+func UntilBeat(period time.Duration) time.Duration {
+	return period - time.Duration(time.Now().UnixNano())%period
+}
+
+// Beat is Sleep for UntilBeat.
+func Beat(ctx context.Context, period time.Duration) bool { return Sleep(ctx, UntilBeat(period)) }

@@ -61,3 +61,16 @@ func TestSleep(t *testing.T) {
 		check(Sleep(ctx, 0), false, 3*time.Second)
 	})
 }
+
+func TestBeatsCoincide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		time.Sleep(130 * time.Millisecond)
+		for _, want := range []time.Duration{250, 500, 750} {
+			Beat(t.Context(), 250*time.Millisecond)
+			if got := time.Since(began); got != want*time.Millisecond {
+				t.Errorf("a beat came after %v, want %d ms", got, want)
+			}
+		}
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/config"
+	"weir/internal/backoff"
 	"weir/usage/invoice"
 	"weir/usage/report"
 )
@@ -23,7 +24,7 @@ func (b *Biller) Run(ctx context.Context) {
 	var conf *config.Config
 	var others, inspected []string
 	var refreshAt, inspectAt time.Time
-	for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; {
+	for ok := ctx.Err() == nil; ok; ok = backoff.Beat(ctx, 250*time.Millisecond) {
 		edited := b.Config() != conf
 		if edited || !slices.Equal(others, b.others()) || !time.Now().Before(refreshAt) {
 			conf = b.Config()
@@ -42,10 +43,6 @@ func (b *Biller) Run(ctx context.Context) {
 					inspectAt = time.Now().Add(inspectEvery)
 				}
 			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-tick:
 		}
 	}
 }

@@ -100,6 +100,18 @@ func TestRefusedKeysAndIdleFleetsAreQuiet(t *testing.T) {
 	g.table.each(func(_ *shard, e *entry) { expect(t, "shares and claims", e.share == nil && e.claims == nil, true) })
 }
 
+func TestHeartbeatsOfALargeFleet(t *testing.T) {
+	w := startWorld(t, 21, Use{Shared: true, Limit: 10})
+	n := w.gateways[0].node
+	expect(t, "the pause while all is well", n.heartbeat(), 5*time.Second)
+	var members []string
+	for _, l := range n.links[1:] {
+		members = append(members, l.name)
+	}
+	n.SetMembers(members)
+	expect(t, "the pause once a member is missing", n.heartbeat(), time.Second)
+}
+
 func TestReplacedGatewaysLeaveOneLine(t *testing.T) {
 	const keys = 50
 	w := startWorld(t, 3, Use{Shared: true, Limit: 1 << 20})

@@ -199,7 +199,7 @@ func (n *Node) Step(now Time) (calls []Call, next Time) {
 	}
 	reporting := now >= n.nextReport
 	if reporting {
-		n.nextReport = now.Add(reportEvery)
+		n.nextReport = now.Add(reportEvery - time.Duration(now)%reportEvery) // All gateways report together, so each wakes less often.
 		n.report()
 	}
 	choresAt := n.doChores(now)

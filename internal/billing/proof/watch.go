@@ -24,7 +24,7 @@ const (
 func (k *Keeper) Watch(ctx context.Context, survey func(context.Context)) {
 	var state string
 	var changed, audited time.Time
-	for ok := true; ok; ok = backoff.Sleep(ctx, lookEvery) {
+	for ok := true; ok; ok = backoff.Beat(ctx, lookEvery) {
 		_, news := k.ledger.progress()
 		settings := k.own.current()
 		now := fmt.Sprint(news, settings, k.Peers.Running(), len(k.Peers.Strangers()))

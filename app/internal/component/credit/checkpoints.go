@@ -84,7 +84,7 @@ func (k *recorder) run(ctx context.Context) {
 		case <-forget:
 			k.written.Clear()
 		case <-k.changed:
-		case <-time.After(checkpointEvery):
+		case <-time.After(backoff.UntilBeat(checkpointEvery)):
 		}
 		began := time.Now()
 		customers := k.toppedUp()

@@ -45,7 +45,7 @@ func (r *Registry) catchUp(ctx context.Context) {
 
 // watchStore takes changes from the other gateways while the store is away for this one.
 func (r *Registry) watchStore(ctx context.Context) {
-	for backoff.Sleep(ctx, watchEvery) {
+	for backoff.Beat(ctx, watchEvery) {
 		confirmed, err := r.store.Confirmed()
 		silent := errors.Is(err, control.ErrAway) || err == nil && time.Since(confirmed) > silentAfter
 		if silent && r.from.Store.Shared() && r.needsStore() {

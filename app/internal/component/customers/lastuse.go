@@ -73,7 +73,7 @@ func (u *lastUses) refresh(ctx context.Context, ids []string) {
 
 func (u *lastUses) run(ctx context.Context) {
 	for !u.load() {
-		if !backoff.Sleep(ctx, watchEvery) {
+		if !backoff.Beat(ctx, watchEvery) {
 			return
 		}
 	}

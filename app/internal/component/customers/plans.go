@@ -86,7 +86,7 @@ func (r *Registry) missingNextPlans(conf *config.Config) (warnings []string) {
 // applySchedule changes the customers' plans on time, even while the store is down. It returns when ctx ends.
 func (r *Registry) applySchedule(ctx context.Context) {
 	for pause := time.Duration(0); backoff.Sleep(ctx, pause); {
-		pause = watchEvery
+		pause = backoff.UntilBeat(watchEvery)
 		if next := r.directory.Advance(time.Now()); !next.IsZero() {
 			pause = min(pause, time.Until(next))
 		}
@@ -102,7 +102,7 @@ func (r *Registry) commitSchedule(ctx context.Context) {
 	}
 	var searched *control.State
 	var next time.Time
-	for backoff.Sleep(ctx, scheduleEvery) {
+	for backoff.Beat(ctx, scheduleEvery) {
 		if state := r.store.State(); state != searched {
 			searched = state
 			_, next = stored.DueChanges(state, time.Now(), 0)

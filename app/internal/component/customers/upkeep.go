@@ -32,7 +32,7 @@ func (r *Registry) noticeUnrevokedLocked(was, now *control.State) {
 // maintain commits what no operator asks for, until ctx ends. Any gateway may do so, since a repetition changes nothing.
 func (r *Registry) maintain(ctx context.Context) {
 	pruned := time.Now().Add(time.Minute - pruneEvery)
-	for backoff.Sleep(ctx, maintainEvery) {
+	for backoff.Beat(ctx, maintainEvery) {
 		r.revokeAgain(ctx)
 		if time.Since(pruned) >= pruneEvery {
 			pruned = time.Now()

@@ -56,7 +56,7 @@ func (u *upkeep) follow() {
 func (u *upkeep) start(ctx context.Context) {
 	u.follow()
 	u.tasks.Go(func() {
-		for backoff.Sleep(u.life, 200*time.Millisecond) {
+		for backoff.Beat(u.life, 200*time.Millisecond) {
 			u.follow() // changes through the API reach no component
 		}
 	})

@@ -84,7 +84,7 @@ func (c *Penalties) Run(ctx context.Context) {
 		tasks.Go(func() { c.peers.run(ctx) })
 	}
 	tasks.Go(func() { c.expire(ctx) })
-	for backoff.Sleep(ctx, announceEvery) {
+	for backoff.Beat(ctx, announceEvery) {
 		c.announce(now())
 	}
 }

@@ -35,7 +35,7 @@ func (s *Supervisor) Run(context.Context) {
 	}
 	told := s.status()
 	systemd.Ready(told)
-	for backoff.Sleep(s.process.Stopping, statusEvery) {
+	for backoff.Beat(s.process.Stopping, statusEvery) {
 		if status := s.status(); status != told {
 			told = status
 			systemd.Status(status)

@@ -103,13 +103,13 @@ func TestRefusedKeysAndIdleFleetsAreQuiet(t *testing.T) {
 func TestHeartbeatsOfALargeFleet(t *testing.T) {
 	w := startWorld(t, 21, Use{Shared: true, Limit: 10})
 	n := w.gateways[0].node
-	expect(t, "the pause while all is well", n.heartbeat(), 5*time.Second)
+	expect(t, "the pause while all is well", heartbeatFor(n.links, len(n.peers)), 5*time.Second)
 	var members []string
 	for _, l := range n.links[1:] {
 		members = append(members, l.name)
 	}
 	n.SetMembers(members)
-	expect(t, "the pause once a member is missing", n.heartbeat(), time.Second)
+	expect(t, "the pause once a member is missing", heartbeatFor(n.links, len(n.peers)), time.Second)
 }
 
 func TestReplacedGatewaysLeaveOneLine(t *testing.T) {

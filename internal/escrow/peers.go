@@ -228,7 +228,7 @@ type Call struct {
 // dueCalls returns a call to each gateway that needs one and has none in flight, and when the next one is due.
 func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
 	next = math.MaxInt64
-	heartbeat := n.heartbeat()
+	heartbeat := heartbeatFor(n.links, len(n.peers))
 	for _, l := range n.links {
 		if l.calling {
 			continue
@@ -250,13 +250,13 @@ func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
 	return calls, next
 }
 
-// heartbeat returns how long a gateway that has confirmed everything goes without a call.
-func (n *Node) heartbeat() time.Duration {
+// heartbeatFor returns how long a gateway that has confirmed everything goes without a call.
+func heartbeatFor(links []*link, peers int) time.Duration {
 	inTrouble := func(l *link) bool { return l.silent || !l.member }
-	if len(n.peers) != len(n.links) || slices.ContainsFunc(n.links, inTrouble) {
+	if peers != len(links) || slices.ContainsFunc(links, inTrouble) {
 		return heartbeatEvery
 	}
-	return min(max(heartbeatEvery, time.Duration(len(n.links))*heartbeatPerPeer), longestHeartbeat)
+	return min(max(heartbeatEvery, time.Duration(len(links))*heartbeatPerPeer), longestHeartbeat)
 }
 
 // Failed says that a call got no reply. absent says that certainly no such node runs there, so there is no need to wait for it.

@@ -108,90 +108,96 @@ fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster
 
 bench-tools: build
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
-	cd tests/peers && CGO_ENABLED=0 $(GO) build -trimpath -o ../../bin/barefasthttp ./barefasthttp
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
-bench bench-h1 bench-protocols bench-reload bench-fleet bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
+bench bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := $(or $(GOAMD64),v3)
 
-bench: bench-tools ## CPU per request of both engines for many workloads, compared with nginx and haproxy → docs/bench/edge.md (about 15 min; BEFORE=commit or binary prints which workloads changed)
-	$(BENCH) edge -rounds 8 -duration 2s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+# These benchmarks write the published reports.
 
-bench-h1: bench-tools ## a large configuration and latency at half load, compared with nginx, haproxy and bare fasthttp → docs/bench/h1.md
-	$(BENCH) h1 -out docs/bench/h1.md -before "$(BEFORE)" $(BENCHFLAGS)
-
-bench-protocols: bench-tools ## HTTP/2, gRPC and cache hits compared with nginx and haproxy → docs/bench/protocols.md (about 5 min)
-	$(BENCH) protocols -legs weir,nginx,haproxy -scenarios h2c,h2,grpc,cache,large -rounds 7 -duration 2s -title "HTTP/2, gRPC and the cache: weir compared with other proxies" -out docs/bench/protocols.md -before "$(BEFORE)" $(BENCHFLAGS)
+bench: bench-tools ## CPU per request for many workloads, latency and memory, compared with nginx and haproxy → docs/bench/edge.md (about 20 min; BEFORE=commit or binary prints which workloads changed)
+	$(BENCH) edge -rounds 6 -duration 4s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 
-bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 17 min)
-	$(BENCH) fleet -rounds 9 -duration 2s -out docs/bench/fleet.md $(BENCHFLAGS)
+bench-fleet: bench-tools ## what gateways with shared limits admit → docs/bench/fleet.md (about 8 min)
+	WEIR_BIN="$(CURDIR)/bin/weir" $(BENCH) fleet -out docs/bench/fleet.md $(BENCHFLAGS)
 
-bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)
-	$(BENCH) control -out docs/bench/control.md $(BENCHFLAGS)
-
-bench-customers: bench-tools ## 100,000 API keys on three gateways: startup, memory, propagation of changes → docs/bench/customers.md (about 4 min)
-	$(BENCH) customers -out docs/bench/customers.md $(BENCHFLAGS)
-
-bench-books: ## a month of usage in the file and in PostgreSQL: size, queries, folding → docs/bench/books.md (about 12 min, 4 GB of disk)
-	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/docs/bench/books.md $(BENCHFLAGS)
-
-bench-invoices: ## invoices for 100,000 billing accounts on 40 routes: time and memory → docs/bench/invoices.md (about 9 min)
-	$(GO) test ./tests -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/docs/bench/invoices.md $(BENCHFLAGS)
-
-bench-usage: bench-tools ## CPU per request with and without usage, events and traces → docs/bench/usage.md (about 5 min)
-	$(BENCH) usage -rounds 30 -duration 2s -before "$(BEFORE)" -out docs/bench/usage.md $(BENCHFLAGS)
+bench-overload: ## incidents and overload, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 20 min; WEIR_BIN=binary skips the build)
+	cd tests/bench && WEIR_BIN="$(abspath $(about 20 min; WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
+		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
 bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)
 	$(BENCH) decisions -rounds 7 -duration 2s -before "$(BEFORE)" -out docs/bench/decisions.md $(BENCHFLAGS)
 
-soak-usage: bench-tools ## the usage store compared with the clients' counts while servers and a gateway are killed → docs/bench/usage-soak.md (about 6 min)
-	$(BENCH) soak -out docs/bench/usage-soak.md
+bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 4 min)
+	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
 
 bench-analytics: ## the anomaly detector and the forecaster on public series → docs/bench/analytics.md (about 10 s)
 	$(GO) test ./analytics/evaluation -run '^TestReport$$' -count 1 -report $(CURDIR)/docs/bench/analytics.md
 
-bench-simulate: ## log lines per CPU-second in weir simulate → docs/bench/simulate.md (about 20 s)
-	$(GO) test -pgo=default.pgo ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/docs/bench/simulate.md
+# These are for developers. They check bounds or compare two builds, and their reports are not published.
 
-bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → docs/bench/console.md (about 3 min)
-	cd console && node test/budget.js >../docs/bench/console.md
+bin/:
+	mkdir -p $@
 
-bench-idle: bench-tools ## 10,000 idle WebSockets and event streams: memory of each → docs/bench/idle.md (about 2 min)
-	$(BENCH) idle -out docs/bench/idle.md $(BENCHFLAGS)
+soak-fleet: ## all fleet tests at full length, with their figures; needs root (about 15 min)
+	WEIR_FLEET_FULL=1 $(GO) test ./tests -run '^TestFleet' -count 1 -timeout 0 -v
+
+soak-overload: ## priorities, fairness and bandwidth at full length, with their figures (about 6 min)
+	WEIR_OVERLOAD_FULL=1 $(GO) test ./tests -run '^Test(LongPermits(Critical|Spread|SlowAndFast)|Priorities|FairFlood|Bandwidth(Shared)?)$$' -count 1 -timeout 0 -v
+
+bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → bin/control.md (about 4 min)
+	$(BENCH) control -out bin/control.md $(BENCHFLAGS)
+
+bench-customers: bench-tools ## 100,000 API keys on three gateways: startup, memory, propagation of changes → bin/customers.md (about 4 min)
+	$(BENCH) customers -out bin/customers.md $(BENCHFLAGS)
+
+bench-books: | bin/ ## a month of usage in the file and in PostgreSQL: size, queries, folding → bin/books.md (about 12 min, 4 GB of disk)
+	$(GO) test ./usage/books -run '^TestReport$$' -count 1 -timeout 60m -report $(CURDIR)/bin/books.md $(BENCHFLAGS)
+
+bench-invoices: | bin/ ## invoices for 100,000 billing accounts on 40 routes: time and memory → bin/invoices.md (about 9 min)
+	$(GO) test ./tests -run '^TestInvoiceSize$$' -count 1 -timeout 60m -invoice-report $(CURDIR)/bin/invoices.md $(BENCHFLAGS)
+
+bench-usage: bench-tools ## CPU per request with and without usage, events and traces → bin/usage.md (about 5 min)
+	$(BENCH) usage -rounds 30 -duration 2s -before "$(BEFORE)" -out bin/usage.md $(BENCHFLAGS)
+
+soak-usage: bench-tools ## the usage store compared with the clients' counts while servers and a gateway are killed → bin/usage-soak.md (about 6 min)
+	$(BENCH) soak -out bin/usage-soak.md
+
+bench-simulate: | bin/ ## log lines per CPU-second in weir simulate → bin/simulate.md (about 20 s)
+	$(GO) test -pgo=default.pgo ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/bin/simulate.md
+
+bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → bin/console.md (about 3 min)
+	cd console && node test/budget.js >../bin/console.md
 
 bench-load: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
-bench-load: bin/vegeta ## weir load compared with wrk and vegeta on one core → docs/bench/load.md (about 30 s)
+bench-load: bin/vegeta ## weir load compared with wrk and vegeta on one core → bin/load.md (about 30 s)
 	$(GO) build -o bin/weir-nopgo .
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
-	$(BENCH) load -weir bin/weir-nopgo -rounds 3 -duration 3s -out docs/bench/load.md $(BENCHFLAGS)
+	$(BENCH) load -weir bin/weir-nopgo -rounds 3 -duration 3s -out bin/load.md $(BENCHFLAGS)
 
 bin/vegeta:
 	GOBIN="$(CURDIR)/bin" $(GO) install $(VEGETA)
 
-bench-limiter: ## one decision compared with golang.org/x/time/rate and throttled → docs/bench/limiter.md
+bench-limiter: | bin/ ## one decision compared with golang.org/x/time/rate and throttled → bin/limiter.md
 	cd tests/bench/limiters && $(GO) build -o ../../../bin/limiters .
-	bin/limiters -out docs/bench/limiter.md
+	bin/limiters -out bin/limiter.md
 
-bench-overload: ## incidents, overload, fairness, priorities and bandwidth, compared with haproxy; needs gunicorn → docs/bench/overload.md (WEIR_BIN=binary skips the build)
-	cd tests/bench && WEIR_BIN="$(abspath $(WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 30m \
-		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
+bench-permits: bench-tools ## CPU per request with shared permits, compared with local ones → bin/permits.md (about 3 min)
+	$(BENCH) permits -rounds 30 -duration 4s -before "$(BEFORE)" -out bin/permits.md $(BENCHFLAGS)
 
-bench-permits: bench-tools ## CPU per request with shared permits, compared with local ones → docs/bench/permits.md (about 3 min)
-	$(BENCH) permits -rounds 30 -duration 4s -before "$(BEFORE)" -out docs/bench/permits.md $(BENCHFLAGS)
+overload-table: | bin/ ## permits shared by 1 to 30 gateways compared with a single concurrency limit, in simulation → bin/overload-sim.md
+	$(GO) test ./internal/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/bin/overload-sim.md
 
-overload-table: ## permits shared by 1 to 30 gateways compared with a single concurrency limit, in simulation → docs/bench/overload-sim.md
-	$(GO) test ./internal/permits -run '^TestReport$$' -count 1 -timeout 30m -report $(CURDIR)/docs/bench/overload-sim.md
+oracle-table: | bin/ ## adaptive concurrency compared with the server's true size as a fixed limit, in simulation → bin/oracle.md
+	$(GO) test ./shaping -run '^TestOracleSimulation$$' -count 1 -timeout 30m -oracle-report $(CURDIR)/bin/oracle.md
 
-oracle-table: ## adaptive concurrency compared with the server's true size as a fixed limit, in simulation → docs/bench/oracle.md
-	$(GO) test ./shaping -run '^TestOracleSimulation$$' -count 1 -timeout 30m -oracle-report $(CURDIR)/docs/bench/oracle.md
-
-bench-predict: ## adaptive rate and concurrency limits with and without a forecast → docs/bench/predict.md (about 4 min)
+bench-predict: | bin/ ## adaptive rate and concurrency limits with and without a forecast → bin/predict.md (about 4 min)
 	GO=$(GO) scripts/bench-predict.sh
 
-fleet-table: ## limits shared by 3, 10 and 30 gateways, in simulation → docs/bench/fleet-sim.md
-	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/docs/bench/fleet-sim.md
+fleet-table: | bin/ ## limits shared by 3, 10 and 30 gateways, in simulation → bin/fleet-sim.md
+	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/bin/fleet-sim.md
 
 pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it
 	$(BENCH) pgo -rounds 2 -duration 10s -out default.pgo $(BENCHFLAGS)

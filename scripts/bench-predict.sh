@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes docs/bench/predict.md, and fails afterwards if a test did.
+# Writes bin/predict.md, and fails afterwards if a test did.
 set -u
 load=$(cut -d' ' -f1 /proc/loadavg)
 failed=
@@ -13,10 +13,10 @@ table() {
 	echo "$1" | grep '^|'
 }
 
-cat >docs/bench/predict.md <<END
+cat >bin/predict.md <<END
 # Prediction
 
-\`make bench-predict\` compares results with [prediction](../backpressure.md#prediction) off and on.
+\`make bench-predict\` compares results with prediction off and on.
 This run had $(nproc) cores ($(sed -n 's/^model name.*: //p' /proc/cpuinfo | head -1)) and began at a load average of $load.
 
 The upstream has 250 workers that take 200 ms ± 20%, and an unbounded queue. On a typical morning, random arrivals rise from 50 to 550

@@ -88,7 +88,7 @@ of the oracle below capacity, and within 10 above it. Repeat with ` + "`make ora
 |---|---|--:|--:|--:|
 `
 
-// TestOracleSimulation runs many days, and writes docs/bench/oracle.md.
+// TestOracleSimulation runs many days, and writes the report of make oracle-table.
 func TestOracleSimulation(t *testing.T) {
 	var table, misses strings.Builder
 	for _, a := range adaptiveAlgorithms {

@@ -60,7 +60,7 @@ type bandMix struct {
 }
 
 const (
-	refusalCost = 0.25 // of what a request costs that is proxied: half of the smallest (docs/bench/h1.md), little of one with a body or TLS to its endpoint
+	refusalCost = 0.25 // of what a request costs that is proxied: half of the smallest (docs/bench/edge.md), little of one with a body or TLS to its endpoint
 	shedEvery   = 100 * time.Millisecond
 	maxOdds     = 0.99      // of being shed: no band is shed whole, and what passes shows what passing does
 	gainOfRate  = 3         // in which all of this settles in simulation,

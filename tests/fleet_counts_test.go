@@ -103,7 +103,7 @@ func TestFleetSpendsAQuotaExactly(t *testing.T) {
 
 func TestFleetWithManyKeys(t *testing.T) {
 	if !inFull {
-		t.Skip("part of make bench-fleet")
+		t.Skip("part of make soak-fleet")
 	}
 	const keys, idle = 100_000, 60 * time.Second
 	f := startQuotaFleet(t, 1000)
@@ -131,7 +131,7 @@ func TestFleetWithManyKeys(t *testing.T) {
 
 func TestFleetOfReplacedGateways(t *testing.T) {
 	if !inFull {
-		t.Skip("part of make bench-fleet")
+		t.Skip("part of make soak-fleet")
 	}
 	const keys, replaced = 20_000, 100
 	f := startQuotaFleet(t, 1000)

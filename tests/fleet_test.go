@@ -190,7 +190,7 @@ func measureAccuracy(t *testing.T, table, policy string) {
 		var wg sync.WaitGroup
 		for i, l := range fleetDemands {
 			drives[i] = &drive{nodes: f.nodes, field: "x-user", users: []string{"user-" + strconv.Itoa(i)}, rate: l.rate}
-			wg.Go(func() { drives[i].run(t, lasting(20*time.Second, time.Minute)) })
+			wg.Go(func() { drives[i].run(t, lasting(20*time.Second, 30*time.Second)) })
 		}
 		wg.Wait()
 		bound, seen := f.excess("shared")

@@ -9,10 +9,10 @@ import (
 )
 
 // TestFleetTraffic measures what gateways send each other: idle, and for 1 and 100 keys whose clients ask for twice their limit at all
-// gateways. Part of `make bench-fleet`.
+// gateways. Part of `make soak-fleet`.
 func TestFleetTraffic(t *testing.T) {
 	if !inFull {
-		t.Skip("part of make bench-fleet")
+		t.Skip("part of make soak-fleet")
 	}
 	const long = 12 * time.Second
 	for _, n := range []int{3, 5} {

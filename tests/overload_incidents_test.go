@@ -225,7 +225,10 @@ func TestLongIncidents(t *testing.T) {
 		t.Skip("part of make bench-overload")
 	}
 	for _, x := range incidents {
-		t.Run(x.name, func(t *testing.T) { steadily(t, x.measure) })
+		t.Run(x.name, func(t *testing.T) {
+			t.Parallel()
+			steadily(t, x.measure)
+		})
 	}
 }
 

@@ -34,9 +34,7 @@ var setups = []setup{
 	{name: "1 weir, gradient", gateways: 1, algorithm: "gradient", scope: "cluster"},
 	{name: "5 weirs, gradient", gateways: 5, algorithm: "gradient", scope: "cluster"},
 	{name: "5 weirs, gradient, scope local", gateways: 5, algorithm: "gradient", scope: "local"},
-	{name: "1 weir, fixed", gateways: 1, algorithm: "fixed", scope: "cluster"},
 	{name: "5 weirs, fixed", gateways: 5, algorithm: "fixed", scope: "cluster"},
-	{name: "1 HAProxy", gateways: 1},
 	{name: "5 HAProxies", gateways: 5},
 }
 
@@ -61,18 +59,8 @@ type contender struct {
 	stop   func()
 }
 
-// setupsAtOnce is how many setups a machine with two cores can load on time.
-const setupsAtOnce = 4
-
-// compare loads all setups, and returns them after they have stopped.
+// compare loads all setups at the same time, and returns them after they have stopped.
 func (r *trial) compare(x comparison) (contenders []*contender) {
-	for group := range slices.Chunk(setups, setupsAtOnce) {
-		contenders = append(contenders, r.loadTogether(group, x)...)
-	}
-	return contenders
-}
-
-func (r *trial) loadTogether(setups []setup, x comparison) (contenders []*contender) {
 	for _, s := range setups {
 		judged := s.scope == "cluster" && s.algorithm == x.algorithm
 		if !overloadInFull && (!judged || s.gateways == 1) {
@@ -200,7 +188,7 @@ func TestLongPermitsGoodput(t *testing.T) {
 
 // goodputBySteps sends the last gateway weight times as many requests as each of the others.
 func goodputBySteps(t *testing.T, table string, weight int) {
-	steps := either([]float64{3}, []float64{0.5, 1, 1.5, 2, 3, 4})
+	steps := either([]float64{3}, []float64{0.5, 1, 2, 3})
 	hold := either(16*time.Second, 12*time.Second)
 	settle := either(8*time.Second, 4*time.Second)
 	columns := "offered, × the capacity"

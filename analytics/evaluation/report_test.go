@@ -4,8 +4,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"regexp"
-	"runtime"
 	"testing"
 	"unsafe"
 
@@ -23,7 +21,7 @@ func TestReport(t *testing.T) {
 	line := func(format string, a ...any) { text = fmt.Appendf(text, format+"\n", a...) }
 	line(`# Anomalies and forecasts on public data
 
-Written by %s. The data is %d series of the [Numenta Anomaly Benchmark](../../analytics/evaluation/testdata/SOURCE.md).
+Written by %s. The results are the same on every machine. The data is %d series of the [Numenta Anomaly Benchmark](../../analytics/evaluation/testdata/SOURCE.md).
 The detector was designed on these series, so the results below are optimistic. On the other 28 series in the corpus, its standard score is
 **66.0**. It finds 50 of 63 anomalies, with 76 false alarms. Those series are kept out of this repository, so that nothing is tuned on them.
 
@@ -58,8 +56,7 @@ Forecasts are tested on the five tweet volume series, starting on day four. The 
 	points := corpus()[len(corpus())-1].points
 	detecting := nanoseconds(func(i int) { d.Add(points[i%len(points)].Time, points[i%len(points)].Value) })
 	learning := nanoseconds(func(i int) { f.Add(int64(i), points[i%len(points)].Value) })
-	line("\n## Cost\n\nMeasured with %s on %s.\n\n| | ns per value | bytes per series |\n|---|---|---|", runtime.Version(), processor())
-	line("| detector | %d | %d |\n| forecaster | %d | %d |", detecting, unsafe.Sizeof(d), learning, unsafe.Sizeof(f))
+	t.Logf("the detector takes %d ns a value and %d bytes, and the forecaster %d ns and %d bytes", detecting, unsafe.Sizeof(d), learning, unsafe.Sizeof(f))
 	must(0, os.WriteFile(*report, text, 0o644))
 	if detecting > 1000 {
 		t.Errorf("the detector takes %d ns a value", detecting)
@@ -72,12 +69,4 @@ func nanoseconds(step func(i int)) int64 {
 			step(i)
 		}
 	}).NsPerOp()
-}
-
-func processor() string {
-	info, _ := os.ReadFile("/proc/cpuinfo")
-	if m := regexp.MustCompile(`model name\s*: (.*)`).FindSubmatch(info); m != nil {
-		return string(m[1])
-	}
-	return runtime.GOARCH
 }

@@ -20,7 +20,7 @@ Each cell shows the fleet's goodput as a percentage of the single limit's, follo
 in percentage points. No run exceeded a fixed limit. Repeat with ` + "`make overload-table`" + `; the figures don't depend on the machine.
 `
 
-// TestReport writes docs/bench/overload-sim.md, and judges all its runs.
+// TestReport writes the report of make overload-table, and judges all its runs.
 func TestReport(t *testing.T) {
 	if *reportFile == "" {
 		t.Skip("run make overload-table")

@@ -27,19 +27,20 @@ type edgeLoad struct {
 }
 
 func edgeLoads() []edgeLoad {
-	policies := manyPolicies()["weir, 1,000 policies"]
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
-		{key: "key", name: "GET with an API key, a plan and a shared quota", settings: settings{Key: true}},
+		{key: "key", name: "10,000 API keys with a quota that three gateways share", settings: settings{Key: true}, load: loadTrio},
+		{key: "permits", name: "GET with shared permits and a fair queue", settings: settings{Shared: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
-		{key: "policies", name: "10,000 keys, 1,000 policies", settings: policies, script: clientsScript},
+		{key: "policies", name: "10,000 keys, 1,000 policies", settings: manyPolicies(), script: clientsScript},
 		{key: "post4", name: "4 kB POST of JSON", script: chatScript},
 		{key: "json", name: "4 kB POST with a json: dimension", settings: settings{JSON: true}, script: chatScript},
 		{key: "post16", name: "16 kB POST", script: postScript(16_000)},
 		{key: "post64", name: "64 kB POST", script: postScript(64_000)},
 		{key: "get32", name: "32 kB response", settings: settings{Bytes: 32_000}},
 		{key: "get1m", name: "1 MB download", settings: settings{Bytes: 1_000_000}, conns: 8}, // more would exhaust the kernel's memory for TCP
+		{key: "cache", name: "cache hit", settings: settings{Cache: true}},
 		{key: "refused", name: "refused with 429", settings: settings{Refuse: true}},
 		{key: "close", name: "a connection per request", script: `wrk.headers["Connection"] = "close"`},
 		{key: "handshake", name: "a full TLS handshake per request", settings: settings{TLS: true}, load: ownLoad("handshakes")},
@@ -50,6 +51,38 @@ func edgeLoads() []edgeLoad {
 		{key: "grpc", name: "gRPC, unary", settings: settings{HTTP2: true, GRPC: true}, load: h2Load("http://", true)},
 	}
 }
+
+// manyPolicies adds 997 policies that never apply. The route rules out half of them, and a value of the request the other half.
+func manyPolicies() settings {
+	extra := upTo(100)
+	others := make([]other, 997)
+	for i := range others {
+		others[i] = other{N: i, Route: i % len(extra), ByValue: i%2 == 1}
+	}
+	return settings{Extra: extra, Others: others}
+}
+
+func upTo(n int) []int {
+	out := make([]int, n)
+	for i := range out {
+		out[i] = i
+	}
+	return out
+}
+
+// clientsScript makes wrk cycle through 10,000 clients in 100 tenants.
+var clientsScript = strings.TrimLeft(`
+local requests = {}
+for i = 1, 10000 do
+  requests[i] = wrk.format("GET", "`+requestPath+`", {
+    ["Host"] = "api.example.com", ["x-api-key"] = "k-" .. i, ["x-user-id"] = "user-" .. i, ["x-tenant"] = "tenant-" .. (i % 100)})
+end
+local n = 0
+request = function()
+  n = n % 10000 + 1
+  return requests[n]
+end
+`, "\n")
 
 func postScript(bytes int) string {
 	return fmt.Sprintf("wrk.method = \"POST\"\nwrk.body = string.rep(\"x\", %d)\n", bytes)
@@ -101,13 +134,17 @@ func runEdge(ctx context.Context, opt *options) error {
 	if err != nil {
 		return err
 	}
-	report := heading(opt, "The edge: CPU per request") + edgeTable(opt, tables) + "\n" + changes(tables)
-	return publishIfQuiet(opt, report+connections+edgeMethod(opt), tables)
+	latency, err := measureLatency(ctx, opt)
+	if err != nil {
+		return err
+	}
+	report := heading(opt, "The cost of a request") + edgeTable(opt, tables) + "\n" + changes(tables)
+	return publishIfQuiet(opt, report+latency+connections+edgeMethod(opt), tables)
 }
 
 // checkEdgeScenarios returns an error if a name is not the key of a row.
 func checkEdgeScenarios(names []string) error {
-	var keys []string
+	keys := []string{latencyKey}
 	for _, l := range edgeLoads() {
 		keys = append(keys, l.key)
 	}
@@ -176,21 +213,22 @@ computed per round. The table shows their median, with the range in parentheses.
 error is repeated once for all gateways. The run fails if that round fails again. A workload is measured again if two copies of weir differ
 by more than %.0f %%, and the run fails if that happens three times.
 
-weir runs with its default settings and one limit per key. "native" and "fasthttp" are its two HTTP/1 engines. Other proxies do the
-same work: they limit by the same key and add the same request and response headers. nginx's buffers are large enough to keep every body
-in memory, and it uses `+"`multi_accept`"+` for 1,000 connections.%s
-Access logs are off unless a row says otherwise.
+weir runs with its default settings and one limit per key. Other proxies do the same work: they limit by the same key and add the same
+request and response headers. nginx's buffers are large enough to keep every body in memory, and it uses `+"`multi_accept`"+` for 1,000
+connections.%s Access logs are off unless a row says otherwise.
 
-In three rows, weir does more work than the other proxies:
+In four rows, weir does more work than the other proxies:
 
 - With 1,000 policies, the others are configured with only the limit that applies.
-- With an API key, only weir verifies the key. It runs as a single-gateway cluster.
+- With API keys, only weir verifies them and looks up their plan. Its three gateways get equal shares of the requests, encrypt their
+  messages and save their counts. The row adds up the CPU of all three. The other proxies run alone, with a local limit.
+- With shared permits, only weir limits concurrency. It runs as a cluster of one gateway.
 - With a json: dimension, only weir parses the body.
 
 Versions:
 
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 
-Repeat with `+"`make bench`"+`.
+Repeat with `+"`make bench`"+`. To compare weir's two HTTP/1 engines, add `+"`BENCHFLAGS=\"-legs weir,nginx,fasthttp\"`"+`.
 `, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, bare, versions.String(), wrkVersion())
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	idleConnections = 5000
+	idleConnections = 2000
 	idleSettles     = 3 * time.Second
 	firstRequests   = 21
 	handshakers     = 8
@@ -149,31 +149,33 @@ func idleBytes(l *leg, conf *cryptotls.Config) (float64, error) {
 type connectionFigure struct {
 	key, name string
 	tls       bool
-	measure   func(*leg) (string, error)
+	inTurn    bool // The gateways are not measured at the same time.
+	unit      string
+	measure   func(*leg) (float64, error)
 }
 
 func connectionFigures() []connectionFigure {
-	memory := func(conf *cryptotls.Config) func(*leg) (string, error) {
-		return func(l *leg) (string, error) {
+	memory := func(conf *cryptotls.Config) func(*leg) (float64, error) {
+		return func(l *leg) (float64, error) {
 			each, err := idleBytes(l, conf)
-			return fmt.Sprintf("%.1f kB", each/1000), err
+			return each / 1000, err
 		}
 	}
-	first := func(l *leg) (string, error) {
+	first := func(l *leg) (float64, error) {
 		var took []float64
 		for range firstRequests {
 			d, err := firstRequest(l.address)
 			if err != nil {
-				return "", err
+				return 0, err
 			}
 			took = append(took, d.Seconds()*1000)
 		}
-		return fmt.Sprintf("%.1f ms", stats.Of(took).Median), nil
+		return stats.Of(took).Median, nil
 	}
 	return []connectionFigure{
-		{key: "idle", name: "memory per idle connection, cleartext", measure: memory(nil)},
-		{key: "idle-tls", name: "memory per idle connection, TLS", tls: true, measure: memory(fullHandshake)},
-		{key: "first", name: "first request after a TLS handshake, Nagle on", tls: true, measure: first},
+		{key: "idle", name: "memory per idle connection, cleartext", unit: "kB", measure: memory(nil)},
+		{key: "idle-tls", name: "memory per idle connection, TLS", tls: true, unit: "kB", measure: memory(fullHandshake)},
+		{key: "first", name: "first request after a TLS handshake, Nagle on", tls: true, unit: "ms", inTurn: true, measure: first},
 	}
 }
 
@@ -201,23 +203,43 @@ func measureConnections(ctx context.Context, opt *options) (string, error) {
 	return b.String(), nil
 }
 
-func (f connectionFigure) row(ctx context.Context, opt *options, legs []string) (cells []string, err error) {
+// row returns the median of the rounds for each gateway.
+func (f connectionFigure) row(ctx context.Context, opt *options, names []string) (cells []string, err error) {
+	values := make([][]float64, len(names))
+	for range opt.rounds {
+		if err := f.addRound(ctx, opt, names, values); err != nil {
+			return nil, err
+		}
+	}
+	for _, rounds := range values {
+		cells = append(cells, fmt.Sprintf("%.1f %s", stats.Of(rounds).Median, f.unit))
+	}
+	return cells, nil
+}
+
+// addRound starts the gateways, and appends a figure to the values of each.
+func (f connectionFigure) addRound(ctx context.Context, opt *options, names []string, values [][]float64) error {
 	set := settings{Edge: true, TLS: f.tls}
 	r, err := newRig(ctx, opt, set)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer r.close()
-	for _, name := range legs {
-		l, err := r.gateway(ctx, name, set)
-		if err != nil {
-			return nil, err
-		}
-		cell, err := f.measure(l)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
-		cells = append(cells, cell)
+	legs, err := scenario{settings: set, legs: names}.start(ctx, r)
+	if err != nil {
+		return err
 	}
-	return cells, nil
+	var turn sync.Mutex
+	return atOnce(legs, func(i int, l *leg) error {
+		if f.inTurn {
+			turn.Lock()
+			defer turn.Unlock()
+		}
+		value, err := f.measure(l)
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.name, err)
+		}
+		values[i] = append(values[i], value)
+		return nil
+	})
 }

@@ -9,7 +9,7 @@ import (
 	"weir/tests/bench/stats"
 )
 
-var legTitles = map[string]string{"weir": "native", legBefore: "before", "haproxy": "HAProxy", legBareNginx: "nginx, bare"}
+var legTitles = map[string]string{legBefore: "before", "haproxy": "HAProxy", legBareNginx: "nginx, bare"}
 
 func titleOf(leg string) string { return cmp.Or(legTitles[leg], leg) }
 
@@ -17,7 +17,7 @@ func titleOf(leg string) string { return cmp.Or(legTitles[leg], leg) }
 func edgeTable(opt *options, tables []*table) string {
 	others := without(opt.legs, "nginx", legTwin)
 	var b strings.Builder
-	b.WriteString("## CPU per request, × nginx\n\n| workload | native, µs | nginx, µs |")
+	b.WriteString("## CPU per request, × nginx\n\n| workload | weir, µs | nginx, µs |")
 	for _, leg := range others {
 		fmt.Fprintf(&b, " %s |", titleOf(leg))
 	}

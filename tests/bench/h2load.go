@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"strconv"
 	"time"
@@ -67,4 +68,26 @@ func parseH2load(out string, d time.Duration) (wrkResult, error) {
 		res.SocketErrors = failed
 	}
 	return res, nil
+}
+
+// h2Load is a load over HTTP/2; its requests are gRPC calls if unary is set.
+func h2Load(scheme string, unary bool) loader {
+	return func(ctx context.Context, opt *options, l *leg, d time.Duration) (wrkResult, error) {
+		body := ""
+		if unary {
+			f, err := os.CreateTemp("", "weir-bench-message-")
+			if err != nil {
+				return wrkResult{}, err
+			}
+			defer os.Remove(f.Name()) //nolint:errcheck // a leftover in the temporary directory harms nobody
+			if _, err := f.Write(message()); err != nil {
+				return wrkResult{}, err
+			}
+			if err := f.Close(); err != nil {
+				return wrkResult{}, err
+			}
+			body = f.Name()
+		}
+		return runH2load(ctx, opt.loadCore, scheme+l.address+requestPath, body, d)
+	}
 }

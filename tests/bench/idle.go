@@ -24,7 +24,7 @@ import (
 	"syscall"
 	"time"
 
-	"weir/tests/bench/machine"
+	"weir/tests/bench/stats"
 )
 
 // What is held open at once.
@@ -43,12 +43,11 @@ const (
 
 // idleFigures is what one kind of idle clients takes of the gateway.
 type idleFigures struct {
-	what                 string
-	n                    int
-	before, with, after  int64 // bytes resident: before, with all of them, and when they are gone
-	goroutines, left     int   // for all of them, and beyond those at first when they are gone
-	files, filesLeft     int   // likewise
-	took, firstByteAfter time.Duration
+	what             string
+	n                int
+	before, with     int64 // bytes resident: before, and with all of them
+	left             int   // goroutines beyond those at first, when the clients are gone
+	files, filesLeft int   // for all of them, and beyond those at first when they are gone
 }
 
 // runIdle opens idle WebSockets and event streams through the gateway, and reports what they take. It fails if one breaks, or leaves
@@ -59,20 +58,19 @@ func runIdle(ctx context.Context, opt *options) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory harms nobody
-	var all []idleFigures
+	var all [][]idleFigures
 	for _, m := range idleMeasures() {
-		one, err := m.run(ctx, opt, dir)
-		if err != nil {
-			return fmt.Errorf("%s: %w", one.what, err)
+		var rounds []idleFigures
+		for range opt.rounds {
+			one, err := m.run(ctx, opt, dir)
+			if err != nil {
+				return fmt.Errorf("%s: %w", one.what, err)
+			}
+			rounds = append(rounds, one)
 		}
-		all = append(all, one)
+		all = append(all, rounds)
 	}
-	report := renderIdle(opt, all)
-	fmt.Print(report)
-	if opt.out == "" {
-		return nil
-	}
-	return os.WriteFile(opt.out, []byte(report), 0o644)
+	return publish(opt, renderIdle(opt, all))
 }
 
 // idleMeasure is one kind of idle clients, whose gateway listens in clear text or over TLS.
@@ -88,7 +86,6 @@ func idleMeasures() []idleMeasure {
 		{false, func(g *idleRig) (idleFigures, error) {
 			return g.sockets("WebSockets without TLS", g.mostTunnels(), nil)
 		}},
-		{false, func(g *idleRig) (idleFigures, error) { return g.multiplexed("without TLS", nil) }},
 		{false, (*idleRig).streams},
 		{true, func(g *idleRig) (idleFigures, error) {
 			return g.sockets("WebSockets over TLS", min(g.mostTunnels(), idleSecure), h1)
@@ -215,7 +212,6 @@ func (g *idleRig) measure(what string, n int, open func(i int) (wait func() erro
 	if err != nil {
 		return f, err
 	}
-	began := time.Now()
 	waits := make([]func() error, n)
 	err = eachOf(n, func(i int) (err error) {
 		waits[i], err = open(i)
@@ -224,22 +220,19 @@ func (g *idleRig) measure(what string, n int, open func(i int) (wait func() erro
 	if err != nil {
 		return f, err
 	}
-	f.took = time.Since(began)
 	time.Sleep(idleSettle)
 	with, err := g.now()
 	if err != nil {
 		return f, err
 	}
-	began = time.Now()
 	close(say)
 	if err := eachOf(n, func(i int) error { return waits[i]() }); err != nil {
 		return f, err
 	}
-	f.firstByteAfter = time.Since(began)
 	time.Sleep(idleSettle)
 	after, err := g.now()
-	f.before, f.with, f.after = before.rss, with.rss, after.rss
-	f.goroutines, f.left = with.goroutines-before.goroutines, after.goroutines-before.goroutines
+	f.before, f.with = before.rss, with.rss
+	f.left = after.goroutines - before.goroutines
 	f.files, f.filesLeft = with.files-before.files, after.files-before.files
 	if err == nil && (f.left > spareWorkers+20 || f.filesLeft > 20) {
 		err = fmt.Errorf("%d goroutines and %d open files are left behind", f.left, f.filesLeft)
@@ -351,22 +344,29 @@ func selfSigned(dir string) error {
 		os.WriteFile(filepath.Join(dir, "k.pem"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600))
 }
 
-func renderIdle(opt *options, all []idleFigures) string {
+const idleMethod = `Clients connect through a new gateway process and stay idle for %v. Each client then receives a message and disconnects.
+The run fails if a message is lost, or if a goroutine or a file leaks. HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket
+endpoint uses HTTP/1.
+
+*KiB each* is the growth in resident memory per client, without the kernel's socket buffers. It is the median of %d rounds, with the range
+in parentheses. Repeat with ` + "`make bench-idle`" + `.
+
+| | open | KiB each | open files each |
+|---|--:|--:|--:|
+`
+
+// renderIdle has a row for each kind of clients, made of its rounds.
+func renderIdle(opt *options, all [][]idleFigures) string {
 	var b strings.Builder
-	m := machine.This()
-	fmt.Fprintf(&b, "# Memory use of idle streams\n\n%s, commit %s. %s, %s, %s. weir: %s. Load average before the run: %s.\n\n", time.Now().UTC().Format(time.DateOnly), machine.Commit(opt.repo),
-		m.CPU, m.Kernel, m.OS, machine.Build(opt.weir), opt.loadBefore)
-	fmt.Fprintf(&b, "Clients connect through a gateway and stay idle for %v. Each client then receives a message and disconnects. "+
-		"The run fails if a message is lost. Each WebSocket also echoes one message before it goes idle. "+
-		"HTTP/2 clients use extended CONNECT (RFC 8441), and the WebSocket endpoint uses HTTP/1.\n\n"+
-		"Each row uses a new gateway process. *KiB each* is its growth in resident memory per client, excluding kernel socket buffers. "+
-		"The first row opens %d WebSockets, or as many as the open file limit allows. "+
-		"Each needs two file descriptors, or one over HTTP/2. Afterward, the listener keeps up to %d goroutines for new connections. "+
-		"Repeat with `make bench-idle`.\n\n", idleSettle, idleTunnels, spareWorkers)
-	b.WriteString("| | open | KiB each | total MiB | goroutines each | open files each | time to open | time to message all | MiB after disconnecting | leftover goroutines, files |\n|---|---|---|---|---|---|---|---|---|---|\n")
-	for _, f := range all {
-		fmt.Fprintf(&b, "| %s | %d | %.1f | %.0f | %.1f | %.1f | %.1f s | %.1f s | %.0f | %d, %d |\n", f.what, f.n, float64(f.with-f.before)/1024/float64(f.n), float64(f.with)/(1<<20),
-			float64(f.goroutines)/float64(f.n), float64(f.files)/float64(f.n), f.took.Seconds(), f.firstByteAfter.Seconds(), float64(f.after)/(1<<20), f.left, f.filesLeft)
+	b.WriteString(heading(opt, "Memory use of idle streams"))
+	fmt.Fprintf(&b, idleMethod, idleSettle, opt.rounds)
+	for _, rounds := range all {
+		var kib []float64
+		for _, f := range rounds {
+			kib = append(kib, float64(f.with-f.before)/1024/float64(f.n))
+		}
+		f, each := rounds[0], stats.Of(kib)
+		fmt.Fprintf(&b, "| %s | %d | %.1f (%.1f–%.1f) | %.0f |\n", f.what, f.n, each.Median, each.Min, each.Max, float64(f.files)/float64(f.n))
 	}
 	return b.String()
 }

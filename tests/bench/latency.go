@@ -1,62 +1,70 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/tests/bench/stats"
 )
 
-const direct = "direct to the upstream"
+const (
+	direct      = "direct to the upstream"
+	latencyKey  = "latency"
+	latencyRate = 5000 // requests a second
+)
 
-// measureLatency loads every gateway, and the upstream itself, at the same constant rate in turn.
-func measureLatency(ctx context.Context, opt *options, rate float64) (*table, error) {
-	if opt.rate > 0 {
-		rate = opt.rate
+// measureLatency returns the section about latency. It loads each gateway, and the upstream itself, at a constant rate in turn.
+func measureLatency(ctx context.Context, opt *options) (string, error) {
+	if !opt.wants(latencyKey) {
+		return "", nil
 	}
-	if rate <= 0 {
-		return nil, fmt.Errorf("no rate: run the scenario pass first, or give -rate")
-	}
-	r, err := newRig(ctx, opt, settings{})
+	set := settings{Edge: true}
+	r, err := newRig(ctx, opt, set)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer r.close()
-	legs, err := scenario{legs: without(opt.legs, legTwin)}.start(ctx, r)
+	legs, err := scenario{settings: set, legs: without(opt.legs, legTwin)}.start(ctx, r)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	if slices.Contains(opt.legs, "weir") {
-		selling, err := r.gateway(ctx, "weir", settings{Edge: true, Key: true})
-		if err != nil {
-			return nil, err
-		}
-		selling.name = "weir with a key, a plan and a shared quota"
-		legs = slices.Insert(legs, 1, selling)
+	legs = slices.Insert(legs, 0, &leg{name: direct, address: local(r.upstream)})
+	rows := make([]*figures, len(legs))
+	for i, l := range legs {
+		rows[i] = &figures{leg: l.name}
 	}
-	legs = append([]*leg{{name: direct, address: local(r.upstream), server: r.servers[0]}}, legs...)
-	t := &table{name: "Latency at half load", peer: direct, about: fmt.Sprintf(
-		"Requests arrive at a constant %.0f/s on %d connections, which is half the peak rate of the slowest gateway above. "+
-			"Latency is measured to the last byte of the response. CPU per request is higher than at peak load, because a gateway "+
-			"handles fewer requests each time it wakes up. All figures in this table, including CPU, are measured one gateway at a time.",
-		rate, opt.conns)}
-	for _, l := range legs {
-		t.rows = append(t.rows, &figures{leg: l.name})
-	}
-	for round := range opt.rounds {
+	rate := cmp.Or(opt.rate, latencyRate)
+	for range opt.rounds {
 		for i, l := range legs {
-			res, err := t.rows[i].add(l, func() (wrkResult, error) { return steady(ctx, opt, l.address, rate) })
+			res, err := steady(ctx, opt, l.address, rate)
 			if err != nil {
-				return nil, fmt.Errorf("%s, round %d: %w", l.name, round+1, err)
+				return "", fmt.Errorf("latency of %s: %w", l.name, err)
 			}
-			t.rows[i].addSpeed(res)
-			fmt.Fprintf(os.Stderr, "%s %d/%d %-22s p50 %v p99 %v\n", t.name, round+1, opt.rounds, l.name, res.P50, res.P99)
+			rows[i].p50 = append(rows[i].p50, micros(res.P50))
+			rows[i].p99 = append(rows[i].p99, micros(res.P99))
 		}
 	}
-	return t, nil
+	about := fmt.Sprintf("Each gateway runs alone, and gets a constant %.0f GETs a second on %d connections. "+
+		"The table shows what it adds to a direct request, up to the last byte of the response.", rate, opt.conns)
+	return "\n## Added latency\n\n" + about + "\n\n" + latencyTable(rows[0], rows[1:]), nil
+}
+
+// latencyTable compares each gateway with the upstream, round by round.
+func latencyTable(upstream *figures, gateways []*figures) string {
+	added := func(through, direct []float64) string {
+		s := stats.Of(pairwise(through, direct, minus))
+		return fmt.Sprintf("%s (%s–%s)", inMicros(s.Median), inMicros(s.Min), inMicros(s.Max))
+	}
+	var b strings.Builder
+	b.WriteString("| | p50 | p99 |\n|---|--:|--:|\n")
+	for _, f := range gateways {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", titleOf(f.leg), added(f.p50, upstream.p50), added(f.p99, upstream.p99))
+	}
+	return b.String()
 }
 
 // steady is a constant-rate load in wrk's terms. The first half second warms up and does not count. Anything but 200 is an

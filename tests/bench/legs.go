@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"text/template"
+	"time"
 )
 
 //go:embed templates
@@ -19,9 +20,11 @@ var templates embed.FS
 // requestPath and requestHeaders are the one request of the benchmark. All gateways get the same.
 const requestPath = "/v1/orders/17"
 
+const usualKey = "k-3f9a1c77e2"
+
 var requestHeaders = []struct{ name, value string }{
 	{"Host", "api.example.com"},
-	{"x-api-key", "k-3f9a1c77e2"},
+	{"x-api-key", usualKey},
 	{"x-user-id", "12345"},
 	{"x-tenant", "acme"},
 }
@@ -39,7 +42,6 @@ type settings struct {
 	TLS         bool    // the certificate is Dir/cert.pem, its key Dir/key.pem, both together Dir/both.pem
 	GRPC        bool    // the upstream speaks gRPC over HTTP/2 in clear
 	Cache       bool    // answers may be cached, and are
-	Large       bool    // answers are of 16 KiB
 	NoBooks     bool    // usage is not counted
 	NoRecording bool    // traffic is not kept for what-ifs
 	Kafka       string  // a broker for events; with it, books by tenant are kept on disk
@@ -52,6 +54,7 @@ type settings struct {
 	Bare    bool   // nginx adds no headers
 	JSON    bool   // weir's limit also counts by a member of the body
 	Key     bool   // weir checks the API key, and takes a shared quota from its customer's plan
+	Member  member // weir's place in its cluster, with Key
 	Shared  bool   // weir is a cluster of one, whose tenants share the pool's time
 	Log     bool   // every request is logged
 	Bytes   int    // of the upstream's responses; 0: a short one
@@ -71,6 +74,19 @@ type leg struct {
 	address string
 	admin   string  // of weir
 	server  *server // nil: the load goes straight to the upstream
+	peers   []*leg  // the other gateways of its cluster
+}
+
+// cpu returns the CPU time that a gateway and its peers have used.
+func (l *leg) cpu() (sum time.Duration, err error) {
+	for _, each := range append([]*leg{l}, l.peers...) {
+		used, err := readCPU(each.server.pid())
+		if err != nil {
+			return 0, err
+		}
+		sum += used.Total
+	}
+	return sum, nil
 }
 
 // rig starts and holds everything that runs during one scenario.
@@ -161,8 +177,8 @@ func (r *rig) write(file, name string, set settings) (string, error) {
 	return path, f.Close()
 }
 
-// gateway starts the gateway called name, pinned to the gateway's core. weir=PATH and barefasthttp=PATH are those gateways from another
-// binary, so that two builds can be compared in one run.
+// gateway starts the gateway called name, pinned to the gateway's core. weir=PATH is weir from another binary,
+// so that two builds can be compared in one run.
 func (r *rig) gateway(ctx context.Context, name string, set settings, env ...string) (*leg, error) {
 	set.Dir, set.Upstream = r.dir, r.upstream
 	var err error
@@ -198,12 +214,6 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 			return nil, err
 		}
 		args = []string{"haproxy", "-db", "-q", "-f", file}
-	case "barefasthttp":
-		env = append(env, "GOMAXPROCS=1")
-		if !other {
-			binary = r.opt.bare
-		}
-		args = []string{binary, "-listen", local(set.Listen), "-upstream", local(set.Upstream)}
 	case "weir", legFastHTTP:
 		file, err := r.write(fmt.Sprintf("weir-%d.yaml", set.Listen), "weir.yaml", set)
 		if err != nil {
@@ -218,7 +228,7 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 		}
 		args = []string{binary, "run", "-c", file}
 	default:
-		return nil, fmt.Errorf("no gateway is called %q: weir, nginx, haproxy or barefasthttp", name)
+		return nil, fmt.Errorf("no gateway is called %q: weir, fasthttp, nginx, nginx-bare or haproxy", name)
 	}
 	s, err := r.start(ctx, name, r.opt.gatewayCore, set.Listen, env, args...)
 	if err != nil {

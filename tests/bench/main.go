@@ -1,11 +1,9 @@
 // Command bench measures weir beside its peers on one machine, in one run.
 //
-//	bench edge    CPU per request for many loads, and what connections cost, beside nginx and haproxy
-//	bench h1 CPU per request, throughput and latency beside nginx, haproxy and a bare fasthttp proxy
-//	bench protocols  HTTP/2, gRPC and cache hits beside nginx and haproxy
+//	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
-//	bench pgo     a CPU profile of weir under the load of h1, for profile-guided optimisation
-//	bench fleet   gateways that share limits: what they admit, send each other and cost
+//	bench pgo     a CPU profile of weir under the loads of edge, for profile-guided optimisation
+//	bench fleet   gateways that share limits: what they admit
 //	bench control  the control store under failures
 //	bench customers  100,000 API keys: start, memory, and how fast changes hold
 //	bench usage   CPU per request with usage, events and traces
@@ -36,13 +34,13 @@ import (
 
 // options are the flags of all subcommands.
 type options struct {
-	weir, before, bare    string
+	weir, before          string
 	legs, scenarios       list
 	rounds, conns         int
 	duration              time.Duration
 	rate                  float64
 	gatewayCore, loadCore int
-	out, repo, title      string
+	out, repo             string
 	targets               list
 	loadBefore            string // load average when the run began
 	vegeta                string
@@ -69,32 +67,26 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h lists the flags")
+var errUsage = errors.New("usage: bench edge|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
 		return errUsage
 	}
-	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy", "barefasthttp"}, scenarios: list{"pass", "refuse", "latency", "policies"}}
-	if args[0] == "edge" {
-		opt.legs = list{"weir", "nginx", legFastHTTP, "haproxy", legBareNginx}
-		opt.scenarios = nil
-	}
+	opt := &options{loadBefore: machine.LoadAverage(), legs: list{"weir", "nginx", "haproxy"}}
 	flags := flag.NewFlagSet(args[0], flag.ContinueOnError)
 	flags.StringVar(&opt.weir, "weir", "bin/weir", "the weir binary")
-	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with, in the terminal only: a binary, or a commit to build (edge, h1, protocols, usage, decisions, permits)")
-	flags.StringVar(&opt.bare, "bare", "bin/barefasthttp", "the bare fasthttp proxy")
+	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with, in the terminal only: a binary, or a commit to build (edge, usage, decisions, permits)")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
 	flags.IntVar(&opt.rounds, "rounds", 5, "rounds, each with every gateway")
 	flags.DurationVar(&opt.duration, "duration", 5*time.Second, "length of one round")
 	flags.IntVar(&opt.conns, "conns", 64, "keep-alive connections of the load")
-	flags.Float64Var(&opt.rate, "rate", 0, "requests per second of constant-rate loads; 0: half of the slowest gateway's peak (latency), 5000 (reload)")
+	flags.Float64Var(&opt.rate, "rate", 0, "requests per second of constant-rate loads; 0 means 5000")
 	flags.IntVar(&opt.gatewayCore, "gateway-core", 0, "core of the gateway")
 	flags.IntVar(&opt.loadCore, "load-core", 1, "core of the load and the upstream")
-	flags.StringVar(&opt.out, "out", "", "file to write to as well: the report (h1, reload) or the profile (pgo)")
+	flags.StringVar(&opt.out, "out", "", "file to write to as well: the report, or the profile (pgo)")
 	flags.StringVar(&opt.repo, "repo", ".", "git tree that the report names")
-	flags.StringVar(&opt.title, "title", "HTTP/1.1: weir compared with other proxies", "title of the report")
 	flags.Var(&opt.targets, "targets", "address to listen on (unary)")
 	flags.StringVar(&opt.vegeta, "vegeta", "bin/vegeta", "the vegeta binary (load)")
 	if err := flags.Parse(args[1:]); err != nil {
@@ -123,10 +115,6 @@ func run(ctx context.Context, args []string) error {
 			return errUsage
 		}
 		return runH3load(ctx, opt.targets[0], opt.duration)
-	case "h1":
-		return runH1(ctx, opt)
-	case "protocols":
-		return runProtocols(ctx, opt)
 	case "unary":
 		if len(opt.targets) != 1 {
 			return errUsage

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -17,18 +16,13 @@ import (
 type figures struct {
 	leg      string
 	cpu      []float64 // µs of CPU per request
-	system   []float64 // share of it in the kernel
-	rps      []float64
 	p50, p99 []float64 // µs
-	requests int64
-	resident float64 // MiB after the last round
 }
 
 // table is one scenario's result.
 type table struct {
-	name, about string
-	peer        string // the leg that ratios refer to
-	rows        []*figures
+	name string
+	rows []*figures
 }
 
 // loader loads a gateway for a while.
@@ -36,17 +30,14 @@ type loader func(ctx context.Context, opt *options, l *leg, d time.Duration) (wr
 
 // scenario is one load on several gateways.
 type scenario struct {
-	name, about string
-	peer        string
-	settings    settings
-	legs        []string              // of options.legs, those that take part
-	variants    map[string]settings   // more weir legs, by name, instead of legs
-	script      string                // wrk script, "" for the one request
-	adminPath   string                // If it is set, wrk asks for this path at the admin address.
-	load        loader                // nil: wrk
-	verify      func(wrkResult) error // what the answers must be
-	patient     bool                  // rounds are added while they scatter
-	peak        bool                  // each gateway also runs alone, for its highest rate and latency
+	name      string
+	settings  settings
+	legs      []string              // of options.legs, those that take part
+	script    string                // wrk script, "" for the one request
+	adminPath string                // If it is set, wrk asks for this path at the admin address.
+	load      loader                // nil: wrk
+	verify    func(wrkResult) error // what the answers must be
+	patient   bool                  // rounds are added while they scatter
 }
 
 // roundsPerStart exists because a process can be faster or slower than its twin for as long as it lives.
@@ -57,7 +48,7 @@ const mostRepeats = 6
 
 // measure runs sc. All gateways share one core and are loaded at the same time, so they meet the same noise.
 func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
-	t := &table{name: sc.name, about: sc.about, peer: sc.peer}
+	t := &table{name: sc.name}
 	for left := opt.rounds; left > 0; left -= roundsPerStart {
 		if err := sc.addRounds(ctx, opt, t, min(left, roundsPerStart)); err != nil {
 			return nil, err
@@ -137,28 +128,10 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		}
 	}
 	round := func(i int, l *leg) error {
-		_, err := t.rows[i].add(l, func() (wrkResult, error) { return run(l, opt.duration) })
-		return err
+		return t.rows[i].add(l, func() (wrkResult, error) { return run(l, opt.duration) })
 	}
 	for range rounds {
 		if err := t.addRound(ctx, func() error { return atOnce(legs, round) }); err != nil {
-			return err
-		}
-	}
-	for i, l := range legs {
-		alone := func() error {
-			res, err := run(l, opt.duration)
-			if err == nil {
-				t.rows[i].addSpeed(res)
-			}
-			return err
-		}
-		if sc.peak {
-			if err := t.addRound(ctx, alone); err != nil {
-				return err
-			}
-		}
-		if t.rows[i].resident, err = residentMiB(l.server.pid()); err != nil {
 			return err
 		}
 	}
@@ -221,24 +194,10 @@ func atOnce[Leg any](legs []Leg, do func(int, Leg) error) error {
 func (sc scenario) start(ctx context.Context, r *rig) ([]*leg, error) {
 	var legs []*leg
 	for _, name := range sc.legs {
-		l, err := r.gateway(ctx, name, sc.settings)
+		l, err := r.contender(ctx, name, sc.settings)
 		if err != nil {
 			return nil, err
 		}
-		legs = append(legs, l)
-	}
-	names := make([]string, 0, len(sc.variants))
-	for name := range sc.variants {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	slices.Reverse(names) // "3 policies" before "1,000 policies"
-	for _, name := range names {
-		l, err := r.gateway(ctx, "weir", sc.variants[name])
-		if err != nil {
-			return nil, err
-		}
-		l.name = name
 		legs = append(legs, l)
 	}
 	if len(legs) == 0 {
@@ -248,31 +207,21 @@ func (sc scenario) start(ctx context.Context, r *rig) ([]*leg, error) {
 }
 
 // add runs one load on l and appends what it cost.
-func (f *figures) add(l *leg, load func() (wrkResult, error)) (wrkResult, error) {
-	before, err := readCPU(l.server.pid())
+func (f *figures) add(l *leg, load func() (wrkResult, error)) error {
+	before, err := l.cpu()
 	if err != nil {
-		return wrkResult{}, err
+		return err
 	}
 	res, err := load()
 	if err != nil {
-		return wrkResult{}, err
+		return err
 	}
-	after, err := readCPU(l.server.pid())
+	after, err := l.cpu()
 	if err != nil {
-		return wrkResult{}, err
+		return err
 	}
-	used := after.Sub(before)
-	f.requests += res.Requests
-	f.cpu = append(f.cpu, micros(used.Total)/float64(res.Requests))
-	f.system = append(f.system, used.System)
-	return res, nil
-}
-
-// addSpeed appends the rate and latency of a gateway that ran alone.
-func (f *figures) addSpeed(res wrkResult) {
-	f.rps = append(f.rps, res.RPS())
-	f.p50 = append(f.p50, micros(res.P50))
-	f.p99 = append(f.p99, micros(res.P99))
+	f.cpu = append(f.cpu, micros(after-before)/float64(res.Requests))
+	return nil
 }
 
 func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsecond) }

@@ -41,7 +41,6 @@ func TestMissingBodiesFailALoad(t *testing.T) {
 		{settings{GRPC: true}, 9 * 115, false},
 		{settings{Bytes: 32_000}, 322_000, true},
 		{settings{Bytes: 32_000}, 3_000, false},
-		{settings{Large: true}, 3_000, false},
 	} {
 		if err := c.set.checkBodies(wrkResult{Requests: 10, Bytes: c.bytes}); (err == nil) != c.ok {
 			t.Errorf("%d bytes for bodies of %d: %v", c.bytes, c.set.bodyBytes(), err)

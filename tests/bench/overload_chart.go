@@ -109,11 +109,12 @@ func drawPanel(b *strings.Builder, t *scenarioTable, title string, labelsY bool)
 	return nil
 }
 
-// parseFigures reads cells such as "1.5" and "92.4 %".
+// parseFigures reads the first number of cells such as "1.5" and "92.4 % (90.1 to 93.0)".
 func parseFigures(cells []string) ([]float64, error) {
 	var figures []float64
 	for _, cell := range cells {
-		figure, err := strconv.ParseFloat(strings.TrimSuffix(cell, " %"), 64)
+		first, _, _ := strings.Cut(cell, " ")
+		figure, err := strconv.ParseFloat(first, 64)
 		if err != nil {
 			return nil, err
 		}

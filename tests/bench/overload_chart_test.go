@@ -10,7 +10,7 @@ func goodputTables() (tables []*scenarioTable) {
 	for _, name := range []string{evenTable, unevenTable} {
 		t := &scenarioTable{name: name, columns: []string{"offered", "1", "4"}}
 		for _, l := range chartLines {
-			t.rows = append(t.rows, []string{l.row, "100.0 %", "25.0 %"})
+			t.rows = append(t.rows, []string{l.row, "100.0 %", "25.0 % (20.0 to 30.0)"})
 		}
 		tables = append(tables, t)
 	}

@@ -6,15 +6,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
 
 	"weir/tests/bench/machine"
 )
 
 // overloadTests are the tests that the report is made of.
-const overloadTests = "^Test(LongIncidents|LongPermits(Goodput|Critical|Spread|SlowAndFast)|Priorities|FairFlood|BandwidthShared)$" +
-	"|^TestBandwidth$/^download$"
+const overloadTests = "^TestLong(Incidents|PermitsGoodput)$"
 
 // These tables are also drawn.
 const (
@@ -32,7 +30,7 @@ type overloadSection struct {
 
 // overloadSections are in the order of the report. A section whose table was not recorded is left out.
 var overloadSections = []overloadSection{
-	{level: 2, title: "Failed assertions", above: "These test assertions failed in this run."},
+	{level: 2, title: failedAssertions, above: "These test assertions failed in this run."},
 	{level: 2, title: "Incidents", below: incidentsMethod,
 		above: "The table shows the share of requests that were served, with real gunicorn servers behind each gateway."},
 	{level: 2, title: "One gateway and five", intro: true, above: sideBySideMethod},
@@ -40,31 +38,6 @@ var overloadSections = []overloadSection{
 		above: "Each request goes to a random gateway. The load steps run back to back. Each lasts 12 s, and its last 8 s are measured."},
 	{level: 3, title: unevenTable,
 		above: "The steps are the same, but one gateway receives 80 % of the requests, and the others receive 5 % each."},
-	{level: 3, title: "Critical requests at a quiet gateway",
-		above: "Four gateways receive low-priority requests at three times the capacity. " +
-			"The fifth receives critical requests at 30 % of the capacity. " +
-			"Load shedding is enabled in weir."},
-	{level: 3, title: "A tenant that uses all gateways, and one that doesn't",
-		above: "Each tenant sends 1.5 times the capacity. The figures are shares of the capacity."},
-	{level: 3, title: "Slow and fast requests",
-		above: "One tenant sends 1 s requests at three times the capacity, and the other sends 100 ms requests at 1.5 times the capacity. " +
-			"Then the slow tenant stops. " +
-			"Clients wait up to 3 s. " +
-			"weir uses `share: time`. " +
-			"HAProxy has no fair queue, so each tenant has its own backend with half of the `maxconn`. " +
-			"The figures are shares of the capacity."},
-	{level: 2, title: "Priorities and fairness", intro: true,
-		above: "One gateway with `gradient` protects a server that has 20 workers and an unbounded queue. " +
-			"Each request takes 60 ms ± 20 %, for a capacity of 333 requests per second. " +
-			"Requests wait in weir's queue for at most 500 ms."},
-	{level: 3, title: "Priorities at three times the capacity",
-		above: "The test runs with the queue alone, and with load shedding in front of the queue. " +
-			"The last column gives the status and the `Weir-Reason` of the refusals."},
-	{level: 3, title: "One of ten tenants sends 100 times its share",
-		above: "Each tenant's share is a tenth of the capacity. The other nine tenants send 90 % of their shares."},
-	{level: 2, title: "Bandwidth",
-		above: "The single-flow rates are measured concurrently, after the initial burst. " +
-			"The shared rates are measured after they have settled."},
 }
 
 const incidentsMethod = "- *Recommended* is `backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}`.\n" +
@@ -86,24 +59,26 @@ const sideBySideMethod = `Like a database, the server slows down as concurrency 
 It keeps working on requests after their clients disconnect.
 
 *Goodput* is the work spent on responses that arrived in time, as a share of the capacity.
-All setups receive the same requests, and each has its own server. A constant load runs for 10 s before it is measured for 15 s.
+All setups run at the same time and receive the same requests. Each has its own server.
 
 | setup | tuned to the server's capacity | settings |
 |---|---|---|
 | weir, gradient | no | ` + "`concurrency: {algorithm: gradient, scope: cluster}`" + `, and a queue by tenant with the default wait of 500 ms |
 | weir, gradient, scope local | no | the same with ` + "`scope: local`" + `, so each gateway decides alone |
 | weir, fixed | yes | ` + "`concurrency: {algorithm: fixed, scope: cluster}`" + ` and ` + "`connections: {max: 20}`" + `, with the same queue |
-| HAProxy | yes | ` + "`maxconn 20`" + ` for one, and ` + "`maxconn 4`" + ` for each of five; priority classes, ` + "`timeout queue 500ms`" + ` and ` + "`option abortonclose`" + ` |
+| HAProxy | yes | ` + "`maxconn 4`" + ` for each of five, ` + "`timeout queue 500ms`" + ` and ` + "`option abortonclose`" + ` |
 
 ![Goodput against offered load](../images/overload.svg)`
 
-// overloadMethod ends the report. It takes the versions of HAProxy and gunicorn.
+// overloadMethod ends the report. It takes the number of rounds, and the versions of HAProxy and gunicorn.
 const overloadMethod = `## Method
 
 Gateways, clients and servers share one machine. Clients send requests at random times (Poisson) without waiting for responses (open loop).
-They give up and close the connection after 1.5 s, unless a section says otherwise.
+They give up and close the connection after 1.5 s, unless a section says otherwise. Each cell is the median of %d rounds with new
+gateways and servers. Parentheses show the range if the rounds differed.
 
 Repeat with ` + "`make bench-overload`" + ` (Linux, two cores or more). This run used %s and %s.
+` + "`make soak-overload`" + ` also measures priorities, fairness between tenants and bandwidth.
 `
 
 // runOverload runs the tests at full length. It writes what they measured to opt.out and chart, even if they fail.
@@ -113,7 +88,7 @@ func runOverload(ctx context.Context, opt *options, chart string) error {
 			return fmt.Errorf("this benchmark needs %s: on Debian, run `apt-get install %[1]s`", program)
 		}
 	}
-	tables, failed := runScenarios(ctx, opt.repo, []string{"-run=" + overloadTests}, "WEIR_OVERLOAD_FULL=1")
+	tables, failed := runRounds(ctx, opt, []string{"-run=" + overloadTests, "-parallel=3"}, "WEIR_OVERLOAD_FULL=1")
 	if len(tables) == 0 {
 		return errors.Join(failed, errors.New("nothing was measured"))
 	}
@@ -128,7 +103,7 @@ func runOverload(ctx context.Context, opt *options, chart string) error {
 // renderOverload is the report as Markdown.
 func renderOverload(opt *options, tables []*scenarioTable) string {
 	var b strings.Builder
-	b.WriteString(heading(opt, "Overload, fairness, priorities and bandwidth"))
+	b.WriteString(heading(opt, "Incidents and overload"))
 	for _, s := range overloadSections {
 		t := findTable(tables, s.title)
 		if t == nil && !s.intro {
@@ -143,14 +118,6 @@ func renderOverload(opt *options, tables []*scenarioTable) string {
 		}
 	}
 	haproxy, _, _ := strings.Cut(machine.Version("haproxy", "-v"), " - ")
-	fmt.Fprintf(&b, overloadMethod, haproxy, machine.Version("gunicorn", "--version"))
+	fmt.Fprintf(&b, overloadMethod, opt.rounds, haproxy, machine.Version("gunicorn", "--version"))
 	return b.String()
-}
-
-// findTable returns the table of that name, or nil.
-func findTable(tables []*scenarioTable, name string) *scenarioTable {
-	if i := slices.IndexFunc(tables, func(t *scenarioTable) bool { return t.name == name }); i >= 0 {
-		return tables[i]
-	}
-	return nil
 }

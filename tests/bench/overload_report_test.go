@@ -18,7 +18,7 @@ func TestOverloadReport(t *testing.T) {
 	if *overloadReport == "" || *overloadChart == "" {
 		t.Skip("part of make bench-overload")
 	}
-	opt := &options{repo: "../..", out: *overloadReport, loadBefore: machine.LoadAverage()}
+	opt := &options{repo: "../..", rounds: 5, out: *overloadReport, loadBefore: machine.LoadAverage()}
 	if err := runOverload(t.Context(), opt, *overloadChart); err != nil {
 		t.Error(err)
 	}
@@ -27,7 +27,7 @@ func TestOverloadReport(t *testing.T) {
 // TestRenderOverload checks that each table follows its description, in the report's order and not the tests'.
 func TestRenderOverload(t *testing.T) {
 	var tables []*scenarioTable
-	for _, name := range []string{"Bandwidth", evenTable, "Incidents", "Failed assertions"} {
+	for _, name := range []string{evenTable, "Incidents", "Failed assertions"} {
 		tables = append(tables, &scenarioTable{name: name, columns: []string{"a", "b"}, rows: [][]string{{name, "2"}}})
 	}
 	report := renderOverload(&options{repo: "../.."}, tables)
@@ -37,7 +37,6 @@ func TestRenderOverload(t *testing.T) {
 		"\n## Incidents\n", "| Incidents | 2 |", incidentsMethod,
 		"\n## One gateway and five\n", sideBySideMethod,
 		"\n### " + evenTable + "\n", "| " + evenTable + " | 2 |",
-		"\n## Bandwidth\n", "| Bandwidth | 2 |",
 		"\n## Method\n",
 	} {
 		var found bool

@@ -10,7 +10,7 @@ import (
 )
 
 // profiledLoads are the rows of bench edge that the compiler optimizes for.
-var profiledLoads = []string{"get", "policies", "key", "log", "json", "post16", "get32", "refused", "close", "h2", "grpc"}
+var profiledLoads = []string{"get", "policies", "key", "permits", "log", "json", "post16", "get32", "cache", "refused", "close", "h2", "grpc"}
 
 // checkScript is for the admin address.
 const checkScript = `
@@ -20,7 +20,7 @@ wrk.body = '{"key": "ann", "metadata": {"api_key": "ann"}}'
 function init() wrk.headers["Host"] = "localhost" end
 `
 
-// runPGO runs each of those loads, and others with shared permits, cache hits and checks.
+// runPGO runs each of those loads, and one with checks.
 // It writes the sum of the CPU profiles that weir leaves at exit.
 func runPGO(ctx context.Context, opt *options) error {
 	if opt.out == "" {
@@ -29,8 +29,6 @@ func runPGO(ctx context.Context, opt *options) error {
 	// The compiler inlines the calls that make up 99 % of the samples. System calls would use up two thirds of that.
 	args := []string{"tool", "pprof", "-proto", "-ignore", `\.Syscall6$`, "-output", opt.out}
 	loads := slices.DeleteFunc(edgeLoads(), func(l edgeLoad) bool { return !slices.Contains(profiledLoads, l.key) })
-	loads = append(loads, edgeLoad{name: "shared permits", settings: settings{Shared: true}})
-	loads = append(loads, edgeLoad{name: "cache hits", settings: settings{Cache: true}})
 	loads = append(loads, edgeLoad{name: "checks", script: checkScript, adminPath: "/api/v1/check"})
 	for _, l := range loads {
 		l.settings.Edge = true
@@ -54,7 +52,7 @@ func runPGO(ctx context.Context, opt *options) error {
 // profile loads weir for rounds × duration, and returns the path of its CPU profile.
 func (r *rig) profile(ctx context.Context, row edgeLoad) (string, error) {
 	path := filepath.Join(r.dir, "cpu.pprof")
-	l, err := r.gateway(ctx, "weir", row.settings, "WEIR_CPUPROFILE="+path)
+	l, err := r.contender(ctx, "weir", row.settings, "WEIR_CPUPROFILE="+path)
 	if err != nil {
 		return "", err
 	}

@@ -6,31 +6,12 @@ import (
 	"testing"
 )
 
-func TestMarkdownRatios(t *testing.T) {
-	tab := &table{peer: "nginx", rows: []*figures{
-		{leg: "weir", cpu: []float64{10, 30, 20}, system: []float64{0.5, 0.5, 0.5}, rps: []float64{1, 2, 3}, p50: []float64{900, 900, 900},
-			p99: []float64{1500, 1500, 1500}, resident: 20},
-		{leg: "nginx", cpu: []float64{20, 30, 10}, system: []float64{0.8, 0.8, 0.8}, rps: []float64{1, 2, 3}, p50: []float64{1, 1, 1},
-			p99: []float64{1, 1, 1}},
-	}}
-	got := tab.markdown()
-	for _, want := range []string{
-		"| weir | **20.00** (10.00–30.00) | **1.00** (0.50–2.00) | 50 % | 2 | 900 µs | 1.50 ms | 20 |\n",
-		"| nginx | **20.00** (10.00–30.00) | – | 80 % | 2 | 1 µs | 1 µs | – |\n",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("table lacks %q:\n%s", want, got)
-		}
-	}
-}
-
-func TestMarkdownAddedLatency(t *testing.T) {
-	one := func(leg string, p50, p99 float64) *figures {
-		return &figures{leg: leg, cpu: []float64{1}, system: []float64{1}, rps: []float64{1}, p50: []float64{p50}, p99: []float64{p99}}
-	}
-	got := (&table{peer: direct, rows: []*figures{one(direct, 40, 100), one("weir", 130, 1600)}}).markdown()
-	if !strings.Contains(got, "| 90 µs / 1.50 ms |") {
-		t.Errorf("table lacks the difference:\n%s", got)
+func TestAddedLatency(t *testing.T) {
+	upstream := &figures{leg: direct, p50: []float64{40, 50, 60}, p99: []float64{100, 100, 100}}
+	weir := &figures{leg: "weir", p50: []float64{130, 130, 160}, p99: []float64{1600, 1100, 2100}}
+	got := latencyTable(upstream, []*figures{weir})
+	if want := "| weir | 90 µs (80 µs–100 µs) | 1.50 ms (1.00 ms–2.00 ms) |\n"; !strings.HasSuffix(got, want) {
+		t.Errorf("the table does not end with %q:\n%s", want, got)
 	}
 }
 
@@ -46,7 +27,7 @@ func TestGeneratorTable(t *testing.T) {
 
 func TestTemplatesFill(t *testing.T) {
 	r := &rig{dir: t.TempDir()}
-	for _, name := range []string{"upstream.conf", "nginx.conf", "haproxy.cfg", "weir.yaml"} {
+	for _, name := range []string{"upstream.conf", "edge-nginx.conf", "edge-haproxy.cfg", "edge-weir.yaml", "weir.yaml"} {
 		for _, set := range []settings{{Dir: "d", Listen: 1, Upstream: 2}, {Refuse: true, Extra: upTo(2), Others: []other{{N: 1, Route: 1}, {N: 2, ByValue: true}}}} {
 			if _, err := r.write("out", name, set); err != nil {
 				t.Errorf("%s: %v", name, err)

@@ -8,11 +8,8 @@ import (
 
 // bodyBytes returns the size of each response's body, or 0 for the short default response.
 func (set settings) bodyBytes() int {
-	switch {
-	case set.GRPC:
+	if set.GRPC {
 		return len(message())
-	case set.Large:
-		return 16 << 10
 	}
 	return set.Bytes
 }
@@ -41,4 +38,18 @@ func (set settings) checkStatus(address string) error {
 		return expectStatus(c, http.StatusTooManyRequests)
 	}
 	return askOnce(c)
+}
+
+func noErrors(r wrkResult) error {
+	if r.NonOK > 0 || r.SocketErrors > 0 {
+		return fmt.Errorf("%d of %d answers were not 2xx, %d socket errors", r.NonOK, r.Requests, r.SocketErrors)
+	}
+	return nil
+}
+
+func nearlyAllRefused(r wrkResult) error {
+	if r.SocketErrors > 0 || r.NonOK*1000 < r.Requests*999 {
+		return fmt.Errorf("only %d of %d answers were refusals, %d socket errors", r.NonOK, r.Requests, r.SocketErrors)
+	}
+	return nil
 }

@@ -245,7 +245,7 @@ Even identical processes can differ by a percent or two, so the benchmark runs %
 is the median of the trials. The ratio is their mean, ± the standard error. Each row of the profile is based on a few dozen samples,
 so it may be off by a few tenths of a percentage point.
 
-The configuration is the same as in the [HTTP/1.1 benchmark](h1.md), with 10,000 clients in 1,000 tenants. The usage store is a file in
+The configuration has 20 routes and three token buckets, and there are 10,000 clients in 1,000 tenants. The usage store is a file in
 data_dir, with four rows per tenant. Events go to franz-go's in-memory broker, and traces go over OTLP/HTTP to a server that discards them.
 The run fails if a sink fails or drops data. One local policy also counts by tenant, so usage counting reuses its hash.
 Without such a policy, each request needs one more hash.

@@ -204,7 +204,7 @@ func TestOversizedPartDoesNotHoldBackTheOthers(t *testing.T) {
 	b.has("a1")
 }
 
-// TestLongRun has the 1,000 tenants and 20 routes of docs/bench/books.md for 120 days. To save time, each day's traffic
+// TestLongRun has the 1,000 tenants and 20 routes of make bench-books for 120 days. To save time, each day's traffic
 // is in one hour, which leaves the size of the daily totals as it is.
 func TestLongRun(t *testing.T) {
 	if testing.Short() {

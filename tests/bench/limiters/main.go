@@ -1,7 +1,7 @@
 // Command limiters measures one decision of weir's limiter beside golang.org/x/time/rate and throttled, in one run: one key, one hot
 // key and two threads, 10,000 and 1,000,000 keys, and refusals; with allocations, and bytes per key.
 //
-//	limiters -out docs/bench/limiter.md
+//	limiters -out bin/limiter.md
 //
 // Linux only, two processors at least.
 package main

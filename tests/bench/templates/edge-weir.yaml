@@ -1,4 +1,4 @@
-node: {name: bench, data_dir: ""}
+node: {name: bench{{.Member.Name}}, data_dir: "{{.Member.DataDir}}"}
 admin: {address: "127.0.0.1:{{.Admin}}"}
 listeners:
   - name: web
@@ -28,12 +28,15 @@ routes:
 {{- if .Key}}
   - {name: api, pool: api, auth: {require: [key]}}
 plans: [{name: gold, limits: {key: {limit: 1000000000}}}]
-customers: [{name: acme, plan: gold, keys: [{sha256: 1bf20fcf05331220a6460816e31453196070783e2a9b5555982d57cbe6c57b58}]}] # of the load's key
-cluster: {enabled: true, bind: "127.0.0.1:0"}
+customers:
+{{- range $i, $hash := .Member.KeyHashes}}
+  - {name: customer-{{$i}}, plan: gold, keys: [{sha256: "{{$hash}}"}]}
+{{- end}}
+cluster: {enabled: true, bind: "{{.Member.Bind}}", join: ["{{.Member.Seed}}"], key: "{{.Member.ClusterKey}}"}
 policies:
   - {name: key, dimensions: [customer], algorithm: quota, limit: 1, window: month, scope: cluster}
 {{- else}}
-  - {name: api, pool: api}
+  - {name: api, pool: api{{if .Cache}}, cache: {enabled: true}{{end}}}
 policies:
   - {name: key, dimensions: [api_key{{if .JSON}}, model{{end}}], limit: {{if .Refuse}}1, window: 1h{{else}}1000000, window: 1s{{end}}}
 {{- end}}

@@ -38,7 +38,7 @@ routes:
   - {name: user-files, match: {hosts: [api.example.com], path: "/v1/users/:id/files/*"}, pool: api}
   - {name: products, match: {hosts: [api.example.com], path: "/v1/products/*"}, pool: api}
   - {name: orders-write, match: {hosts: [api.example.com], path: "/v1/orders/:id", methods: [{{if not .GRPC}}POST, {{end}}PUT, DELETE]}, pool: api}
-  - {name: orders, match: {hosts: [api.example.com], path: "/v1/orders/:id", methods: [{{if .GRPC}}POST{{else}}GET{{end}}]}, pool: api{{if .Cache}}, cache: {enabled: true}{{end}}}
+  - {name: orders, match: {hosts: [api.example.com], path: "/v1/orders/:id", methods: [{{if .GRPC}}POST{{else}}GET{{end}}]}, pool: api}
   - {name: carts, match: {hosts: [api.example.com], path: "/v1/carts/*"}, pool: api}
   - {name: search, match: {hosts: [api.example.com], path: /v1/search, query: [{name: q}]}, pool: api}
   - {name: payments, match: {hosts: [api.example.com], path: "/v1/payments/*", methods: [POST]}, pool: api}

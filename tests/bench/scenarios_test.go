@@ -23,3 +23,21 @@ func TestFigures(t *testing.T) {
 		t.Error("half a line is no error")
 	}
 }
+
+func TestMergeRounds(t *testing.T) {
+	table := &scenarioTable{columns: []string{"case", "served", "longest", "recovered", "passed"}, rows: [][]string{
+		{"a", "9.5 %", "1.2s", "not in 60 s", "5"}, {"b", "1 %", "1ms", "1 s", "5"},
+		{"a", "100.0 %", "400ms", "4 s", "5"}, {"b", "1 %", "1ms", "1 s", "5"},
+		{"a", "88.0 %", "35ms", "12 s", "5"}, {"b", "1 %", "1ms", "1 s", "6"},
+	}}
+	if err := table.mergeRounds(3); err != nil {
+		t.Fatal(err)
+	}
+	want := "| a | 88.0 % (9.5 to 100.0) | 400ms (35ms to 1.2s) | 12 s (4 s to not in 60 s) | 5 |\n| b | 1 % | 1ms | 1 s | 5 (5 to 6) |\n"
+	if got := table.markdown(); !strings.HasSuffix(got, want) {
+		t.Errorf("the table does not end with %q:\n%s", want, got)
+	}
+	if err := table.mergeRounds(3); err == nil {
+		t.Error("rows that lack two of three rounds were accepted")
+	}
+}

@@ -128,6 +128,11 @@ bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under loa
 bench-fleet: bench-tools ## gateways that share limits: error, excess, failures, traffic, CPU per request → docs/bench/fleet.md (about 17 min)
 	$(BENCH) fleet -rounds 9 -duration 2s -out docs/bench/fleet.md $(BENCHFLAGS)
 
+bench-sizing: $(if $(WEIR_BIN),,build) ## CPU, memory and traffic of 3 to 100 gateways → docs/sizing.md (about 6 min; WEIR_BIN=binary skips the build)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(GO) build -o bin/sizingsim ./tests/sizingsim
+	$(BENCH) sizing -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 5 -duration 1200ms -out docs/sizing.md $(BENCHFLAGS)
+
 bench-control: bench-tools ## the control store: propagation, kills, partitions, lost disks → docs/bench/control.md (about 4 min)
 	$(BENCH) control -out docs/bench/control.md $(BENCHFLAGS)
 

@@ -6,6 +6,7 @@
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
 //	bench pgo     a CPU profile of weir under the load of h1, for profile-guided optimisation
 //	bench fleet   gateways that share limits: what they admit, send each other and cost
+//	bench sizing  what a shared limit costs each of 3 to 100 gateways
 //	bench control  the control store under failures
 //	bench customers  100,000 API keys: start, memory, and how fast changes hold
 //	bench usage   CPU per request with usage, events and traces
@@ -45,7 +46,7 @@ type options struct {
 	out, repo, title      string
 	targets               list
 	loadBefore            string // load average when the run began
-	vegeta                string
+	vegeta, simulator     string
 }
 
 // list is a flag of comma-separated words.
@@ -69,7 +70,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h lists the flags")
+var errUsage = errors.New("usage: bench edge|h1|protocols|reload|fleet|sizing|control|customers|usage|decisions|permits|soak|idle|pgo|load [flags]; bench h1 -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -97,6 +98,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&opt.title, "title", "HTTP/1.1: weir compared with other proxies", "title of the report")
 	flags.Var(&opt.targets, "targets", "address to listen on (unary)")
 	flags.StringVar(&opt.vegeta, "vegeta", "bin/vegeta", "the vegeta binary (load)")
+	flags.StringVar(&opt.simulator, "simulator", "bin/sizingsim", "the binary of tests/sizingsim (sizing)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return errUsage
 	}
@@ -136,6 +138,8 @@ func run(ctx context.Context, args []string) error {
 		return runReload(ctx, opt)
 	case "fleet":
 		return runFleet(ctx, opt)
+	case "sizing":
+		return runSizing(ctx, opt)
 	case "control":
 		return runControl(ctx, opt)
 	case "customers":

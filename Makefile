@@ -123,8 +123,13 @@ bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under loa
 bench-fleet: bench-tools ## what gateways with shared limits admit → docs/bench/fleet.md (about 8 min)
 	WEIR_BIN="$(CURDIR)/bin/weir" $(BENCH) fleet -out docs/bench/fleet.md $(BENCHFLAGS)
 
+bench-sizing: $(if $(WEIR_BIN),,build) ## CPU, memory and traffic of 3 to 100 gateways → docs/sizing.md (about 8 min; WEIR_BIN=binary skips the build)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(GO) build -o bin/sizingsim ./tests/sizingsim
+	$(BENCH) sizing -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 5 -duration 3s -out docs/sizing.md $(BENCHFLAGS)
+
 bench-overload: ## incidents and overload, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 20 min; WEIR_BIN=binary skips the build)
-	cd tests/bench && WEIR_BIN="$(abspath $(about 20 min; WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
+	cd tests/bench && WEIR_BIN="$(abspath $(WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
 		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
 bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)

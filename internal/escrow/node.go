@@ -41,17 +41,18 @@ type Node struct {
 	saving       atomic.Bool
 	waited, busy atomic.Uint64
 
-	mu      sync.Mutex
-	name    string
-	state   state
-	ready   bool
-	metPeer bool
-	tables  []*Table
-	byID    map[uint64]*Table
-	links   []*link
-	peers   []*peer
-	roster  roster
-	chores  chores
+	mu          sync.Mutex
+	name        string
+	state       state
+	ready       bool
+	metPeer     bool
+	tables      []*Table
+	byID        map[uint64]*Table
+	links       []*link
+	linksByName map[string]*link
+	peers       []*peer
+	roster      roster
+	chores      chores
 
 	heirs    map[uint64][]*Table // by the family that they inherit from
 	bequests []bequest
@@ -83,13 +84,14 @@ type Node struct {
 // NewNode returns a node without peers. seed must be random, and different for each run.
 func NewNode(seed uint64, budget Budget) *Node {
 	n := &Node{
-		heirs:      map[uint64][]*Table{},
-		budget:     budget,
-		state:      serving,
-		ready:      true,
-		current:    true,
-		byID:       map[uint64]*Table{},
-		maxMessage: messageBytes,
+		heirs:       map[uint64][]*Table{},
+		budget:      budget,
+		state:       serving,
+		ready:       true,
+		current:     true,
+		byID:        map[uint64]*Table{},
+		linksByName: map[string]*link{},
+		maxMessage:  messageBytes,
 	}
 	n.Copy.node = n
 	n.inbox.wake = make(chan struct{}, 1)

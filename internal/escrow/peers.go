@@ -87,16 +87,15 @@ func (n *Node) setMembers(names []string) {
 
 // link returns the link of that name, which may be new. It returns nil for this node's own name, and if there are too many.
 func (n *Node) link(name string) *link {
-	for _, l := range n.links {
-		if l.name == name {
-			return l
-		}
+	if l := n.linksByName[name]; l != nil {
+		return l
 	}
 	if name == n.name || len(n.links) >= maxPeers {
 		return nil
 	}
 	l := &link{name: name}
 	n.links = append(n.links, l)
+	n.linksByName[name] = l
 	n.renewAllTerms()
 	n.inbox.signal()
 	return l
@@ -113,27 +112,36 @@ func (n *Node) peer(o origin) *peer {
 
 // linked reports whether a peer is the one that replies under some name.
 func (n *Node) linked(p *peer) bool {
+	if l := n.linksByName[p.name]; l != nil && l.peer == p {
+		return true
+	}
 	return slices.ContainsFunc(n.links, func(l *link) bool { return l.peer == p })
 }
 
 // confirmed returns the version that all peers have confirmed. A node that knows the counts waits only for peers that may be spending.
 func (n *Node) confirmed() uint64 {
-	least := uint64(math.MaxUint64)
+	least := n.version
+	await := func(p *peer) {
+		if p.state == serving || !n.current {
+			least = min(least, p.confirmed)
+		}
+	}
 	for _, l := range n.links {
-		if l.silent {
-			continue
-		}
-		if l.peer == nil && !n.current {
+		switch {
+		case l.silent:
+		case l.peer == nil && !n.current:
 			return 0
-		}
-		for _, p := range n.peers {
-			called := l.peer == p || p.name == l.name && (l.peer == nil || l.probe)
-			if called && (p.state == serving || !n.current) {
-				least = min(least, p.confirmed)
+		case l.peer != nil && !l.probe:
+			await(l.peer)
+		default: // Any run of that name may be the one that replies next.
+			for _, p := range n.peers {
+				if p == l.peer || p.name == l.name {
+					await(p)
+				}
 			}
 		}
 	}
-	return min(least, n.version)
+	return least
 }
 
 // missesPeer reports whether some gateway may lack what this node has published.
@@ -154,7 +162,11 @@ func (n *Node) watchPeers(now Time) {
 			n.silence(l)
 		}
 		unheard := l.silent && (l.peer == nil || now.Sub(l.peer.heard) > dropAfter)
-		return !l.member && (unheard || l.peer != nil && l.peer.state == left && !l.probe)
+		isGone := !l.member && (unheard || l.peer != nil && l.peer.state == left && !l.probe)
+		if isGone {
+			delete(n.linksByName, l.name)
+		}
+		return isGone
 	})
 	delivered := uint64(math.MaxUint64)
 	n.peers = slices.DeleteFunc(n.peers, func(p *peer) bool {
@@ -162,9 +174,8 @@ func (n *Node) watchPeers(now Time) {
 			n.dropped(p, now)
 			return true
 		}
-		p.in.silent = !slices.ContainsFunc(n.links, func(l *link) bool {
-			return l.name == p.name && !l.silent && (l.peer == p || now.Sub(p.heard) < silentAfter)
-		})
+		l := n.linksByName[p.name]
+		p.in.silent = l == nil || l.silent || l.peer != p && now.Sub(p.heard) >= silentAfter
 		p.in.lost = p.in.silent && p.unheard(n.links, now)
 		delivered = min(delivered, p.complete)
 		return false
@@ -267,10 +278,7 @@ func (n *Node) Failed(to string, absent bool, now Time) {
 }
 
 func (n *Node) failedLocked(to string, absent bool, now Time) {
-	for _, l := range n.links {
-		if l.name != to {
-			continue
-		}
+	if l := n.linksByName[to]; l != nil {
 		l.calling = false
 		l.failed = now
 		if absent {

@@ -130,10 +130,9 @@ func (c *Cluster) memberlist() *memberlist.Config {
 	m.Name = c.cfg.Name
 	m.Transport = c.transport
 	m.Keyring = c.keyring
-	m.EnableCompression = false               // frames are dense, and compressed ones could be bombs
-	m.RetransmitMult = 8                      // with the default of 4, a node may miss a join, and learn of it only 30 s later
-	m.GossipInterval = 100 * time.Millisecond // sends nothing while nothing changes, but wakes the process
-	m.DeadNodeReclaimTime = time.Millisecond  // a dead node's name may come back with another address at once
+	m.EnableCompression = false              // frames are dense, and compressed ones could be bombs
+	m.RetransmitMult = 8                     // with the default of 4, a node may miss a join, and learn of it only 30 s later
+	m.DeadNodeReclaimTime = time.Millisecond // a dead node's name may come back with another address at once
 	m.DelegateProtocolMin, m.DelegateProtocolMax, m.DelegateProtocolVersion = wireVersion, wireVersion, wireVersion
 	m.Delegate, m.Events, m.Conflict, m.Merge, m.Alive, m.Ping = d, d, d, d, d, d
 	m.Logger = log.New(c.log, "", 0)

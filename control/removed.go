@@ -55,7 +55,7 @@ func (s *Store) markUse(state *State) {
 
 // watchFile writes the file again if it is removed, until the store is closed.
 func (s *Store) watchFile() {
-	for backoff.Sleep(s.fileLife, pollEvery) {
+	for backoff.Beat(s.fileLife, pollEvery) {
 		if s.file.renew() {
 			s.options.Log.Warn("control.db was removed while in use and has been recreated")
 		}

@@ -17,6 +17,7 @@ import (
 	"weir/gateway"
 	"weir/gateway/load"
 	"weir/gateway/policy"
+	"weir/internal/backoff"
 	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/internal/permits"
@@ -161,7 +162,7 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 
 		// While the limits rest, a report that says nothing new goes only with their frames, so that the others wake once for both.
 		rests := f.Limits.Rests()
-		if now.Sub(pressed) >= load.FrameEvery || rests && len(frames) > 0 {
+		if now.Sub(pressed) >= load.FrameEvery*9/10 || rests && len(frames) > 0 {
 			pressed = now
 			report = gw.Pools.Load.AppendFrame(report[:0], cluster.ID(f.conf.Name))
 			isCalm := load.IsCalm(report)
@@ -175,7 +176,7 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 			measured = now
 			f.Limits.SetDelay(f.delay(), now)
 		}
-		timer.Reset(max(0, min(next, pressed.Add(load.FrameEvery)).Sub(mono.Now())))
+		timer.Reset(max(0, min(next.Sub(mono.Now()), backoff.UntilBeat(load.FrameEvery))))
 	}
 }
 

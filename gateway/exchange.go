@@ -94,6 +94,9 @@ func (x *exchange) prefetch() {
 	prefetch.Value(&x.request.Facts)
 	prefetch.Value(&x.progress)
 	x.relay.Prefetch()
+	if head := x.request.Head.Buf; len(head) > 0 {
+		prefetch.Value(&head[0]) // The metrics need the method.
+	}
 }
 
 // read reads the target of the request, or of the one that another proxy describes.

@@ -171,8 +171,9 @@ func (g *Gateway) Run(ctx context.Context) {
 	var rechecks sync.WaitGroup
 	defer rechecks.Wait()
 	rechecks.Go(func() { g.recheckCallers(ctx) })
-	backoff.Beat(ctx, load.TickEvery) // The tickers then share most of their wake-ups with other periodic work.
-	for sweep, measure := time.Tick(250*time.Millisecond), time.Tick(load.TickEvery); ; {
+	const sweepEvery = 250 * time.Millisecond
+	sweep := time.NewTimer(sweepEvery)
+	for measure := backoff.Tick(load.TickEvery); ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -181,7 +182,8 @@ func (g *Gateway) Run(ctx context.Context) {
 			if s := g.Snapshot(); s != nil {
 				s.Switches.Tick(mono.Now(), g.Pools.Load.Level(), g.log)
 			}
-		case <-sweep:
+		case <-sweep.C:
+			sweep.Reset(backoff.UntilBeat(sweepEvery))
 			g.clients.Sweep()
 			now := mono.Now()
 			g.Pools.Tick(now)

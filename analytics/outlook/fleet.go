@@ -80,8 +80,9 @@ func (o *Outlook) Outdated() <-chan struct{} { return o.outdated }
 func (o *Outlook) Update(ctx context.Context) (next time.Duration) {
 	o.update(ctx, Query{})
 	known, _ := o.known()
-	if (len(known)+10)*max(1, len(o.from.Fleet.Running())) <= 200 {
-		return 5 * time.Second
+	gateways := max(1, len(o.from.Fleet.Running()))
+	if (len(known)+10)*gateways <= 200 {
+		return time.Duration(max(5, 2*gateways-1)) * time.Second // Each gateway calls all the others.
 	}
 	return time.Minute
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 	"weak"
 
+	"weir/internal/backoff"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/store"
@@ -180,6 +181,9 @@ func (w *writer) run(open func() (Store, error), opened chan<- error) {
 
 // pause returns how long to wait after a write. A few counts cost no more than the disk's delay, so they are written often.
 func (w *writer) pause(took time.Duration) time.Duration {
+	if took < time.Millisecond { // There was next to nothing to write.
+		return backoff.UntilBeat(saveEvery)
+	}
 	if w.kept.store != nil && w.kept.batch < largeBatch {
 		return saveEvery
 	}

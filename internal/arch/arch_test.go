@@ -24,6 +24,7 @@ const module = "weir"
 // CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
 	"internal/mono":              {},
+	"internal/hugepage":          {"internal/backoff", "golang.org/x/sys"},
 	"internal/prefetch":          {},
 	"internal/socket":            {"golang.org/x/sys"},
 	"internal/system":            {"golang.org/x/sys"},
@@ -52,7 +53,7 @@ var floors = map[string][]string{
 	"internal/statefile":         {},
 	"internal/backoff":           {},
 	"internal/duration":          {},
-	"internal/filewatch":         {"github.com/fsnotify/fsnotify"},
+	"internal/filewatch":         {"internal/backoff", "github.com/fsnotify/fsnotify"},
 	"internal/pemfile":           {"internal/filewatch"},
 	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},
 	"internal/h2":                {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
@@ -138,7 +139,7 @@ var floors = map[string][]string{
 	"usage/books":                   {"usage"},
 	"usage/filebooks":               {"usage", "usage/books", "store"},
 	"usage/pgbooks":                 {"usage", "usage/books", "internal/postgres"},
-	"usage/report":                  {"internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"usage/report":                  {"internal/backoff", "internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"internal/billing/billtest":     {},
 	"internal/billing/subscription": {"internal/customer"},
 	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},

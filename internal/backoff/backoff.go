@@ -54,10 +54,26 @@ func SleepOrWake(ctx context.Context, d time.Duration, wake <-chan struct{}) boo
 	return ctx.Err() == nil
 }
 
-// UntilBeat returns the time until the clock next shows a multiple of period. Periodic work that waits so long shares its wake-ups
-// with all other such work, and those are most of what an idle process costs.
+// Wake-ups are most of what an idle process costs, so periodic work happens when the clock shows a multiple of beat.
+const beat = 100 * time.Millisecond
+
+// UntilBeat returns the time until the clock next shows a multiple of period, rounded up to a beat.
 func UntilBeat(period time.Duration) time.Duration {
-	return period - time.Duration(time.Now().UnixNano())%period
+	now := time.Duration(time.Now().UnixNano())
+	due := now + period - now%period
+	if period > beat {
+		due = (due + beat - 1) / beat * beat
+	}
+	return due - now
+}
+
+// Tick is [time.Tick], but its ticks fall on beats if period is a multiple of one. The first tick is up to a beat late.
+func Tick(period time.Duration) <-chan time.Time {
+	ticker := time.NewTicker(period)
+	if time.Duration(time.Now().UnixNano())%beat != 0 {
+		time.AfterFunc(UntilBeat(beat), func() { ticker.Reset(period) })
+	}
+	return ticker.C
 }
 
 // Beat is Sleep for UntilBeat.

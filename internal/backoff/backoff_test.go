@@ -66,10 +66,23 @@ func TestBeatsCoincide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		time.Sleep(130 * time.Millisecond)
-		for _, want := range []time.Duration{250, 500, 750} {
+		for _, want := range []time.Duration{300, 500, 800} {
 			Beat(t.Context(), 250*time.Millisecond)
 			if got := time.Since(began); got != want*time.Millisecond {
 				t.Errorf("a beat came after %v, want %d ms", got, want)
+			}
+		}
+	})
+}
+
+func TestTicksFallOnBeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		time.Sleep(130 * time.Millisecond)
+		ticks := Tick(time.Second)
+		for _, want := range []time.Duration{1200, 2200} {
+			if got := (<-ticks).Sub(began); got != want*time.Millisecond {
+				t.Errorf("a tick came after %v, want %d ms", got, want)
 			}
 		}
 	})

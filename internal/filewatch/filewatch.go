@@ -9,9 +9,9 @@
 package filewatch
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"io/fs"
 	"os"
@@ -60,8 +60,10 @@ func IsStream(path string) bool {
 type version struct {
 	info     os.FileInfo // nil if the file is missing, a stream or a directory
 	readable bool
-	sum      [sha256.Size]byte
+	sum      uint64
 }
+
+var seed = maphash.MakeSeed()
 
 func versionOf(path string) version {
 	info, err := os.Stat(path)
@@ -72,7 +74,7 @@ func versionOf(path string) version {
 		return version{}
 	}
 	data, err := readBounded(path)
-	return version{info: info, readable: err == nil, sum: sha256.Sum256(data)}
+	return version{info: info, readable: err == nil, sum: maphash.Bytes(seed, data)}
 }
 
 // versionOfDir takes the names in a directory as its content.
@@ -82,7 +84,7 @@ func versionOfDir(path string) version {
 	for _, entry := range entries {
 		names = append(append(names, entry.Name()...), 0)
 	}
-	return version{readable: err == nil, sum: sha256.Sum256(names)}
+	return version{readable: err == nil, sum: maphash.Bytes(seed, names)}
 }
 
 func versionsOf(paths []string) []version {

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/fsnotify/fsnotify"
+
+	"weir/internal/backoff"
 )
 
 const (
@@ -58,8 +60,7 @@ func (w *Watcher) Set(paths ...string) {
 func (w *Watcher) Run(ctx context.Context, changed func()) {
 	var dirs directories
 	defer dirs.close()
-	poll := time.NewTicker(Poll)
-	defer poll.Stop()
+	poll := backoff.Tick(Poll)
 	var paths []string
 	var reported []version        // nil until the first report for paths
 	var gathered <-chan time.Time // nil unless a notification is waiting
@@ -78,7 +79,7 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 		case <-gathered:
 			gathered = nil
 		case <-dirs.errors: //nolint:errcheck // notifications were lost, so look at all files
-		case <-poll.C:
+		case <-poll:
 		}
 		if !w.PollOnly {
 			dirs.watch(paths)

@@ -49,6 +49,9 @@ func (s *Set) merged() Set { return Set{v4: s.v4.merged(), v6: s.v6.merged()} }
 
 // Contains reports whether an address is in the set. An IPv4 address that is mapped into IPv6 counts as IPv4.
 func (s *Set) Contains(a netip.Addr) bool {
+	if s.isEmpty() {
+		return false
+	}
 	a = a.Unmap()
 	return a.IsValid() && s.covers(a.Is4(), a.As16(), a.As16())
 }

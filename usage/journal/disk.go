@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/internal/filelock"
 	"weir/internal/statefile"
 	"weir/internal/system"
@@ -40,7 +41,7 @@ func (j *Journal) run() {
 	unreadable := map[string]bool{}
 	j.adopt(unreadable)
 	close(j.loaded)
-	for tick := time.Tick(adoptEvery); ; j.save(false) {
+	for tick := backoff.Tick(adoptEvery); ; j.save(false) {
 		select {
 		case <-j.wake:
 		case <-tick:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/internal/rpc"
 )
 
@@ -99,7 +100,7 @@ func (r *Reader) Run(ctx context.Context, log *slog.Logger) {
 	var known []string
 	var due time.Time
 	var saved uint64
-	for tick := time.Tick(time.Second); ctx.Err() == nil; {
+	for tick := backoff.Tick(time.Second); ctx.Err() == nil; {
 		others := r.others()
 		dropped := r.noteDrops()
 		changed := r.changed.Swap(false) || dropped != saved || !slices.Equal(others, known)

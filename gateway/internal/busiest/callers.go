@@ -29,7 +29,7 @@ const (
 	askedFor     = 10 * time.Minute
 	exactPerTick = 256             // requests that are all counted before sampling begins
 	sampleShift  = 6               // after those, one request in 2^6 is counted
-	heavyPerTick = 4096            // from this many requests on, samples are enough and the next tick has only those
+	heavyPerTick = 1024            // from this many requests on, samples are enough and the next tick has only those
 	halfLife     = 3 * time.Second // of a request's weight in the ranking
 	listedFor    = time.Minute     // after a caller's last request
 	rateEvery    = time.Second
@@ -277,7 +277,7 @@ func (c *Callers[V]) Tick(now mono.Time) {
 	c.ticked = now
 	c.total = 0
 	c.least *= decay
-	for _, w := range c.all {
+	for _, w := range c.list {
 		w.weight *= decay
 		w.idle += passed
 		for _, b := range w.buckets {
@@ -336,7 +336,10 @@ type Active[V any] struct {
 
 // Active returns the watched buckets that had a request in the last minute.
 func (c *Callers[V]) Active() []Active[V] {
-	all := make([]Active[V], 0, maxCallers) // before the lock, which requests take too
+	c.mu.Lock()
+	watched := len(c.list)
+	c.mu.Unlock()
+	all := make([]Active[V], 0, watched) // outside the lock, which requests take too
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, w := range c.list {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/backoff"
 	"weir/internal/filelock"
 	"weir/internal/statefile"
 )
@@ -211,10 +212,8 @@ func (k *Keeper) onDisk(ctx context.Context, work func(*disk) error) error {
 // keepDisk saves the count after each record, and the ledger when it is due, until ctx ends. It closes saved after the first count.
 func (k *Keeper) keepDisk(ctx context.Context, saved chan<- struct{}) {
 	defer k.disk.close()
-	tick := time.NewTicker(heartbeatEvery)
-	defer tick.Stop()
-	idleTick := time.NewTicker(idleAfter)
-	defer idleTick.Stop()
+	tick := backoff.Tick(heartbeatEvery)
+	idleTick := backoff.Tick(idleAfter)
 	announce := sync.OnceFunc(func() { close(saved) })
 	defer announce()
 	k.idle.requests, _ = k.Activity.Idle()
@@ -234,7 +233,7 @@ func (k *Keeper) keepDisk(ctx context.Context, saved chan<- struct{}) {
 		k.mu.Lock()
 		k.unsaved = unsaved
 		k.mu.Unlock()
-		k.awaitTick(ctx, tick.C, idleTick.C)
+		k.awaitTick(ctx, tick, idleTick)
 	}
 }
 

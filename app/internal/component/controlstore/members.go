@@ -15,7 +15,7 @@ import (
 // watchMembers notes how long the Raft group has been waiting for a member.
 func (s *Store) watchMembers(ctx context.Context, status func() raftlog.Status) {
 	settled := time.Now()
-	for backoff.Sleep(ctx, time.Second) {
+	for backoff.Beat(ctx, time.Second) {
 		if isSettled(status()) {
 			settled = time.Now()
 		}

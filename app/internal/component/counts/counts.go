@@ -188,7 +188,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { k.buckets.run(ctx) })
-	for pause := time.Duration(0); backoff.Sleep(ctx, pause); pause = saveEvery {
+	for pause := time.Duration(0); backoff.Sleep(ctx, pause); pause = backoff.UntilBeat(saveEvery) {
 		k.outlines.save()
 		k.Dir.findCounts(ctx)
 	}

@@ -74,7 +74,7 @@ func (l *lateCosts) run(ctx context.Context) {
 		}
 	})
 
-	tick := time.Tick(reportLateEvery)
+	tick := backoff.Tick(reportLateEvery)
 	for {
 		select {
 		case <-ctx.Done():

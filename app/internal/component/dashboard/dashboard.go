@@ -86,10 +86,18 @@ func (d *Dashboard) health() overview.Health {
 	return h
 }
 
+// drift spares a gateway without protected files the cost of describing its health.
+func (d *Dashboard) drift() overview.Drift {
+	if _, files, _ := d.from.Config.Active().ProtectedFiles.Ages(time.Now()); len(files) == 0 {
+		return overview.Drift{}
+	}
+	return d.board.Drift()
+}
+
 // Run implements component.Component.
 func (d *Dashboard) Run(ctx context.Context) {
 	var watching sync.WaitGroup
-	watching.Go(func() { d.from.Drift.watch(ctx, d.board) })
+	watching.Go(func() { d.from.Drift.watch(ctx, d.drift) })
 	d.board.Run(ctx)
 	watching.Wait()
 }

@@ -25,9 +25,9 @@ type Drift struct {
 }
 
 // watch compares the gateways until ctx ends.
-func (d *Drift) watch(ctx context.Context, board *overview.Board) {
-	for backoff.Sleep(ctx, compareFilesEvery) {
-		d.latest.Store(new(board.Drift()))
+func (d *Drift) watch(ctx context.Context, compare func() overview.Drift) {
+	for backoff.Beat(ctx, compareFilesEvery) {
+		d.latest.Store(new(compare()))
 	}
 }
 

@@ -122,7 +122,7 @@ func (e *earlierPayers) run(ctx context.Context) {
 	var failing bool
 	heard := map[string]bool{}
 	pause := backoff.Backoff{Min: time.Second, Max: time.Minute}
-	for first := true; first || backoff.Sleep(ctx, time.Second); first = false {
+	for first := true; first || backoff.Beat(ctx, time.Second); first = false {
 		r := e.roundAt(time.Now())
 		changed := false
 		if r != done && r.most > 0 && time.Now().After(retry) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
 
 	"weir/internal/backoff"
 	"weir/internal/penalty"
@@ -75,8 +74,7 @@ func (p *peers) run(ctx context.Context) {
 	// A change must also reach a gateway that has joined since the last tick.
 	changes := p.table.Follow(sharedScopes...)
 	defer changes.Close()
-	tick := time.NewTicker(retryAfter)
-	defer tick.Stop()
+	tick := backoff.Tick(retryAfter)
 	for {
 		others := p.others()
 		for name, stop := range senders {
@@ -95,7 +93,7 @@ func (p *peers) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-tick:
 		case <-changes.Wake:
 			changes.Next(pushRecords, now())
 		}

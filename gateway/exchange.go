@@ -77,6 +77,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
+	g.pages.NoteRequest()
 	r := &x.request
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.Listener = c.Listener.Name

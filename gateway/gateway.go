@@ -35,6 +35,7 @@ import (
 	"weir/internal/blocklist"
 	"weir/internal/customer"
 	"weir/internal/h3"
+	"weir/internal/hugepage"
 	"weir/internal/mono"
 	"weir/limiter"
 	"weir/predict"
@@ -77,6 +78,7 @@ type Gateway struct {
 	clients   *client.Server
 
 	snapshot atomic.Pointer[Snapshot]
+	pages    hugepage.Advisor
 	access   atomic.Pointer[telemetry.AccessLog]
 	hub      *telemetry.Hub
 	log      *slog.Logger
@@ -168,9 +170,10 @@ func (g *Gateway) Unready() string {
 
 // Run does the periodic work until ctx ends.
 func (g *Gateway) Run(ctx context.Context) {
-	var rechecks sync.WaitGroup
-	defer rechecks.Wait()
-	rechecks.Go(func() { g.recheckCallers(ctx) })
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { g.recheckCallers(ctx) })
+	tasks.Go(func() { g.pages.Run(ctx) })
 	const sweepEvery = 250 * time.Millisecond
 	sweep := time.NewTimer(sweepEvery)
 	for measure := backoff.Tick(load.TickEvery); ; {

@@ -26,20 +26,18 @@ type Count struct {
 
 // SaveCounts writes counts and named notes atomically and durably. It costs what Save does.
 func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
+	batch := make(rows, len(counts))
+	for i := range counts {
+		c := &counts[i]
+		key := append(binary.BigEndian.AppendUint64(number(c.KeepUntil), c.Table), c.Key[:]...)
+		batch[[countKeySize]byte(key)] = append(number(c.Until), c.Lines...)
+	}
 	err := s.update(func(tx *bbolt.Tx) error {
-		b, err := tx.CreateBucketIfNotExists(countsName)
-		if err != nil {
+		if err := putRows(tx, batch); err != nil {
 			return err
 		}
-		b.FillPercent = 0.7 // a join writes all keys in order, and would leave each page half empty
-		for i := range counts {
-			c := &counts[i]
-			key := append(binary.BigEndian.AppendUint64(number(c.KeepUntil), c.Table), c.Key[:]...)
-			if err := b.Put(key, append(number(c.Until), c.Lines...)); err != nil {
-				return err
-			}
-		}
-		if b, err = tx.CreateBucketIfNotExists(notesName); err != nil {
+		b, err := tx.CreateBucketIfNotExists(notesName)
+		if err != nil {
 			return err
 		}
 		for name, note := range notes {
@@ -58,28 +56,44 @@ func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
 // LoadCounts calls each for the counts whose period ends after a time. Their Lines are valid during the call, and each must not use
 // the store. An error of each means that the file is damaged.
 func (s *Store) LoadCounts(after int64, each func(*Count) error) error {
-	return s.view(func(tx *bbolt.Tx) error {
-		b := tx.Bucket(countsName)
-		if b == nil {
+	visit := func(k, v []byte) error {
+		if len(k) != countKeySize || len(v) < 8 {
+			return s.damaged(fmt.Errorf("a usage counter record has an invalid size (%d-byte key, %d-byte value)", len(k), len(v)))
+		}
+		c := Count{
+			KeepUntil: int64(binary.BigEndian.Uint64(k)),
+			Table:     binary.BigEndian.Uint64(k[8:]),
+			Key:       [16]byte(k[16:]),
+			Until:     int64(binary.BigEndian.Uint64(v)),
+			Lines:     v[8:],
+		}
+		if c.Until <= after {
 			return nil
 		}
-		cursor := b.Cursor()
-		for k, v := cursor.Seek(number(after)); k != nil; k, v = cursor.Next() {
-			if len(k) != countKeySize || len(v) < 8 {
-				return s.damaged(fmt.Errorf("a usage counter record has an invalid size (%d-byte key, %d-byte value)", len(k), len(v)))
+		if err := each(&c); err != nil {
+			return s.damaged(err)
+		}
+		return nil
+	}
+	return s.view(func(tx *bbolt.Tx) error {
+		recent, err := recentRows(tx)
+		if err != nil {
+			return s.damaged(err)
+		}
+		if b := tx.Bucket(countsName); b != nil {
+			cursor := b.Cursor()
+			for k, v := cursor.Seek(number(after)); k != nil; k, v = cursor.Next() {
+				if len(k) == countKeySize && recent[[countKeySize]byte(k)] != nil {
+					continue
+				}
+				if err := visit(k, v); err != nil {
+					return err
+				}
 			}
-			c := Count{
-				KeepUntil: int64(binary.BigEndian.Uint64(k)),
-				Table:     binary.BigEndian.Uint64(k[8:]),
-				Key:       [16]byte(k[16:]),
-				Until:     int64(binary.BigEndian.Uint64(v)),
-				Lines:     v[8:],
-			}
-			if c.Until <= after {
-				continue
-			}
-			if err := each(&c); err != nil {
-				return s.damaged(err)
+		}
+		for k, v := range recent {
+			if err := visit(k[:], v); err != nil {
+				return err
 			}
 		}
 		return nil

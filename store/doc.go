@@ -12,6 +12,7 @@
 //	meta           version → 1 (8 bytes), SHA-256 of a policy → the day it was used last (8 bytes)
 //	SHA-256(policy)    key (16 bytes) → window, used (8 bytes each)       one bucket per policy; all numbers big endian
 //	counts         keep until, table (8 bytes each), key (16 bytes) → until (8 bytes), lines of package escrow
+//	recent         number (8 bytes) → the latest batches of counts: key, length of the value (4 bytes), value; see recent.go
 //	notes          name → what the owner of the counts wants to remember
 //
 // A gateway writes a [Count] per key and period, and reads the buckets of policies only to import what older versions saved.

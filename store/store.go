@@ -56,6 +56,7 @@ func Open(dir string) (*Store, error) {
 
 // Close closes and unlocks the file. All other methods fail afterwards.
 func (s *Store) Close() error {
+	s.foldAtClose()
 	err := s.flush()
 	return s.close(err)
 }

@@ -254,9 +254,6 @@ func (w *writer) saveCounts() error {
 		})
 	}
 	l.mu.Unlock()
-	slices.SortFunc(batch, func(a, b store.Count) int { // bbolt is slow at inserting many keys out of order
-		return cmp.Or(cmp.Compare(a.KeepUntil, b.KeepUntil), cmp.Compare(a.Table, b.Table), slices.Compare(a.Key[:], b.Key[:]))
-	})
 	if err := w.disk(func() error { return c.store.SaveCounts(batch, c.notes) }); err != nil {
 		return err
 	}

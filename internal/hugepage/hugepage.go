@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 )
 
 const (
@@ -18,6 +19,16 @@ const (
 	// mostOfHeap is how many huge pages the heap may get. Go fills its lowest addresses first, so those hold what requests use.
 	mostOfHeap = 32
 )
+
+// Advisor asks for huge pages while its Run runs. The zero value is ready.
+type Advisor struct{ served atomic.Bool }
+
+// NoteRequest says that the process serves requests, so that its CPU time is not that of a start or a reload.
+func (a *Advisor) NoteRequest() {
+	if !a.served.Load() { // Writing each time would make the cores take turns.
+		a.served.Store(true)
+	}
+}
 
 // mapping is a line of /proc/self/maps.
 type mapping struct {

@@ -17,14 +17,14 @@ const (
 	longestPause = time.Minute
 )
 
-// Run asks for huge pages whenever the process is busy, until ctx ends. It has to ask again, because the heap grows, and because
-// Go splits a huge page when it returns a part to the system.
-func Run(ctx context.Context) {
+// Run asks for huge pages whenever the process is busy with requests, until ctx ends. It has to ask again, because the heap grows,
+// and because Go splits a huge page when it returns a part to the system.
+func (a *Advisor) Run(ctx context.Context) {
 	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
 	if err != nil || isTurnedOff(string(setting), os.Getenv("GODEBUG")) {
 		return
 	}
-	for pause := time.Second; awaitLoad(ctx); pause = min(2*pause, longestPause) {
+	for pause := time.Second; a.awaitLoad(ctx); pause = min(2*pause, longestPause) {
 		collapse()
 		backoff.Sleep(ctx, pause)
 	}
@@ -36,14 +36,14 @@ func isTurnedOff(systemSetting, godebug string) bool {
 }
 
 // awaitLoad waits until the process has been busy for two looks in a row. It returns false if ctx ends first.
-func awaitLoad(ctx context.Context) bool {
+func (a *Advisor) awaitLoad(ctx context.Context) bool {
 	before := cpuTime()
 	for busy := 0; busy < 2; {
 		if !backoff.Beat(ctx, lookEvery) {
 			return false
 		}
 		now := cpuTime()
-		if now-before >= busyFrom {
+		if a.served.Swap(false) && now-before >= busyFrom {
 			busy++
 		} else {
 			busy = 0

@@ -5,4 +5,4 @@ package hugepage
 import "context"
 
 // Run returns at once.
-func Run(context.Context) {}
+func (*Advisor) Run(context.Context) {}

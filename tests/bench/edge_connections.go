@@ -199,7 +199,7 @@ func measureConnections(ctx context.Context, opt *options) (string, error) {
 		fmt.Fprintf(&b, "| %s | %s |\n", f.name, strings.Join(cells, " | "))
 	}
 	fmt.Fprintf(&b, "\nMemory is the growth in resident set size over %d connections that have each served one request. "+
-		"nginx preallocates part of its connection memory at startup.\n", idleConnections)
+		"nginx preallocates part of its connection memory at startup. weir runs without huge pages here, because they add a fixed amount.\n", idleConnections)
 	return b.String(), nil
 }
 
@@ -219,7 +219,7 @@ func (f connectionFigure) row(ctx context.Context, opt *options, names []string)
 
 // addRound starts the gateways, and appends a figure to the values of each.
 func (f connectionFigure) addRound(ctx context.Context, opt *options, names []string, values [][]float64) error {
-	set := settings{Edge: true, TLS: f.tls}
+	set := settings{Edge: true, TLS: f.tls, SmallPages: true}
 	r, err := newRig(ctx, opt, set)
 	if err != nil {
 		return err

@@ -48,18 +48,19 @@ type settings struct {
 	OTLP        string  // a collector for 1 % of the traces
 
 	// For bench edge, which has templates of its own.
-	Edge    bool
-	Engine  string // of weir's listener
-	HTTP3   bool   // weir's listener has it
-	Bare    bool   // nginx adds no headers
-	JSON    bool   // weir's limit also counts by a member of the body
-	Key     bool   // weir checks the API key, and takes a shared quota from its customer's plan
-	Member  member // weir's place in its cluster, with Key
-	Shared  bool   // weir is a cluster of one, whose tenants share the pool's time
-	Log     bool   // every request is logged
-	Bytes   int    // of the upstream's responses; 0: a short one
-	Crowd   bool   // so many clients connect at once that nginx must accept more than one in each pass of its event loop
-	Threads int    // of the gateway; 0: one
+	Edge       bool
+	Engine     string // of weir's listener
+	HTTP3      bool   // weir's listener has it
+	Bare       bool   // nginx adds no headers
+	JSON       bool   // weir's limit also counts by a member of the body
+	Key        bool   // weir checks the API key, and takes a shared quota from its customer's plan
+	Member     member // weir's place in its cluster, with Key
+	Shared     bool   // weir is a cluster of one, whose tenants share the pool's time
+	Log        bool   // every request is logged
+	Bytes      int    // of the upstream's responses; 0: a short one
+	Crowd      bool   // so many clients connect at once that nginx must accept more than one in each pass of its event loop
+	SmallPages bool   // weir uses no huge pages
+	Threads    int    // of the gateway; 0: one
 }
 
 // other is a policy that never applies: it belongs to an extra route, or to a tenant that no request is of.
@@ -220,6 +221,9 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 			return nil, err
 		}
 		env = append(env, fmt.Sprint("GOMAXPROCS=", set.Threads))
+		if set.SmallPages {
+			env = append(env, "GODEBUG=disablethp=1")
+		}
 		if !other {
 			binary = r.opt.weir
 		}

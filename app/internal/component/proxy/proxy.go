@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"sync"
 
 	"weir/app/internal/component"
 	"weir/balancer"
@@ -19,7 +18,6 @@ import (
 	"weir/gateway/explain"
 	"weir/internal/api"
 	"weir/internal/api/server"
-	"weir/internal/hugepage"
 	"weir/strict"
 	"weir/telemetry"
 )
@@ -57,12 +55,7 @@ func (p *Proxy) Unready() string { return cmp.Or(p.gateway.Unready(), p.unready(
 func (p *Proxy) Leave() { p.gateway.Leave() }
 
 // Run implements component.Component.
-func (p *Proxy) Run(ctx context.Context) {
-	var paging sync.WaitGroup
-	defer paging.Wait()
-	paging.Go(func() { hugepage.Run(ctx) })
-	p.gateway.Run(ctx)
-}
+func (p *Proxy) Run(ctx context.Context) { p.gateway.Run(ctx) }
 
 // Shutdown closes the connections to endpoints and to Redis.
 func (p *Proxy) Shutdown() []component.Step {

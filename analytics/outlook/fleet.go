@@ -46,7 +46,7 @@ func New(from Sources) *Outlook {
 		return o.read(0).encode(call)
 	})
 	rpc.Serve(from.Fleet, reportMethod, func(ctx context.Context, q Query) (Report, error) {
-		report, _ := o.update(ctx, q)
+		report, _ := o.update(ctx, q, nil)
 		return report, nil
 	})
 	return o
@@ -78,17 +78,19 @@ func (o *Outlook) Outdated() <-chan struct{} { return o.outdated }
 
 // Update learns from the fleet's counts, and returns when to call it again: sooner if there is little to read.
 func (o *Outlook) Update(ctx context.Context) (next time.Duration) {
-	o.update(ctx, Query{})
 	known, _ := o.known()
-	gateways := max(1, len(o.from.Fleet.Running()))
+	running := o.from.Fleet.Running()
+	o.update(ctx, Query{}, fewPeers(running, o.from.Node, known))
+	known, _ = o.known()
+	gateways := max(1, len(running))
 	if (len(known)+10)*gateways <= 200 {
-		return time.Duration(max(5, 2*gateways-1)) * time.Second // Each gateway calls all the others.
+		return time.Duration(max(5, 2*gateways-1)) * time.Second
 	}
 	return time.Minute
 }
 
-// update also returns this gateway's answer to q, and the gateway with the longest history.
-func (o *Outlook) update(ctx context.Context, q Query) (report Report, eldest string) {
+// update asks some gateways, or all if peers is nil. It returns this gateway's answer to q, and the one with the longest history.
+func (o *Outlook) update(ctx context.Context, q Query, peers []string) (report Report, eldest string) {
 	o.updating.Lock()
 	defer o.updating.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -100,7 +102,7 @@ func (o *Outlook) update(ctx context.Context, q Query) (report Report, eldest st
 			eldest, since = node, s.Since
 		}
 	}
-	sheets, unreached := o.askSheets(ctx)
+	sheets, unreached := o.askSheets(ctx, peers)
 	report.Unreached = unreached
 	for node, s := range sheets {
 		o.follow(s.Readings, o.from.Now())
@@ -122,7 +124,7 @@ func (o *Outlook) update(ctx context.Context, q Query) (report Report, eldest st
 
 // Report answers q from fresh counts. This gateway answers itself if the one with the longest history does not.
 func (o *Outlook) Report(ctx context.Context, q Query) Report {
-	own, eldest := o.update(ctx, q)
+	own, eldest := o.update(ctx, q, nil)
 	if eldest == o.from.Node {
 		return own
 	}

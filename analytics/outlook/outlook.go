@@ -1,6 +1,6 @@
 // Package outlook forecasts when quotas run out and what demand routes can expect.
 //
-// Every gateway reads the quota counts of the whole fleet at least once a minute and learns from them, so any of them can take over. The
+// Every gateway reads the quota counts at least once a minute and learns from them, so any of them can take over. The
 // one with the longest history answers for all, so that the answer does not depend on where it is asked.
 package outlook
 

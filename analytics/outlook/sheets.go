@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -41,7 +42,7 @@ func (s sheet) encode(call []byte) ([]byte, error) {
 		return nil, nil
 	}
 	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // The level is valid.
 	_, err = w.Write(text)
 	err = cmp.Or(err, w.Close())
 	return packed.Bytes(), err
@@ -62,14 +63,35 @@ func decodeSheet(reply []byte, last sheet) (s sheet, err error) {
 	return s, err
 }
 
-// askSheets returns the other gateways' sheets, and the names of those that sent none. The caller holds updating.
-func (o *Outlook) askSheets(ctx context.Context) (sheets map[string]sheet, unreached []string) {
+// peersAsked is how many gateways a regular update asks. Asking all would make a fleet's cost grow with the square of its size.
+const peersAsked = 3
+
+// fewPeers returns random gateways for a regular update, or nil if it must ask all. Every gateway knows a shared count, and needs
+// the others only to learn of keys, which they pass on. But only its own gateway knows a local count.
+func fewPeers(running []string, self string, known []quota.Reading) []string {
+	others := slices.DeleteFunc(slices.Clone(running), func(name string) bool { return name == self })
+	if len(others) <= peersAsked || slices.ContainsFunc(known, func(r quota.Reading) bool { return r.Node != "" }) {
+		return nil
+	}
+	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+	return others[:peersAsked]
+}
+
+// askSheets returns the sheets of some gateways, or of all others if peers is nil. It also returns the names of those that sent none.
+// The caller holds updating.
+func (o *Outlook) askSheets(ctx context.Context, peers []string) (sheets map[string]sheet, unreached []string) {
 	call := make([]byte, 1) // never empty
 	for _, s := range o.sheets {
 		call = append(call, s.sum[:]...)
 	}
+	var replies []rpc.Reply[[]byte]
+	if peers == nil {
+		replies = rpc.CallAll(ctx, o.from.Fleet, readingsMethod, call)
+	} else {
+		replies = rpc.CallEach(ctx, o.from.Fleet, readingsMethod, peers, call)
+	}
 	sheets = map[string]sheet{}
-	for _, reply := range rpc.CallAll(ctx, o.from.Fleet, readingsMethod, call) {
+	for _, reply := range replies {
 		s, err := decodeSheet(reply.Value, o.sheets[reply.Node])
 		if reply.Err != nil || err != nil {
 			unreached = append(unreached, reply.Node)

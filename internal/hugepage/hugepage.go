@@ -21,12 +21,17 @@ const (
 )
 
 // Advisor asks for huge pages while its Run runs. The zero value is ready.
-type Advisor struct{ served atomic.Bool }
+type Advisor struct {
+	requests atomic.Int32 // since the last look, up to about busyFrom
+}
 
-// NoteRequest says that the process serves requests, so that its CPU time is not that of a start or a reload.
+// busyFrom is how many requests between two looks make huge pages worth the copying.
+const busyFrom = 200
+
+// NoteRequest counts a request.
 func (a *Advisor) NoteRequest() {
-	if !a.served.Load() { // Writing each time would make the cores take turns.
-		a.served.Store(true)
+	if a.requests.Load() < busyFrom { // Writing each time would make the cores take turns.
+		a.requests.Add(1)
 	}
 }
 

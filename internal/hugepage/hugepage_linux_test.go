@@ -1,10 +1,13 @@
 package hugepage
 
 import (
+	"context"
 	"os"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -58,5 +61,27 @@ func TestOperatorsCanTurnItOff(t *testing.T) {
 	const usual = "always [madvise] never\n"
 	if isTurnedOff(usual, "") || !isTurnedOff("always madvise [never]\n", "") || !isTurnedOff(usual, "gctrace=1,disablethp=1") {
 		t.Error("only [never] and disablethp=1 turn huge pages off")
+	}
+}
+
+func TestOnlyManyRequestsAreLoad(t *testing.T) {
+	for perLook, want := range map[int]bool{busyFrom - 1: false, busyFrom: true} {
+		synctest.Test(t, func(t *testing.T) {
+			var a Advisor
+			ctx, cancel := context.WithCancel(t.Context())
+			isBusy := make(chan bool, 1)
+			go func() { isBusy <- a.awaitLoad(ctx) }()
+			for range 10 {
+				synctest.Wait()
+				for range perLook {
+					a.NoteRequest()
+				}
+				time.Sleep(lookEvery)
+			}
+			cancel()
+			if got := <-isBusy; got != want {
+				t.Errorf("%d requests between two looks: busy is %v", perLook, got)
+			}
+		})
 	}
 }

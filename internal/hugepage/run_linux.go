@@ -13,11 +13,10 @@ import (
 
 const (
 	lookEvery    = 200 * time.Millisecond
-	busyFrom     = lookEvery / 10 // CPU time between two looks
 	longestPause = time.Minute
 )
 
-// Run asks for huge pages whenever the process is busy with requests, until ctx ends. It has to ask again, because the heap grows,
+// Run asks for huge pages whenever the process is busy, until ctx ends. It has to ask again, because the heap grows,
 // and because Go splits a huge page when it returns a part to the system.
 func (a *Advisor) Run(ctx context.Context) {
 	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
@@ -35,28 +34,15 @@ func isTurnedOff(systemSetting, godebug string) bool {
 	return strings.Contains(systemSetting, "[never]") || strings.Contains(godebug, "disablethp=1")
 }
 
-// awaitLoad waits until the process has been busy for two looks in a row. It returns false if ctx ends first.
+// awaitLoad waits until the process is busy. It returns false if ctx ends first.
 func (a *Advisor) awaitLoad(ctx context.Context) bool {
-	before := cpuTime()
-	for busy := 0; busy < 2; {
-		if !backoff.Beat(ctx, lookEvery) {
-			return false
+	a.requests.Store(0)
+	for backoff.Beat(ctx, lookEvery) {
+		if a.requests.Swap(0) >= busyFrom {
+			return true
 		}
-		now := cpuTime()
-		if a.served.Swap(false) && now-before >= busyFrom {
-			busy++
-		} else {
-			busy = 0
-		}
-		before = now
 	}
-	return true
-}
-
-func cpuTime() time.Duration {
-	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // Without this clock, the process looks idle.
-	return time.Duration(t.Nano())
+	return false
 }
 
 // collapse ignores all errors, because small pages work as well.

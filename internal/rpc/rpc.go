@@ -6,6 +6,7 @@ package rpc
 import (
 	"context"
 	"errors"
+	"sync"
 )
 
 // ErrNoHandler is the error of a call that the other gateway does not serve, for instance because it is older.
@@ -84,6 +85,20 @@ func CallAll[Q, A any, R ~RawReply](ctx context.Context, b Broadcaster[R], m Met
 		value, err := m.decode(raw.Body, raw.Err)
 		replies = append(replies, Reply[A]{Node: raw.Node, Value: value, Err: err})
 	}
+	return replies
+}
+
+// CallEach calls m at the named gateways at the same time, and returns their replies in that order.
+func CallEach[Q, A any](ctx context.Context, c Caller, m Method[Q, A], names []string, request Q) []Reply[A] {
+	replies := make([]Reply[A], len(names))
+	var calling sync.WaitGroup
+	for i, name := range names {
+		calling.Go(func() {
+			value, err := Call(ctx, c, m, name, request)
+			replies[i] = Reply[A]{Node: name, Value: value, Err: err}
+		})
+	}
+	calling.Wait()
 	return replies
 }
 

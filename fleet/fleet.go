@@ -141,9 +141,11 @@ func (f *Fleet) Purge(frame []byte) {
 func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	measured, pressed := mono.Now(), mono.Time(0)
-	var report []byte
-	wasCalm := false
+	measured := mono.Now()
+	pressure := pressureSender{
+		describe:  func(b []byte) []byte { return gw.Pools.Load.AppendFrame(b, cluster.ID(f.conf.Name)) },
+		broadcast: func(frame []byte) { f.node.Broadcast(cluster.KindPressure, frame) },
+	}
 	outdated, purges := gw.Cache.Outdated(), purgeSender{}
 	for {
 		select {
@@ -159,18 +161,7 @@ func (f *Fleet) broadcast(ctx context.Context, gw *gateway.Gateway) {
 		for _, b := range frames {
 			f.node.Broadcast(cluster.KindSpending, b)
 		}
-
-		// While the limits rest, a report that says nothing new goes only with their frames, so that the others wake once for both.
-		rests := f.Limits.Rests()
-		if now.Sub(pressed) >= load.FrameEvery*9/10 || rests && len(frames) > 0 {
-			pressed = now
-			report = gw.Pools.Load.AppendFrame(report[:0], cluster.ID(f.conf.Name))
-			isCalm := load.IsCalm(report)
-			if !rests || !isCalm || !wasCalm || len(frames) > 0 {
-				f.node.Broadcast(cluster.KindPressure, report)
-			}
-			wasCalm = isCalm
-		}
+		pressure.step(now, f.Limits.Rests(), len(frames) > 0)
 		next = min(next, purges.step(now, gw.Cache.TakeOutdated, func(frame []byte) { f.node.Broadcast(cluster.KindPurge, frame) }))
 		if now.Sub(measured) > time.Second {
 			measured = now

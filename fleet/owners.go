@@ -87,7 +87,7 @@ func (c *ownerCarrier) step(ctx context.Context) {
 		}
 		wait := node.Step(mono.Now()).Sub(mono.Now())
 		if wait > idleBeat*9/10 { // Nothing is due but the next look at the peers, which may as well come earlier.
-			wait = backoff.UntilBeat(idleBeat)
+			wait = min(wait, backoff.UntilBeat(idleBeat))
 		}
 		timer.Reset(wait)
 	}

@@ -10,10 +10,11 @@ import (
 // each says how long the pause until the next one is.
 
 const (
-	restPerPeer = 150 * time.Millisecond // A resting node thus sends and receives about seven frames a second.
-	longestRest = 3 * time.Second
-	restUnit    = 50 * time.Millisecond // of the pause in a frame
-	restAfter   = 5 * time.Second       // without a change of the members, or of who is heard
+	restPerPeer  = 150 * time.Millisecond
+	shortestRest = 500 * time.Millisecond // A small fleet would save too little.
+	longestRest  = 3 * time.Second
+	restUnit     = 50 * time.Millisecond // of the pause in a frame
+	restAfter    = 5 * time.Second       // without a change of the members, or of who is heard
 )
 
 // AllowRest says whether all other nodes understand pauses between frames. Older ones would take them for a failure.
@@ -42,7 +43,7 @@ func (f *Fleet) restFor(now mono.Time) time.Duration {
 			return 0
 		}
 	}
-	if pause := min(time.Duration(max(1, v.n-1))*restPerPeer, longestRest); pause > f.interval {
+	if pause := min(time.Duration(max(1, v.n-1))*restPerPeer, longestRest); pause > max(f.interval, shortestRest) {
 		return pause
 	}
 	return 0

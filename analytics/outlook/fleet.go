@@ -27,6 +27,8 @@ type Sources struct {
 	Read func(ctx context.Context, known []quota.Reading) []quota.Reading
 	// Routes forecasts the route of that name, or all for "".
 	Routes func(name string) []Route
+	// AreAllShared reports whether no quota has scope: local. It is optional.
+	AreAllShared func() bool
 }
 
 // Outlook makes a gateway's forecasts. It is safe for concurrent use.
@@ -76,15 +78,18 @@ func (o *Outlook) Outdate() {
 // Outdated receives after a call of Outdate.
 func (o *Outlook) Outdated() <-chan struct{} { return o.outdated }
 
+// pausePerGateway spaces the updates of a large fleet, where they would be much of what an idle gateway does.
+const pausePerGateway = 1500 * time.Millisecond
+
 // Update learns from the fleet's counts, and returns when to call it again: sooner if there is little to read.
 func (o *Outlook) Update(ctx context.Context) (next time.Duration) {
-	known, _ := o.known()
 	running := o.from.Fleet.Running()
-	o.update(ctx, Query{}, fewPeers(running, o.from.Node, known))
-	known, _ = o.known()
+	areAllShared := o.from.AreAllShared != nil && o.from.AreAllShared()
+	o.update(ctx, Query{}, fewPeers(running, o.from.Node, areAllShared))
+	known, _ := o.known()
 	gateways := max(1, len(running))
 	if (len(known)+10)*gateways <= 200 {
-		return time.Duration(max(5, 2*gateways-1)) * time.Second
+		return max(5*time.Second, time.Duration(gateways)*pausePerGateway)
 	}
 	return time.Minute
 }

@@ -68,9 +68,9 @@ const peersAsked = 3
 
 // fewPeers returns random gateways for a regular update, or nil if it must ask all. Every gateway knows a shared count, and needs
 // the others only to learn of keys, which they pass on. But only its own gateway knows a local count.
-func fewPeers(running []string, self string, known []quota.Reading) []string {
+func fewPeers(running []string, self string, areAllShared bool) []string {
 	others := slices.DeleteFunc(slices.Clone(running), func(name string) bool { return name == self })
-	if len(others) <= peersAsked || slices.ContainsFunc(known, func(r quota.Reading) bool { return r.Node != "" }) {
+	if len(others) <= peersAsked || !areAllShared {
 		return nil
 	}
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -80,6 +80,9 @@ func fewPeers(running []string, self string, known []quota.Reading) []string {
 // askSheets returns the sheets of some gateways, or of all others if peers is nil. It also returns the names of those that sent none.
 // The caller holds updating.
 func (o *Outlook) askSheets(ctx context.Context, peers []string) (sheets map[string]sheet, unreached []string) {
+	if peers != nil { // They are seldom the same as the last time.
+		o.sheets = nil
+	}
 	call := make([]byte, 1) // never empty
 	for _, s := range o.sheets {
 		call = append(call, s.sum[:]...)
@@ -99,6 +102,8 @@ func (o *Outlook) askSheets(ctx context.Context, peers []string) (sheets map[str
 		}
 		sheets[reply.Node] = s
 	}
-	o.sheets = sheets
+	if peers == nil {
+		o.sheets = sheets
+	}
 	return sheets, unreached
 }

@@ -33,10 +33,9 @@ func TestUnchangedSheetIsNotSentAgain(t *testing.T) {
 
 func TestALargeFleetAsksFewPeers(t *testing.T) {
 	running := []string{"a", "b", "c", "d", "e"}
-	shared, local := quota.Reading{}, quota.Reading{Bucket: quota.Bucket{Node: "b"}}
 	asked := map[string]bool{}
 	for range 100 {
-		peers := fewPeers(running, "a", []quota.Reading{shared})
+		peers := fewPeers(running, "a", true)
 		if len(peers) != peersAsked {
 			t.Fatalf("an update asks %v", peers)
 		}
@@ -47,10 +46,10 @@ func TestALargeFleetAsksFewPeers(t *testing.T) {
 	if len(asked) != 4 || asked["a"] {
 		t.Errorf("the updates asked %v", asked)
 	}
-	if peers := fewPeers(running, "a", []quota.Reading{shared, local}); peers != nil {
+	if peers := fewPeers(running, "a", false); peers != nil {
 		t.Errorf("with a local quota, an update asks only %v", peers)
 	}
-	if peers := fewPeers(running[:4], "a", nil); peers != nil {
+	if peers := fewPeers(running[:4], "a", true); peers != nil {
 		t.Errorf("in a fleet of four, an update asks only %v", peers)
 	}
 }

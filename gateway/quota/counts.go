@@ -23,6 +23,9 @@ const (
 	expireCountsEvery = time.Minute
 	keepFormerFor     = 93 * 24 * time.Hour // a record's window, and two more months
 	maxClusterNames   = 8
+
+	// The file keeps a larger batch where older versions don't find it, until a small or empty one follows.
+	foldedBatch = 16
 )
 
 // countStore is a Store that can keep an escrow.Node's counts. *store.Store is one, and recordStore makes one of any other.
@@ -236,8 +239,10 @@ func (w *writer) saveCounts() error {
 	if roster != nil {
 		c.notes[rosterNote] = roster
 	}
+	_, isFile := c.store.(*store.Store)
+	mayFold := isFile && c.batch > foldedBatch
 	c.batch = len(c.pending)
-	if len(c.pending) == 0 && len(c.notes) == 0 {
+	if len(c.pending) == 0 && len(c.notes) == 0 && !mayFold {
 		return nil
 	}
 

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	saveEvery   = 100 * time.Millisecond // the shortest pause between two writes
+	saveEvery   = 100 * time.Millisecond // the usual pause between two writes
 	pauseFactor = 10                     // a pause is this many times the last write, so a large table is written less often
 	largeBatch  = 1000                   // counts from which a write is that expensive
 	maxPause    = 5 * time.Second

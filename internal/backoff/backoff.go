@@ -70,7 +70,7 @@ func UntilBeat(period time.Duration) time.Duration {
 // Tick is [time.Tick], but its ticks fall on beats if period is a multiple of one. The first tick is up to a beat late.
 func Tick(period time.Duration) <-chan time.Time {
 	ticker := time.NewTicker(period)
-	if time.Duration(time.Now().UnixNano())%beat != 0 {
+	if isOnBeat := UntilBeat(beat) == beat; !isOnBeat { // A test's clock often is.
 		time.AfterFunc(UntilBeat(beat), func() { ticker.Reset(period) })
 	}
 	return ticker.C

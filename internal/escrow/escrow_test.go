@@ -112,6 +112,18 @@ func TestHeartbeatsOfALargeFleet(t *testing.T) {
 	expect(t, "the pause once a member is missing", heartbeatFor(n.links, len(n.peers)), time.Second)
 }
 
+func TestAGatewayThatCannotBeCalledIsKeptBetweenItsHeartbeats(t *testing.T) {
+	w := startWorld(t, 20, Use{Shared: true, Limit: 1000})
+	w.firewalled = "hidden"
+	hidden := w.start(w.firewalled, nil).node
+	w.run(10 * time.Second)
+	expect(t, "its heartbeat", heartbeatFor(hidden.links, len(hidden.peers)), 5*time.Second)
+	n := w.gateways[0].node
+	known := n.peer(hidden.self())
+	w.run(20 * time.Second)
+	expect(t, "it was never dropped", known != nil && n.peer(hidden.self()) == known, true)
+}
+
 func TestReplacedGatewaysLeaveOneLine(t *testing.T) {
 	const keys = 50
 	w := startWorld(t, 3, Use{Shared: true, Limit: 1 << 20})

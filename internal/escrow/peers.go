@@ -153,6 +153,7 @@ func (n *Node) missesPeer() bool {
 // watchPeers notices silence, and drops the gateways that are gone.
 func (n *Node) watchPeers(now Time) {
 	before := len(n.links) + len(n.peers)
+	patience := goneAfter(max(len(n.links), len(n.peers)))
 	n.links = slices.DeleteFunc(n.links, func(l *link) bool {
 		timeout := silentAfter
 		if !n.ready && l.member {
@@ -161,7 +162,7 @@ func (n *Node) watchPeers(now Time) {
 		if l.owed != 0 && now.Sub(l.owed) >= timeout {
 			n.silence(l)
 		}
-		unheard := l.silent && (l.peer == nil || now.Sub(l.peer.heard) > dropAfter)
+		unheard := l.silent && (l.peer == nil || now.Sub(l.peer.heard) > patience)
 		isGone := !l.member && (unheard || l.peer != nil && l.peer.state == left && !l.probe)
 		if isGone {
 			delete(n.linksByName, l.name)
@@ -170,7 +171,7 @@ func (n *Node) watchPeers(now Time) {
 	})
 	delivered := uint64(math.MaxUint64)
 	n.peers = slices.DeleteFunc(n.peers, func(p *peer) bool {
-		if !n.linked(p) && (p.state == left || now.Sub(p.heard) > dropAfter) {
+		if !n.linked(p) && (p.state == left || now.Sub(p.heard) > patience) {
 			n.dropped(p, now)
 			return true
 		}
@@ -267,8 +268,16 @@ func heartbeatFor(links []*link, peers int) time.Duration {
 	if peers != len(links) || slices.ContainsFunc(links, inTrouble) {
 		return heartbeatEvery
 	}
-	return min(max(heartbeatEvery, time.Duration(len(links))*heartbeatPerPeer), longestHeartbeat)
+	return calmHeartbeat(peers)
 }
+
+func calmHeartbeat(peers int) time.Duration {
+	return min(max(heartbeatEvery, time.Duration(peers)*heartbeatPerPeer), longestHeartbeat)
+}
+
+// goneAfter is dropAfter in a fleet of any size. A gateway that can't be called sees no trouble, so it keeps its slow heartbeat.
+// Its allowances must last from one heartbeat to the next.
+func goneAfter(peers int) time.Duration { return dropAfter - heartbeatEvery + calmHeartbeat(peers) }
 
 // Failed says that a call got no reply. absent says that certainly no such node runs there, so there is no need to wait for it.
 func (n *Node) Failed(to string, absent bool, now Time) {

@@ -105,14 +105,15 @@ func (n *Node) Status() Status {
 	defer n.mu.Unlock()
 	st := Status{Ready: n.ready, Waited: n.waited.Load(), Busy: n.busy.Load()}
 	st.Empty = !slices.ContainsFunc(n.tables, func(t *Table) bool { return !t.Empty() })
+	patience := goneAfter(len(n.links))
 	for _, l := range n.links {
 		if l.silent && l.member && !l.peer.final() {
 			st.Silent = append(st.Silent, l.name)
 		}
 		twin := func(p *peer) bool {
-			return p.name == l.name && p != l.peer && !p.final() && p.heard.Sub(p.met) > dropAfter && n.stepped.Sub(p.heard) < dropAfter
+			return p.name == l.name && p != l.peer && !p.final() && p.heard.Sub(p.met) > patience && n.stepped.Sub(p.heard) < patience
 		}
-		if l.peer != nil && l.peer.heard.Sub(l.peer.met) > dropAfter && !l.silent && slices.ContainsFunc(n.peers, twin) {
+		if l.peer != nil && l.peer.heard.Sub(l.peer.met) > patience && !l.silent && slices.ContainsFunc(n.peers, twin) {
 			st.Twins = append(st.Twins, l.name)
 		}
 	}

@@ -73,19 +73,20 @@ func (e *events) Pop() any {
 }
 
 type world struct {
-	rng      *rand.Rand
-	now      Time
-	events   events
-	order    int
-	gateways []*gateway // those that run
-	named    int
-	use      Use // of new gateways
-	loss     float64
-	maxSkew  time.Duration
-	chunk    int
-	sent     int // bytes
-	tamper   func(*gateway)
-	fail     func(format string, args ...any)
+	rng        *rand.Rand
+	now        Time
+	events     events
+	order      int
+	gateways   []*gateway // those that run
+	named      int
+	use        Use // of new gateways
+	loss       float64
+	maxSkew    time.Duration
+	chunk      int
+	sent       int    // bytes
+	firewalled string // No call reaches the gateway of this name.
+	tamper     func(*gateway)
+	fail       func(format string, args ...any)
 }
 
 func newWorld(seed uint64, use Use, fail func(string, ...any)) *world {
@@ -209,6 +210,10 @@ func (w *world) call(g *gateway, c Call) {
 	i := slices.IndexFunc(w.gateways, func(other *gateway) bool { return other.name == c.To })
 	if i < 0 {
 		w.at(g, w.delay(), func() { g.node.Failed(c.To, true, w.clock(g)) })
+		return
+	}
+	if c.To == w.firewalled {
+		w.at(g, 40*ms, func() { g.node.Failed(c.To, false, w.clock(g)) })
 		return
 	}
 	to, ended := w.gateways[i], false

@@ -32,6 +32,10 @@ func (in *Insights) openForecasts(node string) {
 		Routes: in.routeForecasts,
 		Now:    func() time.Time { return mono.Now().Wall() }, // the quotas' own clock
 		Read:   in.readQuotas,
+		AreAllShared: func() bool {
+			isLocal := func(p config.Policy) bool { return counts.IsQuota(p) && p.Scope == "local" }
+			return !slices.ContainsFunc(in.from.Config.Conf().Policies, isLocal)
+		},
 	})
 	in.engine.Keep("quotas", in.forecasts, true)
 	in.from.Config.OnInstall(in.forecasts.Outdate)

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 	"time"
-
-	"weir/internal/backoff"
 )
 
 const tick = time.Second
@@ -76,7 +74,7 @@ func (n *Notifier) Start() {
 		}
 		n.mu.Unlock()
 		n.exchange(false) // A fast rollout may replace every gateway before one of them becomes the sender and shares the ledger.
-		for ticks := backoff.Tick(tick); ; {
+		for ticks := time.Tick(tick); ; {
 			select {
 			case <-n.running.Done():
 				return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"weir/cluster"
 	"weir/gateway/policy"
@@ -47,7 +48,7 @@ func TestCountsLine(t *testing.T) {
 		peer := startCountingGateway(t, "peer", hasStreams, nil)
 		self := startCountingGateway(t, "self", true, peer)
 		self.policies.Counts.SetMembers([]string{"peer"})
-		calls, _ := self.policies.Counts.Step(self.policies.CountsNow())
+		calls, _ := self.policies.Counts.Step(self.policies.CountsNow().Add(time.Second)) // The clock begins at 0, as if a call had just failed.
 		line := &countsLine{fleet: self.Fleet, to: "peer"}
 		defer line.hangUp()
 		call := func() {

@@ -20,7 +20,8 @@ RELEASES = d5005b3 1fe6e86 c28d375 b332318
 
 BENCH   = bin/bench
 SUITES  = $(GO) run ./tests/run
-MODULES = $(dir $(wildcard go.mod tests/*/go.mod tests/*/*/go.mod))
+# tests/peers only pins programs, and has no code.
+MODULES = $(filter-out tests/peers/,$(dir $(wildcard go.mod tests/*/go.mod tests/*/*/go.mod)))
 SOURCES = $(wildcard *.go) $(filter-out bin/ data/ dist/,$(wildcard */))
 # Where to install. Not every shell expands the tilde in PREFIX=~/.local.
 TARGET  = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))

@@ -62,7 +62,7 @@ func UntilBeat(period time.Duration) time.Duration {
 	now := time.Duration(time.Now().UnixNano())
 	due := now + period - now%period
 	if period > beat {
-		due = (due + beat - 1) / beat * beat
+		due = (due + beat - 1).Truncate(beat)
 	}
 	return due - now
 }

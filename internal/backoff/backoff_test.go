@@ -66,9 +66,9 @@ func TestBeatsCoincide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		time.Sleep(130 * time.Millisecond)
-		for _, want := range []time.Duration{300, 500, 800} {
+		for _, want := range []int64{300, 500, 800} {
 			Beat(t.Context(), 250*time.Millisecond)
-			if got := time.Since(began); got != want*time.Millisecond {
+			if got := time.Since(began); got.Microseconds() != 1000*want {
 				t.Errorf("a beat came after %v, want %d ms", got, want)
 			}
 		}
@@ -80,8 +80,8 @@ func TestTicksFallOnBeats(t *testing.T) {
 		began := time.Now()
 		time.Sleep(130 * time.Millisecond)
 		ticks := Tick(time.Second)
-		for _, want := range []time.Duration{1200, 2200} {
-			if got := (<-ticks).Sub(began); got != want*time.Millisecond {
+		for _, want := range []int64{1200, 2200} {
+			if got := (<-ticks).Sub(began); got.Microseconds() != 1000*want {
 				t.Errorf("a tick came after %v, want %d ms", got, want)
 			}
 		}

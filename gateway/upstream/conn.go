@@ -17,6 +17,7 @@ import (
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
+	"weir/internal/socket"
 )
 
 // Limits bounds the heads and trailers of responses.
@@ -56,6 +57,9 @@ type Conn struct {
 	eager    bool             // Send must not leave the request to ReadHead; see AllowResume
 	identity string           // of the Dial that made it
 	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
+
+	fd      uintptr   // It is valid while c is in the idle list.
+	emptyAt mono.Time // when lookAhead last found nothing to read
 }
 
 // HTTP2 reports whether c is an HTTP/2 stream.
@@ -310,6 +314,7 @@ type idleConns struct {
 	mu     sync.Mutex
 	conns  []*Conn // longest idle first
 	closed bool
+	looked mono.Time // when lookAhead was last called
 }
 
 func (l *idleConns) put(c *Conn) {
@@ -333,6 +338,28 @@ func (l *idleConns) pop() (c *Conn) {
 		l.conns = l.conns[:last]
 	}
 	return c
+}
+
+// lookAhead follows a look at one idle connection. If such looks come in a burst, it looks at the next connections all at once.
+func (l *idleConns) lookAhead(now mono.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isBurst := now.Sub(l.looked) < peekAfter
+	l.looked = now
+	next := l.conns[max(0, len(l.conns)-socket.MaxAtOnce):]
+	if !isBurst || len(next) < 2 {
+		return
+	}
+	var fds [socket.MaxAtOnce]uintptr
+	for i, c := range next {
+		fds[i] = c.fd
+	}
+	empty := socket.FindEmpty(fds[:len(next)])
+	for i, c := range next {
+		if empty&(1<<i) != 0 {
+			c.emptyAt = now
+		}
+	}
 }
 
 // surplusLasts is how long connections beyond connections.idle stay open. Under a load that comes in waves, closing them at

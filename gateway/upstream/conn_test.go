@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"runtime"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/socket"
 )
 
 func eachConn(t *testing.T, serve func(net.Conn)) (address string) {
@@ -326,4 +329,54 @@ func TestBeforeReadLastsForOneExchange(t *testing.T) {
 			t.Fatal("the connection is not kept")
 		}
 	}
+}
+
+// In a burst, one system call looks at several idle connections. It must vouch only for those that are quiet, and only for a moment.
+func TestBurstSkipsSpoiledConnections(t *testing.T) {
+	served := make(chan net.Conn)
+	e := endpoint(t, "http1", false, eachConn(t, func(c net.Conn) {
+		served <- c
+		<-t.Context().Done()
+	}))
+	var ours []*Conn
+	var theirs []net.Conn
+	for range 8 {
+		ours, theirs = append(ours, get(t, e)), append(theirs, <-served)
+	}
+	now := mono.Now()
+	for _, c := range ours {
+		c.since = now
+		e.idle.put(c)
+	}
+	awaitSpoiled := func(i int) {
+		for !ours[i].peeker.Stale() {
+			runtime.Gosched()
+		}
+	}
+	wantNext := func(want int) {
+		t.Helper()
+		c, err := e.Get(now, false, false)
+		must(t, err)
+		if got := slices.Index(ours, c); got != want {
+			t.Errorf("got connection %d, want %d", got, want)
+		}
+		c.Close()
+	}
+
+	theirs[5].Close()
+	theirs[3].Write([]byte("stray"))
+	awaitSpoiled(5)
+	awaitSpoiled(3)
+	now = now.Add(2 * peekAfter)
+	for _, want := range []int{7, 6, 4} {
+		wantNext(want)
+	}
+	if socket.Direct && ours[2].emptyAt != now {
+		t.Error("the burst didn't look ahead")
+	}
+
+	theirs[2].Close()
+	awaitSpoiled(2)
+	now = now.Add(2 * peekAfter)
+	wantNext(1)
 }

@@ -88,8 +88,7 @@ func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
 		if c == nil {
 			break
 		}
-		idle := now.Sub(c.since)
-		if idle > d.idleTimeout || c.identity != d.identity || (careful || idle > peekAfter) && c.peeker.Stale() {
+		if now.Sub(c.since) > d.idleTimeout || c.identity != d.identity || e.isStale(c, now, careful) {
 			c.Close() //nolint:errcheck // nothing to do about it
 			continue
 		}
@@ -105,6 +104,17 @@ func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
 		return e.addLink(d, nc, time.Now().Add(d.timeout))
 	}
 	return e.newConn(d, nc)
+}
+
+// isStale reports whether an idle connection has been closed, or holds stray bytes. See peekAfter.
+func (e *Endpoint) isStale(c *Conn, now mono.Time, careful bool) bool {
+	if !careful {
+		if now.Sub(max(c.since, c.emptyAt)) <= peekAfter {
+			return false
+		}
+		e.idle.lookAhead(now)
+	}
+	return c.peeker.Stale()
 }
 
 // GetForTunnel returns a new HTTP/1 connection, for an upgrade that failed with ErrNoConnect. That needs TLS, where the endpoint can
@@ -134,6 +144,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}
 	c.Dialed = true
+	_ = raw.Control(func(fd uintptr) { c.fd = fd }) // A connection that is closed already never becomes idle.
 	c.rd = http1.NewReader(&c.Conn)
 	if d.tls == nil {
 		c.UseRaw(raw)

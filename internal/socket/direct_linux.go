@@ -84,6 +84,22 @@ func Peek(fd uintptr) State {
 	return Ended
 }
 
+// FindEmpty is Peek for up to [MaxAtOnce] sockets in one call. Bit i of the result is set if socket i is certainly Empty.
+func FindEmpty(fds []uintptr) (empty uint) {
+	var asked [MaxAtOnce]unix.PollFd
+	for i, fd := range fds {
+		asked[i] = unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
+	}
+	var noWait unix.Timespec
+	_, _, err := syscall.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&asked)), uintptr(len(fds)), uintptr(unsafe.Pointer(&noWait)), 0, 0, 0)
+	for i := range fds {
+		if err == 0 && asked[i].Revents == 0 {
+			empty |= 1 << i
+		}
+	}
+	return empty
+}
+
 // Disconnect ends a TCP connection and wakes its reader and writer, but leaves the descriptor open. With reset, unsent bytes are
 // dropped and the peer sees an error.
 func Disconnect(fd uintptr, reset bool) {

@@ -31,6 +31,9 @@ func Splice(uintptr, uintptr, int, func() []byte) (sent, spilled int) { panic(no
 // Disconnect needs Direct.
 func Disconnect(uintptr, bool) { panic(notDirect) }
 
+// FindEmpty returns 0: here each socket needs a Peek of its own.
+func FindEmpty([]uintptr) (empty uint) { return 0 }
+
 // Listen listens for TCP connections.
 func Listen(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 

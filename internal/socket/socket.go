@@ -45,6 +45,9 @@ const (
 	Ended                 // the peer has closed its side, or the connection is broken
 )
 
+// MaxAtOnce is how many sockets FindEmpty takes.
+const MaxAtOnce = 16
+
 // HungUp reports whether the peer has closed its side, even if bytes are waiting, such as TLS's close_notify.
 func HungUp(c syscall.Conn) bool {
 	raw, err := c.SyscallConn()

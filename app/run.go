@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"runtime"
 	"runtime/pprof"
 	"syscall"
 	"time"
@@ -88,6 +89,8 @@ func profileCPU(path string) (stop func(), err error) {
 	if err != nil {
 		return nil, err
 	}
+	// The compiler inlines only calls that have a sample, and the default of 100 a second misses many. Go prints a notice about this.
+	runtime.SetCPUProfileRate(250)
 	if err := pprof.StartCPUProfile(f); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}

@@ -116,7 +116,7 @@ bench bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := 
 # These benchmarks write the published reports.
 
 bench: bench-tools ## CPU per request for many workloads, latency and memory, compared with nginx and haproxy → docs/bench/edge.md (about 20 min; BEFORE=commit or binary prints which workloads changed)
-	$(BENCH) edge -rounds 6 -duration 4s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
+	$(BENCH) edge -rounds 6 -duration 3s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)

@@ -173,6 +173,10 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 	if l.settings.HTTP2 { // the engine serves only HTTP/1
 		sc.legs = without(sc.legs, legFastHTTP)
 	}
+	if l.settings.Key {
+		// Each gateway must have seen most keys, and a round must be long enough to include the periodic saves.
+		sc.warmUp, sc.patient, opt.duration = trioWarmUp, false, trioRound
+	}
 	if l.settings.Key && exec.CommandContext(ctx, opt.before, "customers", "--help").Run() != nil { // it is older than API keys
 		sc.legs = without(sc.legs, legBefore)
 	}
@@ -221,7 +225,8 @@ In four rows, weir does more work than the other proxies:
 
 - With 1,000 policies, the others are configured with only the limit that applies.
 - With API keys, only weir verifies them and looks up their plan. Its three gateways get equal shares of the requests, encrypt their
-  messages and save their counts. The row adds up the CPU of all three. The other proxies run alone, with a local limit.
+  messages and save their counts. The row adds up the CPU of all three. The other proxies run alone, with a local limit. Its rounds
+  last %s, without restarts. Much of that work is periodic, so it costs less per request at [higher rates](../sizing.md).
 - With shared permits, only weir limits concurrency. It runs as a cluster of one gateway.
 - With a json: dimension, only weir parses the body.
 
@@ -230,5 +235,5 @@ Versions:
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 
 Repeat with `+"`make bench`"+`. To compare weir's two HTTP/1 engines, add `+"`BENCHFLAGS=\"-legs weir,nginx,fasthttp\"`"+`.
-`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, bare, versions.String(), wrkVersion())
+`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, bare, trioRound, versions.String(), wrkVersion())
 }

@@ -19,6 +19,9 @@ import (
 const (
 	trio    = 3
 	apiKeys = 10_000
+
+	trioWarmUp = 30 * time.Second
+	trioRound  = 10 * time.Second
 )
 
 // member is a gateway's place in its cluster.

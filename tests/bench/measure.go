@@ -38,6 +38,7 @@ type scenario struct {
 	load      loader                // nil: wrk
 	verify    func(wrkResult) error // what the answers must be
 	patient   bool                  // rounds are added while they scatter
+	warmUp    time.Duration         // 0: a second
 }
 
 // roundsPerStart exists because a process can be faster or slower than its twin for as long as it lives.
@@ -49,8 +50,12 @@ const mostRepeats = 6
 // measure runs sc. All gateways share one core and are loaded at the same time, so they meet the same noise.
 func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
 	t := &table{name: sc.name}
-	for left := opt.rounds; left > 0; left -= roundsPerStart {
-		if err := sc.addRounds(ctx, opt, t, min(left, roundsPerStart)); err != nil {
+	perStart := roundsPerStart
+	if sc.warmUp > time.Second {
+		perStart = opt.rounds // Restarts would take longer than the rounds.
+	}
+	for left := opt.rounds; left > 0; left -= perStart {
+		if err := sc.addRounds(ctx, opt, t, min(left, perStart)); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +115,7 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		return res, nil
 	}
 
-	warmUpTime := time.Second
+	warmUpTime := cmp.Or(sc.warmUp, time.Second)
 	warmUp := func(_ int, l *leg) error {
 		_, err := load(ctx, opt, l, warmUpTime)
 		if err == nil && sc.load == nil {

@@ -91,6 +91,7 @@ func TestAwaitPause(t *testing.T) {
 			t.Errorf("the view has the pause %+v, and %d queued requests", view.Pause, view.Waiting)
 		}
 		time.Sleep(5 * time.Second)
+		synctest.Wait()
 
 		// A waiting request is refused once the pause is extended beyond its wait.
 		r.refuse(t, "2")
@@ -98,6 +99,7 @@ func TestAwaitPause(t *testing.T) {
 		time.Sleep(1050 * ms)
 		r.ReceivePauses(PauseNotices{"api": {Length: 30 * time.Second, Left: 30 * time.Second}, "other": {}}, mono.Now())
 		time.Sleep(time.Second)
+		synctest.Wait() // The race detector doesn't know that a sleep outlasts the request.
 		if own, all := r.Pauses(mono.Now()); len(own) != 0 || all["api"].Left != 29*time.Second {
 			t.Errorf("the gateway announces %v of %v", own, all)
 		}

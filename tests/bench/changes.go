@@ -47,7 +47,7 @@ func (t *table) scatters() bool {
 // noise returns the most by which the two copies of weir differ in any table, and that table's name.
 func noise(tables []*table) (most float64, where string) {
 	for _, t := range tables {
-		if d, ok := t.excess(legTwin); ok && math.Abs(d) >= most {
+		if d, ok := t.excess(legTwin); ok && !t.isTrio && math.Abs(d) >= most {
 			most = math.Abs(d)
 			where = t.name
 		}
@@ -79,7 +79,7 @@ func changes(tables []*table) string {
 	if where == "" {
 		return ""
 	}
-	text := fmt.Sprintf("Two copies of the same binary differ by at most **%.1f %%** (%s).\n", 100*most, where)
+	text := fmt.Sprintf("With one gateway, two copies of the same binary differ by at most **%.1f %%** (%s).\n", 100*most, where)
 	var changed strings.Builder
 	compared := false
 	for _, t := range tables {

@@ -174,8 +174,7 @@ func (l edgeLoad) measure(ctx context.Context, opt options) (*table, error) {
 		sc.legs = without(sc.legs, legFastHTTP)
 	}
 	if l.settings.Key {
-		// Each gateway must have seen most keys, and a round must be long enough to include the periodic saves.
-		sc.warmUp, sc.patient, opt.duration = trioWarmUp, false, trioRound
+		sc.patient, opt.duration = false, trioRound
 	}
 	if l.settings.Key && exec.CommandContext(ctx, opt.before, "customers", "--help").Run() != nil { // it is older than API keys
 		sc.legs = without(sc.legs, legBefore)
@@ -210,7 +209,7 @@ func edgeMethod(opt *options) string {
 
 All gateways share one core and are under load at the same time, so noise affects them equally. Each has its own load generator,
 which shares the other core with the upstream. The results reflect a busy host with cold CPU caches. Each workload runs for
-%d × %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to six times as many rounds.
+%d × %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to three times as many rounds.
 
 CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. Ratios are
 computed per round. The table shows their median, with the range in parentheses. A round with an error status, a truncated body or a socket
@@ -226,7 +225,8 @@ In four rows, weir does more work than the other proxies:
 - With 1,000 policies, the others are configured with only the limit that applies.
 - With API keys, only weir verifies them and looks up their plan. Its three gateways get equal shares of the requests, encrypt their
   messages and save their counts. The row adds up the CPU of all three. The other proxies run alone, with a local limit. Its rounds
-  last %s, without restarts. Much of that work is periodic, so it costs less per request at [higher rates](../sizing.md).
+  last %s, without restarts, and it is exempt from the limit on noise. Much of that work is periodic, so it costs less per request at
+  [higher rates](../sizing.md).
 - With shared permits, only weir limits concurrency. It runs as a cluster of one gateway.
 - With a json: dimension, only weir parses the body.
 

@@ -20,8 +20,8 @@ const (
 	trio    = 3
 	apiKeys = 10_000
 
-	trioWarmUp = 30 * time.Second
-	trioRound  = 10 * time.Second
+	trioWarmUp = 30 * time.Second // By then, each gateway has seen most keys.
+	trioRound  = 10 * time.Second // A round must include the periodic saves.
 )
 
 // member is a gateway's place in its cluster.

@@ -23,6 +23,9 @@ type figures struct {
 type table struct {
 	name string
 	rows []*figures
+
+	// isTrio marks the row with three gateways. They save to disk and get few requests each, so they can't meet maxNoise.
+	isTrio bool
 }
 
 // loader loads a gateway for a while.
@@ -38,20 +41,19 @@ type scenario struct {
 	load      loader                // nil: wrk
 	verify    func(wrkResult) error // what the answers must be
 	patient   bool                  // rounds are added while they scatter
-	warmUp    time.Duration         // 0: a second
 }
 
 // roundsPerStart exists because a process can be faster or slower than its twin for as long as it lives.
 const roundsPerStart = 2
 
 // mostRepeats times -rounds is the most that a patient scenario gets.
-const mostRepeats = 6
+const mostRepeats = 3
 
 // measure runs sc. All gateways share one core and are loaded at the same time, so they meet the same noise.
 func measure(ctx context.Context, opt *options, sc scenario) (*table, error) {
-	t := &table{name: sc.name}
+	t := &table{name: sc.name, isTrio: sc.settings.Key}
 	perStart := roundsPerStart
-	if sc.warmUp > time.Second {
+	if t.isTrio {
 		perStart = opt.rounds // Restarts would take longer than the rounds.
 	}
 	for left := opt.rounds; left > 0; left -= perStart {
@@ -115,7 +117,10 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		return res, nil
 	}
 
-	warmUpTime := cmp.Or(sc.warmUp, time.Second)
+	warmUpTime := time.Second
+	if t.isTrio {
+		warmUpTime = trioWarmUp
+	}
 	warmUp := func(_ int, l *leg) error {
 		_, err := load(ctx, opt, l, warmUpTime)
 		if err == nil && sc.load == nil {

@@ -16,6 +16,9 @@ const (
 	legBareNginx = "nginx-bare" // with limit_req alone
 )
 
+// tlsConns is small, because wrk connects anew in each round, and its handshakes would fill the round.
+const tlsConns = 16
+
 // edgeLoad is one row of the table.
 type edgeLoad struct {
 	key, name string
@@ -32,7 +35,7 @@ func edgeLoads() []edgeLoad {
 		{key: "key", name: "10,000 API keys with a quota that three gateways share", settings: settings{Key: true}, load: loadTrio},
 		{key: "permits", name: "GET with shared permits and a fair queue", settings: settings{Shared: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
-		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript},
+		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript, conns: tlsConns},
 		{key: "policies", name: "10,000 keys, 1,000 policies", settings: manyPolicies(), script: clientsScript},
 		{key: "post4", name: "4 kB POST of JSON", script: chatScript},
 		{key: "json", name: "4 kB POST with a json: dimension", settings: settings{JSON: true}, script: chatScript},

@@ -212,7 +212,8 @@ func edgeMethod(opt *options) string {
 
 All gateways share one core and are under load at the same time, so noise affects them equally. Each has its own load generator,
 which shares the other core with the upstream. The results reflect a busy host with cold CPU caches. Each workload runs for
-%d × %s, and the gateways restart every %d rounds. If the results vary widely, the workload runs for up to three times as many rounds.
+%d × %s, and the gateways restart every %d rounds, with a warm-up of %s. If the results vary widely, the workload runs for up to three
+times as many rounds.
 
 CPU per request is the user and kernel time of all of a gateway's processes, divided by the number of completed requests. Ratios are
 computed per round. The table shows their median, with the range in parentheses. A round with an error status, a truncated body or a socket
@@ -238,5 +239,5 @@ Versions:
 %s- load: %s, h2load, and quic-go's client for HTTP/3
 
 Repeat with `+"`make bench`"+`. To compare weir's two HTTP/1 engines, add `+"`BENCHFLAGS=\"-legs weir,nginx,fasthttp\"`"+`.
-`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, 100*maxNoise, bare, trioRound, versions.String(), wrkVersion())
+`, opt.rounds, opt.duration.Round(time.Second), roundsPerStart, usualWarmUp, 100*maxNoise, bare, trioRound, versions.String(), wrkVersion())
 }

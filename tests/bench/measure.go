@@ -44,7 +44,10 @@ type scenario struct {
 }
 
 // roundsPerStart exists because a process can be faster or slower than its twin for as long as it lives.
-const roundsPerStart = 2
+const roundsPerStart = 3
+
+// usualWarmUp keeps out of the rounds what a gateway does only once, such as growing its heap and moving it to huge pages.
+const usualWarmUp = 4 * time.Second
 
 // mostRepeats times -rounds is the most that a patient scenario gets.
 const mostRepeats = 3
@@ -117,7 +120,7 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		return res, nil
 	}
 
-	warmUpTime := time.Second
+	warmUpTime := usualWarmUp
 	if t.isTrio {
 		warmUpTime = trioWarmUp
 	}
@@ -131,7 +134,7 @@ func (sc scenario) addRounds(ctx context.Context, opt *options, t *table, rounds
 		}
 		return nil
 	}
-	if atOnce(legs, warmUp) != nil { // the first TLS handshakes of all loads can take the whole second
+	if atOnce(legs, warmUp) != nil { // the first TLS handshakes of all loads can take the whole time
 		warmUpTime = 8 * time.Second
 		if err := atOnce(legs, warmUp); err != nil {
 			return fmt.Errorf("warm up: %w", err)

@@ -191,6 +191,7 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 	steps := either([]float64{3}, []float64{0.5, 1, 2, 3})
 	hold := either(16*time.Second, 12*time.Second)
 	settle := either(8*time.Second, 4*time.Second)
+	work := either(usualWork, 2*usualWork) // With all setups at once, the usual rate would exhaust two cores.
 	columns := "offered, × the capacity"
 	for _, step := range steps {
 		columns += fmt.Sprint(" | ", step)
@@ -199,7 +200,7 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 		x := comparison{algorithm: "gradient", patience: clientPatience, long: hold * time.Duration(len(steps))}
 		x.traffic = func(c *contender) {
 			to := slices.Concat(c.all[:4], slices.Repeat(c.all[4:], weight))
-			a := c.db.queriesOf("flood", 1, usualWork, to...)
+			a := c.db.queriesOf("flood", 1, work, to...)
 			capacity := a.rate(0)
 			a.rate = func(at time.Duration) float64 { return capacity * steps[min(int(at/hold), len(steps)-1)] }
 			c.asks = []ask{a}
@@ -208,7 +209,7 @@ func goodputBySteps(t *testing.T, table string, weight int) {
 			cells := []any{c.name}
 			for i, step := range steps {
 				begin := hold * time.Duration(i)
-				good := c.useful(begin+settle, begin+hold, usualWork)
+				good := c.useful(begin+settle, begin+hold, work)
 				cells = append(cells, share(good))
 				r.expect(!c.judged || good >= 0.8*min(1, step), "%s, %g × the capacity: goodput is %s", c.name, step, share(good))
 			}

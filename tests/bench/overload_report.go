@@ -54,8 +54,8 @@ const incidentsMethod = "- *Recommended* is `backpressure: {concurrency: {algori
 
 A server has *recovered* once at least 90 % of the requests are served in every five seconds that follow.`
 
-const sideBySideMethod = `Like a database, the server slows down as concurrency rises. It has 20 workers, and each request takes 100 ms ± 20 % of work, for a capacity of
-200 requests per second. It runs all requests concurrently, and loses a fifth of its throughput at 40 requests in flight and half at 100.
+const sideBySideMethod = `Like a database, the server slows down as concurrency rises. It has 20 workers, and each request takes 200 ms ± 20 % of work, for a capacity of
+100 requests per second. It runs all requests concurrently, and loses a fifth of its throughput at 40 requests in flight and half at 100.
 It keeps working on requests after their clients disconnect.
 
 *Goodput* is the work spent on responses that arrived in time, as a share of the capacity.

@@ -189,8 +189,7 @@ func TestLongPermitsGoodput(t *testing.T) {
 // goodputBySteps sends the last gateway weight times as many requests as each of the others.
 func goodputBySteps(t *testing.T, table string, weight int) {
 	steps := either([]float64{3}, []float64{0.5, 1, 2, 3})
-	hold := either(16*time.Second, 12*time.Second)
-	settle := either(8*time.Second, 4*time.Second)
+	const hold, settle = 16 * time.Second, 8 * time.Second
 	work := either(usualWork, 2*usualWork) // With all setups at once, the usual rate would exhaust two cores.
 	columns := "offered, × the capacity"
 	for _, step := range steps {

@@ -35,7 +35,7 @@ var overloadSections = []overloadSection{
 		above: "The table shows the share of requests that were served, with real gunicorn servers behind each gateway."},
 	{level: 2, title: "One gateway and five", intro: true, above: sideBySideMethod},
 	{level: 3, title: evenTable,
-		above: "Each request goes to a random gateway. The load steps run back to back. Each lasts 12 s, and its last 8 s are measured."},
+		above: "Each request goes to a random gateway. The load steps run back to back. Each lasts 16 s, and its last 8 s are measured."},
 	{level: 3, title: unevenTable,
 		above: "The steps are the same, but one gateway receives 80 % of the requests, and the others receive 5 % each."},
 }

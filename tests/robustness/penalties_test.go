@@ -20,12 +20,13 @@ policies:
 func TestPenalties(t *testing.T) {
 	prepare(t)
 	t.Parallel()
+	const kill = "kill -9 and restart"
 	operations := []operation{
 		{name: "rolling restart", run: rollingRestart},
 		{name: "rolling update", run: rollingUpdate},
 		{name: "scale to 1, 5 and 2", run: scale},
 		{name: "restart of all", run: restartAll},
-		{name: "kill -9 and restart", run: killAndRestart},
+		{name: kill, run: killAndRestart},
 	}
 	first := number(t, "SEED", 1)
 	for seed := first; seed < first+(number(t, "SEEDS", 3)+2)/3; seed++ {
@@ -44,8 +45,13 @@ func TestPenalties(t *testing.T) {
 					must(t, f.pick().api("DELETE", "/api/v1/penalties/"+lifted, nil, nil))
 					penalized[lifted] = false
 				}
+				if operations[i].name == kill { // A gateway tells its peers in the background, and a kill can be faster.
+					eventually(t, "all gateways know the penalties", func() bool { return len(f.wrongPenalties(penalized)) == 0 })
+				}
 				f.do(operations[i])
-				f.expectPenalties(penalized)
+				for _, wrong := range f.wrongPenalties(penalized) {
+					t.Error(wrong)
+				}
 			}
 		})
 	}
@@ -61,8 +67,8 @@ func (g *gateway) refusesGuess(t *testing.T, name string) bool {
 	return resp.StatusCode == http.StatusTooManyRequests && resp.Header.Get("Retry-After") != "1"
 }
 
-// expectPenalties asks each gateway about each client. It asks by explain, because a request could earn a new penalty.
-func (f *fleet) expectPenalties(penalized map[string]bool) {
+// wrongPenalties asks each gateway about each client. It asks by explain, because a request could earn a new penalty.
+func (f *fleet) wrongPenalties(penalized map[string]bool) (wrong []string) {
 	for _, g := range f.members {
 		for name, want := range penalized {
 			var explained struct{ Policies []struct{ Penalized bool } }
@@ -73,8 +79,9 @@ func (f *fleet) expectPenalties(penalized map[string]bool) {
 				got = got || p.Penalized
 			}
 			if got != want {
-				f.t.Errorf("wrong count: %s says that %s is penalized: %v, want %v", g, name, got, want)
+				wrong = append(wrong, fmt.Sprintf("wrong count: %s says that %s is penalized: %v, want %v", g, name, got, want))
 			}
 		}
 	}
+	return wrong
 }

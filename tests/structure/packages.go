@@ -18,8 +18,8 @@ import (
 	"strings"
 )
 
-// maxMethods is how many methods a type may have; see TestKnots. Types are printed from half of that on.
-const maxMethods = 80
+// manyMethods is the number of methods above which the report lists a type.
+const manyMethods = 40
 
 // goCommand runs the go command and returns its output.
 func goCommand(args ...string) ([]byte, error) {
@@ -69,9 +69,6 @@ func load() (*module, error) {
 		if pkg.DepOnly || len(pkg.GoFiles) == 0 || strings.HasPrefix(pkg.ImportPath, "weir/tests") {
 			continue
 		}
-		if _, err := os.ReadDir(pkg.Dir); err != nil { // so that the test cache notices a new file
-			return nil, err
-		}
 		s := source{name: strings.TrimPrefix(pkg.ImportPath, "weir/")}
 		for i, name := range slices.Concat(pkg.GoFiles, pkg.IgnoredGoFiles) {
 			if strings.HasSuffix(name, "_test.go") {
@@ -111,7 +108,7 @@ func printPackages() error {
 	for _, p := range m.packages {
 		methods := countMethods(p.files)
 		for _, name := range slices.Sorted(maps.Keys(methods)) {
-			if methods[name] > maxMethods/2 {
+			if methods[name] > manyMethods {
 				fmt.Printf("| %s.%s | %d |\n", p.name, name, methods[name])
 			}
 		}

@@ -133,19 +133,7 @@ func (k *checker) findFiles() {
 		find(&c.TLS.Certificates[i].Key, "tls.certificates[%d].key", i)
 	}
 	for i := range c.Listeners {
-		l := &c.Listeners[i]
-		if l.ClientAuth != nil {
-			find(&l.ClientAuth.CA, "listeners[%d].client_auth.ca", i)
-		}
-		if l.VirtualHosts == nil {
-			continue
-		}
-		for j, h := range *l.VirtualHosts {
-			for n := range h.Certificates {
-				find(&h.Certificates[n].Cert, "listeners[%d].virtual_hosts[%d].certificates[%d].cert", i, j, n)
-				find(&h.Certificates[n].Key, "listeners[%d].virtual_hosts[%d].certificates[%d].key", i, j, n)
-			}
-		}
+		c.Listeners[i].findFiles(find, i)
 	}
 	c.Events.findFiles(find)
 	c.findAuthFiles(find)

@@ -237,7 +237,7 @@ func (c *Cache) longest() Size {
 const modelTimeout = 10 * time.Minute
 
 // applyAPI checks a route with api, and gives it the defaults that models need.
-func (r *Route) applyAPI(k *checker, path string) {
+func (k *checker) applyAPI(r *Route, path string) {
 	known := []string{"openai", "anthropic", "gemini", "ollama"}
 	for i, name := range r.APIs() {
 		if !slices.Contains(known, name) {

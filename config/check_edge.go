@@ -10,7 +10,6 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/config/internal/tlscheck"
 	"weir/internal/pemfile"
 	"weir/internal/textfile"
 )
@@ -95,26 +94,7 @@ func (k *checker) checkListeners() {
 }
 
 func (k *checker) checkListener(l *Listener, path string) {
-	switch {
-	case l.VirtualHosts != nil && !l.TLS:
-		k.fault(path+".virtual_hosts", "virtual hosts require TLS; set `tls: true` on this listener")
-	case l.VirtualHosts != nil:
-		load := func(files pemfile.Source, at string) bool {
-			before := len(k.c.source.tlsFiles)
-			k.checkPairFiles(TLSFile{Key: at + ".cert", Source: files}, at+".key")
-			return len(k.c.source.tlsFiles) > before
-		}
-		tlscheck.VirtualHosts(plainHosts(*l.VirtualHosts), path+".virtual_hosts", load, k.fault)
-	case l.TLS && len(k.c.TLS.Certificates) == 0 && !k.c.TLS.ACME.Enabled:
-		k.fault(path+".tls", "no certificate is configured; add `tls: {certificates: [{cert: …, key: …}]}` or `tls: {acme: {enabled: true, domains: […]}}` at the top level")
-	}
-	switch {
-	case l.ClientAuth == nil:
-	case !k.given(path + ".client_auth.mode"): // The default would silently turn off what the top level requires.
-		k.fault(path+".client_auth.mode", "is missing; a listener's client_auth replaces tls.client_auth, so set none, unverified, request or require")
-	case l.ClientAuth.Mode != "none" && !l.TLS:
-		k.fault(path+".client_auth", "client certificates require TLS; set `tls: true` on this listener")
-	}
+	k.checkListenerTLS(l, path)
 	if l.HTTP3 && !l.TLS {
 		k.fault(path+".http3", "HTTP/3 requires TLS; set `tls: true` on this listener")
 	}
@@ -125,17 +105,6 @@ func (k *checker) checkListener(l *Listener, path string) {
 	if l.ProxyProtocol && len(k.c.TrustedProxies) == 0 && !k.faults.paths["trusted_proxies"] {
 		k.fault(path+".proxy_protocol", "the PROXY protocol requires a trusted proxy; add `trusted_proxies: [the load balancer's CIDR]`")
 	}
-}
-
-func plainHosts(hosts []VirtualHost) []tlscheck.VirtualHost {
-	all := make([]tlscheck.VirtualHost, len(hosts))
-	for i, h := range hosts {
-		all[i].Host = h.Host
-		for _, c := range h.Certificates {
-			all[i].Certificates = append(all[i].Certificates, pemfile.Source{Cert: c.Cert, Key: c.Key})
-		}
-	}
-	return all
 }
 
 func (k *checker) checkCIDR(path, text string) {
@@ -170,18 +139,7 @@ func (k *checker) checkTLS() {
 		k.checkPairFiles(TLSFile{Key: path + ".cert", Source: source, served: true}, path+".key")
 	}
 	k.checkACME()
-	checkCA := func(a ClientAuth, path string) {
-		k.checkRoots(path, a.CA)
-		if a.verifies() && a.CA == "" {
-			k.fault(path, "is missing; `mode: %s` requires a PEM file with the CAs that sign client certificates", a.Mode)
-		}
-	}
-	checkCA(t.ClientAuth, "tls.client_auth.ca")
-	for i, l := range k.c.Listeners {
-		if l.ClientAuth != nil {
-			checkCA(*l.ClientAuth, fmt.Sprintf("listeners[%d].client_auth.ca", i))
-		}
-	}
+	k.checkClientAuth(t.ClientAuth, "tls.client_auth")
 }
 
 // checkServerName checks the name that a client verifies in a server's certificate.

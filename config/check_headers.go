@@ -23,9 +23,9 @@ func (k *checker) checkTransform(t *Transform, path string) {
 	}
 }
 
-// check checks the changes of a split entry, and does nothing if c is nil. managed returns the setting of the route that controls
+// checkHeaderChanges checks the changes of a split entry, and does nothing if c is nil. managed returns the setting of the route that controls
 // a header, or "". It gets the name in lower case.
-func (c *HeaderChanges) check(k *checker, path string, managed func(name string) string) {
+func (k *checker) checkHeaderChanges(c *HeaderChanges, path string, managed func(name string) string) {
 	if c == nil {
 		return
 	}
@@ -156,8 +156,8 @@ func (k *checker) checkCORS(r *Route, path string) {
 
 const maxLogFields = 32
 
-// check checks the fields that the operator adds to the access log.
-func (l *AccessLog) check(k *checker) {
+// checkAccessLog checks the fields that the operator adds to the access log.
+func (k *checker) checkAccessLog(l *AccessLog) {
 	if l.Fields == nil {
 		return
 	}

@@ -3,12 +3,13 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"weir/config/internal/tlscheck"
+	"weir/gateway/route"
 	"weir/internal/printable"
 	"weir/internal/socket"
 )
@@ -100,15 +101,31 @@ func (k *checker) checkPoolTLS(t *PoolTLS, path string) {
 	k.checkPair(path+".cert", t.Cert, path+".key", t.Key)
 	k.checkRoots(path+".ca", t.CA)
 	k.checkServerName(path+".server_name", t.ServerName)
-	if t.SubjectAltNames != nil {
-		tlscheck.AltNames(*t.SubjectAltNames, path+".subject_alt_names", k.fault)
-		if t.InsecureSkipVerify {
-			k.fault(path+".subject_alt_names", "the names are not checked, because insecure_skip_verify accepts any certificate: remove one of the two settings")
-		}
-	}
+	k.checkSubjectAltNames(t, path+".subject_alt_names")
 	unused := *t != PoolTLS{Enabled: t.Enabled}
 	if unused && !t.Enabled && !k.given(path+".enabled") {
 		k.fault(path+".enabled", "requests would be sent in plaintext; set `enabled: true`, or `enabled: false` to keep these settings without using them")
+	}
+}
+
+// maxSubjectAltNames bounds the names that a pool accepts in its endpoints' certificates.
+const maxSubjectAltNames = 64
+
+func (k *checker) checkSubjectAltNames(t *PoolTLS, path string) {
+	names := listOrNil(t.SubjectAltNames)
+	if len(names) > 0 && t.InsecureSkipVerify {
+		k.fault(path, "the names are not checked, because insecure_skip_verify accepts any certificate: remove one of the two settings")
+	}
+	if len(names) > maxSubjectAltNames {
+		k.fault(path, "there are %d names, but a pool can have at most %d: remove some", len(names), maxSubjectAltNames)
+		return
+	}
+	for i, name := range names {
+		u, err := url.Parse(name)
+		isURI := err == nil && (u.Scheme == "urn" || (u.Scheme != "" && u.Host != ""))
+		if !isURI && route.ParseHost(name) != nil {
+			k.fault(fmt.Sprintf("%s[%d]", path, i), "%s is neither a DNS name nor a URI: use a value such as api.example.com or spiffe://example.com/api", quote(name))
+		}
 	}
 }
 

@@ -40,7 +40,7 @@ func (k *checker) checkPrices(list string, prices []Price) {
 	for i, p := range prices {
 		path := fmt.Sprintf("%s[%d]", list, i)
 		k.checkPayerCondition(path+".when", p.When, p.itemDimensions(k.c.Dimensions, ofBody))
-		p.checkMeasure(k, path)
+		k.checkMeasure(&p, path)
 		k.checkTiers(path, p.Price, p.Tiers)
 		k.checkPriceOverrides(path, p.Overrides)
 		if p.Price == "" && len(p.Tiers) == 0 && !k.faultyBelow(path) {

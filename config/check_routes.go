@@ -24,17 +24,20 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkPoolBy(r, path)
 	k.checkTarget(r, path)
 	if r.API != "" {
-		r.applyAPI(k, path)
+		k.applyAPI(r, path)
 	}
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
-	if r.RawPath && cmp.Or(r.Rewrite.StripPrefix, r.Rewrite.Prefix, r.Rewrite.Regex) != "" {
+	if r.RawPath && r.Rewrite.ChangesPath() {
 		k.fault(path+".raw_path", "a route cannot both forward paths untouched and rewrite them: "+
 			"remove `raw_path`, or remove `strip_prefix`, `prefix` and `regex` from `rewrite`")
 	}
 	k.checkTransform(&r.Request, path+".request")
 	k.checkTransform(&r.Response, path+".response")
-	r.checkMirrors(k, path)
+	k.checkMirrors(r, path)
+	if r.Retry != nil && r.Retry.On != nil {
+		k.checkRetryOn(*r.Retry.On, path+".retry.on")
+	}
 	k.checkFallback(r, path+".fallback")
 	k.checkCache(r, path+".cache")
 	k.checkCompress(r, path+".compress")
@@ -45,7 +48,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 
 const maxMirrors = 16
 
-func (r *Route) checkMirrors(k *checker, path string) {
+func (k *checker) checkMirrors(r *Route, path string) {
 	if m := &r.Mirror; m.Pool != "" {
 		k.checkReference(path+".mirror.pool", "pool", m.Pool, &k.pools)
 	} else if m.Percent > 0 {
@@ -89,14 +92,14 @@ func (k *checker) checkTarget(r *Route, path string) {
 	}
 	k.checkSplit(r.Split, path+".split")
 	for i := range r.Split {
-		r.Split[i].check(k, r, fmt.Sprintf("%s.split[%d]", path, i))
+		k.checkSplitEntry(&r.Split[i], r, fmt.Sprintf("%s.split[%d]", path, i))
 	}
 	if r.Respond != nil {
 		k.checkRespond(r.Respond, path+".respond")
 	}
 	if r.Redirect != nil && r.Redirect.To != "" {
 		k.checkRedirect(r.Redirect.To, path+".redirect.to")
-		r.Redirect.checkNewPath(k, path+".redirect")
+		k.checkRedirectPath(r.Redirect, path+".redirect")
 	}
 }
 
@@ -126,8 +129,8 @@ func (k *checker) checkSplit(split []Split, path string) {
 	}
 }
 
-// check checks the fixed response and the header changes of an entry in r's split.
-func (s *Split) check(k *checker, r *Route, path string) {
+// checkSplitEntry checks the fixed response and the header changes of an entry in r's split.
+func (k *checker) checkSplitEntry(s *Split, r *Route, path string) {
 	if s.Respond != nil {
 		k.checkRespond(s.Respond, path+".respond")
 	}
@@ -137,12 +140,12 @@ func (s *Split) check(k *checker, r *Route, path string) {
 	if s.Respond != nil && s.Request != nil {
 		k.fault(path+".request", "the entry responds directly, so there is no request to change: remove `request`")
 	}
-	s.Request.check(k, path+".request", r.managedRequestHeader)
-	s.Response.check(k, path+".response", r.managedResponseHeader)
+	k.checkHeaderChanges(s.Request, path+".request", r.managedRequestHeader)
+	k.checkHeaderChanges(s.Response, path+".response", r.managedResponseHeader)
 }
 
-// checkNewPath checks the keys that change the path of a redirect.
-func (r *Redirect) checkNewPath(k *checker, path string) {
+// checkRedirectPath checks the keys that change the path of a redirect.
+func (k *checker) checkRedirectPath(r *Redirect, path string) {
 	for _, part := range []struct{ key, text string }{{".strip_prefix", r.StripPrefix}, {".prefix", r.Prefix}, {".path", r.Path}} {
 		if part.text == "" {
 			continue

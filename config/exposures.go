@@ -173,7 +173,7 @@ func (e *edit) findInListeners() {
 		if was.Allow != nil && now.Allow == nil || was.Deny != nil && now.Deny == nil {
 			e.add(listener, "", "the listener "+was.Name+" has lost its allow or deny list")
 		}
-		if e.was.TLS.requiresCertificates(was) && !e.now.TLS.requiresCertificates(now) {
+		if e.was.requiresCertificates(was) && !e.now.requiresCertificates(now) {
 			e.add(listener, "", "the listener "+was.Name+" no longer requires client certificates")
 		}
 	}

@@ -66,3 +66,27 @@ policies: [{name: p, limit: 1, dimensions: [cn]}]`
 	f(none, require, limit, noIdentity, false)
 	f(require, "{mode: unverified}", limit, noIdentity, true)
 }
+
+func TestTLSListsHaveSizeLimits(t *testing.T) {
+	const (
+		listener = "listeners: [{name: web, address: ':8443', tls: true, virtual_hosts: [ITEMS]}]"
+		pool     = "pools: [{name: p, endpoints: [{address: 'a.test:443'}], tls: {enabled: true, subject_alt_names: [ITEMS]}}]"
+	)
+	f := func(text, item string, limit int) {
+		t.Helper()
+		for _, n := range []int{limit, limit + 1} {
+			items := make([]string, n)
+			for i := range items {
+				items[i] = strings.ReplaceAll(item, "#", fmt.Sprint(i))
+			}
+			_, err := Parse("gw.yaml", []byte(strings.Replace(text, "ITEMS", strings.Join(items, ",\n "), 1)), noEnv)
+			if isRefused := strings.Contains(fmt.Sprint(err), fmt.Sprint("at most ", limit)); isRefused != (n > limit) {
+				t.Errorf("%d times %s: got %.300v", n, item, err)
+			}
+		}
+	}
+	f(listener, "{host: h#.test, "+hostCertificates+"}", maxVirtualHosts)
+	f(strings.Replace(listener, "ITEMS", "{host: a.test, certificates: [ITEMS]}", 1),
+		"{cert: testdata/pki/a.pem, key: testdata/pki/a.key}", maxHostCertificates)
+	f(pool, "h#.test", maxSubjectAltNames)
+}

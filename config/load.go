@@ -116,7 +116,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	c.known = k.known
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.setRoutes(c.Routes)
-	k.known.prices = findTokenPrices(c)
+	k.known.prices = c.findTokenPrices()
 	k.readOTelEnvironment()
 	k.findFiles()
 	k.defaultPayer()
@@ -134,7 +134,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkAnalytics()
 	k.checkBilling()
 	k.checkTracing()
-	c.Telemetry.AccessLog.check(k)
+	k.checkAccessLog(&c.Telemetry.AccessLog)
 	k.checkListeners()
 	k.checkEvents()
 	k.checkAlerts()
@@ -145,13 +145,8 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	}
 	k.checkNames("pools", len(c.Pools), func(i int) string { return c.Pools[i].Name })
 	for i := range c.Routes {
-		r := &c.Routes[i]
-		path := fmt.Sprintf("routes[%d]", i)
-		k.checkRoute(r, path)
-		k.checkRanges(path, r.Allow, r.Deny)
-		if r.Retry != nil && r.Retry.On != nil {
-			k.checkRetryOn(*r.Retry.On, path+".retry.on")
-		}
+		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
+		k.checkRanges(fmt.Sprintf("routes[%d]", i), c.Routes[i].Allow, c.Routes[i].Deny)
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
 	k.stretchTimeouts()

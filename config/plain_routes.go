@@ -87,14 +87,17 @@ func (c *Config) limitsByRoute(counts func(*Policy) bool) routeset.Limits {
 	return limits
 }
 
+func (w *Rewrite) plain() *routeset.Rewrite {
+	return &routeset.Rewrite{
+		StripPrefix: w.StripPrefix, Prefix: w.Prefix, Regex: w.Regex, To: w.To, Host: w.Host, Method: w.Method, Judge: w.Judge,
+	}
+}
+
 func (r *Route) plain() routeset.Route {
-	w := &r.Rewrite
 	plain := routeset.Route{
-		Name:  r.Name,
-		Match: r.Match.plain(),
-		Rewrite: routeset.Rewrite{
-			StripPrefix: w.StripPrefix, Prefix: w.Prefix, Regex: w.Regex, To: w.To, Host: w.Host, Method: w.Method, Judge: w.Judge,
-		},
+		Name:         r.Name,
+		Match:        r.Match.plain(),
+		Rewrite:      *r.Rewrite.plain(),
 		Auth:         r.Auth.plain(),
 		Allow:        r.Allow,
 		Deny:         r.Deny,
@@ -163,7 +166,7 @@ func (a *RouteAuth) plain() *routeset.Auth {
 func (c *Config) plainListener(l *Listener) routeset.Listener {
 	address, _ := netip.ParseAddrPort(l.Address)
 	isEverywhere := strings.HasPrefix(l.Address, ":") || address.Addr().IsUnspecified()
-	isGuarded := l.Allow != nil || c.TLS.requiresCertificates(l)
+	isGuarded := l.Allow != nil || c.requiresCertificates(l)
 	servesAll := l.Decide == "" && !l.RedirectHTTPS
 	return routeset.Listener{
 		Name:          l.Name,

@@ -13,7 +13,7 @@ import (
 func (m *Match) HasPath() bool { return m.Path != "" && m.Path != "/*" }
 
 // ChangesPath reports whether endpoints may get another path than the client sent.
-func (w *Rewrite) ChangesPath() bool { return w.StripPrefix != "" || w.Prefix != "" || w.Regex != "" }
+func (w *Rewrite) ChangesPath() bool { return w.plain().ChangesPath() }
 
 // EndpointRule adapts r's rule to the requests that its endpoints get. isKnown is false if a rewrite may make any path.
 func (r *Route) EndpointRule(rule route.Rule) (_ route.Rule, isKnown bool) {

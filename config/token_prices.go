@@ -13,7 +13,7 @@ import (
 const maxUnitName = 40
 
 // checkMeasure checks what a price counts, and the name of its unit.
-func (p *Price) checkMeasure(k *checker, path string) {
+func (k *checker) checkMeasure(p *Price, path string) {
 	if utf8.RuneCountInString(p.Unit) > maxUnitName || strings.ContainsFunc(p.Unit, unicode.IsControl) {
 		k.fault(path+".unit", "use up to %d characters on one line, such as calls", maxUnitName)
 	}
@@ -47,7 +47,7 @@ func (p *Price) itemDimensions(all []Dimension, ofBody []string) []string {
 }
 
 // findTokenPrices returns what policies need to know about the prices.
-func findTokenPrices(c *Config) *tokenPrices {
+func (c *Config) findTokenPrices() *tokenPrices {
 	found := &tokenPrices{isRecorded: c.Usage.Enabled}
 	add := func(prices []Price, limits map[string]PlanLimit) {
 		for _, p := range prices {
@@ -64,7 +64,7 @@ func findTokenPrices(c *Config) *tokenPrices {
 }
 
 // warnOfTokenPrices finds token prices that bill nothing.
-func warnOfTokenPrices(c *Config, warn warnFunc) {
+func (c *Config) warnOfTokenPrices(warn warnFunc) {
 	warnOfList := func(list string, prices []Price) {
 		if i := slices.IndexFunc(prices, func(p Price) bool { return p.CountsTokens() }); i >= 0 && len(c.known.modelRoutes) == 0 {
 			warn(fmt.Sprintf("%s[%d].measure", list, i), "tokens are counted only on routes with `api`, so this price bills nothing: set `api` on the route")

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 )
@@ -163,31 +162,6 @@ type Certificate struct {
 type ClientAuth struct {
 	Mode string `yaml:"mode" default:"none" enum:"none,request,require,unverified" opens:"clients need no certificate" doc:"with 'request', weir verifies a client certificate if one is sent; with 'require', weir also refuses clients that don't send one. With 'unverified', weir asks for a certificate, accepts every client, and ignores a certificate that 'ca' doesn't verify"`
 	CA   string `yaml:"ca" doc:"CA certificates (PEM file) used to verify client certificates"`
-}
-
-// ClientAuthOf returns the client certificate settings of a TLS listener: its own, or else the top-level ones.
-func (t *TLS) ClientAuthOf(l *Listener) ClientAuth {
-	if l.ClientAuth != nil {
-		return *l.ClientAuth
-	}
-	return t.ClientAuth
-}
-
-func (a ClientAuth) requires() bool { return a.Mode == "require" }
-
-// verifies reports whether a client's certificate can become its identity.
-func (a ClientAuth) verifies() bool {
-	return a.Mode != "none" && (a.Mode != "unverified" || a.CA != "")
-}
-
-// hasClientAuth reports whether the top-level client certificate settings, or those of any listener, pass a test.
-func (c *Config) hasClientAuth(test func(ClientAuth) bool) bool {
-	passes := func(l Listener) bool { return l.ClientAuth != nil && test(*l.ClientAuth) }
-	return test(c.TLS.ClientAuth) || slices.ContainsFunc(c.Listeners, passes)
-}
-
-func (t *TLS) requiresCertificates(l *Listener) bool {
-	return l.TLS && t.ClientAuthOf(l).requires()
 }
 
 // PoolTLS is TLS towards endpoints.

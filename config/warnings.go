@@ -181,7 +181,7 @@ func (c *Config) warnOfBilling(warn func(path, format string, args ...any)) {
 	}
 	c.warnOfRequestsReportedTwice(warn)
 	c.warnOfShiftedQuotas(warn)
-	warnOfTokenPrices(c, warn)
+	c.warnOfTokenPrices(warn)
 	for i, text := range c.PolicyBillingWarnings() {
 		if !c.Policies[i].api {
 			warn(fmt.Sprintf("policies[%d]", i), "%s", text)

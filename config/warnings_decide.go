@@ -112,7 +112,7 @@ func (c *Config) warnOfRLS(warn warnFunc) {
 	for i := range c.Listeners {
 		l := &c.Listeners[i]
 		addr, _ := parseAddress(l.Address, false)
-		guarded := addr.isLoopback() || l.Allow != nil || c.TLS.requiresCertificates(l)
+		guarded := addr.isLoopback() || l.Allow != nil || c.requiresCertificates(l)
 		if l.Decide == DecideRLS && !guarded {
 			warn(fmt.Sprintf("listeners[%d]", i), "any client that can connect to %s can spend and refund any limit; set `allow: [the CIDR of your proxies]`, or require client certificates", l.Address)
 		}

@@ -96,7 +96,6 @@ var floors = map[string][]string{
 	"config/internal/sample":   {"gateway/route"},
 	"internal/routing":         {"gateway/route"},
 	"config/internal/addrlist": {"internal/iprange"},
-	"config/internal/tlscheck": {"gateway/route", "internal/pemfile", "internal/vhost"},
 	"config/internal/routeset": {"internal/iprange", "internal/routing", "gateway/route"},
 	"config/internal/exposure": {"internal/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
 

@@ -12,7 +12,6 @@ import (
 	"weir/gateway/internal/fastedge"
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/logfields"
-	"weir/gateway/internal/modelapi"
 	"weir/gateway/internal/spool"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -262,29 +261,6 @@ func (g *Gateway) compileTargets(s *Snapshot, r *Route) (err error) {
 		}
 		r.picksFirst = r.picksFirst || entry.Respond != nil || entry.ChangesHeaders()
 		r.Targets = append(r.Targets, t)
-	}
-	return nil
-}
-
-// compileModelCalls gives each metered call of a complete route a copy of it, which reads and changes the body as that call needs.
-func (g *Gateway) compileModelCalls(s *Snapshot, r *Route) (err error) {
-	r.apis = modelapi.Named(r.Conf.APIs())
-	r.byCall = map[*modelapi.Call]*Route{}
-	for _, call := range r.apis.Calls() {
-		if call.Free {
-			continue
-		}
-		conf := *r.Conf
-		edits := &conf.Request.JSON
-		edits.Set = slices.Concat(edits.Set, call.Edit.Set)
-		edits.Remove = slices.Concat(edits.Remove, call.Edit.Remove)
-
-		own := *r
-		if own.Recode, err = recode.Compile(s.Conf, &conf, s.Rules, &g.recoding, g.hub); err != nil {
-			return err
-		}
-		own.body = r.body.ForModelCall(call, edits)
-		r.byCall[call] = &own
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"net/http"
 	"slices"
 
@@ -116,8 +115,7 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 			v = m.judgeNewPath(r)
 		}
 		if m.Route.apis != nil && !v.Refuses() {
-			v = findModelCall(r, m.Route.apis, m.Route.Transform)
-			m.Route = cmp.Or(m.Route.byCall[r.ModelCall], m.Route)
+			v = m.findModelCall(r)
 		}
 	}
 	return v

@@ -1,17 +1,45 @@
 package gateway
 
 import (
+	"slices"
+
 	"weir/gateway/internal/modelapi"
+	"weir/gateway/recode"
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
 )
 
-// findModelCall finds out which call of some APIs a request is, and refuses one whose tokens can't be counted. changes is its route's.
-func findModelCall(r *request.Request, apis modelapi.Set, changes *transform.Route) verdict.Verdict {
-	sent := transform.Outgoing{Route: changes, Request: r}
+// This file serves the routes with api. Each metered call gets a copy of its route, which reads and changes the body as that call needs.
+
+// compileModelCalls makes those copies. The route must be complete.
+func (g *Gateway) compileModelCalls(s *Snapshot, r *Route) (err error) {
+	r.apis = modelapi.Named(r.Conf.APIs())
+	r.byCall = map[*modelapi.Call]*Route{}
+	for _, call := range r.apis.Calls() {
+		if call.Free {
+			continue
+		}
+		conf := *r.Conf
+		edits := &conf.Request.JSON
+		edits.Set = slices.Concat(edits.Set, call.Edit.Set)
+		edits.Remove = slices.Concat(edits.Remove, call.Edit.Remove)
+
+		own := *r
+		if own.Recode, err = recode.Compile(s.Conf, &conf, s.Rules, &g.recoding, g.hub); err != nil {
+			return err
+		}
+		own.body = r.body.ForModelCall(call, edits)
+		r.byCall[call] = &own
+	}
+	return nil
+}
+
+// findModelCall finds out which call of its route's APIs a request is, and refuses one whose tokens can't be counted.
+func (m *Match) findModelCall(r *request.Request) verdict.Verdict {
+	sent := transform.Outgoing{Route: m.Route.Transform, Request: r}
 	r.Scratch = sent.AppendPath(r.Scratch[:0])
-	r.ModelCall = apis.Find(sent.SentMethod(), r.Scratch)
+	r.ModelCall = m.Route.apis.Find(sent.SentMethod(), r.Scratch)
 	if r.Upgrade || r.OverridesMethod() {
 		r.ModelCall = modelapi.Unknown
 	}
@@ -20,6 +48,9 @@ func findModelCall(r *request.Request, apis modelapi.Set, changes *transform.Rou
 	}
 	if name := r.ModelCall.Hider(r); name != "" {
 		return verdict.Bad(name + " is not allowed, because the response must report its tokens")
+	}
+	if own := m.Route.byCall[r.ModelCall]; own != nil {
+		m.Route = own
 	}
 	return verdict.Verdict{}
 }

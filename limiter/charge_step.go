@@ -25,13 +25,13 @@ type step struct {
 
 	hold, laterHold escrow.Hold
 
-	owned     owners // as of the last take
+	owned     *owned // as of the last take
 	ownedHold keyowner.Hold
 }
 
 // findOwners sets p.owned, and reports whether the key's owner decides the step.
 func (p *step) findOwners() bool {
-	p.owned = p.limiter.owners()
+	p.owned = p.limiter.owned.Load()
 	return p.owned != nil && !p.tier.closed()
 }
 
@@ -81,7 +81,7 @@ func (p *step) stands(now mono.Time) Decision {
 	if p.tier.closed() {
 		return closedDecision(p.n)
 	}
-	if o := p.limiter.owners(); o != nil {
+	if o := p.limiter.owned.Load(); o != nil {
 		return o.stands(p.key, p.tier, p.n, now)
 	}
 	if c := p.limiter.count; c != nil {

@@ -9,7 +9,7 @@ func (l *Limiter) Credit(k Key, n int64, now mono.Time) {
 	if n == 0 {
 		return
 	}
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		o.credit(k, n, now)
 		return
 	}

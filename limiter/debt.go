@@ -83,7 +83,7 @@ func (l *Limiter) Debts(now mono.Time) (debts []Debt) {
 
 // ShareDebts has the fleet told of the slow buckets that only this node knows, and reports whether there are any.
 func (l *Limiter) ShareDebts(now mono.Time) (found bool) {
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		return o.shareDebts(now)
 	}
 	l.eachSlow(func(s *shard, e *entry) {
@@ -102,7 +102,7 @@ func (l *Limiter) RestoreDebt(d Debt, wall time.Time, now mono.Time) bool {
 	if l.count != nil || !(owed > 0) {
 		return true
 	}
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		o.restoreDebt(d.Key, d.Tier, owed, d.Size, d.Shared, now)
 		return true
 	}

@@ -9,7 +9,6 @@ import (
 	"unsafe"
 
 	"weir/internal/escrow"
-	"weir/internal/keyowner"
 	"weir/internal/mono"
 )
 
@@ -61,37 +60,7 @@ type Limiter struct {
 	waiters *waiters
 	count   *count // if set, it does the counting, and there are no shards
 
-	owned atomic.Pointer[owners]
-}
-
-// owners decide a limiter's keys in place of its shards or its count. See UseOwners. Most methods are those of a step or a Limiter.
-type owners interface {
-	// try decides a step if that needs no other node. Otherwise ask and finish follow.
-	try(p *step, now mono.Time, d *Decision) (decided bool)
-	ask(p *step, now mono.Time) *keyowner.Waiter
-	finish(p *step, w *keyowner.Waiter, now mono.Time, d *Decision)
-	isFlooded(p *step, now mono.Time) bool
-	give(p *step, n int64, now mono.Time)
-	charge(p *step, n int64, now mono.Time)
-
-	peek(k Key, t *Tier, n int64, now mono.Time) Decision
-	stands(k Key, t *Tier, n int64, now mono.Time) Decision
-	credit(k Key, n int64, now mono.Time)
-	noteReset(k Key, now mono.Time)
-	shareDebts(now mono.Time) (found bool)
-	restoreDebt(k Key, tier Rate, owed, oldBurst float64, shared bool, now mono.Time)
-
-	// buckets returns the local limiter that has this node's buckets. It is nil for a concurrency limit.
-	buckets() *Limiter
-	// release ends the use of owners. Seats that are still in use move to the count.
-	release(now mono.Time)
-}
-
-func (l *Limiter) owners() owners {
-	if o := l.owned.Load(); o != nil {
-		return *o
-	}
-	return nil
+	owned atomic.Pointer[owned] // link to the owners of the keys, or nil; see UseOwners
 }
 
 // HasOwners reports whether the owners of the keys decide. Peek then shows what this node knows, and AskOwner what is true.
@@ -99,7 +68,7 @@ func (l *Limiter) HasOwners() bool { return l.owned.Load() != nil }
 
 // ownedBuckets returns the limiter that has the buckets while keys have owners, or nil.
 func (l *Limiter) ownedBuckets() *Limiter {
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		return o.buckets()
 	}
 	return nil
@@ -272,7 +241,7 @@ func (l *Limiter) SetMaxBytes(n int64) {
 
 // Retire returns the limiter's memory to the budget. Requests in flight may still use the limiter.
 func (l *Limiter) Retire() {
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		o.release(0)
 	}
 	if l.fleet != nil {
@@ -322,7 +291,7 @@ func (l *Limiter) PeekUnder(t *Tier, k Key, n int64, now mono.Time) Decision {
 	if t.closed() {
 		return closedDecision(n)
 	}
-	if o := l.owners(); o != nil {
+	if o := l.owned.Load(); o != nil {
 		return o.peek(k, t, n, now)
 	}
 	if l.count != nil {
@@ -362,7 +331,7 @@ func (l *Limiter) Count(k Key, allowed bool, now mono.Time) {
 // refunds of requests in flight in the same shard.
 func (l *Limiter) Reset(k Key, now mono.Time) bool {
 	cleared := l.reset(k, now)
-	if o := l.owners(); o != nil && o.buckets() != nil {
+	if o := l.owned.Load(); o != nil && o.buckets() != nil {
 		cleared = o.buckets().reset(k, now)
 		o.noteReset(k, now)
 	}

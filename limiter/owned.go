@@ -29,7 +29,7 @@ type owned struct {
 func (l *Limiter) UseOwners(n *keyowner.Node, waitsForLost bool, now mono.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	old, _ := l.owners().(*owned)
+	old := l.owned.Load()
 	var o *owned
 	if n != nil {
 		var err error
@@ -46,11 +46,7 @@ func (l *Limiter) UseOwners(n *keyowner.Node, waitsForLost bool, now mono.Time) 
 	case old != nil && old.id != o.id:
 		o.takeFromTable(old, now)
 	}
-	if o != nil {
-		l.owned.Store(new(owners(o)))
-	} else {
-		l.owned.Store(nil)
-	}
+	l.owned.Store(o)
 	if old != nil {
 		old.release(now)
 	}
@@ -77,6 +73,7 @@ func openOwned(l *Limiter, n *keyowner.Node, waitsForLost bool, now mono.Time) (
 	return o, nil
 }
 
+// release ends the use of owners. Seats that are still in use move to the count.
 func (o *owned) release(now mono.Time) {
 	var adopt func(keyowner.Key, int64) func()
 	if c := o.limiter.count; c != nil {
@@ -99,13 +96,13 @@ func (w waker) WakeAll()                    { w.wakeAll() }
 
 // KeptByPeersSince reports whether other nodes have kept the limiter's keys since t. They then know better than a Debt of that time.
 func (l *Limiter) KeptByPeersSince(t mono.Time) bool {
-	o, _ := l.owners().(*owned)
+	o := l.owned.Load()
 	return o != nil && o.table.PeersSince() < t
 }
 
 // AskOwner is PeekUnder at the key's owner. It returns nil if there is no other node to ask.
 func (l *Limiter) AskOwner(t *Tier, k Key, n int64, now mono.Time) *keyowner.Waiter {
-	o, _ := l.owners().(*owned)
+	o := l.owned.Load()
 	if o == nil || t.closed() {
 		return nil
 	}
@@ -117,6 +114,7 @@ func (l *Limiter) AskOwner(t *Tier, k Key, n int64, now mono.Time) *keyowner.Wai
 	return o.table.Ask(&r)
 }
 
+// buckets returns the local limiter that has this node's buckets. It is nil for a concurrency limit.
 func (o *owned) buckets() *Limiter {
 	if o.ledger == nil {
 		return nil
@@ -165,6 +163,7 @@ func (o *owned) stands(k Key, t *Tier, n int64, now mono.Time) Decision {
 	return d
 }
 
+// try decides a step if that needs no other node. Otherwise ask and finish follow.
 func (o *owned) try(p *step, now mono.Time, d *Decision) (decided bool) {
 	p.seats = o.terms.Permits
 	r, ok := o.request(p.key, p.tier, p.n, now)

@@ -39,7 +39,7 @@ func (f *Fleet) restFor(now mono.Time) time.Duration {
 		return 0
 	}
 	for _, l := range f.limiters {
-		if l.count == nil && l.owners() == nil {
+		if l.count == nil && l.owned.Load() == nil {
 			return 0
 		}
 	}

@@ -40,7 +40,7 @@ func CustomerQuotas(s *Set) map[string]CustomerQuota {
 	all := map[string]CustomerQuota{}
 	for _, p := range s.policies {
 		if p.Algorithm == "quota" && slices.Equal(p.dims, []int{s.customerDim}) {
-			all[p.Name] = CustomerQuota{s, p, defaultPlanOf(s, p)}
+			all[p.Name] = CustomerQuota{s, p, s.defaultPlanOf(p)}
 		}
 	}
 	return all
@@ -54,7 +54,7 @@ func (q CustomerQuota) Currency(c *customer.Customer) string {
 	if !q.policy.readsPrice || c == nil {
 		return ""
 	}
-	return q.set.pricer.currency(q.policy.Policy, cmp.Or(c.Plan, defaultPlanOf(q.set, q.policy)))
+	return q.set.pricer.currency(q.policy.Policy, cmp.Or(c.Plan, q.set.defaultPlanOf(q.policy)))
 }
 
 // End returns the end of the period around now, by the quota's time zone. It is zero if the quota never renews.
@@ -94,7 +94,7 @@ func (q CustomerQuota) Reserved(name string) Reserved {
 // LateEstimates returns the estimates of the running requests whose customer's limit has been lowered since they began.
 func LateEstimates(s *Set, now mono.Time) (all []customer.LateCost) {
 	for _, r := range s.registry.reservations.Running() {
-		if late, ok := lateCost(s, r, s.registry.Customers.Customer(r.Customer), now); ok {
+		if late, ok := s.lateCost(r, s.registry.Customers.Customer(r.Customer), now); ok {
 			all = append(all, late)
 		}
 	}
@@ -110,7 +110,7 @@ func (q CustomerQuota) Estimates(now mono.Time) map[string]customer.LateCost {
 	g := q.set.registry
 	sums := map[string]customer.LateCost{}
 	for _, r := range g.reservations.Running() {
-		if _, isLate := lateCost(q.set, r, g.Customers.Customer(r.Customer), now); !isLate && q.policy.AnswersTo(r.Policy) {
+		if _, isLate := q.set.lateCost(r, g.Customers.Customer(r.Customer), now); !isLate && q.policy.AnswersTo(r.Policy) {
 			sum := sums[r.Customer]
 			sum.Units += min(r.Units, customer.MaxLimit)
 			sum.Base = max(sum.Base, r.Base)
@@ -195,7 +195,7 @@ func (q CustomerQuota) Counts(name string, ref KeyRef) bool {
 func (q CustomerQuota) planOf(c *customer.Customer) string { return cmp.Or(c.Plan, q.defaultPlan) }
 
 // defaultPlanOf returns that default_plan of a policy's routes which allows the least. It may be "".
-func defaultPlanOf(s *Set, p *policy) (plan string) {
+func (s *Set) defaultPlanOf(p *policy) (plan string) {
 	lowest := uint64(math.MaxUint64) // So is Unlimited.
 	for i := range s.conf.Routes {
 		r := &s.conf.Routes[i]

@@ -145,7 +145,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	spends := q.ByCost || q.Tokens > 0
 	if spends {
-		b.penalties.impose(b, r, ds, refused)
+		b.imposePenalties(r, ds, refused)
 	}
 	b.count(r, ds, refused)
 	if spends {

@@ -65,7 +65,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	}
 
 	if slices.ContainsFunc(s.policies, func(p *policy) bool { return p.readsPrice }) {
-		if s.pricer, err = compilePrices(s); err != nil {
+		if s.pricer, err = s.compilePrices(); err != nil {
 			return nil, err
 		}
 	}
@@ -79,7 +79,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 			err = s.compileState(p, old)
 		}
 		if err == nil && p.distinct != nil && !p.off {
-			err = p.distinct.compileMarks(s, old, p)
+			err = s.compileMarks(p, old)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("policy %s: %w", p.Name, err)

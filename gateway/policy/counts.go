@@ -126,7 +126,7 @@ func (v *variant) recall(values []byte, k limiter.Key, now mono.Time) {
 }
 
 // retireCounts releases the counters of old that s does not use. Their counts stay until their period ends.
-func retireCounts(old, s *Set) {
+func (s *Set) retireCounts(old *Set) {
 	for id, c := range old.counters {
 		if s.counters[id] == nil {
 			c.Retire()

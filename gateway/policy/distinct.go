@@ -26,7 +26,7 @@ type distinctRule struct {
 }
 
 // compileMarks gives p the count that marks its values. It follows the compilation of p's own state.
-func (d *distinctRule) compileMarks(s, old *Set, p *policy) error {
+func (s *Set) compileMarks(p *policy, old *Set) error {
 	c := *p.Policy
 	c.Dimensions = append([]string{p.Distinct}, p.Dimensions...)
 	c.Limit = config.Amount{Units: 1}
@@ -35,7 +35,7 @@ func (d *distinctRule) compileMarks(s, old *Set, p *policy) error {
 	if err := marks.compileTable(); err != nil {
 		return err
 	}
-	d.marks = marks.table[0]
+	p.distinct.marks = marks.table[0]
 	return s.compileState(marks, old)
 }
 
@@ -68,7 +68,7 @@ func isMarked(mark *use, d limiter.Decision) bool {
 }
 
 // isCounted reports whether the value of u is counted already, as far as this gateway or the store knows.
-func isCounted(s *Set, u, mark *use, now mono.Time) bool {
+func (s *Set) isCounted(u, mark *use, now mono.Time) bool {
 	return u.v.Limit != 0 && isMarked(mark, s.peek(*mark, 1, now))
 }
 
@@ -97,8 +97,8 @@ func (vs *values) reset() {
 	*vs = values{list: vs.list[:0]}
 }
 
-// take is Bill.takeSteps with no cost for the values that are counted.
-func (vs *values) take(b *Bill, now mono.Time) (refused int) {
+// takeDistinct is takeSteps with no cost for the values that are counted.
+func (b *Bill) takeDistinct(now mono.Time) (refused int) {
 	deadline := now.Add(b.set.conf.Cluster.MaxWait)
 	if b.strict { // The other request needs two more calls: one marks its value, and one settles its unit.
 		deadline = deadline.Add(2 * b.set.conf.Redis.Timeout)
@@ -108,22 +108,22 @@ func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 	}
 	for ; ; now = mono.Now() {
 		// The counts are read before the marks, because a value is marked before its unit becomes final.
-		vs.readCounts(b, now)
-		vs.freeCounted(b, now)
-		if at, d := vs.findFull(b, now); at >= 0 {
+		b.readCounts(now)
+		b.freeCounted(now)
+		if at, d := b.findFull(now); at >= 0 {
 			b.uses[at].v.limiter.Count(b.uses[at].key, false, now)
 			return b.refuseUnasked(at, d)
 		}
 		refused = b.takeSteps(now)
-		vs.granted = refused < 0
-		v := vs.find(refused)
+		b.values.granted = refused < 0
+		v := b.values.find(refused)
 		if v == nil || !v.open || b.strict && b.remote.closed {
 			return refused
 		}
 
 		// Another request may have counted the same value meanwhile, or may be about to return its unit.
 		u := &b.uses[refused]
-		if isCounted(b.set, u, &v.mark, mono.Now()) {
+		if b.set.isCounted(u, &v.mark, mono.Now()) {
 			continue
 		}
 		if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= deadline {
@@ -136,9 +136,9 @@ func (vs *values) take(b *Bill, now mono.Time) (refused int) {
 }
 
 // readCounts notes what the keys of new values have left, where this gateway has their counts.
-func (vs *values) readCounts(b *Bill, now mono.Time) {
-	for i := range vs.list {
-		v := &vs.list[i]
+func (b *Bill) readCounts(now mono.Time) {
+	for i := range b.values.list {
+		v := &b.values.list[i]
 		if u := &b.uses[v.at]; v.open && !u.v.soft && !u.v.inStore() {
 			v.before = u.v.peek(u.key, 1, now)
 		}
@@ -146,11 +146,11 @@ func (vs *values) readCounts(b *Bill, now mono.Time) {
 }
 
 // freeCounted takes the cost off the values that are counted.
-func (vs *values) freeCounted(b *Bill, now mono.Time) {
+func (b *Bill) freeCounted(now mono.Time) {
 	changed := false
-	for i := range vs.list {
-		v := &vs.list[i]
-		if u := &b.uses[v.at]; v.open && isCounted(b.set, u, &v.mark, now) {
+	for i := range b.values.list {
+		v := &b.values.list[i]
+		if u := &b.uses[v.at]; v.open && b.set.isCounted(u, &v.mark, now) {
 			v.open = false
 			u.n = 0
 			u.probes = false
@@ -158,20 +158,20 @@ func (vs *values) freeCounted(b *Bill, now mono.Time) {
 		}
 	}
 	if changed {
-		vs.planAgain(b)
+		b.planAgain()
 	}
 }
 
 // findFull returns the use of a new value that is sure to be refused, or -1. That spares the other policies a key for each name
 // that a client makes up.
-func (vs *values) findFull(b *Bill, now mono.Time) (at int, d limiter.Decision) {
+func (b *Bill) findFull(now mono.Time) (at int, d limiter.Decision) {
 	type bucket struct {
 		count uint64
 		key   limiter.Key
 	}
 	var inBatch map[bucket]int64
-	for i := range vs.list {
-		v := &vs.list[i]
+	for i := range b.values.list {
+		v := &b.values.list[i]
 		u := &b.uses[v.at]
 		if !v.open || u.v.soft {
 			continue
@@ -188,11 +188,11 @@ func (vs *values) findFull(b *Bill, now mono.Time) (at int, d limiter.Decision) 
 	}
 
 	// The new values of a batch must fit together. Otherwise the last would wait for the reservations of the others.
-	for i := 0; i < len(vs.list) && inBatch != nil; i++ {
-		u := &b.uses[vs.list[i].at]
-		if own := (bucket{u.v.count, u.key}); vs.list[i].open && inBatch[own] > 1 {
+	for i := 0; i < len(b.values.list) && inBatch != nil; i++ {
+		u := &b.uses[b.values.list[i].at]
+		if own := (bucket{u.v.count, u.key}); b.values.list[i].open && inBatch[own] > 1 {
 			if d = b.set.peek(*u, inBatch[own], now); isFinal(d) {
-				return vs.list[i].at, d
+				return b.values.list[i].at, d
 			}
 			delete(inBatch, own)
 		}
@@ -204,14 +204,14 @@ func (vs *values) findFull(b *Bill, now mono.Time) (at int, d limiter.Decision) 
 func isFinal(d limiter.Decision) bool { return d.Retry != 0 && d.Retry != limiter.Soon }
 
 // planAgain plans the bill's steps with their present costs. Nothing may be charged.
-func (vs *values) planAgain(b *Bill) {
+func (b *Bill) planAgain() {
 	b.local.Again()
 	b.local.Reset()
 	if b.strict {
 		b.remote.reset()
 	}
 	for i := range b.uses {
-		b.uses[i].planStep(b)
+		b.planStep(&b.uses[i])
 	}
 }
 
@@ -224,20 +224,20 @@ func (vs *values) find(at int) *value {
 	return nil
 }
 
-// markAll marks the new values of an admitted request. Unless final is set, it leaves out those that wait for their response.
-func (vs *values) markAll(b *Bill, final bool) {
-	for i := range vs.list {
-		if v := &vs.list[i]; final || b.uses[v.at].p.settle == nil {
-			vs.conclude(b, v.at, b.uses[v.at].n > 0)
+// markValues marks the new values of an admitted request. Unless final is set, it leaves out those that wait for their response.
+func (b *Bill) markValues(final bool) {
+	for i := range b.values.list {
+		if v := &b.values.list[i]; final || b.uses[v.at].p.settle == nil {
+			b.concludeValue(v.at, b.uses[v.at].n > 0)
 		}
 	}
 }
 
-// conclude makes a new value's unit final and marks the value. It returns the unit if the value does not count after all, or if
+// concludeValue makes a new value's unit final and marks the value. It returns the unit if the value does not count after all, or if
 // another request has marked it first.
-func (vs *values) conclude(b *Bill, at int, counts bool) {
-	v, u := vs.find(at), &b.uses[at]
-	if !v.open || !vs.granted {
+func (b *Bill) concludeValue(at int, counts bool) {
+	v, u := b.values.find(at), &b.uses[at]
+	if !v.open || !b.values.granted {
 		return
 	}
 	v.open = false
@@ -245,7 +245,7 @@ func (vs *values) conclude(b *Bill, at int, counts bool) {
 		return
 	}
 	u.n = 0
-	if counts && v.setMark(b) {
+	if counts && b.setMark(v) {
 		u.n = 1
 	}
 	b.correctStep(at, u.n, mono.Now())
@@ -258,7 +258,7 @@ func (vs *values) conclude(b *Bill, at int, counts bool) {
 }
 
 // setMark marks the value. It is false if the value was marked before.
-func (v *value) setMark(b *Bill) (isNew bool) {
+func (b *Bill) setMark(v *value) (isNew bool) {
 	own := bills.Get().(*Bill)
 	defer bills.Put(own)
 	defer own.Reset()

@@ -223,7 +223,7 @@ func (h *Hit) take(s *Set, deadline mono.Time) {
 		h.force()
 	}
 	if h.Spends() || h.PaysAfter {
-		b.penalties.impose(b, &h.Request, h.decisions, h.refused)
+		b.imposePenalties(&h.Request, h.decisions, h.refused)
 	}
 }
 
@@ -270,7 +270,7 @@ func (h *Hit) findOverdraft(now mono.Time) {
 		}
 		if !u.v.uncounted && !h.PaysAfter {
 			u.v = s.copies.get(u.v.listed, config.Numbers{Limit: u.v.Limit + 1, Burst: u.v.Burst + 1})
-			if leftAfterLook(s, u, now) > 0 {
+			if s.leftAfterLook(u, now) > 0 {
 				continue
 			}
 		}
@@ -282,7 +282,7 @@ func (h *Hit) findOverdraft(now mono.Time) {
 }
 
 // leftAfterLook returns what a key has left. Its owner has just answered a look, and asking again could miss the deadline.
-func leftAfterLook(s *Set, u use, now mono.Time) int64 {
+func (s *Set) leftAfterLook(u use, now mono.Time) int64 {
 	if u.v.limiter.HasOwners() && !u.v.inStore() {
 		return u.v.peek(u.key, 0, now).Left
 	}

@@ -28,13 +28,13 @@ func (s *Set) Left(r *request.Request) []Left {
 		switch {
 		case p.soft, len(p.dims) == 0 && p.when == nil:
 		case len(varying) == 0:
-			all = p.appendLeft(all, s, r, "")
+			all = s.appendLeft(all, p, r, "")
 		case len(varying) == 1 && len(p.dims) > 1 && !s.rules.Dimensions[varying[0]].Secret:
 			d := &s.rules.Dimensions[varying[0]]
 			for _, value := range d.Values() {
 				call := *r
 				call.SetDimension(varying[0], value)
-				all = p.appendLeft(all, s, &call, d.Name+"="+value)
+				all = s.appendLeft(all, p, &call, d.Name+"="+value)
 			}
 		}
 	}
@@ -42,7 +42,7 @@ func (s *Set) Left(r *request.Request) []Left {
 }
 
 // appendLeft appends what r's sender has left of p, if p limits it.
-func (p *policy) appendLeft(all []Left, s *Set, r *request.Request, label string) []Left {
+func (s *Set) appendLeft(all []Left, p *policy, r *request.Request, label string) []Left {
 	if p.readsTokens { // The route that shows usage has no tokens, but the sender's other requests do.
 		anyRoute := *r
 		anyRoute.Route = ""

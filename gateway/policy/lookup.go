@@ -57,7 +57,7 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 		reply.Found = slices.DeleteFunc(s.find(call.Find, now), func(ref KeyRef) bool { return ref.Node != "" && !call.Local })
 	}
 	if call.Local {
-		reply.Names = presentNames(s)
+		reply.Names = s.presentNames()
 	}
 	for _, ref := range call.Read {
 		reply.Parts = append(reply.Parts, s.read(ref, now))
@@ -73,7 +73,7 @@ func (s *Set) Serve(call KeyCall) KeyReply {
 	return reply
 }
 
-func presentNames(s *Set) map[string]string {
+func (s *Set) presentNames() map[string]string {
 	names := map[string]string{}
 	for _, p := range s.policies {
 		for _, name := range p.Names() {
@@ -180,7 +180,7 @@ func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 			refs = s.appendRef(refs, v, v.policy.valuesOf(key, r.Hash), KeyRef{Hash: r.Hash, Name: key, Seen: r.Seen, Caller: r.Caller})
 		}
 	}
-	return appendPenalized(refs, s, key, now)
+	return s.appendPenalized(refs, key, now)
 }
 
 // findInStore returns the buckets of strict policies that a key has spent from, though no gateway may remember it.

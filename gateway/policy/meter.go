@@ -56,14 +56,14 @@ func (s *Set) Payer(r *request.Request) usage.Payer {
 }
 
 // compilePrices lets the policies read the prices of a call.
-func compilePrices(s *Set) (*pricer, error) {
+func (s *Set) compilePrices() (*pricer, error) {
 	quoter, err := invoice.NewQuoter(s.conf, s.Payers.Stored)
 	if err != nil {
 		return nil, err
 	}
 	planOf := func(r *request.Request) string {
 		if s.plannedDim >= 0 {
-			if recorded := payerPlan(s, r); recorded != (usage.Plan{}) {
+			if recorded := s.payerPlan(r); recorded != (usage.Plan{}) {
 				return recorded.Name
 			}
 		}
@@ -153,14 +153,14 @@ func (b *Bill) FindPayer() {
 		key := b.payerKey()
 		b.payer = usage.PayerID{Hi: key.Hi ^ b.set.payerSalt, Lo: key.Lo}
 		if b.set.plannedDim >= 0 {
-			b.plan = payerPlan(b.set, b.asker)
+			b.plan = b.set.payerPlan(b.asker)
 			b.route += maphash.Comparable(planSeed, b.plan)
 		}
 	}
 }
 
 // payerPlan returns the plan of the customer that pays. A file's own dimension may name a customer that is not the caller.
-func payerPlan(s *Set, r *request.Request) usage.Plan {
+func (s *Set) payerPlan(r *request.Request) usage.Plan {
 	caller := &r.Caller
 	name, _ := r.PayerValue(s.plannedDim)
 	if name == "" {

@@ -113,10 +113,10 @@ func longestPenalty(uses []use, now mono.Time) (at int, longest limiter.Decision
 	return at, longest
 }
 
-// impose penalizes the keys that have exceeded their limits, and gives their decisions the time to wait. refused is the bill's final
+// imposePenalties penalizes the keys that have exceeded their limits, and gives their decisions the time to wait. refused is the bill's final
 // result. A policy that never refuses is over its limit for as long as its penalty lasts.
-func (ps *penalties) impose(b *Bill, r *request.Request, ds []limiter.Decision, refused int) {
-	if !ps.apply || ps.refused || b.strict && b.remote.closed {
+func (b *Bill) imposePenalties(r *request.Request, ds []limiter.Decision, refused int) {
+	if !b.penalties.apply || b.penalties.refused || b.strict && b.remote.closed {
 		return
 	}
 	// Requests that have waited for a pool's pause reach the limits together, which is not their client's doing.
@@ -134,7 +134,7 @@ func (ps *penalties) impose(b *Bill, r *request.Request, ds []limiter.Decision, 
 		}
 		if d, isActive := u.penalized(now); isActive {
 			ds[i] = d
-			ps.refused = ps.refused || i == refused
+			b.penalties.refused = b.penalties.refused || i == refused
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (g *Registry) PenaltyOf(r *penalty.Record) (Penalty, bool) {
 	}
 	p := s.penalizing[i]
 	view := Penalty{
-		Key:     shownName(s, p, r),
+		Key:     s.shownName(p, r),
 		Policy:  p.Name,
 		Mode:    p.Mode,
 		Strikes: r.Strikes,
@@ -179,7 +179,7 @@ func (g *Registry) PenaltyOf(r *penalty.Record) (Penalty, bool) {
 }
 
 // shownName returns a record's name, or its hash if one of p's dimensions has become secret since.
-func shownName(s *Set, p *policy, r *penalty.Record) string {
+func (s *Set) shownName(p *policy, r *penalty.Record) string {
 	if s.showsSecret(p, r.Name) {
 		return fmt.Sprintf("#%016x", r.Key.Lo)
 	}
@@ -187,11 +187,11 @@ func shownName(s *Set, p *policy, r *penalty.Record) string {
 }
 
 // appendPenalized appends the buckets of the keys that are penalized under that name.
-func appendPenalized(refs []KeyRef, s *Set, name string, now mono.Time) []KeyRef {
+func (s *Set) appendPenalized(refs []KeyRef, name string, now mono.Time) []KeyRef {
 	at := penaltyTime(now)
 	for _, p := range s.penalizing {
 		isNamed := func(r *penalty.Record) bool {
-			return r.IsActive(at) && p.penalty.governs(r) && shownName(s, p, r) == name
+			return r.IsActive(at) && p.penalty.governs(r) && s.shownName(p, r) == name
 		}
 		for _, r := range p.penalty.table.Select(isNamed) {
 			k := limiter.Key(r.Key)

@@ -235,7 +235,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			retainCallers(g.callers, nil) // their names may be secrets now
 		}
 		retainCallers(g.callers, s.variants)
-		retireCounts(old, s)
+		s.retireCounts(old)
 		for _, v := range old.variants {
 			if !inUse[v.limiter] {
 				v.limiter.Retire()

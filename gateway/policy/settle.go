@@ -123,7 +123,7 @@ func (b *Bill) Correct(sent int64, whole bool) {
 		defer leave()
 		for i := range b.uses {
 			if u := &b.uses[i]; u.p.resetWhen != nil {
-				u.resetIfDue(b, i)
+				b.resetIfDue(u, i)
 			}
 		}
 		b.reprice(answered, mono.Now())
@@ -133,7 +133,7 @@ func (b *Bill) Correct(sent int64, whole bool) {
 
 // resetIfDue resets the key of the bill's use i if the response meets reset_when. Only an endpoint's response can, and a condition
 // that fails is false.
-func (u *use) resetIfDue(b *Bill, i int) {
+func (b *Bill) resetIfDue(u *use, i int) {
 	if u.cleared || b.resp.IsOwn() {
 		return
 	}
@@ -149,7 +149,7 @@ func (u *use) resetIfDue(b *Bill, i int) {
 	// The request's own units go first, because a reset leaves reserved units alone.
 	now := mono.Now()
 	if u.p.distinct != nil {
-		b.values.conclude(b, i, false)
+		b.concludeValue(i, false)
 	}
 	b.correctStep(i, 0, now)
 	u.cleared = true
@@ -241,7 +241,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		}
 		u.repriced = true
 		if u.p.distinct != nil {
-			b.values.conclude(b, i, n > 0)
+			b.concludeValue(i, n > 0)
 		} else {
 			u.n = n
 			b.correctStep(i, n, now)
@@ -370,7 +370,7 @@ func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
 	}
 	u.reported = true
 	if current != then {
-		if late, ok := lateCost(g.current.Load(), u.reservation(then, now), current, now); ok {
+		if late, ok := g.current.Load().lateCost(u.reservation(then, now), current, now); ok {
 			g.OnLateCost(late)
 			return
 		}
@@ -381,7 +381,7 @@ func (u *use) reportCost(g *Registry, r *request.Request, now mono.Time) {
 }
 
 // lateCost returns a request's units if its customer's limit has been lowered since it began. current may be nil.
-func lateCost(s *Set, r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
+func (s *Set) lateCost(r cost.Reservation, current *customer.Customer, now mono.Time) (late customer.LateCost, ok bool) {
 	if current == nil || len(current.Credits) == 0 {
 		return late, false
 	}

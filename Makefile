@@ -233,7 +233,7 @@ tests/testdata/%/node_modules: tests/testdata/%/package-lock.json
 lint-console: console/node_modules ## the console's linter and types
 	cd console && npm run -s lint
 
-lint-api: ## apidiff: the Go API of the released commits still compiles
+lint-api: ## apidiff: the Go API of the released commits still compiles, and tests/api/next.txt lists each new name
 	$(GO) -C tests/api run . ../.. $(RELEASES)
 
 lint-all: ## gofmt, go vet and staticcheck on all code

@@ -78,13 +78,41 @@ func TestIncompatible(t *testing.T) {
 	}
 }
 
+func TestNewNames(t *testing.T) {
+	const whole = "type T struct{ X, y int }; func (*T) M() {}"
+	using := func(source, internal string) tree {
+		return tree{"a": `import "m/internal/i"; ` + source, "internal/i": internal}
+	}
+	empty := tree{"a": ""}
+	tests := []struct {
+		name          string
+		before, after tree
+		want          string
+	}{
+		{"type", empty, tree{"a": whole}, "m/a.T m/a.T.M m/a.T.X"},
+		{"interface", empty, tree{"a": "type I interface{ M(); n() }"}, "m/a.I m/a.I.M"},
+		{"unnamed struct", empty, tree{"a": "var V []struct{ X int }"}, "m/a.V m/a.V.X"},
+		{"promoted", empty, tree{"a": "type T struct{ *u }; type u struct{ *u; X int }; func (u) M() {}"}, "m/a.T m/a.T.M m/a.T.X"},
+		{"hidden", empty, using("type U struct{ t i.T }; func f(i.T) {}", whole), "m/a.U"},
+		{"leaked", empty, using("type F func() map[int][]*i.T", whole), "m/a.F m/internal/i.T.M m/internal/i.T.X"},
+		{"type argument", empty, using("type g[E any] []E; var V g[i.T]", whole), "m/a.V m/internal/i.T.M m/internal/i.T.X"},
+		{"added to a leaked type", using("var V i.T", whole), using("var V i.T", whole+"; func (T) N() {}"), "m/internal/i.T.N"},
+		{"moved", tree{"a": whole}, using("type T = i.T", whole), ""},
+	}
+	for _, test := range tests {
+		if got := strings.Join(newNames(test.before.load(t), test.after.load(t)), " "); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
 func TestCheck(t *testing.T) {
 	checkout := tree{"a": "const A, B = 1, 2"}.write(t, t.TempDir())
-	accepted := t.TempDir()
+	lists := t.TempDir()
 	expect := func(what string, wantErr error, want string) {
 		t.Helper()
 		var out strings.Builder
-		err := check(&out, checkout, accepted, []string{"HEAD"})
+		err := check(&out, checkout, lists, []string{"HEAD"})
 		if !errors.Is(err, wantErr) || !strings.Contains(out.String(), want) {
 			t.Errorf("%s: got %v and %q, want %v and %q", what, err, &out, wantErr, want)
 		}
@@ -102,10 +130,20 @@ func TestCheck(t *testing.T) {
 	if _, err := output(checkout, "sh", "-c", commit); err != nil {
 		t.Fatal(err)
 	}
+	tree{"a": "const A, B, C = 1, 2, 3"}.write(t, checkout)
+	expect("unlisted", errUnlisted, "new public name: m/a.C")
+
+	writeFile(t, filepath.Join(lists, "next.txt"), "# why\nm/a.C\n")
+	expect("listed", nil, "")
+
+	tree{"a": "const A, B = 1, 2"}.write(t, checkout)
+	expect("listed but gone", errUnlisted, "m/a.C is not a new public name")
+
+	writeFile(t, filepath.Join(lists, "next.txt"), "")
 	tree{"a": "const A = 1"}.write(t, checkout)
 	expect("removed", errIncompatible, "since HEAD: m/a.B: removed")
 
-	writeFile(t, filepath.Join(accepted, "HEAD.txt"), "# why\nm/a.B\n")
+	writeFile(t, filepath.Join(lists, "accepted", "HEAD.txt"), "# why\nm/a.B\n")
 	expect("accepted", nil, "")
 
 	tree{"a": "const A, B = 1, 2"}.write(t, checkout)

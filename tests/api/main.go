@@ -4,6 +4,8 @@
 //
 // It prints the incompatible changes that golang.org/x/exp/apidiff finds. The file accepted/COMMIT.txt lists the names
 // whose change has been released already. A commit that the checkout lacks is skipped with a warning.
+//
+// The first commit is the last release. The file next.txt must list exactly the public names that are new since then.
 package main
 
 import (
@@ -34,14 +36,14 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: api CHECKOUT COMMIT...")
 		os.Exit(2)
 	}
-	if err := check(os.Stdout, os.Args[1], "accepted", os.Args[2:]); err != nil {
+	if err := check(os.Stdout, os.Args[1], ".", os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, "apidiff:", err)
 		os.Exit(1)
 	}
 }
 
-// check compares the files in checkout with each commit, and writes what differs from the lists in acceptedDir.
-func check(out io.Writer, checkout, acceptedDir string, commits []string) error {
+// check compares the files in checkout with each commit, and writes what differs from the lists in listDir.
+func check(out io.Writer, checkout, listDir string, commits []string) error {
 	current, err := load(checkout)
 	if err != nil {
 		return err
@@ -59,8 +61,11 @@ func check(out io.Writer, checkout, acceptedDir string, commits []string) error 
 		if err != nil {
 			return fmt.Errorf("load %s: %w", commit, err)
 		}
-		list := filepath.Join(acceptedDir, commit+".txt")
-		accepted, err := readAccepted(list)
+		if commit == commits[0] {
+			result = checkNewNames(out, released, current, filepath.Join(listDir, "next.txt"))
+		}
+		list := filepath.Join(listDir, "accepted", commit+".txt")
+		accepted, err := readList(list)
 		if err != nil {
 			return err
 		}
@@ -102,8 +107,8 @@ func loadCommit(checkout, commit string) (*module, error) {
 	return load(dir)
 }
 
-// readAccepted returns the lines of a file, without blank lines and comments. A missing file has none.
-func readAccepted(path string) ([]string, error) {
+// readList returns the lines of a file, without blank lines and comments. A missing file has none.
+func readList(path string) ([]string, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil

@@ -75,13 +75,13 @@ func (k *checker) checkListenerTLS(l *Listener, path string) {
 	path += ".client_auth"
 	switch a := l.ClientAuth; {
 	case a == nil:
+		return
 	case !k.given(path + ".mode"): // The default would silently turn off what the top level requires.
 		k.fault(path+".mode", "is missing; a listener's client_auth replaces tls.client_auth, so set none, unverified, request or require")
 	case a.Mode != "none" && !l.TLS:
 		k.fault(path, "client certificates require TLS; set `tls: true` on this listener")
-	default:
-		k.checkClientAuth(*a, path)
 	}
+	k.checkClientAuth(*l.ClientAuth, path)
 }
 
 func (k *checker) checkClientAuth(a ClientAuth, path string) {
@@ -130,7 +130,7 @@ func virtualHostProblem(host string) string {
 
 // checkHostCertificates skips the certificates in usable, which another virtual host has loaded already, and adds the new ones.
 func (k *checker) checkHostCertificates(all []Certificate, path string, usable map[Certificate]bool) {
-	if len(all) == 0 && !k.faults.paths[path] {
+	if len(all) == 0 {
 		k.fault(path, "a virtual host needs a certificate; add `{cert: …, key: …}`")
 	}
 	if len(all) > maxHostCertificates {

@@ -145,8 +145,10 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	}
 	k.checkNames("pools", len(c.Pools), func(i int) string { return c.Pools[i].Name })
 	for i := range c.Routes {
-		k.checkRoute(&c.Routes[i], fmt.Sprintf("routes[%d]", i))
-		k.checkRanges(fmt.Sprintf("routes[%d]", i), c.Routes[i].Allow, c.Routes[i].Deny)
+		r := &c.Routes[i]
+		path := fmt.Sprintf("routes[%d]", i)
+		k.checkRoute(r, path)
+		k.checkRanges(path, r.Allow, r.Deny)
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
 	k.stretchTimeouts()

@@ -46,11 +46,11 @@ func (m *Match) findModelCall(r *request.Request) verdict.Verdict {
 	if r.ModelCall == modelapi.Unknown {
 		return unmetered
 	}
-	if name := r.ModelCall.Hider(r); name != "" {
-		return verdict.Bad(name + " is not allowed, because the response must report its tokens")
-	}
 	if own := m.Route.byCall[r.ModelCall]; own != nil {
 		m.Route = own
+	}
+	if name := r.ModelCall.Hider(r); name != "" {
+		return verdict.Bad(name + " is not allowed, because the response must report its tokens")
 	}
 	return verdict.Verdict{}
 }

@@ -95,6 +95,8 @@ func TestNewNames(t *testing.T) {
 		{"promoted", empty, tree{"a": "type T struct{ *u }; type u struct{ *u; X int }; func (u) M() {}"}, "m/a.T m/a.T.M m/a.T.X"},
 		{"hidden", empty, using("type U struct{ t i.T }; func f(i.T) {}", whole), "m/a.U"},
 		{"leaked", empty, using("type F func() map[int][]*i.T", whole), "m/a.F m/internal/i.T.M m/internal/i.T.X"},
+		{"field", empty, using("type U struct{ F i.T }", whole), "m/a.U m/a.U.F m/internal/i.T.M m/internal/i.T.X"},
+		{"parameter", empty, using("func F(map[i.T]bool) {}", whole), "m/a.F m/internal/i.T.M m/internal/i.T.X"},
 		{"type argument", empty, using("type g[E any] []E; var V g[i.T]", whole), "m/a.V m/internal/i.T.M m/internal/i.T.X"},
 		{"added to a leaked type", using("var V i.T", whole), using("var V i.T", whole+"; func (T) N() {}"), "m/internal/i.T.N"},
 		{"moved", tree{"a": whole}, using("type T = i.T", whole), ""},

@@ -151,6 +151,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 		k.checkRanges(path, r.Allow, r.Deny)
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
+	k.noteDefaults()
 	k.stretchTimeouts()
 	k.checkShaping()
 	k.checkSwitches()

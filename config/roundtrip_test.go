@@ -26,7 +26,7 @@ func TestRoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, text)
 		}
-		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}), cmpopts.EquateEmpty()); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}), cmpopts.EquateEmpty()); diff != "" {
 			t.Fatalf("%s in\n%s", diff, text)
 		}
 		if got.Hash() != want.Hash() {

@@ -118,6 +118,8 @@ type Listener struct {
 
 	VirtualHosts *[]VirtualHost `yaml:"virtual_hosts" sparse:"view" opens:"the listener has no certificates of its own" doc:"host names with their own certificates, up to 10,000. The listener then uses no other certificates, and a request gets 421 if its Host and SNI select different virtual hosts"`
 	ClientAuth   *ClientAuth    `yaml:"client_auth" sparse:"view" opens:"clients may need no certificate here" doc:"client certificates (mTLS) for this listener; replaces tls.client_auth, and requires 'mode'"`
+
+	defaulted []string // keys for which IsDefault is true
 }
 
 // VirtualHost binds certificates to a host name on one listener.

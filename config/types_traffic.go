@@ -27,6 +27,8 @@ type Pool struct {
 	own uint64 // bits of the fields of Breaker that the file gives
 
 	hasDefaultIdle bool // The file doesn't give Timeout.Idle. It is set only if a route with AttemptTimeout uses the pool.
+
+	defaulted []string // keys for which IsDefault is true
 }
 
 // AffinityCookie keeps a client on one endpoint of a pool.
@@ -181,6 +183,8 @@ type Route struct {
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
 	Via          bool  `yaml:"via" doc:"if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present"`
+
+	defaulted []string // keys for which IsDefault is true
 }
 
 // APIs returns the names of the model APIs that the route serves.

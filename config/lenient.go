@@ -1,0 +1,48 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+)
+
+// This file tells a lenient default from the same value in a file. A value that an operator has written is a strict bound. A
+// default is only a guess, so it gives way where it would refuse a request without need.
+
+// IsDefault reports whether the file omits a key whose default is lenient: limits.connections_per_ip or limits.body.
+func (l *Listener) IsDefault(key string) bool { return slices.Contains(l.defaulted, key) }
+
+// IsDefault reports whether the file omits a key whose default is lenient, such as connections.dial_timeout.
+// It is false for all other keys.
+func (p *Pool) IsDefault(key string) bool { return slices.Contains(p.defaulted, key) }
+
+// IsDefault reports whether the file omits a key whose default is lenient: timeout.
+func (r *Route) IsDefault(key string) bool { return slices.Contains(r.defaulted, key) }
+
+var lenientListenerKeys = []string{"limits.connections_per_ip", "limits.body"}
+
+var lenientPoolKeys = []string{
+	"connections.dial_timeout",
+	"retry.attempts",
+	"retry.budget",
+	"connections.max",
+	"timeout.response_header",
+}
+
+var lenientRouteKeys = []string{"timeout"}
+
+func (k *checker) noteDefaults() {
+	for i := range k.c.Listeners {
+		k.c.Listeners[i].defaulted = k.omitted(fmt.Sprintf("listeners[%d].", i), lenientListenerKeys)
+	}
+	for i := range k.c.Pools {
+		k.c.Pools[i].defaulted = k.omitted(fmt.Sprintf("pools[%d].", i), lenientPoolKeys)
+	}
+	for i := range k.c.Routes {
+		k.c.Routes[i].defaulted = k.omitted(fmt.Sprintf("routes[%d].", i), lenientRouteKeys)
+	}
+}
+
+// omitted returns the keys below prefix that the file doesn't set.
+func (k *checker) omitted(prefix string, keys []string) []string {
+	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return k.given(prefix + key) })
+}

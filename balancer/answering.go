@@ -45,6 +45,12 @@ func (a *answering) note(o Outcome, now mono.Time) {
 	}
 }
 
+// servedSince reports whether a good response has arrived clearly after t, so that it was not already on its way.
+func (a *answering) servedSince(t mono.Time) bool {
+	good := mono.Time(a.goodAt.Load())
+	return good != 0 && good > t.Add(answerGrain)
+}
+
 // trusted reports whether the endpoint gets all requests in spite of its probes: it has just answered well, or it is running
 // and its last request did not fail.
 func (a *answering) trusted(now mono.Time) bool {
@@ -88,7 +94,7 @@ func (a *picker) despiteProbes(fallback bool) (Lease, Miss) {
 		if gen, ok := e.take(a.v.limit, a.now); ok {
 			return Lease{e: e, gen: gen, fallback: fallback}, OK
 		}
-		if !e.breaker.Ready(a.now) && (fallback || e.breaker.unreachable.Load()) {
+		if !a.v.admits(e, fallback, a.now) {
 			continue
 		}
 		if e.reserve(a.v.limit) {

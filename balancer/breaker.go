@@ -88,6 +88,7 @@ type Breaker struct {
 	openings  int           // since it was last closed
 	wait      time.Duration // of the present or last opening; 0 after closing
 	warned    mono.Time     // until then fewer failures open it
+	failedAt  mono.Time     // time of the last failure that counted
 	early     bool          // the last opening was by fewer
 	brief     bool          // the last opening lasts trialEvery at most
 }
@@ -182,7 +183,12 @@ type failure struct {
 	unreachable bool // no connection was made
 	spare       bool // it must not open
 	brief       bool // it opens for trialEvery at most
+
+	begun mono.Time // start of the attempt if a burst counts once, or 0
 }
+
+// burstLength is the longest time in which the failures of concurrent attempts count as one.
+const burstLength = 500 * time.Millisecond
 
 // fail counts a failed request and reports whether that opened the breaker, or would have without f.spare.
 func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
@@ -190,7 +196,9 @@ func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	g, s, n := unpackBreaker(b.word.Load())
 	switch {
 	case g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0:
+	case s == BreakerStateClosed && n > 0 && b.continuesBurstLocked(f, now):
 	case s == BreakerStateClosed && n+1 < b.thresholdLocked(now):
+		b.failedAt = now
 		b.word.Store(packBreaker(g, s, n+1))
 	case f.spare:
 		tripped = true
@@ -209,6 +217,11 @@ func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 		b.announce(BreakerStateOpen, wait)
 	}
 	return tripped
+}
+
+// continuesBurstLocked reports whether f's attempt was already running when the last failure was counted, a moment ago.
+func (b *Breaker) continuesBurstLocked(f failure, now mono.Time) bool {
+	return f.begun != 0 && f.begun < b.failedAt && now.Sub(b.failedAt) < burstLength
 }
 
 // shorten makes the present opening, if there is one, end trialEvery after it began at the latest.

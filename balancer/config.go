@@ -57,6 +57,10 @@ type Config struct {
 	Budget         BudgetConfig
 	MaxConnections int // leases in flight per endpoint; 0 is unlimited
 
+	// LenientBreakers keeps breakers from prolonging a hiccup. They refuse no request that has nowhere else to go, and count a
+	// burst of failures once. It doesn't apply to LeaseWithFallback.
+	LenientBreakers bool
+
 	// Overload is how far above its share an endpoint may be before RingHash passes it over. 0 is 0.25, and +Inf is no bound.
 	Overload float64
 

@@ -52,6 +52,7 @@
 // a breaker that is not closed, or is suspect. Suspect means that in the last 2 s it refused a connection or failed everything
 // that it got. The last endpoint is not ejected. Only failed connections open its breaker, for a second at most. If its breaker was
 // already open it is used anyway, or tried each second if it was unreachable. [Pool.LeaseWithFallback] is the exception.
+// With [Config.LenientBreakers], an unreachable one gets every request too, and its first response half-opens its breaker.
 //
 // When the last endpoint refuses a connection or fails often enough to be shut out, the pool has an outage. Ejections and rests
 // end. For the next 10 s, breakers open for a second at most and host names are resolved each second. Probes can take the last

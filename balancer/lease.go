@@ -53,6 +53,7 @@ type Lease struct {
 	trial       bool      // it began while the endpoint was on trial
 	blamed      bool      // it failed, and that is the endpoint's fault
 	path        uint64    // see Begin
+	begun       mono.Time // time of Begin, or 0
 	watchedAt   mono.Time // when the endpoint's watch began to follow it, or 0
 }
 
@@ -61,6 +62,8 @@ func (l *Lease) Untimed() {
 	l.untimed = true
 	l.Unwatch()
 }
+
+func (l *Lease) isLenient() bool { return !l.fallback && l.e.pool.view.Load().lenient }
 
 // Endpoint returns the leased endpoint, even after Done, or nil.
 func (l *Lease) Endpoint() *Endpoint { return l.e }
@@ -84,6 +87,13 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 		e.watch.reset()
 		e.setUnreachable(false)
 	case Unreachable:
+		// An endpoint that has served other requests during a slow connect has only lost a SYN.
+		if l.isLenient() && e.answering.servedSince(now.Add(-ttfb)) {
+			l.cancel()
+			e.faults.Add(1)
+			e.latency.atLeast(ttfb, now)
+			return
+		}
 		l.Unwatch()
 		e.setUnreachable(true)
 	default:
@@ -122,6 +132,8 @@ func (l *Lease) succeed(now mono.Time) {
 	e := l.e
 	if !l.forced {
 		e.breaker.Report(l.gen, true, now)
+	} else if e.breaker.unreachable.Load() && l.isLenient() {
+		e.breaker.HalfOpen()
 	}
 	if e.suspect.Load() != 0 {
 		e.suspect.Store(0)
@@ -207,8 +219,8 @@ func (l *Lease) Done(now mono.Time) {
 
 // Lease picks a healthy endpoint that has room, and takes a breaker permit. It prefers endpoints not in tried, which may be nil.
 // hint is the key's hash for RingHash and Maglev. The lease is empty unless Miss is OK. If all breakers are open it still returns
-// an endpoint, unless failed connections opened them. If all fail their probes, it returns one that answers requests.
-// It does not allocate, and takes no lock while breakers are closed.
+// an endpoint, unless failed connections opened them and they aren't lenient. If all fail their probes, it returns one that answers
+// requests. It does not allocate, and takes no lock while breakers are closed.
 func (p *Pool) Lease(hint uint64, tried *Set, now mono.Time) (Lease, Miss) {
 	return p.lease(hint, tried, false, now)
 }
@@ -226,6 +238,11 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 		e := a.pick()
 		if e == nil || v.isFutile(e, tried) {
 			break
+		}
+		// Any endpoint is a better bet than one to which the request has just failed to connect.
+		if v.lenient && !fallback && e.failedToConnect(tried) {
+			a = picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now, alone: true, ignoresBreakers: true}
+			return a.forceLease()
 		}
 		if gen, ok := e.take(v.limit, now); ok {
 			return Lease{e: e, gen: gen, fallback: fallback}, OK
@@ -273,6 +290,9 @@ const (
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
 	f := failure{unreachable: o == Unreachable}
+	if l.isLenient() {
+		f.begun = l.begun
+	}
 	last := false
 	if !l.fallback || o == Fault || o == Unreachable { // else the route prefers its fallback to such answers
 		last = p.view.Load().isLast(e, now)
@@ -324,6 +344,7 @@ func (p *Pool) noteOutage(now mono.Time) {
 
 // lastResort is what a request gets when no tier has an endpoint to take. If open breakers are the cause, it tries in order: a
 // resting endpoint, an unreachable one whose trial is due, and, without a fallback, a reachable one in spite of its breaker.
+// Lenient breakers finally let it try an unreachable one.
 func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 	v := a.v
 	if m := v.miss(a.now); m != BreakerOpen {
@@ -349,14 +370,21 @@ func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 			}
 		}
 	}
-	if fallback || !reachable {
+	if fallback || (!reachable && !v.lenient) {
 		return Lease{}, BreakerOpen
 	}
 	a.force = true
+	a.ignoresBreakers = v.lenient && (!reachable || (a.tried != nil && a.tried.n > 0))
+	return a.forceLease()
+}
+
+// forceLease leases the endpoint that a picks, with a permit of its breaker if there is one.
+func (a *picker) forceLease() (Lease, Miss) {
 	for range 3 { // another request may take the last room first
-		if e := a.pick(); e != nil && e.reserve(v.limit) {
+		if e := a.pick(); e != nil && e.reserve(a.v.limit) {
 			e.leases.Add(1)
-			return Lease{e: e, forced: true}, OK
+			gen, ok := e.breaker.Permit(a.now)
+			return Lease{e: e, gen: gen, forced: !ok}, OK
 		}
 	}
 	return Lease{}, NoRoom
@@ -369,7 +397,7 @@ func (p *Pool) Peek(fallback bool, now mono.Time) Miss {
 		if v.rank[i] == unusable && !slices.Contains(v.resting, e) {
 			continue
 		}
-		if e.breaker.Ready(now) || !fallback && !e.breaker.unreachable.Load() {
+		if v.admits(e, fallback, now) {
 			return OK
 		}
 		m = BreakerOpen

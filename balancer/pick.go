@@ -21,6 +21,8 @@ type picker struct {
 	alone bool // the requests of other gateways don't count, nor does a trial that is waiting
 	waits bool // an endpoint without room counts too
 
+	ignoresBreakers bool // no breaker counts
+
 	crowded bool // the search has met an endpoint with requests of other gateways, or with such a trial
 }
 
@@ -70,12 +72,13 @@ func (a *picker) pickFrom(t *tier) *Endpoint {
 
 // only returns e if it could be taken at this moment, else nil.
 func (a *picker) only(e *Endpoint) *Endpoint {
-	if a.tried != nil && a.tried.Has(e) ||
-		a.isFull(e) ||
-		!e.breaker.Ready(a.now) && (!a.force || e.breaker.unreachable.Load()) {
+	if (a.tried != nil && a.tried.Has(e)) || a.isFull(e) {
 		return nil
 	}
-	return e
+	if e.breaker.Ready(a.now) || a.ignoresBreakers || (a.force && !e.breaker.unreachable.Load()) {
+		return e
+	}
+	return nil
 }
 
 // sweep takes one of t by weight among all that could be taken, or returns nil: what the policies fall back on when chance

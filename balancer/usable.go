@@ -59,5 +59,16 @@ func (e *Endpoint) setUnreachable(unreachable bool) {
 
 // isFutile reports whether a request has tried e, which can't be reached, while another endpoint is worth waiting for.
 func (v *view) isFutile(e *Endpoint, tried *Set) bool {
-	return tried != nil && tried.Has(e) && e.unreachable.Load() && v.usable() > 0
+	return e.failedToConnect(tried) && v.usable() > 0
+}
+
+// failedToConnect reports whether a request has tried e, which can't be reached. tried may be nil.
+func (e *Endpoint) failedToConnect(tried *Set) bool {
+	return tried != nil && tried.Has(e) && e.unreachable.Load()
+}
+
+// admits reports whether the breaker of e lets a request through that has no other endpoint.
+func (v *view) admits(e *Endpoint, fallback bool, now mono.Time) bool {
+	yields := v.lenient || !e.breaker.unreachable.Load()
+	return e.breaker.Ready(now) || (yields && !fallback)
 }

@@ -32,6 +32,7 @@ type view struct {
 	lookup  *lookup     // of ring and maglev, over all; nil for others
 	resting []*Endpoint // well, but in no tier
 	healthy int
+	lenient bool // see Config.LenientBreakers
 	panics  bool
 	down    bool // probes find no endpoint healthy
 
@@ -63,6 +64,7 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	v := &view{balance: p.cfg.Balance, limit: int64(p.cfg.MaxConnections), slow: int64(p.cfg.SlowStart),
 		passive: p.cfg.Passive, active: p.cfg.Active, next: mono.Never, all: p.members, lookup: p.lookup,
 		bound: 1 + cmp.Or(p.cfg.Overload, defaultOverload), rank: make([]uint8, len(p.members))}
+	v.lenient = p.cfg.LenientBreakers
 	in, well, healthy := 0, 0, 0 // not draining; of these well by probes; of these not ejected
 	for _, e := range p.members {
 		if e.ejected {

@@ -42,6 +42,7 @@ func (l *Lease) Begin(path uint64, now mono.Time) {
 		return
 	}
 	l.path = path
+	l.begun = now
 	l.trial = e.onTrial.Load()
 	since := e.watch.since.Load()
 	overdue := since != 0 && e.isOverdue(mono.Time(since), now)

@@ -22,6 +22,7 @@ var lenientListenerKeys = []string{"limits.connections_per_ip", "limits.body"}
 
 var lenientPoolKeys = []string{
 	"connections.dial_timeout",
+	"breaker",
 	"retry.attempts",
 	"retry.budget",
 	"connections.max",

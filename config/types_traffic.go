@@ -13,7 +13,7 @@ type Pool struct {
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
 	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc for vLLM; 'off' excludes the pool. Default: application_utilization, falling back to cpu_utilization"`
 	Health      Health      `yaml:"health" doc:"health checks"`
-	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker"`
+	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker. If neither is set, a burst of failures counts once, and no request is refused while it has nowhere else to go"`
 	Retry       Retry       `yaml:"retry" doc:"retries failed attempts on another endpoint"`
 	Connections Connections `yaml:"connections" doc:"connections to each endpoint"`
 	Timeout     PoolTimeout `yaml:"timeout" doc:"response timeouts"`
@@ -90,9 +90,9 @@ type Breaker struct {
 
 // Retry says when a failed attempt is repeated on another endpoint.
 type Retry struct {
-	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" doc:"total attempts; 1 disables retries"`
+	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" doc:"total attempts; 1 disables retries. Unless you set it, a failed connection doesn't count while there is another endpoint to try"`
 	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on 'connect' and gRPC statuses"`
-	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second"`
+	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second. Unless you set it, it doesn't limit failover after connection errors"`
 	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; the delay doubles for each further retry, with full jitter. The first retry is immediate"`
 }
 
@@ -114,11 +114,11 @@ type Connections struct {
 	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue"`
 	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'cluster', the gateways share this pool's concurrency limit and queue, so 'max' is the total per endpoint across all gateways. With 'local', each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
 	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
-	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure). 0 disables queueing"`
-	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure)"`
+	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure, or 10000 if the pool sets no limit either). 0 disables queueing"`
+	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure, or 30s if the pool sets no limit either)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
 	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"how long an idle connection stays open"`
-	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"timeout for the TCP and TLS handshakes"`
+	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"timeout for the TCP and TLS handshakes. Unless you set it, a request that has no other endpoint to try keeps connecting until the route's timeout"`
 
 	OnDisconnect string `yaml:"on_disconnect" default:"cancel" enum:"cancel,finish" sparse:"view" doc:"what happens to a request whose client leaves. 'cancel' closes its connection and frees its permit. 'finish' keeps both until the server answers or times out, which suits servers that don't notice a cancellation"`
 }

@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 )
 
 // TestLastEndpoint checks that, with default settings, neither a broken path nor a restart makes a pool unreachable afterwards.
@@ -56,7 +55,6 @@ routes: [{name: all, pool: up}]
 			for _, start := range starts {
 				start()
 			}
-			time.Sleep(time.Second)
 			served("a restart")
 		})
 	}

@@ -199,10 +199,13 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 // failure reports whether a status is an error in the sense of RFC 5861, section 4.
 func failure(status int) bool { return status == 500 || status >= 502 && status <= 504 }
 
+// CanRescue reports whether Rescue would find a response. It changes nothing.
+func (f *Flight) CanRescue(q *Query) bool { return q.Request != nil && f.rescuable(q.Request, q.Now) }
+
 // Rescue returns the stored response after an upstream failure, if stale-if-error allows it. status is the upstream's, or 0 without
 // a response.
 func (f *Flight) Rescue(q *Query, status int) (a Answer, ok bool) {
-	if q.Request == nil || !f.rescuable(q.Request, q.Now) {
+	if !f.CanRescue(q) {
 		return Answer{}, false
 	}
 	s := f.cache.shard(f.urlHash)

@@ -241,6 +241,9 @@ func (l *Lookup) HandOver() *Refresh {
 	return r
 }
 
+// CanRescue reports whether a stale response is at hand in case the pool fails.
+func (l *Lookup) CanRescue() bool { return l.flight != nil && l.flight.CanRescue(&l.query) }
+
 // Rescue reports whether a stale response may be sent in place of a refusal, and makes it Answer.
 func (l *Lookup) Rescue(v verdict.Verdict) bool {
 	switch v.Reason {

@@ -3,11 +3,29 @@ package pool
 import (
 	"time"
 
+	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/mono"
 	"weir/shaping"
 )
+
+// The bounds of the queue in a pool for which nobody has set a limit.
+const (
+	lenientQueueLength = 10_000
+	lenientQueueWait   = 30 * time.Second
+)
+
+// queueBounds returns the length of a pool's queue, and the longest wait. The default connections.max says nothing about what the
+// servers can take, and a busy pool reaches it in any pause. So unless the file asks for overload control, requests wait that out.
+func queueBounds(conf *config.Config, c *config.Pool) (length int, wait time.Duration) {
+	setsQueue := c.Connections.Queue != nil || c.Connections.QueueTimeout != nil || c.PauseOn429 != nil
+	setsLimit := !c.IsDefault("connections.max") || conf.Backpressure != nil || conf.SharesPermits(c)
+	if setsQueue || setsLimit {
+		return conf.Queue(c)
+	}
+	return lenientQueueLength, lenientQueueWait
+}
 
 // queue waits for a seat.
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {

@@ -148,7 +148,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	// Seats and queue.
 	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c), Reserve: true}
 	p.criticalWait = conf.CriticalWait(c)
-	p.gateConf.MaxLength, p.gateConf.MaxWait = conf.Queue(c)
+	p.gateConf.MaxLength, p.gateConf.MaxWait = queueBounds(conf, c)
 	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
 		p.tuning = &shaping.EstimatorConfig{Min: b.Concurrency.Min, Max: b.Concurrency.Max, Initial: b.Concurrency.Initial}
@@ -177,6 +177,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 			Timeout: breaker.Timeout, MaxTimeout: breaker.MaxTimeout, HalfOpen: breaker.HalfOpen},
 		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
 	}
+	p.balance.LenientBreakers = c.IsDefault("breaker") && (conf.Backpressure == nil || conf.Backpressure.CircuitBreaker == nil)
 	for _, e := range c.Endpoints {
 		p.balance.Endpoints = append(p.balance.Endpoints, balancer.EndpointConfig{Address: e.Address, Weight: e.Weight, Zone: e.Zone})
 	}

@@ -19,7 +19,7 @@ func (v *Visit) LeaveSeat(now mono.Time) {
 	refused := r.Status == http.StatusServiceUnavailable || r.Code == grpc.Unavailable
 	if refused && r.UploadEnd != mono.Never && !v.LongPoll {
 		// The earlier attempts held the seat too, and were probably refused as quickly.
-		v.seat.LeaveRefused(v.sample(), v.waited()*time.Duration(v.Tries), now)
+		v.seat.LeaveRefused(v.sample(), v.waited()*time.Duration(v.countedTries()), now)
 		return
 	}
 	v.seat.LeaveAfter(now.Sub(v.Begun), v.sample(), v.waited(), now)

@@ -62,6 +62,7 @@ type Visit struct {
 	work        work.Hold      // counts the seat for its tenant
 	lease, next balancer.Lease // next is held between Retry and Lease
 	tried       balancer.Set
+	failovers   failovers
 	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
 	preemption  preempt.Request
 }
@@ -157,6 +158,7 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	v.hasFallback = hasFallback
 	if v.Tries > 0 {
 		v.lease.Done(v.HeadAt)
+		v.failovers.moves = false
 		v.Begun = mono.Now()
 	} else {
 		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
@@ -316,7 +318,7 @@ func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
 	on := v.Overrides.conditions(p)
 	safe := on.codes[r.Code]
 	listed := on.faults[r.Fault] || r.Fault == NoFault && (safe || on.statuses[r.Status])
-	if !listed || v.Tries >= v.Overrides.attempts(p) || v.Degraded&load.Retries != 0 {
+	if !listed || v.Degraded&load.Retries != 0 || !v.takeAttempt() {
 		return 0, false
 	}
 	if r.Fault == NoFault && (v.tie.byCookie || v.tie.byHash) { // The endpoint is alive, and no other one has the client's session.
@@ -325,7 +327,7 @@ func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
 	if r.Sent && !safe && !Idempotent(method) || !v.Client.Replayable() {
 		return 0, false
 	}
-	wait = v.Overrides.backoff(p, v.Tries)
+	wait = v.Overrides.backoff(p, v.countedTries())
 	if r.Code != grpc.NoCall {
 		asked := pushback(v.response)
 		if asked == grpc.Never || asked > maxPushback {
@@ -333,12 +335,12 @@ func (v *Visit) retryAfter(method string) (wait time.Duration, ok bool) {
 		}
 		wait = max(wait, asked)
 	}
-	return wait, v.HeadAt.Add(wait) < v.latest() && p.balancer.Budget().Retry(v.HeadAt)
+	return wait, v.HeadAt.Add(wait) < v.latest() && v.takeBudget()
 }
 
 // MayRetry reports whether the current attempt may be repeated if it ends with that gRPC status.
 func (v *Visit) MayRetry(c grpc.Code) bool {
-	return v.Tries < v.Overrides.attempts(v.Pool) && v.Overrides.conditions(v.Pool).codes[c]
+	return v.hasAttemptsLeft() && v.Overrides.conditions(v.Pool).codes[c]
 }
 
 // Idempotent reports whether a request with that method may be sent twice (RFC 9110, section 9.2.2).
@@ -399,6 +401,7 @@ func (v *Visit) Restart(now mono.Time) {
 	v.Release(now)
 	v.leaveSlot() // the next pool has slots of its own
 	v.Pool, v.tried, v.Tries, v.HeadAt, v.Result = nil, balancer.Set{}, 0, 0, Result{}
+	v.failovers = failovers{}
 }
 
 // Leave gives back all that the request still holds. The exported fields stay, for the log.

@@ -239,10 +239,16 @@ func (r *Relay) Attempt(e *upstream.Endpoint) pool.Result {
 	return result
 }
 
+// connecting is a relay that waits for its connection.
+type connecting struct{ *Relay }
+
+// KeepsConnecting prefers a stale response from the cache to a long wait.
+func (c connecting) KeepsConnecting() bool { return !c.Cache.CanRescue() && c.Visit.KeepsConnecting() }
+
 // attempt is Attempt, but its result is void if the request was preempted.
 func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
-	to, err := e.Get(r.Visit.Begun, false, !idempotent)
+	to, err := e.GetFor(connecting{r}, r.Visit.Begun, false, !idempotent)
 	r.ConnectTime = 0
 	for fresh := false; err == nil; fresh = true {
 		if to.Dialed {
@@ -264,7 +270,7 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 		case errors.Is(cause, upstream.ErrNoConnect):
 			to, err = e.GetForTunnel()
 		case stale && !fresh && r.Replayable():
-			to, err = e.Get(r.Visit.Begun, true, !idempotent)
+			to, err = e.GetFor(connecting{r}, r.Visit.Begun, true, !idempotent)
 		default:
 			return result
 		}

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"context"
 	cryptotls "crypto/tls"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 	"time"
 
@@ -74,11 +76,43 @@ func (d *Dial) Multiplexes() bool { return d.http2 }
 // ErrHandshake is wrapped by errors of the TLS handshake.
 var ErrHandshake = errors.New("tls handshake")
 
+// connector is a request that may wait for its connection beyond the dial timeout.
+type connector = interface {
+	// KeepsConnecting is called from the dial timeout on, until it returns false. It runs on another goroutine while the request's
+	// own is blocked.
+	KeepsConnecting() bool
+}
+
+// connectPoll is the pause between two calls of KeepsConnecting.
+const connectPoll = 50 * time.Millisecond
+
+// startClock returns a context that ends with os.ErrDeadlineExceeded once the dial timeout has passed and the request, which may
+// be nil, has given up. The caller must call stop.
+func (d *Dial) startClock(request connector) (ctx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(context.Background())
+	done := make(chan struct{})
+	timer := time.AfterFunc(d.timeout, func() {
+		defer close(done)
+		for request != nil && ctx.Err() == nil && request.KeepsConnecting() {
+			backoff.Sleep(ctx, connectPoll)
+		}
+		cancel(os.ErrDeadlineExceeded)
+	})
+	return ctx, func() {
+		cancel(nil)
+		if !timer.Stop() {
+			<-done
+		}
+	}
+}
+
 // connect opens a connection, and reports whether ALPN chose HTTP/2. A non-nil offer replaces the pool's ALPN protocols.
-func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2 bool, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), d.timeout)
-	defer cancel()
-	if nc, err = dialEndpoint(ctx, address); err != nil || d.tls == nil {
+func (d *Dial) connect(ctx context.Context, name, address string, offer []string) (nc net.Conn, http2 bool, err error) {
+	nc, err = dialEndpoint(ctx, address)
+	if err != nil && ctx.Err() != nil {
+		return nil, false, fmt.Errorf("dial %s: %w", address, context.Cause(ctx))
+	}
+	if err != nil || d.tls == nil {
 		return nc, false, err
 	}
 	cfg := outbound.ForHost(d.tls, socket.Authority(name))
@@ -88,7 +122,7 @@ func (d *Dial) connect(name, address string, offer []string) (nc net.Conn, http2
 	secure := cryptotls.Client(nc, cfg)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		nc.Close() //nolint:errcheck // the handshake's error matters
-		return nil, false, fmt.Errorf("%w: %w", ErrHandshake, err)
+		return nil, false, fmt.Errorf("%w: %w", ErrHandshake, cmp.Or(context.Cause(ctx), err))
 	}
 	return secure, secure.ConnectionState().NegotiatedProtocol == "h2", nil
 }

@@ -1,11 +1,13 @@
 package upstream
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -58,12 +60,13 @@ const (
 	// would pass for the next response. A busy connection hardly has time for either, and is spared the system call.
 	peekAfter = 5 * time.Millisecond
 
-	linkQuiet   = 15 * time.Second // silence before a ping
-	linkDead    = 5 * time.Second  // wait for the ping's reply, or for a stalled write
-	linkHead    = 30 * time.Second // wait for the rest of a head, which blocks all other streams
-	linkStreams = 1000             // concurrent streams, even if the endpoint allows more
-	linkFrames  = 2000             // burst of control frames from the endpoint
-	http1For    = time.Minute      // wait before expecting HTTP/2 again from an endpoint that chose HTTP/1
+	linkQuiet    = 15 * time.Second // silence before a ping
+	linkDead     = 5 * time.Second  // wait for the ping's reply, or for a stalled write
+	linkHead     = 30 * time.Second // wait for the rest of a head, which blocks all other streams
+	linkSettings = 10 * time.Minute // longest wait for the settings, which no dial timeout exceeds
+	linkStreams  = 1000             // concurrent streams, even if the endpoint allows more
+	linkFrames   = 2000             // burst of control frames from the endpoint
+	http1For     = time.Minute      // wait before expecting HTTP/2 again from an endpoint that chose HTTP/1
 )
 
 // ErrNoTunnel is wrapped by the errors of GetForTunnel.
@@ -77,9 +80,14 @@ func NewEndpoint(o Options) *Endpoint { return &Endpoint{o: o, idle: idleConns{d
 // Get returns a stream, an idle connection or a new one. fresh rules out idle HTTP/1 connections. careful checks them however
 // briefly they were idle, for a request that cannot be sent twice.
 func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
+	return e.GetFor(nil, now, fresh, careful)
+}
+
+// GetFor is Get for a request that decides by itself how long to keep connecting after the dial timeout.
+func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool) (*Conn, error) {
 	d := e.o.Dial.Load()
 	if d.http2 {
-		if c, err := e.getStream(now, d); c != nil || err != nil {
+		if c, err := e.getStream(request, now, d); c != nil || err != nil {
 			return c, err
 		}
 	}
@@ -96,12 +104,14 @@ func (e *Endpoint) Get(now mono.Time, fresh, careful bool) (*Conn, error) {
 		c.Dialed = false
 		return c, nil
 	}
-	nc, http2, err := d.connect(e.o.Name, e.o.Address, nil)
+	ctx, stop := d.startClock(request)
+	defer stop()
+	nc, http2, err := d.connect(ctx, e.o.Name, e.o.Address, nil)
 	switch {
 	case err != nil:
 		return nil, err
 	case http2: // it chose HTTP/1 a moment ago
-		return e.addLink(d, nc, time.Now().Add(d.timeout))
+		return e.addLink(ctx, d, nc)
 	}
 	return e.newConn(d, nc)
 }
@@ -124,7 +134,9 @@ func (e *Endpoint) GetForTunnel() (*Conn, error) {
 	if d.tls == nil {
 		return nil, ErrNoTunnel
 	}
-	nc, _, err := d.connect(e.o.Name, e.o.Address, []string{"http/1.1"}) // the handshake fails if it chooses anything else
+	ctx, stop := d.startClock(nil)
+	defer stop()
+	nc, _, err := d.connect(ctx, e.o.Name, e.o.Address, []string{"http/1.1"}) // the handshake fails if it chooses anything else
 	if err != nil {
 		return nil, fmt.Errorf("%w (%w)", ErrNoTunnel, err)
 	}
@@ -161,61 +173,76 @@ func newStream(d *Dial, l link, dialed bool) *Conn {
 }
 
 // getStream returns a stream, or nil if the endpoint speaks HTTP/1. Only one link is dialed at a time. If the dial fails, every
-// request waiting for it fails too.
-func (e *Endpoint) getStream(now mono.Time, d *Dial) (*Conn, error) {
-	for waited := false; ; waited = true {
-		e.mu.Lock()
-		if d.protocol == "auto" && now < e.http1Until {
-			e.mu.Unlock()
-			return nil, nil
+// request waiting for it fails too. If its request only gives up, a more patient one dials again.
+func (e *Endpoint) getStream(request connector, now mono.Time, d *Dial) (*Conn, error) {
+	c, dial, isMine := e.reserveStream(now, d, false)
+	if dial == nil {
+		return c, nil
+	}
+	ctx, stop := d.startClock(request)
+	defer stop()
+	for !isMine {
+		select {
+		case <-ctx.Done():
+			return nil, fmt.Errorf("dial %s: %w", e.o.Address, context.Cause(ctx))
+		case <-dial.done:
 		}
-		for _, l := range e.links {
-			if l.identity == d.identity && l.Reserve() {
-				e.mu.Unlock()
-				return newStream(d, l, waited), nil
-			}
+		mayOutlast := request != nil && errors.Is(dial.err, os.ErrDeadlineExceeded)
+		if dial.err != nil && dial.identity == d.identity && !mayOutlast {
+			return nil, dial.err
 		}
-		e.links = slices.DeleteFunc(e.links, func(l link) bool {
-			useless := l.identity != d.identity || !l.Usable()
-			if useless {
-				l.Retire() // it closes after its last stream
-			}
-			return useless
-		})
-		other := e.dialing
-		if other == nil {
-			break
-		}
-		e.mu.Unlock()
-		if <-other.done; other.err != nil && other.identity == d.identity { // bounded by the dial timeout
-			return nil, other.err
+		if c, dial, isMine = e.reserveStream(now, d, true); dial == nil {
+			return c, nil
 		}
 	}
-	mine := &linkDial{identity: d.identity, done: make(chan struct{})}
-	e.dialing = mine
-	e.mu.Unlock()
 
-	c, err := e.dialLink(d)
+	c, err := e.dialLink(ctx, d)
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if c == nil && err == nil {
 		e.http1Until = mono.Now().Add(http1For)
 	}
-	e.dialing, mine.err = nil, err
-	close(mine.done)
+	e.dialing, dial.err = nil, err
+	close(dial.done)
 	return c, err
 }
 
+// reserveStream returns a stream of an open link, or else the dial of a new one. If isMine is set, the caller must carry out that
+// dial. Both are nil if the endpoint speaks HTTP/1.
+func (e *Endpoint) reserveStream(now mono.Time, d *Dial, waited bool) (c *Conn, dial *linkDial, isMine bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if d.protocol == "auto" && now < e.http1Until {
+		return nil, nil, false
+	}
+	for _, l := range e.links {
+		if l.identity == d.identity && l.Reserve() {
+			return newStream(d, l, waited), nil, false
+		}
+	}
+	e.links = slices.DeleteFunc(e.links, func(l link) bool {
+		useless := l.identity != d.identity || !l.Usable()
+		if useless {
+			l.Retire() // it closes after its last stream
+		}
+		return useless
+	})
+	if e.dialing != nil {
+		return nil, e.dialing, false
+	}
+	e.dialing = &linkDial{identity: d.identity, done: make(chan struct{})}
+	return nil, e.dialing, true
+}
+
 // dialLink returns the first stream of a new link, or nil if the endpoint chose HTTP/1 and may do so.
-func (e *Endpoint) dialLink(d *Dial) (*Conn, error) {
-	until := time.Now().Add(d.timeout)
-	nc, http2, err := d.connect(e.o.Name, e.o.Address, nil)
+func (e *Endpoint) dialLink(ctx context.Context, d *Dial) (*Conn, error) {
+	nc, http2, err := d.connect(ctx, e.o.Name, e.o.Address, nil)
 	if err != nil {
 		return nil, err
 	}
 	if http2 || d.tls == nil {
-		return e.addLink(d, nc, until)
+		return e.addLink(ctx, d, nc)
 	}
 	nc.Close() //nolint:errcheck // nothing to do about it
 	if d.protocol == "auto" {
@@ -226,7 +253,7 @@ func (e *Endpoint) dialLink(d *Dial) (*Conn, error) {
 
 // addLink starts HTTP/2 on nc, and returns its first stream. It waits for the endpoint's settings, because an earlier request might
 // exceed them. If e is closed, the link serves only that stream.
-func (e *Endpoint) addLink(d *Dial, nc net.Conn, until time.Time) (*Conn, error) {
+func (e *Endpoint) addLink(ctx context.Context, d *Dial, nc net.Conn) (*Conn, error) {
 	l := link{identity: d.identity, Client: h2.NewClient(nc, &h2.ClientOptions{
 		Streams: linkStreams, Limits: Limits, ControlFrames: linkFrames,
 		HeadTimeout: linkHead, IdleTimeout: d.idleTimeout, Quiet: linkQuiet, Dead: linkDead,
@@ -238,7 +265,12 @@ func (e *Endpoint) addLink(d *Dial, nc net.Conn, until time.Time) (*Conn, error)
 			}
 		}
 	}()
-	if err := l.Ready(until); err != nil {
+	keep := context.AfterFunc(ctx, func() { nc.Close() })
+	err := l.Ready(time.Now().Add(linkSettings))
+	if !keep() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("waiting for HTTP/2 settings: %w", err)
 	}
 	if !l.Reserve() {

@@ -112,7 +112,8 @@ func (w *weir) awaitList(source, path, list, fields, want string) {
 	}
 }
 
-// moveBucketsToNow shifts the times in a buckets.state as if it had just been saved, because buckets refill while weir is down.
+// moveBucketsToNow shifts the times in a buckets.state as if it had just been saved.
+// Buckets refill and penalties end while weir is down.
 // It declares the released format itself, so that a change to weir's own types can't rewrite the file unnoticed.
 func moveBucketsToNow(t *testing.T, path string) {
 	var file struct {
@@ -124,6 +125,16 @@ func moveBucketsToNow(t *testing.T, path string) {
 			Refill, Size float64
 			Shared       bool
 		}
+		Penalties []struct {
+			ID struct {
+				Policy string
+				Shadow bool
+				Key    struct{ Hi, Lo uint64 }
+			}
+			Name, Scope                            string
+			Strikes                                int
+			Since, Until, RetryAt, Forget, Version int64
+		}
 	}
 	noError(t, gob.NewDecoder(strings.NewReader(readPage(t, path))).Decode(&file))
 	shift := time.Since(file.At)
@@ -131,6 +142,12 @@ func moveBucketsToNow(t *testing.T, path string) {
 	for _, debts := range file.Debts {
 		for i := range debts {
 			debts[i].FullAt += shift.Milliseconds()
+		}
+	}
+	for i := range file.Penalties {
+		p := &file.Penalties[i]
+		for _, at := range []*int64{&p.Since, &p.Until, &p.RetryAt, &p.Forget, &p.Version} {
+			*at += shift.Microseconds()
 		}
 	}
 	var moved bytes.Buffer

@@ -23,7 +23,7 @@ import (
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3"}
+var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f"}
 
 // releasedBilling has the values that depend on when write.sh filled a release's billing directory.
 type releasedBilling struct {
@@ -34,6 +34,7 @@ type releasedBilling struct {
 var releasedBillings = []releasedBilling{
 	{"1fe6e86", "2026-12", [3]string{"2026-12-26T23:06:23Z", "2026-12-26T23:06:23Z", "2026-12-26T23:06:25Z"}},
 	{"d5005b3", "2026-12", [3]string{"2026-12-30T08:13:56Z", "2026-12-30T08:13:56Z", "2026-12-30T08:13:58Z"}},
+	{"f0d251f", "2026-12", [3]string{"2026-12-31T15:46:07Z", "2026-12-31T15:46:08Z", "2026-12-31T15:46:10Z"}},
 }
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
@@ -101,6 +102,14 @@ func TestReleasedData(t *testing.T) {
 	t.Run("d5005b3-credit", func(t *testing.T) {
 		t.Parallel()
 		openReleasedCredit(t, "d5005b3", "2026-12")
+	})
+	t.Run("f0d251f-credit", func(t *testing.T) {
+		t.Parallel()
+		openReleasedCredit(t, "f0d251f", "2026-12")
+	})
+	t.Run("f0d251f-abuse", func(t *testing.T) {
+		t.Parallel()
+		openReleasedAbuse(t, "f0d251f")
 	})
 }
 
@@ -380,8 +389,13 @@ func (r *redisServer) loadAsOfToday(path string) {
 			r.t.Fatalf("%s: cannot read %q", path, line)
 		}
 	}
+	r.runCommands(commands.String())
+}
+
+// runCommands sends each line to Redis as a command.
+func (r *redisServer) runCommands(commands string) {
 	_, port, _ := net.SplitHostPort(r.addr)
 	cli := exec.Command("redis-cli", "-h", "127.0.0.1", "-p", port)
-	cli.Stdin = strings.NewReader(commands.String())
+	cli.Stdin = strings.NewReader(commands)
 	noError(r.t, cli.Run())
 }

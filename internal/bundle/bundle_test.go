@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"os"
 	"strings"
 	"testing"
 
@@ -51,5 +52,25 @@ func TestUnpackRefuses(t *testing.T) {
 		if _, err := Unpack(packed); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
+	}
+}
+
+// During an upgrade, the controller and its gateways must agree on the Secret's key, the archive and its revision.
+func TestUnpackReleasedBundle(t *testing.T) {
+	packed, err := os.ReadFile("testdata/f0d251f/" + SecretKey)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := Unpack(packed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Files{"config.yaml": []byte("routes: []"), "a.crt": []byte("certificate")}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+	const revision = "f3ccdfec935a9790"
+	if got.Revision() != revision {
+		t.Errorf("the revision is %s, want %s", got.Revision(), revision)
 	}
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # write.sh BINARY COMMIT stores what two gateways of a release leave on their disks and in Redis, and the whole data directory
 # of a third one that bills customers. A fourth one sells credit, and leaves its files and a dump of PostgreSQL.
-# released_data_test.go opens them.
+# A fifth one leaves penalties, distinct values and recent counts. released_data_test.go opens them.
 set -euo pipefail
 binary=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
@@ -202,3 +202,46 @@ cp credit/{buckets.state,counted-policies.json,late-costs.json,quota.db,secret} 
 start_postgres
 # The dump has plain statements only, without comments or settings that belong to one version of PostgreSQL.
 "$programs/pg_dump" --inserts --no-owner "$dsn" | grep -Ev '^(--|\\|SET |$)' >"$out/credit.sql"
+
+# A gateway with penalties and distinct values, which is killed. Releases before f0d251f have neither.
+[[ $("$binary" --help) == *penalties* ]] || exit 0
+redis() { redis-cli -p 9700 "$@"; }
+redis flushall >/dev/null
+cat - "$here/abuse.yaml" >abuse.yaml <<CONFIG
+node: {name: abuse, data_dir: abuse}
+admin: {address: "127.0.0.1:9716"}
+listeners: [{name: web, address: "127.0.0.1:9726"}]
+cluster: {enabled: true, bind: "127.0.0.1:9736"}
+redis: {addresses: ["127.0.0.1:9700"], timeout: 2s}
+CONFIG
+"$binary" run -c abuse.yaml >abuse.log 2>&1 &
+gateway=$!
+sleep 5
+call() { curl -sS -H "x-tenant: $1" "127.0.0.1:9726$2" >/dev/null; } # call TENANT PATH
+
+call mallory '/penalty-{local,cluster,strict}?[1-2]'
+call bob '/penalty-{local,cluster,strict}?[1-2]'
+"$binary" penalties lift bob --admin 127.0.0.1:9716
+call acme '/distinct-{local,cluster,strict}?item=[1-3]'
+sleep 1
+call acme '/downloads?item=[1-5]'
+sleep 5
+
+# A save of more than 16 counts goes to the bucket "recent". A smaller save or a shutdown empties that bucket, so other
+# items keep the gateway busy until it is killed. If the machine stalls here, the test says to run this script again.
+downloads=127.0.0.1:9726/downloads
+curl -s --fail-early --rate 500/s "$downloads?item="{'[101-130]','[1-20]','[201-999]'} >/dev/null &
+sleep 0.5
+kill -9 $gateway
+wait $gateway || true
+
+mkdir -p "$out/abuse"
+cp abuse/{buckets.state,counted-policies.json,quota.db,secret} "$out/abuse"
+quote_lines() { sed "s/.*/'&'/" | paste -sd ' '; }
+for key in $(redis keys 'weir:*' | grep -v probe | sort); do
+  case $(redis type "$key") in
+  string) echo "SET $key $(redis get "$key" | quote_lines)" ;;
+  hash) echo "HSET $key $(redis hgetall "$key" | quote_lines)" ;;
+  zset) echo "ZADD $key $(redis zrange "$key" 0 -1 withscores | tac | quote_lines)" ;; # ZADD takes each score first.
+  esac
+done >"$out/abuse-redis.txt"

@@ -16,7 +16,7 @@ LOADFLAGS   ?= -duration 5s -rate 150
 LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
 
 # The released commits, the last one first.
-RELEASES = d5005b3 1fe6e86 c28d375 b332318
+RELEASES = f0d251f d5005b3 1fe6e86 c28d375 b332318
 
 BENCH   = bin/bench
 SUITES  = $(GO) run ./tests/run

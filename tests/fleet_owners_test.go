@@ -175,10 +175,22 @@ func TestAGatewayThatReturnsDoesNotUndoAReset(t *testing.T) {
 	}
 }
 
-// Beside the last release, a bucket is shared by gossip. Its usage must neither vanish nor count twice.
+// Beside the last release, a bucket stays exact.
 func TestLongBucketsThroughARollback(t *testing.T) {
 	released := servers.LastRelease(t)
 	t.Parallel()
+	rollBackAndUpgrade(t, released, 0)
+}
+
+// Beside d5005b3, a bucket is shared by gossip, which is approximate.
+func TestLongBucketsThroughARollbackToGossip(t *testing.T) {
+	released := servers.Release(t, "d5005b3")
+	t.Parallel()
+	rollBackAndUpgrade(t, released, 2)
+}
+
+// rollBackAndUpgrade replaces one gateway at a time. A bucket's usage must neither vanish nor count twice.
+func rollBackAndUpgrade(t *testing.T, released string, tolerance int) {
 	f := startSpentFleet(t)
 	for _, binary := range []string{released, weirBin} {
 		for i, w := range f.nodes {
@@ -186,7 +198,7 @@ func TestLongBucketsThroughARollback(t *testing.T) {
 			f.nodes[i] = w.againAs(binary)
 			f.until(15*time.Second, "the gateways hear each other", f.together)
 			for _, w := range f.nodes {
-				w.expectAbout("slow", 70, 2)
+				w.expectAbout("slow", 70, tolerance)
 			}
 		}
 	}

@@ -235,9 +235,35 @@ routes: [{name: all, pool: partner}]
 	expectPaused(t, late.url("/"), 120, since)
 }
 
-// The last release can't pause, and doesn't keep the others from it.
-func TestLongPauseBesideEarlierRelease(t *testing.T) {
+// This version and the last release obey each other's pauses.
+func TestLongPauseIsSharedWithLastRelease(t *testing.T) {
 	released := servers.LastRelease(t)
+	for name, refused := range map[string]int{"this version gets the 429": 0, "the last release gets the 429": 2} {
+		t.Run(name, func(t *testing.T) {
+			p := servePartner(t)
+			config := `
+pools: [{name: partner, endpoints: [{address: "` + p.addr + `"}], pause_on_429: {}}]
+routes: [{name: all, pool: partner}]
+`
+			f := &fleet{t: t, nodes: startGateways(t, 2, config)}
+			vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}
+			f.nodes = append(f.nodes, startWeirAs(t, partnerListener+partnerCluster+config, vars, released))
+			for i := range f.nodes {
+				eventually(t, 15*time.Second, "the last release has joined", func() bool { return f.view(i).complete(3) })
+			}
+			since := time.Now()
+			fetch(t, "GET", f.nodes[refused].url("/refuse?after=120"), "")
+			awaitPauses(t, f.nodes, 1)
+			for _, w := range f.nodes {
+				expectPaused(t, w.url("/"), 120, since)
+			}
+		})
+	}
+}
+
+// Release d5005b3 can't pause, and doesn't keep the others from it.
+func TestLongPauseBesideEarlierRelease(t *testing.T) {
+	released := servers.Release(t, "d5005b3")
 	p := servePartner(t)
 	config := `
 pools: [{name: partner, endpoints: [{address: "` + p.addr + `"}], pause_on_429: {}}]

@@ -213,13 +213,23 @@ func TestTokensInPostgres(t *testing.T) {
 
 func TestLastReleaseReadsUsageWithTokens(t *testing.T) {
 	t.Parallel()
+	readTokenUsageAs(t, servers.LastRelease(t))
+}
+
+func TestLongReleaseWithoutTokenPricesReadsUsage(t *testing.T) {
+	t.Parallel()
+	readTokenUsageAs(t, servers.Release(t, "d5005b3"))
+}
+
+// readTokenUsageAs records usage with tokens, and checks that a release can report and bill it after a rollback.
+func readTokenUsageAs(t *testing.T, released string) {
 	w := startTokenPrices(t, "policies:")
 	w.ctl(t, "customers create acme", 0)
 	w.callPricedModel(t, w.output(t, "api-keys create --customer acme"), "/v1/chat/completions", `{"model":"small"}`, 200)
 	w.stop()
 
 	w.writeConfig(creditConfig + "prices: [{name: calls, currency: EUR, price: 1}]\n")
-	w = w.againAs(servers.LastRelease(t))
+	w = w.againAs(released)
 	w.ctl(t, "usage --by total --csv", 0, "\n1,0,1,")
 	w.ctl(t, "usage --by policy --csv", 0, "tokens:output,1,0,20000,")
 	w.awaitTokenLines(t, "acme", "calls 1  1.00; ")

@@ -58,7 +58,6 @@ const (
 	killed   eventKind = "killed"
 	stalled  eventKind = "stalled"  // news of a gateway is late, and limits still hold
 	apart    eventKind = "apart"    // the gateways count separately
-	gossips  eventKind = "gossips"  // some gateways are of a release without owners
 	mayApply eventKind = "plan"     // some gateway may have the plan
 	noted    eventKind = "step"     // for the reader only
 	mayLack  eventKind = "may lack" // invoices may have gaps in a gateway's usage

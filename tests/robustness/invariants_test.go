@@ -63,9 +63,6 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 		}
 	}
 	_, limit := h.limits(c)
-	if h.meetsTheSwitch(c) {
-		limit *= 2
-	}
 	if seats > limit {
 		return fmt.Sprintf("the upstream had %d requests at once, of %d", seats, limit)
 	}
@@ -74,7 +71,7 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 
 // A refused seat always comes with Retry-After: 1, so fillSeats checks that seats come free.
 func noRefusalWhileUnitsAreLeft(h *history, c call) string {
-	if c.outcome != refused || isSeats(c) || h.wasGossiped(c) {
+	if c.outcome != refused || isSeats(c) {
 		return ""
 	}
 	limit, _ := h.limits(c)
@@ -85,7 +82,7 @@ func noRefusalWhileUnitsAreLeft(h *history, c call) string {
 }
 
 func saysWhatIsLeft(h *history, c call) string {
-	if c.remaining < 0 && c.outcome != unheard || isSeats(c) || h.wasGossiped(c) {
+	if (c.remaining < 0 && c.outcome != unheard) || isSeats(c) {
 		return ""
 	}
 	low, high := h.limits(c)

@@ -28,18 +28,6 @@ func (h *history) forgiven(c call, after time.Duration) bool {
 	return slices.ContainsFunc(kills, func(e *event) bool { return e.gateway == c.gateway })
 }
 
-// meetsTheSwitch reports whether c ran while the gateways changed to owners, which they do as the last older one stops.
-// They don't all do so at the same instant, so both protocols grant seats for a moment.
-func (h *history) meetsTheSwitch(c call) bool {
-	for _, upgrade := range h.during(gossips, span{0, c.to}) {
-		if stops := h.during(stopped, upgrade.span); len(stops) > 0 {
-			last := stops[len(stops)-1]
-			return c.overlaps(span{last.from, last.to + newsTime})
-		}
-	}
-	return false
-}
-
 // wasPaused reports whether c's gateway was paused during c. If it owned the key, nobody else knew of the seat that c held.
 func (h *history) wasPaused(c call) bool {
 	return slices.ContainsFunc(h.during(stalled, c.span), func(e *event) bool { return e.gateway == c.gateway && c.from <= e.from+settleTime })
@@ -61,7 +49,7 @@ func (h *history) horizon(c call, known time.Duration, kinds ...eventKind) time.
 // regained returns how many units c's counter may have got back by the end of c: a burst of a bucket for each gateway that failed.
 func (h *history) regained(c call) (units int64) {
 	p := firstPlan().find(c.policy)
-	for _, kind := range []eventKind{killed, stalled, apart, gossips} {
+	for _, kind := range []eventKind{killed, stalled, apart} {
 		for _, e := range h.during(kind, span{0, c.to}) {
 			if p.bucket && e.policy == "" {
 				units += p.limit
@@ -69,11 +57,6 @@ func (h *history) regained(c call) (units int64) {
 		}
 	}
 	return units
-}
-
-// wasGossiped reports whether c's counter is a bucket that was shared by gossip, which also counts units that nobody has spent.
-func (h *history) wasGossiped(c call) bool {
-	return firstPlan().find(c.policy).bucket && len(h.during(gossips, span{0, c.to})) > 0
 }
 
 // atLeast sums the grants of c's counter that had ended at its gateway by own, and at the others by others.

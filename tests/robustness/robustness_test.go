@@ -70,14 +70,12 @@ func TestRollingUpgrade(t *testing.T) {
 			f := newFleet(t, seed, storeOf(seed+uint64(i)))
 			current := f.binary
 			f.binary = released
-			upgraded := f.history.begin(event{kind: gossips})
 			f.start(f.create(), f.create(), f.create())
 			f.load.start(seed, 8)
 			time.Sleep(3 * time.Second)
 
 			f.binary = current
 			f.do(upgrade)
-			upgraded()
 			f.do(operation{name: "ask each gateway", run: askEach})
 			f.do(operation{name: "ask for the invoices", run: askForInvoice})
 			f.do(operation{name: "rolling restart", run: rollingRestart})

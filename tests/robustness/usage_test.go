@@ -42,14 +42,14 @@ func (f *fleet) excuseUntilImport(g, holder *gateway, kinds ...string) {
 }
 
 // leave notes what usage goes with a gateway that won't come back. With PostgreSQL that is none, unless it was killed.
-// A file is handed over, except by the last release. What an accident has cost is then reported as out of reach.
+// A file is handed over. What an accident has cost is then reported as out of reach.
 func (f *fleet) leave(g *gateway) {
 	f.retired = append(f.retired, g)
 	if f.store == postgres {
 		return
 	}
 	for _, owner := range append(g.imported, g) {
-		if owner.damaged || g.binary != f.binary {
+		if owner.damaged {
 			f.excuseUntilImport(owner, g, "unreached")
 		}
 	}

@@ -84,6 +84,7 @@ soak-sockets: ## raw sockets that pipeline, abort and idle, against both engines
 
 test-long: deps ## long simulations and measurements: fleets, overload, accuracy, bandwidth
 	@$(SUITES) long
+	TEST_LONG=1 $(GO) -C tests/grpc test -run '^TestLongCalls$$' -count 1
 
 robustness: deps ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
 	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test -pgo=off ./tests/robustness -count 1 -timeout 0 -v

@@ -8,17 +8,17 @@ import (
 // This file tells a lenient default from the same value in a file. A value that an operator has written is a strict bound. A
 // default is only a guess, so it gives way where it would refuse a request without need.
 
-// IsDefault reports whether the file omits a key whose default is lenient: limits.connections_per_ip or limits.body.
+// IsDefault reports whether the file omits a key whose default is lenient, such as limits.body.
 func (l *Listener) IsDefault(key string) bool { return slices.Contains(l.defaulted, key) }
 
 // IsDefault reports whether the file omits a key whose default is lenient, such as connections.dial_timeout.
 // It is false for all other keys.
 func (p *Pool) IsDefault(key string) bool { return slices.Contains(p.defaulted, key) }
 
-// IsDefault reports whether the file omits a key whose default is lenient: timeout.
+// IsDefault reports whether the file omits a key whose default is lenient: timeout or hold.
 func (r *Route) IsDefault(key string) bool { return slices.Contains(r.defaulted, key) }
 
-var lenientListenerKeys = []string{"limits.connections_per_ip", "limits.body"}
+var lenientListenerKeys = []string{"limits.connections_per_ip", "limits.body", "limits.body_min_rate"}
 
 var lenientPoolKeys = []string{
 	"connections.dial_timeout",
@@ -27,9 +27,10 @@ var lenientPoolKeys = []string{
 	"retry.budget",
 	"connections.max",
 	"timeout.response_header",
+	"timeout.idle",
 }
 
-var lenientRouteKeys = []string{"timeout"}
+var lenientRouteKeys = []string{"timeout", "hold"}
 
 func (k *checker) noteDefaults() {
 	for i := range k.c.Listeners {

@@ -137,7 +137,7 @@ type ListenerLimits struct {
 	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of headers; requests with more get 431"`
 	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"maximum time from the first byte of a request or handshake to the end of the request headers"`
 	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests"`
-	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit"`
+	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit. The default applies to each message of a gRPC stream"`
 	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
 	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. 'auto' is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`
 	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"how long a client can stall while sending or reading a body. 'auto' is 60s, or longer in some cases (docs/proxying.md)"`

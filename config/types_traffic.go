@@ -111,9 +111,9 @@ type PauseOn429 struct {
 
 // Connections bounds the connections to each endpoint.
 type Connections struct {
-	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue"`
+	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue. Event streams and gRPC streams count only if this key is set or the limit is adaptive"`
 	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'cluster', the gateways share this pool's concurrency limit and queue, so 'max' is the total per endpoint across all gateways. With 'local', each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
-	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none"`
+	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, streams, and responses to slow readers. Further tunnels get 503; 0 allows none"`
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure, or 10000 if the pool sets no limit either). 0 disables queueing"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure, or 30s if the pool sets no limit either)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
@@ -125,8 +125,8 @@ type Connections struct {
 
 // PoolTimeout bounds an endpoint's response time.
 type PoolTimeout struct {
-	ResponseHeader Duration `yaml:"response_header" default:"30s" doc:"maximum time from the end of the request to the response headers; 0s means no limit. The default increases to match the longest timeout among the pool's routes"`
-	Idle           Duration `yaml:"idle" default:"60s" doc:"maximum time between chunks of a response body; 0s means no limit. The default increases to match the longest timeout among the pool's routes"`
+	ResponseHeader Duration `yaml:"response_header" default:"30s" doc:"maximum time from the end of the request to the response headers; 0s means no limit. The default increases to match the longest timeout among the pool's routes, or a gRPC call's deadline of up to 1h"`
+	Idle           Duration `yaml:"idle" default:"60s" doc:"maximum time between chunks of a response body; 0s means no limit. The default increases to match the longest timeout among the pool's routes, and is 1h for gRPC calls"`
 	Total          Duration `yaml:"total" default:"0s" doc:"timeout for one attempt, including the body; 0s means no limit"`
 }
 
@@ -140,7 +140,7 @@ type Route struct {
 	Redirect *Redirect     `yaml:"redirect" doc:"returns a redirect instead of proxying"`
 	Usage    bool          `yaml:"usage" doc:"if true, the route shows clients their own usage and limits instead of proxying. Only policies that list the route apply"`
 	Priority Priority      `yaml:"priority" doc:"decides which requests are served first under load; fixed, or taken from the request"`
-	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"maximum time from the end of the request to the response headers, across all attempts; 0s means no limit. The default increases to match a longer pool timeout, unless another route uses that timeout"`
+	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"maximum time from the end of the request to the response headers, across all attempts; 0s means no limit. The default increases to match a longer pool timeout, unless another route uses that timeout. A gRPC call's deadline extends the default to at most 1h"`
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"rewrites the method, path, query and host sent upstream"`
 	Request  Transform     `yaml:"request" doc:"changes to the request's headers and JSON body"`
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
@@ -148,7 +148,7 @@ type Route struct {
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards that pool's responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls. If omitted, event streams and gRPC streams don't count against the default connections.max"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
 	Body     *Size         `yaml:"body" min:"0" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 

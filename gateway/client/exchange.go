@@ -52,6 +52,7 @@ type current struct {
 
 	ch        *channel
 	route     *config.Route
+	call      callState
 	upload    allowance      // zero until the first wait for the body
 	uploaded  time.Duration  // see UploadTime
 	rejected  string         // the request line of a Malformed head, as far as it is known
@@ -221,6 +222,9 @@ func (x *Exchange) Next() (piece []byte, err error) {
 			return len(piece), err
 		})
 	}
+	if x.call.isScanned && err == nil {
+		return x.scanMessages(piece)
+	}
 	return piece, err
 }
 
@@ -271,18 +275,24 @@ func (x *Exchange) awaitBody(read func() (int, error)) error {
 	if x.Continue() != nil {
 		return io.ErrClosedPipe
 	}
-	if x.upload.timeout == 0 {
+	isPause := x.mayPause()
+	if x.upload.timeout == 0 || isPause { // Each gRPC message starts with a full allowance.
 		x.upload = x.slowest().forUpload(x.Listener.Limits.IdleTimeout)
 	}
 	began := mono.Now()
 	wait, why := x.upload.left()
+	if isPause {
+		wait, why = callPause.left()
+	}
 	x.ch.ReadBy(began.Add(wait))
 	if x.silenceOK.Load() { // in this order, as AllowSilence may be running
 		x.ch.ReadBy(0)
 	}
 	n, err := read()
 	waited := mono.Now().Sub(began)
-	x.upload.spend(waited, int64(n))
+	if !isPause {
+		x.upload.spend(waited, int64(n))
+	}
 	x.uploaded += waited
 	return timeoutAs(why, err)
 }

@@ -20,6 +20,10 @@ type Listener struct {
 	slowest bodyLimits
 	floods  [len(floodNames)]*telemetry.Counter
 
+	// Keys that the file omits.
+	hasDefaultBody bool // limits.body
+	hasDefaultRate bool // limits.body_min_rate
+
 	hosts      *virtualHosts     // nil without virtual hosts
 	clientAuth config.ClientAuth // the listener's own, or else the top-level one
 }
@@ -49,6 +53,8 @@ func Compile(conf *config.Config, hub *telemetry.Hub) Listeners {
 			head:     http1.Limits{Bytes: int(c.Limits.HeaderBytes), Fields: c.Limits.Headers},
 			slowest:  bodyLimits{minRate: int64(c.Limits.BodyMinRate), grace: c.Limits.BodyGrace, timeout: c.Limits.BodyTimeout},
 		}
+		l.hasDefaultBody = c.IsDefault("limits.body")
+		l.hasDefaultRate = c.IsDefault("limits.body_min_rate")
 		l.clientAuth = conf.TLS.ClientAuthOf(c)
 		if c.VirtualHosts != nil {
 			l.hosts = newVirtualHosts(*c.VirtualHosts)

@@ -77,7 +77,7 @@ func (x *Exchange) creditReader(n int64) {
 func (x *Exchange) excuseReaderLocked() {
 	w, now := &x.watch, mono.Now()
 	if w.charged == 0 {
-		w.allowance = x.slowest().forDownload(x.ch.Final)
+		w.allowance = x.downloadAllowance()
 	}
 	w.lag = max(0, w.lag-now.Sub(w.charged))
 	w.charged = now

@@ -396,6 +396,10 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	} else if !rt.HoldsSeat {
 		e.Stream.Seat = "until the response begins"
 	}
+	if p := targets[0].Pool; r.IsGRPC() && p.Conf.Protocol != "http1" {
+		call := pool.Visit{Pool: p, Overrides: rt.Overrides}
+		e.Stream.Idle = orNone(call.CallIdleTimeout()) + ", set by the pool"
+	}
 	if d := c.Stream.IdleTimeout; d != nil {
 		e.Stream.Idle = orNone(*d)
 	}

@@ -14,13 +14,14 @@ import (
 )
 
 // Deadline says when a response head is due. A client may shorten it with grpc-timeout or X-Request-Timeout. The endpoint is then
-// told the remaining time in the same field and notation.
+// told the remaining time in the same field and notation. [Visit.SetCall] has the rules for gRPC calls.
 type Deadline struct {
 	Due          mono.Time   // 0: never
 	ByClient     bool        // Due is the client's own deadline, not the route's
 	TimeoutField http1.Known // in which the client gave a timeout; http1.Other if it gave none
 
 	notation notation
+	callDeadline
 }
 
 // notation is how an X-Request-Timeout is written.
@@ -53,8 +54,12 @@ func (d *Deadline) readClient(r *request.Request) {
 	if t, n, ok := parseTimeout(v); ok && (!found || t < timeout) {
 		timeout, found, d.TimeoutField, d.notation = t, true, http1.XRequestTimeout, n
 	}
-	if due := r.Start.Add(timeout); found && (d.Due == 0 || due < d.Due) {
-		d.Due, d.ByClient = due, true
+	if !found {
+		return
+	}
+	d.clientDue = r.Start.Add(timeout)
+	if d.Due == 0 || d.clientDue < d.Due {
+		d.Due, d.ByClient = d.clientDue, true
 	}
 }
 
@@ -93,7 +98,11 @@ func (d *Deadline) TimeoutName() string {
 // AddTimeout adds TimeoutField, if there is one, with the time that is left at now. It never writes zero, which some endpoints
 // read as "no limit".
 func (d *Deadline) AddTimeout(h *http1.Head, now mono.Time) {
-	left := max(time.Millisecond, d.Due.Sub(now))
+	due := d.Due
+	if d.hasCallDeadline() { // Due is only for the response head, but the endpoint would end the whole call then.
+		due = d.clientDue
+	}
+	left := max(time.Millisecond, due.Sub(now))
 	switch d.TimeoutField {
 	case http1.GRPCTimeout:
 		h.End(grpc.AppendTimeout(h.Open("grpc-timeout"), left))

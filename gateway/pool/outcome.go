@@ -114,7 +114,7 @@ func (v *Visit) outcome() balancer.Outcome {
 func (v *Visit) clientTimedOut() bool {
 	switch {
 	case !v.ByClient:
-		return false
+		return v.Result.Code == grpc.DeadlineExceeded && v.callExpired(mono.Now())
 	case v.Result.Fault == NoFault:
 		return v.Result.Code == grpc.DeadlineExceeded
 	}
@@ -152,7 +152,7 @@ func (v *Visit) CallCut(err error) {
 		return
 	}
 	now := mono.Now()
-	if v.ByClient && now >= v.Due {
+	if (v.ByClient && now >= v.Due) || v.callExpired(now) {
 		if v.Result.UploadEnd != mono.Never {
 			v.lease.Report(balancer.Abandoned, v.waited()+now.Sub(v.HeadAt), now)
 		}

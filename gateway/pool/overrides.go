@@ -12,11 +12,15 @@ import (
 
 // This file gives a visit its retry settings and timeouts. They are the pool's, unless the route overrides them.
 
-// Overrides are a route's own retry settings and attempt timeout. They are safe for concurrent use, and nil overrides nothing.
+// Overrides are a route's own retry settings, timeouts and hold. They are safe for concurrent use, and nil overrides nothing.
 type Overrides struct {
 	route   *config.Route
 	retry   config.RouteRetry
 	retryOn *retryOn // retryOn is nil unless retry.On is set.
+
+	// Keys that the file sets.
+	setsTimeout bool
+	setsHold    bool
 
 	// missedAt holds each *Pool at which the route has timed out, until an endpoint of that pool responds to the route in time.
 	missedAt sync.Map
@@ -24,10 +28,10 @@ type Overrides struct {
 
 // NewOverrides returns nil for a route that overrides nothing.
 func NewOverrides(c *config.Route) (*Overrides, error) {
-	if c.Retry == nil && c.AttemptTimeout == nil {
+	o := &Overrides{route: c, setsTimeout: !c.IsDefault("timeout"), setsHold: !c.IsDefault("hold")}
+	if c.Retry == nil && !o.boundsHead() && !o.holdsBody() {
 		return nil, nil
 	}
-	o := &Overrides{route: c}
 	if c.Retry != nil {
 		o.retry = *c.Retry
 	}
@@ -76,6 +80,12 @@ func (o *Overrides) backoff(p *Pool, tries int) time.Duration {
 
 func (o *Overrides) hasAttemptTimeout() bool { return o != nil && o.route.AttemptTimeout != nil }
 
+// boundsHead reports whether the file gives the route a timeout for response heads.
+func (o *Overrides) boundsHead() bool { return o != nil && (o.setsTimeout || o.hasAttemptTimeout()) }
+
+// holdsBody reports whether the file says that the route's responses keep their permits to the end.
+func (o *Overrides) holdsBody() bool { return o != nil && o.setsHold && o.route.Hold == "body" }
+
 // headTimeout returns how long one attempt may wait for its response head. 0 is no limit.
 func (o *Overrides) headTimeout(p *Pool) time.Duration {
 	if o.hasAttemptTimeout() {
@@ -95,7 +105,7 @@ func (o *Overrides) isMissedAt(p *Pool) bool {
 
 // HeadDue is [Pool.HeadDue] with the route's attempt timeout.
 func (v *Visit) HeadDue(sent, due mono.Time) mono.Time {
-	return v.Pool.headDueWithin(v.Overrides.headTimeout(v.Pool), sent, due)
+	return v.Pool.headDueWithin(v.Extend(v.Overrides.headTimeout(v.Pool)), sent, due)
 }
 
 // IdleTimeout returns the pool's timeout.idle as it applies to the route.
@@ -107,7 +117,12 @@ func (v *Visit) IdleTimeout() time.Duration {
 }
 
 // Stall returns how long an endpoint may leave the request unread.
-func (v *Visit) Stall() time.Duration { return stallWithin(v.IdleTimeout()) }
+func (v *Visit) Stall() time.Duration {
+	if v.isCall {
+		return stallWithin(v.CallIdleTimeout())
+	}
+	return stallWithin(v.IdleTimeout())
+}
 
 // routeTimedOut reports whether a route with an attempt timeout gave up on the last attempt sooner than the pool would have.
 // Other routes may find the endpoint fast enough, so the balancer must judge that wait as it does an impatient client's.
@@ -119,7 +134,7 @@ func (v *Visit) routeTimedOut() bool {
 	if poolDue := v.Pool.HeadDue(sent, 0); poolDue != 0 && v.HeadAt >= poolDue {
 		return false
 	}
-	if v.Result.Fault == NoFault { // A gRPC endpoint knows the route's deadline, and may report it.
+	if v.Result.Fault == NoFault { // A gRPC endpoint may report a deadline that is not the pool's.
 		return v.Result.Code == grpc.DeadlineExceeded && v.Due != 0
 	}
 	// An endpoint that leaves the request unread times out before the route's deadline.

@@ -53,6 +53,11 @@ type Pool struct {
 	fleet  *permits.Node    // nil: the permits are this gateway's own
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
 
+	// Keys that the file omits.
+	hasDefaultMax         bool // connections.max
+	hasDefaultHeadTimeout bool // timeout.response_header
+	hasDefaultIdle        bool // timeout.idle
+
 	readsLoad bool // the endpoints' load reports are a signal
 
 	criticalWait time.Duration // see config.Config.CriticalWait
@@ -68,7 +73,7 @@ type state struct {
 	load       *load.Pool
 	maxTunnels atomic.Int64 // slots
 	tunnels    atomic.Int64 // slots in use
-	readers    atomic.Int64 // slots in use by responses that wait for slow readers
+	readers    atomic.Int64 // slots in use by streams, and by responses that wait for slow readers
 	retries    *telemetry.Counter
 	queueWaits *telemetry.Queue
 	demo       *demo // nil: the endpoints are real

@@ -134,6 +134,9 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
+	p.hasDefaultMax = c.IsDefault("connections.max")
+	p.hasDefaultHeadTimeout = c.IsDefault("timeout.response_header")
+	p.hasDefaultIdle = c.IsDefault("timeout.idle")
 	p.readsLoad = conf.ReadsLoad(c)
 	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
 		return err

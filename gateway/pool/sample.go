@@ -12,6 +12,10 @@ import (
 // LeaveSeat gives back the seat, if the request has one.
 func (v *Visit) LeaveSeat(now mono.Time) {
 	v.work.End(now)
+	v.returnPermit(now)
+}
+
+func (v *Visit) returnPermit(now mono.Time) {
 	if v.seat == (shaping.Seat{}) {
 		return
 	}

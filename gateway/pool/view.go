@@ -271,13 +271,14 @@ func (v *Visit) explainCall(pool *Pool) *ExplainedCall {
 	p := pool.Conf
 	c := &ExplainedCall{Deadline: "none", Retries: "none", Failures: "grpc-status 4, 14"}
 	least, by := mono.Never.Sub(0), ""
+	v.setCallAt(pool, p.Protocol != "http1")
 	if v.Due != 0 {
 		least, by = v.Due.Sub(v.Request.Start), "the route's timeout"
 	}
 	if v.ByClient {
 		by, c.Failures = v.TimeoutName(), "grpc-status 14; 4 means that the client's own deadline expired"
 	}
-	if d := v.Overrides.headTimeout(pool); d > 0 && d < least {
+	if d := v.Extend(v.Overrides.headTimeout(pool)); d > 0 && d < least {
 		least, by = d, "the pool's timeout.response_header"
 		if v.Overrides.hasAttemptTimeout() {
 			by = "the route's attempt_timeout"

@@ -92,7 +92,7 @@ func (r *Relay) finishDue() mono.Time {
 	v := r.Visit
 	sent := max(v.Begun, v.Result.UploadEnd)
 	var due mono.Time
-	if timeout := r.route.Conf.Timeout; timeout > 0 {
+	if timeout := v.Extend(r.route.Conf.Timeout); timeout > 0 {
 		due = sent.Add(timeout)
 	}
 	return cmp.Or(v.HeadDue(sent, due), mono.Now().Add(pool.LongStall))

@@ -60,6 +60,7 @@ type Relay struct {
 	permit tunnel.Permit // held while a stream or tunnel runs
 	head   http1.Head    // being sent, in either direction
 	kept   []byte        // the start of a chunked request body, or a changed one
+	watch  uploadWatch
 }
 
 // transfer is the part of a Relay that Reset clears.
@@ -85,6 +86,7 @@ type transfer struct {
 	wasPaced bool        // Buffer has waited for the body's bandwidth
 
 	unfinished bool // see Unfinished
+	isCall     bool // see noteCall
 }
 
 // Outcome is what became of an exchange, for metrics and the log.
@@ -313,6 +315,7 @@ func (r *Relay) send() (rest []byte, all bool, err error) {
 // roundTrip sends the request over r.conn and reads the head of the response.
 func (r *Relay) roundTrip() (pool.Result, error) {
 	c, u, v := r.Client, r.conn, r.Visit
+	r.noteCall()
 
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
@@ -324,7 +327,11 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		c.MarkResumable()
 	}
 	rest, whole, err := r.send()
-	if whole || v.ByClient {
+	isOpenCall := r.isCall && !whole && r.file == nil && c.Left() < 0
+	switch {
+	case isOpenCall && v.ByClient: // The other timeouts begin when the client's stream ends.
+		u.ReadBy(r.openCallDue())
+	case whole || v.ByClient:
 		u.ReadBy(v.HeadDue(v.Begun, v.Due))
 	}
 	if err != nil {
@@ -339,6 +346,13 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		}
 		v.Uploads()
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}
+		if isOpenCall {
+			c.LimitEachMessage(rest)
+		}
+		if isOpenCall && !v.Preemptible { // Another request may take a preemptible one's permit at any time.
+			r.watchUpload()
+			defer r.unwatchUpload()
+		}
 		go r.runUpload(r.upload, u, rest)
 	}
 
@@ -561,7 +575,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 // startResponseClock ends an upload. The time for the response runs from now, unless the response has begun already.
 func (r *Relay) startResponseClock(up *upload, to *upstream.Conn) {
 	now, due := mono.Now(), mono.Time(0)
-	if t := r.route.Conf.Timeout; t > 0 {
+	if t := r.Visit.Extend(r.route.Conf.Timeout); t > 0 {
 		due = now.Add(t)
 	}
 	if v := r.Visit; v.ByClient && (due == 0 || v.Due < due) {

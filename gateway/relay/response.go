@@ -140,7 +140,12 @@ func (r *Relay) sendStream() {
 	isEventStream := tunnel.IsEventStream(r.Response)
 	if body.Left() < 0 && isEventStream {
 		r.feed = r.startFeed()
+		r.Visit.BecomeStream(r.Visit.HeadAt)
 	}
+	if r.relaysCall() {
+		r.Client.AllowSlowReading()
+	}
+	mayBeStream := r.relaysCall() || r.web != nil
 	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.
 		r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &r.conn.Conn)
 	}
@@ -166,6 +171,10 @@ func (r *Relay) sendStream() {
 				return
 			}
 			r.Bill.Progress(0, r.BytesOut)
+			if mayBeStream { // A unary call has usually ended without this wait.
+				mayBeStream = false
+				r.Visit.BecomeStream(mono.Now())
+			}
 			piece, err = r.awaitPiece()
 		}
 		if r.feed != nil {
@@ -475,7 +484,7 @@ func (r *Relay) setReadDeadline(due mono.Time) {
 		}
 	}
 	stream, timeout := &r.route.Conf.Stream, &v.Pool.Conf.Timeout
-	idle := v.IdleTimeout()
+	idle := r.idleTimeout()
 	within(*cmp.Or(stream.IdleTimeout, &idle), mono.Now())
 	within(timeout.Total, v.Begun.Add(r.Download.Waited)) // the shaper's waits are not the endpoint's
 	if r.feed != nil {

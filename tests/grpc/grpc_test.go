@@ -42,12 +42,12 @@ telemetry: {access_log: {output: "off"}}
 `
 
 // calls starts a server and a gateway before it, and returns a connection to the gateway.
-func calls(t *testing.T) *grpc.ClientConn {
+func calls(t *testing.T, options ...grpc.ServerOption) *grpc.ClientConn {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := grpc.NewServer()
+	s := grpc.NewServer(options...)
 	testgrpc.RegisterTestServiceServer(s, interop.NewTestServer())
 	go s.Serve(ln) //nolint:errcheck // it ends with Stop
 	t.Cleanup(s.Stop)

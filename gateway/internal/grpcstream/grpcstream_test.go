@@ -1,0 +1,31 @@
+package grpcstream
+
+import (
+	"encoding/binary"
+	"slices"
+	"testing"
+)
+
+func TestScannerWithAnyPieceSize(t *testing.T) {
+	var stream []byte
+	var ends []int
+	for _, n := range []int{0, 3, 300, 0, 17} {
+		stream = binary.BigEndian.AppendUint32(append(stream, 1), uint32(n))
+		stream = append(stream, slices.Repeat([]byte{0xff}, n)...)
+		ends = append(ends, len(stream))
+	}
+	for size := 1; size <= len(stream); size++ {
+		var s Scanner
+		read := 0
+		for piece := range slices.Chunk(stream, size) {
+			s.Scan(piece)
+			read += len(piece)
+			if s.InMessage() == slices.Contains(ends, read) {
+				t.Fatalf("pieces of %d: InMessage is %v after %d bytes", size, s.InMessage(), read)
+			}
+		}
+		if s.Longest() != 300 {
+			t.Fatalf("pieces of %d: the longest message has %d bytes, want 300", size, s.Longest())
+		}
+	}
+}

@@ -38,6 +38,9 @@
 //   - A response without explicit freshness needs Policy.TTL or Policy.Heuristic, and a cacheable status. If the request had a
 //     Cookie, it must also vary by Cookie; see Policy.StoreCookies.
 //   - A response that arrives stale is stored only if it may be served stale, or is explicitly stale and has a validator.
+//   - The policy's stale periods only extend a lifetime, and a lifetime of zero counts only for a 2xx response. A response's own
+//     stale-while-revalidate and stale-if-error need a 2xx status or a lifetime, which may be zero.
+//   - An error other than 404 and 410 does not replace the response that is being revalidated, unless that is such an error too.
 //   - The first value of a repeated directive wins. A non-numeric value means stale.
 //   - no-cache and private with field names exclude only those fields.
 //   - Endless bodies are not stored. Statuses about the request (400, 416, 431 and the like) are not stored and evict nothing.

@@ -177,6 +177,9 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 	if !s.useful(&d, at.mono) {
 		return Silent
 	}
+	if f.base != nil && ofTarget(f.base.status) && !ofTarget(s.status) { // An error never replaces a good response.
+		return Unfit
+	}
 	if why := f.complete(s, r, &d, at); why != Stores {
 		return why
 	}

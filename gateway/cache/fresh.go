@@ -22,6 +22,7 @@ type timing struct {
 	always          bool      // validate before every use: no-cache
 	strict          bool      // never stale, whoever allows it: no-cache, must-revalidate, proxy-revalidate, s-maxage
 	explicit        bool      // the response says itself how long
+	hasLifetime     bool      // whether there is a lifetime that the policy can extend
 }
 
 // heuristically reports whether a status may be cached although the response does not say so (RFC 9110, section 15.1), leaving out 206.
@@ -86,11 +87,16 @@ func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant)
 	t := timing{born: at.mono.Add(-max(apparent, corrected))}
 	life, explicit := lifetime(p, r, d, date, at)
 	t.explicit = explicit
+	// Frameworks put max-age=0 or Expires: 0 on errors and redirects to keep them out of caches.
+	isSuccess := r.Status() < 300
+	t.hasLifetime = life > 0 || (explicit && isSuccess)
 	t.fresh = t.born.Add(life)
 	t.always = d.has(noCache)
 	t.strict = t.always || d.has(mustRevalidate|proxyRevalidate) || d.sMaxAge != none
-	t.whileRevalidate = t.until(d.whileRevalidate, p.StaleWhileRevalidate, d)
-	t.ifError = t.until(d.ifError, p.StaleIfError, d)
+	if t.hasLifetime || explicit || isSuccess {
+		t.whileRevalidate = t.until(d.whileRevalidate, p.StaleWhileRevalidate, d)
+		t.ifError = t.until(d.ifError, p.StaleIfError, d)
+	}
 	return t
 }
 
@@ -102,7 +108,7 @@ func (t *timing) until(own, ours time.Duration, d *directives) mono.Time {
 		return t.fresh
 	case own != none:
 		return t.fresh.Add(own)
-	case d.sMaxAge != none:
+	case d.sMaxAge != none, !t.hasLifetime:
 		return t.fresh
 	}
 	return t.fresh.Add(ours)
@@ -192,7 +198,7 @@ func (t *timing) judge(d *directives, now, lenient mono.Time) usability {
 
 // lenient is until when the response may be served for want of means to get another.
 func (t *timing) lenient(p *Policy) mono.Time {
-	if t.strict {
+	if t.strict || !t.hasLifetime {
 		return t.ifError
 	}
 	return max(t.ifError, t.fresh.Add(p.StaleUnderLoad))

@@ -46,7 +46,7 @@ func TestPlanIsLinear(t *testing.T) {
 		c := newCall(pick("method", "GET", "POST"), pick("path", "/x/1", "/y"))
 		c.fields = map[string]string{}
 		for _, f := range []string{"x-tenant", "x-user"} {
-			if v := pick(f, "", "a", "b", "c", "u", "v", strings.Repeat("z", 20<<10)); v != "" {
+			if v := pick(f, "", "a", "b", "c", "u", "v", strings.Repeat("z", expr.MaxValue+1)); v != "" {
 				c.fields[f] = v
 			}
 		}

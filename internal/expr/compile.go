@@ -277,7 +277,7 @@ type sizes struct{ checked *cel.Ast }
 // EstimateSize implements cost.Estimator.
 func (s sizes) EstimateSize(node cost.AstNode) *cost.SizeEstimate {
 	if len(node.Path()) > 0 && node.Type() != nil && node.Type().Kind() == types.StringKind {
-		return &cost.SizeEstimate{Min: 0, Max: MaxValue}
+		return &cost.SizeEstimate{Min: 0, Max: estimatedValue}
 	}
 	if e := node.Expr(); e != nil && e.Kind() == ast.CallKind && e.AsCall().FunctionName() == overloads.TypeConvertString {
 		switch s.checked.NativeRep().GetType(e.AsCall().Args()[0].ID()).Kind() {

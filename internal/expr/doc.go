@@ -44,11 +44,11 @@
 //   - The estimated worst case, with 16 KiB strings, must be under 10 billion units of about ten bytes each. That allows a loop
 //     over a split path, but not a nested one.
 //   - One evaluation may spend 200,000 units. Only programs whose worst case is higher run with the library's meter. Tests compare
-//     the estimate with the meter.
+//     the estimate with the meter. The others take linear time, so they spend at most twice as much on strings of [MaxValue].
 //   - The meter checks after each call, so no call may expand its input much. replace() takes a short literal, and join() and
 //     format() are rejected. Regular expressions must be literals, and are compiled once.
 //
-// Settle expressions are always metered, because the JSON's shape is unknown. Any string over 16 KiB is an error. [Settle.Paths]
+// Settle expressions are always metered, because the JSON's shape is unknown. Any string over 32 KiB is an error. [Settle.Paths]
 // says which values the caller must keep of the body.
 //
 // # What this package does not do

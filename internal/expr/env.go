@@ -63,7 +63,11 @@ const (
 )
 
 // MaxValue is the longest string that an expression may read, in bytes. A longer one is an evaluation error.
-const MaxValue = 16 << 10
+// It covers the default of header_bytes, so that a client can't make a condition fail by padding a header.
+const MaxValue = 32 << 10
+
+// estimatedValue is the string length that cost estimates assume. Raising it would reject expressions that compile today.
+const estimatedValue = 16 << 10
 
 // Bounds on an expression, in source and at work. A unit of cost is about 10 bytes of a string looked at or made.
 const (

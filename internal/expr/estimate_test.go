@@ -65,7 +65,7 @@ func TestEstimateHolds(t *testing.T) {
 		src := drawBool(t, rapid.IntRange(1, 3).Draw(t, "depth"))
 		long := func(label string) string {
 			unit := rapid.SampledFrom([]string{"a", "/", "a/", "/v1", "é", "\"", "\xff"}).Draw(t, label)
-			return strings.Repeat(unit, rapid.SampledFrom([]int{0, 1, 10, 1000, MaxValue / len(unit)}).Draw(t, label))
+			return strings.Repeat(unit, rapid.SampledFrom([]int{0, 1, 10, 1000, estimatedValue / len(unit)}).Draw(t, label))
 		}
 		r := newRequest()
 		r.path, r.headers["x-a"], r.query["q"], r.dims = long("path"), long("header"), long("query"), []string{long("tenant"), long("user")}

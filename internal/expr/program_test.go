@@ -54,7 +54,7 @@ func TestCostIsBounded(t *testing.T) {
 	}
 }
 
-// The estimates hold up to MaxValue, and so does every string.
+// No string may be longer than MaxValue.
 func TestLongStringsAreRefused(t *testing.T) {
 	long := strings.Repeat("a", MaxValue+1)
 	r := &request{method: long, host: long, path: long, headers: map[string]string{"a": long}, query: map[string]string{"a": long}, dims: []string{long, long}}
@@ -62,7 +62,7 @@ func TestLongStringsAreRefused(t *testing.T) {
 		`request.method == "a"`, `request.host == "a"`, `request.path == "a"`, `tenant == "a"`, `request.headers.a == "a"`,
 		`request.query["a"] == "a"`, `request.headers[?"a"].orValue("") == "a"`, `"a" in request.query`, `request.headers[string(1) + tenant] == ""`,
 	} {
-		if _, err := compile(t, src, Bool).Bool(r); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes exceeds") {
+		if _, err := compile(t, src, Bool).Bool(r); err == nil || !strings.Contains(err.Error(), "a string of 32769 bytes exceeds") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}

@@ -297,7 +297,7 @@ func TestLongStringsOfTheResponseAreRefused(t *testing.T) {
 		`response.headers.a`, `response.json.a`, `size(response.json.a)`, `response.json["a"] == "a" ? 1 : 2`, `response.json.?a.orValue("1")`,
 		`response.json.l.exists(x, x == "a") ? 1 : 2`, `response.json.l[0] == "a" ? 1 : 2`, `response.json.l.map(x, x)[0]`,
 	} {
-		if _, err := compileSettle(t, src).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a string of 16385 bytes exceeds") {
+		if _, err := compileSettle(t, src).Cost(newRequest(), resp); err == nil || !strings.Contains(err.Error(), "a string of 32769 bytes exceeds") {
 			t.Errorf("%s: %v", src, err)
 		}
 	}

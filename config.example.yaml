@@ -64,12 +64,12 @@ listeners:                      # addresses that accept requests
     #  ca: ""
     limits:                     # lower limits are safer; higher ones serve more clients behind one address
       connections: 50000        # maximum open connections; additional connections are closed immediately
-      connections_per_ip: 1024  # maximum open connections per address; many users may share an address behind NAT
+      #connections_per_ip: 1024 # maximum open connections per address. If omitted, it applies only while the listener is over half full
       ipv6_prefix: 64           # bits of an IPv6 address that identify a client; most clients have a whole /64
-      header_bytes: 16KiB       # maximum size of the request line and headers; larger requests get 431
+      header_bytes: 32KiB       # maximum size of the request line and headers; larger requests get 431
       headers: 100              # maximum number of headers; requests with more get 431
-      header_timeout: 5s        # timeout for the request headers or handshake; too short hurts slow links, and too long helps attackers
-      idle_timeout: 60s         # how long a connection can be idle between requests; a longer timeout saves handshakes but uses memory
+      #header_timeout: 5s       # timeout for the request headers or handshake. If omitted, it is 60s until the listener is over half full
+      idle_timeout: 75s         # how long a connection can be idle between requests; a longer timeout saves handshakes but uses memory
       body: 10MiB               # maximum request body; larger ones get 413; 0 means no limit
       body_min_rate: 1KiB       # minimum bytes per second in either direction, averaged over body_grace; 0 means no minimum
       body_grace: auto          # 1s to 1h; auto is 2m, or 5s if body_min_rate is over 1KiB. A shorter time drops both attackers and slow links sooner

@@ -7,8 +7,10 @@ import (
 	"hash"
 	"math"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // hashRounds makes guessing a weak secret from a hash and the rest of the configuration cost about a millisecond a guess.
@@ -17,16 +19,34 @@ const hashRounds = 10_000
 const digestBuffer = 32 << 10 // bytes
 
 // Hash returns 12 hex digits that identify the effective configuration, however the file spells it. It covers secrets and the files of
-// fixed responses. Guessing a secret from the hash is slow by design.
+// fixed responses. Guessing a secret from the hash is slow by design. An omitted key whose default has changed counts
+// with its former default.
 func (c *Config) Hash() string {
 	d := digester{written: c.source.written, sum: sha256.New()}
-	d.add(reflect.ValueOf(c).Elem())
+	d.add(reflect.ValueOf(c.withFormerDefaults()).Elem())
 	key, err := pbkdf2.Key(sha256.New, d.secrets.String(), []byte("weir configuration"), hashRounds, sha256.Size)
 	if err != nil {
 		panic("BUG: derive from secrets: " + err.Error())
 	}
 	d.sum.Write(append(d.open, key...))
 	return hex.EncodeToString(d.sum.Sum(nil)[:6])
+}
+
+// withFormerDefaults returns a copy of c in which omitted keys have the defaults of earlier releases. An unchanged file thus keeps
+// its hash, and a fleet reports no difference during an upgrade.
+func (c *Config) withFormerDefaults() *Config {
+	former := *c
+	former.Listeners = slices.Clone(c.Listeners)
+	for i := range former.Listeners {
+		l := &former.Listeners[i]
+		if l.IsDefault("limits.header_bytes") {
+			l.Limits.HeaderBytes = 16 << 10
+		}
+		if l.IsDefault("limits.idle_timeout") {
+			l.Limits.IdleTimeout = time.Minute
+		}
+	}
+	return &former
 }
 
 // digester writes values out so that different ones differ, secrets apart from the rest.

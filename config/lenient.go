@@ -8,7 +8,8 @@ import (
 // This file tells a lenient default from the same value in a file. A value that an operator has written is a strict bound. A
 // default is only a guess, so it gives way where it would refuse a request without need.
 
-// IsDefault reports whether the file omits a key whose default is lenient, such as limits.body.
+// IsDefault reports whether the file omits a key whose default is lenient, such as limits.connections_per_ip.
+// It is false for all other keys.
 func (l *Listener) IsDefault(key string) bool { return slices.Contains(l.defaulted, key) }
 
 // IsDefault reports whether the file omits a key whose default is lenient, such as connections.dial_timeout.
@@ -18,7 +19,14 @@ func (p *Pool) IsDefault(key string) bool { return slices.Contains(p.defaulted, 
 // IsDefault reports whether the file omits a key whose default is lenient: timeout or hold.
 func (r *Route) IsDefault(key string) bool { return slices.Contains(r.defaulted, key) }
 
-var lenientListenerKeys = []string{"limits.connections_per_ip", "limits.body", "limits.body_min_rate"}
+var lenientListenerKeys = []string{
+	"limits.connections_per_ip",
+	"limits.header_bytes",
+	"limits.header_timeout",
+	"limits.idle_timeout",
+	"limits.body",
+	"limits.body_min_rate",
+}
 
 var lenientPoolKeys = []string{
 	"connections.dial_timeout",

@@ -56,7 +56,7 @@ func TestDefaults(t *testing.T) {
 	}
 	f("node.name", c.Node.Name, host)
 	f("admin.address", c.Admin.Address, "127.0.0.1:8080")
-	f("limits.header_bytes", l.Limits.HeaderBytes, Size(16<<10))
+	f("limits.header_bytes", l.Limits.HeaderBytes, Size(32<<10))
 	f("limits.header_timeout", l.Limits.HeaderTimeout, 5*time.Second)
 	f("headers.reason", c.Headers.Reason, true)
 	f("retry.on", p.Retry.On, []string{"connect", "reset", "503"})
@@ -217,7 +217,7 @@ func TestRedactedReadsAsTheFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		`"slow_start":"1m30s"`, `"panic":"12.5%"`, `"shutdown_timeout":"24h"`, `"header_bytes":"16KiB"`, `"attempts":2`, `"on":["connect","reset","503"]`,
+		`"slow_start":"1m30s"`, `"panic":"12.5%"`, `"shutdown_timeout":"24h"`, `"header_bytes":"32KiB"`, `"attempts":2`, `"on":["connect","reset","503"]`,
 		`{"node":{"name":`, `"demo":{"status":200,"body":"","file":"","headers":[]}`, `"trusted_proxies":[]`,
 	} {
 		if !strings.Contains(string(text), want) {

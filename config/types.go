@@ -131,12 +131,12 @@ type VirtualHost struct {
 // ListenerLimits bounds a listener's connections and requests.
 type ListenerLimits struct {
 	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"maximum open connections; additional connections are closed immediately"`
-	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"maximum open connections per client address (per prefix for IPv6)"`
+	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"maximum open connections per client address (per prefix for IPv6). If omitted, the default applies only while the listener is more than half full"`
 	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"IPv6 prefix length that identifies one client"`
-	HeaderBytes      Size     `yaml:"header_bytes" default:"16KiB" min:"1KiB" max:"1MiB" doc:"maximum size of the request line and headers; larger requests get 431"`
+	HeaderBytes      Size     `yaml:"header_bytes" default:"32KiB" min:"1KiB" max:"1MiB" doc:"maximum size of the request line and headers; larger requests get 431"`
 	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of headers; requests with more get 431"`
-	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"maximum time from the first byte of a request or handshake to the end of the request headers"`
-	IdleTimeout      Duration `yaml:"idle_timeout" default:"60s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests"`
+	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"maximum time from the first byte of a request or handshake to the end of the request headers. If omitted, clients get 60s until the listener is more than half full"`
+	IdleTimeout      Duration `yaml:"idle_timeout" default:"75s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests; keep it longer than the idle timeout of a load balancer in front"`
 	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit. The default applies to each message of a gRPC stream"`
 	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
 	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. 'auto' is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`

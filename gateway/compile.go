@@ -21,7 +21,6 @@ import (
 	"weir/gateway/route"
 	"weir/gateway/switches"
 	"weir/gateway/transform"
-	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/expr"
 	"weir/internal/mono"
@@ -346,7 +345,7 @@ func (g *Gateway) Install(s *Snapshot) {
 	g.auth.Install(s.Auth, g.activeAuth())
 
 	// One pointer changes.
-	g.snapshot.Store(s)
+	previous := g.snapshot.Swap(s)
 	g.clients.SetListeners(s.listeners)
 
 	// What is gone is retired, with its tunnels and metrics.
@@ -357,7 +356,9 @@ func (g *Gateway) Install(s *Snapshot) {
 	for _, d := range s.rls {
 		routes[d.route] = true
 	}
-	g.tunnels.Farewell(func(p tunnel.Place) bool { return !routes[p.Route] }, s.Conf.ShutdownTimeout, tunnel.Reload)
+	if previous != nil {
+		g.carryStreamsOver(previous, s)
+	}
 	g.hub.RetainRoutes(slices.Collect(maps.Keys(routes)))
 	g.hub.RetainListeners(slices.Collect(maps.Keys(s.listeners)))
 	retirePools()

@@ -50,15 +50,21 @@ func TestHeads(t *testing.T) {
 	f("400", ":method", "GET", ":path", "/text", "content-length", "0, 0")
 	f("417", ":method", "GET", ":path", "/text", "expect", "more")
 	f("431", append([]string{":method", "GET", ":path", "/text"}, strings.Split(strings.Repeat("x-a,1,", 100)+"x-a,1", ",")...)...)
-	f("431", ":method", "GET", ":path", "/text", "x-long", strings.Repeat("x", 17<<10))
-	f("414 431", ":method", "GET", ":path", "/"+strings.Repeat("x", 17<<10))
+	f("203", ":method", "GET", ":path", "/text", "x-long", strings.Repeat("x", 31<<10))
+	f("431", ":method", "GET", ":path", "/text", "x-long", strings.Repeat("x", 33<<10))
+	f("414 431", ":method", "GET", ":path", "/"+strings.Repeat("x", 33<<10))
 	f("203", ":method", "GET", ":path", "/text")
 }
 
 // fate is what becomes of a request without a body: its status, or the code that its stream is reset with.
 func (k *rawH2) fate(id uint32, fields ...string) string {
 	k.t.Helper()
-	k.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: k.head2(fields...), EndHeaders: true, EndStream: true}) //nolint:errcheck // the read tells
+	block := k.head2(fields...)
+	n := min(len(block), 16<<10)                                                                                                  // the largest frame
+	k.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: block[:n], EndHeaders: n == len(block), EndStream: true}) //nolint:errcheck // the read tells
+	if n < len(block) {
+		k.WriteContinuation(id, true, block[n:]) //nolint:errcheck // as above
+	}
 	for {
 		frame, err := k.ReadFrame()
 		if err != nil {

@@ -35,9 +35,17 @@ func (g *Gateway) recheckCallers(ctx context.Context) {
 		if s := g.Snapshot(); s != nil {
 			g.auth.Tick(mono.Now())
 			s.Auth.FollowFiles()
-			g.tunnels.Review(s.Rules, s.judgeStream)
+			g.reviewStreams()
 		}
 	}
+}
+
+// reviewStreams waits for a running Install, so that no stream is judged under a listener's former name.
+func (g *Gateway) reviewStreams() {
+	g.installing.Lock()
+	defer g.installing.Unlock()
+	s := g.Snapshot()
+	g.tunnels.Review(s.Rules, s.judgeStream)
 }
 
 // judgeStream takes the request of an open tunnel or stream through the steps of Admit again, and says why it must end. Its route

@@ -229,10 +229,10 @@ func testRecipeWithLargeFields(t *testing.T, program proxyProgram) {
 		}
 	})
 	config := strings.Replace(decidingConfig, "listeners: [",
-		`listeners: [{name: large, address: "@large", decide: @proxy, limits: {header_bytes: 32KiB}}, `, 1)
+		`listeners: [{name: small, address: "@small", decide: @proxy, limits: {header_bytes: 16KiB}}, `, 1)
 	w := startWeir(t, config, map[string]string{"proxy": program.proxy, "service": service.addr})
+	small := startRecipe(t, program, w.addr("small"), endpoint.addr, nil)
 	usual := startRecipe(t, program, w.addr("web"), endpoint.addr, nil)
-	large := startRecipe(t, program, w.addr("large"), endpoint.addr, nil)
 	passes := func(address, want string, fields ...string) {
 		t.Helper()
 		resp, body := fetch(t, "GET", "http://"+address+"/staff", "", fields...)
@@ -241,12 +241,12 @@ func testRecipeWithLargeFields(t *testing.T, program proxyProgram) {
 		}
 	}
 	both := []string{"Authorization: " + token, "Cookie: " + cookies}
-	passes(usual, token, both[0])
-	passes(usual, cookies, both[1])
-	passes(large, token+cookies, both...)
+	passes(small, token, both[0])
+	passes(small, cookies, both[1])
+	passes(usual, token+cookies, both...)
 
-	// Together they exceed the default of header_bytes.
-	resp, body := fetch(t, "GET", "http://"+usual+"/staff", "", both...)
+	// Together they exceed the small listener's header_bytes.
+	resp, body := fetch(t, "GET", "http://"+small+"/staff", "", both...)
 	if resp.StatusCode != http.StatusRequestHeaderFieldsTooLarge || !strings.Contains(body, "16KiB") {
 		t.Errorf("a token and cookies: %d %.200s, want 431 with the limit", resp.StatusCode, body)
 	}

@@ -598,3 +598,13 @@ func TestHTTP3ThroughATunnel(t *testing.T) {
 		t.Errorf("got %d bytes: %v", len(got), err)
 	}
 }
+
+func TestHTTP3LargeHeaders(t *testing.T) {
+	t.Parallel()
+	r := startH3(t, "http3: true", say("ok"))
+	client, _ := r.connect()
+	resp, body, err := tryFetch(client, "GET", "https://a.test/", "", "Cookie: a="+strings.Repeat("x", 32000))
+	if err != nil || body != "ok" {
+		t.Errorf("%v %v", resp, err)
+	}
+}

@@ -72,7 +72,7 @@ func TestRefusedUploadSeesItsRefusal(t *testing.T) {
 func TestMalformedHEADGetsNoBody(t *testing.T) {
 	t.Parallel()
 	w := startWeir(t, refusing, nil)
-	long := strings.Repeat("a", 17000)
+	long := strings.Repeat("a", 33000)
 	for _, head := range []string{"/ HTTP/1.1\r\nX: " + long, "/" + long + " HTTP/1.1", "/ HTTP/1.1", "/ HTTP/1.1\r\nno name", "/ HTTP/7.0"} {
 		c := dial(t, w.addr("web"))
 		c.send("HEAD " + head + "\r\n\r\n")

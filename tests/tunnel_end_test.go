@@ -167,7 +167,7 @@ func TestTunnelsOfARoute(t *testing.T) {
 	eventually(t, 5*time.Second, "the first reload", func() bool { return strings.Count(w.log.String(), "msg=reloaded") == 1 })
 	c.send(string(frame("hello", true)))
 	expectBytes(t, c, frame("hello", false))
-	w.writeConfig(strings.Replace(endConfig, "{name: all, pool: up}", "{name: other, pool: up}", 1))
+	w.writeConfig(strings.Replace(endConfig, "{name: all, pool: up}", "{name: other, match: {path: /other}, pool: up}", 1))
 	expectBytes(t, c, []byte("\x88\x17\x03\xe9configuration changed"))
 	c.c.Write([]byte("\x88\x82\x00\x00\x00\x00\x03\xe9"))
 	if got := <-closes; got != "\x03\xe9" {

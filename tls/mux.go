@@ -41,6 +41,12 @@ type MuxOptions struct {
 	// IPv6Prefix bits (default 64), after any PROXY header. Trusted proxies are exempt from PerIP.
 	Connections, PerIP, IPv6Prefix int
 
+	// LenientPerIP applies PerIP only while more than half of Connections are open.
+	LenientPerIP bool
+
+	// HeaderGrace is the extra time for a handshake or a request head while at most half of Connections are open.
+	HeaderGrace time.Duration
+
 	Detachable bool // handlers may call Conn.Detach
 
 	Log *slog.Logger
@@ -72,6 +78,7 @@ type Mux struct {
 	ln      net.Listener
 	opts    atomic.Pointer[MuxOptions]
 	clients clients
+	graced  gracedHandshakes
 	jobs    chan job // to the spare goroutines
 	spare   atomic.Int32
 
@@ -108,10 +115,11 @@ func (m *Mux) Stats() MuxStats {
 // Handshakes returns how many connections are waiting for their PROXY header or TLS handshake.
 func (m *Mux) Handshakes() int { return int(m.preparing.Load()) }
 
-// Close stops accepting. Open connections and handshakes continue.
+// Close stops accepting. Open connections and handshakes continue, but handshakes lose their HeaderGrace.
 func (m *Mux) Close() error {
 	m.closing.Do(func() {
 		close(m.closed)
+		m.graced.hasten()
 		m.closeErr = m.ln.Close()
 	})
 	return m.closeErr
@@ -208,10 +216,14 @@ func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 // enter counts a new connection of a client, or its refusal if that is over a limit.
 func (m *Mux) enter(o *MuxOptions, client netip.Addr) bool {
 	m.accepted.Add(1)
-	switch n := m.open.Add(1); {
+	n := m.open.Add(1)
+	if o.isCrowded(n) {
+		m.graced.hasten()
+	}
+	switch {
 	case o.Connections > 0 && n > int64(o.Connections):
 		m.limit.Add(1)
-	case !m.clients.enter(client, o.PerIP):
+	case !m.clients.enter(client, o.perIPAt(n)):
 		m.perIP.Add(1)
 	default:
 		return true
@@ -261,15 +273,12 @@ func (m *Mux) run(c *Conn, handle func(*Conn)) {
 func (m *Mux) prepare(c *Conn, o *MuxOptions, key *netip.Addr) bool {
 	m.preparing.Add(1)
 	defer m.preparing.Add(-1)
-	c.SetDeadline(time.Now().Add(o.HandshakeTimeout))
+	m.limitHandshake(c, time.Now().Add(o.HandshakeTimeout))
+	defer m.endHandshake(c)
 	if o.ProxyProtocol && !m.unwrap(c, o, key) {
 		return false
 	}
-	if o.TLS != nil && !m.shake(c, o) {
-		return false
-	}
-	c.SetDeadline(time.Time{})
-	return true
+	return o.TLS == nil || m.shake(c, o)
 }
 
 // unwrap takes the PROXY header of a trusted peer, and looks that others send none.
@@ -288,7 +297,7 @@ func (m *Mux) unwrap(c *Conn, o *MuxOptions, key *netip.Addr) bool {
 		c.Remote, c.Local, c.Offloaded = p.source, p.destination, p.secure
 	}
 	client := o.clientOf(c.Remote.Addr())
-	if !m.clients.enter(client, o.PerIP) {
+	if !m.clients.enter(client, o.perIPAt(m.open.Load())) {
 		m.perIP.Add(1)
 		return false
 	}

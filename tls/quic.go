@@ -25,9 +25,10 @@ func (m *Mux) HasRoom(client netip.Addr) bool {
 		return false
 	}
 	key := o.clientOf(client)
+	bound := o.perIPAt(m.open.Load() + 1)
 	m.clients.mu.Lock()
 	defer m.clients.mu.Unlock()
-	return o.PerIP <= 0 || m.clients.open[key] < o.PerIP
+	return bound <= 0 || m.clients.open[key] < bound
 }
 
 // Admit counts a QUIC connection until leave is called, or refuses it.

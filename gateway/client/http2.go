@@ -32,13 +32,13 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		Handle:  func(st *h2.Stream) { s.serveStream(sess, st.Owner.(*channel)) },
 		Acquire: func() *h2.Stream { return streams.Get().(*h2.Stream) },
 		Release: func(st *h2.Stream) { streams.Put(st) },
-		Limits:  func() http1.Limits { return cmp.Or((*s.listeners.Load())[l.Name], l).head },
+		Limits:  func() http1.Limits { return cmp.Or((*s.listeners.Load())[l.currentName()], l).head },
 		Gone: func(st *h2.Stream) {
 			c := st.Owner.(*channel)
 			c.endWait(c.state.Load())
 		},
 		Streams: l.Limits.Streams, Resets: l.Limits.Resets, ControlFrames: l.Limits.ControlFrames,
-		HeadTimeout: l.Limits.HeaderTimeout, IdleTimeout: l.Limits.IdleTimeout, Stall: sessionStall,
+		HeadTimeout: l.Limits.HeaderTimeout + nc.HeaderGrace(), IdleTimeout: l.Limits.IdleTimeout, Stall: sessionStall,
 	})
 	sess.drainer = hc
 	s.mu.Lock()

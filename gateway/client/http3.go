@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
+	"time"
 
 	"weir/gateway/conn"
 	"weir/internal/h3"
@@ -27,7 +28,13 @@ func (s *Server) ServeHTTP3(qc *h3.Conn, listener string) {
 	if s.Draining() {
 		qc.Drain()
 	}
-	qc.Serve(func(st *h3.Stream) { s.serveQUICStream(sess, st) })
+	qc.Serve(func(st *h3.Stream) {
+		var grace time.Duration
+		if qc.HeaderGrace != nil {
+			grace = qc.HeaderGrace()
+		}
+		s.serveQUICStream(sess, st, grace)
+	})
 }
 
 // quicStream is an HTTP/3 stream that obeys its channel's write deadline.
@@ -42,7 +49,7 @@ func (s quicStream) send(head *http1.Head, data []byte, trailers *http1.Head, en
 }
 
 // serveQUICStream serves the request of an HTTP/3 stream. Package h3 resets the stream afterwards if the response is incomplete.
-func (s *Server) serveQUICStream(sess *session, st *h3.Stream) {
+func (s *Server) serveQUICStream(sess *session, st *h3.Stream, headerGrace time.Duration) {
 	defer func() {
 		if p := recover(); p != nil {
 			s.opts.Hub.Panics().Inc()
@@ -57,7 +64,7 @@ func (s *Server) serveQUICStream(sess *session, st *h3.Stream) {
 	defer c.rd.Release()
 	s.configure(c)
 
-	head, err := st.ReadHead(c.listener.head, c.listener.Limits.HeaderTimeout)
+	head, err := st.ReadHead(c.listener.head, c.listener.Limits.HeaderTimeout+headerGrace)
 	if st.IsGone() {
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -12,7 +13,7 @@ import (
 	"weir/telemetry"
 )
 
-// Listener is a compiled listener. It is immutable.
+// Listener is a compiled listener. It is immutable once SetListeners has it.
 type Listener struct {
 	*config.Listener
 	engine  Engine // nil: the native loop
@@ -26,7 +27,12 @@ type Listener struct {
 
 	hosts      *virtualHosts     // nil without virtual hosts
 	clientAuth config.ClientAuth // the listener's own, or else the top-level one
+
+	latestName *atomic.Pointer[string] // shared with the listeners that have this address in later configurations
 }
+
+// currentName returns the name that the listener has now, which differs from Name if a reload has renamed it.
+func (l *Listener) currentName() string { return *l.latestName.Load() }
 
 // floodNames are the configuration keys of the HTTP/2 flood limits.
 var floodNames = [...]string{h2.TooManyResets: "resets", h2.TooManyFrames: "control_frames"}
@@ -43,6 +49,18 @@ func (all Listeners) UseEngine(name string, e Engine) {
 	}
 }
 
+// succeed hands the connections of each previous listener to the one that has its address now.
+func (all Listeners) succeed(previous Listeners) {
+	for _, was := range previous {
+		for _, now := range all {
+			if now != was && now.Address == was.Address {
+				now.latestName = was.latestName
+				now.latestName.Store(&now.Name)
+			}
+		}
+	}
+}
+
 // Compile compiles the listeners of a validated configuration.
 func Compile(conf *config.Config, hub *telemetry.Hub) Listeners {
 	all := Listeners{}
@@ -55,6 +73,8 @@ func Compile(conf *config.Config, hub *telemetry.Hub) Listeners {
 		}
 		l.hasDefaultBody = c.IsDefault("limits.body")
 		l.hasDefaultRate = c.IsDefault("limits.body_min_rate")
+		l.latestName = new(atomic.Pointer[string])
+		l.latestName.Store(&c.Name)
 		l.clientAuth = conf.TLS.ClientAuthOf(c)
 		if c.VirtualHosts != nil {
 			l.hosts = newVirtualHosts(*c.VirtualHosts)

@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/config"
 	"weir/tls"
 )
 
@@ -28,13 +27,13 @@ func newPipeConn() *tls.Conn {
 
 func (s *Server) addSession() (*session, *fakeSession) {
 	f := new(fakeSession)
-	sess := &session{drainer: f, transport: f, nc: newPipeConn(), listener: &Listener{Listener: new(config.Listener)}}
+	sess := &session{drainer: f, transport: f, nc: newPipeConn(), listener: blankListener()}
 	s.sessions[sess] = struct{}{}
 	return sess, f
 }
 
 func (s *Server) addRequest(nc *tls.Conn, phase uint64) *channel {
-	c := &channel{nc: nc, number: 1, listener: &Listener{Listener: new(config.Listener)}}
+	c := &channel{nc: nc, number: 1, listener: blankListener()}
 	c.enter(phase)
 	s.add(c)
 	return c

@@ -221,3 +221,9 @@ func eventually(t *testing.T, what string, ok func() bool) {
 		}
 	}
 }
+
+func blankListener() *Listener {
+	l := &Listener{Listener: new(config.Listener), latestName: new(atomic.Pointer[string])}
+	l.latestName.Store(&l.Name)
+	return l
+}

@@ -285,7 +285,7 @@ func (c *connection) endRequest() bool {
 // limitHead sets the deadline for the rest of a head.
 func (c *connection) limitHead(now mono.Time) {
 	c.Idle = false
-	wait := c.listener.Limits.HeaderTimeout
+	wait := c.listener.Limits.HeaderTimeout + c.nc.HeaderGrace()
 	c.ReadBy(now.Add(wait))
 	c.enter(phaseReading)
 	if c.closing.Load() {

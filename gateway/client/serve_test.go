@@ -20,7 +20,6 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/sys/unix"
 
-	"weir/config"
 	"weir/gateway/conn"
 	"weir/internal/h2"
 	"weir/internal/http1"
@@ -401,7 +400,7 @@ func TestDrainWaitsForWhatItCuts(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &testServer{Server: New(Options{})}
 			mine, _ := net.Pipe()
-			c := &channel{nc: &tls.Conn{Conn: mine}, listener: &Listener{Listener: new(config.Listener)}}
+			c := &channel{nc: &tls.Conn{Conn: mine}, listener: blankListener()}
 			awaited := &conn.Conn{Conn: mine}
 			if phase == phaseWaiting {
 				awaited.Conn, _ = net.Pipe()

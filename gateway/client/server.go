@@ -44,7 +44,7 @@ type Server struct {
 	removed chan struct{} // gets a token when a channel ends while the server is leaving; capacity 1
 
 	mu       sync.Mutex
-	channels map[*channel]string // with their listeners' names
+	channels map[*channel]*atomic.Pointer[string] // with their listeners' latest names
 	sessions map[*session]struct{}
 	emptied  chan struct{} // closed and replaced when the last connection of a draining server ends
 	parking  parking
@@ -65,17 +65,25 @@ type session struct {
 
 // New returns a server without listeners.
 func New(o Options) *Server {
-	s := &Server{opts: o, turnstile: conn.NewTurnstile(), channels: map[*channel]string{}, sessions: map[*session]struct{}{}, emptied: make(chan struct{})}
+	s := &Server{
+		opts:      o,
+		turnstile: conn.NewTurnstile(),
+		channels:  map[*channel]*atomic.Pointer[string]{},
+		sessions:  map[*session]struct{}{},
+		emptied:   make(chan struct{}),
+	}
 	s.removed = make(chan struct{}, 1)
-	s.SetListeners(nil)
+	s.listeners.Store(new(Listeners))
 	return s
 }
 
 // SetListeners applies l to all later requests. The connections of a listener that l lacks keep their last limits.
 func (s *Server) SetListeners(l Listeners) {
-	previous := s.listeners.Swap(&l)
-	for name, now := range l {
-		if was := (*previous)[name]; was != nil && now.TLS {
+	previous := *s.listeners.Load()
+	l.succeed(previous)
+	s.listeners.Store(&l)
+	for _, was := range previous {
+		if now := l[was.currentName()]; now != nil && now.TLS {
 			s.drainOutdated(was, now)
 		}
 	}
@@ -90,14 +98,14 @@ func (s *Server) Cutting() bool { return s.cutting.Load() }
 // configure brings c's listener up to date.
 func (s *Server) configure(c *channel) {
 	if all := s.listeners.Load(); all != c.config {
-		c.config, c.listener = all, cmp.Or((*all)[c.listener.Name], c.listener)
+		c.config, c.listener = all, cmp.Or((*all)[c.listener.currentName()], c.listener)
 	}
 }
 
 func (s *Server) add(c *channel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.channels[c] = c.listener.Name
+	s.channels[c] = c.listener.latestName
 	c.cutOff.Store(false)
 	c.closing.Store(s.Draining())
 	c.last.Store(s.Leaving())
@@ -225,7 +233,7 @@ func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 	var sessions []*session
 	s.mu.Lock()
 	for c, listener := range s.channels {
-		if !test(listener, c.nc) {
+		if !test(*listener.Load(), c.nc) {
 			continue
 		}
 		c.closing.Store(true)
@@ -240,7 +248,7 @@ func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 		}
 	}
 	for sess := range s.sessions {
-		if test(sess.listener.Name, sess.nc) {
+		if test(sess.listener.currentName(), sess.nc) {
 			sessions = append(sessions, sess)
 		}
 	}

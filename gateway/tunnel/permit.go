@@ -110,14 +110,16 @@ type Judge func(r *request.Request, listener string) Ending
 // Review ends the tunnels and streams that have lost their right. judge gets a copy of each request, as rules read it. The
 // caller and the token that it gives the copy are kept for the next Review.
 func (r *Registry) Review(rules *request.Rules, judge Judge) {
-	r.permitsMu.Lock()
-	held := slices.Collect(maps.Keys(r.permits))
-	r.permitsMu.Unlock()
-
 	again := request.Blank(rules, "GET", 0)
-	for _, p := range held {
+	for _, p := range r.heldPermits() {
 		p.review(again, rules, judge)
 	}
+}
+
+func (r *Registry) heldPermits() []*Permit {
+	r.permitsMu.Lock()
+	defer r.permitsMu.Unlock()
+	return slices.Collect(maps.Keys(r.permits))
 }
 
 // review holds the lock while it judges, since the views die after Release.

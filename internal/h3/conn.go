@@ -20,6 +20,9 @@ type Conn struct {
 
 	ClientCert *x509.Certificate // The handler sets it before Serve, if it has verified the client's certificate.
 
+	// HeaderGrace returns the extra time for a request head that begins now. Options.Handle may set it.
+	HeaderGrace func() time.Duration
+
 	quic        *quic.Conn
 	listener    *Listener
 	idleTimeout time.Duration

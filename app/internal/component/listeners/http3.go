@@ -74,6 +74,7 @@ func (ls *Listeners) useHTTP3(conf *config.Config, tcp sockets) {
 		s.inUse = true
 		handle := func(c *h3.Conn) {
 			c.ClientCert = twin.mux.VerifyClient(c.TLS())
+			c.HeaderGrace = twin.mux.HeaderGrace
 			ls.gateway.ServeHTTP3(c, *twin.name.Load())
 		}
 		s.Configure(h3.Options{

@@ -162,9 +162,13 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 		HandshakeTimeout: l.Limits.HeaderTimeout,
 		Connections:      connections,
 		PerIP:            l.Limits.ConnectionsPerIP,
+		LenientPerIP:     l.IsDefault("limits.connections_per_ip"),
 		IPv6Prefix:       l.Limits.IPv6Prefix,
 		Detachable:       true,
 		Log:              ls.process.Log,
+	}
+	if l.IsDefault("limits.header_timeout") {
+		o.HeaderGrace = lenientHeaderTimeout - l.Limits.HeaderTimeout
 	}
 	if l.TLS {
 		o.TLS = ls.certificates.store.Load()
@@ -173,6 +177,9 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 	}
 	return o
 }
+
+// lenientHeaderTimeout replaces the default header_timeout while a listener has room. It equals nginx's client_header_timeout.
+const lenientHeaderTimeout = time.Minute
 
 // descriptorReserve is kept for what is not a client's connection: files, the admin address, probes, accepting.
 const descriptorReserve = 96

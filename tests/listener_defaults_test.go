@@ -1,0 +1,51 @@
+package tests
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestDefaultConnectionsPerIP has open files for 2,400 connections. One address gets half of them.
+func TestDefaultConnectionsPerIP(t *testing.T) {
+	t.Parallel()
+	config := base + "\nlisteners: [{name: web, address: \"@web\"}]" + fixedRoute
+	w := startWeirAs(t, config, nil, "sh", "-c", `ulimit -n 3296; exec "$0" "$@"`, weirBin)
+	if _, n := held(t, w.addr("web"), 1210, "127.0.0.1"); n != 1200 {
+		t.Errorf("%d connections of one address are served, want 1200", n)
+	}
+	if _, n := held(t, w.addr("web"), 10, "127.0.0.2"); n != 10 {
+		t.Errorf("%d of 10 connections of a second address are served", n)
+	}
+}
+
+// TestDefaultHeaderLimits stalls in the middle of a large head. Its long header must still be visible to a route's condition.
+func TestDefaultHeaderLimits(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, base+`
+listeners:
+  - {name: web, address: "@web"}
+  - {name: fast, address: "@fast", engine: fasthttp}
+  - {name: crowded, address: "@crowded", limits: {connections: 1}}
+  - {name: strict, address: "@strict", limits: {header_timeout: 5s}}
+routes: [{name: long, match: {when: 'request.headers["x-long"].startsWith("x")'}, respond: {body: ok}}]
+`, nil)
+	begin := func(listener string) *raw {
+		c := dial(t, w.addr(listener))
+		c.send("GET / HTTP/1.1\r\nHost: a.test\r\nX-Long: " + strings.Repeat("x", 32000))
+		return c
+	}
+	lenient := []*raw{begin("web"), begin("fast")}
+	time.Sleep(200 * time.Millisecond) // Without their extra time, these two would time out first.
+	for i, c := range []*raw{begin("crowded"), begin("strict")} {
+		if r := c.read(20*time.Second, false); r.status != 408 {
+			t.Errorf("strict connection %d: status %d, %v", i, r.status, r.err)
+		}
+	}
+	for i, c := range lenient {
+		c.send("\r\n\r\n")
+		if r := c.read(10*time.Second, false); r.status != 200 {
+			t.Errorf("lenient connection %d: status %d, %v", i, r.status, r.err)
+		}
+	}
+}

@@ -163,9 +163,9 @@ func (e *Endpoint) take(limit int64, now mono.Time) (gen uint32, ok bool) {
 	return gen, true
 }
 
-// Set holds the last eight endpoints that a request has tried. The zero value is empty. Not safe for concurrent use.
+// Set holds the last 16 endpoints that a request has tried. The zero value is empty. Not safe for concurrent use.
 type Set struct {
-	ids [8]uint64
+	ids [16]uint64
 	n   uint8
 }
 

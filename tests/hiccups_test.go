@@ -204,3 +204,33 @@ func TestSlowConnect(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowConnectOutlastsTheRequestThatDialed(t *testing.T) {
+	t.Parallel()
+	r := startHiccupRun(t, "weir", 1, 10, "protocol: h2c")
+	r.servers[0].pause(2500 * time.Millisecond)
+	impatient := http.Client{Timeout: 500 * time.Millisecond}
+	if resp, err := impatient.Get("http://" + r.addr); err == nil {
+		resp.Body.Close()
+		t.Fatal("the paused server has responded")
+	}
+	if !r.isServed("POST", "/") {
+		t.Error("the request failed with the dial of another one")
+	}
+}
+
+func TestSlowConnectYieldsToAStaleResponse(t *testing.T) {
+	t.Parallel()
+	s := startHiccupServer(t, 10)
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: app, protocol: h2c, endpoints: [{address: "@app"}]}]
+routes: [{name: all, pool: app, cache: {enabled: true, ttl: 1s, stale_if_error: 1h}}]
+`, map[string]string{"app": s.addr})
+	fetch(t, "GET", w.url("/"), "")
+	s.restart(2 * time.Second)
+	s.pause(6 * time.Second)
+	if resp, _ := fetch(t, "GET", w.url("/"), ""); !strings.Contains(resp.Header.Get("Cache-Status"), "stale-if-error") {
+		t.Errorf("got %s with %v", resp.Status, resp.Header)
+	}
+}

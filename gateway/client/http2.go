@@ -32,7 +32,7 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		Handle:  func(st *h2.Stream) { s.serveStream(sess, st.Owner.(*channel)) },
 		Acquire: func() *h2.Stream { return streams.Get().(*h2.Stream) },
 		Release: func(st *h2.Stream) { streams.Put(st) },
-		Limits:  func() http1.Limits { return cmp.Or((*s.listeners.Load())[l.currentName()], l).head },
+		Limits:  func() http1.Limits { return cmp.Or((*s.listeners.Load())[l.CurrentName()], l).head },
 		Gone: func(st *h2.Stream) {
 			c := st.Owner.(*channel)
 			c.endWait(c.state.Load())

@@ -31,8 +31,13 @@ type Listener struct {
 	latestName *atomic.Pointer[string] // shared with the listeners that have this address in later configurations
 }
 
-// currentName returns the name that the listener has now, which differs from Name if a reload has renamed it.
-func (l *Listener) currentName() string { return *l.latestName.Load() }
+// CurrentName returns the name that the listener has now, which differs from Name if a reload has renamed it.
+func (l *Listener) CurrentName() string {
+	if l.latestName == nil { // It was not made by Compile.
+		return l.Name
+	}
+	return *l.latestName.Load()
+}
 
 // floodNames are the configuration keys of the HTTP/2 flood limits.
 var floodNames = [...]string{h2.TooManyResets: "resets", h2.TooManyFrames: "control_frames"}

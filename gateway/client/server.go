@@ -83,7 +83,7 @@ func (s *Server) SetListeners(l Listeners) {
 	l.succeed(previous)
 	s.listeners.Store(&l)
 	for _, was := range previous {
-		if now := l[was.currentName()]; now != nil && now.TLS {
+		if now := l[was.CurrentName()]; now != nil && now.TLS {
 			s.drainOutdated(was, now)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *Server) Cutting() bool { return s.cutting.Load() }
 // configure brings c's listener up to date.
 func (s *Server) configure(c *channel) {
 	if all := s.listeners.Load(); all != c.config {
-		c.config, c.listener = all, cmp.Or((*all)[c.listener.currentName()], c.listener)
+		c.config, c.listener = all, cmp.Or((*all)[c.listener.CurrentName()], c.listener)
 	}
 }
 
@@ -248,7 +248,7 @@ func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 		}
 	}
 	for sess := range s.sessions {
-		if test(sess.listener.currentName(), sess.nc) {
+		if test(sess.listener.CurrentName(), sess.nc) {
 			sessions = append(sessions, sess)
 		}
 	}

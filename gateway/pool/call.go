@@ -54,6 +54,9 @@ func (d *Deadline) callExpired(now mono.Time) bool {
 	return d.hasCallDeadline() && now.Add(deadlineSlack) >= d.clientDue
 }
 
+// OpenCallDue returns when a gRPC call ends if its client is still sending, and no response has begun. 0 is never.
+func (v *Visit) OpenCallDue() mono.Time { return v.Pool.headDueWithin(0, v.Begun, v.clientDue) }
+
 // Extend returns a timeout for the response head as a gRPC client's deadline has extended it. 0 is no limit.
 func (v *Visit) Extend(timeout time.Duration) time.Duration {
 	if timeout == 0 {

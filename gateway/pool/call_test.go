@@ -4,10 +4,13 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"weir/balancer"
 	"weir/gateway/grpc"
 	"weir/internal/http1"
+	"weir/internal/mono"
 )
 
 // routedVisit returns a visit with its deadline, for those settings of the pool, the route and the top level.
@@ -92,4 +95,23 @@ func TestStreamsFreeOnlyDefaultPermits(t *testing.T) {
 	f("connections: {max: 1024}", "", "", 1)
 	f("connections: {tunnels: 0}", "", "", 1)
 	f("", "hold: body", "", 1)
+}
+
+func TestClientStreamBeyondTheRouteTimeout(t *testing.T) {
+	f := func(settings string, resetAfter, wantDue time.Duration, want balancer.Outcome) {
+		synctest.Test(t, func(t *testing.T) {
+			v := newRig(t, plainPool(1, "protocol: h2c, timeout: {response_header: 5s, "+settings+"}")).visit("grpc-timeout: 60S")
+			defer v.Leave(mono.Now())
+			v.SetDeadline(5 * time.Second)
+			v.Lease(false)
+			v.SetCall(true)
+			time.Sleep(resetAfter)
+			v.Report(Result{Fault: FaultReset, Sent: true, UploadEnd: mono.Never}, nil)
+			if due := v.OpenCallDue().Sub(v.Begun); due != wantDue || v.outcome() != want {
+				t.Errorf("the call may last %v, and a reset after %v has the outcome %d", due, resetAfter, v.outcome())
+			}
+		})
+	}
+	f("", time.Minute, time.Minute, balancer.Ignore)
+	f("total: 20s", 10*time.Second, 20*time.Second, balancer.Fault)
 }

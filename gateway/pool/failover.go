@@ -15,8 +15,7 @@ import (
 const (
 	// maxFailovers bounds the connects of one request while a large pool is down.
 	maxFailovers = 16
-	// doubtfulWait is how long a request keeps connecting before it turns to an endpoint that is probably no better. The kernel
-	// has repeated the SYN twice by then.
+	// doubtfulWait is how long a request keeps connecting before it turns to an endpoint that is probably no better.
 	doubtfulWait = 4 * time.Second
 )
 
@@ -29,7 +28,7 @@ type failovers struct {
 }
 
 // KeepsConnecting reports whether the attempt goes on waiting for its connection, although the dial timeout has passed.
-// It does so while the request has time, and nowhere better to go.
+// It does so while the request has time, and nowhere better to go. When it gives up, it notes the reason for Retry.
 func (v *Visit) KeepsConnecting() bool {
 	if !v.Pool.Conf.IsDefault("connections.dial_timeout") {
 		return false
@@ -74,10 +73,13 @@ func (v *Visit) mayFailOver() bool {
 	return !routeSets && v.Pool.Conf.IsDefault("retry.attempts") && v.failovers.count < maxFailovers
 }
 
-// failedToConnect reports whether the last attempt found no server. A TLS error is not such a failure, because it is expensive and
-// usually the same at every endpoint.
+// failedToConnect reports whether the last attempt was refused, or abandoned for another endpoint. Other timeouts don't count,
+// because a fallback or a dial_timeout must bound the wait. Neither does a TLS error, which is usually the same at every endpoint.
 func (v *Visit) failedToConnect() bool {
-	return v.Result.Fault == FaultConnect || (v.Result.Fault == FaultHandshake && v.failovers.moves)
+	if v.failovers.moves {
+		return v.Result.Fault == FaultConnect || v.Result.Fault == FaultHandshake
+	}
+	return v.Result.Fault == FaultConnect && v.HeadAt.Sub(v.Begun) < v.Pool.Conf.Connections.DialTimeout
 }
 
 // takeAttempt reports whether retry.attempts allows another attempt. It counts a failover.
@@ -106,7 +108,7 @@ func (v *Visit) takeBudget() bool {
 	isHarmless := false
 	switch {
 	case !v.Pool.Conf.IsDefault("retry.budget"):
-	case v.failedToConnect():
+	case v.Result.Fault == FaultConnect, v.failedToConnect():
 		isHarmless = v.alternative(v.HeadAt) != balancer.NoAlternative
 	case v.Result.Fault == FaultReset:
 		isHarmless = v.alternative(v.HeadAt) == balancer.ServingAlternative

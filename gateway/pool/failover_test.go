@@ -69,7 +69,8 @@ func TestFailover(t *testing.T) {
 		{hosts: "slow up", settings: "retry: {attempts: 1}", want: "slow 2.5s"},
 		{hosts: "slow up", settings: "retry: {on: [reset]}", want: "slow 2.5s"},
 		{hosts: "slow", settings: "connections: {dial_timeout: 1s}", want: "slow 1s, slow 2s"},
-		{hosts: "vanished", hasFallback: true, want: "vanished 1s, vanished 2s"},
+		{hosts: strings.Repeat("refuses ", 12), want: strings.Repeat("refuses 0s, ", 11) + "refuses 0s"},
+		{hosts: "vanished vanished vanished", hasFallback: true, want: "vanished 1s, vanished 2s"},
 		{hosts: "vanished up", isGone: true, want: "vanished 1s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

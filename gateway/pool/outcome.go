@@ -37,7 +37,11 @@ func (v *Visit) Uploads() { v.lease.Unwatch() }
 // lease ends here.
 func (v *Visit) Report(r Result, response *http1.Head) {
 	v.HeadAt = mono.Now()
-	if r.Fault == FaultReset && v.TimeoutField == http1.GRPCTimeout && v.HeadAt >= v.Due {
+	hasExpired := v.TimeoutField == http1.GRPCTimeout && v.HeadAt >= v.Due
+	if v.isCall {
+		hasExpired = v.callExpired(v.HeadAt)
+	}
+	if r.Fault == FaultReset && hasExpired {
 		r.Fault = FaultTimeout // A gRPC endpoint resets the stream at the deadline that it was given.
 	}
 	v.Result = r
@@ -113,6 +117,8 @@ func (v *Visit) outcome() balancer.Outcome {
 // A gRPC endpoint knows that deadline, and may report it.
 func (v *Visit) clientTimedOut() bool {
 	switch {
+	case v.Result.Fault == FaultTimeout && v.callExpired(v.HeadAt):
+		return true
 	case !v.ByClient:
 		return v.Result.Code == grpc.DeadlineExceeded && v.callExpired(mono.Now())
 	case v.Result.Fault == NoFault:

@@ -32,15 +32,6 @@ func (r *Relay) noteCall() {
 // relaysCall reports whether the endpoint has answered a gRPC call as one, and its status is still to come.
 func (r *Relay) relaysCall() bool { return r.isCall && r.Code == grpc.Awaited }
 
-// openCallDue returns when a call with a deadline ends if its client is still sending.
-func (r *Relay) openCallDue() mono.Time {
-	v := r.Visit
-	if total := v.Pool.Conf.Timeout.Total; total > 0 {
-		return min(v.Due, v.Begun.Add(total))
-	}
-	return v.Due
-}
-
 // idleTimeout returns how long the pool lets the response be silent. A response that is read on for its cost gets no extra time,
 // because its client may have left.
 func (r *Relay) idleTimeout() time.Duration {

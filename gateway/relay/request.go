@@ -329,8 +329,8 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	rest, whole, err := r.send()
 	isOpenCall := r.isCall && !whole && r.file == nil && c.Left() < 0
 	switch {
-	case isOpenCall && v.ByClient: // The other timeouts begin when the client's stream ends.
-		u.ReadBy(r.openCallDue())
+	case isOpenCall: // The other timeouts begin when the client's stream ends.
+		u.ReadBy(v.OpenCallDue())
 	case whole || v.ByClient:
 		u.ReadBy(v.HeadDue(v.Begun, v.Due))
 	}
@@ -342,7 +342,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 			return r.failed(errClientLeft)
 		}
 		if c.Chunked() && r.file == nil { // it may never end, as a gRPC client stream
-			r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &u.Conn)
+			r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, &u.Conn)
 		}
 		v.Uploads()
 		r.touched, r.upload = true, &upload{done: make(chan struct{})}

@@ -147,7 +147,7 @@ func (r *Relay) sendStream() {
 	}
 	mayBeStream := r.relaysCall() || r.web != nil
 	if body.Left() < 0 || isEventStream { // Any other response of known length is a download, which may finish.
-		r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, &r.conn.Conn)
+		r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, &r.conn.Conn)
 	}
 	r.Client.Begin(&r.head)
 	for {
@@ -572,7 +572,7 @@ func (r *Relay) tunnel() {
 	if detaches {
 		r.Request.Detach()
 	}
-	r.permit.HoldAt(r.Tunnels, r.Client.Listener.Name, r.Request, nil) // with the views that last
+	r.permit.HoldAt(r.Tunnels, r.Client.Listener.CurrentName(), r.Request, nil) // with the views that last
 	o.Permit = &r.permit
 	if detaches {
 		c.ReleaseBuffer()

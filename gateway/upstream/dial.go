@@ -159,11 +159,25 @@ const backlogRetry = 5 * time.Millisecond
 func dialEndpoint(ctx context.Context, address string) (net.Conn, error) {
 	path, ok := socket.UnixPath(address)
 	if !ok {
-		return new(net.Dialer).DialContext(ctx, "tcp", address)
+		return dialTCP(ctx, address)
 	}
 	for {
 		nc, err := new(net.Dialer).DialContext(ctx, "unix", path)
 		if !errors.Is(err, syscall.EAGAIN) || !backoff.Sleep(ctx, backlogRetry) {
+			return nc, err
+		}
+	}
+}
+
+// redialAfter is how long one TCP connect lasts. The kernel doubles its pause after each SYN, so a longer one would be slow to notice
+// a host that is back.
+const redialAfter = 2 * time.Second
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	for {
+		began := time.Now()
+		nc, err := (&net.Dialer{Timeout: redialAfter}).DialContext(ctx, "tcp", address)
+		if err == nil || ctx.Err() != nil || time.Since(began) < redialAfter {
 			return nc, err
 		}
 	}

@@ -70,8 +70,8 @@ listeners:                      # addresses that accept requests
       headers: 100              # maximum number of headers; requests with more get 431
       #header_timeout: 5s       # timeout for the request headers or handshake. If omitted, it is 60s until the listener is over half full
       idle_timeout: 75s         # how long a connection can be idle between requests; a longer timeout saves handshakes but uses memory
-      body: 10MiB               # maximum request body; larger ones get 413; 0 means no limit
-      body_min_rate: 1KiB       # minimum bytes per second in either direction, averaged over body_grace; 0 means no minimum
+      #body: 10MiB              # maximum request body; larger ones get 413; 0 means no limit
+      #body_min_rate: 1KiB      # minimum bytes per second in either direction, averaged over body_grace; 0 means no minimum
       body_grace: auto          # 1s to 1h; auto is 2m, or 5s if body_min_rate is over 1KiB. A shorter time drops both attackers and slow links sooner
       body_timeout: auto        # how long a client can stall while sending or reading a body
       streams: 100              # maximum concurrent HTTP/2 requests per connection; raise it for gRPC clients that share a connection
@@ -356,7 +356,7 @@ routes:                         # the first match wins; weir explain shows which
     #priority:                  # or take it from the request
     #  from: header:x-priority  # like a dimension's from. Clients can forge headers: have a trusted proxy set it
     #  default: normal          # priority to use when the request has no valid priority
-    timeout: 30s                # maximum time from the end of the request to the response headers, across all attempts; 0s means no limit
+    #timeout: 30s               # maximum time from the end of the request to the response headers, across all attempts; 0s means no limit
     #attempt_timeout: 5s        # the same for one attempt, in place of the pool's timeout.response_header
     #retry:                     # overrides the pool's retry settings; omitted keys come from the pool
     #  attempts: 3              # total attempts, 1 to 10
@@ -434,7 +434,7 @@ routes:                         # the first match wins; weir explain shows which
     #    status: 503
     #    body: "back soon\n"
     #  pool: ""                 # fallback pool, which is tried once
-    hold: body                  # how long a request counts as in flight. body: until the response ends; headers: until it begins, which suits event streams; request: until it is sent, which suits long polls
+    #hold: body                 # how long a request counts as in flight. body: until the response ends; headers: until it begins, which suits event streams; request: until it is sent, which suits long polls
     #latency_target: 300ms      # a request that would miss this because of the pool's queue gets 503 at once
     #preemptible: true          # the route's newest request is cancelled when one of higher priority finds the pool full
     stream:                     # time limits for WebSockets, other tunnels, event streams and responses of unknown length

@@ -87,7 +87,8 @@ func (t *Table) hearBucket(l *Link, r *record, now mono.Time) {
 		return
 	}
 	if t.ledger != nil {
-		t.ledger.Import(r.key, r.terms, r.bucket, true, now)
+		hasAllGrants := t.owed[r.key] == 0 && t.unconfirmed[r.key] == 0
+		t.ledger.Import(r.key, r.terms, r.bucket, hasAllGrants, now)
 		return
 	}
 	if r.kind != kindNews {
@@ -105,6 +106,9 @@ func (t *Table) hearBucket(l *Link, r *record, now mono.Time) {
 
 func (t *Table) hearAnswer(l *Link, r *record, now mono.Time) {
 	spent := r.decision.OK && !r.has(flagLook)
+	if r.has(flagRepeat) && len(t.refusals) < maxRefusals {
+		t.refusals[r.key] = refusal{terms: r.terms, units: r.units, at: now, until: r.until, decision: r.decision}
+	}
 	w := l.asks[r.id]
 	if w == nil {
 		if spent {
@@ -113,17 +117,18 @@ func (t *Table) hearAnswer(l *Link, r *record, now mono.Time) {
 		return
 	}
 	delete(l.asks, r.id)
+	if w.isOwed {
+		w.report(spent, now)
+		return
+	}
 	w.ended = true
 	w.decision = r.decision
-	switch {
-	case spent:
+	if spent {
 		w.hold = w.table.hold(&w.request, r.id, r.decision)
 		w.hold.until = now.Add(w.hold.until.Sub(w.hold.at))
 		if r.has(flagHurry) {
 			t.hurry(r.key)
 		}
-	case r.has(flagRepeat) && len(t.refusals) < maxRefusals:
-		t.refusals[r.key] = refusal{terms: r.terms, units: r.units, at: now, until: r.until, decision: r.decision}
 	}
 	close(w.Done)
 }

@@ -510,12 +510,12 @@ func TestARequestWithoutAnAnswerIsChargedOnce(t *testing.T) {
 		}
 		g.do(first.timeOut)
 		g.do(second.timeOut)
-		if !first.OK || second.OK || second.Retry != limiter.Soon {
-			t.Errorf("alone, the gateway decided %+v and %+v, want its part of 1 unit", first.Decision, second.Decision)
+		if !first.OK || !second.OK {
+			t.Errorf("alone, the gateway decided %+v and %+v, although both fit", first.Decision, second.Decision)
 		}
 		f.run(10 * oneWay)
-		if left := g.look(0, key).Left; left != 2 {
-			t.Errorf("%d units are left, want 2", left)
+		if left := g.look(0, key).Left; left != 1 {
+			t.Errorf("%d units are left, want 1", left)
 		}
 	})
 	if g.node.Stats().TimedOut == 0 {

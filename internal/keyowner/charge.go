@@ -7,13 +7,15 @@ type charge struct {
 	table   *Table
 	request Request
 	until   mono.Time
-	adopted func() // See Table.Release.
+	ask     *Waiter // as in Hold
+	adopted func()  // See Table.Release.
 }
 
 // held is the sum of a key's open charges at this gateway.
 type held struct {
-	units   int64
-	hurried bool // Other requests need these units, so the end of each charge is reported at once.
+	units     int64
+	grantedAt mono.Time // time of the newest charge
+	hurried   bool      // Other requests need these units, so the end of each charge is reported at once.
 }
 
 func (c *charge) record(k kind, id uint64) record {
@@ -31,6 +33,7 @@ func (t *Table) hold(r *Request, id uint64, d Decision) Hold {
 		t.node.open[id] = h.charge
 		sum := t.held[r.Key]
 		sum.units += r.Units
+		sum.grantedAt = r.Now
 		t.held[r.Key] = sum
 	}
 	return h
@@ -49,7 +52,7 @@ func (h *Hold) Confirm(now mono.Time) {
 		h.close(0, now)
 	} else if c.adopted == nil {
 		c.request.Tentative = false
-		n.dispatch(operation{table: c.table, record: c.record(kindDeclare, h.id), urgency: atOnce}, now)
+		n.dispatch(operation{table: c.table, record: c.record(kindDeclare, h.id), urgency: atOnce, after: c.ask}, now)
 	}
 }
 
@@ -87,7 +90,7 @@ func (n *Node) closeCharge(id uint64, refund int64, now mono.Time) {
 	}
 
 	// An owner polls the holders before it refuses, so a report that nobody waits for can wait for the next batch.
-	o := operation{table: t, record: c.record(kindClose, id)}
+	o := operation{table: t, record: c.record(kindClose, id), after: c.ask}
 	o.record.units = min(refund, c.request.Units)
 	o.kept = c.request.Units - o.record.units
 	if sum.hurried || c.request.Tentative || refund > 0 && t.ledger != nil {

@@ -42,7 +42,8 @@
 // offered to one waiting gateway at a time.
 //
 // A charge is tentative while another limit may still refuse its request. The owner holds back a refusal that only tentative
-// charges cause until their outcome is known. All requests take their limits in the same order, so these waits form no cycle.
+// charges cause until their outcome is known. Only requests that take their limits in order wait like that, so the waits form
+// no cycle. A request that asks for several at once is told to retry in order.
 //
 // # Rounds
 //
@@ -68,5 +69,12 @@
 // sides of a partition each own all keys, and the emptier bucket wins when they meet again. If views still differ when the
 // timeout has passed, the round goes on: a key then has two owners for as long as two gateways can't reach each other.
 //
-// A request that gets no answer in time is decided by its gateway's estimate, within that gateway's N-th of the burst.
+// # Lateness
+//
+// A request that gets no answer in time is decided by its gateway's estimate, which includes all of that gateway's own grants. So no
+// gateway alone grants more than the limit. The owner charges those units later, even if they don't fit. Only a strict request is
+// refused for lack of an answer.
+//
+// A gateway that package lateness finds slow hands its keys over, as one that leaves does, and goes on standby. It has no
+// allowances, so no recall waits for it, and it asks the owners for each of its own requests. Only rounds still wait for it.
 package keyowner

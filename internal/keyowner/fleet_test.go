@@ -1,6 +1,7 @@
 package keyowner_test
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"math/rand/v2"
@@ -46,7 +47,8 @@ type gateway struct {
 	stepAt   time.Duration
 	joined   <-chan struct{}
 	left     <-chan struct{}
-	side     int // of a partition
+	distance time.Duration // added delay of each message to or from it
+	side     int           // of a partition
 	pumping  bool
 	paused   bool
 	draining bool
@@ -288,7 +290,7 @@ func (e *end) transmit(arrive func()) {
 		e.stuck = append(e.stuck, arrive)
 		return
 	}
-	e.arrives = max(e.arrives, f.now+oneWay+time.Duration(f.random.Int64N(int64(oneWay))))
+	e.arrives = max(e.arrives, f.now+e.gateway.distance+to.distance+oneWay+time.Duration(f.random.Int64N(int64(oneWay))))
 	f.after(e.arrives-f.now, func() { to.receive(arrive) })
 }
 
@@ -346,6 +348,13 @@ func (g *gateway) pause(d time.Duration) {
 	})
 }
 
+// starve pauses the gateway for a part of each period, for a while.
+func (g *gateway) starve(pause, period, length time.Duration) {
+	for at := time.Duration(0); at < length; at += period {
+		g.fleet.after(at, func() { g.pause(pause) })
+	}
+}
+
 // partition cuts some gateways off from the others for a while.
 func (f *fleet) partition(apart []*gateway, d time.Duration) {
 	var ends []*end
@@ -385,6 +394,7 @@ type request struct {
 	tier      *limiter.Tier
 	estimate  bool
 	firstOnly bool          // It spends only at the first limiter.
+	maxWait   time.Duration // replacement for the usual wait, or 0
 	keep      bool          // The test ends the charge itself.
 	lasts     time.Duration // It is settled after this long.
 
@@ -414,7 +424,7 @@ func (g *gateway) send(r *request) *request {
 		}
 		r.follow(r.charge.Take(g.clock()))
 		if r.waited {
-			g.fleet.after(maxWait, func() { g.do(r.timeOut) })
+			g.fleet.after(cmp.Or(r.maxWait, maxWait), func() { g.do(r.timeOut) })
 		}
 	})
 	return r

@@ -35,7 +35,8 @@ func (n *Node) SetMaxWait(d time.Duration) {
 
 // noticeStall finds out that this process has been paused for so long that its peers may have taken over its keys.
 func (h *health) noticeStall(now mono.Time) {
-	if !h.started || now.Sub(h.lastStep) < h.timeout*3/4 {
+	stall := now.Sub(h.lastStep)
+	if !h.started || stall < h.timeout*3/4 {
 		return
 	}
 	h.lastStep = now
@@ -43,7 +44,20 @@ func (h *health) noticeStall(now mono.Time) {
 		l.lastHeard = now // The silence was not the peer's.
 		l.suspected = false
 	}
-	h.node.rounds.noteStall(now)
+	// On standby there are no keys to lose, and a round would make the peers wait.
+	r := &h.node.rounds
+	if r.own.role != standby || stall >= standbyTimeout*3/4 {
+		r.noteStall(now)
+	}
+}
+
+// lateAt returns when a peer becomes suspect. Late answers to and from a gateway on standby are expected. If a round gave up
+// on such a gateway, each of its returns would begin another.
+func (h *health) lateAt(l *Link) mono.Time {
+	if h.node.rounds.own.role == standby || l.status.role == standby {
+		return l.lateAt(standbyTimeout)
+	}
+	return l.lateAt(h.timeout / 2)
 }
 
 // hear notes that a message has arrived.
@@ -83,12 +97,12 @@ func (h *health) check(now mono.Time) {
 				l.silent = true
 				n.giveUpOn(l, now)
 			}
-		case now >= l.lateAt(h.timeout/2):
+		case now >= h.lateAt(l):
 			h.suspect(l, now)
 			n.rounds.shareSuspicion(l, now)
 		case !l.isIdle():
 		case (len(l.asks) > 0 || n.rounds.waitsFor(l)) && now.Sub(l.lastHeard) >= batchEvery,
-			l == watched && now.Sub(l.lastHeard) >= watchEvery:
+			l == watched && now.Sub(l.measuredAt) >= watchEvery:
 			n.send(l, &record{kind: kindPing}, atOnce, now)
 		}
 	}
@@ -106,14 +120,14 @@ func (h *health) watched() (next *Link) {
 }
 
 func (h *health) due(now mono.Time) mono.Time {
-	next := now.Add(h.timeout / 4)
+	next := now.Add(min(h.timeout/4, stepEvery))
 	for _, l := range h.node.links {
 		switch {
 		case l.silent:
 		case l.suspected:
 			next = min(next, l.lostAt)
 		default:
-			next = min(next, l.lateAt(h.timeout/2))
+			next = min(next, h.lateAt(l))
 		}
 	}
 	return next

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/lateness"
 	"weir/internal/mono"
 )
 
@@ -40,6 +41,8 @@ type Link struct {
 	suspected   bool
 	lostAt      mono.Time // if it is suspected
 	roundTrip   time.Duration
+	measuredAt  mono.Time // end of the last round trip
+	timing      lateness.Peer
 
 	// These are about the keys that the peer owns.
 	asks     map[uint64]*Waiter
@@ -168,6 +171,8 @@ func (l *Link) noteAck(count uint64, now mono.Time) error {
 	}
 	n := int(count - l.confirmed)
 	if last := l.unconfirmed[n-1]; last.urgent {
+		l.measuredAt = now
+		l.timing.NoteRoundTrip(last.at, now)
 		took := min(now.Sub(last.at), maxRoundTrip)
 		if l.confirmed == 0 {
 			l.roundTrip = took

@@ -46,6 +46,8 @@ type Node struct {
 	rounds rounds
 	health health
 
+	slowness slowness
+
 	stopped   bool
 	lastID    uint64
 	open      map[uint64]*charge    // the open charges of this gateway's requests
@@ -174,7 +176,11 @@ func (n *Node) giveUpOn(l *Link, now mono.Time) {
 	for _, id := range slices.Sorted(maps.Keys(l.asks)) {
 		w := l.asks[id]
 		delete(l.asks, id)
-		n.dispatch(w.operation(), now)
+		if w.isOwed {
+			w.reportToNextOwner(now)
+		} else {
+			n.dispatch(w.operation(), now)
+		}
 	}
 	n.confirm(l, l.lastMessage(), now)
 	n.rounds.advance(now)
@@ -284,7 +290,12 @@ func (n *Node) handle(l *Link, r *record, now mono.Time) error {
 		}
 		n.confirm(l, r.id, now)
 	case kindStatus:
+		isNews := r.status.role != l.status.role || r.status.lateness != l.status.lateness
+		l.timing.SetState(r.status.lateness)
 		n.rounds.hear(l, r.status, now)
+		if isNews {
+			n.followVerdict(now)
+		}
 	default:
 		return n.handleKeyed(l, r, now)
 	}
@@ -323,6 +334,7 @@ func (n *Node) Step(now mono.Time) (next mono.Time) {
 	now = n.lock(now)
 	defer n.unlock(now)
 	n.health.check(now)
+	n.judgeSelf(now)
 	n.rounds.scanning = false // A step may continue a long scan.
 	n.rounds.advance(now)
 	n.reviews.runDue(now)
@@ -339,6 +351,7 @@ func (n *Node) Step(now mono.Time) (next mono.Time) {
 	if now < n.busyUntil {
 		next = min(next, now.Add(batchEvery))
 	}
+	n.slowness.stepDue = max(now, next)
 	return next
 }
 

@@ -108,6 +108,8 @@ func (o *owner) answerWaiting(a *account, now mono.Time) {
 			o.recall(a, now)
 		case obstacle == needsPoll && a.polls == 0:
 			o.poll(a, now)
+		case obstacle == needsOutcome && slices.ContainsFunc(a.questions, question.isEager):
+			o.turnAwayEager(a, now)
 		case obstacle == needsOutcome:
 			o.node.undecided[a] = struct{}{}
 			return
@@ -121,6 +123,25 @@ func (o *owner) answerWaiting(a *account, now mono.Time) {
 		}
 	}
 	o.tidy(a, now)
+}
+
+func (q question) isEager() bool { return q.has(flagEager) }
+
+// turnAwayEager tells the eager questions of a key to retry. Their requests may hold the charges that another key is waiting for.
+func (o *owner) turnAwayEager(a *account, now mono.Time) {
+	for _, q := range a.questions {
+		if q.isEager() {
+			o.reply(&q, Decision{Retry: Soon}, now)
+		}
+	}
+	a.questions = slices.DeleteFunc(a.questions, question.isEager)
+}
+
+// withdraw drops a question of this gateway's own, whose request has stopped waiting.
+func (o *owner) withdraw(k Key, id uint64) {
+	if a := o.accounts[k]; a != nil {
+		a.questions = slices.DeleteFunc(a.questions, func(q question) bool { return q.id == id && q.from == o.node.self })
+	}
 }
 
 // judge returns the decision for a question by what the owner knows, and whether it must learn more first. a may be nil.
@@ -214,6 +235,7 @@ func (o *owner) reply(q *question, d Decision, now mono.Time) {
 	r.kind = kindAnswer
 	r.at = now
 	r.decision = d
+	r.flags &^= flagEager
 	r.flags |= flagIf(d.OK, flagGranted) | flagIf(a != nil && a.isWanted(now), flagHurry)
 	r.bucket = nil
 	if q.from != o.node.self {
@@ -301,7 +323,7 @@ func (o *owner) notify(l *Link, a *account, k kind, now mono.Time) {
 func (o *owner) recall(a *account, now mono.Time) {
 	a.recalled = true
 	for _, l := range o.node.links {
-		if l.takesPart() {
+		if l.takesPart() && l.status.role != standby {
 			o.notify(l, a, kindRecall, now)
 			l.await(confirmation{kind: kindRecall, table: o.table, key: a.key})
 			a.recalls++

@@ -1,6 +1,9 @@
 package keyowner
 
-import "weir/internal/mono"
+import (
+	"weir/internal/lateness"
+	"weir/internal/mono"
+)
 
 // This file is the side of the gateway at which a request arrives.
 
@@ -15,6 +18,13 @@ type Request struct {
 
 	// Tentative says that another limit may still refuse the request. Call Confirm or Refund as soon as that is known.
 	Tentative bool
+
+	// Eager says that the request asks for several limits at once. It doesn't wait for the outcome of other tentative charges,
+	// which could form a cycle, but gets Soon. It should then refund all its limits and take them in order. See TakesEager.
+	Eager bool
+
+	// Strict says that the request is refused with Soon if the owner doesn't answer in time.
+	Strict bool
 }
 
 func (r *Request) isOpen() bool { return r.Open || r.Tentative || r.Terms.Permits }
@@ -22,7 +32,7 @@ func (r *Request) isOpen() bool { return r.Open || r.Tentative || r.Terms.Permit
 func (r *Request) spends() bool { return r.Units > 0 && !r.Look }
 
 func (t *Table) record(k kind, r *Request) record {
-	flags := flagIf(r.isOpen(), flagOpen) | flagIf(r.Tentative, flagTentative)
+	flags := flagIf(r.isOpen(), flagOpen) | flagIf(r.Tentative, flagTentative) | flagIf(r.Eager && k == kindAsk, flagEager)
 	if !r.spends() {
 		flags = flagLook
 	}
@@ -34,6 +44,7 @@ type Hold struct {
 	at, until mono.Time
 	id        uint64
 	charge    *charge // It is set while the charge is open.
+	ask       *Waiter // ask that was unanswered when the units were granted, or nil
 }
 
 // Waiter is a request that waits for its key's owner.
@@ -47,6 +58,9 @@ type Waiter struct {
 	ended    bool
 	decision Decision
 	hold     Hold
+
+	isOwed    bool        // whether the request has passed, and the answer is still to come
+	followUps []operation // refunds and closes that wait for that answer
 }
 
 // Try decides a request if that needs no other gateway. Otherwise it changes nothing, and the caller goes on with Ask.
@@ -174,44 +188,17 @@ func (t *Table) Ask(r *Request) *Waiter {
 	return w
 }
 
+// TakesEager reports whether a key's owner knows Request.Eager. One of release f0d251f doesn't.
+func (t *Table) TakesEager(k Key) bool {
+	n := t.node
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	owner := n.rounds.slots.of(k).owner
+	return owner == n.self || (owner != nil && owner.status.lateness != lateness.Unknown)
+}
+
 func (w *Waiter) operation() operation {
 	return operation{table: w.table, record: w.table.record(kindAsk, &w.request), urgency: atOnce, waiter: w}
-}
-
-// Finish ends the wait and returns the owner's decision. If there is none yet, this gateway decides.
-func (w *Waiter) Finish(now mono.Time) (Decision, Hold) {
-	if isClosed(w.Done) {
-		return w.decision, w.hold
-	}
-	n := w.table.node
-	now = n.lock(now)
-	defer n.unlock(now)
-	if w.ended {
-		return w.decision, w.hold
-	}
-	w.ended = true
-	n.stats.TimedOut++
-	if w.link != nil {
-		delete(w.link.asks, w.id)
-	}
-	w.request.Now = now
-	w.decision, w.hold = w.table.decideAlone(&w.request)
-	return w.decision, w.hold
-}
-
-// decideAlone decides a request whose owner does not answer. It grants this gateway's part of the burst, and at least one request.
-func (t *Table) decideAlone(r *Request) (Decision, Hold) {
-	rounds := &t.node.rounds
-	d := t.estimate(rounds.route(r.Key), r)
-	if !d.OK || !r.spends() {
-		return d, Hold{}
-	}
-	spent := t.unconfirmed[r.Key]
-	fits := spent == 0 || spent+r.Units <= r.Terms.Burst/int64(max(1, rounds.own.members))
-	if !fits || r.Terms.WaitsForLost {
-		return Decision{Retry: Soon, Reset: d.Reset}, Hold{}
-	}
-	return d, t.spend(r, d, atOnce)
 }
 
 // spend charges a request without asking.
@@ -255,7 +242,7 @@ func (t *Table) Refund(r *Request, h *Hold) {
 	}
 	rec := t.record(kindRefund, r)
 	rec.at, rec.until = h.at, h.until
-	n.dispatch(operation{table: t, record: rec, urgency: atOnce}, r.Now)
+	n.dispatch(operation{table: t, record: rec, urgency: atOnce, after: h.ask}, r.Now)
 }
 
 // Credit gives back up to r.Units that earlier requests spent.
@@ -275,6 +262,9 @@ type operation struct {
 	urgency urgency
 	waiter  *Waiter // of an ask
 	kept    int64   // of a close: the units that stay spent
+
+	after     *Waiter // ask whose answer must arrive first, or nil
+	estimated bool    // whether the ledger's estimate has it already
 }
 
 // dispatch sends an operation to its key's owner, or parks it while the key is moving.
@@ -283,8 +273,14 @@ func (n *Node) dispatch(o operation, now mono.Time) {
 		return
 	}
 	t, r := o.table, &o.record
+	if w := o.after; w != nil && w.isOwed {
+		t.updateEstimate(&o, now)
+		w.followUps = append(w.followUps, o)
+		return
+	}
 	l := n.rounds.route(r.key)
 	if l == nil {
+		t.noteParked(&o)
 		n.parked = append(n.parked, o)
 		return
 	}
@@ -303,13 +299,17 @@ func (n *Node) dispatch(o operation, now mono.Time) {
 	if r.kind == kindRefund || r.kind == kindClose {
 		delete(t.refusals, r.key)
 	}
-	if l != n.self && t.ledger != nil {
+	if l != n.self {
 		t.updateEstimate(&o, now)
 	}
 }
 
 // updateEstimate applies an operation to the ledger's estimate of a key that another gateway owns.
 func (t *Table) updateEstimate(o *operation, now mono.Time) {
+	if t.ledger == nil || o.estimated {
+		return
+	}
+	o.estimated = true
 	switch r := &o.record; {
 	case r.kind == kindSpent && !r.has(flagOpen):
 		t.ledger.Spend(r.key, r.terms, Spend{At: r.at, Units: r.units}, nil, now)
@@ -325,7 +325,15 @@ func (t *Table) updateEstimate(o *operation, now mono.Time) {
 func (n *Node) unpark(now mono.Time) {
 	parked := n.parked
 	n.parked = nil
+	for _, t := range n.tables {
+		clear(t.parked)
+	}
 	for _, o := range parked {
+		// The owner would count old units as spent just now, and refuse a client that has kept to its rate.
+		if r := &o.record; r.hasRefilled(now) {
+			o.table.addUnconfirmed(r.key, -r.units)
+			continue
+		}
 		n.dispatch(o, now)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"weir/internal/lateness"
 	"weir/internal/mono"
 )
 
@@ -23,6 +24,7 @@ const (
 	joining role = iota
 	serving
 	leaving
+	standby // slow, so it owns no keys and has no allowances; on the wire, leaving with statusStandby
 )
 
 // phase is how far a gateway has come in a round. The package comment describes the phases.
@@ -45,6 +47,8 @@ type status struct {
 	members int
 	age     time.Duration // for how long the gateway, or those that it has taken keys from, have been running
 	suspect uint64        // the id of a peer that is late, or 0
+
+	lateness lateness.State
 }
 
 // rounds gives each slot its owner, and moves the keys when the members change.
@@ -75,7 +79,9 @@ type rounds struct {
 }
 
 func newRounds(n *Node) rounds {
-	return rounds{node: n, expectUntil: mono.Never, peersSince: mono.Never, joined: make(chan struct{}), left: make(chan struct{})}
+	r := rounds{node: n, expectUntil: mono.Never, peersSince: mono.Never, joined: make(chan struct{}), left: make(chan struct{})}
+	r.own.lateness = lateness.Prompt
+	return r
 }
 
 // Join starts the node. The returned channel is closed once the node has its keys. Call Join before Connect.
@@ -207,10 +213,11 @@ func (r *rounds) announce(now mono.Time) {
 // hear takes in a peer's status.
 func (r *rounds) hear(l *Link, s status, now mono.Time) {
 	tookPart, wasMember := l.takesPart(), l.isMember()
+	hadMoved := l.status.round == s.round && l.status.phase == moved
 	l.status = s
 	l.heard = true
 	r.peersSince = min(r.peersSince, now.Add(-s.age))
-	if s.phase == moved {
+	if s.phase == moved && !hadMoved {
 		r.node.forgetKeysOf(l) // The peer says again what still holds.
 	}
 	if i := slices.IndexFunc(r.node.links, func(other *Link) bool { return other.id == s.suspect }); i >= 0 {
@@ -246,7 +253,7 @@ func (r *rounds) noteChange(now mono.Time) {
 
 // noteLoss handles a peer that is silent or gone. Its buckets are rebuilt from what the other gateways know of them.
 func (r *rounds) noteLoss(l *Link, now mono.Time) {
-	affected := false
+	affected := l.status.role == standby && r.own.role != joining // A round drops its open charges.
 	for i := range r.slots.all {
 		if s := &r.slots.all[i]; s.settled == l || s.owner == l {
 			s.settled = nil

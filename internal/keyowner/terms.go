@@ -37,8 +37,11 @@ func (t *Terms) allowance(members int) int64 {
 func (t *Terms) isFast() bool { return !t.Permits && t.Per/time.Duration(t.Limit) < 5*time.Millisecond }
 
 // isSlow reports whether a bucket takes an hour or more to refill, so that gateways save it.
-func (t *Terms) isSlow() bool {
-	return float64(t.Per)*float64(t.Burst) >= float64(time.Hour)*float64(t.Limit)
+func (t *Terms) isSlow() bool { return t.refillTakes(time.Hour) }
+
+// refillTakes reports whether an empty bucket takes at least d to refill.
+func (t *Terms) refillTakes(d time.Duration) bool {
+	return float64(t.Per)*float64(t.Burst) >= float64(d)*float64(t.Limit)
 }
 
 // reserve returns the sum of the allowances. The owner has none.

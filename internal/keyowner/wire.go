@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"weir/internal/lateness"
 	"weir/internal/mono"
 )
 
@@ -60,6 +61,15 @@ const (
 	flagRepeat    // The refusal may be repeated until the record's Until.
 	flagHurry     // The end of the charge must be reported at once.
 	flagTentative // Another limit may still refuse the request.
+)
+
+// flagEager is Request.Eager. It shares its bit with a flag that only answers have.
+const flagEager = flagHurry
+
+// The flags of a status. Release f0d251f ignores them, and sends none.
+const (
+	statusLateness = 3 // mask of a lateness.State
+	statusStandby  = 4
 )
 
 // The flags of terms.
@@ -133,7 +143,8 @@ func (e *encoder) put(r *record) {
 		e.b = binary.AppendUvarint(append(e.b, byte(r.kind), 0), r.id)
 	case kindStatus:
 		s := &r.status
-		e.b = append(e.b, byte(r.kind), 0, byte(s.role), byte(s.phase))
+		flags := uint8(s.lateness) | flagIf(s.role == standby, statusStandby)
+		e.b = append(e.b, byte(r.kind), flags, byte(min(s.role, leaving)), byte(s.phase))
 		e.varints(int64(s.round), int64(s.members), int64(s.view), int64(s.suspect), int64(s.age))
 	default:
 		e.putKeyed(r)
@@ -250,7 +261,7 @@ func (d *decoder) next() *record {
 	case r.kind == kindPing, r.kind == kindAck:
 		r.id = d.uvarint()
 	case r.kind == kindStatus:
-		d.readStatus(&r.status)
+		d.readStatus(&r.status, r.flags)
 	default:
 		d.require(kindAsk <= r.kind && r.kind <= kindNews)
 		d.readKeyed(r)
@@ -261,7 +272,7 @@ func (d *decoder) next() *record {
 	return r
 }
 
-func (d *decoder) readStatus(s *status) {
+func (d *decoder) readStatus(s *status, flags uint8) {
 	s.role = role(d.byte())
 	s.phase = phase(d.byte())
 	s.round = uint64(d.number(0, maxUnits))
@@ -270,6 +281,10 @@ func (d *decoder) readStatus(s *status) {
 	s.suspect = uint64(d.varint())
 	s.age = time.Duration(d.number(0, maxSpan))
 	d.require(s.role <= leaving && s.phase <= ready)
+	s.lateness = lateness.State(flags & statusLateness)
+	if flags&statusStandby != 0 {
+		s.role = standby
+	}
 }
 
 func (d *decoder) readKeyed(r *record) {

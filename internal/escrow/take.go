@@ -11,6 +11,9 @@ type Request struct {
 	Until Time // when units that are spent now stop counting; unused by Concurrent tables
 	Open  bool // the units may come back, until Close
 	Soft  bool // it never waits, so it may exceed the limit by what the peers have not reported
+
+	// Strict says that the request gets Busy if the peers don't answer in time. That holds anyway in a table that is not lenient.
+	Strict bool
 }
 
 // Outcome is what became of a Request.
@@ -332,12 +335,30 @@ func (t *Table) Finish(w *Waiter) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.result.Outcome == Waiting {
-		e := s.entries[w.request.Key]
-		e.share.waiters = slices.DeleteFunc(e.share.waiters, func(other *Waiter) bool { return other == w })
-		s.timeOutLocked(e, w)
-		s.hurryLocked(e)
+		s.timeOutLocked(s.dequeueLocked(w), w)
 	}
 	return w.result
+}
+
+// Cancel ends a wait in place of Finish, and gives back what it has been granted.
+func (t *Table) Cancel(w *Waiter) {
+	s := t.shard(w.request.Key)
+	s.mu.Lock()
+	if w.result.Outcome == Waiting {
+		s.dequeueLocked(w)
+		w.result.Outcome = Busy
+	}
+	s.mu.Unlock()
+	if w.result.Outcome == Granted {
+		t.Give(&w.result.Hold, w.request.Units, true)
+	}
+}
+
+func (s *shard) dequeueLocked(w *Waiter) *entry {
+	e := s.entries[w.request.Key]
+	e.share.waiters = slices.DeleteFunc(e.share.waiters, func(other *Waiter) bool { return other == w })
+	s.hurryLocked(e)
+	return e
 }
 
 // turnAwayLocked tells a waiter to retry.

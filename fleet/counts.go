@@ -75,13 +75,13 @@ func (f *Fleet) carryCounts(ctx context.Context) {
 		calls, wait := f.policies.StepCounts(mono.Now())
 		for _, c := range calls {
 			if lines[c.To] == nil {
-				l := &countsLine{fleet: f, to: c.To, calls: make(chan escrow.Call, 1)}
+				l := &countsLine{fleet: f, to: c.To, calls: make(chan escrow.Call, escrow.MaxCalls)}
 				lines[c.To] = l
 				calling.Go(func() { l.run(ctx) })
 			}
 			select {
 			case lines[c.To].calls <- c:
-			default: // The node has forgotten this gateway twice while a call to it hangs.
+			default: // The node has forgotten this gateway while calls to it hang.
 				node.Failed(c.To, false, f.policies.CountsNow())
 			}
 		}

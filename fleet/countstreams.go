@@ -12,23 +12,22 @@ import (
 )
 
 // A gateway calls each other one up to ten times a second about counts. As HTTP requests, those calls would take most of a
-// fleet's CPU. So each caller keeps a stream, on which every message is followed by its reply.
+// fleet's CPU. So each caller keeps a stream, on which the replies come in the order of the calls.
 
 const (
 	countsStreamTopic = "counts.stream.1"
 	closeIdleAfter    = time.Minute
 )
 
-// countsLine makes the calls to one gateway, one at a time.
+// countsLine makes the calls to one gateway.
 type countsLine struct {
 	fleet *Fleet
 	to    string
-	calls chan escrow.Call // It has room for one, because the node waits for a call's outcome before the next.
+	calls chan escrow.Call // queue with room for escrow.MaxCalls
 
-	stream io.ReadWriteCloser // nil until a call needs it
-	in     *bufio.Reader
-	out    *bufio.Writer
-	reply  []byte
+	stream  io.ReadWriteCloser // nil until a call needs it
+	out     *bufio.Writer
+	replies chan []byte // messages of the stream; closed when it has ended
 }
 
 // run makes calls until the channel is closed.
@@ -40,57 +39,113 @@ func (l *countsLine) run(ctx context.Context) {
 	}
 }
 
-// call returns the reply to a message. It is valid until the next call.
+// call returns the reply to a message.
 func (l *countsLine) call(ctx context.Context, message []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-
 	// The stream may have ended with an earlier run of that gateway. A message that arrives twice changes nothing.
 	if l.stream != nil {
 		reply, err := l.exchange(ctx, message)
-		if isOpen := l.stream != nil; isOpen || ctx.Err() != nil {
+		if isOpen := l.stream != nil; isOpen || ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) {
 			return reply, err
 		}
 	}
+	opening, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
 	if !l.fleet.takesCountStreams(l.to) {
-		return l.fleet.Reach(ctx, l.to, countsTopic, message)
+		return l.fleet.Reach(opening, l.to, countsTopic, message)
 	}
-	stream, err := l.fleet.node.Open(ctx, l.to, countsStreamTopic)
+	stream, err := l.fleet.node.Open(opening, l.to, countsStreamTopic)
 	if errors.Is(err, cluster.ErrNoHandler) {
-		return l.fleet.Reach(ctx, l.to, countsTopic, message)
+		return l.fleet.Reach(opening, l.to, countsTopic, message)
 	}
 	if err != nil {
 		return nil, err
 	}
 	l.stream = stream
-	l.in, l.out = bufio.NewReader(stream), bufio.NewWriter(stream)
+	l.out = bufio.NewWriter(stream)
+	l.replies = make(chan []byte, escrow.MaxCalls)
+	go readReplies(stream, l.replies)
 	return l.exchange(ctx, message)
 }
 
 var errNoReply = errors.New("the gateway did not accept the message")
 
-// exchange is call on the open stream. It closes the stream if that fails.
-func (l *countsLine) exchange(ctx context.Context, message []byte) (reply []byte, err error) {
+func readReplies(stream io.Reader, replies chan<- []byte) {
+	defer close(replies)
+	for in := bufio.NewReader(stream); ; {
+		reply, err := readMessage(in, nil)
+		if err != nil {
+			return
+		}
+		replies <- reply
+	}
+}
+
+// exchange is call on the open stream, which it closes if that fails. It also sends the calls that arrive meanwhile, and concludes
+// all but the last one.
+func (l *countsLine) exchange(ctx context.Context, message []byte) ([]byte, error) {
 	stream := l.stream
-	stop := context.AfterFunc(ctx, func() { stream.Close() })
+	abort := func() { stream.Close() }
+	stop := context.AfterFunc(ctx, abort)
+	defer stop()
+	timeout := time.AfterFunc(callTimeout, abort)
+	defer timeout.Stop()
+
+	l.write(message)
+	calls := l.calls
+	for pending := 1; ; {
+		select {
+		case c, ok := <-calls:
+			if !ok {
+				calls = nil
+				continue
+			}
+			l.write(c.Message)
+			pending++
+		case reply, ok := <-l.replies:
+			var err error
+			switch {
+			case !ok:
+				return nil, l.fail(pending-1, !timeout.Stop())
+			case len(reply) == 0:
+				err = errNoReply
+			}
+			pending--
+			if pending == 0 {
+				return reply, err
+			}
+			timeout.Reset(callTimeout)
+			l.fleet.concludeCountsCall(l.to, reply, err)
+		}
+	}
+}
+
+// write sends a message. After an error it closes the stream, which ends the replies.
+func (l *countsLine) write(message []byte) {
 	writeMessage(l.out, message)
-	if err = l.out.Flush(); err == nil {
-		reply, err = readMessage(l.in, l.reply)
+	if l.out.Flush() != nil {
+		l.stream.Close()
 	}
-	if !stop() || err != nil {
-		l.hangUp()
+}
+
+// fail follows the end of the stream. It concludes that many calls, and returns their error.
+func (l *countsLine) fail(calls int, timedOut bool) error {
+	l.hangUp()
+	err := io.ErrUnexpectedEOF
+	if timedOut {
+		err = context.DeadlineExceeded
 	}
-	if err == nil && len(reply) == 0 {
-		err = errNoReply
+	for range calls {
+		l.fleet.concludeCountsCall(l.to, nil, err)
 	}
-	l.reply = keepSmall(reply)
-	return reply, err
+	return err
 }
 
 func (l *countsLine) hangUp() {
 	if l.stream != nil {
 		l.stream.Close()
 		l.stream = nil
+		for range l.replies { // This waits for the reader.
+		}
 	}
 }
 

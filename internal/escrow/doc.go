@@ -39,7 +39,8 @@
 //
 // Everything that a node publishes gets the next version in its log, which holds each key once. A message carries the log from the
 // version that the peer has, and says how much of the peer's log the sender has. A lost message is covered by the next one, and an
-// overtaken one is ignored. A confirmation counts only in a message that reaches the end of its sender's log. A new peer reads the log
+// overtaken one is ignored, so calls may overlap.
+// A confirmation counts only in a message that reaches the end of its sender's log. A new peer reads the log
 // from the start, which is how a gateway joins and how a split heals. An idle fleet sends only heartbeats.
 //
 // # Failures
@@ -51,6 +52,14 @@
 //
 // A key whose limit is below the table's uses only that fraction of the standing allowance, so only that stays reserved for a silent
 // peer. A lenient table reserves nothing for a peer that has also stopped calling. It may then exceed the limit by that peer's allowance.
+//
+// # Lateness
+//
+// If a request of a lenient table can't wait for the end of its round, the known count decides it. That count has all of this
+// gateway's own grants, so no gateway alone grants more than the limit. A strict request is told to retry instead.
+//
+// A slow gateway gives up its standing allowances, and tells its peers to end their rounds without it. It still waits for them, and
+// they still reserve what it claims, so the count stays exact. Two slow gateways wait for each other.
 //
 // # Folding
 //

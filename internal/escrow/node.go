@@ -40,6 +40,7 @@ type Node struct {
 	reports      atomic.Uint32 // It counts the periodic reports.
 	saving       atomic.Bool
 	waited, busy atomic.Uint64
+	late         atomic.Uint64 // see Status.Late
 
 	mu          sync.Mutex
 	name        string
@@ -62,9 +63,13 @@ type Node struct {
 	version    uint64
 	news       uint64 // the last version that the peers need
 	flushed    uint64 // the peers are called until they have confirmed this version
+	awaited    uint64 // version of the last round that requests wait for
 	sequence   uint64 // of messages
 	maxMessage int
 	wantsAll   bool // a member is silent, so the others must pass on its lines
+
+	isSlow      bool
+	slowVersion uint64 // version at which isSlow last changed
 
 	standingVersion   uint64 // the highest of the tables
 	standingConfirmed uint64
@@ -224,7 +229,7 @@ func (n *Node) publishUrgent() {
 	n.inbox.take(&n.shards, &n.urgent)
 	for _, it := range n.urgent {
 		it.shard.mu.Lock()
-		if own := it.entry.share; own != nil && own.urgent && own.round == 0 {
+		if own := it.entry.share; own != nil && own.urgent && own.mayBeginRound() {
 			n.beginRound(it.shard, it.entry)
 		}
 		it.shard.mu.Unlock()
@@ -277,10 +282,10 @@ func (n *Node) releaseIdle(now Time) {
 
 // advance ends the rounds that all peers have confirmed, and moves the node on in its life.
 func (n *Node) advance(now Time) {
-	confirmed := n.confirmed()
+	confirmed, byPrompt := n.confirmed()
 	if n.syncVersion != 0 && confirmed >= n.syncVersion {
 		n.synced()
-		confirmed = n.confirmed()
+		confirmed, byPrompt = n.confirmed()
 	}
 	if n.current {
 		n.currentUntil.Store(int64(n.stepped.Add(pausedAfter)))
@@ -291,11 +296,13 @@ func (n *Node) advance(now Time) {
 	n.confirmStanding(confirmed)
 	ended := 0
 	for _, it := range n.rounds {
-		if it.version > confirmed || !n.current && n.state == serving {
+		if it.version > byPrompt || (!n.current && n.state == serving) {
 			break
 		}
 		it.shard.mu.Lock()
-		n.endRound(it.shard, it.entry)
+		if it.entry.share.round == it.version { // Otherwise a later round has replaced this one.
+			n.endRound(it.shard, it.entry)
+		}
 		it.shard.mu.Unlock()
 		ended++
 	}

@@ -14,6 +14,11 @@ const (
 	redialAfter     = 100 * time.Millisecond // after a call has failed
 	maxPeers        = 1024
 
+	// MaxCalls is the most calls that are in flight to one gateway.
+	MaxCalls = 8
+	// overlapGap is the pause before a further call, for each one in flight. Each call repeats all that is unconfirmed.
+	overlapGap = 5 * time.Millisecond
+
 	// A large fleet without trouble sends its heartbeats less often.
 	heartbeatPerPeer = 250 * time.Millisecond
 	longestHeartbeat = 10 * time.Second
@@ -24,12 +29,28 @@ type link struct {
 	name    string
 	member  bool  // the failure detector lists it; otherwise only a message has named it
 	peer    *peer // who replied last; nil if nobody has
-	calling bool
-	probe   bool // another run has used the name, so call at once
+	probe   bool  // another run has used the name, so call at once
 	silent  bool
 	owed    Time // since when a reply is outstanding; 0: none is
 	replied Time
 	failed  Time
+
+	calls  int    // calls in flight
+	called Time   // time of the last call
+	sent   uint64 // end of the log at that time
+}
+
+// noteReply ends a call that p has answered.
+func (l *link) noteReply(p *peer, now Time) {
+	l.calls = max(0, l.calls-1)
+	l.peer = p
+	l.probe, l.silent = false, false
+	l.replied = now
+	l.failed = 0
+	l.owed = 0
+	if l.calls > 0 {
+		l.owed = now
+	}
 }
 
 // peer is another run of a gateway.
@@ -39,6 +60,7 @@ type peer struct {
 	state      state
 	met, heard Time // its first message and its last
 	in         *stream
+	excuses    bool // whether it is slow, and waits for this node; see Node.excuses
 
 	// What it has of this node's log.
 	session    uint64 // tells this reading of the log from one before the peer was dropped
@@ -118,19 +140,24 @@ func (n *Node) linked(p *peer) bool {
 	return slices.ContainsFunc(n.links, func(l *link) bool { return l.peer == p })
 }
 
-// confirmed returns the version that all peers have confirmed. A node that knows the counts waits only for peers that may be spending.
-func (n *Node) confirmed() uint64 {
-	least := n.version
+// confirmed returns the version that all peers have confirmed, and the same without the slow ones. A node that knows the counts
+// waits only for peers that may be spending.
+func (n *Node) confirmed() (byAll, byPrompt uint64) {
+	byAll, byPrompt = n.version, n.version
 	await := func(p *peer) {
-		if p.state == serving || !n.current {
-			least = min(least, p.confirmed)
+		if p.state != serving && n.current {
+			return
+		}
+		byAll = min(byAll, p.confirmed)
+		if !n.skips(p) {
+			byPrompt = min(byPrompt, p.confirmed)
 		}
 	}
 	for _, l := range n.links {
 		switch {
 		case l.silent:
 		case l.peer == nil && !n.current:
-			return 0
+			return 0, 0
 		case l.peer != nil && !l.probe:
 			await(l.peer)
 		default: // Any run of that name may be the one that replies next.
@@ -141,7 +168,7 @@ func (n *Node) confirmed() uint64 {
 			}
 		}
 	}
-	return least
+	return byAll, byPrompt
 }
 
 // missesPeer reports whether some gateway may lack what this node has published.
@@ -237,29 +264,44 @@ type Call struct {
 	Message []byte
 }
 
-// dueCalls returns a call to each gateway that needs one and has none in flight, and when the next one is due.
+// dueCalls returns a call to each gateway that needs one, and when the next one is due.
 func (n *Node) dueCalls(now Time) (calls []Call, next Time) {
 	next = math.MaxInt64
 	heartbeat := heartbeatFor(n.links, len(n.peers))
 	for _, l := range n.links {
-		if l.calling {
-			continue
-		}
-		at := l.replied.Add(heartbeat)
-		if p := l.peer; p == nil || l.probe || l.owed != 0 || (p.confirmed < n.flushed || p.in.behind) && p.state != left {
-			at = l.failed.Add(redialAfter)
-		}
+		at := n.nextCall(l, heartbeat)
 		if now < at {
 			next = min(next, at)
 			continue
 		}
-		l.calling = true
+		l.calls++
+		l.called = now
+		l.sent = n.version
 		if l.owed == 0 {
 			l.owed = now
 		}
 		calls = append(calls, Call{To: l.name, Message: n.compose(l.peer)})
 	}
 	return calls, next
+}
+
+// nextCall returns when a gateway needs its next call.
+func (n *Node) nextCall(l *link, heartbeat time.Duration) Time {
+	p := l.peer
+	isUnknown := p == nil || l.probe
+	if l.calls > 0 {
+		// A waiting request would need two round trips if its round had to wait for the calls in flight.
+		isAwaited := !isUnknown && !l.silent && l.sent < n.awaited && !n.skips(p)
+		if isAwaited && p.goal == 0 && l.calls < MaxCalls {
+			return l.called.Add(overlapGap * time.Duration(l.calls))
+		}
+		return math.MaxInt64
+	}
+	isBehind := !isUnknown && p.state != left && (p.confirmed < n.flushed || p.in.behind)
+	if isUnknown || isBehind || l.owed != 0 {
+		return l.failed.Add(redialAfter)
+	}
+	return l.replied.Add(heartbeat)
 }
 
 // heartbeatFor returns how long a gateway that has confirmed everything goes without a call.
@@ -288,7 +330,7 @@ func (n *Node) Failed(to string, absent bool, now Time) {
 
 func (n *Node) failedLocked(to string, absent bool, now Time) {
 	if l := n.linksByName[to]; l != nil {
-		l.calling = false
+		l.calls = max(0, l.calls-1)
 		l.failed = now
 		if absent {
 			n.silence(l)

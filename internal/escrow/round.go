@@ -67,6 +67,10 @@ func (n *Node) beginRound(s *shard, e *entry) {
 	for _, w := range own.waiters {
 		w.asked = true
 	}
+	own.awaited = len(own.waiters) > 0
+	if own.awaited {
+		n.awaited = own.round
+	}
 	own.published = c
 	n.publish(s, e)
 	n.rounds = append(n.rounds, item{shard: s, entry: e, version: own.round})
@@ -132,6 +136,8 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 		return false
 	case r.Units > left:
 		s.refuseLocked(e, tm, r, b, &w.result)
+	case r.Units > add(left, -heldBySilent) && tm.mayGoAlone(r):
+		s.decideAloneLocked(e, w)
 	case r.Units > add(left, -heldBySilent):
 		s.turnAwayLocked(e, w)
 	default:

@@ -44,14 +44,23 @@ type share struct {
 	latest    Request // gives the limit and the period
 	cutAt     Time    // when a peer last asked
 
-	tight  bool // the standing allowance does not suit the key
-	dirty  bool // something is to be published
-	urgent bool // it should not wait for the next report
+	awaited bool // requests were waiting when the running round began
+	tight   bool // the standing allowance does not suit the key
+	dirty   bool // something is to be published
+	urgent  bool // it should not wait for the next report
 }
 
 func (own *share) use(units int64) {
 	own.room = add(own.room, -units)
 	own.next = add(own.next, -units)
+}
+
+// mayBeginRound reports whether no round is running, or only one that is of no use to the request that has just begun to wait.
+func (own *share) mayBeginRound() bool {
+	if own.round == 0 {
+		return true
+	}
+	return !own.awaited && len(own.waiters) > 0 && own.next < own.waiters[0].request.Units
 }
 
 // lower fits the share into an allowance that is being published.
@@ -88,11 +97,12 @@ func (s *shard) dirtyLocked(e *entry) {
 	}
 }
 
-// hurryLocked has a key published as soon as no round for it is running.
+// hurryLocked has a key published as soon as a round for it may begin.
 func (s *shard) hurryLocked(e *entry) {
 	s.dirtyLocked(e)
 	own := e.share
-	if !own.urgent && own.round == 0 {
+	isQueued := own.urgent && own.round == 0
+	if !isQueued && own.mayBeginRound() {
 		s.table.node.inbox.addUrgent(item{shard: s, entry: e})
 	}
 	own.urgent = true

@@ -55,9 +55,14 @@ func (p *peer) unheard(links []*link, now Time) bool {
 	return now.Sub(p.heard) >= silentAfter || slices.ContainsFunc(links, failedSince)
 }
 
-// timeOutLocked answers a request whose round has not ended. It is granted if it fits beside the peers' scaled allowances.
+// timeOutLocked answers a request whose round has not ended. A strict one is granted only if it fits beside the peers' scaled
+// allowances.
 func (s *shard) timeOutLocked(e *entry, w *Waiter) {
 	tm, r := s.table.terms.Load(), &w.request
+	if tm.mayGoAlone(r) {
+		s.decideAloneLocked(e, w)
+		return
+	}
 	b := e.balance(tm, r)
 	free := r.Limit - b.used
 	for from, standing := range tm.others {

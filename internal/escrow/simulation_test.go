@@ -72,7 +72,7 @@ func (s *simulation) play() {
 	}
 	s.arrive()
 	operations := []func(){s.restart, s.replace, s.replace, s.scale, s.restartAll, s.editLimit, s.reset, s.restoreBackup,
-		s.unshare, s.kill, s.pause, s.split}
+		s.unshare, s.kill, s.pause, s.split, s.slowDown}
 	for range 6 {
 		s.run(s.between(0, 2*time.Second))
 		oneOf(s, operations...)()
@@ -103,6 +103,7 @@ func (s *simulation) request(g *gateway, k Key, units int64) *Request {
 	if s.ownLimit != nil {
 		r.Limit = s.ownLimit(g)
 		r.Until = Endless
+		r.Strict = true
 	}
 	return r
 }
@@ -378,6 +379,21 @@ func (s *simulation) pause() {
 	s.run(g.frozen.Sub(s.now))
 	s.gossip(0)
 	s.run(2 * time.Second)
+}
+
+// slowDown starves a gateway, while verdicts come and go at random. The count must stay exact.
+func (s *simulation) slowDown() {
+	g := s.pick()
+	s.note("starve %s", g.name)
+	s.troubled = max(s.troubled, s.now.Add(5*time.Second))
+	s.starve(g, 3*time.Second)
+	for range 35 {
+		other, isSlow := s.pick(), oneOf(s, true, false)
+		s.at(other, 0, func() { other.node.SetSlow(isSlow) })
+		s.run(100 * ms)
+	}
+	s.gossip(0)
+	s.run(500 * ms)
 }
 
 func (s *simulation) split() {

@@ -95,7 +95,7 @@ func (n *Node) renewTerms(t *Table, u Use) {
 			tm.othersSum = add(tm.othersSum, p.in.standing[t.id])
 		}
 	}
-	if u.Shared {
+	if u.Shared && !n.isSlow {
 		tm.announced = u.Limit / (2 * tm.members)
 	}
 	tm.standing = min(old.standing, tm.announced)

@@ -97,13 +97,14 @@ type Status struct {
 	Unsure bool     // it has met no gateway since its start, and its disk is new or knows of runs that have not ended
 	Waited uint64   // requests that waited for a round
 	Busy   uint64   // requests that were told to retry
+	Late   uint64   // requests that were decided without the answer of some peer
 }
 
 // Status returns the node's state and counters.
 func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	st := Status{Ready: n.ready, Waited: n.waited.Load(), Busy: n.busy.Load()}
+	st := Status{Ready: n.ready, Waited: n.waited.Load(), Busy: n.busy.Load(), Late: n.late.Load()}
 	st.Empty = !slices.ContainsFunc(n.tables, func(t *Table) bool { return !t.Empty() })
 	patience := goneAfter(len(n.links))
 	for _, l := range n.links {

@@ -53,6 +53,7 @@ func (n *Node) compose(p *peer) []byte {
 		return m.encode(nil)
 	}
 	m.to = p.origin
+	m.excuses = n.excuses(p)
 	m.session, m.yourSession = p.session, p.in.session
 	m.have, m.complete = p.in.have, p.in.complete
 	m.wantsReport = p.confirmed < n.syncVersion
@@ -177,7 +178,7 @@ func (n *Node) Replied(to string, reply []byte, now Time) error {
 		return errRefused
 	}
 	if l := n.link(to); l != nil {
-		*l = link{name: to, member: l.member, peer: p, replied: now}
+		l.noteReply(p, now)
 		p.in.silent = false
 	}
 	freed = n.receive(p, m, now)
@@ -212,6 +213,7 @@ func (n *Node) receive(p *peer, m *message, now Time) (freed []freedKey) {
 	p.heard = now
 	p.in.lost = false
 	p.wantsAll = m.wantsAll
+	p.excuses = m.excuses
 	p.state = max(p.state, min(m.state, serving)) // the later states count once its last lines are here
 	if m.to != n.self() {
 		return nil

@@ -60,7 +60,7 @@ type Use struct {
 	Shared   bool
 	Volatile bool      // the lines are not saved
 	Limit    int64     // the usual limit of its requests, which sizes the standing allowance
-	Lenient  bool      // requests may spend the allowance of a lost peer
+	Lenient  bool      // requests may spend the allowance of a lost or late peer
 	MaxBytes int64     // keys beyond this share a count with others; 0 leaves it to the Budget
 	Freed    func(Key) // called without a lock when a peer closes open units; may be nil
 

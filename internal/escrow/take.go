@@ -329,7 +329,8 @@ func (s *shard) queueLocked(e *entry, tm *terms, r *Request) *Waiter {
 	return w
 }
 
-// Finish ends a wait and returns its result, which is Busy if only the peers could decide. Units that it grants are open.
+// Finish ends a wait and returns its result. If there is none yet, the known count decides, but a strict request gets Busy.
+// Units that Finish grants are open.
 func (t *Table) Finish(w *Waiter) Result {
 	s := t.shard(w.request.Key)
 	s.mu.Lock()

@@ -21,6 +21,7 @@ const (
 	flagWantsAll
 	flagHasAll
 	flagWantsReport
+	flagExcuses // ignored by release f0d251f
 )
 
 const (
@@ -41,6 +42,7 @@ type message struct {
 	name     string
 	state    state
 	sequence uint64
+	excuses  bool // see Node.excuses
 
 	// What the sender has of the receiver's log; see peer.
 	yourSession, have, complete uint64
@@ -96,6 +98,7 @@ func appendString(b []byte, s string) []byte { return append(appendNumbers(b, le
 // encode returns the message with records that are encoded already.
 func (m *message) encode(records []byte) []byte {
 	flags := bit(m.whole, flagWhole) | bit(m.wantsAll, flagWantsAll) | bit(m.hasAll, flagHasAll) | bit(m.wantsReport, flagWantsReport)
+	flags |= bit(m.excuses, flagExcuses)
 	b := append(make([]byte, 0, 128+len(records)), wireFormat, flags, byte(m.state))
 	b = appendFixed(b, uint64(m.from), uint64(m.to))
 	b = appendString(b, m.name)
@@ -260,6 +263,7 @@ func decode(b []byte) (*message, error) {
 		wantsAll:    flags&flagWantsAll != 0,
 		hasAll:      flags&flagHasAll != 0,
 		wantsReport: flags&flagWantsReport != 0,
+		excuses:     flags&flagExcuses != 0,
 		state:       r.state(),
 		from:        origin(r.fixed()),
 		to:          origin(r.fixed()),

@@ -81,6 +81,7 @@ type world struct {
 	named      int
 	use        Use // of new gateways
 	loss       float64
+	distance   time.Duration // added delay of each message
 	maxSkew    time.Duration
 	chunk      int
 	sent       int    // bytes
@@ -200,7 +201,7 @@ func (w *world) carry(from, to *gateway, message []byte, deliver func()) {
 	if from.side != to.side || w.rng.Float64() < w.loss {
 		return
 	}
-	w.at(to, w.delay(), deliver)
+	w.at(to, w.distance+w.delay(), deliver)
 	if w.rng.Float64() < w.loss {
 		w.at(to, w.between(0, 300*ms), deliver)
 	}
@@ -227,7 +228,7 @@ func (w *world) call(g *gateway, c Call) {
 			g.node.Replied(c.To, reply, w.clock(g)) // a late one may be refused
 		})
 	})
-	w.at(g, 40*ms, func() {
+	w.at(g, 2*w.distance+40*ms, func() {
 		if !ended {
 			g.node.Failed(c.To, false, w.clock(g))
 		}
@@ -343,6 +344,13 @@ func (w *world) sync(g *gateway) {
 	done := g.node.Sync()
 	w.poll(g)
 	w.runUntil("a sync", func() bool { return closed(done) })
+}
+
+// starve lets a gateway run for only 50 ms in every 350, for a while.
+func (w *world) starve(g *gateway, length time.Duration) {
+	for at := time.Duration(0); at < length; at += 350 * ms {
+		w.after(at, func() { g.frozen = w.now.Add(300 * ms) })
+	}
 }
 
 // pick returns one of the gateways that get requests, or nil.

@@ -1,0 +1,38 @@
+package escrow
+
+// This file keeps late peers from costing requests.
+
+// mayGoAlone reports whether a request can be decided without the peers that don't answer.
+func (tm *terms) mayGoAlone(r *Request) bool { return tm.Lenient && !r.Strict }
+
+// decideAloneLocked answers a waiting request by the count that this node knows. The next report has its units.
+func (s *shard) decideAloneLocked(e *entry, w *Waiter) {
+	tm, r := s.table.terms.Load(), &w.request
+	s.table.node.late.Add(1)
+	if b := e.balance(tm, r); r.Units <= r.Limit-b.used {
+		s.grantLocked(e, tm, r, b, &w.result)
+	} else {
+		s.refuseLocked(e, tm, r, b, &w.result)
+	}
+}
+
+// SetSlow says whether the fleet should stop waiting for this node. A slow node gives up its standing allowances.
+func (n *Node) SetSlow(isSlow bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if isSlow == n.isSlow {
+		return
+	}
+	n.isSlow = isSlow
+	n.version++
+	n.slowVersion = n.version
+	n.renewAllTerms()
+}
+
+// excuses reports whether a peer may end its rounds without this node. That is safe only while this node waits for that peer.
+func (n *Node) excuses(p *peer) bool { return n.isSlow && !p.in.silent }
+
+// skips reports whether rounds end without a peer. That peer must know that this node no longer excuses it.
+func (n *Node) skips(p *peer) bool {
+	return p.excuses && !n.isSlow && p.confirmed >= n.slowVersion && n.current
+}

@@ -1,0 +1,110 @@
+package escrow
+
+import (
+	"testing"
+	"time"
+)
+
+var logins = Use{Shared: true, Limit: 5, Lenient: true}
+
+func TestOnlyAStrictRequestIsRefusedForLateness(t *testing.T) {
+	for isStrict, want := range map[bool][Waiting]int{false: {Granted: 3, Exhausted: 7}, true: {Busy: 10}} {
+		w, k := startWorld(t, 3, logins), Key{Lo: 1}
+		g := w.gateways[0]
+		w.spend(w.gateways[1], k, 2)
+		w.run(time.Second)
+		w.gateways[2].frozen = w.now.Add(900 * ms)
+		var got [Waiting]int
+		for range 10 {
+			r := w.ask(g, k, 1)
+			r.Strict = isStrict
+			w.take(g, r, func(out Result, _ bool) {
+				got[out.Outcome]++
+				g.table.Close(&out.Hold)
+			})
+		}
+		w.poll(g)
+		w.run(2 * time.Second)
+		expect(t, "outcomes", got, want)
+		expect(t, "the late gateway's count", w.used(w.gateways[2], k), int64(2+want[Granted]))
+		expect(t, "late decisions", g.node.Status().Late, uint64(10-want[Busy]))
+	}
+}
+
+func TestACounterTakesOneRoundTrip(t *testing.T) {
+	w := startWorld(t, 3, logins)
+	w.distance = 75 * ms
+	for i := range 40 {
+		began := w.now
+		out, _ := w.spend(w.gateways[0], Key{Lo: uint64(i / 4)}, 1)
+		if took := w.now.Sub(began); out.Outcome != Granted || took > 190*ms {
+			t.Errorf("request %d got the outcome %d after %v", i, out.Outcome, took)
+		}
+		w.run(w.between(0, 50*ms))
+	}
+}
+
+func TestRoundsEndWithoutASlowGateway(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 20})
+	g, slow := w.gateways[0], w.gateways[2]
+	slow.node.SetSlow(true)
+	w.starve(slow, time.Minute)
+	w.run(time.Second)
+	for i := range uint64(20) {
+		began := w.now
+		out, _ := w.spend(g, Key{Lo: i}, 19)
+		if took := w.now.Sub(began); out.Outcome != Granted || took > 50*ms {
+			t.Errorf("key %d got the outcome %d after %v", i, out.Outcome, took)
+		}
+		granted, _ := w.exhaust(slow, Key{Lo: i})
+		expect(t, "units left for the slow gateway", granted, 1)
+		w.run(100 * ms)
+	}
+}
+
+func TestCancelSpendsNothing(t *testing.T) {
+	for _, after := range []time.Duration{0, 100 * ms} {
+		w, k := startWorld(t, 3, logins), Key{Lo: 1}
+		g := w.gateways[0]
+		var out Result
+		w.at(g, 0, func() { g.table.Take(w.ask(g, k, 1), &out) })
+		w.at(g, after, func() { g.table.Cancel(out.Waiter) })
+		w.run(time.Second)
+		granted, _ := w.exhaust(w.gateways[1], k)
+		expect(t, "units left", granted, 5)
+	}
+}
+
+// TestLatenessSimulation starves a gateway of a fleet at random distances. No request within its key's limit may be refused, and no
+// gateway may grant more than the limit.
+func TestLatenessSimulation(t *testing.T) {
+	for seed := range uint64(100) {
+		w := newWorld(seed, Use{Shared: true, Lenient: true, Limit: []int64{1, 5, 40}[seed%3]}, t.Fatalf)
+		for range 2 + seed%4 {
+			w.start("", nil)
+		}
+		w.distance = w.between(0, 300*ms)
+		slow := w.pick()
+		w.starve(slow, 8*time.Second)
+		w.at(slow, w.between(0, 5*time.Second), func() { slow.node.SetSlow(true) })
+		greedy, granted := Key{Lo: 100}, map[*gateway]int64{}
+		for i := range 20 * w.use.Limit {
+			g, k := w.pick(), Key{Lo: uint64(i % 20)}
+			if k.Lo >= 10 {
+				k = greedy
+			}
+			w.at(g, w.between(0, 8*time.Second), func() {
+				w.take(g, w.ask(g, k, 1), func(out Result, _ bool) {
+					g.table.Close(&out.Hold)
+					if k == greedy && out.Outcome == Granted {
+						granted[g]++
+					}
+					if (k != greedy && out.Outcome != Granted) || granted[g] > w.use.Limit {
+						t.Fatalf("seed %d: key %d got the outcome %d at %s", seed, k.Lo, out.Outcome, g.name)
+					}
+				})
+			})
+		}
+		w.run(12 * time.Second)
+	}
+}

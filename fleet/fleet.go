@@ -92,6 +92,7 @@ func (f *Fleet) Join(ctx, life context.Context, gw *gateway.Gateway) (err error)
 	conf.OwnsKeys = true
 	f.gw, f.policies = gw, gw.Policies
 	f.owners = &ownerCarrier{name: conf.Name, policies: gw.Policies, limits: f.Limits, log: conf.Log, members: f.members, membersChanged: make(chan struct{}, 1)}
+	f.owners.slowChanged = f.followSlow
 	f.Handle(countsTopic, answerCounts(gw.Policies))
 	pauses := pauseCarrier{fleet: f, pools: gw.Pools}
 	pauses.serve()

@@ -28,6 +28,7 @@ type ownerCarrier struct {
 	members        func() []cluster.Member
 	membersChanged chan struct{} // has room for one
 	joined         atomic.Bool
+	slowChanged    func(names []string) // receiver of each new verdict on slow gateways
 }
 
 // handler is the cluster's Config.Streams for keyowner.Topic.
@@ -78,6 +79,7 @@ func (c *ownerCarrier) step(ctx context.Context) {
 	node := c.policies.Owners
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var slow []string
 	for {
 		select {
 		case <-ctx.Done():
@@ -90,6 +92,10 @@ func (c *ownerCarrier) step(ctx context.Context) {
 			wait = min(wait, backoff.UntilBeat(idleBeat))
 		}
 		timer.Reset(wait)
+		if names := node.Slow(); !slices.Equal(names, slow) {
+			slow = names
+			c.slowChanged(slow)
+		}
 	}
 }
 
@@ -141,6 +147,26 @@ func (c *ownerCarrier) write(link *keyowner.Link, stream io.Writer) {
 		}
 		spare = message
 	}
+}
+
+// followSlow passes the verdict on slow gateways from the owners to the counters and the permits.
+func (f *Fleet) followSlow(names []string) {
+	if len(names) > 0 {
+		f.conf.Log.Info("shared limits have stopped waiting for slow gateways", "gateways", names)
+	} else {
+		f.conf.Log.Info("shared limits use all gateways again")
+	}
+	f.policies.Counts.SetSlow(slices.Contains(names, f.conf.Name))
+	f.Permits.SetSlow(names)
+	f.carrier.noteMembers()
+}
+
+// slow returns the gateways that the fleet doesn't wait for.
+func (f *Fleet) slow() []string {
+	if f.owners == nil {
+		return nil
+	}
+	return f.policies.Owners.Slow()
 }
 
 // ownerCandidates returns the gateways that this one dials. That includes lost ones, which may be on the other side of a partition.

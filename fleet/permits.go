@@ -51,7 +51,7 @@ func (c *permitCarrier) handler(topic string) cluster.StreamHandler {
 		return nil
 	}
 	return func(from string, stream io.ReadWriteCloser) {
-		if from > c.node.Name() {
+		if from != c.node.Name() {
 			c.serve(c.node.Accepted, from, stream)
 		}
 	}

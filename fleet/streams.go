@@ -14,8 +14,8 @@ import (
 	"weir/internal/backoff"
 )
 
-// Permits and the owners of keys each have a stream between any two gateways. The gateway with the later name opens it. Each
-// message follows its length, in four bytes.
+// Permits and the owners of keys each have a stream between any two gateways. The gateway with the later name opens it, and
+// a slow one opens its own for permits. Each message follows its length, in four bytes.
 
 // redialMost is the longest pause between attempts to open a stream.
 const redialMost = 500 * time.Millisecond

@@ -37,6 +37,7 @@ type MemberView struct {
 	Zone    string         `json:"zone,omitempty" doc:"The gateway's zone, if it has one."`
 	Version string         `json:"version" doc:"The version of weir that the gateway runs."`
 	State   string         `json:"state" doc:"The gateway's state: alive, suspect, dead or left."`
+	Slow    bool           `json:"slow,omitempty" doc:"Whether the gateway is late so often that shared limits have stopped waiting for it."`
 	Since   time.Time      `json:"since" doc:"When the gateway joined, left or was declared dead."`
 	RTT     float64        `json:"rtt_ms,omitempty" doc:"The round-trip time of the last probe, in milliseconds. Omitted until the gateway has been probed."`
 	Lag     float64        `json:"lag_ms" doc:"The time since the last message from the gateway, in milliseconds. 0 if the gateway is no longer in the cluster."`
@@ -58,6 +59,7 @@ func (f *Fleet) View(configs map[string]string) View {
 	v := View{Enabled: true, Name: f.conf.Cluster, Nodes: limits.Nodes, Heard: limits.Heard, Share: limits.Share, HotKeys: limits.Cells, Dropped: net.Dropped,
 		Sent: trafficView{spending.Sent.Count, spending.Sent.Bytes, net.PacketsSent.Bytes + net.StreamBytesSent},
 		Recv: trafficView{spending.Received.Count, spending.Received.Bytes, net.PacketsReceived.Bytes + net.StreamBytesReceived}}
+	slow := f.slow()
 	for _, m := range f.node.Members() {
 		v.Members = append(v.Members, MemberView{
 			Name:      m.Name,
@@ -66,6 +68,7 @@ func (f *Fleet) View(configs map[string]string) View {
 			Zone:      m.Zone,
 			Version:   m.Version,
 			State:     m.State.String(),
+			Slow:      slices.Contains(slow, m.Name),
 			Since:     m.Since,
 			RTT:       ms(m.RTT),
 			Lag:       ms(m.Lag),
@@ -115,6 +118,7 @@ func (f *Fleet) Stats() (telemetry.ClusterStats, bool) {
 	owners := f.policies.Owners.Stats()
 	s.OwnerWaits = owners.Asked
 	s.OwnerTimeouts = owners.TimedOut
+	s.LateDecisions = owners.TimedOut + counts.Late
 	s.OwnerRecords = owners.Records
 	s.CountSilent = len(counts.Silent)
 	for _, m := range slices.DeleteFunc(f.node.Members(), func(m cluster.Member) bool { return m.Self || m.State > cluster.Suspect }) {

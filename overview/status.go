@@ -230,13 +230,17 @@ func (f *facts) judgeGateways() {
 	successors := fleet.Successors(members)
 	for _, m := range members {
 		s, h := subject{"fleet", "", "Gateway ", m.Name}, f.health[m.Name]
+		if m.Slow && m.State != "dead" {
+			f.add(Notable, s, "is slow", time.Time{}, "It is often late, so shared limits have stopped waiting for it. It still serves its own clients",
+				"Check its CPU and its network")
+		}
 		switch file := fileMissingFrom(h, f.health); {
 		case successors[m.Name] != "":
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
 			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers")
-		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes:
+		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes && !m.Slow:
 			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow, unreachable or running an older version", "The gateway's traffic is not included in these numbers")
 		case h == nil:
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":

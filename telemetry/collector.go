@@ -253,6 +253,7 @@ func (s sink) cluster(c ClusterStats) {
 	s.gauge(clusterShare, c.Share)
 	s.gauge(clusterHotKeys, float64(c.HotKeys))
 	s.counter(clusterOwnerWaits, c.OwnerWaits)
+	s.counter(clusterLateDecisions, c.LateDecisions)
 	s.counter(clusterOwnerTimeouts, c.OwnerTimeouts)
 	s.counter(clusterOwnerRecords, c.OwnerRecords)
 	s.counter(clusterCountWaits, c.CountWaits)

@@ -123,6 +123,7 @@ var (
 	clusterHotKeys = desc("cluster_hot_keys", "Keys of approximately shared limits whose usage is exchanged between gateways because the keys are close to their limit.")
 
 	clusterOwnerWaits    = desc("cluster_owner_waits_total", "Requests that waited for the gateway that owns their key in a shared rate or concurrency limit.")
+	clusterLateDecisions = desc("cluster_late_decisions_total", "Decisions of shared limits that this gateway made by the usage it knew, because another gateway did not answer in time.")
 	clusterOwnerTimeouts = desc("cluster_owner_timeouts_total", "Requests that this gateway decided alone, because the owner of their key did not answer in time.")
 	clusterOwnerRecords  = desc("cluster_owner_records_total", "Questions, answers and reports about keys that this gateway sent to other gateways. One message can carry many of them.")
 

@@ -130,6 +130,7 @@ type ClusterStats struct {
 	Refused                    uint64 // announcements of nodes that may not join
 	OwnerWaits, OwnerTimeouts  uint64 // requests that waited for their key's owner, and those that got no answer in time
 	OwnerRecords               uint64 // records about keys that were sent to other gateways
+	LateDecisions              uint64 // decisions of shared limits without the answer of another gateway
 	CountWaits, CountRetries   uint64 // requests that waited for a shared count, and those then told to retry
 	CountSilent                int    // members that exchange no counts
 	Lag                        []PeerLag

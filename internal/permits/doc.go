@@ -7,7 +7,7 @@
 //
 // Every gateway is a member. It follows the gateway with the first name among those that it has a stream to, and itself if there is
 // none. That gateway is its coordinator, for all pools. The coordinator needs no configuration and stores nothing: members bring
-// their settings, their permits, and what the last coordinator had learned.
+// their settings, their permits, and what the last coordinator had learned. Slow gateways rank behind all others.
 //
 // # Permits
 //

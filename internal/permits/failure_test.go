@@ -298,3 +298,28 @@ func TestNewGatewaysDontResetTheLearnedLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowGatewayDoesNotCoordinate(t *testing.T) {
+	simulate(t, 1, fixed(20), ms, func(w *world) {
+		s := overloaded(w, queues, usual)
+		f := func(coordinator string, slow ...string) {
+			t.Helper()
+			for i, g := range w.gateways {
+				w.after(time.Duration(i)*20*ms, func() { g.node.SetSlow(slow) })
+			}
+			s.measure(4 * time.Second)
+			if s.goodput() < 90 || s.served(1) < 100 || s.peak > 20 {
+				t.Errorf("goodput is %.1f %%, %.1f %% are served, and the server has %d", s.goodput(), s.served(1), s.peak)
+			}
+			for _, g := range w.gateways {
+				wantProblem(t, g, "")
+				if got := g.pool.Summary().Coordinator; got != coordinator {
+					t.Errorf("%s follows %s", g.name, got)
+				}
+			}
+		}
+		f("g01", "g00")
+		f("g02", "g00", "g01")
+		f("g00")
+	})
+}

@@ -121,11 +121,11 @@ func (m *member) urgency(canReturn bool, now mono.Time) shaping.Urgency {
 	return highest
 }
 
-// elect follows the gateway with the first name among those that this one has a link to. It returns the flags of a new session.
+// elect follows the highest-ranking gateway among those that this one has a link to. It returns the flags of a new session.
 func (m *member) elect(now mono.Time) flags {
 	var best *Link
 	for _, l := range m.node.links {
-		if l.uplink && (best == nil || l.peer < best.peer) {
+		if l.uplink && (best == nil || m.node.outranks(l.peer, best.peer)) {
 			best = l
 		}
 	}

@@ -13,7 +13,8 @@ type Node struct {
 	wake chan struct{} // has room for one
 
 	mu          sync.Mutex
-	peers       []Peer // nil until SetPeers
+	peers       []Peer   // nil until SetPeers
+	slow        []string // see SetSlow
 	links       []*Link
 	member      member
 	coordinator coordinator
@@ -79,12 +80,29 @@ func (n *Node) SetPeers(peers []Peer) {
 	n.signal()
 }
 
-// Candidates returns the gateways to which this one needs a link: those whose names sort before its own.
+// SetSlow names the gateways that are often late, which may include this one. They coordinate only if no other gateway can.
+func (n *Node) SetSlow(names []string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.slow = names
+	n.signal()
+}
+
+// outranks reports whether members prefer the gateway a to b as their coordinator.
+func (n *Node) outranks(a, b string) bool {
+	if isSlow := slices.Contains(n.slow, a); isSlow != slices.Contains(n.slow, b) {
+		return !isSlow
+	}
+	return a < b
+}
+
+// Candidates returns the gateways to which this one needs a link: those that outrank it, now or once no gateway is slow.
 func (n *Node) Candidates() (names []string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range n.peers {
-		if p.takesPart() && p.Name < n.name && !n.left {
+		mayCoordinate := p.Name < n.name || n.outranks(p.Name, n.name)
+		if p.takesPart() && mayCoordinate && !n.left {
 			names = append(names, p.Name)
 		}
 	}

@@ -15,6 +15,7 @@ var invariants = []struct {
 	{"no unit beyond the limit", noUnitBeyondTheLimit},
 	{"no seat beyond the limit", noSeatBeyondTheLimit},
 	{"no refusal while units are left", noRefusalWhileUnitsAreLeft},
+	{"no client within its limit is told to retry", noRetryWithinTheLimit},
 	{"every gateway says what is left", saysWhatIsLeft},
 	{"a running gateway answers", runningGatewayAnswers},
 }
@@ -43,8 +44,16 @@ func noUnitBeyondTheLimit(h *history, c call) string {
 		return ""
 	}
 	_, limit := h.limits(c)
-	if spent := h.atLeast(c, c.to, h.horizon(c, c.to, apart)); spent > limit+h.regained(c) {
+	if spent := h.atLeast(c, c.to, h.horizon(c, c.to, apart)); spent > limit+h.regained(c)+h.grantedLate(c) {
 		return fmt.Sprintf("clients have got %d of %d", spent, limit)
+	}
+	// Even a late grant must fit on top of what its gateway knows. Of a bucket, it may know only its own grants.
+	known := h.horizon(c, c.from-newsTime, apart, stalled)
+	if firstPlan().find(c.policy).bucket {
+		known = -1
+	}
+	if spent := h.atLeast(c, c.to, known); spent > limit+h.regained(c) {
+		return fmt.Sprintf("the gateway knew that clients have got %d of %d", spent, limit)
 	}
 	return ""
 }
@@ -58,7 +67,8 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 	var seats int64
 	for _, o := range h.calls[c.counter] {
 		holds := o.outcome == granted && o.held.from <= c.held.from && c.held.from < o.held.to
-		if holds && (together || o.gateway == c.gateway) && !h.forgiven(o, killLoses) && !h.wasPaused(o) {
+		isKnown := o.gateway == c.gateway || (together && !c.isLate() && !o.isLate())
+		if holds && isKnown && !h.forgiven(o, killLoses) && !h.wasPaused(o) {
 			seats++
 		}
 	}
@@ -77,6 +87,28 @@ func noRefusalWhileUnitsAreLeft(h *history, c call) string {
 	limit, _ := h.limits(c)
 	if spent := h.atMost(c, h.horizon(c, c.from-settleTime, apart)); spent+c.cost <= limit {
 		return fmt.Sprintf("clients have got at most %d of %d", spent, limit)
+	}
+	return ""
+}
+
+// Only a strict policy may refuse because another gateway is late.
+func noRetryWithinTheLimit(h *history, c call) string {
+	if c.outcome != retry || firstPlan().find(c.policy).strict {
+		return ""
+	}
+	known := h.horizon(c, c.from-newsTime, apart, stalled)
+	needed := h.atMost(c, known) + c.cost
+	if isSeats(c) {
+		needed = 1
+		for _, o := range h.calls[c.counter] {
+			isReserved := h.forgiven(o, settleTime+killLoses) && o.to >= known-deadAfter
+			if (o.outcome == granted || o.outcome == unknown) && o.from <= c.to && (o.to >= known || isReserved) {
+				needed++
+			}
+		}
+	}
+	if limit, _ := h.limits(c); needed <= limit {
+		return fmt.Sprintf("clients need at most %d of %d", needed, limit)
 	}
 	return ""
 }
@@ -137,6 +169,14 @@ func TestJudge(t *testing.T) {
 		c.policy = "bucket"
 		return c
 	}
+	late := func(c call) call {
+		c.to += maxWait
+		return c
+	}
+	under := func(policy string, c call) call {
+		c.policy = policy
+		return c
+	}
 	kill := event{kind: killed, gateway: "a", span: at(500)}
 	spent := units(0, "a", 600, granted)
 	for _, c := range []struct {
@@ -148,7 +188,14 @@ func TestJudge(t *testing.T) {
 		{name: "exact", calls: []call{units(0, "a", 599, granted), units(20, "b", 1, granted), units(40, "a", 1, refused)}},
 		{name: "one over, at once", calls: []call{spent, units(1, "b", 1, granted)}, broken: true},
 		{name: "one short", calls: []call{units(0, "a", 599, granted), units(20, "b", 1, refused)}, broken: true},
-		{name: "told to retry", calls: []call{units(0, "b", 1, retry)}},
+		{name: "told to retry", calls: []call{units(0, "b", 1, retry)}, broken: true},
+		{name: "told to retry by a strict policy", calls: []call{under("quota", units(0, "b", 1, retry))}},
+		{name: "told to retry beside a reservation", calls: []call{refunded, units(5, "b", 1, retry)}},
+		{name: "a free seat is refused", calls: []call{seat(0), under("seats", units(5, "b", 1, retry))}, broken: true},
+		{name: "one over, late", calls: []call{spent, late(units(1, "b", 1, granted))}},
+		{name: "one over, late, at one gateway", calls: []call{spent, late(units(1, "a", 1, granted))}, broken: true},
+		{name: "late, but known to be used up", calls: []call{spent, late(units(1100, "b", 1, granted))}, broken: true},
+		{name: "late and strict", calls: []call{under("quota", spent), under("quota", late(units(1, "b", 401, granted)))}, broken: true},
 		{name: "refund on its way", calls: []call{refunded, units(100, "b", 500, refused)}},
 		{name: "refund lost", calls: []call{refunded, units(300, "b", 500, refused)}, broken: true},
 		{name: "forgiven", calls: []call{spent, units(900, "b", 1, granted)}, event: event{kind: killed, gateway: "a", span: at(200)}},

@@ -9,6 +9,8 @@ import (
 const (
 	killLoses  = 200 * time.Millisecond // what a killed gateway did this recently may be forgotten
 	settleTime = 200 * time.Millisecond // a gateway settles a request about when its client has the response
+	maxWait    = 500 * time.Millisecond // default of cluster.max_wait
+	deadAfter  = 10 * time.Second       // time until a killed gateway is declared dead
 	newsTime   = time.Second            // every gateway knows what was spent this long ago
 )
 
@@ -54,6 +56,21 @@ func (h *history) regained(c call) (units int64) {
 			if p.bucket && e.policy == "" {
 				units += p.limit
 			}
+		}
+	}
+	return units
+}
+
+// isLate reports whether c took so long that its gateway may have decided it alone.
+func (c call) isLate() bool {
+	return c.to-c.from-(c.held.to-c.held.from) >= maxWait && !firstPlan().find(c.policy).strict
+}
+
+// grantedLate sums the late grants of c's counter that ended with c, or too shortly before it to be known everywhere.
+func (h *history) grantedLate(c call) (units int64) {
+	for _, o := range h.calls[c.counter] {
+		if o.outcome == granted && o.isLate() && c.from-newsTime <= o.to && o.to <= c.to {
+			units += o.used
 		}
 	}
 	return units

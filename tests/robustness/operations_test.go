@@ -25,6 +25,7 @@ var operations = []operation{
 	{"kill -9 and restart", 2, killAndRestart},
 	{"kill -9 and replace", 1, killAndReplace},
 	{"short pause", 2, shortPause},
+	{"slow gateway", 3, starve},
 	{"long pause", 1, longPause},
 	{"raise a limit", 3, raise},
 	{"lower a limit", 3, lower},
@@ -143,11 +144,24 @@ func (f *fleet) pause(kind eventKind, d time.Duration) {
 	f.awaitWhole()
 }
 
-// shortPause ends before the others give the gateway up, so counts hold exactly. Its keys get other owners meanwhile.
+// shortPause ends before the others give the gateway up, so strict counts hold exactly. Its keys get other owners meanwhile.
 func shortPause(f *fleet) { f.pause(stalled, time.Second) }
 
 // longPause has the others declare the gateway dead, which makes it a split.
 func longPause(f *fleet) { f.pause(apart, 8*time.Second) }
+
+// starve lets a gateway run for only 100 ms in every 400, while it keeps its clients.
+func starve(f *fleet) {
+	g := f.pick()
+	defer f.history.begin(event{kind: stalled, gateway: g.name})()
+	for range 15 {
+		g.signal(f.t, syscall.SIGSTOP)
+		time.Sleep(300 * time.Millisecond)
+		g.signal(f.t, syscall.SIGCONT)
+		time.Sleep(100 * time.Millisecond)
+	}
+	f.awaitWhole()
+}
 
 func raise(f *fleet) {
 	p := f.pickPolicy()

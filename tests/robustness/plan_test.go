@@ -18,6 +18,7 @@ type policy struct {
 	zone      string   // of a quota; each spelling of UTC is another table
 	byAPI     bool
 	settles   bool
+	strict    bool // on_lost_gateway: wait
 	seats     bool
 	bucket    bool // It refills too slowly to matter in a run, so it is judged like a count.
 }
@@ -30,7 +31,7 @@ const goldTenant = "t1"
 func firstPlan() plan {
 	const quota = "algorithm: quota, window: month"
 	return plan{
-		{name: "quota", algorithm: quota, limit: 1000, members: []string{"t0", "t3"}},
+		{name: "quota", algorithm: quota, limit: 1000, members: []string{"t0", "t3"}, strict: true},
 		{name: "plans", algorithm: quota, limit: 1000, gold: true, byAPI: true},
 		{name: "tokens", algorithm: quota, limit: 600, settles: true},
 		{name: "fixed", algorithm: "algorithm: fixed_window, window: 24h", limit: 800, members: []string{"t2"}},
@@ -80,6 +81,9 @@ func (p policy) yaml() string {
 	}
 	if p.zone != "" {
 		fields = append(fields, "timezone: "+p.zone)
+	}
+	if p.strict {
+		fields = append(fields, "on_lost_gateway: wait")
 	}
 	if p.settles {
 		fields = append(fields, `settle: 'response.headers["x-used"]'`)

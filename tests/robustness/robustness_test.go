@@ -57,6 +57,20 @@ func TestRobustness(t *testing.T) {
 	}
 }
 
+// TestSlowGateway changes the fleet while one gateway counts as slow.
+func TestSlowGateway(t *testing.T) {
+	prepare(t)
+	t.Parallel()
+	seed := number(t, "SEED", 1)
+	f := newFleet(t, seed, file)
+	f.start(f.create(), f.create(), f.create())
+	f.load.start(seed, 900)
+	f.do(operation{name: "slow gateway", run: starve})
+	f.do(operation{name: "ask each gateway", run: askEach})
+	f.do(operation{name: "rolling update", run: rollingUpdate})
+	f.audit()
+}
+
 // TestRollingUpgrade replaces the last release under load. Every invariant holds before, during and after the upgrade.
 // One upgrade has the file and the other PostgreSQL; the next seed swaps them.
 func TestRollingUpgrade(t *testing.T) {

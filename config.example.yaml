@@ -682,7 +682,7 @@ cluster:                        # lets gateways share limits that have scope: cl
   #key: "${WEIR_CLUSTER_KEY}"   # 32 bytes in base64, from weir keygen; encrypts traffic between gateways
   #keys: []                     # use instead of key to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]
   interval: 100ms               # how often routine usage updates are sent, 20ms to 5s; a longer interval saves bandwidth
-  max_wait: 500ms               # how long a request waits for units from other gateways before it gets 429; 1ms to 10s
+  max_wait: 500ms               # how long a request waits for other gateways before this one decides alone; 1ms to 10s
 
 control:                        # the control store, which saves changes made through the API; default: control.db in data_dir, for this gateway only
   members: []                   # node.name of the three or five gateways that act as Raft members; other gateways follow them. Requires cluster.enabled

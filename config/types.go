@@ -288,7 +288,7 @@ type Cluster struct {
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
 	Keys      []Secret `yaml:"keys" doc:"use instead of 'key' to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
 	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often gateways send each other routine usage updates for shared rate limits; a longer interval saves bandwidth but makes shared limits less precise"`
-	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for this gateway to get more units of a shared limit from other gateways; after this time, a quota or long window responds with 429, and other limits are decided by this gateway alone. A longer wait tolerates a slow network but adds latency"`
+	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for other gateways to decide its shared limits. After this time, the gateway decides by the usage that it knows; only prepaid credit and 'on_lost_gateway: wait' respond with 429. A longer wait keeps limits exact on a slow network but adds latency"`
 }
 
 // Redis is the store of strict policies.

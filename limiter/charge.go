@@ -3,8 +3,6 @@ package limiter
 import (
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/keyowner"
 	"weir/internal/mono"
 )
 
@@ -21,8 +19,6 @@ type Charge struct {
 	open      bool // some step holds seats or an estimate
 	waited    bool
 	refusedBy int // the step, if refused or waiting
-	waiter    *escrow.Waiter
-	asking    *keyowner.Waiter // It replaces waiter if the step waits for its key's owner.
 	steps     []step
 	decisions []Decision
 }
@@ -68,7 +64,12 @@ func (c *Charge) Take(now mono.Time) (refusedBy int) {
 		panic("BUG: limiter: Take was called twice on one charge")
 	}
 	c.decisions = c.decisions[:0]
-	return c.proceed(now)
+	for i := range c.steps {
+		p := &c.steps[i]
+		p.home = p.limiter.homeOf(p.key)
+		c.decisions = append(c.decisions, Decision{})
+	}
+	return c.decide(0, now)
 }
 
 // Waiting returns nil, unless the step that Take or Resume returned is waiting for other nodes. Then wait for the channel, as long
@@ -77,10 +78,7 @@ func (c *Charge) Waiting() <-chan struct{} {
 	if c.state != waiting {
 		return nil
 	}
-	if c.asking != nil {
-		return c.asking.Done
-	}
-	return c.waiter.Done
+	return c.steps[c.refusedBy].answered()
 }
 
 // Resume continues a Take that is Waiting, with the same result. If the step's wait has not ended, a count rejects with Soon, and
@@ -88,139 +86,11 @@ func (c *Charge) Waiting() <-chan struct{} {
 func (c *Charge) Resume(now mono.Time) (refusedBy int) {
 	switch c.state {
 	case waiting:
+		return c.decide(c.refusedBy, now)
 	case refused:
 		return c.refusedBy
 	default:
 		return -1
-	}
-	i := c.refusedBy
-	p := &c.steps[i]
-	if c.asking != nil {
-		p.owned.finish(p, c.asking, now, &c.decisions[i])
-	} else {
-		p.limiter.count.finish(p, c.waiter, now, &c.decisions[i])
-	}
-	c.waiter, c.asking = nil, nil
-	if !c.accept(i, now) {
-		return i
-	}
-	return c.proceed(now)
-}
-
-// proceed takes the steps that have no decision yet.
-func (c *Charge) proceed(now mono.Time) (refusedBy int) {
-	for i := len(c.decisions); i < len(c.steps); i++ {
-		c.decisions = append(c.decisions, Decision{})
-		p := &c.steps[i]
-		if p.findOwners() {
-			p.tentative = c.mayWaitAfter(i)
-			if !p.owned.try(p, now, &c.decisions[i]) {
-				return c.askOwner(i, now)
-			}
-		} else if c.waiter = p.take(now, &c.decisions[i]); c.waiter != nil {
-			c.wait(i)
-			return i
-		}
-		if !c.accept(i, now) {
-			return i
-		}
-	}
-	for i := range c.steps {
-		p := &c.steps[i]
-		if p.n > 0 {
-			p.decided(p.spent, now)
-		}
-		if p.tentative {
-			p.ownedHold.Confirm(now)
-		}
-		if c.waited && !p.estimate && !p.seats {
-			p.close(now)
-		}
-	}
-	c.state = charged
-	return -1
-}
-
-// mayWaitAfter reports whether a step after i may wait for other nodes, and then reject.
-func (c *Charge) mayWaitAfter(i int) bool {
-	for j := i + 1; j < len(c.steps); j++ {
-		if p := &c.steps[j]; !p.soft && p.n > 0 && p.limiter.Shared() {
-			return true
-		}
-	}
-	return false
-}
-
-// askOwner has step i wait for its key's owner, and returns i. If a later step is sure to reject, it returns that step instead, so
-// that a flood causes no messages about the keys that it has not exhausted.
-func (c *Charge) askOwner(i int, now mono.Time) (refusedBy int) {
-	p := &c.steps[i]
-	for j := i + 1; j < len(c.steps); j++ {
-		later := &c.steps[j]
-		if !later.isSureToReject(now) || !p.stands(now).OK {
-			continue
-		}
-		d := later.stands(now)
-		if d.OK {
-			continue // Units have come back just now.
-		}
-		c.decisions = append(c.decisions, make([]Decision, j-i)...)
-		c.decisions[j] = d
-		if later.owned == nil {
-			later.limiter.Count(later.key, false, now)
-		}
-		c.accept(j, now)
-		return j
-	}
-	c.asking = p.owned.ask(p, now)
-	c.wait(i)
-	return i
-}
-
-// wait stops at step i. The units of the earlier steps are open meanwhile, so that no other request is refused for good for them.
-// At an owner they are tentative already.
-func (c *Charge) wait(i int) {
-	c.state, c.refusedBy = waiting, i
-	c.waited = true
-	for j := range c.steps[:i] {
-		if p := &c.steps[j]; p.spent && p.limiter.count != nil && p.owned == nil {
-			p.limiter.count.table.Reopen(&p.hold, p.n)
-		}
-	}
-}
-
-// accept follows the decision of step i. If that rejects the charge, it refunds the others and returns false.
-func (c *Charge) accept(i int, now mono.Time) bool {
-	p, d := &c.steps[i], &c.decisions[i]
-	if !d.OK && !p.soft {
-		p.decided(false, now)
-		c.back(i, now)
-		c.state, c.refusedBy = refused, i
-		return false
-	}
-	p.spent = d.OK && p.n > 0
-	p.own, p.more = p.n, 0
-	c.open = c.open || p.seats || p.estimate
-	return true
-}
-
-// back gives back what the steps before i spent, and asks all but i how they stand then: OK says whether they would take
-// theirs, Left and Reset what they have with nothing spent.
-func (c *Charge) back(i int, now mono.Time) {
-	for j := range c.steps[:i] {
-		c.steps[j].back(true, now)
-	}
-	for j := range c.steps {
-		if j >= len(c.decisions) {
-			c.decisions = append(c.decisions, Decision{})
-		}
-		if p := &c.steps[j]; j != i {
-			d := p.stands(now)
-			if d.OK && j > i {
-				p.limiter.waiters.wake(p.key) // who was woken for seats and does not come to take them passes that on
-			}
-			c.decisions[j] = d
-		}
 	}
 }
 
@@ -232,22 +102,19 @@ func (c *Charge) Decline(i int, now mono.Time) {
 	for j := range c.steps {
 		p := &c.steps[j]
 		if p.spent {
-			p.refunded()
+			p.home.noteRefund(p)
 		}
-		p.back(true, now)
-		if j == i {
-			p.decided(false, now)
-		}
+		p.refund(true, now)
 	}
-	c.back(i, now)
-	c.state, c.refusedBy = refused, i
+	c.refuse(i, now)
 }
 
 // Again allows another Take after a rejection, and removes that rejection from the counters.
 func (c *Charge) Again() {
 	if c.state == refused {
 		c.state = planned
-		c.steps[c.refusedBy].retried()
+		p := &c.steps[c.refusedBy]
+		p.home.noteRetry(p)
 	}
 }
 
@@ -293,11 +160,11 @@ func (c *Charge) Correct(i int, n int64, now mono.Time) {
 	}
 	switch {
 	case n < p.n:
-		p.give(p.n-n, false, now)
+		p.home.give(p, p.n-n, false, now)
 	case n > p.n:
-		p.charge(n-p.n, now)
+		p.home.charge(p, n-p.n, now)
 	}
-	p.close(now)
+	p.home.close(p, now)
 	p.n, p.spent = n, n > 0
 }
 
@@ -317,8 +184,8 @@ func (c *Charge) Refund(now mono.Time) {
 	c.state = refunded
 	for i := range c.steps {
 		if p := &c.steps[i]; p.spent {
-			p.back(false, now)
-			p.refunded()
+			p.refund(false, now)
+			p.home.noteRefund(p)
 		}
 	}
 	for i := range c.steps {
@@ -339,9 +206,9 @@ func (c *Charge) Settle(now mono.Time) {
 	}
 	for i := range c.steps {
 		if p := &c.steps[i]; p.seats {
-			p.back(false, now)
+			p.refund(false, now)
 		} else {
-			p.close(now)
+			p.home.close(p, now)
 		}
 	}
 }

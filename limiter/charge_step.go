@@ -6,9 +6,10 @@ import (
 	"weir/internal/mono"
 )
 
-// step is one limiter's part of a Charge. Its methods go to the key's owner, to the limiter's count, or else to a shard.
+// step is one limiter's part of a Charge.
 type step struct {
 	limiter   *Limiter
+	home      home // place of the key, as of the last Take
 	tier      *Tier
 	key       Key
 	n         int64
@@ -24,15 +25,53 @@ type step struct {
 	spending
 
 	hold, laterHold escrow.Hold
+	ownedHold       keyowner.Hold
 
-	owned     *owned // as of the last take
-	ownedHold keyowner.Hold
+	round *escrow.Waiter   // pending call to a count's peers, or nil
+	call  *keyowner.Waiter // pending call to the key's owner, or nil
 }
 
-// findOwners sets p.owned, and reports whether the key's owner decides the step.
-func (p *step) findOwners() bool {
-	p.owned = p.limiter.owned.Load()
-	return p.owned != nil && !p.tier.closed()
+// home is where a key lives: in a local shard, in a count, or at its owner.
+type home interface {
+	// try spends the step's units or refuses them, and sets d. It returns false if that needs other nodes.
+	try(p *step, now mono.Time, d *Decision) (decided bool)
+	// stands returns whether n units would pass, and what is left with nothing spent.
+	stands(k Key, t *Tier, n int64, now mono.Time) Decision
+	// give returns n units, beginning with those that were charged last. With undo, the request no longer counts as allowed.
+	give(p *step, n int64, undo bool, now mono.Time)
+	// charge spends n more units, even beyond the limit.
+	charge(p *step, n int64, now mono.Time)
+	// close makes the step's units final.
+	close(p *step, now mono.Time)
+	// wake signals the requests that queue for the permits that the step has returned.
+	wake(p *step)
+
+	// These update the limiter's Stats. noteRetry takes a rejection out of them.
+	noteDecision(p *step, allowed bool, now mono.Time)
+	noteRefund(p *step)
+	noteRetry(p *step)
+}
+
+func (l *Limiter) homeOf(k Key) home {
+	if o := l.owned.Load(); o != nil {
+		return o
+	}
+	return l.localHomeOf(k)
+}
+
+// localHomeOf returns the home that a key has without owners. It keeps the Stats in any case.
+func (l *Limiter) localHomeOf(k Key) home {
+	if l.count != nil {
+		return l.count
+	}
+	s, _ := l.shard(k)
+	return shardHome{s}
+}
+
+// owners returns the step's home if the key's owner decides, or else nil.
+func (p *step) owners() *owned {
+	o, _ := p.home.(*owned)
+	return o
 }
 
 // isSureToReject reports whether the step would reject, as far as that can be known without asking.
@@ -40,40 +79,33 @@ func (p *step) isSureToReject(now mono.Time) bool {
 	if p.soft || p.n == 0 {
 		return false
 	}
-	if p.findOwners() {
-		return p.owned.isFlooded(p, now)
+	if o := p.owners(); o != nil && !p.tier.closed() {
+		return o.isFlooded(p, now)
 	}
 	d := p.stands(now)
 	return !d.OK && d.Retry != Soon && d.Retry != Unknown
 }
 
-// take spends the step's units and sets d, or returns the waiter of a count.
-func (p *step) take(now mono.Time, d *Decision) *escrow.Waiter {
-	if p.tier.closed() {
-		*d = closedDecision(p.n)
-		return nil
-	}
-	if c := p.limiter.count; c != nil {
-		p.seats = p.limiter.spec.Load().Algorithm == Concurrency
-		return c.take(p, now, d)
-	}
-	s, h := p.limiter.shard(p.key)
-	s.take(p.key, h, p.tier, p.n, now, d, &p.spending)
-	p.seats = s.seats
-	if p.estimate && d.OK && p.n > 0 {
-		p.reserves = true
-		s.reserve(p.key, p.n)
+// answered returns the channel of the step's pending call, or nil if it has none.
+func (p *step) answered() <-chan struct{} {
+	switch {
+	case p.call != nil:
+		return p.call.Done
+	case p.round != nil:
+		return p.round.Done
 	}
 	return nil
 }
 
-// unreserve ends the step's estimate at its shard.
-func (p *step) unreserve() {
-	if p.reserves {
-		p.reserves = false
-		s, _ := p.limiter.shard(p.key)
-		s.reserve(p.key, -p.n)
+// finish ends the step's pending call, and sets d.
+func (p *step) finish(now mono.Time, d *Decision) {
+	if p.call != nil {
+		decision, hold := p.call.Finish(now)
+		*d, p.ownedHold = Decision(decision), hold
+	} else {
+		p.limiter.count.finish(p, now, d)
 	}
+	p.call, p.round = nil, nil
 }
 
 // stands returns whether the step would pass, and what is left with nothing spent.
@@ -81,125 +113,17 @@ func (p *step) stands(now mono.Time) Decision {
 	if p.tier.closed() {
 		return closedDecision(p.n)
 	}
-	if o := p.limiter.owned.Load(); o != nil {
-		return o.stands(p.key, p.tier, p.n, now)
-	}
-	if c := p.limiter.count; c != nil {
-		return c.stands(p.key, p.tier, p.n, now)
-	}
-	s, h := p.limiter.shard(p.key)
-	return s.stands(p.key, h, p.tier, p.n, now)
+	return p.limiter.homeOf(p.key).stands(p.key, p.tier, p.n, now) // A reload may have moved the key since Take.
 }
 
-// back gives back all that the step has spent.
-func (p *step) back(undo bool, now mono.Time) {
+// refund gives back all that the step has spent.
+func (p *step) refund(undo bool, now mono.Time) {
 	if !p.spent {
 		return
 	}
 	p.spent = false
-	p.give(p.n, undo, now)
-	switch l := p.limiter; {
-	case !p.seats, p.owned != nil: // An owner tells the nodes whose requests wait.
-	case l.count != nil && p.hold.Overflowed(escrow.Key(p.key)):
-		l.waiters.wakeSharing(func(Key) bool { return true })
-	case p.shared:
-		own, _ := l.shard(p.key)
-		l.waiters.wakeSharing(func(k Key) bool { other, _ := l.shard(k); return other == own })
-	default:
-		l.waiters.wake(p.key)
+	p.home.give(p, p.n, undo, now)
+	if p.seats {
+		p.home.wake(p)
 	}
-}
-
-// give gives n units of p back, those that were charged last first.
-func (p *step) give(n int64, undo bool, now mono.Time) {
-	if p.owned != nil {
-		p.owned.give(p, n, now)
-		return
-	}
-	if c := p.limiter.count; c != nil {
-		c.give(p, n, undo)
-		return
-	}
-	defer p.unreserve()
-	s, h := p.limiter.shard(p.key)
-	if m := min(n, p.more); m > 0 {
-		s.give(p.key, h, m, &p.later, false, now)
-		p.more -= m
-		n -= m
-	}
-	if n = min(n, p.own); n > 0 {
-		s.give(p.key, h, n, &p.spending, undo, now)
-		p.own -= n
-	}
-}
-
-// charge charges n units more.
-func (p *step) charge(n int64, now mono.Time) {
-	if p.owned != nil {
-		p.owned.charge(p, n, now)
-		return
-	}
-	if c := p.limiter.count; c != nil {
-		c.charge(p, n, now)
-		return
-	}
-	s, h := p.limiter.shard(p.key)
-	sp := s.debit(p.key, h, p.tier, n, p.shared && p.spent, now)
-	switch {
-	case !p.spent:
-		p.spending, p.own, p.more = sp, n, 0
-	case p.more > 0 && sp.shared == p.later.shared && sp.gen == p.later.gen && sp.tier == p.later.tier:
-		p.more += n // under the older mark, which gives back less
-	default:
-		p.later, p.more = sp, n
-	}
-}
-
-// close says that the step's units are not expected back.
-func (p *step) close(now mono.Time) {
-	switch c := p.limiter.count; {
-	case p.owned != nil:
-		p.ownedHold.Close(now)
-	case c != nil:
-		c.table.Close(&p.hold)
-	default:
-		p.unreserve()
-	}
-}
-
-// decided adds the step's final outcome to the limiter's Stats.
-func (p *step) decided(allowed bool, now mono.Time) {
-	if p.owned != nil && p.n > 0 {
-		p.limiter.Count(p.key, allowed, now)
-	}
-	if c := p.limiter.count; c != nil {
-		c.table.Decided(escrow.Key(p.key), allowed)
-		return
-	}
-	s, _ := p.limiter.shard(p.key)
-	s.count(allowed)
-}
-
-// refunded adds a refund to the limiter's Stats.
-func (p *step) refunded() {
-	if c := p.limiter.count; c != nil {
-		c.table.Refunded(escrow.Key(p.key))
-		return
-	}
-	s, _ := p.limiter.shard(p.key)
-	s.refunded.Add(1)
-}
-
-// retried takes the step's rejection out of the counters.
-func (p *step) retried() {
-	if c := p.limiter.count; c != nil {
-		c.table.Retried(escrow.Key(p.key))
-		return
-	}
-	s, h := p.limiter.shard(p.key)
-	s.refused.Add(^uint64(0))
-	if p.owned != nil {
-		s, h = p.owned.buckets().shard(p.key)
-	}
-	s.uncount(p.key, h)
 }

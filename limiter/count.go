@@ -167,11 +167,12 @@ func (c *count) peek(k Key, t *Tier, n int64, now mono.Time) Decision {
 	return decisionOf(&r, &out)
 }
 
-// take spends a step's units. If it returns a waiter, the step is not decided yet; call finish.
-func (c *count) take(p *step, now mono.Time, d *Decision) *escrow.Waiter {
+// try queues the step for a round if it can't decide. Then finish follows.
+func (c *count) try(p *step, now mono.Time, d *Decision) (decided bool) {
+	p.seats = p.limiter.spec.Load().Algorithm == Concurrency
 	if p.n == 0 {
 		*d = c.stands(p.key, p.tier, 0, now)
-		return nil
+		return true
 	}
 	r := c.request(p.key, p.tier, p.n, now)
 	r.Open, r.Soft = p.estimate, p.soft
@@ -179,18 +180,18 @@ func (c *count) take(p *step, now mono.Time, d *Decision) *escrow.Waiter {
 	c.table.Take(&r, &out)
 	*d = decisionOf(&r, &out)
 	p.hold = out.Hold
-	return out.Waiter
+	p.round = out.Waiter
+	return p.round == nil
 }
 
-func (c *count) finish(p *step, w *escrow.Waiter, now mono.Time, d *Decision) {
+func (c *count) finish(p *step, now mono.Time, d *Decision) {
 	r := c.request(p.key, p.tier, p.n, now)
-	out := c.table.Finish(w)
+	out := c.table.Finish(p.round)
 	*d = decisionOf(&r, &out)
 	p.hold = out.Hold
 }
 
-// give is step.give for a count.
-func (c *count) give(p *step, n int64, undo bool) {
+func (c *count) give(p *step, n int64, undo bool, _ mono.Time) {
 	later := min(n, p.more)
 	if later > 0 {
 		c.table.Give(&p.laterHold, later, false)
@@ -202,7 +203,6 @@ func (c *count) give(p *step, n int64, undo bool) {
 	}
 }
 
-// charge is step.charge for a count.
 func (c *count) charge(p *step, n int64, now mono.Time) {
 	r := c.request(p.key, p.tier, n, now)
 	switch hold := c.table.Debit(&r); {
@@ -215,6 +215,24 @@ func (c *count) charge(p *step, n int64, now mono.Time) {
 		p.laterHold, p.more = hold, n
 	}
 }
+
+func (c *count) close(p *step, _ mono.Time) { c.table.Close(&p.hold) }
+
+func (c *count) wake(p *step) {
+	if p.hold.Overflowed(escrow.Key(p.key)) {
+		c.table.waiters.wakeSharing(func(Key) bool { return true })
+	} else {
+		c.table.waiters.wake(p.key)
+	}
+}
+
+func (c *count) noteDecision(p *step, allowed bool, _ mono.Time) {
+	c.table.Decided(escrow.Key(p.key), allowed)
+}
+
+func (c *count) noteRefund(p *step) { c.table.Refunded(escrow.Key(p.key)) }
+
+func (c *count) noteRetry(p *step) { c.table.Retried(escrow.Key(p.key)) }
 
 func (c *count) stats(maxBytes int64) Stats {
 	st := c.table.Stats()

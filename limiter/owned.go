@@ -188,17 +188,12 @@ func (o *owned) ask(p *step, now mono.Time) *keyowner.Waiter {
 	return o.table.Ask(&r)
 }
 
-func (o *owned) finish(p *step, w *keyowner.Waiter, now mono.Time, d *Decision) {
-	decision, hold := w.Finish(now)
-	*d, p.ownedHold = Decision(decision), hold
-}
-
 func (o *owned) isFlooded(p *step, now mono.Time) bool {
 	r, ok := o.request(p.key, p.tier, p.n, now)
 	return !ok || o.table.IsFlooded(&r)
 }
 
-func (o *owned) give(p *step, n int64, now mono.Time) {
+func (o *owned) give(p *step, n int64, _ bool, now mono.Time) {
 	r := keyowner.Request{Key: keyowner.Key(p.key), Terms: o.termsUnder(p.tier), Units: n, Now: now}
 	o.table.Refund(&r, &p.ownedHold)
 }
@@ -208,6 +203,31 @@ func (o *owned) charge(p *step, n int64, now mono.Time) {
 	if hold := o.table.Debit(&r); !p.spent {
 		p.ownedHold = hold
 	}
+}
+
+func (o *owned) close(p *step, now mono.Time) { p.ownedHold.Close(now) }
+
+// wake does nothing, because the owner tells the nodes whose requests queue.
+func (o *owned) wake(*step) {}
+
+func (o *owned) noteDecision(p *step, allowed bool, now mono.Time) {
+	if p.n > 0 {
+		o.limiter.Count(p.key, allowed, now)
+	}
+	o.limiter.localHomeOf(p.key).noteDecision(p, allowed, now)
+}
+
+func (o *owned) noteRefund(p *step) { o.limiter.localHomeOf(p.key).noteRefund(p) }
+
+func (o *owned) noteRetry(p *step) {
+	if c := o.limiter.count; c != nil {
+		c.noteRetry(p)
+		return
+	}
+	s, _ := o.limiter.shard(p.key)
+	s.refused.Add(^uint64(0))
+	s, h := o.buckets().shard(p.key)
+	s.uncount(p.key, h)
 }
 
 func (o *owned) credit(k Key, n int64, now mono.Time) {

@@ -153,31 +153,3 @@ func (s *Set) syncCounts() {
 	case <-time.After(s.conf.Cluster.MaxWait):
 	}
 }
-
-// takeFrom runs c.Take, and waits for the other gateways if a shared limit needs that. It returns the step that refused, or -1.
-func (b *Bill) takeFrom(c *limiter.Charge, now mono.Time) (refused int) {
-	refused = c.Take(now)
-	if c.Waiting() == nil {
-		return refused
-	}
-	began := mono.Now()
-	longest := b.set.conf.Cluster.MaxWait
-	if b.deadline != 0 {
-		longest = b.deadline.Sub(began)
-	}
-	timeout := time.NewTimer(longest)
-	defer timeout.Stop()
-	for late := false; c.Waiting() != nil; refused = c.Resume(mono.Now()) {
-		l, _, _ := c.Step(refused)
-		b.delayedBy = l.Name()
-		if !late {
-			select {
-			case <-c.Waiting():
-			case <-timeout.C:
-				late = true
-			}
-		}
-	}
-	b.waited += mono.Now().Sub(began)
-	return refused
-}

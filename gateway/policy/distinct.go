@@ -100,7 +100,7 @@ func (vs *values) reset() {
 // takeDistinct is takeSteps with no cost for the values that are counted.
 func (b *Bill) takeDistinct(now mono.Time) (refused int) {
 	deadline := now.Add(b.set.conf.Cluster.MaxWait)
-	if b.strict { // The other request needs two more calls: one marks its value, and one settles its unit.
+	if b.usesStore() { // The other request needs two more calls: one marks its value, and one settles its unit.
 		deadline = deadline.Add(2 * b.set.conf.Redis.Timeout)
 	}
 	if b.deadline != 0 {
@@ -117,7 +117,7 @@ func (b *Bill) takeDistinct(now mono.Time) (refused int) {
 		refused = b.takeSteps(now)
 		b.values.granted = refused < 0
 		v := b.values.find(refused)
-		if v == nil || !v.open || b.strict && b.remote.closed {
+		if v == nil || !v.open || b.failedClosed() {
 			return refused
 		}
 
@@ -207,7 +207,7 @@ func isFinal(d limiter.Decision) bool { return d.Retry != 0 && d.Retry != limite
 func (b *Bill) planAgain() {
 	b.local.Again()
 	b.local.Reset()
-	if b.strict {
+	if b.usesStore() {
 		b.remote.reset()
 	}
 	for i := range b.uses {
@@ -252,7 +252,7 @@ func (b *Bill) concludeValue(at int, counts bool) {
 
 	// Other requests with this value may pass from now on, so the unit must outlast a refund.
 	b.local.Keep(at)
-	if b.strict {
+	if b.usesStore() {
 		b.remote.keep(at)
 	}
 }
@@ -268,6 +268,6 @@ func (b *Bill) setMark(v *value) (isNew bool) {
 	own.take(mono.Now())
 	own.Settle(mono.Now())
 	b.waited += own.waited
-	isUnknown := own.strict && own.remote.closed
+	isUnknown := own.failedClosed()
 	return isUnknown || !isMarked(&v.mark, own.decisions()[0])
 }

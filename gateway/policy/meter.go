@@ -220,7 +220,7 @@ func (b *Bill) Record(used *usage.Counts) {
 		return
 	}
 	// The usual request costs the same at all its policies, and is counted without another look at them.
-	paid := used.Refused == 0 && b.refusedBy == nil && !b.refunded
+	paid := used.Refused == 0 && b.refusedBy == nil && b.closing != refunded
 	if paid && b.priced && !b.uneven && !b.correctable && b.recorded.requests == 0 && !b.tokens.Recorded {
 		used.Units = b.uses[0].n
 		if b.meter.Add(b.jointRow(), used) {
@@ -250,7 +250,7 @@ func (b *Bill) recordCalls(used usage.Counts, final bool) {
 
 // billOf returns a bill that counts one call of a batch. It can't charge.
 func (b *Bill) billOf(call batchCall) *Bill {
-	own := &Bill{uses: call.uses, charged: charged{set: b.set, refunded: b.refunded, refusedBy: b.refusedBy}}
+	own := &Bill{uses: call.uses, charged: charged{set: b.set, closing: b.closing, decision: decision{refusedBy: b.refusedBy}}}
 	own.priced = slices.ContainsFunc(call.uses, func(u use) bool { return b.set.prices(u.p) })
 	return own
 }
@@ -286,7 +286,7 @@ func (b *Bill) record(used *usage.Counts, final bool) {
 	}
 	if final && b.tokens.Recorded && used.Refused == 0 {
 		tokens := b.tokens
-		if b.refunded { // Invoices list a request without a row of input as unpriced.
+		if b.closing == refunded { // Invoices list a request without a row of input as unpriced.
 			tokens.Tokens = usage.Tokens{}
 		}
 		for name, counts := range tokens.Rows {
@@ -335,7 +335,7 @@ func advance(recorded *int64, total int64) int64 {
 
 // owed returns what the request owes a policy. Before its end, an estimate that settle may still lower counts as 0.
 func (b *Bill) owed(u *use, final bool) int64 {
-	if b.refunded || !final && u.p.settle != nil && !u.repriced {
+	if b.closing == refunded || !final && u.p.settle != nil && !u.repriced {
 		return 0
 	}
 	return u.n
@@ -353,7 +353,7 @@ func (b *Bill) Units() (sum int64) {
 }
 
 func (b *Bill) units(final bool) (most int64) {
-	if b.set == nil || b.refunded || b.refusedBy != nil {
+	if b.set == nil || b.closing == refunded || b.refusedBy != nil {
 		return 0
 	}
 	for i := range b.uses {

@@ -116,7 +116,7 @@ func longestPenalty(uses []use, now mono.Time) (at int, longest limiter.Decision
 // imposePenalties penalizes the keys that have exceeded their limits, and gives their decisions the time to wait.
 // refused is the bill's final result. A policy that never refuses is over its limit for as long as its penalty lasts.
 func (b *Bill) imposePenalties(r *request.Request, ds []limiter.Decision, refused int) {
-	if !b.penalties.apply || b.penalties.refused || b.strict && b.remote.closed {
+	if !b.penalties.apply || b.penalties.refused || b.failedClosed() {
 		return
 	}
 	// Requests that have waited for a pool's pause reach the limits together, which is not their client's doing.

@@ -7,10 +7,45 @@ import (
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/internal/customer"
+	"weir/internal/expr"
 	"weir/internal/mono"
 )
 
 const correctEvery = time.Second // how often a running stream pays for its messages
+
+// correction is the part of a bill that says what its costs need of the response.
+type correction struct {
+	correctable   bool // whether some cost depends on the response
+	corrected     bool
+	wantsJSON     bool
+	wantsMessages bool
+	tokens        cost.Metered
+}
+
+// awaits notes what an expression needs of the response. The expression may be nil.
+func (c *charged) awaits(e *expr.Settle) {
+	if e != nil {
+		c.correctable = true
+		c.wantsJSON = c.wantsJSON || e.Needs().Body()
+		c.wantsMessages = c.wantsMessages || e.Needs().Messages
+		c.WantsServerTime = c.WantsServerTime || e.Needs().ServerTime
+	}
+}
+
+// expectResponse notes what the uses need of r's response.
+func (b *Bill) expectResponse(r *request.Request) {
+	for i := range b.uses {
+		p := b.uses[i].p
+		b.awaits(p.settle)
+		b.awaits(p.resetWhen)
+		b.WantsAnswer = b.WantsAnswer || (p.settle != nil && p.settle.Needs().Answer())
+	}
+	b.resp.Counting = b.wantsMessages && r.IsGRPC()
+	if r.ModelCall != nil && r.Body != nil && b.correctable {
+		b.resp.ModelCall, b.resp.Estimate = r.ModelCall, r.Body.Estimate
+		b.resp.Quote = r.Body.Quote
+	}
+}
 
 // WantsResponse reports whether some cost is still to be corrected, which needs both the request and the response's fields.
 func (b *Bill) WantsResponse() bool { return b.correctable && !b.corrected }
@@ -167,7 +202,7 @@ func (b *Bill) resetIfDue(u *use, i int) {
 
 // Failed corrects the costs by the gateway's own 502, 503 or 504, which has no JSON to read.
 func (b *Bill) Failed(status int, fields Fields, sent int64) {
-	if b.WantsResponse() && !b.refunded {
+	if b.WantsResponse() && b.closing != refunded {
 		b.dropBody()
 		b.resp.BeginOwn(status, fields)
 		b.Correct(sent, true)
@@ -315,7 +350,7 @@ func (b *Bill) reserve(c *customer.Customer) {
 	for i := range b.uses {
 		if u := &b.uses[i]; u.p.settle != nil && u.p.Algorithm == "quota" {
 			r := u.reservation(c, b.req.Arrived())
-			r.InRedis = u.v.strict != nil && b.strict && b.remote.chargedBy == byStore
+			r.InRedis = u.v.strict != nil && b.usesStore() && b.remote.chargedBy == byStore
 			b.reserved = append(b.reserved, r)
 		}
 	}

@@ -52,6 +52,12 @@ type remote struct {
 	closed    bool // refused by on_outage: closed, so waiting won't help
 }
 
+// usesStore reports whether the store decides some step.
+func (b *Bill) usesStore() bool { return b.remote != nil && len(b.remote.steps) > 0 }
+
+// failedClosed reports whether on_outage: closed has refused the request.
+func (b *Bill) failedClosed() bool { return b.remote != nil && b.remote.closed }
+
 type remoteStep struct {
 	use          // n is what has been charged
 	at       int // index in the bill

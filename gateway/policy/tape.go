@@ -69,7 +69,7 @@ func (b *Bill) tapeArrival(r *request.Request, ds []limiter.Decision, refused in
 // tapeEnd records how long a request took, and how its cost changed.
 func (b *Bill) tapeEnd(now mono.Time) {
 	for i := range b.uses {
-		if u := &b.uses[i]; u.taped && (b.refunded || u.p.lasts()) {
+		if u := &b.uses[i]; u.taped && (b.closing == refunded || u.p.lasts()) {
 			u.taped = false
 			run := traffic.Run{First: b.arrived, Extra: float64(b.owed(u, true) - u.asked), Held: float64(max(0, now.Sub(b.arrived)-b.waited))}
 			if u.p.lasts() {

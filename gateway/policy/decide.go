@@ -1,0 +1,246 @@
+package policy
+
+import (
+	"cmp"
+	"math"
+	"time"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/mono"
+	"weir/limiter"
+	"weir/strict"
+)
+
+// This file decides whether a request is within its limits.
+
+// decision is the part of a bill that has its plan's properties and its outcome.
+type decision struct {
+	seated bool // whether some policy limits concurrency
+	probes bool // whether some use probes
+
+	decided   mono.Time // time of the last take
+	refusedBy *policy
+	tagged    bool // whether the request is over a limit with action: tag
+}
+
+// admit is the part of Charge that changes the counts.
+func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict {
+	// Plan a step for each policy that applies.
+	if v := b.planRequest(route, r); v.Refuses() || len(b.uses) == 0 {
+		return v
+	}
+
+	// Take all steps or none.
+	refused := b.take(r.Arrived())
+
+	// Windows and concurrency limits can't schedule a turn, so a request that may queue there tries again.
+	if refused >= 0 && b.uses[refused].p.retriesFor > 0 && !b.penalties.refused {
+		p := b.uses[refused].p
+		b.delayedBy = p.Name
+		refused = b.retry(refused, c)
+		p.cell.Waited(b.waited)
+		if b.gone {
+			return verdict.Gone
+		}
+	}
+
+	// Record the outcome.
+	b.markValues(false)
+	ds := b.decisions()
+	b.imposePenalties(r, ds, refused)
+	b.count(r, ds, refused)
+	sampleCaller(b.set.registry.callers, r, b.uses)
+	if refused >= 0 {
+		return b.refusalWithShortfall(refused, &ds[refused])
+	}
+	if b.correctable && r.Caller.Customer != nil {
+		b.reserve(r.Caller.Customer)
+	}
+	b.reportCharges(r, r.Arrived())
+	return verdict.Verdict{}
+}
+
+// planRequest finds r's uses and plans their steps. It refuses a model call that has no price.
+func (b *Bill) planRequest(route *Route, r *request.Request) verdict.Verdict {
+	b.planCalls(r, func(uses []use, call *request.Request) []use { return estimate(route.find(uses, call, true), call) })
+	b.FindPayer()
+	if r.ModelCall != nil {
+		if v := refuseUnpriced(b.uses, r); v.Refuses() {
+			b.uses = b.uses[:0]
+			return v
+		}
+		if b.meter != nil {
+			b.meterTokens(r, b.uses)
+		}
+	}
+	if len(b.uses) == 0 && !b.correctable {
+		return verdict.Verdict{}
+	}
+	b.set, b.req = route.set, r
+	b.expectResponse(r)
+	for i := range b.uses {
+		b.seated = b.seated || b.uses[i].p.seats
+		b.add(&b.uses[i])
+	}
+	if b.usesStore() {
+		r.TimeStages()
+	}
+	return verdict.Verdict{}
+}
+
+// batchCall is one call of a batch, with what it costs by itself.
+type batchCall struct {
+	request  *request.Request
+	uses     []use
+	recorded recordedCounts
+}
+
+// planCalls sets b.uses to what plan appends for r. For a batch it adds up the calls by bucket, so that all are charged or none.
+func (b *Bill) planCalls(r *request.Request, plan func([]use, *request.Request) []use) {
+	b.uses = b.uses[:0]
+	if r.Batch() == nil {
+		b.uses = plan(b.uses, r)
+		return
+	}
+	type bucket struct {
+		v     *variant
+		key   limiter.Key
+		value string // A policy that counts distinct values has a use for each.
+	}
+	places := map[bucket]int{}
+	for _, call := range r.Batch() {
+		uses := plan(nil, call)
+		b.calls = append(b.calls, batchCall{request: call, uses: uses})
+		r.Priority = min(r.Priority, call.Priority)
+		for _, u := range uses {
+			at := bucket{u.v.listed, u.key, u.p.distinct.valueOf(call)}
+			if i, ok := places[at]; ok {
+				b.uses[i].n += min(u.n, math.MaxInt64-b.uses[i].n)
+				continue
+			}
+			places[at] = len(b.uses)
+			u.call = call
+			b.uses = append(b.uses, u)
+		}
+	}
+}
+
+// add enters the next use, and plans its step.
+func (b *Bill) add(u *use) {
+	if u.p.distinct != nil {
+		u.n = min(u.n, 1)
+		b.values.add(u, b.local.Len())
+		b.uneven = true
+	}
+	b.penalties.apply = b.penalties.apply || u.p.penalty != nil
+	b.policies += u.p.item
+	b.probes = b.probes || u.probes
+	b.uneven = b.uneven || u.n != b.uses[0].n
+	b.priced = b.priced || b.set.prices(u.p)
+	b.planStep(u)
+}
+
+// planStep plans u as the bill's next step. If the store decides it, an empty local step keeps its place.
+func (b *Bill) planStep(u *use) {
+	if !u.v.inStore() {
+		u.addTo(&b.local)
+		return
+	}
+	if b.remote == nil {
+		b.remote = new(remote)
+	}
+	r := b.remote
+	r.store = b.set.store
+	step := remoteStep{use: *u, at: b.local.Len()}
+	step.n = u.needs()
+	r.steps = append(r.steps, step)
+	isEstimate := u.p.distinct != nil || u.p.settle != nil && b.correctable
+	r.asks = append(r.asks, strict.Ask{Policy: u.v.strict, Key: u.key, N: step.n, Soft: u.v.soft, Estimate: isEstimate})
+	r.answers = append(r.answers, strict.Answer{})
+	b.local.AddSoft(u.v.limiter, u.key, 0)
+}
+
+// take spends all steps or none, and returns the one that refused, or -1. It may be repeated after a refusal.
+func (b *Bill) take(now mono.Time) int {
+	b.decided = now
+	b.summary = b.summary[:0]
+	if b.penalties.apply {
+		if at, d := longestPenalty(b.uses, now); at >= 0 {
+			b.penalties.refused = true
+			return b.refuseUnasked(at, d)
+		}
+	}
+	if len(b.values.list) > 0 {
+		return b.takeDistinct(now)
+	}
+	return b.takeSteps(now)
+}
+
+// refuseUnasked lets the use at refuse with d, without asking any limiter. It returns at.
+func (b *Bill) refuseUnasked(at int, d limiter.Decision) int {
+	for range b.uses {
+		b.summary = append(b.summary, limiter.Decision{OK: true, Left: notAsked})
+	}
+	b.summary[at] = d
+	return at
+}
+
+// takeSteps is take for the steps as they are planned.
+func (b *Bill) takeSteps(now mono.Time) int {
+	b.local.Again()
+	refused := b.takeFrom(&b.local, now)
+	if b.usesStore() {
+		refused = b.remote.take(b, refused, now)
+	}
+	if b.probes && refused < 0 {
+		b.returnProbes(now)
+	}
+	if refused >= 0 && b.uses[refused].awaitsLateCosts(b.req, now) {
+		b.decisions()[refused].Retry = limiter.Soon
+	}
+	return refused
+}
+
+// decisions returns a decision for each use, or none before take.
+func (b *Bill) decisions() []limiter.Decision {
+	if len(b.summary) > 0 {
+		return b.summary
+	}
+	if b.usesStore() {
+		return b.remote.decisions
+	}
+	return b.local.Decisions()
+}
+
+func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *policy) {
+	for i := range ds {
+		if ds[i].Wait > wait && !b.uses[i].v.soft {
+			wait, by = ds[i].Wait, b.uses[i].p
+		}
+	}
+	return wait, by
+}
+
+// count updates the metrics. A refused request counts only at the policy that refused it, and at those in shadow mode.
+func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
+	if refused >= 0 {
+		b.refusedBy = b.uses[refused].p
+	}
+	if b.set.conf.Admin.Recording > 0 {
+		b.tapeArrival(r, ds, refused)
+	}
+	for i := range b.uses {
+		p := b.uses[i].p
+		if v := b.uses[i].v; v.spec.Algorithm == limiter.Quota && v.Limit > 0 {
+			b.set.noteSpender(cmp.Or(b.uses[i].call, r), &b.uses[i], &ds[i])
+		}
+		switch counts := refused < 0 || p.shadow; {
+		case i == refused || counts && p.soft && !ds[i].OK:
+			p.cell.Refused()
+			b.tagged = b.tagged || p.tag
+		case counts:
+			p.cell.Allowed()
+		}
+	}
+}

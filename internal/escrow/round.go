@@ -45,6 +45,7 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 	_, heldBySilent := e.reserved(tm, own.latest.Limit)
 	rest := max(0, add(left, -add(add(younger, c.need), heldBySilent)))
 	c.allowance = c.need + min(spare, rest/(2*tm.members))
+	c.allowance = max(c.allowance, min(own.prepared, own.room, c.need+rest))
 	return c, add(c.allowance, b.held) > own.latest.Limit-b.used
 }
 
@@ -128,6 +129,10 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 	held, heldBySilent := e.reserved(tm, r.Limit)
 	fits := r.Units <= e.share.room && r.Units <= add(left, -held)
 	switch {
+	case w.prepares != nil && !w.asked && n.state < leaving:
+		return false
+	case w.prepares != nil:
+		w.result.Outcome = Busy
 	case n.state >= leaving:
 		s.turnAwayLocked(e, w)
 	case fits, !tm.Shared && r.Units <= left:

@@ -41,6 +41,7 @@ type share struct {
 	published claim
 	round     uint64 // the version that the peers are to confirm; 0: no round is running
 	waiters   []*Waiter
+	prepared  int64   // units that requests are about to take; see Table.Prepare
 	latest    Request // gives the limit and the period
 	cutAt     Time    // when a peer last asked
 
@@ -112,7 +113,7 @@ func (s *shard) hurryLocked(e *entry) {
 func (s *shard) releaseIdleLocked(now Time) {
 	s.active = slices.DeleteFunc(s.active, func(e *entry) bool {
 		own := e.share
-		busy := own.dirty || own.round != 0 || len(own.waiters) > 0 || e.open > 0
+		busy := own.dirty || own.round != 0 || len(own.waiters) > 0 || e.open > 0 || own.prepared > 0
 		if busy || now.Sub(max(own.latest.Now, own.cutAt)) < idleAfter {
 			return false
 		}

@@ -55,6 +55,8 @@ type Waiter struct {
 	ticket  uint64 // its place among the needs of all gateways
 	asked   bool   // a round has begun since it arrived
 	result  Result
+
+	prepares *share // share that keeps room for the request, if it comes from Prepare
 }
 
 // balance is a key's count as one node knows it.
@@ -348,6 +350,9 @@ func (t *Table) Cancel(w *Waiter) {
 	if w.result.Outcome == Waiting {
 		s.dequeueLocked(w)
 		w.result.Outcome = Busy
+	}
+	if w.prepares != nil {
+		w.prepares.prepared -= w.request.Units
 	}
 	s.mu.Unlock()
 	if w.result.Outcome == Granted {

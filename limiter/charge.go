@@ -44,6 +44,9 @@ func (c *Charge) AddSoft(l *Limiter, k Key, n int64) { c.plan(l, k, n, true) }
 // beside it are told to retry Soon.
 func (c *Charge) Estimate() { c.steps[len(c.steps)-1].estimate = true }
 
+// Strict makes the step that was added last reject with Soon if the other nodes don't respond in time.
+func (c *Charge) Strict() { c.steps[len(c.steps)-1].strict = true }
+
 // Under gives the step that was added last the numbers of a tier.
 func (c *Charge) Under(t *Tier) { c.steps[len(c.steps)-1].tier = t }
 
@@ -63,17 +66,20 @@ func (c *Charge) Take(now mono.Time) (refusedBy int) {
 	if c.state != planned {
 		panic("BUG: limiter: Take was called twice on one charge")
 	}
+	c.waited = false
 	c.decisions = c.decisions[:0]
 	for i := range c.steps {
 		p := &c.steps[i]
 		p.home = p.limiter.homeOf(p.key)
+		p.contested = false
 		c.decisions = append(c.decisions, Decision{})
 	}
 	return c.decide(0, now)
 }
 
 // Waiting returns nil, unless the step that Take or Resume returned is waiting for other nodes. Then wait for the channel, as long
-// as the request can, and call Resume. The earlier steps stay charged meanwhile.
+// as the request can, and call Resume. The earlier steps stay charged meanwhile. The calls of the later steps are already on
+// their way, so all waits together take one round trip unless requests compete for the last units.
 func (c *Charge) Waiting() <-chan struct{} {
 	if c.state != waiting {
 		return nil
@@ -81,8 +87,8 @@ func (c *Charge) Waiting() <-chan struct{} {
 	return c.steps[c.refusedBy].answered()
 }
 
-// Resume continues a Take that is Waiting, with the same result. If the step's wait has not ended, a count rejects with Soon, and
-// a key with an owner gets this node's part of the burst.
+// Resume continues a Take that is Waiting, with the same result. If the step's wait has not ended, this node decides by what it
+// knows to be spent. See Strict for the exception.
 func (c *Charge) Resume(now mono.Time) (refusedBy int) {
 	switch c.state {
 	case waiting:

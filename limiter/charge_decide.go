@@ -9,10 +9,14 @@ func (c *Charge) decide(first int, now mono.Time) (stoppedAt int) {
 	for i := first; i < len(c.steps); i++ {
 		p, d := &c.steps[i], &c.decisions[i]
 
-		// Use the response that the charge has waited for, or decide locally, or call the other nodes.
-		if c.state == waiting && i == first {
-			p.finish(now, d)
-		} else if !c.try(i, now) {
+		// A call that was sent ahead of its step's turn gets its own wait, which has usually ended already.
+		if i > first && p.answered() != nil {
+			return c.wait(i)
+		}
+
+		// Use the response, or decide locally, or call the other nodes for all remaining steps together.
+		isDecided := (p.call != nil || p.round != nil) && c.receive(i, now)
+		if !isDecided && !c.try(i, now) {
 			return c.ask(i, now)
 		}
 
@@ -26,6 +30,22 @@ func (c *Charge) decide(first int, now mono.Time) (stoppedAt int) {
 	}
 	c.commit(now)
 	return -1
+}
+
+// receive decides step i by its call. It returns false if other requests hold the key's last units tentatively. The charge then
+// goes on in order, and waits for their outcome. A timeout refuses it, because its own key is known to be full.
+func (c *Charge) receive(i int, now mono.Time) (decided bool) {
+	if c.steps[i].finish(now, &c.decisions[i]) {
+		return true
+	}
+	if c.steps[i].soft { // It can't refuse, so it isn't worth another round trip.
+		return true
+	}
+	c.cancelCallsAfter(i, now)
+	for j := i; j < len(c.steps); j++ {
+		c.steps[j].contested = true
+	}
+	return false
 }
 
 // try decides step i if that needs no other node.
@@ -52,13 +72,25 @@ func (c *Charge) mayWaitAfter(i int) bool {
 // ask has step i wait for other nodes. It returns i, or a later step that has refused.
 func (c *Charge) ask(i int, now mono.Time) (stoppedAt int) {
 	p := &c.steps[i]
-	if o := p.owners(); o != nil {
-		// A flood must cause no messages about the keys that it has not exhausted.
-		if j := c.findRefusalAfter(i, now); j >= 0 {
-			return c.refuse(j, now)
-		}
-		p.call = o.ask(p, now)
+	o := p.owners()
+	if o == nil { // A count has begun its round in try.
+		c.askAhead(i, now)
+		return c.wait(i)
 	}
+
+	// A flood must cause no messages about the keys that it has not exhausted.
+	if j := c.findRefusalAfter(i, now); j >= 0 {
+		return c.refuse(j, now)
+	}
+
+	// The owner may hold back a call that isn't eager, so the request must hold no later units meanwhile.
+	p.eager = !p.contested && c.lastShared() > i && o.takesEager(p.key)
+	if p.eager {
+		c.askAhead(i, now)
+	} else {
+		c.cancelCallsAfter(i, now)
+	}
+	p.call = o.ask(p, now)
 	return c.wait(i)
 }
 
@@ -98,6 +130,9 @@ func (c *Charge) wait(i int) int {
 // commit ends a charge that no step has refused.
 func (c *Charge) commit(now mono.Time) {
 	c.state = charged
+	if c.waited {
+		c.endAhead(now)
+	}
 	for i := range c.steps {
 		p := &c.steps[i]
 		if p.n > 0 {
@@ -116,6 +151,9 @@ func (c *Charge) commit(now mono.Time) {
 // with nothing spent.
 func (c *Charge) refuse(i int, now mono.Time) int {
 	c.state, c.refusedBy = refused, i
+	if c.waited {
+		c.endAhead(now)
+	}
 	c.steps[i].home.noteDecision(&c.steps[i], false, now)
 	for j := range c.steps[:i] {
 		c.steps[j].refund(true, now)

@@ -15,6 +15,10 @@ type step struct {
 	n         int64
 	soft      bool // never refuses
 	estimate  bool // n will be corrected
+	strict    bool // whether a late response refuses
+	eager     bool // whether call has keyowner.Request.Eager
+	contested bool // whether an owner has turned the charge away, at this step or before
+	expected  bool // whether the limiter's demand includes n
 	spent     bool
 	seats     bool
 	tentative bool  // a later step may still undo the charge at the key's owner
@@ -27,8 +31,9 @@ type step struct {
 	hold, laterHold escrow.Hold
 	ownedHold       keyowner.Hold
 
-	round *escrow.Waiter   // pending call to a count's peers, or nil
-	call  *keyowner.Waiter // pending call to the key's owner, or nil
+	prepared *escrow.Waiter   // round that was begun before the step's turn, or nil
+	round    *escrow.Waiter   // pending call to a count's peers, or nil
+	call     *keyowner.Waiter // pending call to the key's owner, or nil
 }
 
 // home is where a key lives: in a local shard, in a count, or at its owner.
@@ -76,7 +81,7 @@ func (p *step) owners() *owned {
 
 // isSureToReject reports whether the step would reject, as far as that can be known without asking.
 func (p *step) isSureToReject(now mono.Time) bool {
-	if p.soft || p.n == 0 {
+	if p.soft || p.n == 0 || p.call != nil { // A pending call may have won the last units.
 		return false
 	}
 	if o := p.owners(); o != nil && !p.tier.closed() {
@@ -93,20 +98,30 @@ func (p *step) answered() <-chan struct{} {
 		return p.call.Done
 	case p.round != nil:
 		return p.round.Done
+	case p.prepared != nil:
+		return p.prepared.Done
 	}
 	return nil
 }
 
-// finish ends the step's pending call, and sets d.
-func (p *step) finish(now mono.Time, d *Decision) {
-	if p.call != nil {
-		decision, hold := p.call.Finish(now)
-		*d, p.ownedHold = Decision(decision), hold
-	} else {
+// finish ends the step's pending call, and sets d. It returns false if the key's owner wants to be asked again in order.
+func (p *step) finish(now mono.Time, d *Decision) (decided bool) {
+	if p.round != nil {
 		p.limiter.count.finish(p, now, d)
+		p.round = nil
+		return true
 	}
-	p.call, p.round = nil, nil
+	decision, hold := p.call.Finish(now)
+	*d, p.ownedHold = Decision(decision), hold
+	p.call = nil
+	return !p.eager || *d != Decision{Retry: Soon}
 }
+
+// isStrict reports whether the step is refused if its wait times out.
+func (p *step) isStrict() bool { return p.strict || (p.contested && !p.soft) }
+
+// isPlaceholder reports whether the step only keeps a place in the charge. It must not wait then.
+func (p *step) isPlaceholder() bool { return p.n == 0 && (p.soft || p.seats) }
 
 // stands returns whether the step would pass, and what is left with nothing spent.
 func (p *step) stands(now mono.Time) Decision {

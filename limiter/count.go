@@ -176,12 +176,29 @@ func (c *count) try(p *step, now mono.Time, d *Decision) (decided bool) {
 	}
 	r := c.request(p.key, p.tier, p.n, now)
 	r.Open, r.Soft = p.estimate, p.soft
+	r.Strict = p.isStrict()
 	var out escrow.Result
 	c.table.Take(&r, &out)
+	c.unprepare(p)
 	*d = decisionOf(&r, &out)
 	p.hold = out.Hold
 	p.round = out.Waiter
 	return p.round == nil
+}
+
+// prepare gets room for a step before its turn.
+func (c *count) prepare(p *step, now mono.Time) {
+	if p.n > 0 && !p.soft {
+		r := c.request(p.key, p.tier, p.n, now)
+		p.prepared = c.table.Prepare(&r)
+	}
+}
+
+func (c *count) unprepare(p *step) {
+	if p.prepared != nil {
+		c.table.Cancel(p.prepared)
+		p.prepared = nil
+	}
 }
 
 func (c *count) finish(p *step, now mono.Time, d *Decision) {

@@ -60,7 +60,8 @@ type Limiter struct {
 	waiters *waiters
 	count   *count // if set, it does the counting, and there are no shards
 
-	owned atomic.Pointer[owned] // link to the owners of the keys, or nil; see UseOwners
+	demand demand
+	owned  atomic.Pointer[owned] // link to the owners of the keys, or nil; see UseOwners
 }
 
 // HasOwners reports whether the owners of the keys decide. Peek then shows what this node knows, and AskOwner what is true.

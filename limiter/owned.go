@@ -167,9 +167,7 @@ func (o *owned) stands(k Key, t *Tier, n int64, now mono.Time) Decision {
 func (o *owned) try(p *step, now mono.Time, d *Decision) (decided bool) {
 	p.seats = o.terms.Permits
 	r, ok := o.request(p.key, p.tier, p.n, now)
-
-	// A step that only keeps a place in the charge must not wait.
-	if isPlaceholder := p.n == 0 && (p.soft || p.seats); isPlaceholder || !ok {
+	if p.isPlaceholder() || !ok {
 		*d = o.peek(p.key, p.tier, p.n, now)
 		return true
 	}
@@ -185,8 +183,24 @@ func (o *owned) ask(p *step, now mono.Time) *keyowner.Waiter {
 		r.Terms = o.termsUnder(p.tier)
 	}
 	r.Open, r.Tentative = p.estimate, p.tentative
+	r.Eager = p.eager
+	r.Strict = p.isStrict()
 	return o.table.Ask(&r)
 }
+
+// askAhead calls the key's owner before the step's turn, unless this node can decide the step then.
+func (o *owned) askAhead(p *step, now mono.Time) {
+	p.seats = o.terms.Permits
+	r, ok := o.request(p.key, p.tier, p.n, now)
+	if !ok || p.isPlaceholder() || !o.table.NeedsPeer(&r) || !o.takesEager(p.key) {
+		return
+	}
+	p.tentative = true
+	p.eager = true
+	p.call = o.ask(p, now)
+}
+
+func (o *owned) takesEager(k Key) bool { return o.table.TakesEager(keyowner.Key(k)) }
 
 func (o *owned) isFlooded(p *step, now mono.Time) bool {
 	r, ok := o.request(p.key, p.tier, p.n, now)

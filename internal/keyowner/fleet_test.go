@@ -393,6 +393,8 @@ type request struct {
 	units     int64
 	tier      *limiter.Tier
 	estimate  bool
+	strict    bool
+	lastOnly  bool          // It spends only at the last limiter.
 	firstOnly bool          // It spends only at the first limiter.
 	maxWait   time.Duration // replacement for the usual wait, or 0
 	keep      bool          // The test ends the charge itself.
@@ -416,8 +418,14 @@ func (g *gateway) send(r *request) *request {
 			if i > 0 && r.firstOnly {
 				break
 			}
+			if r.lastOnly && i < len(g.limiters)-1 {
+				continue
+			}
 			r.charge.Add(l, limiter.Key{Hi: uint64(i), Lo: r.key.Lo}, r.units) // The keys of two limits have different owners.
 			r.charge.Under(r.tier)
+			if r.strict {
+				r.charge.Strict()
+			}
 			if r.estimate {
 				r.charge.Estimate()
 			}

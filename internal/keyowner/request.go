@@ -20,7 +20,7 @@ type Request struct {
 	Tentative bool
 
 	// Eager says that the request asks for several limits at once. It doesn't wait for the outcome of other tentative charges,
-	// which could form a cycle, but gets Soon. It should then refund all its limits and take them in order. See TakesEager.
+	// which could form a cycle, but gets Soon. It should then refund its later limits and take them in order. See TakesEager.
 	Eager bool
 
 	// Strict says that the request is refused with Soon if the owner doesn't answer in time.
@@ -34,7 +34,7 @@ func (r *Request) spends() bool { return r.Units > 0 && !r.Look }
 func (t *Table) record(k kind, r *Request) record {
 	flags := flagIf(r.isOpen(), flagOpen) | flagIf(r.Tentative, flagTentative) | flagIf(r.Eager && k == kindAsk, flagEager)
 	if !r.spends() {
-		flags = flagLook
+		flags = flagLook | flags&flagEager
 	}
 	return record{kind: k, flags: flags, table: t.id, terms: r.Terms, key: r.Key, units: min(r.Units, maxUnits), at: r.Now}
 }
@@ -69,32 +69,49 @@ func (t *Table) Try(r *Request) (d Decision, h Hold, decided bool) {
 	r.Now = n.lock(r.Now)
 	defer n.unlock(r.Now)
 	l := n.rounds.route(r.Key)
-	switch {
-	case l == n.self:
+	if l == n.self {
 		return t.tryAsOwner(r)
-	case r.Units > r.Terms.Burst && !r.Look:
-		return t.estimate(l, r), h, true
-	case l == nil:
-		return d, h, false
 	}
-	if d, refused := t.repeatRefusal(r); refused {
-		return d, h, true
-	}
-	room := t.room(l, r)
-	if r.Look || room < max(1, r.Units) {
-		return d, h, false
-	}
-
-	// The estimate shows what the allowance can't: that the key has spent much under other terms.
-	d = t.estimate(l, r)
-	if !d.OK || d.Wait > 0 || d.Left < r.Terms.reserve(l.status.members) {
-		return d, h, false
-	}
-	if r.spends() {
+	d, room, decided := t.judgeLocally(l, r)
+	if decided && room > 0 && r.spends() {
 		r.Tentative = false // No request will be refused for these units.
 		h = t.spend(r, d, reportUrgency(r, d, room, r.Terms.allowance(l.status.members)))
 	}
-	return d, h, true
+	return d, h, decided
+}
+
+// judgeLocally decides a request for another gateway's key, if that needs no call. It spends nothing. owner may be nil.
+func (t *Table) judgeLocally(owner *Link, r *Request) (d Decision, room int64, decided bool) {
+	switch {
+	case r.Units > r.Terms.Burst && !r.Look:
+		return t.estimate(owner, r), 0, true
+	case owner == nil:
+		return d, 0, false
+	}
+	if d, refused := t.repeatRefusal(r); refused {
+		return d, 0, true
+	}
+	room = t.room(owner, r)
+	if r.Look || room < max(1, r.Units) {
+		return d, 0, false
+	}
+
+	// The estimate shows what the allowance can't: that the key has spent much under other terms.
+	d = t.estimate(owner, r)
+	return d, room, d.OK && d.Wait == 0 && d.Left >= r.Terms.reserve(owner.status.members)
+}
+
+// NeedsPeer reports whether Try would leave a request to another gateway. It changes nothing.
+func (t *Table) NeedsPeer(r *Request) bool {
+	n := t.node
+	r.Now = n.lock(r.Now)
+	defer n.unlock(r.Now)
+	l := n.rounds.route(r.Key)
+	if l == n.self {
+		return false
+	}
+	_, _, decided := t.judgeLocally(l, r)
+	return !decided
 }
 
 // reportUrgency says how soon the owner must hear of a request that has used some of the room in an allowance.

@@ -47,6 +47,7 @@ type Bill struct {
 	reserved []cost.Reservation // The registry points into it until the request ends.
 
 	values values
+	hits   *hitBatch // allocated on first use
 
 	summary []limiter.Decision // of the uses, after ChargeHits or refuseUnasked
 }
@@ -98,6 +99,7 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	}
 	b.onLeave = route.set.registry.beginCharge(r)
 	v := b.admit(route, r, c)
+	b.deadline = 0 // A value that is marked after the response gets its own wait.
 	b.leaveCount()
 	if v.Refuses() || b.gone || len(b.uses) == 0 {
 		return v

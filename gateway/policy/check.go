@@ -43,6 +43,8 @@ type CheckQuestion struct {
 	Admit func(*request.Request) verdict.Verdict
 	// Screen, if set, follows Admit. It applies blocks and the plan. If it refuses, nothing is charged.
 	Screen func(*request.Request) verdict.Verdict
+
+	turn *turn // set by CheckAll
 }
 
 // CheckAnswer is the result of a check, with each policy's decision.
@@ -111,9 +113,8 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	defer bills.Put(b)
 	defer b.Reset()
 	b.set, b.req = s, r
-	leave := s.registry.beginCharge(r)
-	defer leave()
-	b.planCalls(r, func(uses []use, call *request.Request) []use {
+	b.turn = q.turn
+	plan := func(uses []use, call *request.Request) []use {
 		if len(q.Policies) > 0 {
 			uses, a.Skipped = s.planNamed(call, q.Policies, q.Metadata["endpoint"] != "")
 		} else {
@@ -126,7 +127,10 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			}
 		}
 		return uses
-	})
+	}
+	if b.planInTurn(r, plan) {
+		now = r.Start
+	}
 	costs := make([]int64, len(b.uses))
 	for i, u := range b.uses {
 		costs[i] = u.n
@@ -140,7 +144,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 			costs[i] = u.n
 		}
 		if u.p.seats && !b.penalties.refused && !q.ByCost && q.Tokens == 0 { // a look takes no seat either
-			ds[i].Left = s.peek(u, 0, now).Left
+			ds[i].Left = b.peek(u, 0, now).Left
 		}
 	}
 	spends := q.ByCost || q.Tokens > 0
@@ -168,7 +172,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	for i, u := range slices.Backward(b.uses) {
 		if len(b.summary) > 0 && i != refused && !u.p.seats {
-			ds[i].Left = s.peek(u, 0, now).Left // The refusal has asked no limiter.
+			ds[i].Left = b.peek(u, 0, now).Left // The refusal has asked no limiter.
 		}
 		if i == shown {
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
@@ -178,6 +182,47 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 	a.Fields = b.fields(ds)
 	return a
+}
+
+// planInTurn enters the customer's count and plans a check. It waits for the earlier checks of its batch that share a bucket with it.
+func (b *Bill) planInTurn(r *request.Request, plan func([]use, *request.Request) []use) (waited bool) {
+	b.onLeave = b.set.registry.beginCharge(r)
+	b.planCalls(r, plan)
+	earlier := b.turn.claim(b.uses)
+	if len(earlier) == 0 {
+		return false
+	}
+
+	// The wait must not hold up a checkpoint, so the customer's limits may have changed afterwards.
+	b.leaveCount()
+	b.turn.follow(earlier)
+	r.Start = mono.Now()
+	b.onLeave = b.set.registry.beginCharge(r)
+	b.set.registry.refreshCustomer(r)
+	b.calls = nil
+	b.planCalls(r, plan)
+	return true
+}
+
+// CheckAll returns what check returns for each question. check must pass its question on to the Check of one and the same Set.
+// The checks wait for the other gateways together, but those that share a bucket are charged in order.
+func CheckAll(questions []CheckQuestion, check func(CheckQuestion) CheckAnswer) []CheckAnswer {
+	b := checkBatch{questions: questions, check: check, answers: make([]CheckAnswer, len(questions))}
+	b.run(len(questions), &b)
+	return b.answers
+}
+
+type checkBatch struct {
+	batch
+	questions []CheckQuestion
+	check     func(CheckQuestion) CheckAnswer
+	answers   []CheckAnswer
+}
+
+func (b *checkBatch) decide(i int, t *turn) {
+	q := b.questions[i]
+	q.turn = t
+	b.answers[i] = b.check(q)
 }
 
 // Request returns the request that q describes, and the names in the metadata that mean nothing. The method defaults to GET.
@@ -274,7 +319,7 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 	for i := range b.uses {
 		u := &b.uses[i]
 		if u.p.seats {
-			ds[i] = b.set.peek(*u, costs[i], now)
+			ds[i] = b.peek(*u, costs[i], now)
 			u.n = 0
 		}
 		if refused < 0 && u.p.seats && !u.v.soft && !ds[i].OK {
@@ -285,9 +330,9 @@ func (b *Bill) takeWithoutSeats(costs []int64, now mono.Time) (ds []limiter.Deci
 	if refused >= 0 {
 		for i, u := range b.uses {
 			if !u.p.seats {
-				ds[i] = b.set.peek(u, u.needs(), now)
+				ds[i] = b.peek(u, u.needs(), now)
 			}
-			unspent := b.set.peek(u, 0, now)
+			unspent := b.peek(u, 0, now)
 			ds[i].Left, ds[i].Reset = unspent.Left, unspent.Reset
 		}
 		return ds, refused
@@ -366,6 +411,15 @@ func CheckHeaders(headers map[string]string) error {
 
 // peek returns the decision that n units would get, without spending them.
 func (s *Set) peek(u use, n int64, now mono.Time) limiter.Decision {
+	return s.peekWithin(new(delay), u, n, now)
+}
+
+// peek is Set.peek under the bill's deadline.
+func (b *Bill) peek(u use, n int64, now mono.Time) limiter.Decision {
+	return b.set.peekWithin(&b.delay, u, n, now)
+}
+
+func (s *Set) peekWithin(wait *delay, u use, n int64, now mono.Time) limiter.Decision {
 	if u.v.inStore() && s.store != nil {
 		answers := []strict.Answer{{}}
 		if _, err := s.store.Peek(context.Background(), []strict.Ask{{Policy: u.v.strict, Key: u.key, N: n}}, answers); err == nil {
@@ -376,10 +430,7 @@ func (s *Set) peek(u use, n int64, now mono.Time) limiter.Decision {
 		return limiter.Decision{OK: true}
 	}
 	if w := u.v.limiter.AskOwner(u.v.tier, u.key, n, now); w != nil {
-		select {
-		case <-w.Done:
-		case <-time.After(s.conf.Cluster.MaxWait):
-		}
+		wait.awaitPeers(w.Done, s.conf.Cluster.MaxWait)
 		d, _ := w.Finish(mono.Now())
 		return limiter.Decision(d)
 	}

@@ -192,6 +192,7 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 		priority: request.ParsePriority(c.Priority), hasher: rules.Hasher, item: policyItem(c.Name)}
 	p.tag = c.Action == "tag" && !p.shadow
 	p.soft = p.tag || p.shadow
+	p.needsPeers = needsPeers(c)
 	if !p.seats {
 		p.window = c.Window.String()
 	}

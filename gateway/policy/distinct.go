@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -84,7 +85,8 @@ type value struct {
 	mark use
 	open bool // The value may be new, so it needs a unit.
 
-	before limiter.Decision // This is what readCounts has found.
+	marking *Bill            // bill of the mark between beginMark and setMark, or nil
+	before  limiter.Decision // This is what readCounts has found.
 }
 
 // add notes the use that is being added to a bill at that index.
@@ -97,42 +99,55 @@ func (vs *values) reset() {
 	*vs = values{list: vs.list[:0]}
 }
 
-// takeDistinct is takeSteps with no cost for the values that are counted.
-func (b *Bill) takeDistinct(now mono.Time) (refused int) {
-	deadline := now.Add(b.set.conf.Cluster.MaxWait)
-	if b.usesStore() { // The other request needs two more calls: one marks its value, and one settles its unit.
-		deadline = deadline.Add(2 * b.set.conf.Redis.Timeout)
+// takeDistinct is takeSteps with no cost for the values that are counted. It takes one attempt, unless other requests have reserved
+// the last units.
+func (b *Bill) takeDistinct(began mono.Time) (refused int) {
+	refused, isContested := b.takeValues(began)
+	for isContested && b.awaitMarks(refused, began) {
+		refused, isContested = b.takeValues(mono.Now())
 	}
-	if b.deadline != 0 {
-		deadline = b.deadline
-	}
-	for ; ; now = mono.Now() {
-		// The counts are read before the marks, because a value is marked before its unit becomes final.
-		b.readCounts(now)
-		b.freeCounted(now)
-		if at, d := b.findFull(now); at >= 0 {
-			b.uses[at].v.limiter.Count(b.uses[at].key, false, now)
-			return b.refuseUnasked(at, d)
-		}
-		refused = b.takeSteps(now)
-		b.values.granted = refused < 0
-		v := b.values.find(refused)
-		if v == nil || !v.open || b.failedClosed() {
-			return refused
-		}
+	return refused
+}
 
-		// Another request may have counted the same value meanwhile, or may be about to return its unit.
-		u := &b.uses[refused]
-		if b.set.isCounted(u, &v.mark, mono.Now()) {
-			continue
-		}
-		if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= deadline {
-			return refused
-		}
-		time.Sleep(askAgainEvery) //nolint:forbidigo // the other request may be at another gateway, which announces nothing
-		b.waited += askAgainEvery
-		b.delayedBy = u.p.Name
+// takeValues is one attempt of takeDistinct. isContested says that a new value has lost its unit to other requests.
+func (b *Bill) takeValues(now mono.Time) (refused int, isContested bool) {
+	// The counts are read before the marks, because a value is marked before its unit becomes final.
+	b.readCounts(now)
+	b.freeCounted(now)
+	if at, d := b.findFull(now); at >= 0 {
+		b.uses[at].v.limiter.Count(b.uses[at].key, false, now)
+		return b.refuseUnasked(at, d), false
 	}
+	refused = b.takeSteps(now)
+	b.values.granted = refused < 0
+	v := b.values.find(refused)
+	return refused, v != nil && v.open && !b.failedClosed()
+}
+
+// awaitMarks reports whether a refused value deserves another attempt. Another request may have counted the same value meanwhile,
+// or may be about to return its unit.
+func (b *Bill) awaitMarks(refused int, began mono.Time) (tryAgain bool) {
+	u := &b.uses[refused]
+	if b.set.isCounted(u, &b.values.find(refused).mark, mono.Now()) {
+		return true
+	}
+
+	// If a peer is late, the other requests mark their values only at their deadlines, so this wait must last longer.
+	b.deadline = cmp.Or(b.deadline, began.Add(b.set.conf.Cluster.MaxWait))
+	until := b.deadline.Add(b.deadline.Sub(began) / 2)
+
+	// With Redis, the other request needs two more calls: one marks its value, and one settles its unit. Envoy can't wait for them.
+	if isHit := b.req == nil; b.usesStore() && !isHit {
+		until = until.Add(2 * b.set.conf.Redis.Timeout)
+	}
+	if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= until {
+		return false
+	}
+	b.turn.yield()
+	time.Sleep(askAgainEvery) //nolint:forbidigo // the other request may be at another gateway, which announces nothing
+	b.waited += askAgainEvery
+	b.delayedBy = u.p.Name
+	return true
 }
 
 // readCounts notes what the keys of new values have left, where this gateway has their counts.
@@ -226,8 +241,20 @@ func (vs *values) find(at int) *value {
 
 // markValues marks the new values of an admitted request. Unless final is set, it leaves out those that wait for their response.
 func (b *Bill) markValues(final bool) {
-	for i := range b.values.list {
-		if v := &b.values.list[i]; final || b.uses[v.at].p.settle == nil {
+	vs := &b.values
+	if !vs.granted {
+		return
+	}
+	isDue := func(v *value) bool { return final || b.uses[v.at].p.settle == nil }
+
+	// All marks are asked for before the first wait, so they share a round trip.
+	for i := range vs.list {
+		if v := &vs.list[i]; isDue(v) && v.open && b.uses[v.at].n > 0 && b.decisions()[v.at].OK {
+			b.beginMark(v)
+		}
+	}
+	for i := range vs.list {
+		if v := &vs.list[i]; isDue(v) {
 			b.concludeValue(v.at, b.uses[v.at].n > 0)
 		}
 	}
@@ -257,17 +284,34 @@ func (b *Bill) concludeValue(at int, counts bool) {
 	}
 }
 
-// setMark marks the value. It is false if the value was marked before.
-func (b *Bill) setMark(v *value) (isNew bool) {
+// beginMark plans the value's mark, and asks the other gateways for it without waiting.
+func (b *Bill) beginMark(v *value) {
 	own := bills.Get().(*Bill)
-	defer bills.Put(own)
-	defer own.Reset()
-	own.set, own.deadline = b.set, b.deadline
+	own.set = b.set
 	own.uses = append(own.uses, v.mark)
 	own.add(&own.uses[0])
-	own.take(mono.Now())
+	if !own.usesStore() {
+		own.local.Take(mono.Now())
+	}
+	v.marking = own
+}
+
+// setMark marks the value. It is false if the value was marked before.
+func (b *Bill) setMark(v *value) (isNew bool) {
+	if v.marking == nil {
+		b.beginMark(v)
+	}
+	own := v.marking
+	v.marking = nil
+	defer bills.Put(own)
+	defer own.Reset()
+	own.delay = b.delay
+	if own.usesStore() {
+		own.take(mono.Now())
+	} else {
+		own.awaitCharge(&own.local, 0)
+	}
 	own.Settle(mono.Now())
-	b.waited += own.waited
-	isUnknown := own.failedClosed()
-	return isUnknown || !isMarked(&v.mark, own.decisions()[0])
+	b.delay = own.delay
+	return own.failedClosed() || !isMarked(&v.mark, own.decisions()[0])
 }

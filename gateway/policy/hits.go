@@ -28,7 +28,7 @@ type Hit struct {
 	decisions []limiter.Decision // of the bill's uses, as they stand in the end
 	refused   int                // the use that refused, or -1
 	overdrawn bool               // it was served, and did not fit
-	forced    bool               // it was charged beyond the limit, or without the consent of the other gateways
+	forced    bool               // it was charged beyond the limit
 }
 
 // Ask is the part of a Hit that the caller sets.
@@ -83,17 +83,21 @@ func (p *policy) length() time.Duration {
 	return p.Window.Every
 }
 
-// ChargeHits decides the hits of one call, in order, and returns the first refusal. If there is one, or if blocked is set, only the
+// ChargeHits decides the hits of one call, and returns the first refusal. If there is one, or if blocked is set, only the
 // hits with Overdraw stay charged. Afterwards b stands for the whole call in header fields, the log and the usage store.
 //
-// Nothing queues. A shared count waits for the other gateways until deadline at most, and then goes by what this gateway knows.
+// Nothing queues. The hits wait for the other gateways together, until deadline or else for cluster.max_wait. Hits that share a
+// bucket are decided in order.
 func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time) (v verdict.Verdict) {
 	if i := slices.IndexFunc(hits, func(h *Hit) bool { return h.Request.Caller.Customer != nil }); i >= 0 {
 		leave := s.registry.beginCharge(&hits[i].Request) // The hits of one call nearly always have one customer.
 		defer leave()
 	}
+	if b.hits == nil {
+		b.hits = new(hitBatch)
+	}
+	b.hits.take(s, hits, deadline)
 	for _, h := range hits {
-		h.take(s, deadline)
 		if h.refused >= 0 && !v.Refuses() {
 			v = h.bill.refusal(h.refused, h.decisions[h.refused].Retry)
 			b.refusedBy = h.bill.uses[h.refused].p
@@ -108,7 +112,7 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 	}
 	for _, h := range hits {
 		h.finish(isRefused)
-		b.waited += h.bill.waited
+		b.waited = max(b.waited, h.bill.waited)
 		b.priced = b.priced || h.bill.priced
 		b.paysAfter = b.paysAfter || h.PaysAfter
 		if h.Served {
@@ -123,6 +127,31 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 		}
 	}
 	return v
+}
+
+// hitBatch takes the hits of one call.
+type hitBatch struct {
+	batch
+	set      *Set
+	hits     []*Hit
+	deadline mono.Time
+}
+
+func (b *hitBatch) take(s *Set, hits []*Hit, deadline mono.Time) {
+	if deadline == 0 {
+		deadline = mono.Now().Add(s.conf.Cluster.MaxWait)
+	}
+	b.set, b.hits = s, hits
+	b.deadline = deadline
+	b.run(len(hits), b)
+	b.set, b.hits = nil, nil
+}
+
+func (b *hitBatch) decide(i int, t *turn) {
+	h := b.hits[i]
+	h.bill.turn = t
+	h.take(b.set, b.deadline)
+	h.bill.turn = nil
 }
 
 // summarize adds a hit's use to the bill of its call. A policy stands there once, with all its units and its tightest key.
@@ -200,6 +229,7 @@ func (h *Hit) take(s *Set, deadline mono.Time) {
 	if h.plan(s); len(b.uses) == 0 {
 		return
 	}
+	b.turn.follow(b.turn.claim(b.uses))
 	b.deadline = deadline
 	if h.Credit || h.Served { // These report on a request that was admitted earlier.
 		b.penalties.apply = false
@@ -218,9 +248,6 @@ func (h *Hit) take(s *Set, deadline mono.Time) {
 		h.force()
 	case h.refused < 0:
 		h.refuseWaiting(now)
-	case b.waited > 0 && h.decisions[h.refused].Retry == limiter.Soon && h.fitsKnownCounts():
-		// The other gateways have not answered in time. Envoy would let the request pass uncounted if we waited on.
-		h.force()
 	}
 	if h.Spends() || h.PaysAfter {
 		b.imposePenalties(&h.Request, h.decisions, h.refused)
@@ -238,15 +265,6 @@ func (h *Hit) force() {
 	}
 	h.refused = -1
 	h.forced = true
-}
-
-func (h *Hit) fitsKnownCounts() bool {
-	for i, u := range h.bill.uses {
-		if d := &h.decisions[i]; !u.v.soft && d.Left != notAsked && d.Left < u.n {
-			return false
-		}
-	}
-	return true
 }
 
 // refuseWaiting refuses a hit that a bucket has admitted ahead of its turn.

@@ -76,6 +76,16 @@ func (e entitlement) credit(p *policy, now mono.Time) (sum customer.Credit) {
 	return sum
 }
 
+// hasTopUps reports whether the customer has a top-up for a policy's current period.
+func (e entitlement) hasTopUps(p *policy, now mono.Time) bool {
+	for i := range e.credits {
+		if p.isToppedUpBy(&e.credits[i], now) {
+			return true
+		}
+	}
+	return false
+}
+
 // isToppedUpBy reports whether a credit is for p's current period. After a change of time zone, it moves with its count.
 func (p *policy) isToppedUpBy(c *customer.Credit, now mono.Time) bool {
 	if c.Window != p.Window.Calendar || !p.AnswersTo(c.Policy) || c.EndedBy(now.Wall().Add(-customer.MaxZoneShift)) {
@@ -149,6 +159,7 @@ func (s *Set) entitle(uses []use, r *request.Request) {
 	}
 	for i := range uses {
 		uses[i].v = s.variantFor(uses[i].v, e, r.Start)
+		uses[i].toppedUp = e.hasTopUps(uses[i].p, r.Start)
 	}
 }
 

@@ -44,6 +44,7 @@ type policy struct {
 	tag        bool          // only tells the endpoint
 	soft       bool          // never refuses: shadow or tag
 	seats      bool          // limits concurrency
+	needsPeers bool          // refuses when the other gateways are late
 	retriesFor time.Duration // how long a refused request may keep asking; 0 if the limiter schedules the wait, or there is none
 	priority   request.Priority
 	wantsToken bool   // it or an ancestor depends on a token
@@ -123,6 +124,7 @@ type use struct {
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row
 	probes   bool  // n is 0, but a unit must be left; see policy.probes
+	toppedUp bool  // whether the customer has top-ups for the policy
 	repriced bool  // n comes from the settle expression
 	reported bool  // reportCost has passed n on
 	cleared  bool  // reset_when has reset the key, so n is not charged
@@ -434,6 +436,9 @@ func (u *use) addTo(c *limiter.Charge) {
 		c.Add(u.v.limiter, u.key, u.needs())
 	}
 	c.Under(u.v.tier)
+	if u.isStrict() {
+		c.Strict()
+	}
 	if u.p.settle != nil || u.p.distinct != nil {
 		c.Estimate()
 	}

@@ -66,7 +66,7 @@ func (r Retries) plan() *Bill {
 	b := &Bill{charged: charged{set: r.Of.set, req: r.Of.req}}
 	for _, u := range r.Of.uses {
 		if u.chargesRetries() {
-			b.uses = append(b.uses, use{p: u.p, v: u.v, key: u.key, n: u.n, call: u.call, probes: u.probes})
+			b.uses = append(b.uses, use{p: u.p, v: u.v, key: u.key, n: u.n, call: u.call, probes: u.probes, toppedUp: u.toppedUp})
 			b.add(&b.uses[len(b.uses)-1])
 		}
 	}

@@ -335,14 +335,21 @@ func (g *Registry) enterCount(r *request.Request) (leave func(), waited bool) {
 // beginCharge is enterCount for a request that has not been charged. If a checkpoint arrives while it waits, that one applies.
 func (g *Registry) beginCharge(r *request.Request) (leave func()) {
 	leave, waited := g.enterCount(r)
-	if !waited || r.Batch() != nil {
-		return leave
+	if waited {
+		g.refreshCustomer(r)
 	}
+	return leave
+}
+
+// refreshCustomer gives a request that has waited its customer's current limits.
+func (g *Registry) refreshCustomer(r *request.Request) {
 	then := r.Caller.Customer
+	if then == nil || g.Customers == nil || r.Batch() != nil {
+		return
+	}
 	if current := g.Customers.Customer(then.Name); current != nil && current.Plan == then.Plan {
 		r.Caller.Customer = current
 	}
-	return leave
 }
 
 // reserve notes the estimates that quotas have charged a customer, until release.

@@ -1,8 +1,10 @@
 package policy
 
 import (
+	"cmp"
 	"time"
 
+	"weir/config"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -16,38 +18,62 @@ const (
 
 // delay is the part of a bill that tracks its waits.
 type delay struct {
-	deadline  mono.Time // of a wait for the other gateways; 0: cluster.max_wait
+	deadline  mono.Time // end of a decision's waits for the other gateways, or 0 before the first
+	turn      *turn     // place in a batch, or nil
 	waited    time.Duration
 	delayedBy string
 	gone      bool // whether the client left while it waited
 }
 
+// needsPeers reports whether a policy guards money, or is set to fail closed. Other policies go by what this gateway knows when the
+// other gateways are late.
+func needsPeers(c *config.Policy) bool {
+	return !c.Window.Renews() || c.Prepaid || c.OnOutage == "closed" || c.OnLostGateway == "wait"
+}
+
+// isStrict reports whether u is refused when the other gateways are late.
+func (u *use) isStrict() bool { return (u.p.needsPeers || u.toppedUp) && !u.v.soft }
+
 // takeFrom runs c.Take, and waits for the other gateways if a shared limit needs that. It returns the step that refused, or -1.
 func (b *Bill) takeFrom(c *limiter.Charge, now mono.Time) (refused int) {
-	refused = c.Take(now)
-	if c.Waiting() == nil {
-		return refused
-	}
-	began := mono.Now()
-	longest := b.set.conf.Cluster.MaxWait
-	if b.deadline != 0 {
-		longest = b.deadline.Sub(began)
-	}
-	timeout := time.NewTimer(longest)
-	defer timeout.Stop()
-	for late := false; c.Waiting() != nil; refused = c.Resume(mono.Now()) {
+	return b.awaitCharge(c, c.Take(now))
+}
+
+// awaitCharge resumes c until it is decided. refused is the result of its Take.
+func (b *Bill) awaitCharge(c *limiter.Charge, refused int) int {
+	for c.Waiting() != nil {
 		l, _, _ := c.Step(refused)
 		b.delayedBy = l.Name()
-		if !late {
-			select {
-			case <-c.Waiting():
-			case <-timeout.C:
-				late = true
-			}
-		}
+		b.awaitPeers(c.Waiting(), b.set.conf.Cluster.MaxWait)
+		refused = c.Resume(mono.Now())
 	}
-	b.waited += mono.Now().Sub(began)
 	return refused
+}
+
+// awaitPeers waits for a response until the deadline. The first wait of a decision sets the deadline to maxWait from now.
+func (d *delay) awaitPeers(response <-chan struct{}, maxWait time.Duration) {
+	select {
+	case <-response:
+		return
+	default:
+	}
+	began := mono.Now()
+	d.deadline = cmp.Or(d.deadline, began.Add(maxWait))
+	if began >= d.deadline {
+		return
+	}
+	d.turn.yield()
+	select {
+	case <-response:
+	case <-time.After(d.deadline.Sub(began)):
+	}
+	d.waited += mono.Now().Sub(began)
+}
+
+// takeAgain is take for a request that queues. Each attempt gets its own deadline.
+func (b *Bill) takeAgain() int {
+	b.deadline = 0
+	return b.take(mono.Now())
 }
 
 // retry waits and asks again for as long as the refusing policy allows. It returns the last result of take.
@@ -68,7 +94,7 @@ func (b *Bill) retry(refused int, c Client) int {
 		default:
 			// Ask once more after joining the queue: a seat may have been freed just before.
 			freed, leave := u.v.limiter.Await(u.key)
-			if next := b.take(mono.Now()); next != refused {
+			if next := b.takeAgain(); next != refused {
 				leave()
 				refused = next
 				continue
@@ -79,7 +105,7 @@ func (b *Bill) retry(refused int, c Client) int {
 		if b.gone {
 			break
 		}
-		if refused = b.take(mono.Now()); refused < 0 && c.Gone() {
+		if refused = b.takeAgain(); refused < 0 && c.Gone() {
 			b.gone = true
 			b.Refund(mono.Now()) // for the next in the queue
 		}

@@ -104,6 +104,24 @@ type Limits interface {
 	Check(CheckRequest) CheckResult
 }
 
+// BatchLimits is Limits that can decide the independent checks of a batch at the same time.
+type BatchLimits interface {
+	Limits
+	// CheckAll has the results of calling Check for each in order.
+	CheckAll([]CheckRequest) []CheckResult
+}
+
+func checkAll(limits Limits, checks []CheckRequest) []CheckResult {
+	if batcher, ok := limits.(BatchLimits); ok && len(checks) > 1 {
+		return batcher.CheckAll(checks)
+	}
+	results := make([]CheckResult, len(checks))
+	for i, check := range checks {
+		results[i] = limits.Check(check)
+	}
+	return results
+}
+
 // CheckRoute returns the route of Check. If any check of a batch is invalid, none is charged.
 func CheckRoute(limits Limits) Route {
 	return Handle(Check, func(c *Call, x Checks) (CheckResponse, error) {
@@ -118,10 +136,11 @@ func CheckRoute(limits Limits) Route {
 		if c.who.Role < Checker && slices.ContainsFunc(checks, CheckRequest.spends) {
 			return CheckResponse{}, c.forbid(`can only run checks with "tokens": 0. Charging units`, "checker or admin")
 		}
-		results := make([]CheckResult, len(checks))
+		for i := range checks {
+			checks[i].Listener = x.Listener
+		}
+		results := checkAll(limits, checks)
 		for i, check := range checks {
-			check.Listener = x.Listener
-			results[i] = limits.Check(check)
 			results[i].Key = check.Key
 			if results[i].Decisions == nil {
 				results[i].Decisions = []CheckDecision{}

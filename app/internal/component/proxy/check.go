@@ -13,8 +13,10 @@ import (
 // never is the retry_after_ms of a check that waiting does not help.
 const never = -2
 
-// limits implements api.Limits.
+// limits implements api.BatchLimits.
 type limits struct{ gateway *gateway.Gateway }
+
+var _ api.BatchLimits = limits{}
 
 func (l limits) CheckFault(r api.CheckRequest) error {
 	endpoint := r.Metadata["endpoint"]
@@ -31,6 +33,22 @@ func (l limits) CheckFault(r api.CheckRequest) error {
 }
 
 func (l limits) Check(r api.CheckRequest) api.CheckResult {
+	return checkResult(r, l.gateway.Snapshot().Check(checkQuestion(r)))
+}
+
+func (l limits) CheckAll(checks []api.CheckRequest) []api.CheckResult {
+	questions := make([]policy.CheckQuestion, len(checks))
+	for i, r := range checks {
+		questions[i] = checkQuestion(r)
+	}
+	results := make([]api.CheckResult, len(checks))
+	for i, answer := range policy.CheckAll(questions, l.gateway.Snapshot().Check) {
+		results[i] = checkResult(checks[i], answer)
+	}
+	return results
+}
+
+func checkQuestion(r api.CheckRequest) policy.CheckQuestion {
 	q := policy.CheckQuestion{Key: r.Key, Metadata: r.Metadata, Policies: r.Policies, ByCost: r.Tokens == nil}
 	q.Body = []byte(r.Body)
 	q.Listener = r.Listener
@@ -40,7 +58,10 @@ func (l limits) Check(r api.CheckRequest) api.CheckResult {
 	if r.Tokens != nil {
 		q.Tokens = *r.Tokens
 	}
-	answer := l.gateway.Snapshot().Check(q)
+	return q
+}
+
+func checkResult(r api.CheckRequest, answer policy.CheckAnswer) api.CheckResult {
 	result := api.CheckResult{
 		Allowed:      answer.Allowed,
 		Key:          r.Key,

@@ -1,0 +1,124 @@
+package policy
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"weir/limiter"
+)
+
+// batch runs decisions in order, but lets the next one begin when one waits for the other gateways. Decisions that share a bucket
+// keep their order. If none waits, all run in the caller's goroutine, and a reused batch allocates nothing.
+type batch struct {
+	decider  decider
+	turns    []turn
+	running  sync.WaitGroup
+	panicked atomic.Pointer[any]
+
+	// waiting has the latest turn that has yielded for each bucket. Only the one turn that has not yielded uses it.
+	waiting map[bucketID]*turn
+}
+
+// decider makes the decisions of a batch.
+type decider interface {
+	decide(i int, t *turn)
+}
+
+// bucketID identifies what a use spends from.
+type bucketID struct {
+	policy *policy
+	key    limiter.Key
+}
+
+// turn is one decision of a batch. A nil turn stands for a decision outside of any batch.
+type turn struct {
+	batch *batch
+	index int
+	uses  []use
+	done  chan struct{} // nil until the turn yields; closed at its end
+}
+
+// run makes n decisions, and returns when all have ended. It passes on the panic of any of them.
+func (b *batch) run(n int, d decider) {
+	b.decider = d
+	for i := range n {
+		b.turns = append(b.turns, turn{batch: b, index: i})
+	}
+	defer b.finish()
+	b.runFrom(0)
+}
+
+func (b *batch) finish() {
+	b.running.Wait()
+	clear(b.turns)
+	b.turns = b.turns[:0]
+	b.waiting = nil
+	if cause := b.panicked.Swap(nil); cause != nil {
+		panic(*cause)
+	}
+}
+
+// runFrom runs turns until one has yielded, because another goroutine then runs the rest.
+func (b *batch) runFrom(first int) {
+	for i := first; i < len(b.turns); i++ {
+		t := &b.turns[i]
+		t.run()
+		if t.done != nil {
+			return
+		}
+	}
+}
+
+func (t *turn) run() {
+	defer func() {
+		if t.done != nil {
+			close(t.done)
+		}
+	}()
+	t.batch.decider.decide(t.index, t)
+}
+
+// claim notes the turn's buckets, and returns the earlier turns that it must follow. Call it before the turn waits for anything.
+func (t *turn) claim(uses []use) (earlier []*turn) {
+	if t == nil {
+		return nil
+	}
+	t.uses = uses
+	for i := range uses {
+		if other := t.batch.waiting[bucketID{uses[i].p, uses[i].key}]; other != nil {
+			earlier = append(earlier, other)
+		}
+	}
+	return earlier
+}
+
+// follow waits until the earlier turns have ended.
+func (t *turn) follow(earlier []*turn) {
+	for _, other := range earlier {
+		t.yield()
+		<-other.done
+	}
+}
+
+// yield lets the next turn begin. Further calls do nothing.
+func (t *turn) yield() {
+	if t == nil || t.done != nil || t.index == len(t.batch.turns)-1 {
+		return
+	}
+	b := t.batch
+	t.done = make(chan struct{})
+	if b.waiting == nil {
+		b.waiting = map[bucketID]*turn{}
+	}
+	for i := range t.uses {
+		b.waiting[bucketID{t.uses[i].p, t.uses[i].key}] = t
+	}
+	b.running.Go(func() {
+		defer func() {
+			if cause := recover(); cause != nil {
+				b.panicked.Store(&cause)
+			}
+		}()
+		b.runFrom(t.index + 1)
+	})
+}

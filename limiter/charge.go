@@ -70,7 +70,7 @@ func (c *Charge) Take(now mono.Time) (refusedBy int) {
 	c.decisions = c.decisions[:0]
 	for i := range c.steps {
 		p := &c.steps[i]
-		p.home = p.limiter.homeOf(p.key)
+		p.home, p.hash = p.limiter.homeOf(p.key)
 		p.contested = false
 		c.decisions = append(c.decisions, Decision{})
 	}

@@ -9,15 +9,23 @@ func (c *Charge) decide(first int, now mono.Time) (stoppedAt int) {
 	for i := first; i < len(c.steps); i++ {
 		p, d := &c.steps[i], &c.decisions[i]
 
-		// A call that was sent ahead of its step's turn gets its own wait, which has usually ended already.
-		if i > first && p.answered() != nil {
-			return c.wait(i)
+		// Use the response to the step's call. One that was sent ahead gets its own wait, which has usually ended already.
+		isDecided := false
+		if c.waited && p.answered() != nil {
+			if i > first {
+				return c.wait(i)
+			}
+			isDecided = p.prepared == nil && c.receive(i, now)
 		}
 
-		// Use the response, or decide locally, or call the other nodes for all remaining steps together.
-		isDecided := (p.call != nil || p.round != nil) && c.receive(i, now)
-		if !isDecided && !c.try(i, now) {
-			return c.ask(i, now)
+		// Otherwise decide locally, or call the other nodes for all remaining steps together.
+		if p.tier.closed() {
+			*d = closedDecision(p.n)
+		} else if !isDecided {
+			p.tentative = p.owners() != nil && c.mayWaitAfter(i)
+			if !p.home.try(p, now, d) {
+				return c.ask(i, now)
+			}
 		}
 
 		// One refusal refunds all steps.
@@ -38,25 +46,15 @@ func (c *Charge) receive(i int, now mono.Time) (decided bool) {
 	if c.steps[i].finish(now, &c.decisions[i]) {
 		return true
 	}
-	if c.steps[i].soft { // It can't refuse, so it isn't worth another round trip.
-		return true
-	}
 	c.cancelCallsAfter(i, now)
+	if p := &c.steps[i]; p.soft { // A full key of this step is no reason to refuse.
+		p.contested = true
+		return false
+	}
 	for j := i; j < len(c.steps); j++ {
 		c.steps[j].contested = true
 	}
 	return false
-}
-
-// try decides step i if that needs no other node.
-func (c *Charge) try(i int, now mono.Time) (decided bool) {
-	p, d := &c.steps[i], &c.decisions[i]
-	if p.tier.closed() {
-		*d = closedDecision(p.n)
-		return true
-	}
-	p.tentative = p.owners() != nil && c.mayWaitAfter(i)
-	return p.home.try(p, now, d)
 }
 
 // mayWaitAfter reports whether a step after i may wait for other nodes, and then reject.

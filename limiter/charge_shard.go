@@ -6,7 +6,7 @@ import "weir/internal/mono"
 type shardHome struct{ shard *shard }
 
 func (h shardHome) try(p *step, now mono.Time, d *Decision) (decided bool) {
-	h.shard.take(p.key, mix(p.key), p.tier, p.n, now, d, &p.spending)
+	h.shard.take(p.key, p.hash, p.tier, p.n, now, d, &p.spending)
 	p.seats = h.shard.seats
 	if p.estimate && d.OK && p.n > 0 {
 		p.reserves = true
@@ -21,19 +21,19 @@ func (h shardHome) stands(k Key, t *Tier, n int64, now mono.Time) Decision {
 
 func (h shardHome) give(p *step, n int64, undo bool, now mono.Time) {
 	if m := min(n, p.more); m > 0 {
-		h.shard.give(p.key, mix(p.key), m, &p.later, false, now)
+		h.shard.give(p.key, p.hash, m, &p.later, false, now)
 		p.more -= m
 		n -= m
 	}
 	if n = min(n, p.own); n > 0 {
-		h.shard.give(p.key, mix(p.key), n, &p.spending, undo, now)
+		h.shard.give(p.key, p.hash, n, &p.spending, undo, now)
 		p.own -= n
 	}
 	h.close(p, now)
 }
 
 func (h shardHome) charge(p *step, n int64, now mono.Time) {
-	sp := h.shard.debit(p.key, mix(p.key), p.tier, n, p.shared && p.spent, now)
+	sp := h.shard.debit(p.key, p.hash, p.tier, n, p.shared && p.spent, now)
 	switch {
 	case !p.spent:
 		p.spending = sp
@@ -70,5 +70,5 @@ func (h shardHome) noteRefund(*step) { h.shard.refunded.Add(1) }
 
 func (h shardHome) noteRetry(p *step) {
 	h.shard.refused.Add(^uint64(0))
-	h.shard.uncount(p.key, mix(p.key))
+	h.shard.uncount(p.key, p.hash)
 }

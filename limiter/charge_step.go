@@ -12,6 +12,7 @@ type step struct {
 	home      home // place of the key, as of the last Take
 	tier      *Tier
 	key       Key
+	hash      uint64 // of key, if its home is a shard
 	n         int64
 	soft      bool // never refuses
 	estimate  bool // n will be corrected
@@ -57,11 +58,16 @@ type home interface {
 	noteRetry(p *step)
 }
 
-func (l *Limiter) homeOf(k Key) home {
+// homeOf returns where a key lives now, and its hash if that is a shard.
+func (l *Limiter) homeOf(k Key) (home, uint64) {
 	if o := l.owned.Load(); o != nil {
-		return o
+		return o, 0
 	}
-	return l.localHomeOf(k)
+	if l.count != nil {
+		return l.count, 0
+	}
+	s, hash := l.shard(k)
+	return shardHome{s}, hash
 }
 
 // localHomeOf returns the home that a key has without owners. It keeps the Stats in any case.
@@ -128,7 +134,8 @@ func (p *step) stands(now mono.Time) Decision {
 	if p.tier.closed() {
 		return closedDecision(p.n)
 	}
-	return p.limiter.homeOf(p.key).stands(p.key, p.tier, p.n, now) // A reload may have moved the key since Take.
+	h, _ := p.limiter.homeOf(p.key) // A reload may have moved the key since Take.
+	return h.stands(p.key, p.tier, p.n, now)
 }
 
 // refund gives back all that the step has spent.

@@ -43,7 +43,11 @@ func TestParallelGuessesGetExactlyTheLowestLimit(t *testing.T) {
 			if n := count(requests, passed); int64(n) != want || (timedOut > 0 && limits[0] == want) {
 				t.Errorf("limits %v, key %d: %d passed and %d timed out", limits, key.Lo, n, timedOut)
 			}
-			if left := f.gateways[0].call(&request{key: key, lastOnly: true}).Left; left != limits[2]-want {
+			var left int64
+			for f.gateways[0].call(&request{key: key, units: 1, lastOnly: true}).OK {
+				left++
+			}
+			if left != limits[2]-want {
 				t.Errorf("limits %v, key %d: the last limit has %d units left", limits, key.Lo, left)
 			}
 		})

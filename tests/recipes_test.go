@@ -176,6 +176,13 @@ func TestRecipePoints(t *testing.T) {
 
 func TestDjangoLoginBehindThreeGateways(t *testing.T) {
 	t.Parallel()
+	guessAtDjango(t, 0)
+}
+
+func TestLongDjangoLoginBesideAFlood(t *testing.T) { guessAtDjango(t, 300) }
+
+// guessAtDjango sends 200 guesses at once, while some other clients keep guessing another account's password without a CSRF token.
+func guessAtDjango(t *testing.T, flooders int) {
 	django := servers.StartDjango(t, "ann", "bob")
 	s := startSite(t, 3, strings.Replace(recipe(t, "Login"), "path: /login", "path: /admin/login/", 1), django.Addr)
 	token := ""
@@ -189,6 +196,17 @@ func TestDjangoLoginBehindThreeGateways(t *testing.T) {
 		return s.send("POST /admin/login/ "+form.Encode(), "Cookie: csrftoken="+token).StatusCode
 	}
 
+	var flood sync.WaitGroup
+	var hasEnded atomic.Bool
+	for i := range flooders {
+		flood.Go(func() {
+			for n := 0; n < 1000 && !hasEnded.Load(); n++ {
+				s.send("POST /admin/login/ username=eve&password=x", fmt.Sprintf("X-Forwarded-For: 192.0.2.%d", i%200))
+			}
+		})
+	}
+	eventually(t, 30*time.Second, "the flood has begun", func() bool { return s.sent.Load() > int64(10*flooders) })
+
 	// Django reads all of these names as ann.
 	names := []string{"ann", " ann", "ann\t", "ａｎｎ"}
 	var guesses sync.WaitGroup
@@ -200,13 +218,21 @@ func TestDjangoLoginBehindThreeGateways(t *testing.T) {
 		})
 	}
 	guesses.Wait()
+	hasEnded.Store(true)
+	flood.Wait()
 	if status := login("ann", servers.DjangoPassword); status != 429 {
 		wrongCount(t, "the right password of the locked account got %d", status)
 	}
 	if status := login("bob", servers.DjangoPassword); status != 302 {
 		wrongCount(t, "another user at the same address got %d", status)
 	}
-	if failed := django.Logins(200); failed != 5 {
-		wrongCount(t, "Django has checked %d guesses, want 5", failed)
+	late := 0
+	for _, w := range s.gateways {
+		late += int(w.metric("weir_cluster_late_decisions_total"))
+	}
+	failed, most := django.Logins(200), min(5+late, 5*len(s.gateways))
+	t.Logf("%d requests, %d late decisions, %d guesses", s.sent.Load(), late, failed)
+	if failed < 5 || failed > most {
+		wrongCount(t, "Django has checked %d guesses, want 5 to %d", failed, most)
 	}
 }

@@ -1,0 +1,82 @@
+package tests
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+)
+
+const latePolicies = `
+policies:
+  - {name: rate, dimensions: [user], limit: 2, window: 1h, scope: cluster}
+  - {name: window, dimensions: [user], algorithm: sliding_window, limit: 2, window: 1h, scope: cluster}
+  - {name: permits, dimensions: [user], algorithm: concurrency, limit: 1, scope: cluster}
+  - {name: paths, dimensions: [user], distinct: path, limit: 2, window: 1h, scope: cluster}
+  - {name: credit, when: 'request.path == "/paid"', dimensions: [user], algorithm: quota, limit: 2, window: never, scope: cluster}
+`
+
+func TestFrozenGatewayRefusesOnlyMoney(t *testing.T) {
+	t.Parallel()
+	f := startFleetOf(t, nil, fleetConfig+latePolicies, weirBin, weirBin, weirBin)
+	for range 2 {
+		passesAs(t, f.nodes[0], "login", "greedy")
+	}
+	f.nodes[2].signal(syscall.SIGSTOP)
+	defer f.nodes[2].signal(syscall.SIGCONT)
+	var requests sync.WaitGroup
+	expect := func(w *weir, path, user string, want bool) {
+		requests.Go(func() {
+			if got := passesAs(t, w, path, user); got != want {
+				t.Errorf("/%s as %s: passed is %v", path, user, got)
+			}
+		})
+	}
+	expect(f.nodes[0], "login", "greedy", false)
+	expect(f.nodes[0], "paid", "customer", false)
+	for i := range 20 {
+		expect(f.nodes[i%2], "login", fmt.Sprint("user", i), true)
+	}
+	requests.Wait()
+	if f.nodes[0].metric("weir_cluster_late_decisions_total") == 0 {
+		t.Error("no late decision was counted")
+	}
+}
+
+func TestSlowGatewayIsLeftOut(t *testing.T) {
+	t.Parallel()
+	config := strings.Replace(fleetConfig, "name: test,", "name: test, max_wait: 10s,", 1) + latePolicies
+	f := startFleetOf(t, nil, config, weirBin, weirBin, weirBin)
+	slow, healthy := f.nodes[0], f.nodes[1]
+	var starving sync.WaitGroup
+	var hasEnded atomic.Bool
+	defer starving.Wait()
+	defer hasEnded.Store(true)
+	starving.Go(func() {
+		for !hasEnded.Load() {
+			slow.signal(syscall.SIGSTOP)
+			time.Sleep(300 * time.Millisecond)
+			slow.signal(syscall.SIGCONT)
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+	eventually(t, 5*time.Second, "the gateway is marked slow", func() bool {
+		return strings.Contains(healthy.listAt("cluster", "members", "address slow"), slow.addr("cluster")+" true")
+	})
+	eventually(t, 10*time.Second, "the status says so", func() bool {
+		_, body := healthy.admin("GET", "/api/v1/overview", "")
+		return strings.Contains(body, "is slow")
+	})
+
+	// It still serves its clients, and even strict limits stay exact.
+	for user := range 6 {
+		for i := range 4 {
+			if got := passesAs(t, f.nodes[(user+i)%3], "paid", fmt.Sprint("user", user)); got != (i < 2) {
+				t.Errorf("request %d of user %d: passed is %v", i+1, user, got)
+			}
+		}
+	}
+}

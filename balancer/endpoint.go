@@ -183,6 +183,9 @@ func (s *Set) Add(e *Endpoint) {
 	}
 }
 
+// isRetry reports whether the request has tried an endpoint. s may be nil.
+func (s *Set) isRetry() bool { return s != nil && s.n > 0 }
+
 // Has reports whether the set contains e.
 func (s *Set) Has(e *Endpoint) bool {
 	return slices.Contains(s.ids[:min(int(s.n), len(s.ids))], e.id)

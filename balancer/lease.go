@@ -236,6 +236,13 @@ func (p *Pool) lease(hint uint64, tried *Set, fallback bool, now mono.Time) (Lea
 	for range 3 { // all rounds but the last were lost to somebody who took the last room or permit
 		a := picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now}
 		e := a.pick()
+		// Leave it to first attempts to find out whether an endpoint is back.
+		if e != nil && tried.isRetry() && e.unreachable.Load() {
+			a = picker{v: v, seq: &p.seq, hint: hint, tried: tried, now: now, usableOnly: true}
+			if usable := a.pick(); usable != nil && !tried.Has(usable) {
+				e = usable
+			}
+		}
 		if e == nil || v.isFutile(e, tried) {
 			break
 		}
@@ -374,7 +381,7 @@ func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 		return Lease{}, BreakerOpen
 	}
 	a.force = true
-	a.ignoresBreakers = v.lenient && (!reachable || (a.tried != nil && a.tried.n > 0))
+	a.ignoresBreakers = v.lenient && (!reachable || a.tried.isRetry())
 	return a.forceLease()
 }
 

@@ -21,6 +21,7 @@ type picker struct {
 	alone bool // the requests of other gateways don't count, nor does a trial that is waiting
 	waits bool // an endpoint without room counts too
 
+	usableOnly      bool // only endpoints that Usable counts
 	ignoresBreakers bool // no breaker counts
 
 	crowded bool // the search has met an endpoint with requests of other gateways, or with such a trial
@@ -73,6 +74,9 @@ func (a *picker) pickFrom(t *tier) *Endpoint {
 // only returns e if it could be taken at this moment, else nil.
 func (a *picker) only(e *Endpoint) *Endpoint {
 	if (a.tried != nil && a.tried.Has(e)) || a.isFull(e) {
+		return nil
+	}
+	if a.usableOnly && !e.isUsable() {
 		return nil
 	}
 	if e.breaker.Ready(a.now) || a.ignoresBreakers || (a.force && !e.breaker.unreachable.Load()) {

@@ -30,6 +30,7 @@ var lenientListenerKeys = []string{
 
 var lenientPoolKeys = []string{
 	"connections.dial_timeout",
+	"connections.idle_timeout",
 	"breaker",
 	"retry.attempts",
 	"retry.budget",

@@ -117,7 +117,7 @@ type Connections struct {
 	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure, or 10000 if the pool sets no limit either). 0 disables queueing"`
 	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure, or 30s if the pool sets no limit either)"`
 	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
-	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"how long an idle connection stays open"`
+	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"how long an idle connection stays open. Unless you set it, a request that can't be repeated, such as a POST, reuses a plaintext connection only within 1s"`
 	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"timeout for the TCP and TLS handshakes. Unless you set it, a request that has no other endpoint to try keeps connecting until the route's timeout"`
 
 	OnDisconnect string `yaml:"on_disconnect" default:"cancel" enum:"cancel,finish" sparse:"view" doc:"what happens to a request whose client leaves. 'cancel' closes its connection and frees its permit. 'finish' keeps both until the server answers or times out, which suits servers that don't notice a cancellation"`

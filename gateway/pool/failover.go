@@ -13,8 +13,10 @@ import (
 // safe for any method, and adds no load to the servers.
 
 const (
-	// maxFailovers bounds the connects of one request while a large pool is down.
-	maxFailovers = 16
+	// maxFailovers bounds the connects of one request.
+	maxFailovers = 100
+	// maxHopelessFailovers replaces it once all other endpoints are known to fail, as while a large pool is down.
+	maxHopelessFailovers = 15
 	// doubtfulWait is how long a request keeps connecting before it turns to an endpoint that is probably no better.
 	doubtfulWait = 4 * time.Second
 )
@@ -91,6 +93,9 @@ func (v *Visit) takeAttempt() bool {
 		return v.hasAttemptsLeft()
 	}
 	other := v.alternative(v.HeadAt)
+	if other < balancer.UsableAlternative && v.failovers.count >= maxHopelessFailovers && !v.failovers.moves {
+		return false
+	}
 	if other == balancer.DoubtfulAlternative && v.failovers.slow > 0 {
 		// An endpoint that was only slow gets another turn.
 		v.tried = balancer.Set{}

@@ -70,6 +70,7 @@ func TestFailover(t *testing.T) {
 		{hosts: "slow up", settings: "retry: {on: [reset]}", want: "slow 2.5s"},
 		{hosts: "slow", settings: "connections: {dial_timeout: 1s}", want: "slow 1s, slow 2s"},
 		{hosts: strings.Repeat("refuses ", 12), want: strings.Repeat("refuses 0s, ", 11) + "refuses 0s"},
+		{hosts: strings.Repeat("refuses ", 39) + "up", want: strings.Repeat("refuses 0s, ", 39) + "up 0s"},
 		{hosts: "vanished vanished vanished", hasFallback: true, want: "vanished 1s, vanished 2s"},
 		{hosts: "vanished up", isGone: true, want: "vanished 1s"},
 	} {

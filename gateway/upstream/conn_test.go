@@ -380,3 +380,29 @@ func TestBurstSkipsSpoiledConnections(t *testing.T) {
 	now = now.Add(2 * peekAfter)
 	wantNext(1)
 }
+
+func TestCarefulRequestAvoidsAnOldConnection(t *testing.T) {
+	f := func(settings string, careful, wantDialed bool) {
+		t.Helper()
+		text := "listeners: [{name: web, address: ':8000'}]\npools: [{name: p, endpoints: [{address: 'a.test:80'}], " + settings + "}]"
+		conf, err := config.Parse("test.yaml", []byte(text), func(string) (string, bool) { return "", false })
+		must(t, err)
+		e := fixedEndpoint(t, "HTTP/1.1 204 No Content\r\n\r\n")
+		d, err := NewDial(&conf.Pools[0], e.o.Log)
+		must(t, err)
+		e.o.Dial.Store(d)
+		c := get(t, e)
+		must(t, c.Send(post(0), nil, nil, true))
+		finish(t, c, nil)
+
+		c, err = e.Get(mono.Now().Add(2*time.Second), false, careful)
+		must(t, err)
+		defer c.Release(false)
+		if c.Dialed != wantDialed {
+			t.Errorf("dialed is %v", c.Dialed)
+		}
+	}
+	f("", true, true)
+	f("", false, false)
+	f("connections: {idle_timeout: 30s}", true, false)
+}

@@ -25,11 +25,16 @@ type Dial struct {
 	timeout     time.Duration
 	idle        int
 	idleTimeout time.Duration
+	carefulIdle time.Duration     // idleTimeout for a request that cannot be sent twice
 	tls         *cryptotls.Config // nil for cleartext
 	protocol    string            // as configured
 	http2       bool              // endpoints may speak HTTP/2
 	identity    string            // connections made under another identity are not reused
 }
+
+// safeIdle is below the keep-alive timeout of common servers, such as gunicorn's 2 s. An older connection may close just as a request
+// arrives, and a new one without TLS is cheap.
+const safeIdle = time.Second
 
 // NewDial compiles a pool's connection settings, and loads its TLS files.
 func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
@@ -43,6 +48,10 @@ func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 		timeout: c.Connections.DialTimeout, idle: c.Connections.Idle, idleTimeout: c.Connections.IdleTimeout,
 		protocol: c.Protocol, identity: identity.Of(settings, altNames, c.Protocol),
 		http2: c.Protocol == "h2" || c.Protocol == "h2c" || c.Protocol == "auto" && c.TLS.Enabled,
+	}
+	d.carefulIdle = d.idleTimeout
+	if c.IsDefault("connections.idle_timeout") && !c.TLS.Enabled {
+		d.carefulIdle = safeIdle
 	}
 	if c.TLS.Enabled {
 		t, err := outbound.TLSConfig(outbound.TLSOptions{

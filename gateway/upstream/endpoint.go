@@ -100,6 +100,10 @@ func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool)
 			c.Close() //nolint:errcheck // nothing to do about it
 			continue
 		}
+		if careful && now.Sub(c.since) > d.carefulIdle {
+			c.Close() //nolint:errcheck // nothing to do about it
+			break     // The others are even older, but still good for other requests.
+		}
 		c.since = max(c.since, now)
 		c.Dialed = false
 		return c, nil

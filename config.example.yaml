@@ -568,7 +568,7 @@ policies:                       # limits; a request is charged to every policy t
     prepaid: false              # if true, invoices leave out the tokens that this quota has charged by response.price
     path_spellings: auto        # how a policy by path counts /a, /A and /a/: together | apart. auto is together, except in a quota
     sharing: exact              # how a cluster shares a bucket or a short window. approximate never waits for another gateway
-    on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for concurrency and window: never
+    on_lost_gateway: auto       # what to do if an unresponsive gateway may hold a key's remaining units: allow | wait. auto waits only for window: never
     shared_count: false         # if true, each key has one count across all overrides, so usage carries over when its plan changes
 
 #plans:                         # sets of limits and prices that you assign to customers (docs/plans.md)

@@ -161,13 +161,13 @@ func TestSetForgetsTheOldest(t *testing.T) {
 		}
 		s.Add(e)
 		s.Add(e)
-		for back := range min(i+1, 8) {
+		for back := range min(i+1, 16) {
 			if !s.Has(member(t, p, i-back)) {
 				t.Fatalf("after %d, %d is missing", i, i-back)
 			}
 		}
-		if i >= 8 && s.Has(member(t, p, i-8)) {
-			t.Fatalf("after %d, %d is still there", i, i-8)
+		if i >= 16 && s.Has(member(t, p, i-16)) {
+			t.Fatalf("after %d, %d is still there", i, i-16)
 		}
 	}
 	s.Reset()

@@ -10,14 +10,14 @@ import (
 
 // IsDefault reports whether the file omits a key whose default is lenient, such as limits.connections_per_ip.
 // It is false for all other keys.
-func (l *Listener) IsDefault(key string) bool { return slices.Contains(l.defaulted, key) }
+func (l *Listener) IsDefault(key string) bool { return l.defaulted.has(lenientListenerKeys, key) }
 
 // IsDefault reports whether the file omits a key whose default is lenient, such as connections.dial_timeout.
 // It is false for all other keys.
-func (p *Pool) IsDefault(key string) bool { return slices.Contains(p.defaulted, key) }
+func (p *Pool) IsDefault(key string) bool { return p.defaulted.has(lenientPoolKeys, key) }
 
 // IsDefault reports whether the file omits a key whose default is lenient: timeout or hold.
-func (r *Route) IsDefault(key string) bool { return slices.Contains(r.defaulted, key) }
+func (r *Route) IsDefault(key string) bool { return r.defaulted.has(lenientRouteKeys, key) }
 
 var lenientListenerKeys = []string{
 	"limits.connections_per_ip",
@@ -53,7 +53,20 @@ func (k *checker) noteDefaults() {
 	}
 }
 
+// keySet has a bit for each key of a list.
+type keySet uint32
+
+func (s keySet) has(keys []string, key string) bool {
+	i := slices.Index(keys, key)
+	return i >= 0 && s&(1<<i) != 0
+}
+
 // omitted returns the keys below prefix that the file doesn't set.
-func (k *checker) omitted(prefix string, keys []string) []string {
-	return slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return k.given(prefix + key) })
+func (k *checker) omitted(prefix string, keys []string) (s keySet) {
+	for i, key := range keys {
+		if !k.given(prefix + key) {
+			s |= 1 << i
+		}
+	}
+	return s
 }

@@ -119,7 +119,7 @@ type Listener struct {
 	VirtualHosts *[]VirtualHost `yaml:"virtual_hosts" sparse:"view" opens:"the listener has no certificates of its own" doc:"host names with their own certificates, up to 10,000. The listener then uses no other certificates, and a request gets 421 if its Host and SNI select different virtual hosts"`
 	ClientAuth   *ClientAuth    `yaml:"client_auth" sparse:"view" opens:"clients may need no certificate here" doc:"client certificates (mTLS) for this listener; replaces tls.client_auth, and requires 'mode'"`
 
-	defaulted []string // keys for which IsDefault is true
+	defaulted keySet // keys for which IsDefault is true
 }
 
 // VirtualHost binds certificates to a host name on one listener.
@@ -288,7 +288,7 @@ type Cluster struct {
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
 	Keys      []Secret `yaml:"keys" doc:"use instead of 'key' to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`
 	Interval  Duration `yaml:"interval" default:"100ms" min:"20ms" max:"5s" doc:"how often gateways send each other routine usage updates for shared rate limits; a longer interval saves bandwidth but makes shared limits less precise"`
-	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for other gateways to decide its shared limits. After this time, the gateway decides by the usage that it knows; only prepaid credit and 'on_lost_gateway: wait' respond with 429. A longer wait keeps limits exact on a slow network but adds latency"`
+	MaxWait   Duration `yaml:"max_wait" default:"500ms" min:"1ms" max:"10s" sparse:"hash" doc:"how long a request waits for other gateways to decide its shared limits. After this time, the gateway decides by the usage that it knows; only 'window: never', 'prepaid', top-ups and 'on_lost_gateway: wait' respond with 429. A longer wait keeps limits exact on a slow network but adds latency"`
 }
 
 // Redis is the store of strict policies.

@@ -28,7 +28,7 @@ type Pool struct {
 
 	hasDefaultIdle bool // The file doesn't give Timeout.Idle. It is set only if a route with AttemptTimeout uses the pool.
 
-	defaulted []string // keys for which IsDefault is true
+	defaulted keySet // keys for which IsDefault is true
 }
 
 // AffinityCookie keeps a client on one endpoint of a pool.
@@ -184,7 +184,7 @@ type Route struct {
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
 	Via          bool  `yaml:"via" doc:"if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present"`
 
-	defaulted []string // keys for which IsDefault is true
+	defaulted keySet // keys for which IsDefault is true
 }
 
 // APIs returns the names of the model APIs that the route serves.

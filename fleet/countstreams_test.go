@@ -1,8 +1,11 @@
 package fleet
 
 import (
+	"bufio"
 	"context"
 	"errors"
+	"io"
+	"net"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,5 +76,36 @@ func TestCountsLine(t *testing.T) {
 		if peer.streams.Load() != wantStreams || peer.requests.Load() != wantRequests {
 			t.Errorf("the peer got %d streams and %d requests, want %d and %d", peer.streams.Load(), peer.requests.Load(), wantStreams, wantRequests)
 		}
+	}
+}
+
+func TestCountsLineOverlapsCalls(t *testing.T) {
+	for _, answers := range []bool{true, false} {
+		near, far := net.Pipe()
+		line := &countsLine{
+			fleet:   startCountingGateway(t, "self", true, nil).Fleet,
+			calls:   make(chan escrow.Call, 1),
+			stream:  near,
+			out:     bufio.NewWriter(near),
+			replies: make(chan []byte, escrow.MaxCalls),
+		}
+		go readReplies(near, line.replies)
+		go func() { // This peer replies only once it has both calls.
+			defer far.Close()
+			in, out := bufio.NewReader(far), bufio.NewWriter(far)
+			for range 2 {
+				message, _ := readMessage(in, nil)
+				writeMessage(out, message)
+			}
+			if answers {
+				out.Flush()
+			}
+		}()
+		line.calls <- escrow.Call{Message: []byte("second")}
+		reply, err := line.exchange(t.Context(), []byte("first"))
+		if (string(reply) == "second") != answers || errors.Is(err, io.ErrUnexpectedEOF) == answers {
+			t.Errorf("got %q and %v", reply, err)
+		}
+		line.hangUp()
 	}
 }

@@ -47,13 +47,7 @@ func (c *Charge) receive(i int, now mono.Time) (decided bool) {
 		return true
 	}
 	c.cancelCallsAfter(i, now)
-	if p := &c.steps[i]; p.soft { // A full key of this step is no reason to refuse.
-		p.contested = true
-		return false
-	}
-	for j := i; j < len(c.steps); j++ {
-		c.steps[j].contested = true
-	}
+	c.steps[i].contested = true
 	return false
 }
 

@@ -18,7 +18,7 @@ type step struct {
 	estimate  bool // n will be corrected
 	strict    bool // whether a late response refuses
 	eager     bool // whether call has keyowner.Request.Eager
-	contested bool // whether an owner has turned the charge away, at this step or before
+	contested bool // whether the key's owner has turned the step away
 	expected  bool // whether the limiter's demand includes n
 	spent     bool
 	seats     bool

@@ -1,13 +1,15 @@
 package policy
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
+	"weir/internal/mono"
 	"weir/limiter"
 )
 
-// batch runs decisions in order, but lets the next one begin when one waits for the other gateways. Decisions that share a bucket
+// batch runs decisions in order, but lets the next one begin when one waits for the other gateways. Decisions that compete for a bucket
 // keep their order. If none waits, all run in the caller's goroutine, and a reused batch allocates nothing.
 type batch struct {
 	decider  decider
@@ -15,8 +17,26 @@ type batch struct {
 	running  sync.WaitGroup
 	panicked atomic.Pointer[any]
 
-	// waiting has the latest turn that has yielded for each bucket. Only the one turn that has not yielded uses it.
-	waiting map[bucketID]*turn
+	// waiting has the turns that have yielded for each bucket. Only the one turn that has not yielded uses it.
+	waiting map[bucketID]waitingTurns
+}
+
+// waitingTurns are the turns that use one bucket and have yielded.
+type waitingTurns struct {
+	turns []*turn
+	units int64 // sum of their costs
+}
+
+// minRoomyBurst is the smallest limit for which a batch trusts this gateway's estimate of what is left.
+const minRoomyBurst = 100
+
+// hasRoomBeside reports whether u passes in any order with that many other units, as under a global limit that is far off.
+func (u *use) hasRoomBeside(units int64) bool {
+	if u.v.soft {
+		return true
+	}
+	isKnown := u.v.Burst >= minRoomyBurst && !u.v.inStore() && u.p.distinct == nil
+	return isKnown && u.v.peek(u.key, 0, mono.Now()).Left-units >= max(1, u.n)
 }
 
 // decider makes the decisions of a batch.
@@ -85,8 +105,8 @@ func (t *turn) claim(uses []use) (earlier []*turn) {
 	}
 	t.uses = uses
 	for i := range uses {
-		if other := t.batch.waiting[bucketID{uses[i].p, uses[i].key}]; other != nil {
-			earlier = append(earlier, other)
+		if w, ok := t.batch.waiting[bucketID{uses[i].p, uses[i].key}]; ok && !uses[i].hasRoomBeside(w.units) {
+			earlier = append(earlier, w.turns...)
 		}
 	}
 	return earlier
@@ -108,10 +128,14 @@ func (t *turn) yield() {
 	b := t.batch
 	t.done = make(chan struct{})
 	if b.waiting == nil {
-		b.waiting = map[bucketID]*turn{}
+		b.waiting = map[bucketID]waitingTurns{}
 	}
 	for i := range t.uses {
-		b.waiting[bucketID{t.uses[i].p, t.uses[i].key}] = t
+		u := &t.uses[i]
+		w := b.waiting[bucketID{u.p, u.key}]
+		w.turns = append(w.turns, t)
+		w.units += min(u.n, math.MaxInt64-w.units)
+		b.waiting[bucketID{u.p, u.key}] = w
 	}
 	b.running.Go(func() {
 		defer func() {

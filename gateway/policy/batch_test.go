@@ -22,7 +22,7 @@ func TestBatchOrdersOnlyDecisionsThatShareABucket(t *testing.T) {
 		new(batch).run(len(keys), deciderFunc(func(i int, own *turn) {
 			var uses []use
 			for _, k := range keys[i] {
-				uses = append(uses, use{key: limiter.Key{Lo: k}})
+				uses = append(uses, use{v: new(variant), key: limiter.Key{Lo: k}})
 			}
 			own.follow(own.claim(uses))
 			wait := delay{turn: own}
@@ -33,10 +33,22 @@ func TestBatchOrdersOnlyDecisionsThatShareABucket(t *testing.T) {
 	})
 }
 
+func TestBatchOrdersALargeLimitOnlyNearItsEnd(t *testing.T) {
+	g := newRegistry(t, oneRoute+"policies: [{name: global, limit: 100, window: 24h}]")
+	uses := g.current.Load().ForRoute("all").plan(nil, plain.request(g))
+	uses[0].n = 1
+	ordered := 0
+	new(batch).run(103, deciderFunc(func(_ int, own *turn) {
+		ordered += min(1, len(own.claim(uses)))
+		own.yield()
+	}))
+	expect(t, "ordered decisions", ordered, 3)
+}
+
 func TestBatchPassesOnAPanic(t *testing.T) {
 	defer func() { expect(t, "panic", recover(), any("second")) }()
 	new(batch).run(3, deciderFunc(func(i int, own *turn) {
-		own.follow(own.claim([]use{{}}))
+		own.follow(own.claim([]use{{v: new(variant)}}))
 		own.yield()
 		if i == 1 {
 			panic("second")

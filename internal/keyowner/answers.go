@@ -117,8 +117,8 @@ func (t *Table) hearAnswer(l *Link, r *record, now mono.Time) {
 		return
 	}
 	delete(l.asks, r.id)
-	if w.isOwed {
-		w.report(spent, now)
+	if w.ahead != nil {
+		w.hearLate(r, now)
 		return
 	}
 	w.ended = true

@@ -13,9 +13,9 @@ type charge struct {
 
 // held is the sum of a key's open charges at this gateway.
 type held struct {
-	units     int64
-	grantedAt mono.Time // time of the newest charge
-	hurried   bool      // Other requests need these units, so the end of each charge is reported at once.
+	units   int64
+	since   mono.Time // time from which the key has had open charges
+	hurried bool      // Other requests need these units, so the end of each charge is reported at once.
 }
 
 func (c *charge) record(k kind, id uint64) record {
@@ -32,8 +32,10 @@ func (t *Table) hold(r *Request, id uint64, d Decision) Hold {
 		h.charge = &charge{table: t, request: *r, until: h.until}
 		t.node.open[id] = h.charge
 		sum := t.held[r.Key]
+		if sum.units == 0 {
+			sum.since = r.Now
+		}
 		sum.units += r.Units
-		sum.grantedAt = r.Now
 		t.held[r.Key] = sum
 	}
 	return h

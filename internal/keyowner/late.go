@@ -67,10 +67,7 @@ func (t *Table) decideAlone(r *Request) Decision {
 	case owner == t.node.self:
 		d = t.owner.peek(r.Key, r.Terms, r.Units, r.Now)
 	case t.ledger == nil:
-		d = t.owner.peek(r.Key, r.Terms, r.Units, r.Now) // A key that is moving away still has its charges here.
-		if known := t.estimate(owner, r); !known.OK || (d.OK && known.Left < d.Left) {
-			d = known
-		}
+		d = permitDecision(r.Terms.Burst, t.knownPermits(owner, r.Key), r.Units)
 	default:
 		d = t.ledger.Peek(r.Key, r.Terms, r.Units, r.Now)
 		if unlisted := t.unlistedUnits(r); d.OK && unlisted > 0 && r.Units > 0 {
@@ -84,11 +81,28 @@ func (t *Table) decideAlone(r *Request) Decision {
 	return d
 }
 
+// knownPermits returns how many permits of a key are known to be in use. owner is nil while the key is moving.
+func (t *Table) knownPermits(owner *Link, k Key) int64 {
+	own := t.held[k].units
+	unreported := min(own, t.owed[k]+t.unconfirmed[k])
+	reported := t.owner.accounts[k].openUnits() // A key that is moving away still has its charges here.
+	if owner != nil {
+		reported = max(reported, owner.inUse[tableKey{t.id, k}])
+	}
+	return max(own, reported+unreported)
+}
+
 // unlistedUnits returns the units of a key that this gateway has granted, but that the ledger's estimate lacks: open charges, and
 // parked reports. Units that have refilled since then don't count.
 func (t *Table) unlistedUnits(r *Request) (units int64) {
-	if open := t.held[r.Key]; r.Terms.refillTakes(r.Now.Sub(open.grantedAt)) {
-		units = open.units
+	open := t.held[r.Key]
+	units = open.units
+	if units > 0 && !r.Terms.refillTakes(r.Now.Sub(open.since)) {
+		for _, c := range t.node.open {
+			if c.table == t && c.request.Key == r.Key && !r.Terms.refillTakes(r.Now.Sub(c.request.Now)) {
+				units -= c.request.Units
+			}
+		}
 	}
 	for _, s := range t.parked[r.Key] {
 		if r.Terms.refillTakes(r.Now.Sub(s.At)) {
@@ -118,12 +132,17 @@ func (t *Table) noteParked(o *operation) {
 	}
 }
 
+// earlyGrant is the state of a request that has passed before its answer.
+type earlyGrant struct {
+	followUps []operation // refunds and closes that wait for the answer
+}
+
 // grantAhead charges a request whose ask is on its way. That ask serves as its report. A second record would make the owner count
 // the units twice for a round trip, and refuse requests that fit.
 func (w *Waiter) grantAhead() {
 	t, r := w.table, &w.request
-	w.isOwed = true
-	t.owed[r.Key]++
+	w.ahead = new(earlyGrant)
+	t.owed[r.Key] += r.Units
 	t.updateEstimate(&operation{record: t.record(kindSpent, r)}, r.Now)
 	w.hold = t.hold(r, w.id, w.decision)
 	w.hold.ask = w
@@ -132,11 +151,29 @@ func (w *Waiter) grantAhead() {
 	}
 }
 
-// report follows the answer to a request that has passed already. isCharged says that the owner has its units.
+// hearLate follows the answer to a request that has passed already.
+func (w *Waiter) hearLate(answer *record, now mono.Time) {
+	t, r := w.table, &w.request
+	hasRefilled := t.ledger != nil && t.node.open[w.id] == nil && !r.Terms.refillTakes(now.Sub(r.Now))
+	if !hasRefilled {
+		w.report(answer.decision.OK, now)
+		return
+	}
+
+	// An owner that was paused gets its backlog at once. As a debt, that would refuse a client that has kept to its rate.
+	if answer.decision.OK {
+		t.returnLateGrant(w.link, answer, now)
+	}
+	w.ahead.followUps = nil
+	w.report(true, now)
+}
+
+// report sends what has waited for the answer. isCharged says that the request's own units need no report.
 func (w *Waiter) report(isCharged bool, now mono.Time) {
 	t, r := w.table, &w.request
-	w.isOwed = false
-	t.owed[r.Key]--
+	followUps := w.ahead.followUps
+	w.ahead = nil
+	t.owed[r.Key] -= r.Units
 	if t.owed[r.Key] == 0 {
 		delete(t.owed, r.Key)
 	}
@@ -146,17 +183,16 @@ func (w *Waiter) report(isCharged bool, now mono.Time) {
 		t.addUnconfirmed(r.Key, spent.record.units)
 		t.node.dispatch(spent, now)
 	}
-	for _, o := range w.followUps {
+	for _, o := range followUps {
 		t.node.dispatch(o, now)
 	}
-	w.followUps = nil
 }
 
 // reportToNextOwner is report after the loss of the owner. Final units reach the next one with this gateway's estimate.
 func (w *Waiter) reportToNextOwner(now mono.Time) {
 	isFinal := w.table.node.open[w.id] == nil
 	if isFinal {
-		w.followUps = nil
+		w.ahead.followUps = nil
 	}
 	w.report(isFinal, now)
 }

@@ -64,6 +64,57 @@ func TestALateOwnerCostsNoRequestAndLiftsNoLimit(t *testing.T) {
 	}
 }
 
+func TestALateDecisionCountsThePermitsOfOtherGateways(t *testing.T) {
+	forKeys(func(key limiter.Key) {
+		f := newFleet(t, 1, 3, permits(100))
+		for range 40 {
+			f.gateways[1].call(&request{key: key, units: 1, keep: true})
+			f.run(reportLag)
+		}
+		f.run(time.Second)
+		f.gateways[1].pause(time.Second)
+		f.gateways[2].pause(time.Second)
+		var requests []*request
+		for range 100 {
+			requests = append(requests, f.gateways[0].send(&request{key: key, units: 1, keep: true, maxWait: 10 * ms}))
+		}
+		f.run(reportLag)
+		if n := count(requests, passed); n != 60 {
+			t.Errorf("key %d: %d requests passed beside 40 of 100", key.Lo, n)
+		}
+	})
+}
+
+func TestALateDecisionForgetsUnitsThatHaveRefilled(t *testing.T) {
+	forKeys(func(key limiter.Key) {
+		f := newFleet(t, 1, 3, bucket(5, time.Second))
+		g := f.gateways[0]
+		g.distance = 15 * ms
+		for i := range 20 {
+			if !g.call(&request{key: key, units: 1, estimate: true, keep: true, maxWait: 10 * ms}).OK {
+				t.Fatalf("key %d: long request %d was refused at 3 a second", key.Lo, i)
+			}
+			f.run(time.Second / 3)
+		}
+	})
+}
+
+func TestThePauseOfAnOwnerLeavesNoDebt(t *testing.T) {
+	forKeys(func(key limiter.Key) {
+		f := newFleet(t, 1, 2, bucket(10, 100*ms))
+		f.gateways[1].pause(280 * ms)
+		var requests []*request
+		for range 60 {
+			requests = append(requests, f.gateways[0].send(&request{key: key, units: 1, maxWait: 10 * ms}))
+			f.run(13 * ms)
+		}
+		// The request that arrives together with the backlog can still get the owner's refusal.
+		if n := 60 - count(requests, passed); n > 1 {
+			t.Errorf("key %d: %d requests were refused at three quarters of the rate", key.Lo, n)
+		}
+	})
+}
+
 func TestTheFleetStopsWaitingForASlowGateway(t *testing.T) {
 	const length = 20 * time.Second
 	for name, slowDown := range map[string]func(*gateway){

@@ -176,7 +176,7 @@ func (n *Node) giveUpOn(l *Link, now mono.Time) {
 	for _, id := range slices.Sorted(maps.Keys(l.asks)) {
 		w := l.asks[id]
 		delete(l.asks, id)
-		if w.isOwed {
+		if w.ahead != nil {
 			w.reportToNextOwner(now)
 		} else {
 			n.dispatch(w.operation(), now)

@@ -59,8 +59,7 @@ type Waiter struct {
 	decision Decision
 	hold     Hold
 
-	isOwed    bool        // whether the request has passed, and the answer is still to come
-	followUps []operation // refunds and closes that wait for that answer
+	ahead *earlyGrant // nil unless the request has passed, and the answer is still to come
 }
 
 // Try decides a request if that needs no other gateway. Otherwise it changes nothing, and the caller goes on with Ask.
@@ -290,9 +289,9 @@ func (n *Node) dispatch(o operation, now mono.Time) {
 		return
 	}
 	t, r := o.table, &o.record
-	if w := o.after; w != nil && w.isOwed {
+	if w := o.after; w != nil && w.ahead != nil {
 		t.updateEstimate(&o, now)
-		w.followUps = append(w.followUps, o)
+		w.ahead.followUps = append(w.ahead.followUps, o)
 		return
 	}
 	l := n.rounds.route(r.key)

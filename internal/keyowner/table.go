@@ -18,7 +18,7 @@ type Table struct {
 
 	// These are about this gateway's own requests.
 	unconfirmed map[Key]int64   // units that were spent without asking, until the owner confirms them
-	owed        map[Key]int     // number of waiters that have isOwed
+	owed        map[Key]int64   // units of the requests that have passed before their answer
 	parked      map[Key][]Spend // final units that wait for the key's next owner, which the ledger lacks
 	held        map[Key]held
 	refusals    map[Key]refusal
@@ -41,7 +41,7 @@ func (n *Node) table(id uint64, terms Terms) (*Table, error) {
 		return t, nil
 	}
 	t = &Table{node: n, id: id, terms: terms, unconfirmed: map[Key]int64{}, held: map[Key]held{}, refusals: map[Key]refusal{}}
-	t.owed = map[Key]int{}
+	t.owed = map[Key]int64{}
 	t.parked = map[Key][]Spend{}
 	t.owner = owner{table: t, node: n, accounts: map[Key]*account{}}
 	if !terms.Permits {

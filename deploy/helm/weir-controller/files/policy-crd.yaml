@@ -46,18 +46,23 @@ spec:
                   pods share them
                 properties:
                   dial_timeout:
-                    description: timeout for the TCP and TLS handshakes
+                    description: timeout for the TCP and TLS handshakes. Unless you
+                      set it, a request that has no other endpoint to try keeps connecting
+                      until the route's timeout
                     x-kubernetes-int-or-string: true
                   idle:
                     description: maximum idle connections to keep open; extra ones
                       close after one idle second, or immediately if this is 0
                     x-kubernetes-int-or-string: true
                   idle_timeout:
-                    description: how long an idle connection stays open
+                    description: how long an idle connection stays open. Unless you
+                      set it, a request that can't be repeated, such as a POST, reuses
+                      a plaintext connection only within 1s
                     x-kubernetes-int-or-string: true
                   max:
                     description: maximum open connections and requests in flight;
-                      further requests wait in the queue
+                      further requests wait in the queue. Event streams and gRPC streams
+                      count only if this key is set or the limit is adaptive
                     x-kubernetes-int-or-string: true
                   on_disconnect:
                     description: what happens to a request whose client leaves. 'cancel'
@@ -70,11 +75,13 @@ spec:
                     type: string
                   queue:
                     description: maximum queued requests for the pool; overrides backpressure.queue.max_length
-                      (1024 without backpressure). 0 disables queueing
+                      (1024 without backpressure, or 10000 if the pool sets no limit
+                      either). 0 disables queueing
                     x-kubernetes-int-or-string: true
                   queue_timeout:
                     description: maximum wait in the queue; overrides backpressure.queue.max_wait
-                      (500ms without backpressure)
+                      (500ms without backpressure, or 30s if the pool sets no limit
+                      either)
                     x-kubernetes-int-or-string: true
                   scope:
                     description: 'with ''cluster'', the gateways share this pool''s
@@ -87,8 +94,8 @@ spec:
                     type: string
                   tunnels:
                     description: 'maximum number of connections that don''t count
-                      against the concurrency limit: WebSockets, other tunnels, and
-                      responses to slow readers. Further tunnels get 503; 0 allows
+                      against the concurrency limit: WebSockets, other tunnels, streams,
+                      and responses to slow readers. Further tunnels get 503; 0 allows
                       none'
                     x-kubernetes-int-or-string: true
                 type: object
@@ -181,9 +188,11 @@ spec:
                       description: what to do when the remaining units of a shared
                         limit may be held by an unresponsive gateway. 'allow' grants
                         the units anyway, which can exceed the limit by a bounded
-                        amount. 'wait' returns 429 for a few seconds. 'auto' means
-                        'wait' for concurrency limits and quotas that never renew,
-                        and 'allow' for other policies
+                        amount. 'wait' returns 429 for a few seconds, and whenever
+                        another gateway's answer is late. 'auto' means 'wait' for
+                        quotas that never renew, and otherwise 'allow', but a concurrency
+                        limit still counts the permits that the gateway is known to
+                        hold
                       enum:
                       - auto
                       - allow

@@ -67,7 +67,7 @@ func TestSlowGatewayIsLeftOut(t *testing.T) {
 		return strings.Contains(healthy.listAt("cluster", "members", "address slow"), slow.addr("cluster")+" true")
 	})
 	eventually(t, 10*time.Second, "the status says so", func() bool {
-		_, body := healthy.admin("GET", "/api/v1/overview", "")
+		_, body := healthy.admin("GET", "/api/v1/status", "")
 		return strings.Contains(body, "is slow")
 	})
 

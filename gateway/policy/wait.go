@@ -13,6 +13,7 @@ import (
 
 const (
 	askStoreEvery = 25 * time.Millisecond  // for a free seat, which the store does not announce
+	stallGrace    = 50 * time.Millisecond  // extra wait after a timer that has fired at least this late
 	goneEvery     = 100 * time.Millisecond // how often a waiting request checks that its client is still there
 )
 
@@ -66,6 +67,13 @@ func (d *delay) awaitPeers(response <-chan struct{}, maxWait time.Duration) {
 	select {
 	case <-response:
 	case <-time.After(d.deadline.Sub(began)):
+		// If this gateway has stalled, the response is probably in its socket already.
+		if mono.Now().Sub(d.deadline) >= stallGrace {
+			select {
+			case <-response:
+			case <-time.After(stallGrace):
+			}
+		}
 	}
 	d.waited += mono.Now().Sub(began)
 }

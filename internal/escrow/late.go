@@ -16,6 +16,23 @@ func (s *shard) decideAloneLocked(e *entry, w *Waiter) {
 	}
 }
 
+// markContested follows a round that has left requests waiting. If they compete with those of a peer for the last units, their wait
+// is not due to lateness. Each gateway would grant the same units if they were decided alone.
+func (e *entry) markContested(tm *terms) {
+	wanted := e.share.waiting()
+	for _, c := range e.claims {
+		if _, live := tm.others[c.from]; live && !c.from.silent {
+			wanted = add(wanted, c.need)
+		}
+	}
+	latest := &e.share.latest
+	if wanted > latest.Limit-e.balance(tm, latest).used {
+		for _, w := range e.share.waiters {
+			w.contested = w.asked
+		}
+	}
+}
+
 // SetSlow says whether the fleet should stop waiting for this node. A slow node gives up its standing allowances.
 func (n *Node) SetSlow(isSlow bool) {
 	n.mu.Lock()

@@ -1,6 +1,7 @@
 package escrow
 
 import (
+	"slices"
 	"testing"
 	"time"
 )
@@ -41,6 +42,37 @@ func TestACounterTakesOneRoundTrip(t *testing.T) {
 			t.Errorf("request %d got the outcome %d after %v", i, out.Outcome, took)
 		}
 		w.run(w.between(0, 50*ms))
+	}
+}
+
+func TestGuessesInDistantRegionsStayWithinTheLimit(t *testing.T) {
+	for _, gateways := range []int{2, 3, 6} {
+		for _, guesses := range []int{5, 9, 200} {
+			w := startWorld(t, gateways, logins)
+			w.distance = 75 * ms
+			var granted [20]int
+			for k := range granted {
+				for i := range guesses {
+					g := w.gateways[i%gateways]
+					w.at(g, w.between(0, time.Duration(k)*5*ms), func() {
+						w.take(g, w.ask(g, Key{Lo: uint64(k)}, 1), func(out Result, _ bool) {
+							if out.Outcome == Granted {
+								granted[k]++
+								g.table.Close(&out.Hold)
+							}
+						})
+					})
+				}
+				w.run(2 * time.Second)
+			}
+			least := 5
+			if gateways > 3 && guesses > 5 { // The last unit may take a fourth round, and then stays for a retry.
+				least = 4
+			}
+			if slices.Min(granted[:]) < least || slices.Max(granted[:]) != 5 {
+				t.Errorf("%d guesses at %d gateways: %v passed", guesses, gateways, granted)
+			}
+		}
 	}
 }
 

@@ -56,6 +56,14 @@ func (own *share) use(units int64) {
 	own.next = add(own.next, -units)
 }
 
+// waiting returns the units that requests are waiting for.
+func (own *share) waiting() (units int64) {
+	for _, w := range own.waiters {
+		units = add(units, w.request.Units)
+	}
+	return units
+}
+
 // mayBeginRound reports whether no round is running, or only one that is of no use to the request that has just begun to wait.
 func (own *share) mayBeginRound() bool {
 	if own.round == 0 {

@@ -59,7 +59,7 @@ func (p *peer) unheard(links []*link, now Time) bool {
 // allowances.
 func (s *shard) timeOutLocked(e *entry, w *Waiter) {
 	tm, r := s.table.terms.Load(), &w.request
-	if tm.mayGoAlone(r) {
+	if tm.mayGoAlone(r) && !w.contested {
 		s.decideAloneLocked(e, w)
 		return
 	}

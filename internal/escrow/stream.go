@@ -131,6 +131,7 @@ func (it item) record(lines []line, due func(*line) bool) (r keyRecord, current 
 	}
 	if e.share != nil {
 		r.claim = e.share.published
+		r.claim.need = min(r.claim.need, e.share.waiting()) // Units that have been granted since are in the lines.
 		if tm.Kind != Concurrent {
 			r.claim.open = e.open // as new as the lines
 		}

@@ -75,6 +75,9 @@ func (n *Node) probe(now mono.Time) {
 
 // followVerdict works out which gateways are excluded. If this one is, it hands its keys over and goes on standby.
 func (n *Node) followVerdict(now mono.Time) {
+	if n.stopped {
+		return
+	}
 	s, r := &n.slowness, &n.rounds
 	var slow []string
 	s.states = s.states[:0]

@@ -195,7 +195,7 @@ func TestJudge(t *testing.T) {
 		{name: "one over, late", calls: []call{spent, late(units(1, "b", 1, granted))}},
 		{name: "one over, late, at one gateway", calls: []call{spent, late(units(1, "a", 1, granted))}, broken: true},
 		{name: "late, but known to be used up", calls: []call{spent, late(units(1100, "b", 1, granted))}, broken: true},
-		{name: "late and strict", calls: []call{under("quota", spent), under("quota", late(units(1, "b", 401, granted)))}, broken: true},
+		{name: "late and strict", calls: []call{under("quota", spent), under("quota", late(units(1, "b", 901, granted)))}, broken: true},
 		{name: "refund on its way", calls: []call{refunded, units(100, "b", 500, refused)}},
 		{name: "refund lost", calls: []call{refunded, units(300, "b", 500, refused)}, broken: true},
 		{name: "forgiven", calls: []call{spent, units(900, "b", 1, granted)}, event: event{kind: killed, gateway: "a", span: at(200)}},

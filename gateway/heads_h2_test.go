@@ -61,9 +61,9 @@ func (k *rawH2) fate(id uint32, fields ...string) string {
 	k.t.Helper()
 	block := k.head2(fields...)
 	n := min(len(block), 16<<10)                                                                                                  // the largest frame
-	k.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: block[:n], EndHeaders: n == len(block), EndStream: true}) //nolint:errcheck // the read tells
+	k.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: block[:n], EndHeaders: n == len(block), EndStream: true})
 	if n < len(block) {
-		k.WriteContinuation(id, true, block[n:]) //nolint:errcheck // as above
+		k.WriteContinuation(id, true, block[n:])
 	}
 	for {
 		frame, err := k.ReadFrame()

@@ -101,7 +101,7 @@ func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool)
 			continue
 		}
 		if careful && now.Sub(c.since) > d.carefulIdle {
-			c.Close() //nolint:errcheck // nothing to do about it
+			c.Close()
 			break     // The others are even older, but still good for other requests.
 		}
 		c.since = max(c.since, now)

@@ -39,7 +39,7 @@ func TestStreamsOutliveRenames(t *testing.T) {
 			w := startWeir(t, renamesConfig, map[string]string{"up": closingServer(t, make(chan string, 2)), "events": feed.addr})
 			socket := openTunnel(t, w.addr("web"), "")
 			idle, _ := held(t, w.addr("web"), 1, "")
-			resp, err := http.Get(w.url("/events")) //nolint:bodyclose // the stream stays open until the test ends
+			resp, err := http.Get(w.url("/events")) //nolint:bodyclose // it is closed below
 			noError(t, err)
 			defer resp.Body.Close()
 			ended := make(chan struct{})

@@ -143,6 +143,11 @@ func (b *Bill) awaitMarks(refused int, began mono.Time) (tryAgain bool) {
 	if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= until {
 		return false
 	}
+
+	// A unit that looks free is being claimed at another gateway. After the deadline, another attempt would take it without asking.
+	if now := mono.Now(); now >= b.deadline && !u.v.inStore() && u.v.peek(u.key, 1, now).OK {
+		return false
+	}
 	b.turn.yield()
 	time.Sleep(askAgainEvery) //nolint:forbidigo // the other request may be at another gateway, which announces nothing
 	b.waited += askAgainEvery

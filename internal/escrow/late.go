@@ -16,19 +16,21 @@ func (s *shard) decideAloneLocked(e *entry, w *Waiter) {
 	}
 }
 
-// markContested follows a round that has left requests waiting. If they compete with those of a peer for the last units, their wait
-// is not due to lateness. Each gateway would grant the same units if they were decided alone.
-func (e *entry) markContested(tm *terms) {
-	wanted := e.share.waiting()
+// markContested marks the waiting requests if they compete with those of a peer for the last units. Their wait is then not due to
+// lateness, and each gateway would grant the same units if it decided alone. A peer's need may have been cut to nothing, so after a
+// round this gateway's own requests are evidence enough.
+func (e *entry) markContested(tm *terms, afterRound bool) {
+	var atPeers int64
 	for _, c := range e.claims {
-		if _, live := tm.others[c.from]; live && !c.from.silent {
-			wanted = add(wanted, c.need)
+		if _, live := tm.others[c.from]; live {
+			atPeers = add(atPeers, c.need)
 		}
 	}
 	latest := &e.share.latest
-	if wanted > latest.Limit-e.balance(tm, latest).used {
+	left := latest.Limit - e.balance(tm, latest).used
+	if (afterRound || atPeers > 0) && add(atPeers, e.share.waiting()) > left {
 		for _, w := range e.share.waiters {
-			w.contested = w.asked
+			w.contested = true
 		}
 	}
 }

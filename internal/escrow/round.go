@@ -111,7 +111,7 @@ func (n *Node) endRound(s *shard, e *entry) {
 	own.waiters = slices.DeleteFunc(own.waiters, func(w *Waiter) bool { return n.answer(s, e, w) })
 	switch {
 	case len(own.waiters) > 0:
-		e.markContested(s.table.terms.Load())
+		e.markContested(s.table.terms.Load(), true)
 		own.urgent = true
 		n.retries = append(n.retries, item{shard: s, entry: e})
 	case own.urgent:

@@ -340,6 +340,9 @@ func (t *Table) Finish(w *Waiter) Result {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if w.result.Outcome == Waiting {
+		if !w.contested {
+			s.entries[w.request.Key].markContested(t.terms.Load(), false)
+		}
 		s.timeOutLocked(s.dequeueLocked(w), w)
 	}
 	return w.result

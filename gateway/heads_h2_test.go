@@ -60,7 +60,7 @@ func TestHeads(t *testing.T) {
 func (k *rawH2) fate(id uint32, fields ...string) string {
 	k.t.Helper()
 	block := k.head2(fields...)
-	n := min(len(block), 16<<10)                                                                                                  // the largest frame
+	n := min(len(block), 16<<10) // the largest frame
 	k.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: block[:n], EndHeaders: n == len(block), EndStream: true})
 	if n < len(block) {
 		k.WriteContinuation(id, true, block[n:])

@@ -27,6 +27,9 @@ func TestFrozenGatewayRefusesOnlyMoney(t *testing.T) {
 	}
 	f.nodes[2].signal(syscall.SIGSTOP)
 	defer f.nodes[2].signal(syscall.SIGCONT)
+	// On a busy machine, some threads may go on answering for a moment.
+	_, err := syscall.Wait4(f.nodes[2].cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+	noError(t, err)
 	var requests sync.WaitGroup
 	expect := func(w *weir, path, user string, want bool) {
 		requests.Go(func() {

@@ -102,7 +102,7 @@ func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool)
 		}
 		if careful && now.Sub(c.since) > d.carefulIdle {
 			c.Close()
-			break     // The others are even older, but still good for other requests.
+			break // The others are even older, but still good for other requests.
 		}
 		c.since = max(c.since, now)
 		c.Dialed = false

@@ -1,5 +1,7 @@
 package escrow
 
+import "slices"
+
 // This file keeps late peers from costing requests.
 
 // mayGoAlone reports whether a request can be decided without the peers that don't answer.
@@ -54,4 +56,15 @@ func (n *Node) excuses(p *peer) bool { return n.isSlow && !p.in.silent }
 // skips reports whether rounds end without a peer. That peer must know that this node no longer excuses it.
 func (n *Node) skips(p *peer) bool {
 	return p.excuses && !n.isSlow && p.confirmed >= n.slowVersion && n.current
+}
+
+// awaitsSlowHolder reports whether a slow peer holds permits of a key, and has yet to tell a request whether it has freed them.
+func (n *Node) awaitsSlowHolder(e *entry, w *Waiter) bool {
+	return slices.ContainsFunc(e.claims, func(c peerClaim) bool {
+		if c.open == 0 || c.from.silent {
+			return false
+		}
+		p := n.peer(c.from.origin)
+		return p != nil && n.skips(p) && p.confirmed < w.firstRound
+	})
 }

@@ -1,6 +1,7 @@
 package escrow
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -67,6 +68,7 @@ func (n *Node) beginRound(s *shard, e *entry) {
 	}
 	for _, w := range own.waiters {
 		w.asked = true
+		w.firstRound = cmp.Or(w.firstRound, own.round)
 	}
 	own.awaited = len(own.waiters) > 0
 	if own.awaited {
@@ -138,7 +140,7 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 		s.turnAwayLocked(e, w)
 	case fits, !tm.Shared && r.Units <= left:
 		s.grantLocked(e, tm, r, b, &w.result)
-	case !w.asked:
+	case !w.asked, tm.Kind == Concurrent && n.awaitsSlowHolder(e, w):
 		return false
 	case r.Units > left:
 		s.refuseLocked(e, tm, r, b, &w.result)

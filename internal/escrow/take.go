@@ -56,7 +56,8 @@ type Waiter struct {
 	asked   bool   // a round has begun since it arrived
 	result  Result
 
-	contested bool // whether the peers have answered that more requests wait than fit
+	firstRound uint64 // version of the round that set asked
+	contested  bool   // whether the peers have answered that more requests wait than fit
 
 	prepares *share // share that keeps room for the request, if it comes from Prepare
 }

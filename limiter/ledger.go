@@ -1,6 +1,8 @@
 package limiter
 
 import (
+	"sync"
+
 	"weir/internal/keyowner"
 	"weir/internal/mono"
 )
@@ -11,11 +13,13 @@ const maxLedgerTiers = 1024
 // ledgerShards divides keyowner.LedgerParts.
 const ledgerShards = MinMaxBytes / minShardBytes
 
-// ownerLedger is a local limiter as a keyowner.Ledger. The node's lock guards terms and tiers.
+// ownerLedger is a local limiter as a keyowner.Ledger. The node's lock guards terms.
 type ownerLedger struct {
 	*Limiter
 	terms keyowner.Terms
-	tiers map[Rate]*Tier
+
+	tiersMu sync.Mutex
+	tiers   map[Rate]*Tier
 }
 
 // NewOwners returns the node through which a gateway's limiters share their limits exactly. See [Limiter.UseOwners]. epoch is as
@@ -66,6 +70,8 @@ func (g *ownerLedger) tier(t keyowner.Terms) *Tier {
 	if r == rateOf(g.terms) {
 		return nil
 	}
+	g.tiersMu.Lock()
+	defer g.tiersMu.Unlock()
 	tier, known := g.tiers[r]
 	if known {
 		return tier

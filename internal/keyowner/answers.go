@@ -87,7 +87,7 @@ func (t *Table) hearBucket(l *Link, r *record, now mono.Time) {
 		return
 	}
 	if t.ledger != nil {
-		hasAllGrants := t.owed[r.key] == 0 && t.unconfirmed[r.key] == 0
+		hasAllGrants := t.owed[r.key] == 0 && t.unconfirmed.of(r.key) == 0
 		t.ledger.Import(r.key, r.terms, r.bucket, hasAllGrants, now)
 		return
 	}

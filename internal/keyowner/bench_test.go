@@ -27,8 +27,8 @@ func BenchmarkTake(b *testing.B) {
 	}
 }
 
-// BenchmarkLockHeld measures Try, which holds the node's lock from start to end, for 10,000 keys at one of three gateways. The
-// metric all-ns/op adds the work of all three on the reports, which is what each does for its peers under even load.
+// BenchmarkLockHeld measures Try for 10,000 keys at one of three gateways. Try holds a shard's lock. The metric node-ns/op is the
+// work of all three on the reports, which is how long each holds its node's lock for a request under even load.
 func BenchmarkLockHeld(b *testing.B) {
 	f := newFleet(b, 1, 3)
 	g := f.gateways[0]
@@ -51,5 +51,5 @@ func BenchmarkLockHeld(b *testing.B) {
 		}
 	}
 	b.ReportMetric(float64(b.Elapsed()-reporting)/float64(b.N), "ns/op")
-	b.ReportMetric(float64(b.Elapsed())/float64(b.N), "all-ns/op")
+	b.ReportMetric(float64(reporting)/float64(b.N), "node-ns/op")
 }

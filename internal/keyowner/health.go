@@ -45,12 +45,16 @@ func (n *Node) Unlinked() (names []string) {
 	return names
 }
 
+func (h *health) hasStalled(now mono.Time) bool {
+	return h.started && now.Sub(h.lastStep) >= h.timeout*3/4
+}
+
 // noticeStall finds out that this process has been paused for so long that its peers may have taken over its keys.
 func (h *health) noticeStall(now mono.Time) {
-	stall := now.Sub(h.lastStep)
-	if !h.started || stall < h.timeout*3/4 {
+	if !h.hasStalled(now) {
 		return
 	}
+	stall := now.Sub(h.lastStep)
 	h.lastStep = now
 	for _, l := range h.node.links {
 		l.lastHeard = now // The silence was not the peer's.

@@ -90,7 +90,7 @@ func (t *Table) decideAlone(r *Request) Decision {
 // knownPermits returns how many permits of a key are known to be in use. owner is nil while the key is moving.
 func (t *Table) knownPermits(owner *Link, k Key) int64 {
 	own := t.held[k].units
-	unreported := min(own, t.owed[k]+t.unconfirmed[k])
+	unreported := min(own, t.owed[k]+t.unconfirmed.of(k))
 	reported := t.owner.accounts[k].openUnits() // A key that is moving away still has its charges here.
 	if owner != nil {
 		reported = max(reported, owner.inUse[tableKey{t.id, k}])
@@ -186,7 +186,7 @@ func (w *Waiter) report(isCharged bool, now mono.Time) {
 	if !isCharged {
 		spent := operation{table: t, record: t.record(kindSpent, r), urgency: atOnce, estimated: true}
 		spent.record.id = w.id
-		t.addUnconfirmed(r.Key, spent.record.units)
+		t.unconfirmed.add(r.Key, spent.record.units)
 		t.node.dispatch(spent, now)
 	}
 	for _, o := range followUps {

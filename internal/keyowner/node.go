@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/mono"
@@ -38,8 +39,10 @@ type Node struct {
 	options Options
 	wake    chan struct{}
 
-	mu     sync.Mutex
-	now    mono.Time
+	now    atomic.Int64 // mono.Time of the latest operation
+	shards shards
+
+	mu     sync.RWMutex
 	self   *Link   // It stands for this gateway where a link is expected.
 	links  []*Link // These are open.
 	tables map[uint64]*Table
@@ -103,9 +106,19 @@ func (n *Node) Stats() Stats {
 // than the last operation's counts as that one.
 func (n *Node) lock(now mono.Time) mono.Time {
 	n.mu.Lock()
-	n.now = max(n.now, now)
-	n.health.noticeStall(n.now)
-	return n.now
+	now = n.advanceClock(now)
+	n.sendReports(now)
+	n.health.noticeStall(now)
+	return now
+}
+
+func (n *Node) advanceClock(now mono.Time) mono.Time {
+	for {
+		last := n.now.Load()
+		if last >= int64(now) || n.now.CompareAndSwap(last, int64(now)) {
+			return max(now, mono.Time(last))
+		}
+	}
 }
 
 func (n *Node) unlock(now mono.Time) {
@@ -212,7 +225,7 @@ func (n *Node) Flush(l *Link, spare []byte, now mono.Time) []byte {
 	if l.closed {
 		return nil
 	}
-	return l.nextMessage(spare, max(n.now, now))
+	return l.nextMessage(spare, max(mono.Time(n.now.Load()), now))
 }
 
 // send adds a record to a link's next message.
@@ -322,7 +335,7 @@ func (n *Node) confirm(l *Link, message uint64, now mono.Time) {
 	for ; done < len(l.pending) && l.pending[done].message <= message; done++ {
 		c := l.pending[done]
 		if c.kind == kindSpent {
-			c.table.addUnconfirmed(c.key, -c.units)
+			c.table.unconfirmed.add(c.key, -c.units)
 		} else {
 			c.table.owner.confirm(c, now)
 		}

@@ -64,6 +64,14 @@ type Waiter struct {
 
 // Try decides a request if that needs no other gateway. Otherwise it changes nothing, and the caller goes on with Ask.
 func (t *Table) Try(r *Request) (d Decision, h Hold, decided bool) {
+	d, result := t.trySharded(r)
+	if result != needsNode {
+		if result == isDecided && d.OK {
+			r.Tentative = false // No request will be refused for these units.
+			h = t.hold(r, 0, d)
+		}
+		return d, h, result == isDecided
+	}
 	n := t.node
 	r.Now = n.lock(r.Now)
 	defer n.unlock(r.Now)
@@ -103,8 +111,7 @@ func (t *Table) judgeLocally(owner *Link, r *Request) (d Decision, room int64, d
 // NeedsPeer reports whether Try would leave a request to another gateway. It changes nothing.
 func (t *Table) NeedsPeer(r *Request) bool {
 	n := t.node
-	r.Now = n.lock(r.Now)
-	defer n.unlock(r.Now)
+	defer n.unlockShard(n.lockShard(r))
 	l := n.rounds.route(r.Key)
 	if l == n.self {
 		return false
@@ -149,7 +156,7 @@ func (t *Table) room(l *Link, r *Request) int64 {
 	if _, recalled := l.recalled[tableKey{t.id, r.Key}]; recalled {
 		return 0
 	}
-	return r.Terms.allowance(l.status.members) - t.unconfirmed[r.Key]
+	return r.Terms.allowance(l.status.members) - t.unconfirmed.of(r.Key)
 }
 
 // estimate returns the decision that follows from what this gateway knows. owner may be nil.
@@ -207,8 +214,8 @@ func (t *Table) Ask(r *Request) *Waiter {
 // TakesEager reports whether a key's owner knows Request.Eager. One of release f0d251f doesn't.
 func (t *Table) TakesEager(k Key) bool {
 	n := t.node
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.mu.RLock()
+	defer n.mu.RUnlock()
 	owner := n.rounds.slots.of(k).owner
 	return owner == n.self || (owner != nil && owner.status.lateness != lateness.Unknown)
 }
@@ -223,17 +230,9 @@ func (t *Table) spend(r *Request, d Decision, u urgency) Hold {
 	if rec.has(flagOpen) {
 		rec.id = t.node.nextID()
 	}
-	t.addUnconfirmed(r.Key, rec.units)
+	t.unconfirmed.add(r.Key, rec.units)
 	t.node.dispatch(operation{table: t, record: rec, urgency: u}, r.Now)
 	return t.hold(r, rec.id, d)
-}
-
-func (t *Table) addUnconfirmed(k Key, units int64) {
-	if sum := t.unconfirmed[k] + units; sum == 0 {
-		delete(t.unconfirmed, k)
-	} else {
-		t.unconfirmed[k] = sum
-	}
 }
 
 // Debit spends r.Units whatever is left.
@@ -308,7 +307,7 @@ func (n *Node) dispatch(o operation, now mono.Time) {
 	n.send(l, r, o.urgency, now)
 	switch {
 	case r.kind == kindSpent && l == n.self:
-		t.addUnconfirmed(r.key, -r.units)
+		t.unconfirmed.add(r.key, -r.units)
 	case r.kind == kindSpent:
 		l.await(confirmation{kind: kindSpent, table: t, key: r.key, units: r.units})
 	}
@@ -347,7 +346,7 @@ func (n *Node) unpark(now mono.Time) {
 	for _, o := range parked {
 		// The owner would count old units as spent just now, and refuse a client that has kept to its rate.
 		if r := &o.record; r.hasRefilled(now) {
-			o.table.addUnconfirmed(r.key, -r.units)
+			o.table.unconfirmed.add(r.key, -r.units)
 			continue
 		}
 		n.dispatch(o, now)

@@ -17,7 +17,7 @@ type Table struct {
 	owner  owner
 
 	// These are about this gateway's own requests.
-	unconfirmed map[Key]int64   // units that were spent without asking, until the owner confirms them
+	unconfirmed unitsByKey      // units that were spent without asking, until the owner confirms them
 	owed        map[Key]int64   // units of the requests that have passed before their answer
 	parked      map[Key][]Spend // final units that wait for the key's next owner, which the ledger lacks
 	held        map[Key]held
@@ -40,7 +40,7 @@ func (n *Node) table(id uint64, terms Terms) (*Table, error) {
 	if t != nil {
 		return t, nil
 	}
-	t = &Table{node: n, id: id, terms: terms, unconfirmed: map[Key]int64{}, held: map[Key]held{}, refusals: map[Key]refusal{}}
+	t = &Table{node: n, id: id, terms: terms, held: map[Key]held{}, refusals: map[Key]refusal{}}
 	t.owed = map[Key]int64{}
 	t.parked = map[Key][]Spend{}
 	t.owner = owner{table: t, node: n, accounts: map[Key]*account{}}
@@ -145,7 +145,7 @@ func (t *Table) export(k Key, now mono.Time) []Spend {
 
 // isUnused reports whether nothing would be lost with the table.
 func (t *Table) isUnused(now mono.Time) bool {
-	unused := t.users == 0 && len(t.owner.accounts)+len(t.held)+len(t.unconfirmed)+len(t.owed) == 0
+	unused := t.users == 0 && len(t.owner.accounts)+len(t.held)+t.unconfirmed.len()+len(t.owed) == 0
 	for part := 0; unused && t.ledger != nil && part < LedgerParts; part++ {
 		t.ledger.Each(part, now, func(Key, Terms) { unused = false })
 	}

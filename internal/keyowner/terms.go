@@ -107,7 +107,8 @@ type Receipt struct {
 }
 
 // A Ledger holds the buckets of one table. It has the true bucket of each key that this gateway owns, and an estimate of other
-// keys. The Node calls it under its lock. If there is no memory for a key, the key shares a bucket, and kept is false.
+// keys. Peek, Decide and Spend may run in parallel for different keys. All other calls run alone.
+// If there is no memory for a key, the key shares a bucket, and kept is false.
 type Ledger interface {
 	// Peek returns the decision for n units, and changes nothing.
 	Peek(k Key, t Terms, n int64, now mono.Time) Decision

@@ -125,7 +125,12 @@ func (w *weir) writeConfig(text string) {
 
 func (w *weir) waitReady() {
 	w.t.Helper()
-	for end := time.Now().Add(15 * time.Second); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+	w.waitReadyFor(15 * time.Second)
+}
+
+func (w *weir) waitReadyFor(d time.Duration) {
+	w.t.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		select {
 		case <-w.exited:
 			w.ended = true

@@ -59,8 +59,8 @@
 // gateway's own grants, so no gateway alone grants more than the limit. A strict request is told to retry instead, and so is
 // one whose peers have answered that they compete for the same last units.
 //
-// A slow gateway gives up its standing allowances, and tells its peers to end their rounds without it. It still waits for them, and
-// they still reserve what it claims, so the count stays exact. Two slow gateways wait for each other.
+// A slow gateway keeps a thousandth of its standing allowances, and tells its peers to end their rounds without it. It still waits for
+// them, and they still reserve what it claims, so the count stays exact. Two slow gateways wait for each other.
 //
 // # Folding
 //

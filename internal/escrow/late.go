@@ -37,7 +37,11 @@ func (e *entry) markContested(tm *terms, afterRound bool) {
 	}
 }
 
-// SetSlow says whether the fleet should stop waiting for this node. A slow node gives up its standing allowances.
+// slowFraction divides the standing allowances of a slow node, so that peers seldom need them back. With none at all, each of its
+// keys would need a round, which would slow it down further.
+const slowFraction = 1000
+
+// SetSlow says whether the fleet should stop waiting for this node. A slow node gives up nearly all of its standing allowances.
 func (n *Node) SetSlow(isSlow bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -94,6 +94,29 @@ func TestRoundsEndWithoutASlowGateway(t *testing.T) {
 	}
 }
 
+func TestASlowGatewayNeedsNoRoundFarFromTheLimit(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 1_000_000})
+	slow := w.gateways[2]
+	slow.node.SetSlow(true)
+	w.run(time.Second)
+	var out Result
+	slow.table.Take(w.ask(slow, Key{Lo: 1}, 1), &out)
+	expect(t, "the outcome", out.Outcome, Granted)
+
+	w.starve(slow, time.Minute)
+	w.run(time.Second)
+	began := w.now
+	out, _ = w.spend(w.gateways[0], Key{Lo: 1}, 999_800)
+	if took := w.now.Sub(began); out.Outcome != Granted || took > 50*ms {
+		t.Errorf("nearly all units got the outcome %d after %v", out.Outcome, took)
+	}
+	w.run(time.Second)
+	rest, _ := w.exhaust(w.gateways[0], Key{Lo: 1})
+	expect(t, "the last units", rest, 199)
+	granted, _ := w.exhaust(slow, Key{Lo: 1})
+	expect(t, "units beyond the limit", granted, 0)
+}
+
 func TestCancelSpendsNothing(t *testing.T) {
 	for _, after := range []time.Duration{0, 100 * ms} {
 		w, k := startWorld(t, 3, logins), Key{Lo: 1}

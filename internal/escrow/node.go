@@ -69,7 +69,8 @@ type Node struct {
 	awaited    uint64 // version of the last round that requests wait for
 	sequence   uint64 // of messages
 	maxMessage int
-	wantsAll   bool // a member is silent, so the others must pass on its lines
+	scratch    []byte // buffer for the records of a message
+	wantsAll   bool   // a member is silent, so the others must pass on its lines
 
 	isSlow      bool
 	slowVersion uint64 // version at which isSlow last changed

@@ -118,3 +118,28 @@ func packAll(g *gateway) {
 		}
 	}
 }
+
+func TestKeysOfSeldomScannedShardsArePacked(t *testing.T) {
+	w := startWorld(t, 3, Use{Shared: true, Limit: 100})
+	g := w.gateways[0]
+	for i := range uint64(2 * fewInUse) {
+		g.table.Take(w.ask(g, Key{Lo: i}, 1), new(Result))
+	}
+	w.run(idleAfter / 2)
+	expect(t, "keys in use at first", len(g.table.shard(Key{}).entries), 2*fewInUse)
+	w.run(2 * scanEvery)
+	expect(t, "keys in use later", len(g.table.shard(Key{}).entries), 0)
+}
+
+func TestAMessageReadsOnlyPartOfALogWithNothingToSend(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 100})
+	g, bystander := w.gateways[0], w.gateways[1]
+	for i := range 1000 {
+		g.table.Take(w.ask(g, hashedKey(i), 1), new(Result))
+	}
+	w.run(10 * time.Second)
+	var body recordWriter
+	_, whole := bystander.node.writeLog(&body, &peer{maxMessage: 100 * keyBytes})
+	expect(t, "bytes for a joining peer", len(body.bytes), 0)
+	expect(t, "whether the whole log was read", whole, false)
+}

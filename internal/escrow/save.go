@@ -113,7 +113,7 @@ func (s *shard) takeUnsaved() []Key {
 func (s *shard) appendUnsaved(changes []Saved, keys []Key) []Saved {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	encoded := make([]byte, 0, 16*len(keys))
+	encoded := make([]byte, 0, 16*int(s.table.terms.Load().members)*len(keys))
 	changes = slices.Grow(changes, len(keys))
 	for _, k := range keys {
 		s.changeLocked(k, func(e *entry) {

@@ -11,10 +11,14 @@ import (
 )
 
 const (
-	// A key is packed again so long after its last request. The shorter time holds for a shard with manyInUse keys in use.
+	// A key is packed again at the first scan so long after its last use. The shorter time holds for a shard with manyInUse keys in use.
 	idleAfter    = 10 * time.Second
 	crowdedAfter = time.Second
 	manyInUse    = 256
+
+	// A scan for idle keys misses the cache for each key. So between fewInUse and manyInUse keys, a shard is scanned less often.
+	fewInUse  = 32
+	scanEvery = idleAfter
 
 	// Beyond so many keys in use, a shard packs quiet ones right after their request.
 	tooManyInUse = 512
@@ -39,6 +43,7 @@ type shard struct {
 	entries   map[Key]*entry // keys in use
 	mostInUse int            // largest size of that map
 	inUse     int64          // heap of its entries at the last release
+	scanned   Time           // time of the last release
 	listed    bool           // in the node's list of shards that have keys in use
 
 	dirty             []*entry // those to publish at the next report
@@ -209,13 +214,20 @@ func (s *shard) releaseIdleLocked(now Time) {
 	timeout := idleAfter
 	if len(s.entries) > manyInUse {
 		timeout = crowdedAfter
+	} else if len(s.entries) > fewInUse && now.Sub(s.scanned) < scanEvery {
+		return
 	}
+	passed := uint8(min(max(now.Sub(s.scanned), releaseEvery), idleAfter) / releaseEvery)
+	s.scanned = now
 	s.mostInUse = max(s.mostInUse, len(s.entries))
 	s.inUse = 0
 	for _, e := range s.entries {
 		e.trim(tm, now)
 		if own := e.share; own != nil && now.Sub(max(own.latest.Now, own.cutAt)) >= timeout {
 			s.releaseShareLocked(e)
+		}
+		if e.idle > 0 { // It was not used during the releases that were skipped either.
+			e.idle += passed - 1
 		}
 		if e.isQuiet() && (time.Duration(e.idle)*releaseEvery >= timeout || e.isBulky(tm)) {
 			s.restLocked(e)

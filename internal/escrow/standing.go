@@ -96,8 +96,11 @@ func (n *Node) renewTerms(t *Table, u Use) {
 			tm.othersSum = add(tm.othersSum, p.in.standing[t.id])
 		}
 	}
-	if u.Shared && !n.isSlow {
+	if u.Shared {
 		tm.announced = u.Limit / (2 * tm.members)
+	}
+	if n.isSlow {
+		tm.announced /= slowFraction
 	}
 	tm.standing = min(old.standing, tm.announced)
 	t.terms.Store(tm)

@@ -57,8 +57,11 @@ func (n *Node) compose(p *peer) []byte {
 		p.goal = n.version
 		p.maxMessage = min(max(2*p.maxMessage, n.maxMessage), mostMessageBytes)
 	}
-	var body recordWriter
+	body := recordWriter{bytes: n.scratch[:0]}
 	m.end, m.whole = n.writeLog(&body, p)
+	if cap(body.bytes) <= messageBytes {
+		n.scratch = body.bytes
+	}
 	if m.whole {
 		p.goal, p.maxMessage = 0, 0
 	}
@@ -83,8 +86,10 @@ func (n *Node) writeLog(w *recordWriter, p *peer) (end uint64, whole bool) {
 	due := func(l *line) bool { return l.version > p.complete || fresh && !sentByOthers(l.origin) }
 	var lines []line
 	var t *Table
+	read := 0
 	for version, it := range n.log.after(p.have) {
-		if len(w.bytes) >= p.maxMessage {
+		// Keys that other gateways will send add no bytes, but reading millions of them would hold the lock for seconds.
+		if max(len(w.bytes), read*keyBytes) >= p.maxMessage {
 			return version - 1, false
 		}
 		isQuiet := it.table&quietItem != 0
@@ -95,6 +100,7 @@ func (n *Node) writeLog(w *recordWriter, p *peer) (end uint64, whole bool) {
 			t = n.byNumber[it.table&tableMask]
 		}
 		r := t.record(it.key, lines[:0], due)
+		read++
 		lines = r.lines
 		if len(lines) > 0 || !isQuiet {
 			w.write(n.self(), &r)
@@ -295,6 +301,7 @@ func (n *Node) apply(from *stream, r *keyRecord, now Time, freed []freedKey) []f
 	if r.claim != noClaim {
 		e = s.keepLocked(e)
 	}
+	e.idle = 0 // A key that the peers serve is likely to come here again.
 	defer s.returnLocked(e)
 	n.mergeAll(s, e, r.lines, now)
 	if len(r.lines) > 0 {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 )
 
 // A message, format 1. Origins, tables and keys are big endian; all other numbers are unsigned varints.
@@ -15,6 +16,9 @@ import (
 //
 // A record omits the table of the record before it. A line omits the sender's origin, and the period of the line before it.
 const wireFormat = 1
+
+// minRecordBytes is the least size of a key record with one line.
+const minRecordBytes = 21
 
 const (
 	flagWhole = 1 << iota
@@ -285,7 +289,8 @@ func decode(b []byte) (*message, error) {
 	}
 	var table uint64
 	var until Time
-	var lines []line
+	lines := make([]line, 0, min(len(r.rest), messageBytes)/minRecordBytes)
+	m.records = slices.Grow(m.records, cap(lines))
 	for len(r.rest) > 0 {
 		flags := r.byte()
 		if flags&flagTable != 0 {

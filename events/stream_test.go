@@ -162,3 +162,18 @@ func TestUsageEvents(t *testing.T) {
 		t.Errorf("%d parts, want 2 with their own ids", len(parts))
 	}
 }
+
+func TestOnlySinksGetAllUsageEventsOfACrowd(t *testing.T) {
+	var tenants []string
+	for i := range keptPerType + 5 {
+		tenants = append(tenants, fmt.Sprintf("%04d", i))
+	}
+	for types, want := range map[string]int{"endpoint.*": keptPerType, "usage.*": len(tenants)} {
+		session(t, t.TempDir(), func(t *testing.T, s *Stream) {
+			got := s.usageEvents(refusals("p", tenants...))
+			if len(got) != want || got[want-1].Subject != tenants[len(tenants)-1] {
+				t.Errorf("with a sink for %s: %d events, want the last %d", types, len(got), want)
+			}
+		}, new(inbox).as("sink", types))
+	}
+}

@@ -2,8 +2,10 @@ package events
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -31,7 +33,8 @@ func countsOf(r usage.Row) counts {
 	return counts{r.Route, r.Policy, r.Requests, r.Refused, r.Errors, r.Units, r.BytesIn, r.BytesOut}
 }
 
-// usageEvents splits a minute's sum by payer. The same record always gives the same events.
+// usageEvents splits a minute's sum by payer. The same record always gives the same events. If nothing but Recent can
+// show them, it leaves out those that Recent would drop at once.
 func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
 	var sums usage.Adder
 	for _, row := range minute.Rows {
@@ -42,7 +45,11 @@ func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
 	for _, row := range sums.Rows() {
 		byPayer[row.Payer] = append(byPayer[row.Payer], row)
 	}
-	for _, payer := range slices.Sorted(maps.Keys(byPayer)) {
+	payers := slices.Sorted(maps.Keys(byPayer))
+	if len(payers) > keptPerType && !s.exportsUsage() {
+		payers = payers[len(payers)-keptPerType:]
+	}
+	for _, payer := range payers {
 		rows := byPayer[payer]
 		slices.SortFunc(rows, func(a, b usage.Row) int {
 			return cmp.Or(cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Route, b.Route))
@@ -63,6 +70,12 @@ func (s *Stream) usageEvents(minute usage.Record) (all []event.Event) {
 		}
 	}
 	return all
+}
+
+// exportsUsage reports whether a sink or the log takes usage events.
+func (s *Stream) exportsUsage() bool {
+	takesUsage := func(w *worker) bool { return w.target.Load().Types.Match(event.UsageMinute) }
+	return slices.ContainsFunc(*s.workers.Load(), takesUsage) || s.log.Enabled(context.Background(), slog.LevelDebug)
 }
 
 // subjectOf returns the payer's tenant, or else all its values.

@@ -29,8 +29,12 @@ func (s *Store) SaveCounts(counts []Count, notes map[string][]byte) error {
 	batch := make(rows, len(counts))
 	for i := range counts {
 		c := &counts[i]
-		key := append(binary.BigEndian.AppendUint64(number(c.KeepUntil), c.Table), c.Key[:]...)
-		batch[[countKeySize]byte(key)] = append(number(c.Until), c.Lines...)
+		var key [countKeySize]byte
+		binary.BigEndian.PutUint64(key[:], uint64(c.KeepUntil))
+		binary.BigEndian.PutUint64(key[8:], c.Table)
+		copy(key[16:], c.Key[:])
+		row := binary.BigEndian.AppendUint64(make([]byte, 0, 8+len(c.Lines)), uint64(c.Until))
+		batch[key] = append(row, c.Lines...)
 	}
 	err := s.update(func(tx *bbolt.Tx) error {
 		if err := putRows(tx, batch); err != nil {

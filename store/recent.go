@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"maps"
@@ -18,9 +19,12 @@ import (
 var recentName = []byte("recent")
 
 const (
-	fewCounts  = 16   // They are written in place, because that costs no more.
-	manyCounts = 1000 // They share their pages, or are written seldom.
-	maxRecent  = 20   // batches
+	fewCounts = 16 // They are written in place, because that costs no more.
+	maxRecent = 20 // batches
+
+	// A fold holds each page that it changes in memory. So a large file takes a large batch in place.
+	manyCounts = 1000
+	largeFile  = 16 << 20
 )
 
 // rows are keys and values of the bucket "counts".
@@ -46,7 +50,7 @@ func (s *Store) update(f func(*bbolt.Tx) error) error {
 
 // putRows writes a batch in the cheaper way.
 func putRows(tx *bbolt.Tx, batch rows) error {
-	if len(batch) <= fewCounts || len(batch) >= manyCounts {
+	if len(batch) <= fewCounts || (len(batch) >= manyCounts && tx.Size() >= largeFile) {
 		return fold(tx, batch)
 	}
 	b, err := tx.CreateBucketIfNotExists(recentName)
@@ -60,7 +64,7 @@ func putRows(tx *bbolt.Tx, batch rows) error {
 	if next >= maxRecent {
 		return fold(tx, batch)
 	}
-	var value []byte
+	value := make([]byte, 0, 3*countKeySize*len(batch))
 	for key, row := range batch {
 		value = binary.BigEndian.AppendUint32(append(value, key[:]...), uint32(len(row)))
 		value = append(value, row...)
@@ -96,7 +100,7 @@ func fold(tx *bbolt.Tx, batch rows) error {
 }
 
 func (r rows) sortedKeys() [][countKeySize]byte {
-	return slices.SortedFunc(maps.Keys(r), func(a, b [countKeySize]byte) int { return slices.Compare(a[:], b[:]) })
+	return slices.SortedFunc(maps.Keys(r), func(a, b [countKeySize]byte) int { return bytes.Compare(a[:], b[:]) })
 }
 
 // recentRows returns the counts that are not folded yet, in a transaction that only reads.

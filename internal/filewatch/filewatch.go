@@ -15,6 +15,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"sync"
 )
 
 // MaxSize is the size limit of a followed file, in bytes.
@@ -73,8 +74,28 @@ func versionOf(path string) version {
 	if err != nil || !info.Mode().IsRegular() {
 		return version{}
 	}
-	data, err := readBounded(path)
-	return version{info: info, readable: err == nil, sum: maphash.Bytes(seed, data)}
+	sum, readable := hashFile(path)
+	return version{info: info, readable: readable, sum: sum}
+}
+
+var hashBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
+
+// hashFile reads a file in pieces, because large ones are polled too.
+func hashFile(path string) (sum uint64, readable bool) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, false
+	}
+	defer f.Close()
+	buffer := hashBuffers.Get().(*[32 << 10]byte)
+	defer hashBuffers.Put(buffer)
+	var h maphash.Hash
+	h.SetSeed(seed)
+	size, err := io.CopyBuffer(&h, io.LimitReader(f, MaxSize+1), buffer[:])
+	if err != nil || size > MaxSize {
+		return 0, false
+	}
+	return h.Sum64(), true
 }
 
 // versionOfDir takes the names in a directory as its content.

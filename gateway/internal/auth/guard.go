@@ -3,6 +3,7 @@ package auth
 import (
 	"fmt"
 	"hash/maphash"
+	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -148,12 +149,30 @@ func (t *turn) refund() { t.charge.Refund(mono.Now()) }
 // knows reports whether a secret was remembered, and so is no guess.
 func (g *guard) knows(secret string) bool {
 	hash := maphash.String(g.seed, secret)
-	return g.known[hash%knownSlots].Load() == hash
+	set := g.knownSet(hash)
+	for i := range set {
+		if set[i].Load() == hash {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *guard) remember(secret string) {
 	hash := maphash.String(g.seed, secret)
-	g.known[hash%knownSlots].Store(hash)
+	set := g.knownSet(hash)
+	for i := range set {
+		if set[i].CompareAndSwap(0, hash) || set[i].Load() == hash {
+			return
+		}
+	}
+	set[rand.IntN(len(set))].Store(hash)
+}
+
+// knownSet returns the slots that may hold a hash. With a single slot, one in seven of 10,000 keys would keep evicting another.
+func (g *guard) knownSet(hash uint64) []atomic.Uint64 {
+	const size = 8 // one cache line
+	return g.known[hash%(knownSlots/size)*size:][:size]
 }
 
 // beginBcrypt waits until fewer passwords are being checked than half the processors. If it reports true, call endBcrypt.

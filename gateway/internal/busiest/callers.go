@@ -28,27 +28,31 @@ const (
 	maxAsked     = 256  // of those, how many stay just because they were asked about
 	askedFor     = 10 * time.Minute
 	exactPerTick = 256             // requests that are all counted before sampling begins
+	exactInCrowd = 32              // the same after a busy tick with over crowdEvictions
 	sampleShift  = 6               // after those, one request in 2^6 is counted
 	heavyPerTick = 1024            // from this many requests on, samples are enough and the next tick has only those
 	halfLife     = 3 * time.Second // of a request's weight in the ranking
 	listedFor    = time.Minute     // after a caller's last request
 	rateEvery    = time.Second
 	maxBuckets   = 16 // watched for one caller
+
+	crowdEvictions = 16
 )
 
 // Callers tracks the last minute of the busiest callers, and of those that an operator asked about. It finds the busiest by sampling
 // with Space-Saving (Metwally, Agrawal, El Abbadi, 2005): any caller with more than about one in maxCallers of the requests is watched.
 // Weights decay, so the ranking follows current traffic. V is the type of [Limit.Variant].
 type Callers[V any] struct {
-	mu     sync.Mutex
-	all    map[string]*caller[V]
-	list   []*caller[V] // the same callers, which are much faster to scan here
-	victim int          // in list: the last caller that replaced another
-	least  float64      // the lowest weight at the last scan, with decay
-	ticked mono.Time
-	serial uint64       // of the request being noted
-	total  uint64       // requests since the last tick
-	exact  atomic.Int32 // what is left of exactPerTick
+	mu      sync.Mutex
+	all     map[string]*caller[V]
+	list    []*caller[V] // the same callers, which are much faster to scan here
+	victim  int          // in list: the last caller that replaced another
+	least   float64      // the lowest weight at the last scan, with decay
+	ticked  mono.Time
+	serial  uint64       // of the request being noted
+	total   uint64       // requests since the last tick
+	evicted int          // callers replaced since the last tick
+	exact   atomic.Int32 // what is left of exactPerTick
 }
 
 type caller[V any] struct {
@@ -197,6 +201,7 @@ func (c *Callers[V]) watchLocked(name []byte, now mono.Time) *caller[V] {
 	if len(c.all) >= maxCallers {
 		i := c.victimLocked(now)
 		c.victim = i
+		c.evicted++
 		delete(c.all, c.list[i].name)
 		w.weight = c.list[i].weight
 		c.list[i] = w
@@ -269,9 +274,14 @@ func (c *Callers[V]) Tick(now mono.Time) {
 	if now.Sub(c.ticked) < rateEvery-rateEvery/10 {
 		return
 	}
-	if c.total < heavyPerTick {
+	switch {
+	case c.total >= heavyPerTick: // Samples are enough.
+	case c.total > exactPerTick && c.evicted > crowdEvictions: // So many callers would only replace each other.
+		c.exact.Store(exactInCrowd)
+	default:
 		c.exact.Store(exactPerTick)
 	}
+	c.evicted = 0
 	passed := now.Sub(c.ticked)
 	decay := math.Exp2(-float64(passed) / float64(halfLife))
 	c.ticked = now

@@ -184,3 +184,17 @@ func TestRetain(t *testing.T) {
 	expect(t, "callers by name", len(c.all), 1)
 	expect(t, "callers in the list", len(c.list), 1)
 }
+
+func TestACrowdIsSampledEarlier(t *testing.T) {
+	c, l := NewCallers[string](start), newLimit(t, "p", 1)
+	for i := range maxCallers + 2*exactPerTick {
+		if i == maxCallers {
+			c.Tick(start.Add(time.Second))
+		}
+		note(c, fmt.Sprint("caller-", i), start, l)
+	}
+	c.Tick(start.Add(2 * time.Second))
+	expect(t, "requests counted exactly in a crowd", c.exact.Load(), exactInCrowd)
+	c.Tick(start.Add(3 * time.Second))
+	expect(t, "after the crowd", c.exact.Load(), exactPerTick)
+}

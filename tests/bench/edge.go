@@ -33,6 +33,7 @@ func edgeLoads() []edgeLoad {
 	return []edgeLoad{
 		{key: "get", name: "GET, 64 connections"},
 		{key: "key", name: "10,000 API keys with a quota that three gateways share", settings: settings{Key: true}, load: loadTrio},
+		{key: "window", name: "the same with a sliding window of an hour", settings: settings{Key: true, Sliding: true}, load: loadTrio},
 		{key: "permits", name: "GET with shared permits and a fair queue", settings: settings{Shared: true}},
 		{key: "log", name: "GET with a JSON access log", settings: settings{Log: true}},
 		{key: "tls", name: "TLS keep-alive, 1.3 kB of browser headers", settings: settings{TLS: true}, script: browserScript, conns: tlsConns},
@@ -224,7 +225,7 @@ weir runs with its default settings and one limit per key. Other proxies do the 
 request and response headers. nginx's buffers are large enough to keep every body in memory, and it uses `+"`multi_accept`"+` for 1,000
 connections.%s Access logs are off unless a row says otherwise.
 
-In four rows, weir does more work than the other proxies:
+In some rows, weir does more work than the other proxies:
 
 - With 1,000 policies, the others are configured with only the limit that applies.
 - With API keys, only weir verifies them and looks up their plan. Its three gateways get equal shares of the requests, encrypt their

@@ -54,6 +54,7 @@ type settings struct {
 	Bare       bool   // nginx adds no headers
 	JSON       bool   // weir's limit also counts by a member of the body
 	Key        bool   // weir checks the API key, and takes a shared quota from its customer's plan
+	Sliding    bool   // whether a sliding window replaces that quota
 	Member     member // weir's place in its cluster, with Key
 	Shared     bool   // weir is a cluster of one, whose tenants share the pool's time
 	Log        bool   // every request is logged

@@ -36,7 +36,7 @@ type realCost struct{ cores, bytes, residentMiB []float64 }
 // simulatedCost is a result of tests/sizingsim.
 type simulatedCost struct {
 	Limit                                 string
-	Gateways, Clients, Rate               int
+	Gateways, Clients, Rate, Parts        int
 	Cores, Messages, Bytes, HeapPerClient []float64
 }
 
@@ -107,6 +107,7 @@ func (s *sizing) sections(opt *options) map[string]string {
 		"measured": s.measuredTable(),
 		"rate":     s.limitTable("rate"),
 		"quota":    s.limitTable("quota"),
+		"window":   s.windowTable(),
 		"fleet":    s.fleetTable(),
 		"match":    s.matchTable(),
 		"run": fmt.Sprintf("Measured on %s at commit %s: %s, %s, %s.\nFigures are medians of %d rounds. A round on a real fleet lasts %v.\n",
@@ -145,6 +146,16 @@ func (s *sizing) limitTable(limit string) string {
 		low, high := s.estimate(c), s.estimate(s.find(limit, c.Gateways, c.Clients, highRate))
 		text += fmt.Sprintf("| %d | %s | %.1f MB | %.1f%% | %.0f kB/s | %.0f%% | %.2f MB/s |\n", c.Gateways, clients[c.Clients],
 			medianOf(c.HeapPerClient)*float64(c.Clients)/1e6, 100*low.cores, low.bytes/1e3, 100*high.cores, high.bytes/1e6)
+	}
+	return text
+}
+
+func (s *sizing) windowTable() string {
+	text := "| Gateways | Parts in use | Bytes for each client |\n|--:|--:|--:|\n"
+	for _, c := range s.simulated {
+		if c.Limit == "window" {
+			text += fmt.Sprintf("| %d | %d | %.0f |\n", c.Gateways, c.Parts, medianOf(c.HeapPerClient))
+		}
 	}
 	return text
 }

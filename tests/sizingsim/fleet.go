@@ -17,7 +17,7 @@ import (
 
 const (
 	tick     = time.Millisecond
-	idleTick = 50 * time.Millisecond // for time that is not measured
+	idleTick = 200 * time.Millisecond // for time that is not measured
 	epoch    = int64(1_800_000_000 * time.Second)
 )
 
@@ -58,7 +58,7 @@ func newFleet(size int, spec limiter.Spec) (*fleet, error) {
 		names = append(names, fmt.Sprintf("gateway-%02d", i))
 	}
 	join := f.joinOwners
-	if spec.Algorithm == limiter.Quota {
+	if spec.Algorithm != limiter.TokenBucket {
 		join = f.joinCounts
 	}
 	var joined []<-chan struct{}

@@ -24,7 +24,7 @@ const (
 	slice    = 100 * time.Millisecond
 	roundCPU = 300 * time.Millisecond
 	// settleTime is how long a node takes to drop what it keeps only for keys in use.
-	settleTime = 12 * time.Second
+	settleTime = 32 * time.Second
 )
 
 var (
@@ -41,6 +41,7 @@ type result struct {
 	Gateways, Clients, Rate int
 	Cores, Messages, Bytes  []float64 // a second
 	HeapPerClient           []float64 // in bytes
+	Parts                   int       // parts of a sliding window in which each client was active
 }
 
 func main() {
@@ -59,6 +60,16 @@ func main() {
 			}
 			results = append(results, found...)
 			log.Printf("simulated a %s on %d gateways", limit, size)
+		}
+		if size > maxWindowFleet {
+			continue
+		}
+		for _, parts := range []int{1, windowParts} {
+			r, err := measureWindow(size, parts)
+			if err != nil {
+				log.Fatalf("a window on %d gateways: %v", size, err)
+			}
+			results = append(results, r)
 		}
 	}
 	if err := json.NewEncoder(os.Stdout).Encode(results); err != nil {
@@ -131,10 +142,6 @@ func (f *fleet) addRound(r *result, keys func() limiter.Key) {
 // heapPerClient has every gateway serve a sample of new clients in each round. It returns the growth of a gateway's heap for
 // each client so far.
 func (f *fleet) heapPerClient(sample, rounds int) (bytes []float64) {
-	settle := settleTime
-	if len(f.gateways) > 30 && f.gateways[0].counts != nil {
-		settle = 2 * slice // Waiting is slow here, and frees only a small part of a counter's memory.
-	}
 	serve := func() float64 {
 		for i := range sample {
 			key := limiter.Key{Hi: rand.Uint64(), Lo: rand.Uint64()}
@@ -145,7 +152,7 @@ func (f *fleet) heapPerClient(sample, rounds int) (bytes []float64) {
 				f.advance(tick)
 			}
 		}
-		f.idle(settle)
+		f.idle(settleTime)
 		return liveHeap()
 	}
 	before := serve() // This grows the buffers.

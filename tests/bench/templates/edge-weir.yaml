@@ -34,7 +34,7 @@ customers:
 {{- end}}
 cluster: {enabled: true, bind: "{{.Member.Bind}}", join: ["{{.Member.Seed}}"], key: "{{.Member.ClusterKey}}"}
 policies:
-  - {name: key, dimensions: [customer], algorithm: quota, limit: 1000000, window: month, scope: cluster}
+  - {name: key, dimensions: [customer], limit: 1000000, algorithm: {{if .Sliding}}sliding_window, window: 1h{{else}}quota, window: month{{end}}, scope: cluster}
 {{- else}}
   - {name: api, pool: api{{if .Cache}}, cache: {enabled: true}{{end}}}
 policies:

@@ -19,12 +19,9 @@ import (
 var recentName = []byte("recent")
 
 const (
-	fewCounts = 16 // They are written in place, because that costs no more.
-	maxRecent = 20 // batches
-
-	// A fold holds each page that it changes in memory. So a large file takes a large batch in place.
-	manyCounts = 1000
-	largeFile  = 16 << 20
+	fewCounts  = 16   // They are written in place, because that costs no more.
+	manyCounts = 1000 // They share their pages, or are written seldom.
+	maxRecent  = 20   // batches
 )
 
 // rows are keys and values of the bucket "counts".
@@ -50,7 +47,7 @@ func (s *Store) update(f func(*bbolt.Tx) error) error {
 
 // putRows writes a batch in the cheaper way.
 func putRows(tx *bbolt.Tx, batch rows) error {
-	if len(batch) <= fewCounts || (len(batch) >= manyCounts && tx.Size() >= largeFile) {
+	if len(batch) <= fewCounts || len(batch) >= manyCounts {
 		return fold(tx, batch)
 	}
 	b, err := tx.CreateBucketIfNotExists(recentName)
@@ -64,7 +61,7 @@ func putRows(tx *bbolt.Tx, batch rows) error {
 	if next >= maxRecent {
 		return fold(tx, batch)
 	}
-	value := make([]byte, 0, 3*countKeySize*len(batch))
+	var value []byte
 	for key, row := range batch {
 		value = binary.BigEndian.AppendUint32(append(value, key[:]...), uint32(len(row)))
 		value = append(value, row...)

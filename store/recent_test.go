@@ -106,17 +106,3 @@ func TestAnIncompleteRecentBatchIsDamage(t *testing.T) {
 		t.Errorf("LoadCounts returned %v", err)
 	}
 }
-
-func TestOnlyALargeFileTakesALargeBatchInPlace(t *testing.T) {
-	s := open(t, t.TempDir())
-	for _, c := range []struct{ lineBytes, recent int }{{largeFile / manyCounts, 1}, {1, 0}} {
-		batch := make([]Count, manyCounts)
-		for i := range batch {
-			batch[i] = Count{KeepUntil: 200, Table: uint64(i), Until: 100, Lines: make([]byte, c.lineBytes)}
-		}
-		must(t, s.SaveCounts(batch, nil))
-		if n := recentBatches(t, s); n != c.recent {
-			t.Errorf("%d batches are recent, want %d", n, c.recent)
-		}
-	}
-}

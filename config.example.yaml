@@ -334,6 +334,7 @@ routes:                         # the first match wins; weir explain shows which
       #exact_spelling: false    # if true, the route's access controls and limits don't extend to paths that differ by letter case, a trailing slash or ;parameters
     pool: echo                  # the pool to proxy to; or use split, respond or redirect
     #refusals: [{status: 401, body: Please sign in.}] # custom responses for 401 or 403
+    #error_pages: [{status: [503], file: busy.html}] # pages for browsers on this route; they come before the top-level ones
     #sticky: ip                 # requests with the same value of this dimension go to the same pool in split
     #pool_by: model             # dimension, such as plan or a model name, whose value selects a pool from split
     #split:                     # splits traffic across several pools by weight
@@ -449,7 +450,7 @@ routes:                         # the first match wins; weir explain shows which
     #api: openai                # openai, anthropic, gemini, ollama, or a list; policies can then count tokens (docs/models.md)
     #on_disconnect: finish      # if a client leaves, finish reads a response that has its cost, and cancel stops the server
     #buffer_requests: true      # overrides the pool's buffer_requests
-    #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/proxying.md)
+    #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/paths.md)
     ignore_body: false          # if true, limits and usage don't read the body, so it need not be JSON
     encoded_slash: false        # if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400
     via: false                  # if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present
@@ -859,6 +860,8 @@ headers:                        # response headers that tell clients about limit
   legacy: false                 # also sends X-RateLimit-Limit, X-RateLimit-Remaining and X-RateLimit-Reset
   legacy_reset: seconds         # format of X-RateLimit-Reset: the seconds until the reset; or unix, for its Unix time
   reason: true                  # sends the Weir-Reason header when a request is rejected
+
+#error_pages: [{status: [429, 503], file: busy.html}] # pages that browsers get with the gateway's own errors
 
 shutdown_delay: auto            # how long to keep serving after SIGTERM while reporting not ready; auto is 5s in a Kubernetes pod and 0s elsewhere
 shutdown_timeout: 30s           # how long to wait for in-flight requests after SIGTERM

@@ -149,8 +149,14 @@ func (k *checker) findFiles() {
 			find(&demo.File, "pools[%d].demo.file", i)
 		}
 	}
+	for i := range c.ErrorPages {
+		find(&c.ErrorPages[i].File, "error_pages[%d].file", i)
+	}
 	for i := range c.Routes {
 		r := &c.Routes[i]
+		for j := range r.ErrorPages {
+			find(&r.ErrorPages[j].File, "routes[%d].error_pages[%d].file", i, j)
+		}
 		if r.Respond != nil {
 			find(&r.Respond.File, "routes[%d].respond.file", i)
 		}

@@ -244,11 +244,21 @@ func (k *checker) checkTemplate(path, text string) {
 			return
 		}
 		if param, ok := strings.CutPrefix(name, "path."); ok {
-			if route.Param(k.routePath, param) == nil {
+			switch {
+			case route.Param(k.routePath, param) != nil:
+			case strings.HasPrefix(k.routePath, "~") || isDigits(param):
+				k.fault(path, "the route's path has no group %s: use a pattern such as ~^/old/(.*) for ${path.1}", quote(param))
+			default:
 				k.fault(path, "the route's path has no parameter %s: add a segment {%s} to match.path", quote(param), param)
 			}
 		} else if !k.known.dimensions.has(name) && !slices.Contains(templateNames, name) {
 			advice := cmp.Or(didYouMean(name, slices.Concat(k.known.dimensions.list, templateNames)), ": define it in the dimensions section, or use $${ to escape it")
+			if instead := (&Route{}).adviceForVariable("$"+name, true); instead != "" {
+				advice = ": " + instead
+			}
+			if name == "client_ip" {
+				advice = ": it is built in only for headers, so add `{name: client_ip, from: client_ip}` to the dimensions section"
+			}
 			if route.Param(k.routePath, name) != nil {
 				advice = ": use ${path." + name + "} for the path parameter"
 			}

@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -77,11 +78,14 @@ var corsGrants = []string{"access-control-allow-origin", "access-control-allow-c
 func (k *checker) checkHeader(h HeaderValue, path string) {
 	k.checkHeaderName(path+".name", h.Name, h.Value)
 	k.checkText(path+".value", h.Value)
-	k.checkTemplate(path+".value", h.Value)
+	k.checkTemplate(path+".value", strings.ReplaceAll(h.Value, "${client_ip}", "${ip}")) // It is valid where ${ip} is.
 }
 
 // wireHeaders belong to one connection or frame the message: they are the gateway's own.
 var wireHeaders = []string{"connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "content-length", "expect"}
+
+// clientsHost finds the variables for the request's host in weir, nginx and Caddy.
+var clientsHost = regexp.MustCompile(`^(\$\{?|\{)(http_|http\.request\.)?host`)
 
 // checkHeaderName checks the name of a field that a file wants to write or remove.
 func (k *checker) checkHeaderName(path, name, value string) {
@@ -89,8 +93,10 @@ func (k *checker) checkHeaderName(path, name, value string) {
 	case name == "": // recorded as missing
 	case !isToken(name):
 		k.fault(path, "%s is not a valid header name: use letters, digits and !#$%%&'*+-.^_`|~", quote(name))
+	case low == "host" && clientsHost.MatchString(value):
+		k.fault(path, "endpoints already get the client's Host header: remove this header")
 	case low == "host":
-		if value == "" {
+		if host, _, _ := strings.Cut(value, ":"); !isHost(host) {
 			value = "api.internal"
 		}
 		k.fault(path, "the Host header cannot be changed here; use `rewrite: {host: %s}`", pastable(value))

@@ -385,11 +385,14 @@ func (b *policySet) checkScope(i int) {
 	if p.Scope != "strict" && t.has("on_outage") && p.OnOutage != "cluster" {
 		b.fault(i, "on_outage", "on_outage applies only to `scope: strict`, but the scope is %s", p.Scope)
 	}
+	isUnscoped := p.Scope == "local" && b.known.clustered && !t.has("scope")
 	switch {
 	case p.Mode == "off":
 	case p.Scope == "cluster" && !b.known.clustered:
 		p.warning = "clustering is not enabled, so the limit applies to this gateway only; set `cluster: {enabled: true}` to share the limit"
-	case p.Scope == "local" && p.Algorithm == "quota" && b.known.clustered && !t.has("scope"):
+	case isUnscoped && p.Algorithm != "quota" && p.Parent == "": // A child has its parent's scope.
+		p.warning = "each gateway in the cluster grants the full limit; set `scope: cluster` to share one limit, or `scope: local` if that is intended"
+	case isUnscoped && p.Algorithm == "quota":
 		p.warning = "each gateway in the cluster grants the full quota; set `scope: cluster` to share one quota, or `scope: local` if that is intended"
 	case p.Scope == "strict" && !b.known.stored:
 		b.fault(i, "scope", "the strict scope requires Redis; set `redis: {addresses: [\"127.0.0.1:6379\"]}`")

@@ -21,6 +21,7 @@ func (k *checker) checkRoute(r *Route, path string) {
 	k.checkSticky(r, path+".sticky")
 	k.checkPrefixSettings(r, path+".rewrite")
 	k.checkRefusals(r.Refusals, path+".refusals")
+	k.checkErrorPages(r.ErrorPages, path+".error_pages")
 	k.checkPoolBy(r, path)
 	k.checkTarget(r, path)
 	if r.API != "" {
@@ -164,7 +165,13 @@ func (k *checker) checkRedirectPath(r *Redirect, path string) {
 	}
 }
 
+// groupInHost finds a group inside a URL's host or port. One that directly follows them begins the path.
+var groupInHost = regexp.MustCompile(`^[^/?#]*//(([^/?#]*[.:@-])?\$\{path\.|[^/?#]*\$\{path\.\w+\}[^/?#$])`)
+
 func (k *checker) checkRedirect(to, path string) {
+	if strings.HasPrefix(k.routePath, "~") && groupInHost.MatchString(to) {
+		k.fault(path, "a group cannot be part of the host, because clients could then redirect to any site: put a slash before it")
+	}
 	k.checkTemplate(path, to)
 	k.checkText(path, to)
 	if !strings.HasPrefix(to, "/") && !strings.HasPrefix(to, "http://") && !strings.HasPrefix(to, "https://") && !strings.HasPrefix(to, "${") {
@@ -179,12 +186,8 @@ const maxRespond = 1 << 20
 func (k *checker) checkRespond(r *Respond, path string) {
 	if r.Body != "" && r.File != "" {
 		k.fault(path+".file", "a response can have `body` or `file`, but not both: remove one")
-	} else if r.File != "" && k.c.source.review != nil {
-		r.Body = k.c.source.review.readBody(k.c.source, path+".file", r.File)
 	} else if r.File != "" {
-		body, problem := k.c.source.responseBody(r.File)
-		k.report(path+".file", problem)
-		r.Body = body
+		r.Body = k.readResponseFile(path+".file", r.File)
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
 		k.fault(path+".status", "a response with status %d cannot have a body; remove the body, or set `status: 200`", r.Status)
@@ -201,6 +204,15 @@ func (k *checker) checkRespond(r *Respond, path string) {
 	}
 }
 
+func (k *checker) readResponseFile(path, file string) string {
+	if review := k.c.source.review; review != nil {
+		return review.readBody(k.c.source, path, file)
+	}
+	body, problem := k.c.source.responseBody(file)
+	k.report(path, problem)
+	return body
+}
+
 func (k *checker) checkMatch(m *Match, path string) {
 	for i, h := range m.Hosts {
 		if err := route.ParseHost(h); err != nil {
@@ -208,7 +220,7 @@ func (k *checker) checkMatch(m *Match, path string) {
 		}
 	}
 	if err := route.ParsePath(m.Path); err != nil {
-		k.fault(path+".path", "%v", err)
+		k.fault(path+".path", "%s", cmp.Or(adviceForLocation(m.Path), err.Error()))
 	}
 	for i, method := range m.Methods {
 		at := fmt.Sprintf("%s.methods[%d]", path, i)
@@ -273,7 +285,8 @@ func (k *checker) checkRewrite(w *Rewrite, path string) {
 			hasPort, host, port = problem != "", "localhost", "x"
 		}
 		if !isHost(host) || (hasPort && (!isDigits(port) || len(port) > 5)) {
-			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080", quote(w.Host))
+			k.fault(path+".host", "%s is not a valid host: use a value such as api.internal or api.internal:8080, or remove "+
+				"`host` to send the client's Host header", quote(w.Host))
 		}
 	}
 }

@@ -51,7 +51,7 @@ func (k *checker) checkRefusals(all []Respond, path string) {
 	for i := range all {
 		own, at := &all[i], fmt.Sprintf("%s[%d]", path, i)
 		if own.Status != http.StatusUnauthorized && own.Status != http.StatusForbidden {
-			k.fault(at+".status", "must be 401 or 403: to customize the response to rate limiting or upstream failures, use `fallback`")
+			k.fault(at+".status", "must be 401 or 403: to customize the response to rate limiting or upstream failures, use `error_pages` or `fallback`")
 		}
 		if slices.ContainsFunc(all[:i], func(other Respond) bool { return other.Status == own.Status }) {
 			k.fault(at+".status", "the route already has a response for %d: remove one", own.Status)

@@ -56,6 +56,7 @@ type document struct {
 	// For Warnings, by the path of the key.
 	untrimmed   map[string]Secret // as saved, if they lost more than a file's final newline
 	emptyGuards map[string]string // the warning for each of them
+	omissions   map[string]string // the warning for each section that lacks a key
 	weakHashes  map[string]string // the warning about each password file that has some
 
 	// Each status asks for the warnings, and these are costly to find.

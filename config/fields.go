@@ -199,11 +199,20 @@ func (f *field) wordList(between string) string {
 	return strings.Join(texts, between)
 }
 
+// synonyms maps other gateways' words to ours. By spelling alone, "global" is nearest to its opposite.
+var synonyms = map[string]string{
+	"scope: global":      "cluster",
+	"scope: shared":      "cluster",
+	"scope: fleet":       "cluster",
+	"scope: distributed": "cluster",
+	"scope: redis":       "strict",
+}
+
 // check returns what is wrong with a value of the right type by the field's enum and range, or "".
 func (f *field) check(v reflect.Value, text string) string {
 	if f.enum != nil && !slices.Contains(f.enum, text) && (text != "" || f.def != "" || f.required) {
 		problem := quote(text) + " is not one of " + strings.Join(f.enum, ", ")
-		if meant := nearest(text, f.enum); meant != "" {
+		if meant := nearest(cmp.Or(synonyms[f.key+": "+strings.ToLower(text)], text), f.enum); meant != "" {
 			problem += ": did you mean " + meant + "?"
 		}
 		return problem

@@ -46,7 +46,7 @@ func (k *checker) checkGuards() {
 			lastGuarded = i
 		}
 	}
-	k.findEmptyGuards(k.root, reflect.ValueOf(k.c).Elem(), "", func(g emptyGuard) {
+	k.findEmptyGuards(func(g emptyGuard) {
 		switch {
 		case !k.c.isOpenedBy(g, lastGuarded) || k.faultyBelow(g.path):
 		case g.empty == warnAlways || g.empty == warnIfWritten && g.written:
@@ -57,33 +57,27 @@ func (k *checker) checkGuards() {
 	})
 }
 
-// findEmptyGuards visits the empty guards at and below node n, which was decoded into v.
-func (k *checker) findEmptyGuards(n *yaml.Node, v reflect.Value, path string, visit func(emptyGuard)) {
-	n, v = yamltree.Follow(n), reflect.Indirect(v)
-	switch {
-	case n == nil || !v.IsValid():
-	case n.Kind == yaml.SequenceNode && v.Kind() == reflect.Slice && isKeys(v.Type().Elem()):
-		for i := range min(len(n.Content), v.Len()) {
-			k.findEmptyGuards(n.Content[i], v.Index(i), fmt.Sprintf("%s[%d]", path, i), visit)
-		}
-	case n.Kind == yaml.MappingNode && isKeys(v.Type()):
+// findEmptyGuards visits the empty guards of the file.
+func (k *checker) findEmptyGuards(visit func(emptyGuard)) {
+	walkMappings(k.root, reflect.ValueOf(k.c).Elem(), "", func(n *yaml.Node, v reflect.Value, path string) {
 		fields := layoutOf(v.Type()).fields
 		for i := range fields {
 			f := &fields[i]
+			if f.opens == "" {
+				continue
+			}
 			switch value := yamltree.Follow(yamltree.Lookup(n, f.key)); {
-			case value == nil:
-			case len(value.Content) > 0:
-				k.findEmptyGuards(value, v.Field(f.index), under(path, f.key), visit)
-			case f.opens != "" && isEmpty(value, v.Field(f.index)):
+			case value == nil || len(value.Content) > 0:
+			case isEmpty(value, v.Field(f.index)):
 				written := !yamltree.IsNull(value) && (value.Value == "" || strings.HasSuffix(value.Value, ":-}"))
 				visit(emptyGuard{field: f, owner: v.Addr().Interface(), path: under(path, f.key), written: written})
-			case f.opens != "":
+			default:
 				if name := emptyVariable(value.Value, k.c.source.env); name != "" {
 					visit(emptyGuard{field: f, owner: v.Addr().Interface(), path: under(path, f.key), variable: name})
 				}
 			}
 		}
-	}
+	})
 }
 
 // isEmpty reports whether a node without children, which was decoded into v, has no value.

@@ -71,6 +71,9 @@ func (d *digester) add(v reflect.Value) {
 			}
 			break
 		}
+		if v.Type() == reflect.TypeFor[ErrorPage]() {
+			d.add(v.FieldByName("body"))
+		}
 		l := layoutOf(v.Type())
 		for i := range l.fields {
 			f := &l.fields[i]

@@ -140,6 +140,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkAlerts()
 	k.checkTLS()
 	k.checkBackpressure()
+	k.checkErrorPages(c.ErrorPages, "error_pages")
 	for i := range c.Pools {
 		k.checkPool(&c.Pools[i], fmt.Sprintf("pools[%d]", i))
 	}
@@ -159,5 +160,6 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	k.checkPlans()
 	k.checkRLS()
 	k.checkGuards()
+	k.noteOmissions()
 	k.implyRequestLimits()
 }

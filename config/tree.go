@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 
 	"go.yaml.in/yaml/v3"
@@ -50,4 +51,25 @@ func CheckBytes(file string, data []byte) error {
 	faults := &faultList{file: file}
 	faults.addProblems(&r)
 	return faults.err()
+}
+
+// walkMappings visits each mapping at and below node n, with the struct that it was decoded into. n was decoded into v.
+func walkMappings(n *yaml.Node, v reflect.Value, path string, visit func(n *yaml.Node, v reflect.Value, path string)) {
+	n, v = yamltree.Follow(n), reflect.Indirect(v)
+	switch {
+	case n == nil || !v.IsValid():
+	case n.Kind == yaml.SequenceNode && v.Kind() == reflect.Slice && isKeys(v.Type().Elem()):
+		for i := range min(len(n.Content), v.Len()) {
+			walkMappings(n.Content[i], v.Index(i), fmt.Sprintf("%s[%d]", path, i), visit)
+		}
+	case n.Kind == yaml.MappingNode && isKeys(v.Type()):
+		visit(n, v, path)
+		fields := layoutOf(v.Type()).fields
+		for i := range fields {
+			f := &fields[i]
+			if value := yamltree.Follow(yamltree.Lookup(n, f.key)); value != nil && len(value.Content) > 0 {
+				walkMappings(value, v.Field(f.index), under(path, f.key), visit)
+			}
+		}
+	}
 }

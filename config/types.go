@@ -47,6 +47,8 @@ type Config struct {
 	ShutdownTimeout Duration      `yaml:"shutdown_timeout" default:"30s" doc:"how long to wait for in-flight requests after SIGTERM"`
 	ShutdownDelay   Duration      `yaml:"shutdown_delay" default:"auto" max:"1h" words:"auto=-1" sparse:"hash" doc:"how long a gateway keeps serving after SIGTERM while reporting not ready, so that load balancers can remove it. shutdown_timeout starts after this delay. 'auto' is 5s in a Kubernetes pod and 0s elsewhere"`
 
+	ErrorPages []ErrorPage `yaml:"error_pages" sparse:"view" doc:"pages that browsers get with the gateway's own errors; the first match wins. The status and Retry-After stay, and other clients still get JSON"`
+
 	Drains map[string]map[string]bool // set through the API: by pool, then by endpoint name or address
 
 	HasGeneratedRoutes bool // See [Source.GeneratedRoutes].

@@ -173,6 +173,8 @@ type Route struct {
 
 	Refusals []Respond `yaml:"refusals" sparse:"view" doc:"responses that replace the gateway's own 401 and 403, one for each status"`
 
+	ErrorPages []ErrorPage `yaml:"error_pages" sparse:"view" doc:"pages that browsers get with the gateway's own errors on this route; they take precedence over the top-level error_pages"`
+
 	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"overrides the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"overrides the listener's limits.body_grace"`
 	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"overrides the listener's limits.body_timeout"`
@@ -277,7 +279,7 @@ type Respond struct {
 // Redirect sends the client elsewhere.
 type Redirect struct {
 	Status int    `yaml:"status" default:"302" enum:"301,302,303,307,308" doc:"status code"`
-	To     string `yaml:"to" required:"true" template:"dimensions" doc:"target URL or path; can use ${host}, ${path}, ${query}, ${uri} and dimensions"`
+	To     string `yaml:"to" required:"true" template:"dimensions" doc:"target URL or path; can use ${host}, ${path}, ${query}, ${uri} and dimensions. ${path.NAME} is a path parameter, and ${path.1} a group of the route's regular expression"`
 
 	StripPrefix string `yaml:"strip_prefix" sparse:"view" doc:"whole segments to remove from the start of the path in ${path} and ${uri}"`
 	Prefix      string `yaml:"prefix" sparse:"view" doc:"prefix to add to the path in ${path} and ${uri}"`
@@ -315,7 +317,7 @@ type Transform struct {
 // HeaderValue is a header field.
 type HeaderValue struct {
 	Name  string `yaml:"name" required:"true" doc:"header name"`
-	Value string `yaml:"value" template:"dimensions" doc:"header value; can use ${dimension}, ${uri} and ${query} in a route's request and response sections"`
+	Value string `yaml:"value" template:"dimensions" doc:"header value; can use ${dimension}, ${client_ip}, ${uri} and ${query} in a route's request and response sections"`
 }
 
 // Mirror copies requests to another pool. Requests whose body is not in memory when an endpoint is asked (over

@@ -36,6 +36,10 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	if c.Headers.LegacyReset == "unix" && !c.Headers.Legacy {
 		warn("headers.legacy_reset", "X-RateLimit-Reset is not sent, so this setting has no effect; add `legacy: true`")
 	}
+	c.warnOfOmissions(c.oncePerPlace(warn))
+	c.warnOfLoopbackCluster(warn)
+	c.warnOfNginxHabits(c.oncePerPlace(warn))
+	c.warnOfClosedParents(warn)
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
 	c.warnOfUncoveredHosts(warn)
@@ -58,6 +62,18 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	for i := range c.Policies {
 		if p := &c.Policies[i]; p.warning != "" && !p.api {
 			warn(fmt.Sprintf("policies[%d].scope", i), "policy %s: %s", p.Name, p.warning)
+		}
+	}
+}
+
+// oncePerPlace returns a warnFunc that reports a value once, however many routes share it.
+func (c *Config) oncePerPlace(warn warnFunc) warnFunc {
+	reported := map[string]bool{}
+	return func(path, format string, args ...any) {
+		message := fmt.Sprintf(format, args...)
+		if id := fmt.Sprint(c.source.place(path), message); !reported[id] {
+			reported[id] = true
+			warn(path, "%s", message)
 		}
 	}
 }
@@ -88,7 +104,7 @@ func (s *document) placeOfWarning(path string) yamltree.Place {
 	var i int
 	if _, err := fmt.Sscanf(path, "routes[%d].", &i); err == nil && s.emptyGuards[path] == "" {
 		setsKey := func(u SharedUse) bool { return slices.Contains(u.Keys, yamltree.Steps(path)[2]) }
-		if slices.ContainsFunc(s.shared[i], setsKey) {
+		if slices.ContainsFunc(s.shared[i], setsKey) && s.omissions[path] == "" {
 			return s.place(fmt.Sprintf("routes[%d]", i))
 		}
 	}

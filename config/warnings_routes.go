@@ -47,6 +47,17 @@ func (c *Config) warnOfRoutes(warn warnFunc) {
 	}
 }
 
+// warnOfClosedParents finds a refusal for the paths below a directory, which also takes the directory's own path from its route.
+func (c *Config) warnOfClosedParents(warn warnFunc) {
+	if c.HasGeneratedRoutes {
+		return
+	}
+	for _, p := range c.routeSet().ClosedParents() {
+		warn(fmt.Sprintf("routes[%d].match.path", p.Refusal), "the route %s also closes %s, which the route %s would serve; "+
+			"add an earlier route with `match: {path: %[2]s}` that serves or rejects it", c.Routes[p.Refusal].Name, p.Path, c.Routes[p.Served].Name)
+	}
+}
+
 // whyHidden says how the route by hides the route i, and what to do. It returns "" if that does no harm.
 func (c *Config) whyHidden(i, by int) string {
 	routes := c.routeSet()

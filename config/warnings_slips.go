@@ -42,7 +42,7 @@ func (c *Config) warnOfDirectoryPaths(warn warnFunc) {
 		plan := c.planWithout(r)
 		if routes.Routes[j].LackedGuard(&routes.Routes[i]) != "" || plan != "" && plan != c.planWithout(&c.Routes[j]) {
 			warn(fmt.Sprintf("routes[%d].match.path", i), "the route %s protects only %s, and the paths below it go to the route %s: "+
-				"write %[2]s* to protect those too, or remove the trailing slash", r.Name, path, c.Routes[j].Name)
+				"write %[2]s* to protect those too, or remove the trailing slash to leave them open", r.Name, path, c.Routes[j].Name)
 		}
 	}
 }

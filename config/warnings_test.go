@@ -85,7 +85,8 @@ func TestWarningsOfScopes(t *testing.T) {
 		{fleet, quota + ", parent: rate", whole},
 		{fleet, quota + ", scope: local", ""},
 		{fleet, quota + ", scope: cluster", ""},
-		{fleet, "limit: 1", ""},
+		{fleet, "limit: 1", "each gateway in the cluster grants the full limit"},
+		{fleet, "limit: 1, parent: rate", ""},
 	} {
 		file := base + c.cluster + "policies:\n- {name: rate, limit: 1, scope: local}\n"
 		conf, err := Parse("gw.yaml", []byte(file), noEnv)

@@ -68,7 +68,8 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	accept, _ := r.Known(http1.Accept)
 	asked, _ := r.Header("content-type")
 	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
-	own := x.ownRefusal(v)
+	own, page := x.ownRefusal(v), x.errorPage(v.HTTPStatus())
+	var fixedBody string
 	switch {
 	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
 		h = x.refuseCall(v, asked)
@@ -76,10 +77,14 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		h = x.begin(r.Credentials.Service.Status)
 		x.addReason(h, v)
 		b = append(x.body[:0], r.Credentials.Service.Body...)
+	case page != nil && own == nil:
+		h = x.begin(v.HTTPStatus())
+		x.addReason(h, v)
+		fixedBody = addPage(h, page)
 	case own != nil:
 		h = x.beginOwnRefusal(own)
 		x.addReason(h, v)
-		b = append(x.body[:0], own.Body...)
+		fixedBody = own.Body
 	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
 		h, b = x.refuseInText(v)
 	case v.Reason == verdict.Limited && v.Limit != nil && !x.forNginx():
@@ -109,9 +114,14 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	}
 	if b != nil {
 		x.body = b
+	} else if fixedBody != "" {
+		b = readOnly(fixedBody)
 	}
 	x.reply(h, b)
 }
+
+// readOnly returns the bytes of a fixed response without a copy.
+func readOnly(body string) []byte { return unsafe.Slice(unsafe.StringData(body), len(body)) }
 
 // addReason adds the fields that mark a response as a refusal.
 func (x *exchange) addReason(h *http1.Head, v verdict.Verdict) {
@@ -369,12 +379,17 @@ func (x *exchange) beginFixed(c *config.Respond) *http1.Head {
 // respond sends a response that the configuration spells out. An error gets a Retry-After of retryAfter seconds, unless that
 // is 0 or the route sets its own.
 func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict {
-	h := x.beginFixed(c)
+	h, body := x.beginFixed(c), c.Body
+	if body == "" && h.Next("content-type", 0) < 0 {
+		if page := x.errorPage(c.Status); page != nil {
+			body = addPage(h, page)
+		}
+	}
 	x.relay.AddFields(h)
 	if retryAfter > 0 && c.Status >= http.StatusBadRequest && h.Next("retry-after", 0) < 0 {
 		h.AddInt("Retry-After", retryAfter)
 	}
-	return x.reply(h, unsafe.Slice(unsafe.StringData(c.Body), len(c.Body))) // only read
+	return x.reply(h, readOnly(body))
 }
 
 func (x *exchange) redirectToHTTPS() verdict.Verdict {

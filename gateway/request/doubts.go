@@ -32,7 +32,7 @@ func (s *Rules) valueDoubts(r *Request) (doubts []Doubt) {
 			name, repeats := strings.CutPrefix(guarded, presence)
 			if why := paramFault(r.RawQuery, name, repeats); why != "" {
 				doubt := s.newDoubt(r, expr.Parts{Reads: expr.Reads{Query: []string{name}}}, "query parameter "+name+" "+why)
-				doubt.Everywhere = doubt.Everywhere || slices.Contains(s.everywhere.Query, guarded)
+				doubt.Everywhere = doubt.Everywhere || slices.Contains(s.everywhere.Query, guarded) || s.isRoutedByParam(r, guarded)
 				doubts = append(doubts, doubt)
 			}
 		}
@@ -74,7 +74,7 @@ func (s *Rules) newDoubt(r *Request, parts expr.Parts, why string) Doubt {
 			parts.Dimensions |= 1 << i
 		}
 	}
-	return Doubt{Parts: parts, Why: why, Everywhere: parts.Dimensions&s.everywhere.Dimensions != 0}
+	return Doubt{Parts: parts, Why: why, Everywhere: s.isRoutedByDimensions(r, parts.Dimensions)}
 }
 
 // DependsOn reports whether d reads one of the parts directly.

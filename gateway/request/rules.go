@@ -56,10 +56,14 @@ type Rules struct {
 	cookies     []string // cookies that limits go by
 	lists       []int    // the dimensions that list several sources outside the body
 
-	everywhere   expr.Parts // what is guarded for all requests; the rest is guarded only where something reads it
+	everywhere   expr.Reads // what is guarded for all requests; the rest is guarded only where something reads it
 	limitHeaders []string   // the header fields that dimensions and policies read
 	onlyJSON     uint64     // a bit for each dimension that can't be read from a form
 	onlyForm     uint64     // a bit for each dimension that can't be read from JSON
+
+	matchReaders        []matchReader
+	rewrites            map[string]*config.Rewrite // by route, for those that change paths
+	hasInternalRewrites bool                       // whether one of those routes is internal
 
 	// hasTeams is set if the routes have different owners. A guard affects every request, so one route's fields get none.
 	hasTeams bool
@@ -149,6 +153,7 @@ func NewRules(c *config.Config, hasher limiter.Hasher, errs *telemetry.Counter) 
 			s.modelRoutes[c.Routes[i].Name] = true
 		}
 	}
+	s.noteRewrites(c.Routes)
 	s.plans = c.Plans
 	s.hasTeams = c.HasGeneratedRoutes
 	if !slices.ContainsFunc(c.Dimensions, func(d config.Dimension) bool { return d.Name == "key" }) {
@@ -277,7 +282,7 @@ func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err 
 	for _, f := range m.Query {
 		rule.Query = append(rule.Query, route.FieldMatch{Name: f.Name, Value: f.Value, Regex: f.Regex, Exact: f.Value != ""})
 		if !s.hasTeams {
-			s.GuardParam(f.Name, f.Value != "" || f.Regex != "")
+			s.addMatchReader(m, []string{guardedParam(f.Name, f.Value != "" || f.Regex != "")}, 0)
 		}
 	}
 	atListener := func(h route.Head) bool {
@@ -294,8 +299,8 @@ func (s *Rules) CompileMatch(m *config.Match) (rule route.Rule, dims []int, err 
 	if err != nil {
 		return rule, nil, fmt.Errorf("when: %w", err)
 	}
-	s.Guard(when.Reads())
-	s.everywhere.Dimensions |= when.Parts().Dimensions
+	s.Guard(expr.Reads{Headers: when.Reads().Headers})
+	s.addMatchReader(m, when.Reads().Query, when.Parts().Dimensions)
 	rule.Exempts = negatesPath.MatchString(m.When)
 	rule.When = func(h route.Head) bool {
 		if !atListener(h) {
@@ -376,11 +381,16 @@ func (s *Rules) GuardWhereRead(r expr.Reads) {
 
 // GuardParam notes that limits go by a query parameter: by its value, or only by its presence. See [Request.Ambiguity].
 func (s *Rules) GuardParam(name string, byValue bool) {
-	if !byValue {
-		name = presence + name
-	}
+	name = guardedParam(name, byValue)
 	s.params = appendNew(s.params, name)
 	s.everywhere.Query = appendNew(s.everywhere.Query, name)
+}
+
+func guardedParam(name string, byValue bool) string {
+	if byValue {
+		return name
+	}
+	return presence + name
 }
 
 func appendNew(names []string, name string) []string {

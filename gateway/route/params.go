@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -19,9 +20,12 @@ func (p *pattern) addBraced(s, text string) error {
 }
 
 // Param returns a function that reads a pattern's parameter from a normalised path, or nil if there is no such parameter.
-// The value keeps the escapes that [Fold] keeps.
+// The parameters of a regular expression are its groups, by name or by number. The value keeps the escapes that [Fold] keeps.
 func Param(pathPattern, name string) func(path string) string {
 	p, _ := parsePath(pathPattern) // An invalid pattern is reported when its rule is compiled.
+	if p.re != nil {
+		return groupReader(p.re, name)
+	}
 	index := slices.Index(p.segments, segment{text: name, param: true})
 	if index < 0 {
 		return nil
@@ -36,5 +40,28 @@ func Param(pathPattern, name string) func(path string) string {
 			value, path, _ = strings.Cut(path, "/")
 		}
 		return value
+	}
+}
+
+// groupReader is Param for a regular expression.
+func groupReader(re *regexp.Regexp, name string) func(path string) string {
+	index, err := strconv.Atoi(name)
+	if err != nil {
+		index = re.SubexpIndex(name)
+	}
+	if index < 1 || index > re.NumSubexp() {
+		return nil
+	}
+	blind := newBlindRegex(re).re // A protected route also gets other spellings of its paths.
+	return func(path string) string {
+		path = Fold(path)
+		for _, re := range [...]*regexp.Regexp{re, blind} {
+			for _, reading := range [...]string{path, DecodeSlashes(path)} {
+				if groups := re.FindStringSubmatch(reading); groups != nil {
+					return groups[index]
+				}
+			}
+		}
+		return ""
 	}
 }

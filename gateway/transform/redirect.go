@@ -3,6 +3,8 @@ package transform
 import (
 	"bytes"
 	"cmp"
+	"regexp"
+	"slices"
 	"strings"
 
 	"weir/config"
@@ -21,12 +23,33 @@ func (t *Route) AppendLocation(dst []byte, r *request.Request) ([]byte, verdict.
 	if c := t.conf.Redirect; c != nil && c.ChangesPath() {
 		normal, sent = redirectedPaths(c, normal, sent)
 	}
-	with := t.Redirect.appendWithPath(dst, r, escaped, normal, sent)
+	with := t.Redirect.appendTarget(dst, r, normal, sent)
 	if lacksHost(http1.View(with[len(dst):])) {
 		return dst, verdict.Bad("cannot redirect because the request is missing the value that determines the target host")
 	}
 	return with, verdict.Verdict{}
 }
+
+// appendTarget appends a redirect's URL. The text before the first group decides the host, whatever the groups hold.
+func (t Template) appendTarget(dst []byte, r *request.Request, normal, sent string) []byte {
+	first := slices.IndexFunc(t, func(p part) bool { return p.dim == partGroup })
+	if first < 0 {
+		return t.appendWithPath(dst, r, escaped, normal, sent)
+	}
+	url := t[:first].appendWithPath(nil, r, escaped, normal, sent)
+	origin := originOfURL.Find(url)
+	for i := first; i < len(t); i++ {
+		form := escaped
+		if t[i].dim == partGroup && !bytes.Contains(url, []byte("?")) {
+			form = asInPath
+		}
+		url = t[i:i+1].appendWithPath(url, r, form, normal, sent)
+	}
+	url = bytes.TrimSuffix(url, []byte("?")) // ${query} was empty.
+	return append(append(dst, origin...), onSameHost("/"+string(url[len(origin):]))...)
+}
+
+var originOfURL = regexp.MustCompile(`^([A-Za-z][\w+.-]*:)?//[^/?#]*`)
 
 // redirectedPaths changes both forms of a request's path. As in a rewrite, the normalised one decides, and the client's spelling
 // is kept if it leads to the same.

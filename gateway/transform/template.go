@@ -19,11 +19,13 @@ type part struct {
 }
 
 const (
-	partText  = -1
-	partURI   = -2 // path and query as sent
-	partQuery = -3
-	partPath  = -4 // normalised
-	partParam = -5
+	partText   = -1
+	partURI    = -2 // path and query as sent
+	partQuery  = -3
+	partPath   = -4 // normalised
+	partParam  = -5
+	partGroup  = -6 // of a regular expression, so it may have slashes
+	partClient = -7 // the whole address
 )
 
 // paramForm says how a path parameter is written.
@@ -46,6 +48,9 @@ func PathParam(pattern, name string) func(*request.Request) string {
 
 func paramPart(pattern, name string) (part, bool) {
 	p := part{dim: partParam}
+	if strings.HasPrefix(pattern, "~") {
+		p.dim = partGroup
+	}
 	if param, ok := strings.CutPrefix(name, "path."); ok {
 		if find := route.Param(pattern, param); find != nil {
 			p.param = &find
@@ -129,8 +134,10 @@ func (t Template) appendWithPath(dst []byte, r *request.Request, form paramForm,
 		switch p := &t[i]; p.dim {
 		case partText:
 			dst = append(dst, p.text...)
-		case partParam:
+		case partParam, partGroup:
 			dst = p.appendParam(dst, r, form)
+		case partClient:
+			dst = r.Client.Unmap().WithZone("").AppendTo(dst)
 		case partPath:
 			dst = append(dst, normal...)
 		case partURI:

@@ -64,6 +64,9 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	t.path = routing.PathRewrite{Strip: c.Rewrite.StripPrefix, Prefix: c.Rewrite.Prefix, To: c.Rewrite.To}
 	template := func(s string) Template {
 		return newTemplate(s, c.Match.Path, func(name string) int {
+			if _, isDimension := rules.Lookup(name); !isDimension && name == "client_ip" {
+				return partClient
+			}
 			t.Dimensions = append(t.Dimensions, rules.Index(name))
 			return rules.Index(name)
 		})

@@ -1,6 +1,9 @@
 package exposure
 
-import "weir/internal/routing"
+import (
+	"weir/config/internal/routeset"
+	"weir/internal/routing"
+)
 
 // This file finds the rewrites that lead to a path of another route, and that don't say whether they are meant to.
 
@@ -15,6 +18,9 @@ func (s *audit) checkRewrite(j int) {
 	neighbors := paths.Neighbors(j)
 	s.trials += paths.Compared - compared
 	for _, n := range neighbors {
+		if s.closesOtherServers(n.Route, j) {
+			continue
+		}
 		if q, closedBy := s.findRewriteOnto(n, j); closedBy != nil {
 			advice := "set `judge: new_path` in the `rewrite` section of " + open.Name + " to refuse such requests, or " +
 				"`judge: client_path` to allow them"
@@ -22,6 +28,21 @@ func (s *audit) checkRewrite(j int) {
 			return
 		}
 	}
+}
+
+// closesOtherServers reports whether the route i only refuses, and its paths belong to other servers than those of the route j.
+func (s *audit) closesOtherServers(i, j int) (isElsewhere bool) {
+	if !s.now.Routes[i].OnlyRefuses() {
+		return false
+	}
+	servers := s.now.Servers()
+	for _, around := range s.byMatch.FindMatch(&s.now.Routes[i].Match) {
+		if routeset.Intersect(servers[around], servers[j]) {
+			return false
+		}
+		isElsewhere = isElsewhere || (servers[around] != nil && s.now.Table().Covers(around, i))
+	}
+	return isElsewhere
 }
 
 // findRewriteOnto returns a request that the route j rewrites to a neighbor's path, and that judge: new_path would refuse.

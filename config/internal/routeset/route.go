@@ -65,18 +65,19 @@ func (m *Match) HasPathOf(other *Match) bool { return cmp.Or(m.Path, "/*") == cm
 func (m *Match) IsConditional() bool { return len(m.Headers) > 0 || len(m.Query) > 0 || m.When != "" }
 
 // Sample returns a request for a path, with the first host, the first method and the fields that m asks for.
-func (m *Match) Sample(path string) route.Head { return sampleRequest{match: m, path: path} }
+func (m *Match) Sample(path string) route.Head { return &sampleRequest{match: m, path: path} }
 
 type sampleRequest struct {
 	match *Match
 	path  string
 }
 
-func (s sampleRequest) Method() string                    { return cmp.Or(cmp.Or(s.match.Methods...), http.MethodGet) }
-func (s sampleRequest) Host() string                      { return strings.ToLower(cmp.Or(s.match.Hosts...)) }
-func (s sampleRequest) Path() string                      { return s.path }
-func (s sampleRequest) Header(name string) (string, bool) { return WantedValue(s.match.Headers, name) }
-func (s sampleRequest) Query(name string) (string, bool)  { return WantedValue(s.match.Query, name) }
+func (s *sampleRequest) Method() string                    { return cmp.Or(cmp.Or(s.match.Methods...), http.MethodGet) }
+func (s *sampleRequest) Host() string                      { return strings.ToLower(cmp.Or(s.match.Hosts...)) }
+func (s *sampleRequest) Path() string                      { return s.path }
+func (s *sampleRequest) SetPath(path string)               { s.path = path }
+func (s *sampleRequest) Header(name string) (string, bool) { return WantedValue(s.match.Headers, name) }
+func (s *sampleRequest) Query(name string) (string, bool)  { return WantedValue(s.match.Query, name) }
 
 // WantedValue returns the value that the field with a name must have.
 func WantedValue(fields []route.FieldMatch, name string) (_ string, isWanted bool) {

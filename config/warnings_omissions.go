@@ -1,0 +1,87 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"weir/config/internal/yamltree"
+)
+
+// This file finds omitted keys whose default defeats the settings beside them. Writing the default out ends each warning.
+
+// noteOmissions records the warnings while the tree is at hand.
+func (k *checker) noteOmissions() {
+	c := k.c
+	c.source.omissions = map[string]string{}
+	walkMappings(k.root, reflect.ValueOf(c).Elem(), "", func(n *yaml.Node, v reflect.Value, path string) {
+		if k.lacksEnabled(n, v, path) {
+			c.source.omissions[path] = "these settings have no effect; add `enabled: true`, or `enabled: false` if that is intended"
+		}
+	})
+	for i := range c.Routes {
+		if c.Routes[i].Fallback.Respond != nil {
+			k.noteOmission(fmt.Sprintf("routes[%d].fallback.respond", i), "status", c.Routes[i].Fallback.statusAdvice())
+		}
+	}
+	if !c.Cluster.Enabled {
+		return
+	}
+	for i := range c.Shaping {
+		k.noteOmission(fmt.Sprintf("shaping[%d]", i), "scope",
+			"each gateway in the cluster grants the full bandwidth; set `scope: cluster` to share it, or `scope: local` if that is intended")
+	}
+	isAdaptive := c.Backpressure != nil && c.Backpressure.Concurrency.Algorithm != "fixed" // That has a warning of its own.
+	if isAdaptive || c.HasGeneratedRoutes {
+		return
+	}
+	for i := range c.Pools {
+		if p := &c.Pools[i]; !p.IsDefault("connections.max") && c.permitScope(p) == "" {
+			k.noteOmission(fmt.Sprintf("pools[%d].connections", i), "scope",
+				"each gateway in the cluster allows `max` requests; set `scope: cluster` to share that limit, or `scope: local` if that is intended")
+		}
+	}
+}
+
+func (k *checker) noteOmission(section, key, message string) {
+	if n, given := yamltree.Locate(k.root, section+"."+key); !given || yamltree.IsNull(n) {
+		k.c.source.omissions[section] = message
+	}
+}
+
+func (f *Fallback) statusAdvice() string {
+	status := "503"
+	if slices.Equal(f.On, []string{"limited"}) {
+		status = "429"
+	}
+	return "refused requests get 200; add `status: " + status + "`, or `status: 200` if that is intended. " +
+		"To keep each refusal's own status, use `error_pages` instead"
+}
+
+// lacksEnabled reports whether a section has settings in the file, but is off by default.
+func (k *checker) lacksEnabled(n *yaml.Node, v reflect.Value, path string) bool {
+	l := layoutOf(v.Type())
+	hasValue := func(key string) bool {
+		value := yamltree.Follow(yamltree.Lookup(n, key))
+		return value != nil && !yamltree.IsNull(value)
+	}
+	if f := l.byKey["enabled"]; f == nil || v.Field(f.index).Bool() || hasValue("enabled") {
+		return false
+	}
+	return slices.ContainsFunc(l.keys, func(key string) bool {
+		_, isFromOutside := k.c.source.overrides[under(path, key)]
+		return hasValue(key) && !isFromOutside && !slices.Contains(usedWhileDisabled, under(path, key))
+	})
+}
+
+// usedWhileDisabled are settings that also shape the hashes of keys, as gateways that share only Redis need.
+var usedWhileDisabled = []string{"cluster.name", "cluster.key", "cluster.keys"}
+
+func (c *Config) warnOfOmissions(warn warnFunc) {
+	for _, path := range slices.Sorted(maps.Keys(c.source.omissions)) {
+		warn(path, "%s", c.source.omissions[path])
+	}
+}

@@ -131,7 +131,7 @@
 //
 //	N·(slack + ½) + min(2V·(2·delay + 2 ms), B) + R·Interval/2 + max(3, B/100)
 //
-// The first term dominates when many nodes share few units, and exceeds B below 2½ units per node (docs/bench, zipf with 30 nodes).
+// The first term dominates when many nodes share few units, and exceeds B below 2½ units per node.
 // Half the slack would reject two to three times as much of a demand just below the limit.
 //
 // Bursts. Shares need about 5 ms to follow the demand, and a burst can be over by then. So a node whose share is spent may take a
@@ -160,8 +160,7 @@
 // limit, so every node refuses as long as a single limiter would. Forecasts and presumed spending lower it to −B at most, and a
 // bucket's by another 0.5 s of refill and its MaxWait. A bucket's overdraft during a split of over a second stays on its side.
 //
-// Loss. A burst at one node loses (1 − w)·R per second to overflow, until half its share is spent and a frame has arrived
-// (docs/bench, coldburst).
+// Loss. A burst at one node loses (1 − w)·R per second to overflow, until half its share is spent and a frame has arrived.
 //
 // Levels. Nodes that join or return have computed different levels. Each moves towards the median of its peers, which an honest
 // majority bounds. With a single peer it rises no further than the counts allow. A lying peer can use up a limit but cannot raise

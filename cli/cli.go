@@ -53,6 +53,7 @@ func rootCommand(version string) *cobra.Command {
 		Use:   "weir",
 		Short: "An API gateway with fleet-wide rate limits",
 		Long: `Weir is an API gateway. It terminates TLS, routes requests to health-checked pools and enforces rate limits.
+A fleet of gateways shares one limit and one overload control, without a database: try "weir demo distributed".
 The examples in this help use the gateway from the tutorial "Sell an API with three plans".
 
 ` + precedence,

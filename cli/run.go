@@ -4,8 +4,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"net"
 	"os"
 	"regexp"
@@ -58,37 +56,6 @@ To put your own API behind it, stop it with Ctrl-C, then:
 `, os.Args[0], flag, system.ConfigDir())
 	if _, err := os.Stat("config.yml"); err == nil {
 		fmt.Fprintf(os.Stderr, "config.yml was not read. To use it: %s run -c config.yml\n\n", os.Args[0])
-	}
-}
-
-func initCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "init [FILE]", Short: "Create a starter configuration file", Args: args(cobra.MaximumNArgs(1)),
-		Long:    "Write a short, commented configuration to config.yaml or to FILE (- for standard output). Existing files are never overwritten.",
-		Example: "  weir init\n  weir init gateway.yaml",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			path, next := defaultFiles[0], "run"
-			if len(a) > 0 {
-				path, next = a[0], fmt.Sprintf("run -c %q", a[0])
-			}
-			if path == "-" {
-				_, err := io.WriteString(cmd.OutOrStdout(), starter)
-				return err
-			}
-			f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-			if errors.Is(err, fs.ErrExist) {
-				return fmt.Errorf("%s already exists and was not changed: run weir init FILE to write to another file", path)
-			}
-			if err != nil {
-				return err
-			}
-			_, err = f.WriteString(starter)
-			if err = errors.Join(err, f.Close()); err != nil {
-				return errors.Join(err, os.Remove(path))
-			}
-			fmt.Fprintf(cmd.OutOrStdout(), "wrote %s; start the gateway with: %s %s\n", path, os.Args[0], next)
-			return nil
-		},
 	}
 }
 

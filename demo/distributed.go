@@ -7,7 +7,7 @@ routes:
   - {name: separate, match: {path: /separate}, pool: api}
   - {name: shared, pool: api}
 policies:
-  - {name: separate, routes: [separate], dimensions: [user], limit: 60, window: 1s, burst: 30}
+  - {name: separate, routes: [separate], dimensions: [user], limit: 60, window: 1s, burst: 30, scope: local}
   - {name: shared, routes: [shared], dimensions: [user], limit: 60, window: 1s, burst: 30, scope: cluster}`,
 		s.serve(0).address)
 	s.plot(300, nil)

@@ -30,6 +30,8 @@ const exampleFiles = `openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-
 cp api.pem ca.pem
 cp api.pem shop.pem
 cp api.key shop.key
+echo busy >busy.html
+echo error >error.html
 weir keygen >ops.token`
 
 // withContext completes a part of a configuration. A whole one, which has listeners and routes, stays as it is.
@@ -55,6 +57,38 @@ func withContext(t *testing.T, example string) string {
 	}
 	if conf["cluster"] == nil && strings.Contains(example, "scope: cluster") {
 		conf["cluster"] = map[string]any{"enabled": true, "bind": "127.0.0.1:7946", "key": fleetKey}
+	}
+	text, err := yaml.Marshal(conf)
+	noError(t, err)
+	return string(text)
+}
+
+// readmeFiles returns the README's two configurations.
+func readmeFiles(t *testing.T) (fleet, single string) {
+	fleet, single, _ = strings.Cut(readPage(t, "../README.md"), "## One gateway")
+	return codeBlocks(fleet, "yaml"), codeBlocks(single, "yaml")
+}
+
+// addedToReadme adds an example to the README's file, by the rule in docs/README.md.
+func addedToReadme(t *testing.T, example string) string {
+	fleet, file := readmeFiles(t)
+	var own, conf map[string]any
+	noError(t, yaml.Unmarshal([]byte(example), &own))
+	if own["listeners"] != nil && own["routes"] != nil && own["pools"] != nil {
+		return example
+	}
+	if own["cluster"] != nil || strings.Contains(example, "scope: cluster") {
+		file = fleet
+	}
+	noError(t, yaml.Unmarshal([]byte(file), &conf))
+	for key, value := range own {
+		if list, isList := conf[key].([]any); isList {
+			for _, item := range value.([]any) {
+				list = slices.DeleteFunc(list, func(old any) bool { return old.(map[string]any)["name"] == item.(map[string]any)["name"] })
+			}
+			value = append(value.([]any), list...)
+		}
+		conf[key] = value
 	}
 	text, err := yaml.Marshal(conf)
 	noError(t, err)
@@ -99,11 +133,15 @@ func TestManualExamples(t *testing.T) {
 					noError(t, yaml.Unmarshal([]byte(example), new(any)))
 					return
 				}
+				file := withContext(t, example)
+				if isPartOfManual := filepath.Dir(page) == "../docs"; i == 0 && isPartOfManual {
+					file = addedToReadme(t, example)
+				}
 				var environment strings.Builder
-				for n, v := range variable.FindAllStringSubmatch(example, -1) {
+				for n, v := range variable.FindAllStringSubmatch(file, -1) {
 					fmt.Fprintf(&environment, "%s=%042dA= ", v[1], n)
 				}
-				noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(withContext(t, example)), 0o600))
+				noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(file), 0o600))
 				terminal{t: t, dir: term.dir}.run(environment.String()+validatesCleanly("config.yaml"), 0)
 			})
 		}

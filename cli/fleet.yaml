@@ -1,0 +1,14 @@
+listeners: [{name: web, address: ":8000"}]
+# trusted_proxies: [10.0.0.100]     # your load balancer; without this, all its clients count as one
+cluster:
+  enabled: true
+  bind: ":7946"                     # TCP and UDP, open between the hosts
+  join: ["10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"]
+  key: "${WEIR_CLUSTER_KEY}"        # from weir keygen; the same on all hosts
+pools: [{name: api, endpoints: [{address: "10.0.0.9:3000"}]}]
+routes: [{name: api, pool: api}]
+policies:                           # one limit: 120 requests in any minute for each client
+  - {name: per-client, dimensions: [ip], algorithm: sliding_window, limit: 120, window: 1m, scope: cluster}
+backpressure:                       # one overload control: it finds what your servers can take
+  concurrency: {algorithm: gradient, scope: cluster}
+  queue: {by: ip}                   # clients share that capacity fairly

@@ -1,0 +1,88 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/cookiejar"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func patternSection(t *testing.T, heading string) string {
+	_, section, _ := strings.Cut(readPage(t, "../docs/patterns.md"), "## "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	return section
+}
+
+// startPattern runs a section of docs/patterns.md before a server that echoes the URL and the headers.
+func startPattern(t *testing.T, heading string, replacements ...string) *weir {
+	echo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintln(w, r.URL)
+		r.Header.Write(w)
+	}))
+	t.Cleanup(echo.Close)
+	web := freeAddr(t)
+	replacements = append(replacements, ":8000", web, "127.0.0.1:9001", echo.Listener.Addr().String())
+	file := strings.NewReplacer(replacements...).Replace(addedToReadme(t, codeBlocks(patternSection(t, heading), "yaml")))
+	return startWeir(t, base+file, map[string]string{"web": web})
+}
+
+func TestPatterns(t *testing.T) {
+	t.Parallel()
+	term := terminal{t: t, dir: t.TempDir()}
+	term.run("curl -si "+startPattern(t, "HSTS").url("/"), 0, "Strict-Transport-Security: max-age=31536000")
+
+	w := startPattern(t, "The client's address", "10.0.0.0/8", "127.0.0.1")
+	term.run("curl -s -H 'X-Real-IP: forged' "+w.url("/"), 0, "X-Real-Ip: 127.0.0.1\r")
+	term.run("curl -s -H 'X-Forwarded-For: 2001:db8::7' "+w.url("/"), 0, "X-Real-Ip: 2001:db8::7\r")
+
+	w = startPattern(t, "Redirects")
+	term.run("curl -si -H 'Host: www.example.com' "+w.url("/a?b"), 0, " 308 ", "Location: https://example.com/a?b\r")
+	term.run("curl -si "+w.url("/blog/2024/a/b"), 0, " 301 ", "Location: /posts/a/b?year=2024\r")
+
+	page := filepath.Join(term.dir, "page.html")
+	noError(t, os.WriteFile(page, []byte("<p>Later"), 0o600))
+	w = startPattern(t, "Error pages", "busy.html", page, "error.html", page, "burst: 200", "burst: 1", "window: 1s", "window: 100h")
+	term.run("curl -si -H 'Accept: text/html' '"+w.url("/[1-2]'"), 0, " 429 ", "Retry-After: ", "text/html", "<p>Later")
+	term.run("curl -si "+w.url("/"), 0, " 429 ", "application/problem+json")
+	noError(t, os.WriteFile(page, []byte("<p>Edited"), 0o600))
+	term.run("weir reload --admin "+w.addr("admin")+" && curl -s -H 'Accept: text/html' "+w.url("/"), 0, "<p>Edited")
+}
+
+// TestPatternOfALogin has the real oauth2-proxy, and a stand-in provider that signs everybody in as Ann.
+func TestPatternOfALogin(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("oauth2-proxy"); err != nil {
+		t.Skip("oauth2-proxy is not installed")
+	}
+	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/login" {
+			http.Redirect(w, r, r.FormValue("redirect_uri")+"?code=1&state="+url.QueryEscape(r.FormValue("state")), http.StatusFound)
+			return
+		}
+		fmt.Fprint(w, `{"access_token": "a", "email": "ann@example.com"}`)
+	}))
+	defer provider.Close()
+	const heading = "A login with oauth2-proxy"
+	address := freeAddr(t)
+	command := strings.TrimSpace(codeBlocks(patternSection(t, heading), "sh")) + fmt.Sprintf(" --http-address=%s --provider=keycloak "+
+		"--login-url=%[2]s/login --redeem-url=%[2]s/token --validate-url=%[2]s/user --client-id=a --client-secret=b "+
+		"--email-domain=example.com --cookie-secret=0123456789abcdef --cookie-secure=false >&2", address, provider.URL)
+	terminal{t: t, dir: t.TempDir()}.start(command, "Cookie settings")
+	w := startPattern(t, heading, "127.0.0.1:4180", address)
+
+	jar, err := cookiejar.New(nil)
+	noError(t, err)
+	_, body, err := tryFetch(&http.Client{Jar: jar, Timeout: 10 * time.Second}, "GET", w.url("/orders?page=2"), "")
+	noError(t, err)
+	if !strings.HasPrefix(body, "/orders?page=2\n") || !strings.Contains(body, "Weir-Customer: ann@example.com") {
+		t.Errorf("after the login, the application got:\n%s", body)
+	}
+	terminal{t: t}.run("curl -si -H 'X-Auth-Request-Email: eve@example.com' "+w.url("/orders"), 0, " 302 ")
+}

@@ -1,0 +1,52 @@
+package tests
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestReadmeOnThreeHosts follows the README's section, with a fourth host for the server and the client.
+func TestReadmeOnThreeHosts(t *testing.T) {
+	t.Parallel()
+	hosts := newNetwork(t, 4).spaces
+	outside := terminal{t: t, dir: t.TempDir(), in: hosts[3]}
+	outside.run("weir init --fleet", 0, "keygen")
+	file := readPage(t, filepath.Join(outside.dir, "config.yaml"))
+	if shown, _ := readmeFiles(t); strings.TrimSpace(shown) != strings.TrimSpace(file) {
+		t.Fatalf("the README differs from weir init --fleet:\n%s", file)
+	}
+	var listener net.Listener
+	noError(t, hosts[3].do(func() (err error) {
+		listener, err = net.Listen("tcp", hosts[3].addr()+":3000")
+		return err
+	}))
+	server := &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+	go server.Serve(listener)
+	defer server.Close()
+
+	ownAddresses := strings.NewReplacer("10.0.0.9", hosts[3].addr(), "10.0.0.", "10.77.0.")
+	var gateways []terminal
+	for i, host := range hosts[:3] {
+		term := terminal{t: t, dir: t.TempDir(), in: host}
+		noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(ownAddresses.Replace(file)), 0o600))
+		term.start(fmt.Sprintf("env WEIR_CLUSTER_KEY=%s weir run --node.name gw-%d", fleetKey, i), "msg=ready")
+		gateways = append(gateways, term)
+	}
+	for _, term := range gateways {
+		eventually(t, 20*time.Second, "three gateways share their permits", func() bool {
+			_, metrics, err := tryFetch(term.in.client, "GET", "http://127.0.0.1:8080/metrics", "")
+			return err == nil && strings.Contains(metrics, `weir_cluster_members{state="alive"} 3`) &&
+				strings.Contains(metrics, "weir_concurrency_fleet_limit{")
+		})
+	}
+	proof := regexp.MustCompile(`(?m)^curl .*uniq -c`).FindString(readPage(t, "../README.md"))
+	outside.run(ownAddresses.Replace(proof), 0, "120 200", "240 429")
+	gateways[0].run("weir status --fail-on problem | tr -s ' '", 0, "No action is needed", "GATEWAYS COORDINATOR\napi 1024 0 0 3 ")
+}

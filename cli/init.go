@@ -27,7 +27,7 @@ func initCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "init [FILE]", Short: "Create a starter configuration file", Args: args(cobra.MaximumNArgs(1)),
 		Long:    "Write a short, commented configuration to config.yaml or to FILE (- for standard output). Existing files are never overwritten.",
-		Example: "  weir init\n  weir init gateway.yaml\n  weir init --fleet",
+		Example: "  weir init\n  weir init gateway.yaml\n  weir init --fleet fleet.yaml",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			text, steps := starter, "wrote %s; start the gateway with: %s %s\n"
 			if forFleet {

@@ -3,6 +3,9 @@ package translate
 import (
 	"crypto/rand"
 	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -192,6 +195,20 @@ func TestTeamsTextIsNotExpanded(t *testing.T) {
 		if diff := cmp.Diff([]string{text, text, "request.host == r'" + text + "'"}, got); diff != "" {
 			t.Error(diff)
 		}
+	}
+}
+
+func TestGeneratedConfigurationHasNoWarnings(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "key")
+	policy := badPolicy("p", "HTTPRoute", "limits: [{name: a, limit: 1}]")
+	c := newCluster(t, sharedGateway, goodTeam, badRoute("app", "matches: [{path: {value: /app}}]"), policy)
+	c.must(os.WriteFile(key, []byte("c2hhcmVkLWJ5LXRoZS1nYXRld2F5cy1vZi1hLXRlc3Q="), 0o600))
+	file := regexp.MustCompile(`file:/[^"]*`).ReplaceAll(c.filesOf(c.settle().Fleets[0])[bundle.Main], []byte("file:"+key))
+	loaded, err := config.Parse("config.yaml", file, func(string) (string, bool) { return "10.0.0.1", true })
+	c.must(err)
+	loaded.HasGeneratedRoutes = true
+	if warnings := loaded.Warnings(epoch); len(warnings) > 0 || len(loaded.Policies) == 0 {
+		t.Errorf("with %d policies, the warnings are:\n%v", len(loaded.Policies), warnings)
 	}
 }
 

@@ -175,12 +175,19 @@ func (r *Route) warnOfUnmatchablePatterns(warn warnFunc) {
 	warn("match.path", "no path can match this pattern: %s", advice)
 }
 
+// locationForms gives weir's syntax for each modifier of an nginx location.
+var locationForms = []struct{ modifier, prefix, suffix string }{
+	{modifier: "~*", prefix: "~(?i)"},
+	{modifier: "^~", suffix: "/*"},
+	{modifier: "="},
+	{modifier: "^", prefix: "~^"},
+}
+
 // adviceForLocation returns what to write for an invalid path in nginx's syntax, or "".
 func adviceForLocation(path string) string {
-	for _, form := range [][3]string{{"~*", "~(?i)", ""}, {"^~", "", "/*"}, {"=", "", ""}, {"^", "~^", ""}} {
-		modifier, prefix, suffix := form[0], form[1], form[2]
-		rest, found := strings.CutPrefix(path, modifier)
-		meant := strings.Replace(prefix+strings.TrimSpace(rest)+suffix, "//*", "/*", 1)
+	for _, form := range locationForms {
+		rest, found := strings.CutPrefix(path, form.modifier)
+		meant := strings.Replace(form.prefix+strings.TrimSpace(rest)+form.suffix, "//*", "/*", 1)
 		if found && route.ParsePath(meant) == nil {
 			return quote(path) + " is not a valid path: use " + pastable(meant)
 		}

@@ -35,7 +35,7 @@ func (k *checker) noteOmissions() {
 			"each gateway in the cluster grants the full bandwidth; set `scope: cluster` to share it, or `scope: local` if that is intended")
 	}
 	isAdaptive := c.Backpressure != nil && c.Backpressure.Concurrency.Algorithm != "fixed" // That has a warning of its own.
-	if isAdaptive || c.HasGeneratedRoutes {
+	if isAdaptive {
 		return
 	}
 	for i := range c.Pools {

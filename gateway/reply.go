@@ -68,7 +68,8 @@ func (x *exchange) refuse(v verdict.Verdict) {
 	accept, _ := r.Known(http1.Accept)
 	asked, _ := r.Header("content-type")
 	isCall := r.HTTP2 && grpc.IsType(asked) || strings.HasPrefix(asked, "application/grpc-web")
-	own, page := x.ownRefusal(v), x.errorPage(v.HTTPStatus())
+	own := x.ownRefusal(v)
+	page := x.errorPage(v.HTTPStatus())
 	var fixedBody string
 	switch {
 	case isCall && !x.forwardAuth: // another proxy would take this 200 for consent
@@ -77,14 +78,14 @@ func (x *exchange) refuse(v verdict.Verdict) {
 		h = x.begin(r.Credentials.Service.Status)
 		x.addReason(h, v)
 		b = append(x.body[:0], r.Credentials.Service.Body...)
-	case page != nil && own == nil:
-		h = x.begin(v.HTTPStatus())
-		x.addReason(h, v)
-		fixedBody = addPage(h, page)
 	case own != nil:
 		h = x.beginOwnRefusal(own)
 		x.addReason(h, v)
 		fixedBody = own.Body
+	case page != nil:
+		h = x.begin(v.HTTPStatus())
+		x.addReason(h, v)
+		fixedBody = addPage(h, page)
 	case strings.HasPrefix(accept, "text/plain") && !x.forNginx():
 		h, b = x.refuseInText(v)
 	case v.Reason == verdict.Limited && v.Limit != nil && !x.forNginx():
@@ -379,7 +380,8 @@ func (x *exchange) beginFixed(c *config.Respond) *http1.Head {
 // respond sends a response that the configuration spells out. An error gets a Retry-After of retryAfter seconds, unless that
 // is 0 or the route sets its own.
 func (x *exchange) respond(c *config.Respond, retryAfter int64) verdict.Verdict {
-	h, body := x.beginFixed(c), c.Body
+	h := x.beginFixed(c)
+	body := c.Body
 	if body == "" && h.Next("content-type", 0) < 0 {
 		if page := x.errorPage(c.Status); page != nil {
 			body = addPage(h, page)

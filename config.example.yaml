@@ -452,6 +452,7 @@ routes:                         # the first match wins; weir explain shows which
     #buffer_requests: true      # overrides the pool's buffer_requests
     #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/paths.md)
     ignore_body: false          # if true, limits and usage don't read the body, so it need not be JSON
+    #guards_of: [staff]         # other routes whose auth, allow and deny a request must pass too
     encoded_slash: false        # if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400
     via: false                  # if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present
     #auth:                      # how clients authenticate; if omitted, the route is public

@@ -9,6 +9,7 @@ import (
 
 	"weir/internal/expr"
 	"weir/internal/htpasswd"
+	"weir/internal/routekeys"
 )
 
 var proofs = []string{"key", "jwt", "mtls", "basic", "forward"}
@@ -201,7 +202,7 @@ func (k *checker) checkFieldName(path, name string) {
 	case name == "":
 	case !isToken(name):
 		k.fault(path, "%s is not a valid header name: use letters, digits and -", quote(name))
-	case lower == "host" || slices.Contains(wireHeaders, lower):
+	case lower == "host" || routekeys.IsWireHeader(lower):
 		k.fault(path, "%s is reserved for message framing or connection handling: use another header", quote(name))
 	}
 }

@@ -55,7 +55,7 @@ func (k *checker) checkJSON(r *Route, path string) {
 	}{{".request.json", &r.Request.JSON}, {".response.json", &r.Response.JSON}} {
 		at := path + side.key
 		k.checkJSONTransform(side.t, at)
-		if !side.t.Empty() && (r.Respond != nil || r.Redirect != nil || r.Usage) {
+		if !side.t.Empty() && r.respondsDirectly() {
 			k.fault(at, "the route responds directly, so there is no proxied body to transform: remove `json`")
 		}
 	}
@@ -171,7 +171,7 @@ func (k *checker) checkCompress(r *Route, path string) {
 	if !c.Enabled {
 		return
 	}
-	if r.Respond != nil || r.Redirect != nil || r.Usage {
+	if r.respondsDirectly() {
 		k.fault(path+".enabled", "the route responds directly, and direct responses are not compressed: remove `compress`")
 	}
 	if len(c.Algorithms) == 0 {
@@ -208,13 +208,13 @@ func (k *checker) checkCache(r *Route, path string) {
 	if !c.Enabled {
 		return
 	}
-	if r.Respond != nil || r.Redirect != nil || r.Usage {
+	if r.respondsDirectly() {
 		k.fault(path+".enabled", "the route responds directly, so there is nothing to cache: remove `cache`")
 	}
-	if m := r.Rewrite.Method; m != "" && m != "GET" {
-		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove `cache` or `rewrite.method`", m)
+	if r.Rewrite.replacesGET() {
+		k.fault(path+".enabled", "the route rewrites the method to %s, but only GET responses are cached: remove `cache` or `rewrite.method`", r.Rewrite.Method)
 	}
-	if m := r.Match.Methods; len(m) > 0 && !slices.Contains(m, "GET") && !slices.Contains(m, "HEAD") {
+	if !r.Match.takesGET() {
 		k.fault(path+".enabled", "the route does not match GET, and only GET responses are cached: remove `cache`, or add GET to match.methods")
 	}
 }

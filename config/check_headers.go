@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"weir/internal/routekeys"
 )
 
 func (k *checker) checkTransform(t *Transform, path string) {
@@ -81,9 +83,6 @@ func (k *checker) checkHeader(h HeaderValue, path string) {
 	k.checkTemplate(path+".value", strings.ReplaceAll(h.Value, "${client_ip}", "${ip}")) // It is valid where ${ip} is.
 }
 
-// wireHeaders belong to one connection or frame the message: they are the gateway's own.
-var wireHeaders = []string{"connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade", "content-length", "expect"}
-
 // clientsHost finds the variables for the request's host in weir, nginx and Caddy.
 var clientsHost = regexp.MustCompile(`^(\$\{?|\{)(http_|http\.request\.)?host`)
 
@@ -100,7 +99,7 @@ func (k *checker) checkHeaderName(path, name, value string) {
 			value = "api.internal"
 		}
 		k.fault(path, "the Host header cannot be changed here; use `rewrite: {host: %s}`", pastable(value))
-	case slices.Contains(wireHeaders, low):
+	case routekeys.IsWireHeader(name):
 		k.fault(path, "%s is a framing or hop-by-hop header that the gateway manages: remove it", quote(name))
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// This file checks a route's listeners, its split, its prefix settings and its own refusals.
+// This file checks a route's listeners, its split, its prefix settings, the guards that it borrows and its own refusals.
 
 func (k *checker) checkRouteListeners(names []string, path string) {
 	for i, name := range names {
@@ -57,5 +57,34 @@ func (k *checker) checkRefusals(all []Respond, path string) {
 			k.fault(at+".status", "the route already has a response for %d: remove one", own.Status)
 		}
 		k.checkRespond(own, at)
+	}
+}
+
+const maxBorrowedGuards = 16
+
+// checkBorrowedGuards checks guards_of in all routes.
+func (k *checker) checkBorrowedGuards() {
+	byName := make(map[string]*Route, len(k.c.Routes))
+	for i := range k.c.Routes {
+		byName[k.c.Routes[i].Name] = &k.c.Routes[i]
+	}
+	for i := range k.c.Routes {
+		r := &k.c.Routes[i]
+		if len(r.GuardsOf) > maxBorrowedGuards {
+			k.fault(fmt.Sprintf("routes[%d].guards_of", i), "a route can have at most %d further allow lists and auth sections", maxBorrowedGuards)
+		}
+		for j, name := range r.GuardsOf {
+			at := fmt.Sprintf("routes[%d].guards_of[%d]", i, j)
+			switch other := byName[name]; {
+			case other == nil:
+				k.fault(at, "unknown route %s: name a route that has auth, allow or deny", quote(name))
+			case other.Auth == nil && other.Allow == nil && other.Deny == nil:
+				k.fault(at, "the route %s has no auth, allow or deny: add one there, or remove it here", name)
+			case len(other.GuardsOf) > 0:
+				k.fault(at, "the route %s has guards_of itself, and the key can't be nested: name a route without it", name)
+			case !r.IsGuarded(), other.Auth != nil && r.Auth == nil:
+				k.fault(at, "guards_of only adds a second guard: copy the settings of the route %s, or share them with route_settings", name)
+			}
+		}
 	}
 }

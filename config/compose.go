@@ -64,6 +64,7 @@ type composition struct {
 	variables    []Substitution      // in the names of files and of shared settings
 	itemLines    map[string][]int    // the line of each item, by section; nil without include
 	shared       map[int][]SharedUse // by the index of the route
+	ownKeys      map[int]*yaml.Node  // each route with shared settings as it is written, by its index
 }
 
 // composer builds the tree. It copies the nodes that it changes, because aliases may share them.
@@ -83,6 +84,7 @@ func newComposer(main []byte, inputs *Inputs, env func(string) (string, bool), f
 		addressFiles: addrlist.Files{},
 		denyFiles:    map[string]bool{},
 		shared:       map[int][]SharedUse{},
+		ownKeys:      map[int]*yaml.Node{},
 	}
 	return c
 }

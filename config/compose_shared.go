@@ -10,14 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
+	"weir/internal/routekeys"
 )
-
-// joinedLists are the lists of a route that add up, so that a route can't drop a shared item by adding its own.
-var joinedLists = []string{
-	"deny", "auth.scopes", "auth.jwt.claims", "refusals", "match.headers", "match.query",
-	"request.set", "request.add", "request.remove", "request.json.remove",
-	"response.set", "response.add", "response.remove", "response.json.remove",
-}
 
 // SharedUse is an entry of route_settings that a route uses.
 type SharedUse struct {
@@ -57,6 +51,7 @@ func (c *composer) shareSettings(root *yaml.Node) *yaml.Node {
 		if use == nil {
 			return route
 		}
+		c.ownKeys[i] = route
 		m := merger{composer: c, route: route, use: use, path: fmt.Sprintf("routes[%d]", i)}
 		path := under(m.path, useKey)
 		var shared *yaml.Node
@@ -137,7 +132,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		return later
 	case later == nil:
 		return earlier
-	case yamltree.IsNull(later), m.overrides && !slices.Contains(joinedLists, key) && m.isBlank(later) && !m.isBlank(earlier):
+	case yamltree.IsNull(later), m.overrides && !routekeys.IsJoined(key) && m.isBlank(later) && !m.isBlank(earlier):
 		m.fault(later, under(m.path, key), "is empty, which would drop the shared value on line %s: set a value, or remove the key",
 			m.faults.line(earlier.Line))
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
@@ -148,7 +143,7 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		for _, k := range m.keysOf(earlier, m.path) {
 			later = withPair(later, k.Value, m.merge(valueAt(earlier, k.Value), valueAt(later, k.Value), under(key, k.Value)))
 		}
-	case slices.Contains(joinedLists, key):
+	case routekeys.IsJoined(key):
 		return joinLists(earlier, later, key)
 	case !m.overrides && !sameValue(earlier, later):
 		if _, settled := yamltree.Locate(m.route, key); !settled {

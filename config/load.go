@@ -114,6 +114,11 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 func check(c *Config, root *yaml.Node, faults *faultList) {
 	k := &checker{c: c, root: root, faults: faults, known: &known{}, addressFiles: c.source.addressFiles}
 	c.known = k.known
+	for i := range c.Routes {
+		if own := c.source.ownKeys[i]; own != nil {
+			c.dropUnusedSettings(&c.Routes[i], own)
+		}
+	}
 	k.pools = namesOf(c.Pools, func(p *Pool) string { return p.Name })
 	k.known.setRoutes(c.Routes)
 	k.known.prices = c.findTokenPrices()
@@ -152,6 +157,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 		k.checkRanges(path, r.Allow, r.Deny)
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
+	k.checkBorrowedGuards()
 	k.noteDefaults()
 	k.stretchTimeouts()
 	k.checkShaping()

@@ -101,6 +101,7 @@ func (r *Route) plain() routeset.Route {
 		Auth:         r.Auth.plain(),
 		Allow:        r.Allow,
 		Deny:         r.Deny,
+		GuardsOf:     r.GuardsOf,
 		FallbackPool: r.Fallback.Pool,
 		Redirects:    r.Redirect != nil,
 		OnlyDecides:  r.OnlyDecides(),

@@ -26,6 +26,7 @@ type Source struct {
 
 	// GeneratedRoutes says that a program has written the routes, for teams that don't trust each other. Such routes overlap on
 	// purpose, so they get no warnings. Their conditions read the first value of a field, and reject no request that repeats it.
+	// A path with %2F must pass the guards of both its readings.
 	GeneratedRoutes bool
 }
 

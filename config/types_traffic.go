@@ -182,6 +182,8 @@ type Route struct {
 	Allow *[]string `yaml:"allow" sparse:"view" opens:"every address is allowed" doc:"client addresses and CIDR ranges to allow, or file:PATH to read them from a file; all other clients get 403"`
 	Deny  *[]string `yaml:"deny" sparse:"view" opens:"no address is denied" empty:"warn" doc:"client addresses and CIDR ranges to reject with 403, or file:PATH to read them from a file; takes precedence over the 'allow' list"`
 
+	GuardsOf []string `yaml:"guards_of" sparse:"view" opens:"only the route's own access controls apply" doc:"up to 16 other routes whose auth, allow and deny a request must pass before this route's own. The Gateway API controller sets it where several Policies protect one rule"`
+
 	EncodedSlash bool  `yaml:"encoded_slash" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
 	Via          bool  `yaml:"via" doc:"if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present"`

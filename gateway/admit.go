@@ -71,7 +71,7 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 			continue
 		}
 		if v = other.Auth.ProveAt(r, by); v.Refuses() {
-			if route.Auth != nil {
+			if route.Auth != nil && !slices.Contains(route.guardsOf, other) {
 				v.Detail += ". The request can be interpreted as matching two routes, so it requires credentials for both"
 			}
 			return v

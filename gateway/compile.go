@@ -78,6 +78,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 			return nil, fmt.Errorf("route %s: %w", c.Routes[i].Name, err)
 		}
 	}
+	s.linkGuards()
 	if err = s.compileRouter(rules); err != nil {
 		return nil, err
 	}
@@ -91,6 +92,19 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		}
 	}
 	return s, nil
+}
+
+// linkGuards finds the routes that guards_of names.
+func (s *Snapshot) linkGuards() {
+	byName := make(map[string]*Route, len(s.Routes))
+	for _, r := range s.Routes {
+		byName[r.Conf.Name] = r
+	}
+	for _, r := range s.Routes {
+		for _, name := range r.Conf.GuardsOf {
+			r.guardsOf = append(r.guardsOf, byName[name])
+		}
+	}
 }
 
 // compileRoute compiles a route, and its conditions into rule.

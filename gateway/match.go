@@ -71,9 +71,14 @@ func (s *Snapshot) matchMethod(r *request.Request, by auth.Entrance, m *Match) (
 	var irregular verdict.Verdict
 	if r.Irregular != nil { // This comes before the route is set, because dimensions are remembered from then on.
 		irregular = s.judgeIrregularPath(r, by, m)
-		m.refusesPath = irregular.Refuses()
 	}
+	isForwarded := m.Route != nil && m.Route.Targets != nil && !m.Preflight
+	if slashed && isForwarded && s.Conf.HasGeneratedRoutes {
+		irregular = s.guardEncodedSlash(r, m)
+	}
+	m.refusesPath = irregular.Refuses()
 	if m.Route != nil {
+		m.addBorrowedGuards(m.Route)
 		r.Route = m.Route.Conf.Name
 	}
 	if m.refusesPath {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/netip"
 	"strconv"
 	"strings"
 	"testing"
@@ -95,4 +96,61 @@ policies:
 	f("403", "HEAD /")
 	f("403", "POST /?_method=HEAD")
 	f("site", "POST /")
+}
+
+func TestFurtherGuardsOfGeneratedRoutes(t *testing.T) {
+	s := newGateway(t, withAcme+`pools:
+  - {name: api, endpoints: [{address: "127.0.0.1:1"}]}
+  - {name: other, endpoints: [{address: "127.0.0.1:2"}]}
+x-api: &api {pool: api, encoded_slash: true}
+routes:
+  - {<<: *api, name: public, match: {path: "/app/public/*"}}
+  - {<<: *api, name: apart, match: {path: "/app/apart/*"}, pool: other}
+  - {<<: *api, name: item, match: {path: "~^/app/items/[^/]+$"}}
+  - {<<: *api, name: app, match: {path: "/app/*"}, auth: {require: [key]}}
+  - {<<: *api, name: free, match: {path: "/limited/free/*"}}
+  - {<<: *api, name: limited, match: {path: "/limited/*"}}
+  - {<<: *api, name: moved, match: {path: "/a/b/*"}, rewrite: {regex: "^(?:/+[^/]+){2}", to: /new}}
+  - {<<: *api, name: office, match: {path: /office}, allow: [10.0.0.1]}
+  - {<<: *api, name: most, match: {path: /most}, deny: [10.0.0.1]}
+  - {<<: *api, name: narrow, match: {path: /narrow}, deny: [10.0.0.2], guards_of: [office]}
+  - {<<: *api, name: wide, match: {path: /wide}, deny: [10.0.0.2], guards_of: [most]}
+  - {<<: *api, name: one, match: {path: "~^/(end|broken)/[^/]+$"}}
+  - {name: end, match: {path: "/end/*"}, respond: {status: 404}}
+  - {name: broken, match: {path: "/broken/*"}, respond: {status: 500}}
+  - {<<: *api, name: site}
+policies: [{name: few, routes: [limited], limit: 1}]
+`).Snapshot()
+	s.Conf.HasGeneratedRoutes = true
+	for path, want := range map[string]string{
+		"/projects/group%2Fapp": "site",
+		"/queues/%2F":           "site",
+		"/app/public/a%2Fb":     "public",
+		"/app/apart%2Fa":        "apart",
+		"/a/b/c%2Fd":            "moved",
+		"/app%2Fusers":          "401",
+		"/app/public%2Fsecret":  "401",
+		"/app/items/1%2Fowner":  "401",
+		"/limited/free%2Fa":     "403",
+		"/a%2Fb":                "400",
+		"/end/a%2Fb":            "one",
+		"/broken/a%2Fb":         "403",
+		"/narrow":               "403",
+		"/Narrow/":              "403",
+		"/wide":                 "wide",
+	} {
+		r, _ := request.Parse(s.Rules, new(tls.Conn), "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
+		r.Client = netip.MustParseAddr("192.0.2.1")
+		var a Admission
+		v := s.Admit(r, auth.Entrance{}, &a)
+		got := r.Route
+		if v.Refuses() {
+			got = strconv.Itoa(v.HTTPStatus())
+		} else if a.HasOtherRoutes() {
+			got += ", uncached"
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", path, got, want)
+		}
+	}
 }

@@ -93,6 +93,7 @@ type Route struct {
 	limits           []int                 // See limitsByRoute.
 	limitsReadPath   bool                  // The route has raw_path, and a limit or a price depends on its paths.
 	ranges           *iprange.Filter       // nil: every address
+	guardsOf         []*Route              // routes whose guards a request must pass too
 	newPathGuard     *routing.NewPathGuard // nil: only the client's path is judged
 	policies         *policy.Route
 	shaping          *pace.Rule // nil: none

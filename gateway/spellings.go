@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"reflect"
 	"slices"
 	"strings"
@@ -18,7 +19,14 @@ import (
 
 // HasOtherRoutes reports whether the endpoint might treat the request as belonging to another route. Such responses are not
 // cached, because the other route's proof may name a caller that the cache's key lacks.
-func (m *Match) HasOtherRoutes() bool { return m.respelling != nil || m.guards != nil }
+func (m *Match) HasOtherRoutes() bool {
+	if m.guards == nil || m.respelling != nil {
+		return m.respelling != nil
+	}
+	return slices.ContainsFunc(*m.guards, func(other *Route) bool {
+		return other.Auth != nil || !slices.Contains(m.Route.guardsOf, other)
+	})
+}
 
 // others returns the routes whose guards apply besides Route's.
 func (m *Match) others() []*Route {
@@ -31,7 +39,15 @@ func (m *Match) others() []*Route {
 // addGuards makes the guards of another route apply too.
 func (m *Match) addGuards(other *Route) {
 	if !slices.Contains(m.others(), other) {
+		m.addBorrowedGuards(other)
 		m.guards = new(append(m.others(), other))
+	}
+}
+
+// addBorrowedGuards applies the routes in r's guards_of.
+func (m *Match) addBorrowedGuards(r *Route) {
+	for _, other := range r.guardsOf {
+		m.addGuards(other)
 	}
 }
 
@@ -104,14 +120,9 @@ func (s *Snapshot) judgeIrregularPath(r *request.Request, by auth.Entrance, m *M
 	case m.Route.limitsReadPath && p.Climbs():
 		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the path has a .. segment, so the limits that depend on the path cannot be applied"}
 	}
-	isEvaded := func(limit int) bool { return !slices.Contains(m.Route.limits, limit) }
 	for _, n := range readings.Others {
-		other := s.Routes[n]
-		if other.Conf.OnlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name) || slices.ContainsFunc(other.limits, isEvaded) {
-			return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the endpoint could read this path as one that another route rejects or limits"}
-		}
-		if other.Conf.IsGuarded() {
-			m.addGuards(other)
+		if v := s.guardReading(m, s.Routes[n]); v.Refuses() {
+			return v
 		}
 	}
 
@@ -123,6 +134,48 @@ func (s *Snapshot) judgeIrregularPath(r *request.Request, by auth.Entrance, m *M
 	}
 	m.paths = &paths
 	r.SetPath(paths[0])
+	return verdict.Verdict{}
+}
+
+// guardReading applies the route of another reading of the path. It refuses a request that would evade that route's limits.
+func (s *Snapshot) guardReading(m *Match, other *Route) verdict.Verdict {
+	isEvaded := func(limit int) bool { return !slices.Contains(m.Route.limits, limit) }
+	if other.Conf.OnlyRefuses() || s.Blocks.BlocksRoute(other.Conf.Name) || slices.ContainsFunc(other.limits, isEvaded) {
+		return verdict.Verdict{Reason: verdict.Forbidden, Detail: "the endpoint could read this path as one that another route rejects or limits"}
+	}
+	if other.Conf.IsGuarded() {
+		m.addGuards(other)
+	}
+	return verdict.Verdict{}
+}
+
+// guardEncodedSlash applies the routes of both readings of a path with %2F. Generated routes all accept such paths, so nobody has
+// checked how their endpoints read them.
+func (s *Snapshot) guardEncodedSlash(r *request.Request, m *Match) verdict.Verdict {
+	defer r.SetPath(r.Path())
+	kept := r.Rules.Fold(r.NormalPath)
+	for _, reading := range []string{kept, route.DecodeSlashes(kept)} {
+		r.SetPath(reading)
+		n := s.Table.Match(r)
+		if n >= 0 && s.Routes[n] == m.Route {
+			continue
+		}
+		// The rewrite would miss, and leave the request outside its prefix.
+		if reading == kept && m.Route.Conf.Rewrite.Regex != "" {
+			return verdict.Bad("the path cannot be rewritten, because the part that the route matches has an encoded slash (%2F)")
+		}
+		if n < 0 {
+			continue
+		}
+		// A rule with a broken Policy answers 500, and no longer shows its endpoints.
+		other := s.Routes[n]
+		isBroken := other.Conf.OnlyRefuses() && other.Conf.Respond.Status >= http.StatusInternalServerError
+		if isBroken || m.Route.routing.SharesEndpoints(other.routing) {
+			if v := s.guardReading(m, other); v.Refuses() {
+				return v
+			}
+		}
+	}
 	return verdict.Verdict{}
 }
 

@@ -305,3 +305,39 @@ routes: [{name: api, pool: up, auth: {require: [jwt], scopes: [read]}}]
 	get(fresh).has("status 200")
 	w.awaitStatus("token issuer", false)
 }
+
+func TestAuthOfSeveralGuards(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "users")
+	noError(t, exec.Command("htpasswd", "-cbB", file, "ann", "hers").Run())
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name := strings.TrimPrefix(r.URL.Path, "/")
+		w.Header().Set("X-"+name, "checked")
+		if !strings.Contains(r.Header.Get("Cookie"), name) {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer service.Close()
+	w := startWeir(t, authBase+`
+routes:
+  - {name: staff, match: {path: /staff}, respond: {}, auth: {require: [basic], basic: {file: "@users"}}}
+  - {name: keyed, match: {path: /keyed}, respond: {}, auth: {require: [key]}}
+  - {name: sso, match: {path: /sso}, respond: {}, auth: {require: [forward], forward: {url: "@service/user", response_headers: [X-User]}}}
+  - {name: two, match: {path: /two}, pool: up, auth: {require: [key]}, guards_of: [staff]}
+  - name: three
+    match: {path: /three}
+    pool: up
+    auth: {require: [forward], forward: {url: "@service/team", response_headers: [X-Team]}}
+    guards_of: [keyed, sso]
+  - {name: open, pool: up}
+`, map[string]string{"up": serve(t, showRequest).addr, "users": file, "service": service.URL})
+	key := "X-Api-Key: " + acmeKey
+	password := basicField("ann", "hers")
+	w.send(t, "GET", "/two", key).has("status 401", "Www-Authenticate: Basic")
+	w.send(t, "GET", "/two", password).has("status 401", "API key")
+	w.send(t, "GET", "/two", password, key).has("status 200", "Weir-Customer: acme").lacks("Authorization", acmeKey)
+	w.send(t, "GET", "/three", key, "Cookie: a=user").has("status 403")
+	w.send(t, "GET", "/three", key, "Cookie: a=team").has("status 403")
+	w.send(t, "GET", "/three", key, "Cookie: a=user-team", "X-User: forged").has("X-User: checked", "X-Team: checked").lacks("forged", acmeKey)
+	w.send(t, "GET", "/open", "X-User: forged").has("status 200").lacks("forged")
+}

@@ -21,6 +21,7 @@ func guardsOf(c *config.Route) (guards []string) {
 	if c.Deny != nil {
 		add("denies", *c.Deny)
 	}
+	add("also has the guards of", c.GuardsOf)
 
 	auth := c.Auth
 	if auth == nil {

@@ -36,6 +36,7 @@ var floors = map[string][]string{
 	"internal/jsonpick":          {},
 	"internal/caseless":          {"golang.org/x"},
 	"internal/acmepath":          {},
+	"internal/routekeys":         {},
 	"internal/vhost":             {},
 	"internal/iprange":           {},
 	"internal/expr":              {"internal/iprange", "internal/jsonpick", "internal/jsondoc", "cel.dev/cel-go"},

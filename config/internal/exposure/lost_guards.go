@@ -58,6 +58,8 @@ func lostGuard(was, now *routeset.Route) string {
 		return "its allow list"
 	case was.Deny != nil && now.Deny == nil:
 		return "its deny list"
+	case len(now.GuardsOf) < len(was.GuardsOf):
+		return "a route in its guards_of"
 	case was.Auth == nil || now.Auth == nil:
 		return ""
 	}

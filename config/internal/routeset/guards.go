@@ -74,9 +74,14 @@ func (r *Route) LackedGuard(other *Route) string {
 		return "allow list"
 	case other.Deny != nil && !r.lists.compare(r.Deny, other.Deny, equal):
 		return "deny list"
+	case !r.BorrowsGuardsLike(other):
+		return "guards_of"
 	}
 	return ""
 }
+
+// BorrowsGuardsLike reports whether r's guards_of has every name that another route's has.
+func (r *Route) BorrowsGuardsLike(other *Route) bool { return hasAll(r.GuardsOf, other.GuardsOf) }
 
 // Lacks is LackedGuard, but also names changes of JSON bodies and limits.
 func (r *Route) Lacks(other *Route, limits Limits) string {
@@ -105,6 +110,7 @@ const PlanLimit = "plan "
 func (r *Route) HasGuardsOf(other *Route) bool {
 	return (other.Auth == nil || reflect.DeepEqual(r.Auth, other.Auth)) &&
 		r.KeepsListenersOf(other) &&
+		r.BorrowsGuardsLike(other) &&
 		(other.Allow == nil || r.lists.compare(r.Allow, other.Allow, equal)) &&
 		(other.Deny == nil || r.lists.compare(r.Deny, other.Deny, equal))
 }

@@ -19,6 +19,7 @@ type Route struct {
 
 	Auth        *Auth
 	Allow, Deny *[]string
+	GuardsOf    []string
 	JSONEdits   any // It is nil if the route doesn't change request bodies. Equal changes are deeply equal.
 
 	Pools        []string // These are the route's pool, or those of its split.

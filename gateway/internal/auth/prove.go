@@ -39,6 +39,10 @@ func (r *Route) ProveAt(req *request.Request, by Entrance) verdict.Verdict {
 }
 
 func (a *attempt) run() verdict.Verdict {
+	// The request may have passed another route's auth already.
+	hidesAuthorization := a.req.Caller.UsedAuthorization
+	earlierGrant := a.req.Credentials.Service
+
 	a.caller.Proof = request.Unproven
 	a.req.Caller = a.caller // so that Reset clears the credentials also after a panic
 	a.req.Credentials.Scopes = a.req.Credentials.Scopes[:0]
@@ -55,9 +59,27 @@ func (a *attempt) run() verdict.Verdict {
 	if a.caller.UsedAuthorization {
 		a.req.IgnoreAuthorization()
 	}
-	a.caller.UsedAuthorization = a.caller.UsedAuthorization && !a.conf.KeepCredentials
+	a.caller.UsedAuthorization = hidesAuthorization || (a.caller.UsedAuthorization && !a.conf.KeepCredentials)
+	if earlierGrant != nil && !earlierGrant.Refuses() && !v.Refuses() {
+		a.req.Credentials.Service = joinGrants(earlierGrant, a.req.Credentials.Service)
+	}
 	a.req.SetCaller(a.caller)
 	return v
+}
+
+// joinGrants returns the fields of two forward-auth services that have both admitted a request. The later one names the customer,
+// and wins if both have the same field for the endpoint.
+func joinGrants(earlier, later *request.ServiceResponse) *request.ServiceResponse {
+	if later == nil || later == earlier {
+		return earlier
+	}
+	isReplaced := func(f request.Field) bool {
+		return slices.ContainsFunc(later.Endpoint, func(other request.Field) bool { return strings.EqualFold(f.Name, other.Name) })
+	}
+	joined := *later
+	joined.Endpoint = append(slices.DeleteFunc(slices.Clone(earlier.Endpoint), isReplaced), later.Endpoint...)
+	joined.Client = slices.Concat(earlier.Client, later.Client)
+	return &joined
 }
 
 // prove tries the proofs in a fixed order. The first that the request carries decides.

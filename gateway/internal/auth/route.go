@@ -109,7 +109,13 @@ func (r *Route) compileKey(k *config.KeyAuth, apis modelapi.Set) {
 // Withheld returns the client's header fields that the endpoints of a route must not get. The route need not have auth.
 func (s *Set) Withheld(c *config.Config, route *config.Route) []string {
 	if r := s.routes[route.Name]; r != nil {
-		return r.withheld
+		names := r.withheld
+		for _, name := range route.GuardsOf {
+			if other := s.routes[name]; other != nil {
+				names = slices.Concat(names, other.withheld)
+			}
+		}
+		return names
 	}
 	if len(s.services) == 0 {
 		return nil
@@ -128,9 +134,15 @@ func vouchedFields(c *config.Config, route *config.Route) []string {
 
 // ServiceFields returns the fields in which the forward-auth services of some routes say who called.
 func ServiceFields(c *config.Config, counts func(*config.Route) bool) (names []string) {
+	isBorrowed := map[string]bool{}
+	for i := range c.Routes {
+		for _, name := range c.Routes[i].GuardsOf {
+			isBorrowed[name] = isBorrowed[name] || counts(&c.Routes[i])
+		}
+	}
 	for i := range c.Routes {
 		other := &c.Routes[i]
-		if !other.Auth.Accepts("forward") || !counts(other) {
+		if !other.Auth.Accepts("forward") || (!isBorrowed[other.Name] && !counts(other)) {
 			continue
 		}
 		for _, name := range append([]string{other.Auth.Forward.Customer}, other.Auth.Forward.ResponseHeaders...) {

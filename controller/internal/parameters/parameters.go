@@ -55,6 +55,7 @@ type Service struct {
 	IPFamilyPolicy           *corev1.IPFamilyPolicy              `json:"ipFamilyPolicy"`
 	LoadBalancerClass        *string                             `json:"loadBalancerClass"`
 	LoadBalancerSourceRanges []string                            `json:"loadBalancerSourceRanges"`
+	Annotations              map[string]string                   `json:"annotations"`
 }
 
 // Shutdown gives the two phases in which a pod stops.
@@ -68,7 +69,7 @@ var defaults = &corev1.ConfigMap{Data: map[string]string{
 replicas: 3
 resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1Gi}}
 service: {type: LoadBalancer, externalTrafficPolicy: Local}
-shutdown: {delaySeconds: 10, timeoutSeconds: 30}`,
+shutdown: {delaySeconds: 25, timeoutSeconds: 30}`,
 	configKey: `backpressure: {concurrency: {scope: cluster}}`,
 }}
 

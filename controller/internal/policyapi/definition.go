@@ -32,7 +32,7 @@ type openAPI struct {
 	Properties  map[string]*openAPI `json:"properties,omitempty"`
 }
 
-// Definition returns the CustomResourceDefinition as YAML. The keys of limits and connections come from weir's configuration types.
+// Definition returns the CustomResourceDefinition as YAML. The keys of limits and of Services come from weir's configuration types.
 func Definition() ([]byte, error) {
 	limit := structSchema(reflect.TypeFor[config.Policy]())
 	for _, key := range OwnerKeys {
@@ -42,11 +42,16 @@ func Definition() ([]byte, error) {
 	limit.Properties["parent"].Description = "another limit of this Policy; a request is charged to both limits or to neither"
 	limit.Properties["scope"].Description = "where the limit is enforced. With 'cluster' (the default), the Gateway's pods share one limit. " +
 		"With 'local', each pod has its own. With 'strict', they share it through Redis"
-	connections := structSchema(reflect.TypeFor[config.Connections]())
-	connections.Description = "the permits and the queue of a Service. The Gateway's pods share them"
+	pool := structSchema(reflect.TypeFor[config.Pool]()).Properties
+	pool["connections"].Description = "the permits and the queue of a Service. The Gateway's pods share them"
 
 	text := template
-	for placeholder, schema := range map[string]*openAPI{"GENERATED_LIMIT": limit, "GENERATED_CONNECTIONS": connections} {
+	for placeholder, schema := range map[string]*openAPI{
+		"GENERATED_LIMIT":       limit,
+		"GENERATED_CONNECTIONS": pool["connections"],
+		"GENERATED_BALANCE":     pool["balance"],
+		"GENERATED_COOKIE":      pool["affinity_cookie"],
+	} {
 		generated, err := json.Marshal(schema)
 		if err != nil {
 			return nil, fmt.Errorf("encode the schema: %w", err)

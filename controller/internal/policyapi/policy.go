@@ -32,13 +32,36 @@ type Policy struct {
 	Status gatewayv1.PolicyStatus `json:"status,omitzero"`
 }
 
-// Spec is what a Policy asks for. Limits and Connections stay JSON, because weir's own code validates them.
+// Spec is what a Policy asks for. The keys of weir's configuration stay JSON, because weir's own code validates them.
 type Spec struct {
-	TargetRefs  []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
-	Limits      []json.RawMessage                                     `json:"limits,omitempty"`
-	Priority    string                                                `json:"priority,omitempty"`
-	Use         []string                                              `json:"use,omitempty"`
-	Connections json.RawMessage                                       `json:"connections,omitempty"`
+	TargetRefs []gatewayv1.LocalPolicyTargetReferenceWithSectionName `json:"targetRefs,omitempty"`
+
+	Limits   []json.RawMessage `json:"limits,omitempty"`
+	Priority string            `json:"priority,omitempty"`
+	Use      []string          `json:"use,omitempty"`
+	Max      json.RawMessage   `json:"max,omitempty"`
+
+	RouteKeys `json:",inline"`
+	PoolKeys  `json:",inline"`
+}
+
+// RouteKeys are the keys of weir's routes that a Policy can set.
+type RouteKeys struct {
+	Body           json.RawMessage `json:"body,omitempty"`
+	Timeout        json.RawMessage `json:"timeout,omitempty"`
+	AttemptTimeout json.RawMessage `json:"attempt_timeout,omitempty"`
+	Stream         json.RawMessage `json:"stream,omitempty"`
+	BufferRequests json.RawMessage `json:"buffer_requests,omitempty"`
+	Allow          json.RawMessage `json:"allow,omitempty"`
+	Deny           json.RawMessage `json:"deny,omitempty"`
+}
+
+// PoolKeys are the keys of weir's pools that a Policy can set.
+type PoolKeys struct {
+	Connections    json.RawMessage `json:"connections,omitempty"`
+	Balance        json.RawMessage `json:"balance,omitempty"`
+	HashOn         json.RawMessage `json:"hash_on,omitempty"`
+	AffinityCookie json.RawMessage `json:"affinity_cookie,omitempty"`
 }
 
 // PolicyList is a list of Policies.
@@ -63,7 +86,13 @@ func (p *Policy) DeepCopy() *Policy {
 		out.Spec.Limits[i] = slices.Clone(limit)
 	}
 	out.Spec.Use = slices.Clone(p.Spec.Use)
-	out.Spec.Connections = slices.Clone(p.Spec.Connections)
+	s := &out.Spec
+	for _, text := range []*json.RawMessage{
+		&s.Max, &s.Body, &s.Timeout, &s.AttemptTimeout, &s.Stream, &s.BufferRequests, &s.Allow, &s.Deny,
+		&s.Connections, &s.Balance, &s.HashOn, &s.AffinityCookie,
+	} {
+		*text = slices.Clone(*text)
+	}
 	return &out
 }
 

@@ -67,7 +67,7 @@ func watchedKinds() []watchedKind {
 		{object: &corev1.Secret{}},
 		{object: &corev1.ConfigMap{}},
 		{object: &corev1.Pod{}},
-		{object: &appsv1.Deployment{}, isOutput: true},
+		{object: &appsv1.Deployment{}},
 		{object: &corev1.ServiceAccount{}, isOutput: true},
 		{object: &rbacv1.Role{}, isOutput: true},
 		{object: &rbacv1.RoleBinding{}, isOutput: true},
@@ -83,9 +83,10 @@ func cacheOptions(i workload.Installation) cache.Options {
 		DefaultUnsafeDisableDeepCopy: new(true), // Nothing here changes an object that it has read.
 		ReaderFailOnMissingInformer:  true,
 		ByObject: map[client.Object]cache.ByObject{
-			&corev1.Secret{}:    {Transform: trimData},
-			&corev1.ConfigMap{}: {Transform: trimData},
-			&corev1.Pod{}:       own,
+			&corev1.Secret{}:     {Transform: trimData},
+			&corev1.ConfigMap{}:  {Transform: trimData},
+			&corev1.Pod{}:        own,
+			&appsv1.Deployment{}: own,
 		},
 	}
 	for _, kind := range watchedKinds() {

@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"strings"
@@ -37,8 +36,8 @@ type binding struct {
 
 // failure is weir's error for a rule.
 type failure struct {
-	message      string
-	isInSettings bool // It is set if the error comes from the route_settings that a Policy names.
+	message  string
+	culprits []*policy // Policies whose settings cause it, or nil if the rule itself is wrong
 }
 
 // attachRoutes returns all routes, oldest first. It reads the rules only of those that name a parent of this controller.
@@ -153,18 +152,18 @@ func (b *binding) errorOf(r *rule) string {
 	if err != nil {
 		return err.Error()
 	}
-	if f := b.failures[r]; !f.isInSettings {
+	if f := b.failures[r]; f.culprits == nil {
 		return f.message
 	}
 	return ""
 }
 
-// policyProblemOf returns why a rule's Policies can't be applied, or nil.
-func (b *binding) policyProblemOf(r *rule) *problem {
-	if f := b.failures[r]; f.isInSettings {
-		return problemf(gatewayv1.PolicyReasonInvalid, "its route_settings don't fit: %s", f.message)
+// policyProblemOf returns why a rule's own or inherited Policies can't be applied, or nil.
+func (b *binding) policyProblemOf(r *rule, inherited []*policy) *problem {
+	if f := b.failures[r]; f.culprits != nil {
+		return problemf(gatewayv1.PolicyReasonInvalid, "the settings of the Policy %s don't fit: %s", keyOf(f.culprits[0]), f.message)
 	}
-	return cmp.Or(r.missing, b.gateway.firstBroken(r.policies), b.gateway.firstBroken(b.gateway.policies))
+	return cmp.Or(r.missing, b.gateway.firstBroken(r.policies), b.gateway.firstBroken(inherited))
 }
 
 // ruleErrors returns a message for each invalid rule.
@@ -206,16 +205,26 @@ func (t *translation) routeConditions(b *binding) []metav1.Condition {
 		partial := problemf(gatewayv1.RouteReasonUnsupportedValue, "Dropped Rule, which now answers 500: %s", strings.Join(messages, "; "))
 		conditions = append(conditions, partial.condition(string(gatewayv1.RouteConditionPartiallyInvalid), metav1.ConditionTrue))
 	}
-	for _, r := range b.rules {
-		if p := b.policyProblemOf(r); p != nil {
-			p = &problem{reason: p.reason, message: fmt.Sprintf("%s answers 500, because %s", r.label, p.message)}
-			return append(conditions, outcome(policiesApplied, p))
-		}
-	}
-	if p := t.policies.lostOn(b.kind, keyOf(b)); p != nil {
+	if p := cmp.Or(b.unappliedPolicy(), t.policies.lostOn(b.kind, keyOf(b))); p != nil {
 		conditions = append(conditions, outcome(policiesApplied, p))
 	}
-	return conditions
+	return append(conditions, b.gateway.warnings.conditionsOf(b)...)
+}
+
+// unappliedPolicy names a Policy that stops one of the route's rules, or else one that is ignored. It returns nil if all apply.
+func (b *binding) unappliedPolicy() (ignored *problem) {
+	inherited := policiesOf(b.listeners)
+	for _, r := range b.rules {
+		if p := b.policyProblemOf(r, inherited); p != nil {
+			return problemf(p.reason, "%s answers 500, because %s", r.label, p.message)
+		}
+		for _, p := range slices.Concat(r.policies, inherited) {
+			if ignored == nil && b.gateway.problemOf(p) != nil {
+				ignored = problemf(gatewayv1.PolicyReasonInvalid, "the Policy %s is ignored, because it is invalid: see its status", keyOf(p))
+			}
+		}
+	}
+	return ignored
 }
 
 // maxParents is how many entries the status of a route can have.

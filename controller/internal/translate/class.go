@@ -13,7 +13,7 @@ import (
 )
 
 // supportedFeatures tells users, and the conformance suite, what weir implements. HTTPRouteCORS is missing although the filter
-// works, because weir refuses credentials for every origin, which that feature includes.
+// works, because weir never grants credentials to every origin, which that feature includes.
 var supportedFeatures = []features.FeatureName{
 	features.SupportBackendTLSPolicy,
 	features.SupportBackendTLSPolicySANValidation,

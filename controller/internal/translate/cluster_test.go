@@ -182,7 +182,7 @@ func describeStatus(object client.Object) string {
 	section := func(title string, conditions []metav1.Condition) {
 		var fine, others []string
 		for _, c := range conditions {
-			if c.Status == metav1.ConditionTrue && c.Reason == c.Type {
+			if c.Status == metav1.ConditionTrue && c.Reason == c.Type && c.Message == "" {
 				fine = append(fine, c.Type)
 			} else {
 				others = append(others, fmt.Sprintf("    %s=%s %s: %s\n", c.Type, c.Status, c.Reason, c.Message))

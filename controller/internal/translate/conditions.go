@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
+
+	"weir/controller/internal/names"
 )
 
 // All kinds share these condition types. Each is also the reason of its own success.
@@ -35,6 +37,24 @@ func (p *problem) condition(conditionType string, status metav1.ConditionStatus)
 		message = strings.ToValidUTF8(message[:maxMessage], "") + "…"
 	}
 	return metav1.Condition{Type: conditionType, Status: status, Reason: p.reason, Message: message}
+}
+
+// warnings says, for each route or Policy, where weir serves requests otherwise than the object asks.
+type warnings map[client.Object][]string
+
+func (a warnings) add(object client.Object, message string) {
+	if !slices.Contains(a[object], message) {
+		a[object] = append(a[object], message)
+	}
+}
+
+// conditionsOf returns the condition that lists an object's warnings, if it has any.
+func (a warnings) conditionsOf(object client.Object) []metav1.Condition {
+	if len(a[object]) == 0 {
+		return nil
+	}
+	notice := problemf("NotAsWritten", "%s", strings.Join(a[object], "; "))
+	return []metav1.Condition{notice.condition(names.Group+"/Warning", metav1.ConditionTrue)}
 }
 
 // stamp completes conditions for an object's generation. A condition keeps its time if its status is as before.

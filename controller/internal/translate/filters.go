@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,17 +15,24 @@ import (
 	"weir/controller/internal/weirconf"
 )
 
+// groupReference matches what nginx would replace with a part of the path.
+var groupReference = regexp.MustCompile(`\$[1-9]`)
+
 // readFilter reads any filter but a mirror.
 func (r *rule) readFilter(filter gatewayv1.HTTPRouteFilter, matches []gatewayv1.HTTPRouteMatch) error {
 	switch {
 	case readHeaderFilter(&r.settings.Headers, filter):
 		return nil
 	case filter.CORS != nil:
-		r.settings.CORS = readCORS(filter.CORS)
+		r.settings.CORS = r.readCORS(filter.CORS)
 		return nil
 	case filter.URLRewrite != nil:
 		change, err := readPathChange(filter.URLRewrite.Path, matches)
-		r.settings.Rewrite = change.rewrite(string(ptr.Deref(filter.URLRewrite.Hostname, "")))
+		r.settings.Rewrite = change.rewrite()
+		if groupReference.MatchString(change.whole) {
+			r.warn("replaceFullPath has no groups, so the Service gets the path " + change.whole + " literally: " +
+				"use a PathPrefix match and replacePrefixMatch")
+		}
 		return err
 	case filter.RequestRedirect != nil:
 		change, err := readPathChange(filter.RequestRedirect.Path, matches)
@@ -32,32 +40,6 @@ func (r *rule) readFilter(filter gatewayv1.HTTPRouteFilter, matches []gatewayv1.
 		return err
 	}
 	return fmt.Errorf("the filter %s is not supported", filter.Type)
-}
-
-// readHeaderFilter reports whether the filter changes headers, and if so adds it to headers.
-func readHeaderFilter(headers *weirconf.Headers, filter gatewayv1.HTTPRouteFilter) bool {
-	switch {
-	case filter.RequestHeaderModifier != nil:
-		headers.Request = readHeaderChanges(filter.RequestHeaderModifier)
-	case filter.ResponseHeaderModifier != nil:
-		headers.Response = readHeaderChanges(filter.ResponseHeaderModifier)
-	default:
-		return false
-	}
-	return true
-}
-
-func readHeaderChanges(spec *gatewayv1.HTTPHeaderFilter) *weirconf.HeaderChanges {
-	// Only the first entry for a name counts, whatever its letter case.
-	convert := func(headers []gatewayv1.HTTPHeader) (converted []weirconf.Header) {
-		for _, h := range headers {
-			if !slices.ContainsFunc(converted, func(c weirconf.Header) bool { return strings.EqualFold(c.Name, string(h.Name)) }) {
-				converted = append(converted, weirconf.Header{Name: string(h.Name), Value: h.Value})
-			}
-		}
-		return converted
-	}
-	return &weirconf.HeaderChanges{Set: convert(spec.Set), Add: convert(spec.Add), Remove: spec.Remove}
 }
 
 // pathChange is what a rewrite or a redirect does to the path. The zero value does nothing.
@@ -83,9 +65,9 @@ func readPathChange(spec *gatewayv1.HTTPPathModifier, matches []gatewayv1.HTTPRo
 	return pathChange{}, fmt.Errorf("the path modifier %s is not supported", spec.Type)
 }
 
-func (c pathChange) rewrite(host string) weirconf.Rewrite {
+func (c pathChange) rewrite() weirconf.Rewrite {
 	replace := func(regex, path string) weirconf.Rewrite {
-		return weirconf.Rewrite{Host: host, Regex: regex, To: strings.ReplaceAll(path, "$", "$$")}
+		return weirconf.Rewrite{Regex: regex, To: strings.ReplaceAll(path, "$", "$$")}
 	}
 	if c.whole != "" {
 		return replace("^.*$", c.whole)
@@ -94,7 +76,7 @@ func (c pathChange) rewrite(host string) weirconf.Rewrite {
 	if c.strip != "" && c.with != "" {
 		return replace(fmt.Sprintf("^(?:/+[^/]+){%d}", strings.Count(c.strip, "/")), c.with)
 	}
-	return weirconf.Rewrite{Host: host, StripPrefix: c.strip, Prefix: c.with}
+	return weirconf.Rewrite{StripPrefix: c.strip, Prefix: c.with}
 }
 
 // redirect is a RequestRedirect filter. Its target depends on the listener.
@@ -140,7 +122,7 @@ func (r *rule) addMirror(to *pool, spec *gatewayv1.HTTPRequestMirrorFilter) {
 // maxCORSAge is the most that weir permits. No browser keeps a preflight response for longer.
 const maxCORSAge = 24 * 60 * 60
 
-func readCORS(spec *gatewayv1.HTTPCORSFilter) *weirconf.CORS {
+func (r *rule) readCORS(spec *gatewayv1.HTTPCORSFilter) *weirconf.CORS {
 	if len(spec.AllowOrigins) == 0 {
 		return nil
 	}
@@ -154,6 +136,11 @@ func readCORS(spec *gatewayv1.HTTPCORSFilter) *weirconf.CORS {
 	for _, origin := range asStrings(spec.AllowOrigins) {
 		scheme, _, _ := strings.Cut(origin, ":")
 		cors.Origins = append(cors.Origins, strings.TrimSuffix(origin, fmt.Sprintf(":%d", usualPorts[scheme])))
+	}
+	// Echoing the origin instead would let every site act as the user.
+	if cors.Credentials && slices.Contains(cors.Origins, "*") {
+		cors.Credentials = false
+		r.warn("requests with credentials won't work in browsers, because allowOrigins has *: list the origins, or remove allowCredentials")
 	}
 	// An empty list allows only what browsers always allow. In weir, it would allow much more.
 	if cors.Methods == nil {
@@ -172,8 +159,9 @@ func (r *rule) readTimeouts(spec gatewayv1.HTTPRouteRule) {
 	timeouts := ptr.Deref(spec.Timeouts, gatewayv1.HTTPRouteTimeouts{})
 	// A rule with one timeout gets no other, because weir's default would cut a longer one short.
 	if timeouts.Request != nil || timeouts.BackendRequest != nil {
-		r.settings.Timeout = string(ptr.Deref(timeouts.Request, "0s"))
-		r.settings.AttemptTimeout = string(ptr.Deref(timeouts.BackendRequest, "0s"))
+		r.wait = string(*cmp.Or(timeouts.Request, timeouts.BackendRequest))
+		r.settings.Timeout = string(ptr.Deref(timeouts.Request, noTimeout))
+		r.settings.AttemptTimeout = string(ptr.Deref(timeouts.BackendRequest, noTimeout))
 	}
 	if spec.Retry == nil {
 		return

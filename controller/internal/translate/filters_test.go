@@ -26,7 +26,7 @@ func TestPrefixRewrites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		written := change.rewrite("")
+		written := change.rewrite()
 		rewrite := routing.PathRewrite{Strip: written.StripPrefix, Prefix: written.Prefix, To: written.To}
 		if written.Regex != "" {
 			rewrite.Regex = regexp.MustCompile(written.Regex)

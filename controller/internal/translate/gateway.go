@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
@@ -35,8 +34,10 @@ type gateway struct {
 	samples        []string // These entries of route_settings are valid on their own.
 	brokenPolicies map[*policy]*problem
 	brokenPools    map[*pool]*problem
+	warnings       warnings // those of the accepted configuration
 
-	pending *problem // It says why the pods don't run the configuration.
+	pending     *problem // It says why the pods don't run the configuration.
+	cannotStart *problem // reason why a pod is missing, also while others serve
 }
 
 // readGateways returns this controller's Gateways with their listeners, oldest first.
@@ -72,7 +73,8 @@ func (t *translation) readGateway(object *gatewayv1.Gateway, c *class) *gateway 
 		brokenPools:    map[*pool]*problem{},
 	}
 	for _, spec := range object.Spec.Listeners {
-		g.listeners = append(g.listeners, &listener{Listener: spec, owner: object, ownerKind: kindGateway})
+		policies := t.policies.on(target{kind: kindGateway, key: keyOf(object), section: string(spec.Name)})
+		g.listeners = append(g.listeners, &listener{Listener: spec, owner: object, ownerKind: kindGateway, policies: policies})
 	}
 	if tls := object.Spec.TLS; tls != nil && tls.Backend != nil && tls.Backend.ClientCertificateRef != nil {
 		from := referrer{kindGateway, object.Namespace}
@@ -145,38 +147,11 @@ func (t *translation) deploy(g *gateway) {
 		}
 	}
 	t.result.Fleets = append(t.result.Fleets, fleet)
-	g.pending = t.checkPods(fleet)
+	g.cannotStart = t.checkStart(&g.fleet)
+	g.pending = t.checkPods(fleet, g.cannotStart)
 }
 
 // isStuck reports whether the pods won't get the newest configuration until someone acts.
 func (g *gateway) isStuck() bool {
 	return g.pending != nil && g.pending.reason != string(gatewayv1.GatewayReasonPending)
-}
-
-func isServing(pod *corev1.Pod) bool {
-	isReady := func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue }
-	return pod.DeletionTimestamp == nil && slices.ContainsFunc(pod.Status.Conditions, isReady)
-}
-
-// checkPods returns nil if there are serving pods, and all of them have reported the fleet's revision.
-func (t *translation) checkPods(fleet Fleet) *problem {
-	if failure := t.Failures[Place{Gateway: fleet.Gateway, Namespace: fleet.Gateway.Namespace}]; failure != "" {
-		return problemf(gatewayv1.GatewayReasonNoResources, "%s", failure)
-	}
-	if len(fleet.Pods) == 0 {
-		return problemf(gatewayv1.GatewayReasonPending, "the Deployment %s has no ready pod", workload.Name(fleet.Gateway.Name))
-	}
-	var pending *problem
-	for _, pod := range oldestFirst(fleet.Pods) {
-		switch report := t.Reports[pod.UID]; {
-		case report.Applied == fleet.Revision:
-		case report.Rejected == fleet.Revision:
-			return problemf(gatewayv1.GatewayReasonInvalid, "the pod %s has rejected the configuration: run weir status there", pod.Name)
-		case report.Applied == "":
-			pending = problemf(gatewayv1.GatewayReasonPending, "the pod %s has not answered the controller on port %d", pod.Name, workload.ProbePort)
-		case pending == nil:
-			pending = problemf(gatewayv1.GatewayReasonPending, "the pod %s does not run the newest configuration yet", pod.Name)
-		}
-	}
-	return pending
 }

@@ -29,11 +29,12 @@ func (t *translation) reportGateway(g *gateway) {
 		status.Listeners = append(status.Listeners, t.listenerStatus(g, l, before))
 	}
 
-	conditions := []metav1.Condition{
-		g.acceptance(own),
-		outcome(programmed, cmp.Or(g.withoutListener(), g.checkAddresses(status.Addresses), g.pending)),
-		outcome(resolvedRefs, cmp.Or(g.unresolved, firstUnresolved(own))),
+	serving := outcome(programmed, cmp.Or(g.withoutListener(), g.checkAddresses(status.Addresses), g.pending))
+	if serving.Status == metav1.ConditionTrue && g.cannotStart != nil {
+		notice := problemf(gatewayv1.GatewayReasonProgrammed, "the ready pods serve, but %s", g.cannotStart.message)
+		serving = notice.condition(programmed, metav1.ConditionTrue)
 	}
+	conditions := []metav1.Condition{g.acceptance(own), serving, outcome(resolvedRefs, cmp.Or(g.unresolved, firstUnresolved(own)))}
 	if g.admitsUnverifiedClients() {
 		notice := problemf(gatewayv1.GatewayReasonConfigurationChanged, "clients without a valid certificate are allowed")
 		conditions = append(conditions, notice.condition(string(gatewayv1.GatewayConditionInsecureFrontendValidationMode), metav1.ConditionTrue))

@@ -49,6 +49,7 @@ kind: Policy
 metadata: {namespace: good, name: app}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: app}]
+  body: 1MiB
   limits: [{name: all, limit: 5, window: 1m}]`
 
 func badRoute(name, rule string) string {
@@ -115,7 +116,7 @@ func TestABadObjectAffectsOnlyItsTeam(t *testing.T) {
 		objects []string
 		want    []string
 	}{
-		"a Host header": {[]string{badRoute("app", header("Host", "a"))}, []string{status500, "the Host header cannot be changed"}},
+		"a Host header": {[]string{badRoute("app", header("Host", "a b"))}, []string{status500, "is not a valid host"}},
 		"a line break":  {[]string{badRoute("app", header("X", "a\r\nB: c"))}, []string{status500, "control character"}},
 		"a regular expression": {
 			[]string{badRoute("app", `matches: [{path: {type: RegularExpression, value: "a)|(b"}}, {path: {value: /a}}]`)},
@@ -130,14 +131,28 @@ func TestABadObjectAffectsOnlyItsTeam(t *testing.T) {
 		"another team's Service": {
 			[]string{strings.Replace(route, "{name: app, port", "{namespace: good, name: app, port", 1)}, []string{status500, "RefNotPermitted"},
 		},
-		"a dimension":           {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, dimensions: [x]}]`)}, []string{status500, `"x"`}},
-		"another team's limit":  {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, parent: good_app_all}]`)}, []string{status500, "parent"}},
-		"another team's counts": {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, former_names: [good_app_all]}]`)}, []string{status500}},
-		"another team's routes": {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, routes: []}]`)}, []string{status500}},
-		"a missing target":      {[]string{badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1}]`)}, []string{"TargetNotFound"}},
-		"unknown settings":      {[]string{route, badPolicy("p", "HTTPRoute", `use: [nothing]`)}, []string{status500, "which has: cached, fast, slow"}},
-		"conflicting settings":  {[]string{route, badPolicy("p", "HTTPRoute", `use: [slow, fast]`)}, []string{status500, "conflicting values for timeout: use only one of slow, fast"}},
-		"permits":               {[]string{route, badPolicy("p", "Service", `connections: {max: 0}`)}, []string{status500, "connections.max"}},
+		"a dimension":             {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, dimensions: [x]}]`)}, []string{status500, `"x"`}},
+		"another team's limit":    {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, parent: good_app_all}]`)}, []string{status500, "parent"}},
+		"another team's counts":   {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, former_names: [good_app_all]}]`)}, []string{status500}},
+		"another team's routes":   {[]string{route, badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1, routes: []}]`)}, []string{status500}},
+		"a missing target":        {[]string{badPolicy("p", "HTTPRoute", `limits: [{name: a, limit: 1}]`)}, []string{"TargetNotFound"}},
+		"unknown settings":        {[]string{route, badPolicy("p", "HTTPRoute", `use: [nothing]`)}, []string{status500, "which has: cached, fast, slow"}},
+		"conflicting settings":    {[]string{route, badPolicy("p", "HTTPRoute", `use: [slow, fast]`)}, []string{status500, "conflicting values for timeout: use only one of slow, fast"}},
+		"a file":                  {[]string{route, badPolicy("p", "HTTPRoute", `allow: ["file:/etc/hosts"]`)}, []string{status500, "is not an IP address"}},
+		"a variable":              {[]string{route, badPolicy("p", "HTTPRoute", `timeout: "${POD_NAME:-5s}"`)}, []string{"is not a valid duration"}},
+		"a list without a value":  {[]string{route, badPolicy("p", "HTTPRoute", `allow: null, body: 1`)}, []string{status500, "allow: is empty"}},
+		"an empty section":        {[]string{route, badPolicy("p", "HTTPRoute", `stream: {}`)}, []string{"ignored: stream: is empty"}},
+		"another team's settings": {[]string{route, badPolicy("p", "HTTPRoute", `use: [Policy_good_app]`)}, []string{status500}},
+		"addresses that multiply": {
+			[]string{
+				badRoute("app", "matches: ["+strings.Repeat("{},", 1000)+"]"),
+				repeat(5, func(i int) string {
+					return badPolicy(fmt.Sprint("p", i), "HTTPRoute", "deny: ["+strings.Repeat("10.0.0.1,", 1000)+"]")
+				}),
+			},
+			[]string{"configuration is full"},
+		},
+		"permits": {[]string{route, badPolicy("p", "Service", `connections: {max: 0}`)}, []string{status500, "connections.max"}},
 		"too many limits on a rule": {
 			[]string{route, repeat(3, func(i int) string { return badPolicy(fmt.Sprint("p", i), "HTTPRoute", limits(16)) })},
 			[]string{status500, "more than 32"},
@@ -152,7 +167,7 @@ func TestABadObjectAffectsOnlyItsTeam(t *testing.T) {
 			[]string{status500, "can have 1200 limits"},
 		},
 		"more errors than weir reports at once": {
-			[]string{repeat(1100, func(i int) string { return badRoute(fmt.Sprint("r", i), header("Host", "a")) })}, []string{status500},
+			[]string{repeat(1100, func(i int) string { return badRoute(fmt.Sprint("r", i), header("Host", "a b")) })}, []string{status500},
 		},
 		"a full Secret": {
 			[]string{repeat(40, func(i int) string { return badRoute(fmt.Sprint("r", i), header("X", noise())) })},

@@ -21,6 +21,7 @@ type listener struct {
 	certificates []*keyPair
 	clientAuth   *clientAuth
 	bindings     []*binding
+	policies     []*policy // its own Policies, and then the Gateway's
 
 	// ownsHost is set if the listener has won its port and host name. It keeps them while its certificate is broken, so that
 	// its requests never reach another listener's routes.

@@ -33,7 +33,8 @@ func (t *translation) readListenerSets() {
 			continue
 		}
 		for _, entry := range object.Spec.Listeners {
-			set.listeners = append(set.listeners, &listener{Listener: gatewayv1.Listener(entry), owner: object, ownerKind: kindListenerSet})
+			l := &listener{Listener: gatewayv1.Listener(entry), owner: object, ownerKind: kindListenerSet, policies: g.policies}
+			set.listeners = append(set.listeners, l)
 		}
 		g.sets = append(g.sets, set)
 		g.listeners = append(g.listeners, set.listeners...)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -27,11 +28,12 @@ type Objects struct {
 	BackendTLSPolicies []*gatewayv1.BackendTLSPolicy
 	Policies           []*policyapi.Policy
 
-	Namespaces []*corev1.Namespace
-	Services   []*corev1.Service
-	Secrets    []*corev1.Secret
-	ConfigMaps []*corev1.ConfigMap
-	Pods       []*corev1.Pod
+	Namespaces  []*corev1.Namespace
+	Services    []*corev1.Service
+	Secrets     []*corev1.Secret
+	ConfigMaps  []*corev1.ConfigMap
+	Pods        []*corev1.Pod
+	Deployments []*appsv1.Deployment
 }
 
 // Add adds an object that is not a route. It ignores kinds that a translation doesn't read.
@@ -61,6 +63,8 @@ func (o *Objects) Add(object client.Object) {
 		o.ConfigMaps = append(o.ConfigMaps, object)
 	case *corev1.Pod:
 		o.Pods = append(o.Pods, object)
+	case *appsv1.Deployment:
+		o.Deployments = append(o.Deployments, object)
 	}
 }
 

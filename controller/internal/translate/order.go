@@ -14,7 +14,7 @@ import (
 //  3. The rank of the match.
 //  4. The oldest route, and then the order of its rules and matches.
 
-// site is a set of hosts on a set of ports, all of which have the same precedence.
+// site is a set of hosts on a set of ports, all of which have the same precedence and Policies.
 type site struct {
 	listenerSpecificity, hostSpecificity int
 
@@ -31,6 +31,8 @@ type entry struct {
 	binding *binding
 	rule    *rule
 	match   *match
+
+	layers []layer // settings from Policies that the written route uses
 }
 
 func listenerName(port int32) string { return fmt.Sprint("port-", port) }
@@ -83,7 +85,7 @@ func (b *binding) sitesByPort() []site {
 		}
 		for _, host := range intersect(l.host(), b.hostnames) {
 			s := site{listenerSpecificity: specificity(l.host()), hostSpecificity: specificity(host), listeners: []*listener{l}}
-			i := slices.IndexFunc(sites, func(other site) bool { return other.ranksLike(s) && other.listeners[0].Port == l.Port })
+			i := slices.IndexFunc(sites, func(other site) bool { return other.isLike(s) && other.listeners[0].Port == l.Port })
 			if i < 0 {
 				i = len(sites)
 				sites = append(sites, s)
@@ -96,15 +98,19 @@ func (b *binding) sitesByPort() []site {
 	return sites
 }
 
-func (s site) ranksLike(other site) bool {
-	return s.listenerSpecificity == other.listenerSpecificity && s.hostSpecificity == other.hostSpecificity
+// inherited returns the Policies of the site's listeners and Gateway.
+func (s site) inherited() []*policy { return s.listeners[0].policies }
+
+func (s site) isLike(other site) bool {
+	hasSameRank := s.listenerSpecificity == other.listenerSpecificity && s.hostSpecificity == other.hostSpecificity
+	return hasSameRank && slices.Equal(s.inherited(), other.inherited())
 }
 
 // joinPorts joins the sites that differ only in their port, so that a rule for HTTP and HTTPS is one route.
 func joinPorts(byPort []site) []site {
 	var joined []site
 	for _, s := range byPort {
-		if i := slices.IndexFunc(joined, func(other site) bool { return other.ranksLike(s) && slices.Equal(other.hosts, s.hosts) }); i >= 0 {
+		if i := slices.IndexFunc(joined, func(other site) bool { return other.isLike(s) && slices.Equal(other.hosts, s.hosts) }); i >= 0 {
 			joined[i].listeners = slices.Concat(joined[i].listeners, s.listeners)
 		} else {
 			joined = append(joined, s)

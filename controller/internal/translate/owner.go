@@ -25,8 +25,18 @@ import (
 // while a route has auth. No team may decide whether the owner's settings are valid, so each entry of route_settings gets a
 // sample route that no client can reach.
 
-// spare names the listener and the pool of the sample routes.
+// spare names the listener and the pool of the routes that no client can reach.
 const spare = "Spare"
+
+var spareListener = weirconf.Listener{Name: spare, Address: fmt.Sprint("127.0.0.1:", workload.SparePort)}
+
+func demoPool(name string) weirconf.Pool {
+	return weirconf.Pool{Name: name, Demo: &weirconf.Respond{Status: http.StatusNotFound}}
+}
+
+func spareRoute(name string, use ...string) weirconf.Route {
+	return weirconf.Route{Name: name, Match: weirconf.Match{Listeners: []string{spare}, ExactSpelling: true}, Pool: spare, Use: use}
+}
 
 func (g *gateway) routeSettings() map[string]any {
 	settings, _ := g.fleet.Parameters.Config["route_settings"].(map[string]any)
@@ -44,19 +54,18 @@ func (d *draft) addOwnerSettings() {
 		clientAuth := map[string]any{"mode": "request", "ca": d.addFile(*g.clientRoots)}
 		parameters.Merge(d.Base, map[string]any{"tls": map[string]any{"client_auth": clientAuth}})
 	}
-	if len(d.Listeners) == 0 || len(g.samples) > 0 {
-		d.Listeners = append(d.Listeners, weirconf.Listener{Name: spare, Address: fmt.Sprint("127.0.0.1:", workload.SparePort)})
+	if len(d.settings) > 0 {
+		parameters.Merge(d.Base, map[string]any{"route_settings": d.settings})
 	}
-	if len(g.samples) > 0 {
-		d.Pools = append(d.Pools, weirconf.Pool{Name: spare, Demo: &weirconf.Respond{Status: http.StatusNotFound}})
+	hasSpareRoutes := len(g.samples) > 0 || len(d.guards) > 0
+	if len(d.Listeners) == 0 || hasSpareRoutes {
+		d.Listeners = append(d.Listeners, spareListener)
+	}
+	if hasSpareRoutes {
+		d.Pools = append(d.Pools, demoPool(spare))
 	}
 	for _, name := range g.samples {
-		d.Routes = append(d.Routes, weirconf.Route{
-			Name:  names.InWeir("Sample", name),
-			Match: weirconf.Match{Listeners: []string{spare}, ExactSpelling: true},
-			Pool:  spare,
-			Use:   []string{name},
-		})
+		d.Routes = append(d.Routes, spareRoute(names.InWeir("Sample", name), name))
 	}
 }
 

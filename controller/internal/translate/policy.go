@@ -1,9 +1,7 @@
 package translate
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
+	"weir/config"
 	"weir/controller/internal/names"
 	"weir/controller/internal/policyapi"
 	"weir/controller/internal/weirconf"
@@ -41,9 +40,11 @@ func (t target) String() string {
 // policy is a Policy in weir's terms.
 type policy struct {
 	*policyapi.Policy
-	limits      []weirconf.Limit // They have no routes yet.
-	connections map[string]any
-	refusal     *problem // It makes the Policy invalid on every Gateway.
+	limits    []weirconf.Limit // They have no routes yet.
+	routeKeys values
+	poolKeys  values
+	caps      values
+	refusal   *problem // It makes the Policy invalid on every Gateway.
 }
 
 // policies finds Policies by their targets.
@@ -55,7 +56,7 @@ type policies struct {
 	isUsed   map[target]bool     // It has the targets that some Gateway of this controller uses.
 }
 
-func readPolicies(objects []*policyapi.Policy) *policies {
+func readPolicies(objects []*policyapi.Policy, check func([]byte) config.Faults) *policies {
 	ps := &policies{
 		byName:   map[types.NamespacedName]*policy{},
 		byTarget: map[target][]*policy{},
@@ -64,7 +65,7 @@ func readPolicies(objects []*policyapi.Policy) *policies {
 	}
 	for _, object := range oldestFirst(objects) {
 		p := &policy{Policy: object}
-		if err := p.read(); err != nil {
+		if err := p.read(check); err != nil {
 			p.refusal = problemf(gatewayv1.PolicyReasonInvalid, "%v", err)
 		}
 		ps.all = append(ps.all, p)
@@ -104,58 +105,32 @@ func (ps *policies) lostOn(kind string, route types.NamespacedName) *problem {
 	return nil
 }
 
-func (p *policy) read() error {
-	for i, text := range p.Spec.Limits {
-		limit, err := decodeMapping(text)
-		if err != nil {
-			return fmt.Errorf("limits[%d]: %w", i, err)
-		}
-		for _, key := range policyapi.OwnerKeys {
-			if _, isSet := limit[key]; isSet {
-				return fmt.Errorf("limits[%d].%s cannot be set in a Policy: remove it", i, key)
-			}
-		}
-		limit["name"] = p.limitName(limit["name"])
-		// A child inherits its parent's scope.
-		if parent, isChild := limit["parent"]; isChild {
-			limit["parent"] = p.limitName(parent)
-		} else if limit["scope"] == nil {
-			limit["scope"] = "cluster"
-		}
-		p.limits = append(p.limits, limit)
-	}
-	if p.Spec.Connections == nil {
-		return nil
-	}
-	var err error
-	p.connections, err = decodeMapping(p.Spec.Connections)
-	return err
-}
-
-// limitName returns weir's name for one of the Policy's limits. No other Policy's limit can have it.
-func (p *policy) limitName(name any) string {
-	return names.InWeir(p.Namespace, p.Name, fmt.Sprint(name))
-}
-
-func decodeMapping(text json.RawMessage) (map[string]any, error) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	var values map[string]any
-	err := decoder.Decode(&values)
-	if values == nil {
-		values = map[string]any{}
-	}
-	return values, err
-}
-
 // problemOf returns why a Policy is invalid on this Gateway, or nil.
 func (g *gateway) problemOf(p *policy) *problem { return cmp.Or(p.refusal, g.brokenPolicies[p]) }
 
-// firstBroken returns why the first invalid one of some Policies is invalid, or nil.
+// valid returns those of some Policies that are valid on this Gateway, each one once.
+func (g *gateway) valid(ps []*policy) (found []*policy) {
+	for _, p := range ps {
+		if g.problemOf(p) == nil && !slices.Contains(found, p) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// policiesOf returns the Policies of some listeners and of their Gateway. It may repeat one.
+func policiesOf(listeners []*listener) (all []*policy) {
+	for _, l := range listeners {
+		all = append(all, l.policies...)
+	}
+	return all
+}
+
+// firstBroken names the first of some Policies that is invalid and fails closed, or returns nil.
 func (g *gateway) firstBroken(ps []*policy) *problem {
 	for _, p := range ps {
 		// The message stays in the Policy's status, since the Policy may belong to another team.
-		if g.problemOf(p) != nil {
+		if g.problemOf(p) != nil && p.failsClosed() {
 			return problemf(gatewayv1.PolicyReasonInvalid, "the Policy %s is invalid: see its status", keyOf(p))
 		}
 	}
@@ -170,7 +145,7 @@ func (g *gateway) usedPolicies() map[*policy]bool {
 			used[p] = true
 		}
 	}
-	add(g.policies)
+	add(policiesOf(g.listeners))
 	for _, b := range g.bindings {
 		for _, r := range b.rules {
 			add(r.policies)
@@ -182,18 +157,31 @@ func (g *gateway) usedPolicies() map[*policy]bool {
 	return used
 }
 
+// explainInvalid is problemOf with the effect on requests.
+func (g *gateway) explainInvalid(p *policy) *problem {
+	invalid := g.problemOf(p)
+	switch {
+	case invalid == nil:
+		return nil
+	case p.failsClosed():
+		return problemf(invalid.reason, "the targets answer 500: %s", invalid.message)
+	}
+	return problemf(invalid.reason, "the Policy is ignored: %s", invalid.message)
+}
+
 func (t *translation) reportPolicies(gateways []*gateway) {
 	ancestors := map[*policy][]ancestor{}
 	for _, g := range gateways {
 		unusable := g.unusableSettings()
 		for p := range g.usedPolicies() {
-			condition := outcome(accepted, cmp.Or(g.problemOf(p), unusable[p]))
+			condition := outcome(accepted, cmp.Or(g.explainInvalid(p), unusable[p]))
 			// A guard must not look active while the pods can't get it.
 			if g.isStuck() && condition.Status == metav1.ConditionTrue {
 				pending := problemf(gatewayv1.GatewayReasonPending, "the Gateway can't apply changes: see its status")
 				condition = pending.condition(accepted, metav1.ConditionUnknown)
 			}
 			conditions := []metav1.Condition{condition, outcome(resolvedRefs, t.policies.missingTargets(p))}
+			conditions = append(conditions, g.warnings.conditionsOf(p)...)
 			ancestors[p] = append(ancestors[p], ancestor{ref: referenceTo(g.Gateway), conditions: conditions})
 		}
 	}

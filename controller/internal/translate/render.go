@@ -20,9 +20,19 @@ type draft struct {
 	weirconf.Document
 	files bundle.Files // It has only the certificates.
 
-	entries []entry      // They are in the order of Routes, which ends with the samples.
-	pools   []*pool      // They are in the order of Pools.
-	limits  []limitOwner // They are in the order of Limits.
+	entries []entry // They are in the order of Routes, which ends with the guards and the samples.
+	guards  []guardRoute
+	pools   []writtenPool // They are in the order of Pools.
+	limits  []limitOwner  // They are in the order of Limits.
+
+	settings map[string]any   // generated entries of route_settings
+	sessions map[*pool]values // affinity cookies that rules ask for
+	warnings warnings
+}
+
+type writtenPool struct {
+	*pool
+	sources []*policy // Policies whose keys it has
 }
 
 type limitOwner struct {
@@ -32,31 +42,43 @@ type limitOwner struct {
 
 // render returns the Gateway's whole configuration.
 func (g *gateway) render() *draft {
-	d := &draft{gateway: g, files: bundle.Files{}}
+	d := &draft{gateway: g, files: bundle.Files{}, settings: map[string]any{}, sessions: map[*pool]values{}, warnings: warnings{}}
 	d.addListeners()
 	d.entries = g.entries()
 	routesOf := map[*policy][]string{}
 	used := map[*pool]bool{}
-	for _, e := range d.entries {
-		d.Routes = append(d.Routes, e.route(used))
-		if e.rule != nil && !e.isBroken() {
-			for _, p := range e.rule.policies {
-				routesOf[p] = append(routesOf[p], e.name)
-			}
+	for i := range d.entries {
+		e := &d.entries[i]
+		d.Routes = append(d.Routes, d.route(e, used))
+		if e.rule == nil || e.isBroken() {
+			continue
 		}
+		for _, p := range e.policies() {
+			routesOf[p] = append(routesOf[p], e.name)
+		}
+		for _, warning := range e.rule.warnings {
+			d.warnings.add(e.binding, e.rule.label+": "+warning)
+		}
+	}
+	for _, b := range g.bindings {
+		d.addSessions(b)
+	}
+	for _, guard := range d.guards {
+		d.Routes = append(d.Routes, spareRoute(guard.name, guard.use...))
 	}
 	for _, p := range slices.SortedFunc(maps.Keys(used), func(a, b *pool) int { return cmp.Compare(a.Name, b.Name) }) {
 		d.addPool(p)
 	}
 	// The owner's limits come first, because weir blames the last one if a request meets too many.
-	for _, p := range g.policies {
-		if g.problemOf(p) == nil {
-			d.addLimits(p, nil)
+	for _, p := range g.valid(g.policies) {
+		d.addLimits(p, nil)
+		delete(routesOf, p)
+	}
+	for _, p := range slices.Concat(policiesOf(g.listeners), oldestFirst(slices.Collect(maps.Keys(routesOf)))) {
+		if routes := routesOf[p]; routes != nil {
+			d.addLimits(p, slices.Sorted(slices.Values(routes)))
 			delete(routesOf, p)
 		}
-	}
-	for _, p := range oldestFirst(slices.Collect(maps.Keys(routesOf))) {
-		d.addLimits(p, slices.Sorted(slices.Values(routesOf[p])))
 	}
 	d.addOwnerSettings()
 	return d
@@ -102,12 +124,18 @@ func (d *draft) addVirtualHost(port *weirconf.Listener, l *listener) {
 func (d *draft) addPool(p *pool) {
 	written := p.Pool
 	// For each key, the first Policy that sets it wins.
-	for _, policy := range slices.Backward(p.policies) {
-		if written.Connections == nil {
-			written.Connections = map[string]any{}
-		}
-		maps.Copy(written.Connections, policy.connections)
+	sources := d.gateway.valid(p.policies)
+	won := values{}
+	maps.Copy(won, d.sessions[p])
+	for _, policy := range slices.Backward(sources) {
+		maps.Copy(won, policy.poolKeys)
 	}
+	keys := won.nested()
+	written.Connections = keys["connections"]
+	written.Balance = keys["balance"]
+	written.HashOn = keys["hash_on"]
+	written.AffinityCookie = keys["affinity_cookie"]
+
 	if len(p.tlsPolicies) > 0 {
 		tls := p.tlsPolicies[0]
 		written.TLS = new(tls.settings)
@@ -120,7 +148,7 @@ func (d *draft) addPool(p *pool) {
 		}
 	}
 	d.Pools = append(d.Pools, written)
-	d.pools = append(d.pools, p)
+	d.pools = append(d.pools, writtenPool{pool: p, sources: sources})
 }
 
 // addLimits adds a Policy's limits. Without routes, they apply to every route.
@@ -148,11 +176,11 @@ func (r *rule) routeName(match, site int) string {
 }
 
 func (e *entry) isBroken() bool {
-	return e.binding.errorOf(e.rule) != "" || e.binding.policyProblemOf(e.rule) != nil
+	return e.binding.errorOf(e.rule) != "" || e.binding.policyProblemOf(e.rule, e.inherited()) != nil
 }
 
-// route writes the entry out, and adds the pools that it needs to used.
-func (e *entry) route(used map[*pool]bool) weirconf.Route {
+// route writes an entry out, and adds the pools that it needs to used.
+func (d *draft) route(e *entry, used map[*pool]bool) weirconf.Route {
 	var route weirconf.Route
 	switch {
 	case e.rule == nil:
@@ -161,8 +189,11 @@ func (e *entry) route(used map[*pool]bool) weirconf.Route {
 		route.Respond = e.binding.failureResponse()
 	default:
 		route = e.rule.settings
-		e.applyPolicies(&route)
 		e.setDestination(&route, used)
+	}
+	route.EncodedSlash = true
+	if route.Respond == nil {
+		d.applyPolicies(e, &route)
 	}
 	route.Name = e.name
 	if e.match != nil {
@@ -189,18 +220,6 @@ func (r *route) failureResponse() *weirconf.Respond {
 		response.Status = http.StatusServiceUnavailable // gRPC clients see UNAVAILABLE.
 	}
 	return response
-}
-
-// applyPolicies takes the priority from the most specific Policy that sets one, and the route_settings from all.
-func (e *entry) applyPolicies(route *weirconf.Route) {
-	for _, p := range slices.Concat(e.rule.policies, e.binding.gateway.policies) {
-		route.Priority = cmp.Or(route.Priority, p.Spec.Priority)
-		for _, name := range p.Spec.Use {
-			if !slices.Contains(route.Use, name) {
-				route.Use = append(route.Use, name)
-			}
-		}
-	}
 }
 
 func (e *entry) setDestination(route *weirconf.Route, used map[*pool]bool) {

@@ -2,7 +2,6 @@ package translate
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -63,13 +62,16 @@ type rule struct {
 
 	matches  []match
 	settings weirconf.Route // It has the filters, timeouts and retries.
+	wait     string         // timeout that the rule sets, or ""
+	session  values         // affinity cookie that it asks for, or nil
 	redirect *redirect
 	backends []backend
 	mirrors  []mirror
 	policies []*policy // Those that its filters name come first, and those of its route last.
 
-	err     error    // It says what weir can't do.
-	missing *problem // It names a Policy that a filter requires, and that doesn't exist.
+	err      error    // It says what weir can't do.
+	missing  *problem // It names a Policy that a filter requires, and that doesn't exist.
+	warnings []string // places where weir does something else than the author expects
 }
 
 // backend is a backendRef with a weight above zero.
@@ -77,6 +79,7 @@ type backend struct {
 	pool    *pool // It is nil if the reference is broken.
 	weight  int32
 	headers weirconf.Headers
+	host    string // Host header that its filter sets, or ""
 }
 
 type mirror struct {
@@ -124,6 +127,8 @@ var rulePath = regexp.MustCompile(`^spec\.rules\[(\d+)\]`)
 
 func (r *rule) fail(err error) { r.err = cmp.Or(r.err, err) }
 
+func (r *rule) warn(message string) { r.warnings = append(r.warnings, message) }
+
 // asHTTPRule returns all of a gRPC rule but its matches.
 func asHTTPRule(spec gatewayv1.GRPCRouteRule) gatewayv1.HTTPRouteRule {
 	convert := func(filters []gatewayv1.GRPCRouteFilter) (converted []gatewayv1.HTTPRouteFilter) {
@@ -151,9 +156,6 @@ func (t *translation) readRule(r *route, spec gatewayv1.HTTPRouteRule, matches [
 	next := r.addRule(section)
 	next.matches = matches
 	next.policies = t.policies.on(target{kind: r.kind, key: keyOf(r), section: section})
-	if spec.SessionPersistence != nil {
-		next.fail(errors.New("sessionPersistence is not supported"))
-	}
 	next.readTimeouts(spec)
 	for _, filter := range spec.Filters {
 		switch {
@@ -173,10 +175,15 @@ func (t *translation) readRule(r *route, spec gatewayv1.HTTPRouteRule, matches [
 			if !readHeaderFilter(&b.headers, filter) {
 				next.fail(fmt.Errorf("the filter %s is not supported on a backendRef", filter.Type))
 			}
+			b.host = cmp.Or(hostOf(filter), b.host)
 		}
 		if b.weight > 0 {
 			next.backends = append(next.backends, b)
 		}
+	}
+	next.readHost(spec.Filters)
+	if spec.SessionPersistence != nil {
+		next.fail(next.readSession(spec.SessionPersistence))
 	}
 }
 

@@ -66,6 +66,31 @@ func (g *gateway) boundLimits() {
 	}
 }
 
+// valuesPerRoute is how many keys and values count as one route. weir copies a Policy's own keys into each route, up to four million values.
+const valuesPerRoute = 150
+
+// weight returns how much of maxRoutes an entry takes.
+func (e *entry) weight() int {
+	if e.layers == nil {
+		return 1
+	}
+	count := 0
+	for _, p := range e.policies() {
+		allow, _ := p.routeKeys["allow"].([]any)
+		deny, _ := p.routeKeys["deny"].([]any)
+		count += 4*len(p.routeKeys) + len(allow) + len(deny) // A key comes with its value and its mappings.
+	}
+	return 1 + count/valuesPerRoute
+}
+
+func (d *draft) weight() int {
+	total := len(d.Routes) - len(d.entries)
+	for i := range d.entries {
+		total += d.entries[i].weight()
+	}
+	return total
+}
+
 // load returns the share of a Gateway's capacity that some files and routes take. Above 1, they don't fit.
 func load(files bundle.Files, routes int) float64 {
 	size := 0
@@ -139,14 +164,18 @@ func (d *draft) tenants() map[string]*tenant {
 		}
 	}
 	isCounted := map[*binding]bool{}
+	isWritten := map[*policy]bool{}
 	for i, e := range d.entries {
 		b := e.binding
 		if b == nil {
 			continue
 		}
 		t := tenantOf(b)
-		t.routes++
+		t.routes += e.weight()
 		t.addText(&d.Routes[i])
+		for _, l := range e.layers {
+			isWritten[l.policy] = true
+		}
 		if isCounted[b] {
 			continue
 		}
@@ -155,6 +184,9 @@ func (d *draft) tenants() map[string]*tenant {
 		for p := range b.pools() {
 			t.addPool(p)
 		}
+	}
+	for _, p := range oldestFirst(slices.Collect(maps.Keys(isWritten))) {
+		tenantOf(p).addText(p.routeKeys)
 	}
 	for i, owner := range d.limits {
 		tenantOf(owner.policy).addText(d.Limits[i])
@@ -169,7 +201,7 @@ func (t *tenant) addText(item any) {
 func (t *tenant) addPool(p *pool) {
 	t.addText(p.Pool)
 	for _, policy := range p.policies {
-		t.addText(policy.connections)
+		t.addText(policy.poolKeys)
 	}
 	if len(p.tlsPolicies) > 0 {
 		tls := p.tlsPolicies[0]

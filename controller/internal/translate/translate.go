@@ -85,7 +85,7 @@ func Translate(in Input) *Result {
 		gateways: map[types.NamespacedName]*gateway{},
 		sets:     map[types.NamespacedName]*listenerSet{},
 	}
-	t.policies = readPolicies(in.Objects.Policies)
+	t.policies = readPolicies(in.Objects.Policies, in.Check)
 	t.backends = newBackends(t.index, in.Objects.BackendTLSPolicies, t.policies)
 	t.readClasses()
 	gateways := t.readGateways()

@@ -12,6 +12,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/config"
+	"weir/controller/internal/weirconf"
 	"weir/internal/bundle"
 )
 
@@ -27,7 +28,7 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 		d := g.render()
 		files := maps.Clone(d.files)
 		files[bundle.Main] = d.Text()
-		if load(files, len(d.Routes)) > 1 {
+		if load(files, d.weight()) > 1 {
 			if !d.evict() {
 				g.refusal = problemf(gatewayv1.GatewayReasonInvalidParameters, "the parameters alone are too large for a Secret")
 				return
@@ -37,12 +38,13 @@ func (g *gateway) generate(check func([]byte) config.Faults) {
 		faults := check(files[bundle.Main])
 		if len(faults) == 0 {
 			g.fleet.Files = files
+			g.warnings = d.warnings
 			g.fleet.BackendNamespaces = d.backendNamespaces()
 			return
 		}
 		isExplained := false
 		for _, fault := range faults {
-			isExplained = d.blame(fault) || isExplained
+			isExplained = d.blame(fault, check) || isExplained
 		}
 		if !isExplained {
 			g.refusal = problemf(gatewayv1.GatewayReasonInvalid, "%s", faults[0].Message)
@@ -80,37 +82,50 @@ func (g *gateway) breakPolicy(p *policy, message string) {
 	g.brokenPolicies[p] = problemf(gatewayv1.PolicyReasonInvalid, "%s", message)
 }
 
-// unusableSettings returns the error of each route's Policy whose route_settings don't fit one of its rules. Such a Policy still
-// applies to its other rules. The Gateway's own Policies are left out, because a team's route must not change their status.
+// unusableSettings returns the error of each Policy whose settings don't fit one of its rules. Such a Policy still applies to its
+// other rules.
 func (g *gateway) unusableSettings() map[*policy]*problem {
 	found := map[*policy]*problem{}
 	for _, b := range g.bindings {
 		for _, r := range b.rules {
-			for _, p := range r.policies {
-				if f := b.failures[r]; f.isInSettings && len(p.Spec.Use) > 0 && found[p] == nil {
-					found[p] = problemf(gatewayv1.PolicyReasonInvalid, "%s %s, %s: %s", b.kind, b.GetName(), r.label, f.message)
-				}
+			f := b.failures[r]
+			for _, p := range f.culprits {
+				broken := problemf(gatewayv1.PolicyReasonInvalid, "%s of the %s %s answers 500: %s", r.label, b.kind, keyOf(b), f.message)
+				found[p] = cmp.Or(found[p], broken)
 			}
 		}
 	}
 	return found
 }
 
-// itemPath matches the start of a path such as routes[2].match.path, up to the item's own key.
-var itemPath = regexp.MustCompile(`^(\w+)\[(\d+)\]\.?(\w*)`)
+// itemPath matches the start of a path such as routes[2].match.path.
+var itemPath = regexp.MustCompile(`^(\w+)\[(\d+)\]`)
+
+// withoutItem returns an error's message without its place in the generated file.
+func withoutItem(fault config.Fault) string {
+	return strings.TrimLeft(strings.TrimPrefix(fault.Message, itemPath.FindString(fault.Path)), ".: ")
+}
 
 // blame takes out the object that has caused an error. It reports false if that is none of the teams' objects.
-func (d *draft) blame(fault config.Fault) bool {
+func (d *draft) blame(fault config.Fault, check func([]byte) config.Faults) bool {
 	found := itemPath.FindStringSubmatch(fault.Path)
 	if found == nil {
 		return false
 	}
-	list, key := found[1], found[3]
+	list := found[1]
 	index, _ := strconv.Atoi(found[2]) // The pattern permits only digits.
-	message := strings.TrimLeft(strings.TrimPrefix(fault.Message, fmt.Sprintf("%s[%d]", list, index)), ".: ")
+	message := withoutItem(fault)
 	switch list {
 	case "routes":
-		return index < len(d.entries) && d.blameRoute(index, key, message)
+		if index < len(d.entries) {
+			return d.blameRoute(index, message, check)
+		}
+		if guard := index - len(d.entries); guard < len(d.guards) {
+			for _, user := range d.guards[guard].users {
+				user.entry.blameSettings(user.source, message)
+			}
+			return true
+		}
 	case "pools":
 		if index < len(d.pools) {
 			d.blamePool(d.pools[index], fault.Path, message)
@@ -127,46 +142,103 @@ func (d *draft) blame(fault config.Fault) bool {
 	return false
 }
 
-// ruleKeys are the keys of a route that a rule's own fields become.
-var ruleKeys = []string{"match", "split", "redirect", "request", "response", "rewrite", "mirrors", "cors", "timeout", "attempt_timeout", "retry"}
-
-func (d *draft) blameRoute(index int, key, message string) bool {
+func (d *draft) blameRoute(index int, message string, check func([]byte) config.Faults) bool {
 	e, written := &d.entries[index], &d.Routes[index]
 	if e.rule == nil {
 		return false
 	}
-	if _, hasFailed := e.binding.failures[e.rule]; !hasFailed {
-		// The rest of this message has lines of a file that no team sees, and advice that no team can follow.
-		if conflict, _, ok := strings.Cut(message, ", on line "); ok && key == "use" {
-			message = conflict + ": use only one of " + strings.Join(written.Use, ", ")
+	if _, hasFailed := e.binding.failures[e.rule]; hasFailed {
+		// If the rule's response with 500 is invalid too, the error is in the match.
+		if written.Respond != nil && written.CORS == nil {
+			e.binding.dropped[e.match] = true
 		}
-		e.binding.failures[e.rule] = failure{message: message, isInSettings: len(written.Use) > 0 && !slices.Contains(ruleKeys, key)}
 		return true
 	}
-	// The rule has failed before, and its response with 500 is invalid too, so the error is in the match.
-	if written.Respond != nil && written.CORS == nil {
-		e.binding.dropped[e.match] = true
+	if len(written.Use) > 0 {
+		own := check(withoutPolicies(*written).Text())
+		if len(own) == 0 {
+			e.blameSettings(e.layers, message)
+			return true
+		}
+		message = withoutItem(own[0])
 	}
+	e.binding.failures[e.rule] = failure{message: forRoute(message)}
 	return true
 }
 
-func (d *draft) blamePool(p *pool, path, message string) {
-	if _, key, ok := strings.Cut(path, ".connections."); ok {
-		for _, policy := range p.policies {
-			if _, isSet := policy.connections[key]; isSet {
-				d.gateway.breakPolicy(policy, message)
+// withoutPolicies returns a configuration that has only what a rule says itself.
+func withoutPolicies(route weirconf.Route) *weirconf.Document {
+	route.Use = nil
+	route.GuardsOf = nil
+	route.Stream = weirconf.Stream{}
+	route.Match.Listeners = []string{spare}
+	alone := &weirconf.Document{Listeners: []weirconf.Listener{spareListener}, Routes: []weirconf.Route{route}}
+
+	pools := []string{route.Pool}
+	for _, share := range route.Split {
+		pools = append(pools, share.Pool)
+	}
+	for _, mirror := range route.Mirrors {
+		pools = append(pools, mirror.Pool)
+	}
+	slices.Sort(pools)
+	for _, name := range slices.Compact(pools) {
+		alone.Pools = append(alone.Pools, demoPool(cmp.Or(name, spare)))
+	}
+	return alone
+}
+
+// blameSettings stops an entry's rule. It blames the Policies whose keys the error names, or else all that have settings.
+func (e *entry) blameSettings(layers []layer, message string) {
+	// The rest of such a message has lines of a file that no team sees, and advice that no team can follow.
+	message, _, isConflict := strings.Cut(message, ", on line ")
+	named := settersOf(layers, func(path string) bool { return strings.Contains(message, path) })
+	if named == nil {
+		named = settersOf(layers, func(path string) bool { return strings.Contains(message, topKey(path)) })
+	}
+	if named == nil {
+		named = settersOf(layers, func(string) bool { return true })
+	}
+	if isConflict {
+		message += ": use only one of " + strings.Join(named[0].Spec.Use, ", ")
+	} else {
+		message = forSettings(message)
+	}
+	e.binding.failures[e.rule] = failure{message: message, culprits: named}
+}
+
+// settersOf returns the Policies of the layers that have a matching path.
+func settersOf(layers []layer, matches func(path string) bool) (found []*policy) {
+	for _, l := range layers {
+		if slices.ContainsFunc(slices.Collect(maps.Keys(merged(l))), matches) {
+			found = append(found, l.policy)
+		}
+	}
+	return found
+}
+
+func (d *draft) blamePool(p writtenPool, path, message string) {
+	_, path, _ = strings.Cut(path, "].")
+	causes := []string{path}
+	if path == "hash_on" { // Some values of balance require it.
+		causes = append(causes, "balance")
+	}
+	for _, cause := range causes {
+		for _, policy := range p.sources {
+			if _, isSet := policy.poolKeys[cause]; isSet {
+				d.gateway.breakPolicy(policy, forPolicy(message))
 				return
 			}
 		}
 	}
-	d.gateway.brokenPools[p] = &problem{message: message}
+	d.gateway.brokenPools[p.pool] = &problem{message: withoutAdvice(message)}
 }
 
 func (d *draft) blameLimit(owner limitOwner, message string) {
 	// The author knows a limit by its short name.
 	p := owner.policy
 	message = strings.ReplaceAll(message, p.limitName(""), "")
-	d.gateway.breakPolicy(p, fmt.Sprintf("limits[%d]: %s", owner.index, message))
+	d.gateway.breakPolicy(p, fmt.Sprintf("limits[%d]: %s", owner.index, forPolicy(message)))
 }
 
 var virtualHostPath = regexp.MustCompile(`\.virtual_hosts\[(\d+)\]`)
@@ -181,7 +253,7 @@ func (d *draft) blameListener(index int, path, message string) bool {
 	host, _ := strconv.Atoi(found[1]) // The pattern permits only digits.
 	for _, l := range d.gateway.listeners {
 		if l.ownsHost && listenerName(l.Port) == port.Name && cmp.Or(l.host(), "*") == port.VirtualHosts[host].Host {
-			l.refusal = problemf(gatewayv1.ListenerReasonUnsupportedValue, "%s", message)
+			l.refusal = problemf(gatewayv1.ListenerReasonUnsupportedValue, "%s", withoutAdvice(message))
 		}
 	}
 	return true

@@ -1,5 +1,10 @@
 package weirconf
 
+import (
+	"slices"
+	"strings"
+)
+
 // These types are the part of weir's configuration that the controller generates. They differ from those in package config,
 // because an omitted key must stay omitted: it then takes its value from route_settings or from weir's defaults.
 
@@ -32,12 +37,17 @@ type ClientAuth struct {
 
 // Pool is one port of a Service.
 type Pool struct {
-	Name        string         `json:"name"`
-	Discovery   Discovery      `json:"discovery,omitzero"`
-	Demo        *Respond       `json:"demo,omitempty"`
-	Protocol    string         `json:"protocol,omitempty"`
-	TLS         *PoolTLS       `json:"tls,omitempty"`
-	Connections map[string]any `json:"connections,omitempty"`
+	Name      string    `json:"name"`
+	Discovery Discovery `json:"discovery,omitzero"`
+	Demo      *Respond  `json:"demo,omitempty"`
+	Protocol  string    `json:"protocol,omitempty"`
+	TLS       *PoolTLS  `json:"tls,omitempty"`
+
+	// Values from Policies, which weir validates.
+	Connections    any `json:"connections,omitempty"`
+	Balance        any `json:"balance,omitempty"`
+	HashOn         any `json:"hash_on,omitempty"`
+	AffinityCookie any `json:"affinity_cookie,omitempty"`
 }
 
 // Discovery says where a pool's endpoints come from.
@@ -79,9 +89,18 @@ type Route struct {
 	Timeout        string `json:"timeout,omitempty"`
 	AttemptTimeout string `json:"attempt_timeout,omitempty"`
 	Retry          *Retry `json:"retry,omitempty"`
+	Stream         Stream `json:"stream,omitzero"`
+	Body           string `json:"body,omitempty"`
+	EncodedSlash   bool   `json:"encoded_slash,omitempty"`
 
 	Priority string   `json:"priority,omitempty"`
 	Use      []string `json:"use,omitempty"`
+	GuardsOf []string `json:"guards_of,omitempty"`
+}
+
+// Stream bounds WebSockets and streamed responses.
+type Stream struct {
+	IdleTimeout string `json:"idle_timeout"`
 }
 
 // Match holds a route's conditions.
@@ -139,6 +158,16 @@ type HeaderChanges struct {
 	Set    []Header `json:"set,omitempty"`
 	Add    []Header `json:"add,omitempty"`
 	Remove []string `json:"remove,omitempty"`
+}
+
+// Changes reports whether c sets, adds or removes a header. c may be nil.
+func (c *HeaderChanges) Changes(name string) bool {
+	if c == nil {
+		return false
+	}
+	isName := func(other string) bool { return strings.EqualFold(other, name) }
+	return slices.ContainsFunc(c.Remove, isName) ||
+		slices.ContainsFunc(slices.Concat(c.Set, c.Add), func(h Header) bool { return isName(h.Name) })
 }
 
 // Header is a header field.

@@ -2,6 +2,8 @@ package workload
 
 import (
 	"fmt"
+	"maps"
+	"regexp"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -27,13 +29,21 @@ const (
 	restartAnnotation = names.Group + "/restart-settings"
 )
 
+// serviceAnnotation matches the annotations that load balancers and external-dns read from a Service. The pods go without them, so
+// that an edit replaces no pod. They get all others, because the Gateway API's conformance suite and sidecar injectors need that.
+var serviceAnnotation = regexp.MustCompile(`(?i)load-?balanc|^(service|alb|external-dns|metallb|lbipam|kube-vip)\.|` +
+	`^io\.cilium/lb-|^cloud\.google\.com/(neg|backend-config|app-protocols|l4-rbs|network-tier)`)
+
 func (f *Fleet) deployment() *appsv1.Deployment {
 	template := corev1.PodTemplateSpec{ObjectMeta: f.metadata(), Spec: f.pod()}
+	maps.DeleteFunc(template.Annotations, func(key, _ string) bool { return serviceAnnotation.MatchString(key) })
 	template.Annotations[restartAnnotation] = f.restartDigest()
 	return &appsv1.Deployment{ObjectMeta: f.owned(""), Spec: appsv1.DeploymentSpec{
 		Replicas: f.Parameters.Workload.Replicas,
 		Selector: &metav1.LabelSelector{MatchLabels: f.selector()},
 		Template: template,
+		// A load balancer takes as long to notice a new pod as to notice that an old one is stopping.
+		MinReadySeconds: int32(f.Parameters.Workload.Shutdown.DelaySeconds),
 		// Each new pod copies the counts from the others before an old one stops.
 		Strategy: appsv1.DeploymentStrategy{
 			Type:          appsv1.RollingUpdateDeploymentStrategyType,

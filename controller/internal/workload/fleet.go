@@ -4,6 +4,7 @@ package workload
 import (
 	"fmt"
 	"maps"
+	"path"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,6 +36,16 @@ type Installation struct {
 
 // Label returns the value of [ControllerLabel]. It keeps two controllers in a cluster from deleting each other's objects.
 func (i Installation) Label() string { return names.Digest(i.Controller) }
+
+// version returns the image's tag, or "" if it has none that fits into a label.
+func (i Installation) version() string {
+	name, _, _ := strings.Cut(path.Base(i.Image), "@")
+	_, tag, _ := strings.Cut(name, ":")
+	if len(validation.IsValidLabelValue(tag)) > 0 {
+		return ""
+	}
+	return tag
+}
 
 // Fleet is the pods of one Gateway, with all that they need.
 type Fleet struct {
@@ -90,6 +101,10 @@ func (f *Fleet) selector() map[string]string {
 // metadata returns the labels and annotations of every object. The Gateway's infrastructure can't replace the controller's own.
 func (f *Fleet) metadata() metav1.ObjectMeta {
 	meta := metav1.ObjectMeta{Labels: map[string]string{}, Annotations: map[string]string{}}
+	meta.Labels["app.kubernetes.io/component"] = "gateway"
+	if version := f.version(); version != "" {
+		meta.Labels["app.kubernetes.io/version"] = version
+	}
 	if infrastructure := f.Gateway.Spec.Infrastructure; infrastructure != nil {
 		for key, value := range infrastructure.Labels {
 			meta.Labels[string(key)] = string(value)
@@ -102,6 +117,7 @@ func (f *Fleet) metadata() metav1.ObjectMeta {
 	meta.Labels["app.kubernetes.io/name"] = "weir"
 	meta.Labels["app.kubernetes.io/managed-by"] = "weir-controller"
 	meta.Labels[gatewayv1.GatewayNameLabelKey] = names.Fit(f.Gateway.Name, validation.LabelValueMaxLength)
+	meta.Labels[gatewayv1.GatewayClassNameLabelKey] = names.Fit(string(f.Gateway.Spec.GatewayClassName), validation.LabelValueMaxLength)
 	meta.Annotations[GatewayAnnotation] = client.ObjectKeyFromObject(f.Gateway).String()
 	return meta
 }
@@ -133,6 +149,7 @@ func (f *Fleet) Config() map[string]any {
 	config := keys{
 		"control": keys{"seal_keys": []any{keyFile(sealKey)}},
 		"usage":   keys{"hash_key": keyFile(hashKey)},
+		"node":    keys{"buffer_dir": dataDir}, // The default is /tmp, which is in memory.
 	}
 	if parameters.Lookup(owners, "cluster.keys") == nil {
 		config["cluster"] = keys{"key": keyFile(clusterKey)}

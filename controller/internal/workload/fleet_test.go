@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/controller/internal/parameters"
 )
@@ -41,6 +42,31 @@ func TestOnlySettingsThatNeedARestartReplaceThePods(t *testing.T) {
 	} {
 		if got := digest(config) != digest(""); got != restarts {
 			t.Errorf("%s: the pods are replaced: %t", config, got)
+		}
+	}
+}
+
+func TestServiceAnnotationsStayOffThePods(t *testing.T) {
+	p, err := parameters.Read(&corev1.ConfigMap{Data: map[string]string{"workload.yaml": "service: {annotations: {own: a}}"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for key, isOnPods := range map[string]bool{
+		"service.beta.kubernetes.io/aws-load-balancer-type": false,
+		"external-dns.alpha.kubernetes.io/hostname":         false,
+		"networking.gke.io/load-balancer-type":              false,
+		"metallb.io/address-pool":                           false,
+		"linkerd.io/inject":                                 true,
+	} {
+		f := &Fleet{Parameters: p, Gateway: &gatewayv1.Gateway{}}
+		f.Gateway.Spec.Infrastructure = &gatewayv1.GatewayInfrastructure{
+			Annotations: map[gatewayv1.AnnotationKey]gatewayv1.AnnotationValue{gatewayv1.AnnotationKey(key): "a"},
+		}
+		if got := f.service().Annotations; got[key] != "a" || got["own"] != "a" {
+			t.Errorf("the Service has %v", got)
+		}
+		if got := f.deployment().Spec.Template.Annotations; (got[key] != "") != isOnPods || got["own"] != "" {
+			t.Errorf("with %s, the pods have %v", key, got)
 		}
 	}
 }

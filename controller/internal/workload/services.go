@@ -28,6 +28,11 @@ func (f *Fleet) service() *corev1.Service {
 		ObjectMeta: f.owned(""),
 		Spec:       corev1.ServiceSpec{Type: wanted.Type, Selector: f.selector(), IPFamilyPolicy: wanted.IPFamilyPolicy},
 	}
+	for key, value := range wanted.Annotations {
+		if key != GatewayAnnotation {
+			service.Annotations[key] = value
+		}
+	}
 	for _, port := range f.Ports {
 		// The name has no protocol, because a service mesh would then terminate that protocol.
 		service.Spec.Ports = append(service.Spec.Ports, tcpPort(fmt.Sprintf("port-%d", port), port))

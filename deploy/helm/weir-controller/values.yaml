@@ -19,6 +19,11 @@ gateways:
 
 installCRD: true # the Policy CRD, which stays after helm uninstall
 
+podMonitor: # scrapes the pods of every Gateway of the class; needs the Prometheus Operator
+  enabled: false
+  interval: 15s
+  labels: {}
+
 # The remaining values are for the controller's pod.
 resources:
   requests: {cpu: 100m, memory: 128Mi}

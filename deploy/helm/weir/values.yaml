@@ -42,7 +42,7 @@ importUsage:
   flags: [] # extra flags, such as --admin and --cacert if config.admin has a certificate
 
 shutdown:
-  delaySeconds: 10 # how long a stopping gateway keeps serving, so that Services and load balancers can remove it
+  delaySeconds: 25 # how long a stopping gateway keeps serving, so that Services and load balancers can remove it
   timeoutSeconds: 30 # how long in-flight requests then have to finish
 
 service:

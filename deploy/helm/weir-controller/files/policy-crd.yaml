@@ -41,6 +41,60 @@ spec:
             type: object
           spec:
             properties:
+              affinity_cookie:
+                description: if set, weir gives each client a cookie that keeps it
+                  on one endpoint; use {} for the defaults
+                properties:
+                  max_age:
+                    description: how long the cookie lasts after the client's last
+                      request; with 0s, it lasts until the browser closes
+                    x-kubernetes-int-or-string: true
+                  name:
+                    description: 'the cookie''s name; default: weir_ followed by the
+                      pool''s name'
+                    x-kubernetes-int-or-string: true
+                  same_site:
+                    description: the cookie's SameSite attribute; use none if pages
+                      of other sites call the pool, which requires HTTPS
+                    enum:
+                    - lax
+                    - strict
+                    - none
+                    type: string
+                type: object
+              allow:
+                description: client addresses and CIDR ranges to allow; all other
+                  clients get 403
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 1000
+                minItems: 1
+                nullable: true
+                type: array
+              attempt_timeout:
+                description: maximum wait for the response headers of one attempt;
+                  0s means no limit
+                x-kubernetes-int-or-string: true
+              balance:
+                description: load balancing algorithm
+                enum:
+                - round_robin
+                - weighted
+                - least_requests
+                - p2c
+                - random
+                - ring_hash
+                - maglev
+                type: string
+              body:
+                description: maximum request body size, such as 100MiB; 0 means no
+                  limit
+                x-kubernetes-int-or-string: true
+              buffer_requests:
+                description: if true, the Service gets a request only when its whole
+                  body has arrived
+                type: boolean
               connections:
                 description: the permits and the queue of a Service. The Gateway's
                   pods share them
@@ -99,6 +153,19 @@ spec:
                       none'
                     x-kubernetes-int-or-string: true
                 type: object
+              deny:
+                description: client addresses and CIDR ranges to reject with 403
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 1000
+                minItems: 1
+                nullable: true
+                type: array
+              hash_on:
+                description: dimension to hash for ring_hash and maglev, such as ip
+                maxLength: 128
+                type: string
               limits:
                 description: rate limits, quotas and concurrency limits. Each limit
                   has one set of counts for all targets
@@ -324,6 +391,25 @@ spec:
                 x-kubernetes-list-map-keys:
                 - name
                 x-kubernetes-list-type: map
+              max:
+                description: caps that no rule or Policy under this target can exceed
+                properties:
+                  body:
+                    description: maximum request body size, such as 100MiB; 0 means
+                      no limit
+                    x-kubernetes-int-or-string: true
+                  stream:
+                    properties:
+                      idle_timeout:
+                        description: how long a stream can be silent; 0s means no
+                          limit
+                        x-kubernetes-int-or-string: true
+                    type: object
+                  timeout:
+                    description: maximum wait for the response headers, across all
+                      attempts, such as 5m; 0s means no limit
+                    x-kubernetes-int-or-string: true
+                type: object
               priority:
                 description: decides which requests are served first under load
                 enum:
@@ -332,6 +418,16 @@ spec:
                 - normal
                 - low
                 type: string
+              stream:
+                description: time limits for WebSockets and streamed responses
+                properties:
+                  idle_timeout:
+                    description: how long a stream can be silent; 0s means no limit
+                    x-kubernetes-int-or-string: true
+                  max_lifetime:
+                    description: maximum duration of a stream; 0s means no limit
+                    x-kubernetes-int-or-string: true
+                type: object
               targetRefs:
                 description: the objects that the Policy applies to, besides the rules
                   that name it in an ExtensionRef filter
@@ -352,7 +448,8 @@ spec:
                       minLength: 1
                       type: string
                     sectionName:
-                      description: the name of a route's rule, or of a Service's port
+                      description: the name of a Gateway's listener, a route's rule
+                        or a Service's port
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -365,11 +462,13 @@ spec:
                   - message: the group must be "" for a Service, and gateway.networking.k8s.io
                       for the other kinds
                     rule: 'self.group == (self.kind == ''Service'' ? '''' : ''gateway.networking.k8s.io'')'
-                  - message: a Policy applies to a whole Gateway, so remove sectionName
-                    rule: self.kind != 'Gateway' || !has(self.sectionName)
                 maxItems: 16
                 minItems: 1
                 type: array
+              timeout:
+                description: maximum wait for the response headers, across all attempts,
+                  such as 5m; 0s means no limit
+                x-kubernetes-int-or-string: true
               use:
                 description: names from route_settings in the Gateway's parameters
                 items:
@@ -382,15 +481,25 @@ spec:
                 x-kubernetes-list-type: set
             type: object
             x-kubernetes-validations:
-            - message: set limits, priority, use or connections
-              rule: has(self.limits) || has(self.priority) || has(self.use) || has(self.connections)
-            - message: connections applies only to a Service, and targetRefs has none
-              rule: '!has(self.connections) || has(self.targetRefs) && self.targetRefs.exists(t,
+            - message: the Policy has no settings, so add one such as limits, allow
+                or body
+              rule: has(self.limits) || has(self.priority) || has(self.use) || has(self.max)
+                || has(self.allow) || has(self.deny) || has(self.body) || has(self.timeout)
+                || has(self.attempt_timeout) || has(self.stream) || has(self.buffer_requests)
+                || has(self.connections) || has(self.balance) || has(self.hash_on)
+                || has(self.affinity_cookie)
+            - message: connections, balance, hash_on and affinity_cookie apply only
+                to a Service, and targetRefs has none
+              rule: '!(has(self.connections) || has(self.balance) || has(self.hash_on)
+                || has(self.affinity_cookie)) || has(self.targetRefs) && self.targetRefs.exists(t,
                 t.kind == ''Service'')'
-            - message: limits, priority and use apply only to a Gateway or a route,
-                and targetRefs has none
-              rule: '!(has(self.limits) || has(self.priority) || has(self.use)) ||
-                !has(self.targetRefs) || self.targetRefs.exists(t, t.kind != ''Service'')'
+            - message: all keys but connections, balance, hash_on and affinity_cookie
+                apply only to a Gateway or a route, and targetRefs has none
+              rule: '!(has(self.limits) || has(self.priority) || has(self.use) ||
+                has(self.max) || has(self.allow) || has(self.deny) || has(self.body)
+                || has(self.timeout) || has(self.attempt_timeout) || has(self.stream)
+                || has(self.buffer_requests)) || !has(self.targetRefs) || self.targetRefs.exists(t,
+                t.kind != ''Service'')'
           status:
             properties:
               ancestors:

@@ -19,5 +19,8 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- define "controller.labels" -}}
 {{ include "controller.selector" . }}
+app.kubernetes.io/component: controller
+app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}

@@ -17,6 +17,11 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
+{{/* An external load balancer takes as long to notice a new pod as to notice that an old one is stopping. */}}
+{{- define "weir.minReadySeconds" -}}
+{{ ternary 3 (max 3 .Values.shutdown.delaySeconds) (eq .Values.service.type "ClusterIP") }}
+{{- end -}}
+
 {{- define "weir.image" -}}
 {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
 {{- end -}}

@@ -12,7 +12,7 @@ spec:
   {{- if not (kindIs "invalid" .Values.replicas) }}
   replicas: {{ int .Values.replicas }}
   {{- end }}
-  minReadySeconds: 3
+  minReadySeconds: {{ include "weir.minReadySeconds" . }}
   strategy:
     # A new pod copies the fleet's counts before an old one stops.
     rollingUpdate: {maxSurge: 1, maxUnavailable: 0}

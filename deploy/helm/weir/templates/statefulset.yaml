@@ -17,7 +17,7 @@ spec:
   serviceName: {{ include "weir.name" . }}-peers
   # A new fleet may be unready until its Raft members have met, so no pod can wait for another. Updates still go one by one.
   podManagementPolicy: Parallel
-  minReadySeconds: 3
+  minReadySeconds: {{ include "weir.minReadySeconds" . }}
   selector:
     matchLabels: {{- include "weir.selector" . | nindent 6 }}
   template: {{- include "weir.pod" . | nindent 4 }}

@@ -57,9 +57,10 @@ func TestChartRenders(t *testing.T) {
 		has, lacks []string
 	}{
 		"default": {
-			has:   []string{"kind: StatefulSet", "kind: Secret", "kind: PodDisruptionBudget", "terminationGracePeriodSeconds: 45"},
+			has:   []string{"kind: StatefulSet", "kind: Secret", "kind: PodDisruptionBudget", "terminationGracePeriodSeconds: 60"},
 			lacks: []string{"configMap: {name: weir}", "kind: Role", "automountServiceAccountToken: true", "kind: ServiceMonitor", "kind: Job"},
 		},
+		"a load balancer": {values: "service: {type: LoadBalancer}", has: []string{"minReadySeconds: 25"}},
 		"existing secrets": {
 			values: "{replicas: null, existingSecret: keys, postgres: {existingSecret: db-app}, importUsage: {pods: [3]}, serviceMonitor: {enabled: true}}",
 			has:    []string{"kind: Deployment", `secretName: "keys"`, `secretName: "db-app"`, "kind: ServiceMonitor"},
@@ -193,4 +194,12 @@ func TestDocumentedValues(t *testing.T) {
 	manifests, err := render(t, tutorial.CodeBlocks(string(page), "yaml helm"))
 	must(t, err)
 	validate(t, manifests, "10.0.0.5")
+}
+
+func TestChartKeepsPodsForAServiceAnnotation(t *testing.T) {
+	needHelm(t)
+	args := []string{"helm", "template", "weir", chart, "--show-only=templates/statefulset.yaml"}
+	if mustRun(t, args...) != mustRun(t, append(args, "--set=service.annotations.a=b")...) {
+		t.Error("the annotation changes the StatefulSet")
+	}
 }

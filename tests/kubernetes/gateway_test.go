@@ -23,7 +23,15 @@ type gateway struct {
 // createGateway installs the controller with its default values, and waits for the Gateway's three pods.
 func createGateway(t *testing.T, namespace string) *gateway {
 	t.Helper()
-	installController(t, "{}")
+	return createGatewayWith(t, namespace, "{}")
+}
+
+// quickRollouts are values of the chart that leave enough time for kube-proxy, but not for a cloud's load balancer.
+const quickRollouts = "gateways: {workload: {shutdown: {delaySeconds: 5}}}"
+
+func createGatewayWith(t *testing.T, namespace, values string) *gateway {
+	t.Helper()
+	installController(t, values)
 	g := &gateway{t: t, namespace: namespace}
 	apply(t, namespaceYAML(namespace)+fmt.Sprintf(`
 ---
@@ -44,7 +52,7 @@ spec:
 `, namespace))
 	t.Cleanup(func() { g.kubectl("delete", "gateway", "public", "--ignore-not-found") })
 	g.kubectl("wait", "gateway/public", "--for=condition=Programmed", "--timeout=3m")
-	g.awaitRollout()
+	g.kubectl("wait", "deployment/public-weir", "--for=jsonpath={.status.readyReplicas}=3", "--timeout=3m")
 	address := g.kubectl("get", "gateway/public", "--output=jsonpath={.status.addresses[0].value}")
 	must(t, await("kube-proxy has the Service", func() error { return dial(address + ":80") }))
 	g.url = "http://" + address
@@ -54,6 +62,13 @@ spec:
 func (g *gateway) kubectl(args ...string) string {
 	g.t.Helper()
 	return mustRun(g.t, append([]string{"kubectl", "--namespace", g.namespace}, args...)...)
+}
+
+// show returns a function that gets an object as JSON.
+func (g *gateway) show(object string) func() (string, error) {
+	return func() (string, error) {
+		return run("kubectl", "--namespace", g.namespace, "get", object, "--output=json")
+	}
 }
 
 func (g *gateway) awaitRollout() {

@@ -22,7 +22,7 @@ func (g *gateway) spendOnEveryPod(path, tenant string, requests int) (passed int
 func TestGatewayAPISharesLimitsAndPermits(t *testing.T) {
 	needGatewayAPI(t)
 	const team, permits = "sharing", 2
-	g := createGateway(t, team)
+	g := createGatewayWith(t, team, quickRollouts) // The rollout must fit into the limit's window.
 	app, slow := startBackend(t), startBackend(t)
 	slow.delay.Store(100)
 	apply(t, app.service(team, "app")+slow.service(team, "slow")+
@@ -76,7 +76,7 @@ func TestGatewayAPISharesLimitsAndPermits(t *testing.T) {
 func TestGatewayAPIOutages(t *testing.T) {
 	needGatewayAPI(t)
 	const team = "outages"
-	g := createGateway(t, team)
+	g := createGatewayWith(t, team, quickRollouts)
 	apply(t, startBackend(t).service(team, "app")+g.route(team, "before", toApp))
 	g.awaitOnEveryPod("/before", "200 OK")
 	traffic := startLoad(t, g.url+"/before", "")
@@ -131,7 +131,7 @@ func TestGatewayAPIKeepsTeamsApart(t *testing.T) {
 	const text = "${POD_IP} $${ip} ${host} file:/var/run/secrets/weir/cluster-key"
 	const toGood = "backendRefs: [{namespace: good, name: app, port: 80}]"
 	apply(t, namespaceYAML("bad")+app.service("bad", "app")+
-		g.route("bad", "host", toApp+", "+strings.Replace(echoing("inner"), "X-Echo", "Host", 1))+
+		g.route("bad", "host", toApp+", "+strings.Replace(echoing("no host"), "X-Echo", "Host", 1))+
 		g.route("bad", "taken", toGood)+
 		g.route("bad", "limited", toApp)+policy("bad", "HTTPRoute", "limited", "limits: [{name: a, limit: 5, window: soon}]")+
 		strings.Replace(g.route("bad", "star", toApp), "/star", `"/a*b/:c"`, 1)+
@@ -146,7 +146,7 @@ func TestGatewayAPIKeepsTeamsApart(t *testing.T) {
 	g.awaitOnEveryPod("/ready", "200 OK")
 	awaitOutput(t, func() (string, error) { return run("curl", "-s", "-H", "X-Echo: kept", g.url+"/good?id=1&id=2") }, "echo: kept")
 	awaitOutput(t, describe("--namespace=bad", "weirpolicy/limited"), `\"soon\" is not a valid duration`)
-	awaitOutput(t, describe("--namespace=bad", "httproute/host"), "the Host header cannot be changed")
+	awaitOutput(t, describe("--namespace=bad", "httproute/host"), "is not a valid host")
 	if version() != before {
 		t.Error("the good team's route has a new status")
 	}

@@ -89,16 +89,16 @@ func (c *CORS) AddFields(h *http1.Head, r *request.Request) {
 
 // JudgePreflight refuses a preflight that announces a request which c does not allow.
 func (c *CORS) JudgePreflight(r *request.Request) verdict.Verdict {
-	refuse := func(what, key string) verdict.Verdict {
-		return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusForbidden, Detail: what + " is not allowed by the route's cors." + key}
+	refuse := func(what string) verdict.Verdict {
+		return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusForbidden, Detail: what + " is not allowed by the route's CORS settings"}
 	}
 	switch method, _ := r.Header("access-control-request-method"); {
 	case c.allowedOrigin(r) == "":
-		return refuse("the origin", "origins")
+		return refuse("the origin")
 	case c.methods != nil && !slices.Contains(c.methods, method):
-		return refuse("the method", "methods")
+		return refuse("the method")
 	case c.headers != nil && slices.ContainsFunc(r.AnnouncedFields(), func(name string) bool { return !slices.Contains(c.headers, name) }):
-		return refuse("a requested header", "headers")
+		return refuse("a requested header")
 	}
 	return verdict.Verdict{}
 }

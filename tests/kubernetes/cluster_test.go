@@ -161,7 +161,7 @@ func startControlPlane() error {
 		"--leader-elect=false",
 		"--secure-port=0",
 		"--root-ca-file=" + certFile(),
-		"--controllers=deployment,replicaset,statefulset,job,endpointslice,serviceaccount,garbagecollector,disruption,root-ca-cert-publisher,namespace",
+		"--controllers=resourcequota,deployment,replicaset,statefulset,job,endpointslice,serviceaccount,garbagecollector,disruption,root-ca-cert-publisher,namespace",
 	})
 }
 

@@ -146,6 +146,7 @@ func TestGatewayAPIPodsSuitACloud(t *testing.T) {
 
 	traffic.during(t, "a rollout that a quota holds up", func() {
 		g.kubectl("create", "quota", "pods", "--hard=pods=3")
+		g.kubectl("wait", "quota/pods", "--for=jsonpath={.status.used.pods}=3")
 		g.kubectl("rollout", "restart", "deployment/public-weir")
 		awaitOutput(t, g.show("gateway/public"), "cannot create pods", "quota")
 		g.kubectl("delete", "quota/pods")

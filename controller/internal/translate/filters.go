@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,9 +13,6 @@ import (
 
 	"weir/controller/internal/weirconf"
 )
-
-// groupReference matches what nginx would replace with a part of the path.
-var groupReference = regexp.MustCompile(`\$[1-9]`)
 
 // readFilter reads any filter but a mirror.
 func (r *rule) readFilter(filter gatewayv1.HTTPRouteFilter, matches []gatewayv1.HTTPRouteMatch) error {
@@ -29,10 +25,6 @@ func (r *rule) readFilter(filter gatewayv1.HTTPRouteFilter, matches []gatewayv1.
 	case filter.URLRewrite != nil:
 		change, err := readPathChange(filter.URLRewrite.Path, matches)
 		r.settings.Rewrite = change.rewrite()
-		if groupReference.MatchString(change.whole) {
-			r.warn("replaceFullPath has no groups, so the Service gets the path " + change.whole + " literally: " +
-				"use a PathPrefix match and replacePrefixMatch")
-		}
 		return err
 	case filter.RequestRedirect != nil:
 		change, err := readPathChange(filter.RequestRedirect.Path, matches)

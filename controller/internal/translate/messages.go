@@ -45,6 +45,9 @@ func forPolicy(message string) string {
 	if !ownersKey.MatchString(advice.FindString(message)) {
 		return message
 	}
+	if strings.Contains(message, "unknown dimension") {
+		return withoutAdvice(message) + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"
+	}
 	return withoutAdvice(message) + ": change the Policy, or ask the Gateway's owner to change its parameters"
 }
 

@@ -33,6 +33,7 @@ type draft struct {
 type writtenPool struct {
 	*pool
 	sources []*policy // Policies whose keys it has
+	keys    values
 }
 
 type limitOwner struct {
@@ -69,6 +70,7 @@ func (g *gateway) render() *draft {
 	for _, p := range slices.SortedFunc(maps.Keys(used), func(a, b *pool) int { return cmp.Compare(a.Name, b.Name) }) {
 		d.addPool(p)
 	}
+	d.warnOfSharedCookies()
 	// The owner's limits come first, because weir blames the last one if a request meets too many.
 	for _, p := range g.valid(g.policies) {
 		d.addLimits(p, nil)
@@ -148,7 +150,8 @@ func (d *draft) addPool(p *pool) {
 		}
 	}
 	d.Pools = append(d.Pools, written)
-	d.pools = append(d.pools, writtenPool{pool: p, sources: sources})
+	d.pools = append(d.pools, writtenPool{pool: p, sources: sources, keys: won})
+	d.warnOfUnusedHash(d.pools[len(d.pools)-1])
 }
 
 // addLimits adds a Policy's limits. Without routes, they apply to every route.

@@ -167,6 +167,7 @@ func (t *translation) readRule(r *route, spec gatewayv1.HTTPRouteRule, matches [
 			t.requirePolicy(r, next, filter.ExtensionRef)
 		default:
 			next.fail(next.readFilter(filter, spec.Matches))
+			next.warnOfVariables(filter)
 		}
 	}
 	for _, ref := range spec.BackendRefs {

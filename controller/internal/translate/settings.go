@@ -67,6 +67,7 @@ func (d *draft) applyPolicies(e *entry, route *weirconf.Route) {
 	if e.binding.kind == kindGRPCRoute {
 		e.dropInheritedBody()
 	}
+	d.warnOfTwoPasswords(e)
 	for _, guard := range separateGuards(e.layers) {
 		route.GuardsOf = append(route.GuardsOf, d.addGuard(guard, e))
 	}

@@ -41,7 +41,7 @@ spec:
   infrastructure: {parametersRef: {group: "", kind: ConfigMap, name: parameters}}
   listeners: [{name: open, port: 80, protocol: HTTP}, {name: staff, port: 81, protocol: HTTP}]
 ---
-{kind: Service, metadata: {namespace: shop, name: app}, spec: {ports: [{port: 80}]}}`
+{kind: Service, metadata: {namespace: shop, name: app}, spec: {ports: [{port: 80}, {port: 81}]}}`
 
 // served is what weir makes of one rule and its Policies.
 type served struct {

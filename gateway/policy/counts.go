@@ -67,6 +67,10 @@ func (s *Set) compileCount(v *variant, old *Set) (err error) {
 func (g *Registry) installCounts(s *Set) {
 	now := mono.Now()
 	clusterNames := g.Quotas.UseClusterName(s.conf.Cluster.Name)
+	byReserve := map[int64]int64{} // number of counters that stop growing at the same point
+	for _, c := range s.counters {
+		byReserve[s.reserveFor(c.variants[0].policy)]++
+	}
 	for id, c := range s.counters {
 		v := c.variants[0]
 		p, isQuota := v.policy, v.spec.Algorithm == limiter.Quota
@@ -77,6 +81,7 @@ func (g *Registry) installCounts(s *Set) {
 			Limit:    s.lowestLimit(v, now), // keys with a lower limit must ask the peers first
 			MaxBytes: s.countBytes(),
 			Reserve:  s.reserveFor(p),
+			Siblings: byReserve[s.reserveFor(p)] - 1,
 			MinBytes: (s.reserve - s.reserveFor(p)) / int64(len(s.counters)),
 			Formers:  c.formers,
 		}

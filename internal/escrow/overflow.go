@@ -36,7 +36,10 @@ func (t *Table) fits(eighths int64) bool {
 	if size+more <= tm.MinBytes {
 		return true
 	}
-	return (tm.MaxBytes == 0 || size+more <= tm.MaxBytes) && t.node.budget.Fits(more+tm.Reserve)
+	// Tables that fill up together can't all count on the same room for their overflow keys.
+	siblings := min(tm.Siblings*size, t.node.bytes.Load()-size)
+	forSiblings := max(0, siblings*(eighths-8)/8)
+	return (tm.MaxBytes == 0 || size+more <= tm.MaxBytes) && t.node.budget.Fits(more+forSiblings+tm.Reserve)
 }
 
 // hasRoom reports whether a request may add a key.

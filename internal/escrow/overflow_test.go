@@ -81,6 +81,23 @@ func TestReserveIsLeftToOtherTables(t *testing.T) {
 	expect(t, "customers without room within MinBytes", customers.Overflow(), 0)
 }
 
+func TestTablesThatFillTogetherStayWithinTheBudget(t *testing.T) {
+	const budget = 4 << 20
+	n := NewNode(1, &testBudget{most: budget})
+	tables := []*Table{n.Table(tableID, firstTime), n.Table(2*tableID, firstTime), n.Table(3*tableID, firstTime)}
+	for _, table := range tables {
+		table.Install(Use{Siblings: 2}, firstTime)
+	}
+	for i := range 60_000 {
+		for _, table := range tables {
+			table.Take(&Request{Key: hashedKey(i), Units: 1, Limit: 100, Now: firstTime, Until: month}, new(Result))
+		}
+	}
+	if used := n.bytes.Load(); used > budget || tables[0].Overflow() == 0 {
+		t.Errorf("the tables take %d of %d bytes, and %d keys had no room", used, budget, tables[0].Overflow())
+	}
+}
+
 func TestLargeSaveComesInBatches(t *testing.T) {
 	w := startWorld(t, 1, Use{Limit: 100})
 	g := w.gateways[0]

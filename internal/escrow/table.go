@@ -59,6 +59,7 @@ type Use struct {
 	Lenient  bool      // requests may spend the allowance of a lost or late peer
 	MaxBytes int64     // keys beyond this share a count with others; 0 leaves it to the Budget
 	Reserve  int64     // bytes of the Budget that new keys leave to other tables
+	Siblings int64     // other tables that the same flood of keys can fill
 	MinBytes int64     // bytes that it may take even if other tables have exceeded the Budget
 	Freed    func(Key) // called without a lock when a peer closes open units; may be nil
 

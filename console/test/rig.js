@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { chromium } from 'playwright-core';
 
@@ -33,7 +33,8 @@ export async function until(what, check) {
 
 // These ports are below those of the Go tests and of outgoing connections.
 // Test files run side by side, so each takes its own range.
-let port = 10100 + (process.pid % 13) * 120;
+const suite = ['browser.js', 'jobs.js', 'billing.js'].indexOf(basename(process.argv[1]));
+let port = 10100 + (suite + 1) * 450;
 async function listen(server) {
   const address = `127.0.0.1:${++port}`;
   return once(server.listen(port, '127.0.0.1'), 'listening').then(

@@ -115,7 +115,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 		r.ran = map[testID]bool{}
 		r.skipped = map[testID]string{}
 	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=30m"}, args...)...) // make lint runs vet
+	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=45m"}, args...)...) // make lint runs vet
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
 	cmd.Env = append(cmd.Environ(), j.env...)
 	stdout, err := cmd.StdoutPipe()

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +19,7 @@ import (
 
 // findings counts what each value of weir diff --fail-on looks for.
 var findings = map[string]func(*confdiff.Report) int{
-	"exposure": func(r *confdiff.Report) int { return len(r.Exposures) },
+	"exposure": (*confdiff.Report).Unaccepted,
 	"reset":    func(r *confdiff.Report) int { return len(r.Resets) },
 	"restart":  func(r *confdiff.Report) int { return len(r.Restart) },
 	"change":   func(r *confdiff.Report) int { return len(r.Changes) },
@@ -28,6 +29,7 @@ type diffFlags struct {
 	format      string
 	asJSON      bool
 	failOn      []string
+	accept      []string
 	assignments []string
 }
 
@@ -45,6 +47,7 @@ Exits 1 if a file is invalid or --fail-on finds something, otherwise 0.`,
 	c.Flags().StringVar(&f.format, "format", "", "output format: text, markdown or json (default text)")
 	jsonFlag(c, &f.asJSON)
 	c.Flags().StringSliceVar(&f.failOn, "fail-on", nil, "exit 1 on these `findings`: exposure, reset, restart or change")
+	c.Flags().StringArrayVar(&f.accept, "accept", nil, "`IDs` of intended exposures, which --fail-on ignores; the report shows them in brackets")
 	c.Flags().StringArrayVar(&f.assignments, "var", nil, "value of a variable in both files, as `NAME=VALUE`; repeatable")
 	return c
 }
@@ -73,6 +76,12 @@ func (f *diffFlags) check(cmd *cobra.Command) (map[string]string, error) {
 	return vars, nil
 }
 
+// acceptedIDs splits the values of --accept at commas and white space, so that they can come straight from git log.
+func (f *diffFlags) acceptedIDs() []string {
+	isSeparator := func(c rune) bool { return unicode.IsSpace(c) || strings.ContainsRune(",[]", c) }
+	return strings.FieldsFunc(strings.ToLower(strings.Join(f.accept, ",")), isSeparator)
+}
+
 func (f *diffFlags) run(cmd *cobra.Command, files []string) error {
 	vars, err := f.check(cmd)
 	if err != nil {
@@ -90,6 +99,7 @@ func (f *diffFlags) run(cmd *cobra.Command, files []string) error {
 	if err != nil {
 		return err
 	}
+	report.Accept(f.acceptedIDs())
 
 	switch out := cmd.OutOrStdout(); f.format {
 	case "json":

@@ -15,8 +15,8 @@ import (
 
 // Exposure is a guard or limit that an edit has taken from some requests.
 type Exposure struct {
-	// Kind is route, listener, policy, plan or customer, and Name is the one that had the protection. Both are empty in a
-	// remark that the list is incomplete.
+	// Kind is route, listener, policy, pool, shaping, plan or customer, and Name is the one that had the protection.
+	// Both are empty in a remark that the list is incomplete.
 	Kind, Name string
 	Message    string
 
@@ -83,6 +83,8 @@ func (e *edit) findAll(retired []exposure.Retirement) {
 	e.findInListeners()
 	e.findInRoutes(retired)
 	e.findInPolicies()
+	e.findInPools()
+	e.findInShaping()
 	e.findInPlans()
 	e.findInCustomers()
 }
@@ -124,7 +126,7 @@ func (e *edit) addRoute(i int, message string, mayBeVanished bool) {
 }
 
 func (e *edit) findInRoutes(retired []exposure.Retirement) {
-	found, isComplete := exposure.Compare(e.was.forExposures(), e.now.forExposures(), retired)
+	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now), retired)
 	previous := e.was.routeSet().ByName()
 	isReported := map[string]bool{}
 	for _, x := range found {
@@ -175,6 +177,27 @@ func (e *edit) findInListeners() {
 		}
 		if e.was.requiresCertificates(was) && !e.now.requiresCertificates(now) {
 			e.add(listener, "", "the listener "+was.Name+" no longer requires client certificates")
+		}
+	}
+}
+
+// findInPools reports the pools whose permits the gateways no longer share.
+func (e *edit) findInPools() {
+	current := e.now.poolIndexes()
+	for i := range e.was.Pools {
+		was := &e.was.Pools[i]
+		if j, exists := current[was.Name]; exists && e.was.SharesPermits(was) && !e.now.SharesPermits(&e.now.Pools[j]) {
+			e.add(Exposure{Kind: "pool", Name: was.Name}, "", "the concurrency limit of the pool "+was.Name+" "+noLongerShared)
+		}
+	}
+}
+
+// findInShaping reports the bandwidth limits that the gateways no longer share.
+func (e *edit) findInShaping() {
+	for _, was := range e.was.Shaping {
+		isNowLocal := func(now Shaping) bool { return now.Name == was.Name && now.Scope == "local" }
+		if was.Scope == "cluster" && slices.ContainsFunc(e.now.Shaping, isNowLocal) {
+			e.add(Exposure{Kind: "shaping", Name: was.Name}, "", "the bandwidth limit "+was.Name+" "+noLongerShared)
 		}
 	}
 }

@@ -35,6 +35,26 @@ type Exposure struct {
 	Kind    string `json:"kind"`
 	Name    string `json:"name"`
 	Message string `json:"message"`
+
+	ID       string `json:"id"` // name for --accept, which changes with the message
+	Accepted bool   `json:"accepted"`
+}
+
+// Accept marks the exposures with these IDs as intended.
+func (r *Report) Accept(ids []string) {
+	for i := range r.Exposures {
+		r.Exposures[i].Accepted = slices.Contains(ids, r.Exposures[i].ID)
+	}
+}
+
+// Unaccepted returns how many exposures are not marked as intended.
+func (r *Report) Unaccepted() (n int) {
+	for _, e := range r.Exposures {
+		if !e.Accepted {
+			n++
+		}
+	}
+	return n
 }
 
 // Compare returns what changes if next replaces old. It fails if the policies don't compile.
@@ -47,7 +67,7 @@ func Compare(old, next *config.Review) (*Report, error) {
 	}
 	r.Restart = sortedSet(restartKeys(old.Config, next.Config, r.Changes))
 	for _, e := range next.Config.ExposedSince(old.Config) {
-		r.Exposures = append(r.Exposures, Exposure{Kind: e.Kind, Name: restore(e.Name), Message: restore(e.Message)})
+		r.Exposures = append(r.Exposures, Exposure{Kind: e.Kind, Name: restore(e.Name), Message: restore(e.Message), ID: e.ID})
 	}
 
 	resets, err := policyResets(old, next, r.Changes)

@@ -26,7 +26,7 @@ type section struct {
 func (r *Report) sections() (all []section) {
 	var exposures, changes []string
 	for _, e := range r.Exposures {
-		exposures = append(exposures, e.Message)
+		exposures = append(exposures, e.line())
 	}
 	for _, c := range r.Changes {
 		changes = append(changes, c.line())
@@ -47,6 +47,13 @@ func (r *Report) sections() (all []section) {
 }
 
 func (r *Report) isEmpty() bool { return len(r.Changes)+len(r.Exposures)+len(r.Resets) == 0 }
+
+func (e Exposure) line() string {
+	if e.Accepted {
+		return e.Message + " [" + e.ID + ", accepted]"
+	}
+	return e.Message + " [" + e.ID + "]"
+}
 
 func (c Change) line() string {
 	switch {

@@ -108,35 +108,60 @@ func (s *site) expectPenalty(request string, length time.Duration, fields ...str
 
 const otherAddress = "X-Forwarded-For: 203.0.113.9"
 
+// crowd has innocent visitors behind one address do something at the same time.
+func (s *site) crowd(visitors int, visit func(i int, address string)) {
+	var all sync.WaitGroup
+	for i := range visitors {
+		all.Go(func() { visit(i, "X-Forwarded-For: 198.51.100.1") })
+	}
+	all.Wait()
+}
+
 func TestRecipeLogin(t *testing.T) {
 	onOneAndThree(t, "Login", func(s *site) {
-		s.expect(4, "POST /login username=ann", 200, 200)
-		s.expect(1, "POST /login username=ann", 302, 302)
+		s.crowd(60, func(i int, office string) {
+			login := fmt.Sprint("POST /login username=colleague", i)
+			if i%3 == 0 {
+				s.expect(2, login, 200, 200, office)
+			}
+			s.expect(1, login, 302, 302, office)
+		})
+
+		s.expect(10, "POST /login username=ann", 303, 303)
 		s.expect(3, "POST /login username=Ann+", 200, 200)
+		s.expect(1, "POST /login?action=logout username=ann", 302, 302) // No redirect resets the count.
 		s.expect(2, `POST /login {"username": "ANN"}`, 401, 401)
 		s.expect(1, "POST /login username=ann", 302, 429)
 		s.expectPenalty("POST /login username=ann", time.Hour)
 		s.expect(1, "POST /login username=ann", 302, 302, otherAddress)
 		s.expect(1, "GET /login", 200, 200)
 
-		s.expect(9, "POST /login username=user%d", 302, 302)
-		s.expect(1, "POST /login username=eleventh", 302, 429)
-		s.expect(9, "POST /login username=user%d", 302, 302)
+		s.expect(29, "POST /login username=user%d", 200, 200)
+		s.expect(1, "POST /login username=another", 200, 429)
+
+		// The application has another field, and redirects after a failure.
+		s.expect(149, "POST /login log=ann", 302, 302, otherAddress)
+		s.expect(1, "POST /login log=ann", 302, 429, otherAddress)
 	})
 }
 
 func TestRecipeSignUp(t *testing.T) {
 	onOneAndThree(t, "Sign-up", func(s *site) {
+		s.crowd(30, func(_ int, classroom string) {
+			s.expect(1, "POST /users name=taken", 422, 422, classroom)
+			s.expect(1, "POST /users name=pupil", 201, 201, classroom)
+		})
 		s.expect(10, "POST /users name=taken", 422, 422)
-		s.expect(3, "POST /users name=user%d", 201, 201)
-		s.expect(1, "POST /users name=fourth", 201, 429)
-		s.expect(1, "POST /users name=fourth", 201, 201, otherAddress)
+		s.expect(40, "POST /users name=user%d", 201, 201)
+		s.expect(1, "POST /users name=another", 201, 429)
+		s.expect(1, "POST /users name=another", 201, 201, otherAddress)
 	})
 }
 
 func TestRecipeScraping(t *testing.T) {
 	onOneAndThree(t, "Scraping", func(s *site) {
-		s.expect(200, "GET /products/%d", 200, 200)
+		s.crowd(30, func(i int, office string) { s.expect(20, fmt.Sprint("GET /products/", i, "-%d"), 200, 200, office) })
+		s.expect(1000, "GET /products/%d", 200, 200)
 		s.expect(200, "GET /products/%d?again", 200, 200)
 		s.expect(1, "GET /products/new", 200, 429)
 		s.expectPenalty("GET /products/1", time.Hour)
@@ -152,7 +177,13 @@ func TestRecipeScanners(t *testing.T) {
 			browser.Go(func() { s.expect(1, fmt.Sprint("GET /images/", i), 200, 200) })
 		}
 		browser.Wait()
-		s.expect(50, "GET /favicon.ico", 404, 404)
+		s.crowd(30, func(i int, office string) {
+			s.expect(20, fmt.Sprint("GET /thumbnails/", i, "-%d.JPG"), 404, 404, office)
+			s.expect(2, fmt.Sprint("GET /avatars/", i, "-%d"), 404, 404, office, "Accept: image/avif,image/webp,*/*")
+			s.expect(1, "GET /dead-link", 404, 404, office)
+			s.expect(1, "GET /", 200, 200, office)
+		})
+		s.expect(50, "GET /dead-link", 404, 404)
 		s.expect(19, "GET /wp-admin/%d", 404, 404)
 		s.expect(1, "GET /.env", 404, 429)
 		s.expectPenalty("GET /", 10*time.Minute)
@@ -162,6 +193,9 @@ func TestRecipeScanners(t *testing.T) {
 
 func TestRecipePoints(t *testing.T) {
 	onOneAndThree(t, "Points, as at GitHub", func(s *site) {
+		s.crowd(30, func(i int, office string) {
+			s.expect(10, "POST /issues {}", 201, 201, office, fmt.Sprint("X-Api-Key: ", i))
+		})
 		const key = "X-Api-Key: one"
 		s.expect(179, "POST /issues {}", 201, 201, key)
 		header := s.expect(5, "GET /issues", 200, 200, key)
@@ -172,6 +206,13 @@ func TestRecipePoints(t *testing.T) {
 		s.expect(1, "GET /issues", 200, 429, key)
 		s.expect(1, "POST /issues {}", 201, 201, "X-Api-Key: two")
 	})
+}
+
+func TestRecipePartnerQueuesACrowd(t *testing.T) {
+	t.Parallel()
+	local := strings.NewReplacer("api.partner.example:443", statusServer(t), "enabled: true", "enabled: false")
+	s := &site{t: t, gateways: startGateways(t, 3, local.Replace(recipe(t, "Calling a partner")))}
+	s.crowd(30, func(int, string) { s.expect(1, "GET /", 200, 200) })
 }
 
 func TestDjangoLoginBehindThreeGateways(t *testing.T) {

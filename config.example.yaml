@@ -448,6 +448,7 @@ routes:                         # the first match wins; weir explain shows which
     #allow: [10.0.0.0/8]        # client addresses and CIDR ranges; all others get 403 (docs/blocks.md)
     #deny: [10.9.0.0/16]        # these addresses get 403, even if allow includes them
     #api: openai                # openai, anthropic, gemini, ollama, or a list; policies can then count tokens (docs/models.md)
+    #omit_stream_options: true  # with api: openai, for servers that reject stream_options
     #on_disconnect: finish      # if a client leaves, finish reads a response that has its cost, and cancel stops the server
     #buffer_requests: true      # overrides the pool's buffer_requests
     #raw_path: false            # if true, paths are forwarded exactly as sent, as signed S3 requests need (docs/paths.md)
@@ -743,7 +744,7 @@ redis:                          # the store for policies with scope: strict
 #    policy: ""                 # bills the usage counted by this policy instead of total usage
 #    former_routes: []          # renamed or removed routes whose usage is still to be priced
 #    former_policies: []        # earlier names of policy
-#    measure: units             # units | requests | successes | bytes_in | bytes_out | input_tokens | cached_tokens | output_tokens
+#    measure: units             # units | requests | successes | bytes_in | bytes_out | input_tokens | cached_tokens | cache_write_tokens | output_tokens
 #    unit: calls                # name of the quantity on the invoice
 #    currency: EUR
 #    included: 10000            # free quantity per customer per month

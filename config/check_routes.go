@@ -27,6 +27,9 @@ func (k *checker) checkRoute(r *Route, path string) {
 	if r.API != "" {
 		k.applyAPI(r, path)
 	}
+	if r.OmitStreamOptions && !slices.Contains(r.APIs(), "openai") {
+		k.fault(path+".omit_stream_options", "applies only to routes with `api: openai`: set that, or remove this key")
+	}
 	k.checkPriority(&r.Priority, path+".priority")
 	k.checkRewrite(&r.Rewrite, path+".rewrite")
 	if r.RawPath && r.Rewrite.ChangesPath() {

@@ -16,7 +16,7 @@ func (l *Listener) IsDefault(key string) bool { return l.defaulted.has(lenientLi
 // It is false for all other keys.
 func (p *Pool) IsDefault(key string) bool { return p.defaulted.has(lenientPoolKeys, key) }
 
-// IsDefault reports whether the file omits a key whose default is lenient: timeout or hold.
+// IsDefault reports whether the file omits a key whose default is lenient: timeout, hold or request.json.max.
 func (r *Route) IsDefault(key string) bool { return r.defaulted.has(lenientRouteKeys, key) }
 
 var lenientListenerKeys = []string{
@@ -39,7 +39,7 @@ var lenientPoolKeys = []string{
 	"timeout.idle",
 }
 
-var lenientRouteKeys = []string{"timeout", "hold"}
+var lenientRouteKeys = []string{"timeout", "hold", "request.json.max"}
 
 func (k *checker) noteDefaults() {
 	for i := range k.c.Listeners {

@@ -28,6 +28,9 @@ func (c *Config) dropUnusedSettings(r *Route, own *yaml.Node) {
 	if isDirect && inherits("api") {
 		r.API = ""
 	}
+	if !slices.Contains(r.APIs(), "openai") && inherits("omit_stream_options") {
+		r.OmitStreamOptions = false
+	}
 	hasNothingToCache := isDirect || !r.Match.takesGET() || r.Rewrite.replacesGET()
 	if hasNothingToCache && inherits("cache.enabled") {
 		r.Cache.Enabled = false

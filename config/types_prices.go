@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -14,7 +15,7 @@ type Price struct {
 	Policy         string          `yaml:"policy" json:"policy,omitempty" doc:"bills the usage counted by this policy instead of total usage"`
 	FormerRoutes   []string        `yaml:"former_routes" json:"former_routes,omitempty" sparse:"hash" doc:"renamed or removed routes whose usage is also billed. If 'routes' is omitted, only these routes are billed"`
 	FormerPolicies []string        `yaml:"former_policies" json:"former_policies,omitempty" sparse:"hash" doc:"previous policy names whose usage is also billed. If 'policy' is omitted, only these policies are billed"`
-	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out,input_tokens,cached_tokens,output_tokens" doc:"quantity to bill; 'successes' means requests minus errors. Tokens are counted on routes with 'api'. Cached tokens without a price of their own are billed as input_tokens"`
+	Measure        string          `yaml:"measure" json:"measure,omitempty" default:"units" enum:"units,requests,successes,bytes_in,bytes_out,input_tokens,cached_tokens,cache_write_tokens,output_tokens" doc:"quantity to bill; 'successes' means requests minus errors. Tokens are counted on routes with 'api'. Cached tokens and cache writes without a price of their own are billed as input_tokens"`
 	Unit           string          `yaml:"unit" json:"unit,omitempty" sparse:"view" doc:"name of the quantity on the invoice, such as calls; default: tokens for a price of tokens, and otherwise the measure"`
 	Currency       string          `yaml:"currency" json:"currency,omitempty" required:"true" doc:"ISO 4217 currency code, such as EUR"`
 	Included       int64           `yaml:"included" json:"included,omitempty" min:"0" doc:"free quantity per customer per month"`
@@ -33,11 +34,13 @@ const (
 	InputTokens  = "input_tokens"
 	CachedTokens = "cached_tokens"
 	OutputTokens = "output_tokens"
+
+	CacheWriteTokens = "cache_write_tokens"
 )
 
 // CountsTokens reports whether the price bills tokens.
 func (p *Price) CountsTokens() bool {
-	return p.Measure == InputTokens || p.Measure == CachedTokens || p.Measure == OutputTokens
+	return slices.Contains([]string{InputTokens, CachedTokens, CacheWriteTokens, OutputTokens}, p.Measure)
 }
 
 // isFlat reports whether each unit costs the same, whatever the month's usage. It ignores overrides with a condition,

@@ -166,6 +166,8 @@ type Route struct {
 	API          string `yaml:"api" list:"true" enum:"openai,anthropic,gemini,ollama" sparse:"view" doc:"the model API that the pool serves, or a list of them. Policies can then use request.tokens and response.tokens. Paths whose tokens weir can't count get 403. The defaults become timeout: 10m, body: 16MiB and request.json.max: 16MiB"`
 	OnDisconnect string `yaml:"on_disconnect" default:"finish" enum:"finish,cancel" sparse:"view" doc:"what happens if the client leaves before a response that has its cost. 'finish' reads the response and charges that cost. 'cancel' closes the connection to the endpoint, which stops a model, and charges a guess"`
 
+	OmitStreamOptions bool `yaml:"omit_stream_options" sparse:"view" doc:"if true, a route with api: openai removes stream_options from requests, for servers that reject it. A stream that reports no usage is then charged a guess"`
+
 	BufferRequests *bool `yaml:"buffer_requests" sparse:"view" doc:"whether weir buffers request bodies on this route; overrides the pool's buffer_requests"`
 	RawPath        bool  `yaml:"raw_path" sparse:"view" doc:"if true, paths are forwarded exactly as sent, including dot segments, backslashes, %2F, %5C and a stray %, as signed S3 requests need. Other routes' access controls still apply to every way in which an endpoint could read the path"`
 
@@ -390,7 +392,7 @@ type JSONTransform struct {
 	Set    []JSONValue  `yaml:"set" doc:"JSON fields to set; missing parent objects are created"`
 	Rename []JSONRename `yaml:"rename" doc:"JSON fields to rename in place, replacing any field that already has the new name"`
 	Remove []string     `yaml:"remove" doc:"paths of the fields to remove, such as user.password, items[0], items[].price, [].id, user[\"first.name\"]"`
-	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"maximum size of a body that is transformed or read for limits; a larger request gets 413, a larger response 502"`
+	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"maximum size of a body that is transformed or read for limits; a larger request gets 413, a larger response 502. Unless you set it, a multipart form can have 16MiB"`
 }
 
 // JSONValue is a value in a JSON document. One of Value and JSON is given.

@@ -326,6 +326,9 @@ func (s *Snapshot) compileBody(r *Route, reads []int) {
 		own.Dimensions |= s.billedByBody()
 	}
 	r.body = jsoncall.NewRules(s.bodyReaders.OfRoute(c.Name, c.Usage), own, &c.Request.JSON)
+	if r.body != nil {
+		r.body.HasDefaultLimit = c.IsDefault("request.json.max")
+	}
 }
 
 // billedByBody returns a bit for each dimension of the body by which usage is recorded.

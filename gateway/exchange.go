@@ -158,7 +158,7 @@ func (x *exchange) admitBody() verdict.Verdict {
 		return v
 	}
 	waits := !x.client.Here()
-	text, v := x.relay.ReadAhead(reader, rules.Limit)
+	text, v := x.relay.ReadAhead(reader, reading.Limit())
 	if v.Refuses() {
 		return v
 	}

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"net/http"
 	"slices"
 
 	"weir/gateway/internal/modelapi"
@@ -15,6 +16,9 @@ import (
 // compileModelCalls makes those copies. The route must be complete.
 func (g *Gateway) compileModelCalls(s *Snapshot, r *Route) (err error) {
 	r.apis = modelapi.Named(r.Conf.APIs())
+	if r.Conf.OmitStreamOptions {
+		r.apis = r.apis.WithoutStreamOptions()
+	}
 	r.byCall = map[*modelapi.Call]*Route{}
 	for _, call := range r.apis.Calls() {
 		if call.Free {
@@ -43,6 +47,9 @@ func (m *Match) findModelCall(r *request.Request) verdict.Verdict {
 	if r.Upgrade || r.OverridesMethod() {
 		r.ModelCall = modelapi.Unknown
 	}
+	if r.Upgrade {
+		return unmeteredUpgrade
+	}
 	if r.ModelCall == modelapi.Unknown {
 		return unmetered
 	}
@@ -58,4 +65,11 @@ func (m *Match) findModelCall(r *request.Request) verdict.Verdict {
 var unmetered = verdict.Verdict{
 	Reason: verdict.Forbidden,
 	Detail: "this method and path are not available, because the gateway cannot count the tokens that they use",
+}
+
+// After a 426, clients such as Codex use plain HTTP at once. They retry any other status for several seconds.
+var unmeteredUpgrade = verdict.Verdict{
+	Reason: verdict.Forbidden,
+	Status: http.StatusUpgradeRequired,
+	Detail: "WebSockets are not available, because the gateway cannot count their tokens: use plain HTTP requests",
 }

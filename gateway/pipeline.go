@@ -154,7 +154,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 
 	// The route's timeout and its bandwidth count from the end of any wait for the proof or at a limit. (package pace)
-	relay.WantsJSON = x.bill.WantsJSON()
+	relay.WantsJSON = x.bill.WantsJSON() || (req.Body != nil && req.Body.Estimate.HidesUsage)
 	visit.Begun = req.Arrived()
 	if route.Auth != nil || x.bill.Waited() > 0 {
 		visit.Begun = mono.Now()

@@ -3,6 +3,7 @@ package gateway
 import (
 	"time"
 
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -27,6 +28,7 @@ type refusalKind struct {
 	status      int
 	showsReason bool
 	forModelAPI bool
+	dialect     modelapi.Dialect
 }
 
 // keep copies the start of a refusal.

@@ -183,7 +183,9 @@ func (x *exchange) beginProblem(v verdict.Verdict) (*http1.Head, []byte) {
 	}
 	x.addReason(h, v)
 	kind := "about:blank"
-	if v.Reason == verdict.Limited {
+	if x.dialect() == modelapi.Anthropic { // Some clients of that API read no error with another type.
+		kind = "error"
+	} else if v.Reason == verdict.Limited {
 		kind = "https://iana.org/assignments/http-problem-types#quota-exceeded"
 	}
 	b := appendAll(x.body[:0], `{"type":"`, kind, `","title":"`, x.title(v), `","status":`)
@@ -207,6 +209,7 @@ func (x *exchange) resumeProblem(v *verdict.Verdict) (*http1.Head, []byte) {
 		status:      v.Status,
 		showsReason: x.snapshot.Conf.Headers.Reason,
 		forModelAPI: x.isForModelAPI(),
+		dialect:     x.dialect(),
 	}
 	now := x.request.Arrived().Add(x.bill.Waited())
 	if h := x.refusal.resume(kind, now); h != nil {
@@ -239,11 +242,20 @@ func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
 
 // appendError appends the member error, which is all that some SDKs of model APIs show of a refusal.
 func (x *exchange) appendError(b []byte, v *verdict.Verdict) []byte {
-	if !x.isModelSDK() && modelapi.ErrorIsText(x.request.NormalPath) {
+	dialect := x.dialect()
+	if dialect == modelapi.Ollama {
 		return x.appendMessage(append(b, `,"error":`...), v)
 	}
 	b = x.appendMessage(append(b, `,"error":{"message":`...), v)
-	return appendAll(b, `,"type":"`, v.Reason.String(), `"}`)
+	b = dialect.AppendMembers(b, modelapi.Refusal{Status: v.HTTPStatus(), Reason: v.Reason.String(), RetrySeconds: v.RetryAfter()})
+	return append(b, '}')
+}
+
+func (x *exchange) dialect() modelapi.Dialect {
+	if !x.isForModelAPI() {
+		return modelapi.OpenAI
+	}
+	return x.Route.apis.DialectOf(x.request.NormalPath, &x.request)
 }
 
 // appendMessage appends the whole reason for a refusal as one JSON string.
@@ -278,7 +290,7 @@ func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
 func (x *exchange) isForModelAPI() bool { return x.Route != nil && x.Route.apis != nil }
 
 // isModelSDK reports whether the client is OpenAI's or Anthropic's SDK. Gemini's and Ollama's show any body as it is.
-func (x *exchange) isModelSDK() bool { return x.request.Next("x-stainless-retry-count", 0) >= 0 }
+func (x *exchange) isModelSDK() bool { return x.request.Next(modelapi.SDKHeader, 0) >= 0 }
 
 func appendAll(b []byte, parts ...string) []byte {
 	for _, s := range parts {

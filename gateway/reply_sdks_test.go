@@ -44,6 +44,9 @@ routes:
 			t.Helper()
 			c := newTrip("GET", path, field).run(g)
 			members := membersOf(t, c)
+			if object, ok := members["error"].(map[string]any); ok { // TestErrorShapes has the other members.
+				members["error"] = map[string]any{"message": object["message"], "type": object["type"]}
+			}
 			if !reflect.DeepEqual(members["error"], want) || members["reason"] != v.Reason.String() {
 				t.Errorf("%s with %s: got %s, want the error %v", path, field, c.body, want)
 			}
@@ -63,6 +66,30 @@ routes:
 	}
 }
 
+func TestErrorShapes(t *testing.T) {
+	g := offlineGateway(t, `
+pools: [{name: models, endpoints: [{address: "nowhere.invalid:80"}]}]
+routes: [{name: models, pool: models, api: [openai, anthropic, gemini, ollama]}]
+`)
+	limit := &verdict.Limit{Policy: "p", Quoted: `"p"`, Allows: "1"}
+	afterServe(g, func(x *exchange, _ verdict.Verdict) {
+		x.refuse(verdict.Verdict{Reason: verdict.Limited, Limit: limit, Retry: 1})
+	})
+	const anthropic = `"error":{"message":"policy p allows 1","type":"rate_limit_error"}`
+	for _, tc := range []struct{ path, field, want string }{
+		{"/v1/chat/completions", "A: b", `"type":"limited","param":null,"code":"rate_limit_exceeded"}`},
+		{"/v1/messages", "A: b", anthropic},
+		{"/v1/models", "Anthropic-Version: 2023-06-01", anthropic},
+		{"/v1beta/models/m:generateContent", "A: b", `"code":429,"status":"RESOURCE_EXHAUSTED","details":[{"@type":`},
+		{"/api/chat", "A: b", `"error":"policy p allows 1"`},
+	} {
+		c := newTrip("GET", tc.path, tc.field).run(g)
+		if isError := membersOf(t, c)["type"] == "error"; !strings.Contains(c.body, tc.want) || isError != (tc.want == anthropic) {
+			t.Errorf("%s: want %s in %s", tc.path, tc.want, c.body)
+		}
+	}
+}
+
 func TestRefusalForCost(t *testing.T) {
 	g := newGateway(t, `
 routes: [{name: all, respond: {body: x}}]
@@ -76,7 +103,11 @@ policies:
 		t.Helper()
 		members := membersOf(t, newTrip("GET", fmt.Sprintf("/%s?n=%d", policy, cost), fromModelSDK).run(g))
 		detail = "policy " + policy + " allows " + detail
-		want := map[string]any{"detail": detail, "error": map[string]any{"message": detail, "type": "limited"}, "cost": nil, "remaining": nil}
+		object := map[string]any{"message": detail, "type": "limited", "param": nil, "code": "rate_limit_exceeded"}
+		if policy == "quota" {
+			object["code"] = "insufficient_quota"
+		}
+		want := map[string]any{"detail": detail, "error": object, "cost": nil, "remaining": nil}
 		if left >= 0 {
 			want["cost"], want["remaining"] = float64(cost), float64(left)
 		}

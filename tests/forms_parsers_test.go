@@ -76,7 +76,20 @@ func oddMultipartForms() (all []oddForm) {
 	add(header, other+other+ann+end, true)
 	add(header+"; charset=UTF-8", ann+"--B\n"+disposition+"name=\"f\"; filename=\"é;.png\"\nContent-Type: image/png\n\n\xff\n"+end, true)
 	add(header, "--B\n"+field+"\nContent-Type: text/plain; charset=UTF-8\nContent-Transfer-Encoding: 8bit\n\nann\n"+end, true)
+	for _, name := range []string{`l'avion.png`, `"27\" screen.png"`, `"27%22 screen.png"`, `"a'b'.png"; filename*=utf-8''a%27b%27.png`} {
+		add(header, "--B\n"+disposition+`name="f"; filename=`+name+"\n\npixels\n"+ann+end, true)
+	}
+	for _, contentType := range []string{"multipart/form-data; charset=utf-8", "application/json", "text/plain; charset=utf-8; format=flowed"} {
+		add(header, "--B\n"+field+"\nContent-Type: "+contentType+"\n\nann\n"+end, true)
+	}
+	for _, delimiter := range `()<>@,:/[]?={}` {
+		add(header, "--B\n"+disposition+"name=FIELD"+string(delimiter)+"x\n\nann\n"+end, false)
+		add(header, "--B\n"+disposition+"name="+string(delimiter)+"\nContent-ID: FIELD\n\nann\n"+end, false)
+	}
 	for _, head := range []string{
+		disposition + `name="a"; filename="\"; name="FIELD"`, disposition + `name="a"; filename='; name="FIELD"`,
+		disposition + `name="a"; filename="FIELD`, disposition + "name=\"\"\nContent-Type: FIELD",
+		disposition + "filename*=a:b; name=a\nContent-ID: FIELD", field + "\nContent-Type: application/octet-stream",
 		field + `; filename=""`, field + `; filename="a"`, field + "\nContent-Transfer-Encoding: base64",
 		field + "\nContent-Transfer-Encoding: quoted-printable", field + "\nContent-Type: text/plain; charset=utf-16le",
 		field + "\nContent-Length: 1", field + "\n" + disposition + `name="a"`, disposition + "name=\"a\"\n" + field, "X: 1<LF>" + field,
@@ -123,6 +136,9 @@ func valuesFoundBy(t *testing.T, address, request string) (values []string) {
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	noError(t, err)
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusBadRequest { // The server has refused it before the application.
+		return nil
+	}
 	noError(t, json.NewDecoder(resp.Body).Decode(&values))
 	return values
 }
@@ -133,6 +149,8 @@ func TestLongFormsAtRealParsers(t *testing.T) {
 	apps := map[string]string{
 		"Express": startNodeApp(t, "forms", nil),
 		"Django":  startScript(t, nil, debianPython, "testdata/forms/app.py"),
+		"Rack":    startScript(t, nil, "ruby", "testdata/forms/app.rb"),
+		"PHP":     startScript(t, nil, "sh", "testdata/forms/php.sh"),
 		"Go": serve(t, func(w http.ResponseWriter, r *http.Request) {
 			r.ParseMultipartForm(1 << 20)
 			json.NewEncoder(w).Encode(r.Form[fieldsByPath[r.URL.Path]])
@@ -166,7 +184,8 @@ routes:
 			compared++
 			for name, address := range apps {
 				theirs := valuesFoundBy(t, address, request)
-				if form.isOrdinary && len(theirs) == 0 {
+				refusesStrayPercent := name == "Rack" && strings.Contains(form.body, "%&")
+				if form.isOrdinary && len(theirs) == 0 && !refusesStrayPercent {
 					t.Errorf("%q: %s finds no value", request, name)
 				}
 				if slices.ContainsFunc(theirs, func(value string) bool { return value != "" && value != ours }) {

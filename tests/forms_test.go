@@ -2,6 +2,8 @@ package tests
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os/exec"
 	"strings"
 	"testing"
@@ -88,4 +90,36 @@ func TestLimitsTouchOnlyTheirRequestsAtEveryEntrance(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestHonestBodiesPass(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		size, _ := io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, size)
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: up, endpoints: [{address: "@up"}]}]
+dimensions: [{name: account, from: ["form:username", "json:username"]}]
+routes: [{name: small, match: {path: /small}, pool: up, request: {json: {max: 1KiB}}}, {name: all, pool: up}]
+policies: [{name: tries, dimensions: [account], limit: 2, window: 1h}]
+`, map[string]string{"up": up.addr})
+	f := func(path, contentType, body string, want int) {
+		t.Helper()
+		resp, size := fetch(t, "POST", w.url(path), body, "Content-Type: "+contentType)
+		if resp.StatusCode != want || (want == 200 && size != fmt.Sprint(len(body))) {
+			t.Errorf("%s with %s: got %d %s, want %d", path, contentType, resp.StatusCode, size, want)
+		}
+	}
+	withPhoto := func(size int) string {
+		const part = "--B\r\nContent-Disposition: form-data; name="
+		return part + "photo; filename=a.jpg\r\n\r\n" + strings.Repeat("\xff", size) + "\r\n" + part + "username\r\n\r\nann\r\n--B--\r\n"
+	}
+	const multipart, latin = "multipart/form-data; boundary=B", "application/json; charset=ISO-8859-1"
+	f("/small", multipart, withPhoto(2<<10), 413)
+	f("/", latin, `{"username": "änn"}`, 415)
+	f("/", multipart, withPhoto(8<<20), 200)
+	f("/", latin, `{"username": "ann"}`, 200)
+	f("/", multipart, withPhoto(8<<20), 429)
 }

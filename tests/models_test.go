@@ -187,7 +187,7 @@ func checkModelAPIs(t *testing.T, config string, usesAPI bool) {
 			t.Errorf("%s %s: want a cost of %d in %s", path, body, want, got)
 		}
 	}
-	reserves(chat, `{"max_tokens":1,"max_completion_tokens":9000,"n":2}`, 18_000)
+	reserves(chat, `{"max_tokens":1,"max_completion_tokens":900,"n":2}`, 1800)
 	reserves(chat, `{"max_tokens":null,"max_output_tokens":1}`, 4096)
 	reserves("/v1/completions", `{"prompt":["a","b"],"max_tokens":10,"best_of":3}`, 60)
 	reserves("/v1/completions", `{"prompt":[1,2],"max_tokens":10}`, 10)
@@ -240,7 +240,7 @@ func TestModelPaths(t *testing.T) {
 	for _, path := range []string{"/v1/batches", "/api/pull", "/api/embeddings", "/v1/chat/completions/", "/V1/Messages", "/v1/chat%2Fcompletions"} {
 		f("POST", path, `{}`, 403, "cannot count the tokens")
 	}
-	f("GET", "/v1/responses", "", 403, "cannot count the tokens", "Connection: Upgrade", "Upgrade: websocket")
+	f("GET", "/v1/responses", "", 426, "cannot count their tokens", "Connection: Upgrade", "Upgrade: websocket")
 	f("GET", "/v1/models/m:generateContent", "", 403, "cannot count the tokens")
 	f("POST", "/v1beta/models/m:generateContent?fields=candidates", `{}`, 400, "fields is not allowed")
 	f("POST", "/v1beta/models/m:generateContent?alt=proto", `{}`, 400, "alt is not allowed")

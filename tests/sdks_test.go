@@ -72,10 +72,10 @@ func TestLongSDKs(t *testing.T) {
 
 	t.Run("refused", func(t *testing.T) {
 		t.Parallel()
-		config := base + strings.Replace(modelRecipe(t), "limit: 1000000", "limit: 50", 1) + "\n" + modelCustomers()
+		config := base + strings.Replace(modelRecipe(t), "limit: 1000000", "limit: 5", 1) + "\n" + modelCustomers()
 		w := startWeir(t, config, map[string]string{"up": freeAddr(t)})
 		for api := range modelAPIs {
-			for key, want := range map[string]string{"mistyped": "the API key is not recognized", modelKey(0): "policy tokens allows 50"} {
+			for key, want := range map[string]string{"mistyped": "the API key is not recognized", modelKey(0): "policy tokens allows 5 "} {
 				for _, stream := range []bool{false, true} {
 					got, err := callBySDK(t.Context(), driver, &modelCall{API: api, Stream: stream, URL: w.url(""), Key: key})
 					if err == nil || !strings.Contains(err.Error(), want) {

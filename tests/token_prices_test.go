@@ -17,7 +17,8 @@ import (
 func pricedModel(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Stream bool }
 	json.NewDecoder(r.Body).Decode(&asked)
-	const counts = `"usage":{"prompt_tokens":100000,"completion_tokens":20000,"prompt_tokens_details":{"cached_tokens":40000}}`
+	const counts = `"usage":{"prompt_tokens":100000,"completion_tokens":20000,` +
+		`"prompt_tokens_details":{"cached_tokens":40000,"cache_write_tokens":10000}}`
 	w.Header().Set("Content-Type", "application/json")
 	switch {
 	case r.Header.Get("Want") == "error":
@@ -233,4 +234,36 @@ func readTokenUsageAs(t *testing.T, released string) {
 	w.ctl(t, "usage --by total --csv", 0, "\n1,0,1,")
 	w.ctl(t, "usage --by policy --csv", 0, "tokens:output,1,0,20000,")
 	w.awaitTokenLines(t, "acme", "calls 1  1.00; ")
+}
+
+func TestPriceOfCacheWrites(t *testing.T) {
+	t.Parallel()
+	const price = "prices:\n  - {name: writes, when: 'model == \"large\"', measure: cache_write_tokens, currency: EUR, price: 4, per: 1000000}\n"
+	w := startTokenPrices(t, "", "prices:\n", price)
+	for customer, plan := range map[string]string{"acme": "prepaid", "globex": "monthly"} {
+		w.ctl(t, "customers create "+customer+" --plan "+plan, 0)
+		key := w.output(t, "api-keys create --customer "+customer)
+		w.callPricedModel(t, key, "/v1/chat/completions", `{"model":"small"}`, 200)
+		w.callPricedModel(t, key, "/v1/chat/completions", `{"model":"large"}`, 200)
+	}
+	w.awaitTokenLines(t, "globex", "writes 10000 tokens 0.04; small-input 100000 tokens 0.02; small-output 20000 tokens 0.02; "+
+		"large-input 50000 tokens 0.15; large-cached 40000 tokens 0.01; large-output 20000 tokens 0.30; ")
+	w.awaitBalance(t, 5_000_000, 5_000_000-36_000-502_000)
+}
+
+func TestPrepaidMoneyReservesTheWholeOutput(t *testing.T) {
+	t.Parallel()
+	const chat, call = "/v1/chat/completions", `{"model":"large","max_tokens":%d}`
+	for name, prepaid := range map[string]string{"prepaid": "prepaid: true", "top-up": "prepaid: false"} {
+		w := startTokenPrices(t, "", "window: never", "window: year", "prepaid: true", prepaid)
+		w.ctl(t, "customers create acme --plan prepaid", 0)
+		key := w.output(t, "api-keys create --customer acme")
+		if name == "top-up" {
+			w.callPricedModel(t, key, chat, fmt.Sprintf(call, 999_999), 200)
+			w.ctl(t, "customers set acme --limit credit=+1000", 0)
+		}
+		fits := number(w.callPricedModel(t, key, chat, fmt.Sprintf(call, 999_999), 402), `would fit with max_tokens of at most (\d+)`)
+		w.callPricedModel(t, key, chat, fmt.Sprintf(call, fits+1), 402)
+		w.callPricedModel(t, key, chat, fmt.Sprintf(call, fits), 200)
+	}
 }

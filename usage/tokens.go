@@ -8,15 +8,18 @@ const (
 	InputTokens  TokenKind = iota // These exclude the cached ones.
 	CachedTokens                  // The server has read this input from its prompt cache.
 	OutputTokens
+
+	// CacheWriteTokens is input that the server has written to its prompt cache. It is recorded apart only while it has a price.
+	CacheWriteTokens
 )
 
-// Tokens has a count for each kind.
+// Tokens has a count for each kind but CacheWriteTokens, which count as InputTokens here.
 type Tokens [OutputTokens + 1]int64
 
 // No policy has a colon in its name.
 var (
-	invoicedRows = [...]string{"tokens:input", "tokens:cached", "tokens:output"}
-	prepaidRows  = [...]string{"prepaid:input", "prepaid:cached", "prepaid:output"}
+	invoicedRows = [...]string{"tokens:input", "tokens:cached", "tokens:output", "tokens:cache_write"}
+	prepaidRows  = [...]string{"prepaid:input", "prepaid:cached", "prepaid:output", "prepaid:cache_write"}
 )
 
 // Row returns the name under which a kind is recorded in place of a policy. The tokens are the row's Units.
@@ -30,7 +33,7 @@ func (k TokenKind) Row(prepaid bool) string {
 
 // ParseTokenRow is the reverse of [TokenKind.Row]. It returns false for the name of a policy.
 func ParseTokenRow(name string) (kind TokenKind, prepaid, ok bool) {
-	for kind := range OutputTokens + 1 {
+	for kind := range CacheWriteTokens + 1 {
 		if name == invoicedRows[kind] || name == prepaidRows[kind] {
 			return kind, name == prepaidRows[kind], true
 		}

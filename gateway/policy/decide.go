@@ -72,6 +72,7 @@ func (b *Bill) planRequest(route *Route, r *request.Request) verdict.Verdict {
 		}
 		if b.meter != nil {
 			b.meterTokens(r, b.uses)
+			b.tokens.PricesCacheWrites = route.set.pricesCacheWrites
 		}
 	}
 	if len(b.uses) == 0 && !b.correctable {

@@ -6,9 +6,10 @@ import (
 	"hash/maphash"
 	"slices"
 
-	"weir/gateway/internal/cost"
+	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/expr"
 	"weir/internal/identity"
 	"weir/limiter"
 	"weir/usage"
@@ -34,6 +35,7 @@ func (s *Set) compilePayers() {
 	if u.Enabled {
 		s.meter = s.registry.Meter
 	}
+	s.pricesCacheWrites = slices.ContainsFunc(s.conf.AllPrices(), func(p config.Price) bool { return p.Measure == config.CacheWriteTokens })
 	s.plannedDim = -1
 	for _, name := range u.By {
 		s.payerDims = append(s.payerDims, s.rules.Index(name))
@@ -100,7 +102,7 @@ func (c *charged) meterTokens(r *request.Request, uses []use) {
 	}
 	c.tokens.Awaited = true
 	c.tokens.Prepaid = slices.ContainsFunc(uses, use.isPrepaid)
-	c.tokens.Tokens = cost.Split(r.Body.Estimate.Tokens)
+	c.tokens.Tokens = r.Body.Estimate.Tokens
 	c.correctable = true
 	c.wantsJSON = true
 	c.WantsAnswer = true
@@ -287,7 +289,7 @@ func (b *Bill) record(used *usage.Counts, final bool) {
 	if final && b.tokens.Recorded && used.Refused == 0 {
 		tokens := b.tokens
 		if b.closing == refunded { // Invoices list a request without a row of input as unpriced.
-			tokens.Tokens = usage.Tokens{}
+			tokens.Tokens = expr.Tokens{}
 		}
 		for name, counts := range tokens.Rows {
 			id := usage.ID{Payer: totals.Payer, Item: b.route + policyItem(name)}

@@ -121,6 +121,8 @@ type use struct {
 
 	call *request.Request // In a batch, this is the first call with this key. Otherwise it is set only if p counts distinct values.
 
+	unreserved int64 // part of the estimate that is not in n; see boundOutput
+
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row
 	probes   bool  // n is 0, but a unit must be left; see policy.probes

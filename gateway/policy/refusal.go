@@ -32,6 +32,9 @@ func (b *Bill) refusalWithShortfall(i int, d *limiter.Decision) verdict.Verdict 
 	if u := &b.uses[i]; v.Limit == &u.v.text { // A penalty or an outage refuses any cost.
 		currency := chargedQuote(u.p.Policy, b.req).Currency()
 		b.Shortfall = u.shortfall(d, currency, b.set.customerDim)
+		if b.Shortfall.Cause != 0 {
+			b.Shortfall.MaxTokensField, b.Shortfall.MaxTokens = u.fittingOutput(b.req, d.Left)
+		}
 		v.Limit = u.v.textIn(currency)
 	}
 	return v

@@ -92,6 +92,8 @@ type Set struct {
 	payerSalt    uint64       // equal for schemes that give the same payers
 	pricer       *pricer      // nil unless some policy reads prices
 
+	pricesCacheWrites bool // whether some price has that measure
+
 	registry  *Registry
 	conf      *config.Config
 	rules     *request.Rules

@@ -254,9 +254,15 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		byTokens := at == unanswered && u.p.settle.Needs().Tokens
 		byTime := at == unanswered && !byMessages && !byTokens && u.p.settle.Needs().ServerTime
 		if at != answered && !byMessages && !byTokens && !byTime {
+			if at == unanswered {
+				b.chargeWholeEstimate(i, now)
+			}
 			continue
 		}
-		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n)
+		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n+u.unreserved)
+		if err != nil && at != running {
+			b.chargeWholeEstimate(i, now)
+		}
 		switch {
 		case (at == running || byTime) && (err != nil || n <= u.n):
 			continue
@@ -275,6 +281,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			u.p.cell.Settled()
 		}
 		u.repriced = true
+		u.unreserved = 0
 		if u.p.distinct != nil {
 			b.concludeValue(i, n > 0)
 		} else {
@@ -531,6 +538,9 @@ func (u *use) estimate(r *request.Request) {
 func estimate(uses []use, r *request.Request) []use {
 	for i := range uses {
 		uses[i].estimate(r)
+		if uses[i].p.readsTokens {
+			uses[i].boundOutput(r)
+		}
 		r.Priority = max(r.Priority, uses[i].p.priority)
 	}
 	return uses

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"weir/gateway/client"
+	"weir/gateway/internal/form"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/http1"
@@ -100,26 +101,11 @@ func CheckType(h *http1.Head) (isForm bool, v verdict.Verdict) {
 	if encoded(h) {
 		return false, compressed
 	}
-	contentType := joined(h, "content-type")
-	if contentType == "application/json" {
-		return false, v
+	t, isJSON := form.ParseJSONType(joined(h, "content-type"))
+	if !isJSON || t.OnlyASCII {
+		return false, otherType
 	}
-	mediaType, parameters, _ := strings.Cut(strings.ToLower(contentType), ";")
-	mediaType = strings.TrimSpace(mediaType)
-	for parameter := range strings.SplitSeq(parameters, ";") {
-		name, value, _ := strings.Cut(parameter, "=")
-		if value = strings.Trim(value, "\" \t"); strings.Contains(name, "charset") && value != "utf-8" && value != "utf8" {
-			return false, otherType
-		}
-	}
-	switch {
-	case strings.Contains(contentType, ","), isGRPC(mediaType), strings.HasPrefix(mediaType, "multipart/"):
-	case mediaType == "", mediaType == "application/x-www-form-urlencoded": // curl's default; Rack assumes it if there is none
-		return true, v
-	case mediaType == "text/plain", strings.Contains(mediaType, "json"):
-		return false, v
-	}
-	return false, otherType
+	return t.MayBeForm, v
 }
 
 // CheckForm refuses JSON that has fields when it is read as a form, such as {"a":"&model=large&"}.

@@ -14,6 +14,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/conn"
 	"weir/gateway/internal/cost"
+	"weir/gateway/internal/modelapi"
 	"weir/gateway/load"
 	"weir/gateway/recode"
 	"weir/gateway/request"
@@ -113,6 +114,11 @@ func (r *Relay) Deliver() {
 			r.Cache.Fill(whole)
 		}
 	}
+	filter := r.usageFilter()
+	if filter != nil {
+		whole = append(filter.Take(whole), filter.EndLine()...)
+		h.Length = -1
+	}
 	if r.route.Recode != nil {
 		whole = r.recoder().Prepare(h, from, whole, held, !trailed, r.Request)
 	}
@@ -131,11 +137,11 @@ func (r *Relay) Deliver() {
 		r.sendWhole(whole, &body.Trailers, now)
 		return
 	}
-	r.sendStream()
+	r.sendStream(filter)
 }
 
-// sendStream sends r.head, and then the response body piece by piece, each as it comes.
-func (r *Relay) sendStream() {
+// sendStream sends r.head, and then the response body piece by piece, each as it comes. filter may be nil.
+func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 	body := &r.conn.Body
 	isEventStream := tunnel.IsEventStream(r.Response)
 	if body.Left() < 0 && r.hasType(messageTypes) {
@@ -187,7 +193,9 @@ func (r *Relay) sendStream() {
 		switch {
 		case err == io.EOF:
 			r.arrived()
-			r.finish(&body.Trailers)
+			if filter == nil || r.sendHeldLine(filter) {
+				r.finish(&body.Trailers)
+			}
 			return
 		case r.Ended != tunnel.NotEnded && r.feed.Resumable(): // to the client it looks like the endpoint's own end
 			r.Bill.Ending = cost.BrokenOff
@@ -206,6 +214,9 @@ func (r *Relay) sendStream() {
 		r.Bill.Piece(piece, r.BytesOut+int64(len(piece)))
 		if r.Cache.Filling {
 			r.Cache.Fill(piece)
+		}
+		if filter != nil {
+			piece = filter.Take(piece)
 		}
 		if r.coder.Encoding() {
 			piece = r.coder.Encode(piece)

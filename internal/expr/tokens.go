@@ -11,8 +11,9 @@ import (
 
 // This file shows the tokens of a model API's call to CEL.
 
-// Tokens is the size of a call to a model. Input includes Cached, the tokens that the server read from its prompt cache.
-type Tokens struct{ Input, Output, Cached int64 }
+// Tokens is the size of a call to a model. Input includes Cached and CacheWrite, the tokens that the server read from its prompt
+// cache and wrote to it.
+type Tokens struct{ Input, Output, Cached, CacheWrite int64 }
 
 // Total returns the sum of input and output.
 func (t Tokens) Total() int64 { return t.Input + t.Output }

@@ -23,8 +23,8 @@ type Path struct {
 }
 
 // envelopes are the members in which an event may wrap its usage: Anthropic's message_start, and the events of OpenAI's Responses
-// API. A plain answer of the same API has usage at the top.
-var envelopes = []string{"message", "response"}
+// API and of Gemini's interactions. A plain answer of the same API has usage at the top.
+var envelopes = []string{"message", "response", "interaction"}
 
 // Paths is a compiled set of paths. It is immutable.
 type Paths struct {

@@ -55,7 +55,7 @@ func (q *Quoter) Quote(payer usage.Payer, plan, route string, generates bool, at
 
 	quote := new(Quote)
 	currency := ""
-	for kind := range usage.OutputTokens + 1 {
+	for kind := range usage.CacheWriteTokens + 1 {
 		r := t.tokenRate(kind, route, it)
 		if r == nil && kind == usage.OutputTokens && !generates {
 			continue
@@ -104,9 +104,16 @@ func noPrice(kind usage.TokenKind) error {
 }
 
 // Amount returns the price of a call in millionths of the currency, rounded up. A nil Quote charges nothing.
-func (q *Quote) Amount(tokens usage.Tokens) (int64, error) {
+func (q *Quote) Amount(tokens usage.Tokens) (int64, error) { return q.AmountWithCacheWrites(tokens, 0) }
+
+// AmountWithCacheWrites is Amount for a call that has written some of its input tokens to the prompt cache.
+func (q *Quote) AmountWithCacheWrites(tokens usage.Tokens, written int64) (int64, error) {
+	counts := tokenCounts{usage.CacheWriteTokens: written}
+	copy(counts[:], tokens[:])
+	counts[usage.InputTokens] -= written
+
 	sum := new(big.Rat)
-	for kind, n := range tokens {
+	for kind, n := range counts {
 		if q == nil || n == 0 {
 			continue
 		}

@@ -58,7 +58,7 @@ type Invoice struct {
 type Line struct {
 	Name     string    `json:"name" doc:"The name of the price or fee."`
 	Plan     string    `json:"plan,omitempty" doc:"The plan that the price or fee belongs to, if any."`
-	Measure  string    `json:"measure" doc:"The unit of measure: units, requests, successes, bytes_in, bytes_out, input_tokens, cached_tokens, output_tokens, or days for a monthly fee."`
+	Measure  string    `json:"measure" doc:"The unit of measure: units, requests, successes, bytes_in, bytes_out, input_tokens, cached_tokens, cache_write_tokens, output_tokens, or days for a monthly fee."`
 	Unit     string    `json:"unit,omitempty" doc:"The name to show for the quantity's unit. If it is omitted, show the measure."`
 	Policy   string    `json:"policy,omitempty" doc:"The policy whose usage is billed, if the price specifies one."`
 	Routes   []string  `json:"routes" doc:"The routes whose usage was billed at this price during the month."`

@@ -10,12 +10,15 @@ import (
 // This file chooses the prices of tokens, for invoices and for quotes.
 
 // tokenMeasures has the measure of each usage.TokenKind.
-var tokenMeasures = [...]string{config.InputTokens, config.CachedTokens, config.OutputTokens}
+var tokenMeasures = [...]string{config.InputTokens, config.CachedTokens, config.OutputTokens, config.CacheWriteTokens}
+
+// tokenCounts has a number for each usage.TokenKind.
+type tokenCounts [len(tokenMeasures)]int64
 
 // allTokenRows stands for all rows of tokens among the policies that a calculation reads. No policy has this name.
 const allTokenRows = "tokens:"
 
-// tokenRate returns the price of a kind of tokens, or nil. Cached tokens without a price of their own cost as much as other input.
+// tokenRate returns the price of a kind of tokens, or nil. Cache reads and writes without a price of their own count as input.
 func (t *tariff) tokenRate(kind usage.TokenKind, route string, it item) *rate {
 	if slices.ContainsFunc(t.rates, func(r *rate) bool { return it.is(failed, r) }) {
 		return nil
@@ -25,7 +28,7 @@ func (t *tariff) tokenRate(kind usage.TokenKind, route string, it item) *rate {
 			return r
 		}
 	}
-	if kind == usage.CachedTokens {
+	if kind == usage.CachedTokens || kind == usage.CacheWriteTokens {
 		return t.tokenRate(usage.InputTokens, route, it)
 	}
 	return nil
@@ -40,8 +43,8 @@ func (l *priceList) sellsTokens(plan string) bool {
 
 // unpricedTokens is the tokens that no price took.
 type unpricedTokens struct {
-	counts   usage.Tokens
-	requests usage.Tokens // A call counts under each kind that it has.
+	counts   tokenCounts
+	requests tokenCounts // A call counts under each kind that it has.
 }
 
 func (u *unpricedTokens) add(kind usage.TokenKind, requests, tokens int64) {

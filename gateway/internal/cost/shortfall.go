@@ -16,6 +16,9 @@ type Shortfall struct {
 	Capacity   int64 // This is the most that the limit ever has left.
 
 	Currency string // If it is set, the numbers are millionths of it.
+
+	MaxTokens      int64  // largest output limit with which a model call would fit, or 0
+	MaxTokensField string // name of that limit in the request
 }
 
 // Cause is the kind of a [Shortfall].
@@ -30,6 +33,15 @@ const (
 
 // AppendText appends "; " and a clause for people, which needs no escaping in JSON.
 func (s *Shortfall) AppendText(b []byte) []byte {
+	b = s.appendCause(b)
+	if s.MaxTokens == 0 {
+		return b
+	}
+	b = append(append(b, "; it would fit with "...), s.MaxTokensField...)
+	return appendNumber(b, " of at most ", s.MaxTokens)
+}
+
+func (s *Shortfall) appendCause(b []byte) []byte {
 	switch {
 	case s.Cause == 0:
 		return b
@@ -61,6 +73,9 @@ func (s *Shortfall) AppendMembers(b []byte) []byte {
 	}
 	b = appendNumber(b, `,"cost":`, s.Cost)
 	b = appendNumber(b, `,"remaining":`, s.Left)
+	if s.MaxTokens > 0 {
+		b = appendNumber(b, `,"max_tokens":`, s.MaxTokens)
+	}
 	if s.Currency == "" {
 		return b
 	}

@@ -45,10 +45,12 @@ func (r *Response) Tokens() (expr.Tokens, error) {
 	switch {
 	case isAnswered && r.status >= http.StatusMultipleChoices:
 		return report.Tokens, nil
-	case !isComplete && r.Ending != BrokenOff:
+	case report.Blocked, !isComplete && r.Ending != BrokenOff:
 		return report.Guess(r.Estimate), nil
 	case !isComplete, report.HasUsage, report.Failed, r.isEmptyStream(err):
 		return report.Tokens, nil
+	case r.ModelCall.MayLackUsage && err == nil && (picked.IsStream || r.Estimate.Output == 0):
+		return report.Guess(r.Estimate), nil
 	case report.HasText:
 		r.guessed = true
 		return report.Guess(r.Estimate), nil

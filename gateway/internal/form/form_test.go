@@ -109,6 +109,41 @@ func TestField(t *testing.T) {
 	}
 }
 
+func TestPartsOfRealClients(t *testing.T) {
+	const (
+		disposition = "Content-Disposition: form-data; "
+		field       = disposition + `name="email"`
+		file        = disposition + `name="f"; filename=`
+	)
+	f := func(want error, before string, ends ...string) {
+		t.Helper()
+		for _, end := range ends {
+			if value, err := read(multipartType, parts(before+end, field+"|ann"), "email"); !errors.Is(err, want) || (err == nil && value != "ann") {
+				t.Errorf("%s: got %q, %v; want %v", before+end, value, err, want)
+			}
+		}
+	}
+	f(nil, file, `l'avion.png|`, `"27\" screen.png"|`, `"27" screen.png"|`, `"a\"|`, `my name.png|`, `"name=a.png"|`, `a; size=1|`)
+	f(errDisposition, file, `"a\"; name=email; b="|`, `a'; name=email|`, `"a\""; NAME*0=email|`)
+	f(nil, field+"\r\nContent-Type: ", "application/octet-stream|ann", "multipart/form-data; charset=utf-8|ann", "application/json|ann",
+		"text/plain; charset=utf-8; format=flowed|ann", "|ann")
+	f(errEncoded, field+"\r\nContent-Type: ", `application/json|"ann"`, "multipart/mixed; boundary=C|ann", "a/b; charset*=utf-8''utf-7|ann",
+		"text/plain, charset=utf-7|ann")
+	f(errAlias, disposition, "name=email,x|bob", "name=email/x|bob", "name=email:x|bob", "name=email(|bob",
+		"name=,\r\nContent-ID: email|bob", "name=\"\"\r\nContent-Type: email|bob", "filename*=a:b; name=x\r\nContent-ID: email|bob")
+	f(nil, disposition, `name="email,x"|bob`, "name=a:b|bob", "name=[0].id|bob")
+}
+
+func TestJSONType(t *testing.T) {
+	latin, isJSON := ParseJSONType("application/json; charset=ISO-8859-1")
+	if !isJSON || !latin.Fits(`{"a": "\u00e9"}`) || latin.Fits(`{"a": "é"}`) {
+		t.Errorf("Latin-1 gives %+v, %t", latin, isJSON)
+	}
+	if _, isJSON := ParseJSONType("application/json; charset=latin1; charset=utf-7"); isJSON {
+		t.Error("UTF-7 is accepted")
+	}
+}
+
 func TestResembles(t *testing.T) {
 	f := func(wanted string, want bool, names ...string) {
 		t.Helper()
@@ -118,7 +153,7 @@ func TestResembles(t *testing.T) {
 			}
 		}
 	}
-	f("email", true, "email", "EMAIL", " email", "email\u00a0", "email[]", "email[0]", "[email]", "email]", "email\x00x")
+	f("email", true, "email", "EMAIL", "?email", " email", "email\u00a0", "email[]", "email[0]", "[email]", "email]", "email\x00x")
 	f("email", false, "", "emai", "email2", "_email", "email_confirmation", "email.x", "user[email]")
 	f("user[email]", true, "user.email", "[user][email]", "user[email", "user[[email]]", "user[email][]", "user[email]x", "[user]x[email]")
 	f("user[email]", false, "user", "user_email", "user[emails]", "user[old][email]", "useremail")

@@ -20,10 +20,11 @@ var (
 
 // part is one part of a multipart form.
 type part struct {
-	name    string
-	isFile  bool
-	head    string
-	content string
+	name       string
+	nameInRack string
+	isFile     bool
+	head       string
+	content    string
 }
 
 // eachPart visits the parts, and stops at the first error.
@@ -89,42 +90,10 @@ func isHeaderName(s string) bool {
 
 func isControl(c rune) bool { return c < ' ' && c != '\t' }
 
-// readDisposition sets the part's name, and reports whether all servers would find that name. Only some decode name*.
-func (p *part) readDisposition(value string) bool {
-	kind, rest := cutMediaType(value)
-	names := 0
-	for rest != "" {
-		param, after, err := cutParameter(rest)
-		if err != nil || hidesParameter(param.value) {
-			return false
-		}
-		switch param.name {
-		case "name":
-			p.name = param.value
-			names++
-		case "filename", "filename*":
-			p.isFile = true
-		default:
-			return false
-		}
-		rest = after
-	}
-
-	// Some servers remove backslashes, and Tomcat decodes the encoded words of RFC 2047.
-	isPlain := !strings.Contains(p.name, `\`) && !strings.Contains(p.name, "=?")
-	return strings.EqualFold(kind, "form-data") && names == 1 && isPlain
-}
-
-// hidesParameter reports whether a server that ignores quotes would find a name in a parameter's value.
-func hidesParameter(value string) bool {
-	_, rest, _ := strings.Cut(value, ";")
-	return strings.Contains(rest, "=") && strings.Contains(strings.ToLower(rest), "name")
-}
-
 // considerPart records the part's content if the part is the field.
 func (s *search) considerPart(p part) error {
 	if p.name != s.name {
-		if decoded, _ := unescape(p.name); resembles(p.name, s.name) || resembles(decoded, s.name) {
+		if p.mayBeNamed(s.name) {
 			return errAlias
 		}
 		return nil
@@ -152,14 +121,40 @@ func (p *part) isUnchangedBy(name, value string) bool {
 	case "content-length":
 		return value == strconv.Itoa(len(p.content))
 	case "content-type":
-		mediaType, rest := cutMediaType(value)
-		if mediaType != "text/plain" || rest == "" {
-			return mediaType == "text/plain"
-		}
-		var declared Type
-		param, rest, err := cutParameter(rest)
-		isCharset := err == nil && rest == "" && param.name == "charset" && declared.setCharset(param.value) == nil
-		return isCharset && (!declared.onlyASCII || isASCII(p.content))
+		return p.isTextUnder(value)
 	}
 	return true
+}
+
+// isTextUnder reports whether all servers read the content as it is, given its Content-Type. Most ignore the media type, and
+// Android's clients send all kinds.
+func (p *part) isTextUnder(contentType string) bool {
+	mediaType, rest := cutMediaType(contentType)
+	var declared Type
+	for rest != "" {
+		param, after, err := cutParameter(rest)
+		switch {
+		case err != nil:
+			return false
+		case param.name == "charset":
+			if declared.setCharset(param.value) != nil {
+				return false
+			}
+		case hasDecodingHint(param.name + param.value):
+			return false
+		}
+		rest = after
+	}
+
+	// Spring and Fastify decode a part that says it is JSON or XML.
+	isDocument := strings.Contains(mediaType, "json") || strings.Contains(mediaType, "xml")
+	if hasDecodingHint(mediaType) || (isDocument && strings.ContainsAny(p.content, `"<`)) {
+		return false
+	}
+	return !declared.onlyASCII || isASCII(p.content)
+}
+
+// hasDecodingHint reports whether a server that searches a header could find a charset, or the boundary of nested parts.
+func hasDecodingHint(s string) bool {
+	return strings.Contains(s, "charset") || strings.Contains(s, "boundary")
 }

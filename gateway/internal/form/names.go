@@ -12,6 +12,7 @@ const separators = "[]. "
 // resembles reports whether some server would read a decoded name as the wanted one. That includes the name itself.
 //   - ASP.NET ignores letter case.
 //   - PHP ends a name at NUL, and reads a space, a dot and an unclosed bracket as an underscore.
+//   - PHP's own server drops a second question mark before the query.
 //   - Django trims the name of a part.
 //   - Many servers read the list forms name[] and name[0].
 //   - Express and Rack ignore stray brackets, and Spring and ASP.NET nest with dots.
@@ -20,7 +21,7 @@ func resembles(sent, wanted string) bool {
 		return true
 	}
 	sent, _, _ = strings.Cut(sent, "\x00")
-	sent = strings.TrimLeftFunc(sent, func(c rune) bool { return c == '[' || c == ']' || isPadding(c) })
+	sent = strings.TrimLeftFunc(sent, func(c rune) bool { return strings.ContainsRune("[]?", c) || isPadding(c) })
 	return spells(sent, strings.Trim(wanted, "[]"))
 }
 

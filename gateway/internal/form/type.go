@@ -84,7 +84,7 @@ func isBoundary(s string) bool {
 func (t *Type) setCharset(name string) error {
 	switch strings.ToLower(name) {
 	case "utf-8", "utf8":
-	case "us-ascii", "iso-8859-1", "windows-1252":
+	case "us-ascii", "ascii", "iso-8859-1", "iso-8859-15", "latin1", "latin-1", "windows-1252":
 		t.onlyASCII = true
 	default:
 		return errCharset
@@ -106,8 +106,9 @@ func isAlphanumeric(c rune) bool { return '0' <= c && c <= '9' || 'a' <= c|0x20 
 
 // parameter is a parameter of Content-Type or Content-Disposition.
 type parameter struct {
-	name  string // It is in lower case.
-	value string // It has no quotes.
+	name     string // It is in lower case.
+	value    string // It has no quotes.
+	isQuoted bool
 }
 
 // cutMediaType splits a header's value before its first parameter.
@@ -141,6 +142,7 @@ func cutParameter(list string) (p parameter, rest string, err error) {
 		return p, "", errMalformed
 	}
 	p.value = value
+	p.isQuoted = true
 	return p, trimBlanks(rest), nil
 }
 

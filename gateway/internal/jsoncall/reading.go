@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"net/http"
 
+	"weir/config"
 	"weir/gateway/internal/form"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
@@ -18,6 +19,7 @@ import (
 var (
 	noUpgrade = verdict.Bad("protocol upgrades are not allowed on this route, because its limits read the request body")
 	notForm   = unsupported("the body must be a form: send it as application/x-www-form-urlencoded or multipart/form-data. A limit accepts JSON too if its dimension also lists a json: source")
+	notJSON   = unsupported("the body must be UTF-8 JSON: send Content-Type: application/json")
 	noFormat  = unsupported("one limit reads this body as a form and another as JSON: list both sources in each of their dimensions")
 )
 
@@ -36,6 +38,7 @@ type Reading struct {
 	// CheckHead sets these.
 	mayBeForm bool // A server may take the body for a form.
 	formType  form.Type
+	jsonType  form.JSONType
 }
 
 // Plan says what an admitted request needs of its body. q is nil unless the request is a check's.
@@ -77,10 +80,20 @@ func (rd *Reading) CheckHead(r *request.Request, length int64) (v verdict.Verdic
 		return noUpgrade
 	case length == 0:
 		return v
-	case length > rd.rules.Limit:
-		return recode.TooLarge(rd.rules.Limit)
 	}
-	return rd.checkType(r)
+	v = rd.checkType(r)
+	if length > rd.Limit() {
+		return recode.TooLarge(rd.Limit())
+	}
+	return v
+}
+
+// Limit returns the size of the largest body. It follows CheckHead.
+func (rd *Reading) Limit() int64 {
+	if rd.formType.IsMultipart() && rd.rules.HasDefaultLimit {
+		return config.MaxJSON // The form may have a photo beside the field.
+	}
+	return rd.rules.Limit
 }
 
 func (rd *Reading) checkType(r *request.Request) (v verdict.Verdict) {
@@ -100,7 +113,15 @@ func (rd *Reading) checkType(r *request.Request) (v verdict.Verdict) {
 	if rd.Formats == request.OnlyForm { // Rails and others would find the field in JSON too.
 		return notForm
 	}
-	rd.mayBeForm, v = recode.CheckType(r.Head)
+	if v = recode.CheckEncoding(r.Head); v.Refuses() {
+		return v
+	}
+	declared, isJSON := form.ParseJSONType(contentType(r))
+	if !isJSON {
+		return notJSON
+	}
+	rd.jsonType = declared
+	rd.mayBeForm = declared.MayBeForm
 	return v
 }
 
@@ -131,6 +152,8 @@ func (rd *Reading) Parse(r *request.Request, text []byte) (v verdict.Verdict) {
 		return v
 	case rd.Formats == request.OnlyForm:
 		return notForm
+	case !rd.jsonType.Fits(http1.View(text)):
+		return notJSON
 	case rd.mayBeForm && (rd.rules.own.ModelCall == nil || !rd.rules.own.ModelCall.IgnoresType):
 		if v = recode.CheckForm(text); v.Refuses() {
 			return v

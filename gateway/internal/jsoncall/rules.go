@@ -32,6 +32,8 @@ type Rules struct {
 	Limit    int64 // Limit is the largest body, in bytes.
 	AtSettle bool  // A settle expression reads the body.
 
+	HasDefaultLimit bool // The route doesn't set Limit, so a multipart form may be larger.
+
 	policies policy.BodyNeeds
 	own      Own
 	edits    []edit

@@ -37,7 +37,7 @@ func TestOnlyNeededBodiesAreRead(t *testing.T) {
 func TestCheckHead(t *testing.T) {
 	rules := NewRules(policy.BodyNeeds{}, Own{Dimensions: 1}, &config.JSONTransform{Max: 10})
 	reading := Reading{rules: rules}
-	r := new(request.Request)
+	r := request.Blank(new(request.Rules), "POST", 0)
 	if v := reading.CheckHead(r, 11); !strings.Contains(v.Detail, "10 bytes") {
 		t.Errorf("a long body gets %+v", v)
 	}

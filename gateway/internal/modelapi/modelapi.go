@@ -26,6 +26,11 @@ type Call struct {
 	// Edit is what must change in the request's JSON for the response to report its usage.
 	Edit config.JSONTransform
 
+	// MayLackUsage says that a stream or an embedding without usage is no fault of the server. It costs a guess.
+	MayLackUsage bool
+
+	asksForUsage bool // whether Edit adds the usage event to a stream
+
 	path    *regexp.Regexp
 	methods []string
 	hiders  []string // parameters and headers by which a client could hide the usage
@@ -43,6 +48,8 @@ type API struct {
 	KeyHeader string // Its SDKs send the key in this header, if not in Authorization or X-Api-Key. It is in lower case.
 	KeyParam  string // Its documentation sends the key in this parameter, if in any.
 	Calls     []*Call
+
+	dialect Dialect // shape of its error objects
 }
 
 // Set is the APIs that a route serves.
@@ -125,6 +132,11 @@ func (c *Call) editing(edit config.JSONTransform) *Call {
 
 func (c *Call) ignoringType() *Call {
 	c.IgnoresType = true
+	return c
+}
+
+func (c *Call) withOptionalUsage() *Call {
+	c.MayLackUsage = true
 	return c
 }
 

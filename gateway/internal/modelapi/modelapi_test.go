@@ -13,10 +13,12 @@ import (
 var all = Named([]string{"openai", "anthropic", "gemini", "ollama"})
 
 const (
-	chat      = "/v1/chat/completions"
-	responses = "/v1/responses"
-	messages  = "/v1/messages"
-	generate  = "/v1beta/models/gemini-2.5-pro:generateContent"
+	chat         = "/v1/chat/completions"
+	responses    = "/v1/responses"
+	messages     = "/v1/messages"
+	generate     = "/v1beta/models/gemini-2.5-pro:generateContent"
+	embed        = "/v1beta/models/m:embedContent"
+	interactions = "/v1beta/interactions"
 )
 
 func TestFind(t *testing.T) {
@@ -40,8 +42,12 @@ func TestFind(t *testing.T) {
 	f(all, "free", "GET /v1/models", "GET /models", "GET /v1/models/llama3:8b", "GET /v1beta/models/m", "POST /api/show", "HEAD /", "OPTIONS "+chat,
 		"POST /v1/responses/input_tokens", "DELETE /v1/responses/resp_1", "POST /v1/responses/resp_1/cancel")
 	f(all, "unknown", "GET "+chat, "POST "+chat+"/", "POST /v1/files", "POST /v1/messages/batches", "POST /v1/threads/t/messages",
-		"DELETE /v1/models/m", "POST /api/pull", "POST /api/embeddings", "POST /completion", "POST /v1beta/models/m:embedContent",
+		"DELETE /v1/models/m", "POST /api/pull", "POST /api/embeddings", "POST /completion", "POST /v1beta/models/m:predict",
 		"GET /v1/models/m:generateContent", "GET /metrics", "GET /metrics/", "POST /v1/batches%3F/api/show", "POST /v1/responses/resp_1")
+	const vertex = "POST /v1/projects/p/locations/l/publishers/anthropic/models/"
+	f(all, "metered", "POST "+interactions, "POST "+embed, "POST /v1beta/models/m:batchEmbedContents", "POST /openai/deployments/d/completions",
+		vertex+"claude-sonnet-4@20250514:rawPredict", vertex+"claude-opus-4-1:streamRawPredict")
+	f(all, "free", vertex+"count-tokens:rawPredict", "GET "+interactions+"/v1_a-b", "POST "+interactions+"/v1_a/cancel")
 	f(Named([]string{"anthropic"}), "unknown", "POST "+chat, "POST /api/chat")
 }
 
@@ -130,7 +136,8 @@ func read(t *testing.T, path string, events ...string) Report {
 func TestReportedTokens(t *testing.T) {
 	f := func(path string, input, cached, output int64, events ...string) {
 		t.Helper()
-		if got, want := read(t, path, events...), (expr.Tokens{Input: input, Cached: cached, Output: output}); !got.HasUsage || got.Tokens != want {
+		got := read(t, path, events...)
+		if want := (expr.Tokens{Input: input, Cached: cached, Output: output, CacheWrite: got.CacheWrite}); !got.HasUsage || got.Tokens != want {
 			t.Errorf("%s: %+v, want %+v", events, got, want)
 		}
 	}
@@ -151,6 +158,26 @@ func TestReportedTokens(t *testing.T) {
 	f("/api/generate", 10, 0, 5, `{"response": "a", "done": false}`, `{"done": true, "prompt_eval_count": 10, "eval_count": 5}`)
 	f("/api/generate", 0, 0, 0, `{"done": true, "done_reason": "load"}`)
 	f("/api/embed", 10, 0, 0, `{"embeddings": [[0.1]], "prompt_eval_count": 10}`)
+	f("/api/chat", 10, 4, 5, `{"done": true, "prompt_eval_count": 10, "prompt_eval_cached_count": 4, "eval_count": 5}`)
+	f(embed, 8, 0, 0, `{"embedding": {"values": [0.1]}, "usageMetadata": {"promptTokenCount": 8}}`)
+	f(generate, 8, 0, 0, `{"promptFeedback": {"blockReason": "SAFETY"}, "usageMetadata": {"promptTokenCount": 8, "totalTokenCount": 9}}`)
+
+	const interaction = `{"usage": {"total_input_tokens": 100, "total_cached_tokens": 4, "total_output_tokens": 10, "total_thought_tokens": 20}}`
+	f(interactions, 100, 4, 30, interaction)
+	f(interactions, 100, 4, 30, `{"event_type": "step.delta", "delta": {"text": "a"}}`,
+		`{"event_type": "interaction.completed", "interaction": `+interaction+`}`)
+}
+
+func TestCacheWrites(t *testing.T) {
+	for path, usage := range map[string]string{
+		messages:  `"input_tokens": 3, "cache_creation_input_tokens": 3, "cache_read_input_tokens": 4`,
+		chat:      `"prompt_tokens": 10, "prompt_tokens_details": {"cached_tokens": 4, "cache_write_tokens": 3}`,
+		responses: `"input_tokens": 10, "input_tokens_details": {"cached_tokens": 4, "cache_write_tokens": 3}`,
+	} {
+		if got := read(t, path, `{"usage": {`+usage+`}}`); got.Tokens != (expr.Tokens{Input: 10, Cached: 4, CacheWrite: 3}) {
+			t.Errorf("%s: %+v", path, got)
+		}
+	}
 }
 
 func TestResponsesWithoutUsage(t *testing.T) {

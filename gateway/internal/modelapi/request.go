@@ -37,6 +37,9 @@ type requestFields struct {
 type Estimate struct {
 	expr.Tokens       // These are reserved until the response reports the real ones.
 	LeastInput  int64 // This is charged if the model is stopped before it has reported its input.
+	Outputs     int64 // number of outputs, each of which may reach the request's limit
+
+	HidesUsage bool // whether the stream needs a [UsageFilter]
 }
 
 // Estimate reads a request. It fails if a server could read a limit differently.
@@ -51,8 +54,23 @@ func (c *Call) Estimate(doc *jsondoc.Document) (e Estimate, err error) {
 	limit, limitErr := largest(doc, f.limit, defaultOutput)
 	choices, choicesErr := largest(doc, f.choices, 1)
 	prompts, promptsErr := f.countPrompts(doc)
+	e.HidesUsage = c.addsUsageEvent(doc)
+	e.Outputs = int64(min(choices*prompts, maxTokens))
 	e.Output = int64(min(limit*choices*prompts, maxTokens))
 	return e, cmp.Or(limitErr, choicesErr, promptsErr)
+}
+
+// LimitField returns the field that limits a request's output, and how many input tokens it would add to the estimate if it is missing.
+// The call must generate output.
+func (c *Call) LimitField(doc *jsondoc.Document) (name string, addedInput int64) {
+	for _, p := range c.request.limit {
+		if v, _ := doc.Find(p); v != nil {
+			return p[len(p)-1].Name, 0
+		}
+	}
+	const longest = len(`, "generation_config": {"max_output_tokens": 4096}`)
+	usual := c.request.limit[0]
+	return usual[len(usual)-1].Name, int64(longest/bytesPerReservedToken + 1)
 }
 
 // largest returns the largest number at the paths, or fallback if there is none. Servers take 0 and -1 for "no limit", so a
@@ -113,7 +131,7 @@ func (f *requestFields) measure(text []byte) (size promptSize) {
 			case f.holdsMedium(names[depth-1], names[depth]) && isEncoded(content):
 				size.media++
 				size.mediaBytes += int64(len(content))
-			case len(content) > longestWord && isEncoded(content): // Encrypted reasoning, for example, has fewer tokens than text.
+			case f.generates && len(content) > longestWord && isEncoded(content): // Encrypted reasoning has fewer tokens than text.
 			default:
 				size.textBytes += int64(len(content))
 			}

@@ -10,6 +10,8 @@ import (
 // responseFields says where a response has its usage. In a stream, each path has its last value.
 type responseFields struct {
 	input, output, cached, total []path // Each count is the sum at its paths. The input includes the cached tokens.
+	written                      []path // part of the input that went into the prompt cache
+	blocked                      []path // reason why the prompt was refused
 	iterations                   []path // a list of objects like usage, whose sum may exceed it
 
 	text       []path   // what an event adds to the output
@@ -37,8 +39,8 @@ func (f *responseFields) compile() *jsonpick.Paths {
 			all = append(all, like)
 		}
 	}
-	add(jsonpick.Path{Keep: jsonpick.Value}, slices.Concat(f.input, f.output, f.cached, f.total, f.iterations, f.end))
-	add(jsonpick.Path{Keep: jsonpick.Presence}, slices.Concat(f.event, failure))
+	add(jsonpick.Path{Keep: jsonpick.Value}, slices.Concat(f.input, f.output, f.cached, f.written, f.total, f.iterations, f.end))
+	add(jsonpick.Path{Keep: jsonpick.Presence}, slices.Concat(f.event, f.blocked, failure))
 	add(jsonpick.Path{Keep: jsonpick.Presence, IsText: true}, f.text)
 	return jsonpick.Compile(all)
 }
@@ -52,6 +54,7 @@ type Report struct {
 	HasUsage bool
 	HasText  bool // Its output was measured, so Guess has something to go by.
 	Failed   bool // The response has an error, or is a stream without its last event.
+	Blocked  bool // The provider has refused the prompt, so there is no output.
 
 	leastOutput int64
 }
@@ -75,10 +78,17 @@ func (c *Call) Read(picked jsonpick.Result) (r Report) {
 		r.HasUsage = true
 	}
 	r.Cached = min(r.Cached, r.Input)
+	r.CacheWrite = min(r.CacheWrite, r.Input-r.Cached)
+	if first(doc, f.blocked) != nil && picked.Texts == 0 {
+		r.Blocked = true
+		r.Output = 0
+	}
 
 	isKnown := first(doc, f.event) != nil
 	hasEnded := f.end == nil || f.hasEnded(doc)
-	r.Failed = isKnown && picked.IsStream && !hasEnded || first(doc, failure) != nil
+	// Without the usage, a missing finish_reason would make the whole stream free.
+	lacksEnd := isKnown && picked.IsStream && !hasEnded && !c.MayLackUsage
+	r.Failed = lacksEnd || first(doc, failure) != nil
 	r.HasUsage = r.HasUsage || f.omitsZeros && isKnown && hasEnded && !r.Failed
 	r.HasText = picked.Texts > 0
 	if isFinal := r.HasUsage && hasEnded; !isFinal {
@@ -103,6 +113,7 @@ func (f *responseFields) count(doc any) (t expr.Tokens, found bool) {
 	t.Input, hasInput = sum(doc, f.input)
 	t.Output, hasOutput = sum(doc, f.output)
 	t.Cached, _ = sum(doc, f.cached)
+	t.CacheWrite, _ = sum(doc, f.written)
 	return t, hasInput || hasOutput
 }
 
@@ -114,6 +125,7 @@ func (f *responseFields) countIterations(doc any) (all expr.Tokens) {
 		all.Input = min(all.Input+t.Input, maxTokens)
 		all.Output = min(all.Output+t.Output, maxTokens)
 		all.Cached = min(all.Cached+t.Cached, maxTokens)
+		all.CacheWrite = min(all.CacheWrite+t.CacheWrite, maxTokens)
 	}
 	return all
 }

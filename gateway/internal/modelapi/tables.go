@@ -16,8 +16,8 @@ var apis = map[string]*API{"openai": openAI, "anthropic": anthropic, "gemini": g
 // OpenAI's API is also that of Azure, vLLM, llama.cpp and most others. n_predict and n_cmpl are llama.cpp's.
 var (
 	openAI = &API{KeyHeader: "api-key", Calls: []*Call{
-		metered(`/chat/completions`, chatRequest, chatResponse).editing(includeUsage),
-		metered(`/v1/completions`, completionsRequest, chatResponse).editing(includeUsage),
+		metered(`/chat/completions`, chatRequest, chatResponse).askingForUsage(),
+		metered(`(/v1|/deployments/[\w.-]+)/completions`, completionsRequest, chatResponse).askingForUsage(),
 		metered(`/responses(/compact)?`, responsesRequest, responsesResponse).editing(noBackground),
 		metered(`(^|/v1|/openai|/deployments/[\w.-]+)/embeddings`, requestFields{media: openAIMedia}, chatResponse),
 		free(`/responses/input_tokens`, post),
@@ -26,8 +26,7 @@ var (
 		free(`(^|/v1|/openai)/models(/.+)?`, get),
 	}}
 
-	// A chat stream reports its usage only on request, and a background response never does.
-	includeUsage = config.JSONTransform{Set: []config.JSONValue{{Path: "stream_options.include_usage", JSON: "true", If: "stream"}}}
+	// A background response reports no usage.
 	noBackground = config.JSONTransform{Remove: []string{"background"}}
 
 	openAIMedia = []string{"image_url", "image_url.url", "input_audio.data", "audio_url.url", "video_url.url",
@@ -46,10 +45,11 @@ var (
 		prompts:   "prompt",
 	}
 	chatResponse = responseFields{
-		input:  at("usage.prompt_tokens"),
-		output: at("usage.completion_tokens"),
-		cached: at("usage.prompt_tokens_details.cached_tokens"),
-		total:  at("usage.total_tokens"),
+		input:   at("usage.prompt_tokens"),
+		output:  at("usage.completion_tokens"),
+		cached:  at("usage.prompt_tokens_details.cached_tokens"),
+		written: at("usage.prompt_tokens_details.cache_write_tokens"),
+		total:   at("usage.total_tokens"),
 		text: at("choices[0].text", "choices[0].delta.content", "choices[0].delta.reasoning", "choices[0].delta.reasoning_content",
 			"choices[0].delta.tool_calls[0].function.arguments"),
 		event: at("choices"),
@@ -61,6 +61,7 @@ var (
 		input:     at("usage.input_tokens"),
 		output:    at("usage.output_tokens"),
 		cached:    at("usage.input_tokens_details.cached_tokens"),
+		written:   at("usage.input_tokens_details.cache_write_tokens"),
 		total:     at("usage.total_tokens"),
 		text:      at("delta"),
 		event:     at("type"),
@@ -69,9 +70,16 @@ var (
 	}
 )
 
+// googleHiders select the fields or the format of a response in all of Google's APIs.
+var googleHiders = []string{"fields", "$fields", "x-goog-fieldmask", "callback", "$callback", "alt", "$alt"}
+
+// The paths with rawPredict are those of Claude on Vertex AI.
 var (
-	anthropic = &API{Calls: []*Call{
+	anthropic = &API{dialect: Anthropic, Calls: []*Call{
 		metered(`/v1/messages`, messagesRequest, messagesResponse),
+		metered(`/anthropic/models/claude[\w.@-]*:(rawPredict|streamRawPredict)`, messagesRequest, messagesResponse).
+			hiddenBy(googleHiders...),
+		free(`/anthropic/models/count-tokens:rawPredict`, post),
 		free(`/v1/messages/count_tokens`, post),
 		free(`/v1/models(/.+)?`, get),
 	}}
@@ -81,17 +89,23 @@ var (
 		input:      at("usage.input_tokens", "usage.cache_creation_input_tokens", "usage.cache_read_input_tokens"),
 		output:     at("usage.output_tokens"),
 		cached:     at("usage.cache_read_input_tokens"),
+		written:    at("usage.cache_creation_input_tokens"),
 		iterations: at("usage.iterations"),
 		text:       at("delta.text", "delta.thinking", "delta.partial_json"),
 		end:        at("delta.stop_reason"),
 	}
 )
 
-// Gemini accepts each name in two spellings. Its embeddings report no usage.
+// Gemini accepts each name in two spellings. Only its newer embedding models report their usage.
 var (
-	gemini = &API{KeyHeader: "x-goog-api-key", KeyParam: "key", Calls: []*Call{
+	gemini = &API{dialect: Gemini, KeyHeader: "x-goog-api-key", KeyParam: "key", Calls: []*Call{
 		metered(`/models/[\w.@-]+:(generateContent|streamGenerateContent)`, generateRequest, generateResponse).
-			hiddenBy("fields", "$fields", "x-goog-fieldmask", "callback", "$callback", "alt", "$alt"),
+			hiddenBy(googleHiders...),
+		metered(`/models/[\w.@-]+:(embedContent|batchEmbedContents)`, requestFields{media: generateRequest.media}, embedResponse).
+			hiddenBy(googleHiders...).withOptionalUsage(),
+		metered(`/interactions`, interactionRequest, interactionResponse).hiddenBy(googleHiders...).editing(noBackground),
+		free(`/interactions/[\w=-]+`, get, http.MethodDelete),
+		free(`/interactions/[\w=-]+/cancel`, post),
 		free(`/models/[\w.@-]+:countTokens`, post),
 		free(`/v1(alpha|beta)?/models(/[\w.@-]+)?`, get),
 	}}
@@ -105,13 +119,32 @@ var (
 		media: []string{"inlineData.data", "inline_data.data", "fileData.fileUri", "file_data.file_uri"},
 	}
 	generateResponse = responseFields{
-		input:  at("usageMetadata.promptTokenCount", "usageMetadata.toolUsePromptTokenCount"),
-		output: at("usageMetadata.candidatesTokenCount", "usageMetadata.thoughtsTokenCount"),
-		cached: at("usageMetadata.cachedContentTokenCount"),
-		total:  at("usageMetadata.totalTokenCount"),
-		text:   at("candidates[0].content.parts[0].text"),
-		event:  at("candidates"),
-		end:    at("candidates[0].finishReason"),
+		input:   at("usageMetadata.promptTokenCount", "usageMetadata.toolUsePromptTokenCount"),
+		output:  at("usageMetadata.candidatesTokenCount", "usageMetadata.thoughtsTokenCount"),
+		cached:  at("usageMetadata.cachedContentTokenCount"),
+		total:   at("usageMetadata.totalTokenCount"),
+		text:    at("candidates[0].content.parts[0].text"),
+		event:   at("candidates"),
+		end:     at("candidates[0].finishReason"),
+		blocked: at("promptFeedback.blockReason"),
+	}
+	embedResponse = responseFields{input: at("usageMetadata.promptTokenCount"), total: at("usageMetadata.totalTokenCount")}
+
+	interactionRequest = requestFields{
+		generates: true,
+		limit: at("generation_config.max_output_tokens", "generation_config.maxOutputTokens",
+			"generationConfig.max_output_tokens", "generationConfig.maxOutputTokens"),
+		media: []string{"input.data", "input.uri", "content.data", "content.uri", "result.data"},
+	}
+	interactionResponse = responseFields{
+		input:     at("usage.total_input_tokens", "usage.total_tool_use_tokens"),
+		output:    at("usage.total_output_tokens", "usage.total_thought_tokens"),
+		cached:    at("usage.total_cached_tokens"),
+		total:     at("usage.total_tokens"),
+		text:      at("delta.text", "delta.content.text"),
+		event:     at("event_type"),
+		end:       at("event_type"),
+		endValues: []string{"interaction.completed", "interaction.complete"},
 	}
 )
 
@@ -129,6 +162,7 @@ var (
 	ollamaResponse = responseFields{
 		input:      at("prompt_eval_count"),
 		output:     at("eval_count"),
+		cached:     at("prompt_eval_cached_count"),
 		text:       at("response", "thinking", "message.content", "message.thinking"),
 		event:      at("done"),
 		end:        at("done"),

@@ -24,7 +24,7 @@ assert.equal((await openai.chat.completions.create(chat)).choices[0].message.con
 assert.equal((await openai.responses.create(input)).usage.total_tokens, 900);
 assert.equal((await openai.embeddings.create(input)).usage.total_tokens, 900);
 assert.equal((await anthropic.messages.create(chat)).usage.output_tokens, 800);
-assert.equal(await countEvents(openai.chat.completions.create({ ...chat, stream: true })), 2);
+assert.equal(await countEvents(openai.chat.completions.create({ ...chat, stream: true })), 1);
 assert.equal(await countEvents(openai.responses.create({ ...input, stream: true })), 2);
 assert.equal(await countEvents(anthropic.messages.create({ ...chat, stream: true })), 3);
 

@@ -553,8 +553,8 @@ policies:                       # limits; a request is charged to every policy t
     limit: 50
     window: 10m
     cost: "0"
-    settle: "response.status == 404 ? 1 : 0"
-    reset_when: ""              # CEL condition on the response that resets the key's usage, such as response.status == 302
+    settle: 'response.status == 404 && !request.headers[?"accept"].orValue("").startsWith("image/") ? 1 : 0'
+    reset_when: ""              # CEL condition on the response that resets the key's usage
     penalty:                    # refuses a key for a time after it has exceeded the limit. Not inherited
       for: 10m                  # how long the first penalty lasts
       max: 24h                  # each repeat doubles the penalty up to this length; defaults to for

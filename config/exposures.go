@@ -89,10 +89,10 @@ func (e *edit) findAll(retired []exposure.Retirement) {
 	e.findInCustomers()
 }
 
-// add records an exposure. file had the protection, and may be "".
+// add records an exposure. file had the protection, and may be "". x.ID may have details that the message leaves out.
 func (e *edit) add(x Exposure, file, message string) Exposure {
 	x.Message = message
-	x.ID = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(message)))
+	x.ID = fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(message+x.ID)))
 	if cause := e.damage[file]; cause != "" {
 		x.Message = file + " " + cause + ", so " + message
 	} else if file != "" {

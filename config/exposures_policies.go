@@ -1,7 +1,9 @@
 package config
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 
 	"weir/config/internal/exposure"
 )
@@ -32,6 +34,9 @@ func (c *Config) reaches() []reach {
 
 func (r reach) refuses() bool { return r.Mode == "enforce" && r.Action != "tag" }
 
+// kind is equal for policies that can replace each other.
+func (r reach) kind() string { return fmt.Sprint(r.Policy.kind(), r.needsAPI) }
+
 func (r reach) covers(route *Route) bool { return r.listed == nil || r.listed[route.Name] }
 
 // obstacle returns why the policy can't count the requests of a route that it covers, or "".
@@ -54,9 +59,10 @@ func (r reach) isEverywhere() bool { return r.listed == nil && !r.needsAPI && !r
 func (e *edit) forComparison(c *Config) *exposure.Config {
 	compared := c.forExposures()
 	ignoresBody := slices.ContainsFunc(e.now.Routes, func(r Route) bool { return r.IgnoreBody })
+	current := namesOf(e.now.Policies, func(p *Policy) string { return p.Name })
 	for _, r := range c.reaches() {
 		mayBeLost := r.needsAPI || (r.needsBody && ignoresBody)
-		if !mayBeLost || !r.refuses() {
+		if !mayBeLost || !r.refuses() || !current.has(r.Name) { // findInPolicies judges removed and renamed policies.
 			continue
 		}
 		limit := policyLimit + r.Name
@@ -91,13 +97,19 @@ func (e *edit) findInPolicies() {
 		if !was.refuses() {
 			continue
 		}
-		successors := slices.Concat(byName[was.Name], newByKind[was.kind()])
-		for _, loss := range []string{e.lostRoutes(was, successors, kept), lostRequests(was, successors), e.lostSharing(was, successors)} {
+		report := func(loss string, routes []string) {
 			if loss != "" {
 				file, _ := e.was.source.fileOf("policies", i)
-				e.add(Exposure{Kind: "policy", Name: was.Name}, file, "the policy "+was.Name+" "+loss)
+				e.add(Exposure{Kind: "policy", Name: was.Name, ID: strings.Join(routes, " ")}, file, "the policy "+was.Name+" "+loss)
 			}
 		}
+		successors := slices.Concat(byName[was.Name], newByKind[was.kind()])
+		report(e.lostRoutes(was, successors, kept))
+		if own := byName[was.Name]; own != nil {
+			successors = own
+		}
+		report(lostRequests(was, successors), nil)
+		report(e.lostSharing(was, successors), nil)
 	}
 }
 
@@ -117,14 +129,13 @@ func (e *edit) keptRoutes() map[string]keptRoute {
 }
 
 // lostRoutes says which routes a policy no longer limits, or returns "".
-func (e *edit) lostRoutes(was reach, successors []reach, kept map[string]keptRoute) string {
+func (e *edit) lostRoutes(was reach, successors []reach, kept map[string]keptRoute) (loss string, lost []string) {
 	if was.listed == nil && len(successors) == 0 {
-		return "no longer limits requests"
+		return "no longer limits requests", nil
 	}
 	if slices.ContainsFunc(successors, reach.isEverywhere) {
-		return ""
+		return "", nil
 	}
-	var lost []string
 	cause := ""
 	for _, name := range e.was.routesCoveredBy(was.Policy) {
 		route, isKept := kept[name]
@@ -137,9 +148,9 @@ func (e *edit) lostRoutes(was reach, successors []reach, kept map[string]keptRou
 		}
 	}
 	if lost == nil {
-		return ""
+		return "", nil
 	}
-	return "no longer limits " + nameRoutes(lost) + cause
+	return "no longer limits " + nameRoutes(lost) + cause, lost
 }
 
 // lostRequests reports a policy's first condition. Whether an edited one is narrower can't be known.
@@ -153,9 +164,9 @@ func lostRequests(was reach, successors []reach) string {
 
 const noLongerShared = "is no longer shared, so each gateway grants the full limit"
 
-// lostSharing reports a limit that the gateways no longer share.
+// lostSharing reports a limit that the gateways no longer share. A flag may enable the cluster, so the scope counts without it.
 func (e *edit) lostSharing(was reach, successors []reach) string {
-	endsCluster := e.was.Cluster.Enabled && !e.now.Cluster.Enabled
+	endsCluster := (e.was.Cluster.Enabled || was.Scope == "strict") && !e.now.Cluster.Enabled
 	isShared := func(r reach) bool { return r.Scope == "strict" || (r.Scope == "cluster" && !endsCluster) }
 	if len(successors) == 0 || was.Scope == "local" || slices.ContainsFunc(successors, isShared) {
 		return ""

@@ -12,7 +12,11 @@ import (
 func TestReservedOutput(t *testing.T) {
 	up := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		io.Copy(w, r.Body)
+		body, _ := io.ReadAll(r.Body)
+		if strings.Contains(string(body), "error") {
+			w.WriteHeader(http.StatusBadRequest)
+		}
+		w.Write(body)
 	}))
 	defer up.Close()
 	const (
@@ -30,6 +34,8 @@ func TestReservedOutput(t *testing.T) {
 
 		// The whole estimate still counts wherever the real cost doesn't replace it.
 		{quota + settled + "limit: 200000", `"max_tokens": 128000`, "r=195804;", "r=71799;"},
+		{settled + "window: 24h, limit: 8640", `"max_tokens": 5e9`, "200 OK", `"retry_after_ms":10`},
+		{quota + "limit: 100000, settle: response.json.usage.total_tokens", `"max_tokens": 1e9, "error": {}`, "400", "r=95703;"},
 		{quota + "limit: 200000", hello, "r=71900;", "r=71799;"},
 		{quota + "limit: 200000, settle: request.tokens.output + response.tokens.total", hello, "r=195804;", "r=71882;"},
 

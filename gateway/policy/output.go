@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"cmp"
+	"math"
 	"sort"
 
 	"weir/gateway/request"
@@ -35,12 +37,13 @@ func (u *use) boundOutput(r *request.Request) {
 	if whole.Output > maxReservedOutput {
 		reserved = min(reserved, u.p.unitsFor(r, expr.Tokens{Input: whole.Input, Output: maxReservedOutput}))
 	}
-	if capacity := u.v.Burst; capacity > 0 && reserved > capacity/2 {
+	capacity := cmp.Or(u.v.Burst, math.MaxInt64)
+	if reserved > capacity/2 {
 		input := u.p.unitsFor(r, expr.Tokens{Input: whole.Input})
 		reserved = min(reserved, input+max(0, capacity-input)/2)
 	}
-	reserved = max(reserved, 1) // A cost of 0 would pass an overdrawn limit.
-	u.unreserved = u.n - reserved
+	reserved = max(reserved, 1)                        // A cost of 0 would pass an overdrawn limit.
+	u.unreserved = max(0, min(u.n, capacity)-reserved) // An absurd max_tokens must not put a shared key into debt for days.
 	u.n = reserved
 }
 

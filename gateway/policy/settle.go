@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"net/http"
 	"slices"
 	"time"
 
@@ -260,7 +261,8 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 			continue
 		}
 		n, err := b.resp.Cost(u.p.settleExpression(), b.req, u.n+u.unreserved)
-		if err != nil && at != running {
+		mayHaveOutput := b.resp.Status() < http.StatusBadRequest || b.resp.WasLeft()
+		if err != nil && at != running && mayHaveOutput {
 			b.chargeWholeEstimate(i, now)
 		}
 		switch {

@@ -97,6 +97,8 @@ func CheckEncoding(h *http1.Head) verdict.Verdict {
 
 // CheckType refuses a request whose head tells a server to read the body as anything but plain JSON in UTF-8.
 // If it reports a form, call CheckForm too.
+//
+// Deprecated: The gateway no longer uses it, and also accepts ASCII that is labeled Latin-1.
 func CheckType(h *http1.Head) (isForm bool, v verdict.Verdict) {
 	if encoded(h) {
 		return false, compressed

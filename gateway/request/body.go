@@ -65,7 +65,13 @@ func (f *Facts) Price() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.Body.Quote.Amount(cost.Split(t))
+	plain, err := f.Body.Quote.Amount(cost.Split(t))
+	if err != nil {
+		return 0, err
+	}
+	// The whole input may go into the prompt cache, which usually costs more.
+	written, err := f.Body.Quote.AmountWithCacheWrites(cost.Split(t), t.Input)
+	return max(plain, written), err
 }
 
 // LacksTokens reports whether the request has a route without api, or is a call that its API serves for free.

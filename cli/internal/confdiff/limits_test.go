@@ -33,6 +33,7 @@ policies:
 		{"#new", "- {name: up, match: {path: /up}, pool: site, ignore_body: true}", "through the route up without the original policy logins"},
 		{"limit: 5, scope: cluster", "limit: 5", "logins is no longer shared"},
 		{"name: tokens, scope: cluster", "name: renamed", "tokens is no longer shared"},
+		{"limit: 5, scope: cluster}", "limit: 5}\n  - {name: new, routes: [other], dimensions: [account], limit: 5, scope: cluster}", "no longer shared"},
 		{"name: tokens,", "name: renamed,", ""},
 		{"max: 9, scope: cluster", "max: 9", "pool models is no longer shared"},
 		{"1MiB, scope: cluster", "1MiB", "slow is no longer shared"},

@@ -126,7 +126,7 @@ func (p *part) isUnchangedBy(name, value string) bool {
 	return true
 }
 
-// isTextUnder reports whether all servers read the content as it is, given its Content-Type. Most ignore the media type, and
+// isTextUnder reports whether no server reads another value than the content, given its Content-Type. Most ignore the media type, and
 // Android's clients send all kinds.
 func (p *part) isTextUnder(contentType string) bool {
 	mediaType, rest := cutMediaType(contentType)

@@ -114,6 +114,14 @@ func TestMediaHaveAFlatEstimate(t *testing.T) {
 	}
 }
 
+func TestTextWithoutSpacesIsGuessed(t *testing.T) {
+	for _, word := range []string{`\u4f60`, `\"ab\"`} {
+		if got, _ := estimate(chat, `{"prompt": "`+strings.Repeat(word, 500)+`"}`); got.LeastInput != 600 {
+			t.Errorf("%s is guessed at %d tokens", word, got.LeastInput)
+		}
+	}
+}
+
 // read returns the report on a response, which is a stream if it has several events.
 func read(t *testing.T, path string, events ...string) Report {
 	t.Helper()

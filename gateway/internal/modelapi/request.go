@@ -131,7 +131,7 @@ func (f *requestFields) measure(text []byte) (size promptSize) {
 			case f.holdsMedium(names[depth-1], names[depth]) && isEncoded(content):
 				size.media++
 				size.mediaBytes += int64(len(content))
-			case f.generates && len(content) > longestWord && isEncoded(content): // Encrypted reasoning has fewer tokens than text.
+			case f.generates && isOpaque(content): // Encrypted reasoning has fewer tokens than text.
 			default:
 				size.textBytes += int64(len(content))
 			}
@@ -148,6 +148,15 @@ func (f *requestFields) holdsMedium(parent, member []byte) bool {
 		}
 		return outer == string(parent) && inner == string(member)
 	})
+}
+
+// isOpaque reports whether a string is probably no text. Escaped Chinese and minified JSON have no spaces either.
+func isOpaque(content []byte) bool {
+	if len(content) <= longestWord || !isEncoded(content) {
+		return false
+	}
+	hasEscapedLetters := bytes.Count(content, []byte(`\u`)) > bytes.Count(content, []byte(`\u00`)) // Some clients escape = and +.
+	return !hasEscapedLetters && !bytes.Contains(content, []byte(`\"`))
 }
 
 // isEncoded reports whether a string may be base64 or a URL. Anthropic's text documents are in the same place as its images.

@@ -35,7 +35,7 @@ func TestGatewayAPIThousandRoutes(t *testing.T) {
 		}
 	}
 	const toFirst = "backendRefs: [{name: app-0, port: 80}]"
-	manifests.WriteString(g.route("team-9", "invalid", toFirst+", "+strings.Replace(echoing("inner"), "X-Echo", "Host", 1)))
+	manifests.WriteString(g.route("team-9", "invalid", toFirst+", "+strings.Replace(echoing("no host"), "X-Echo", "Host", 1)))
 	apply(t, manifests.String())
 	t.Cleanup(func() {
 		for i := range teams {

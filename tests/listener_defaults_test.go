@@ -49,3 +49,26 @@ routes: [{name: long, match: {when: 'request.headers["x-long"].startsWith("x")'}
 		}
 	}
 }
+
+// A head that comes a byte at a time gets the strict timeout even on an idle listener.
+func TestTrickledHead(t *testing.T) {
+	t.Parallel()
+	w := startWeir(t, base+`
+listeners:
+  - {name: web, address: "@web"}
+  - {name: fast, address: "@fast", engine: fasthttp}
+routes: [{name: all, respond: {body: ok}}]
+`, nil)
+	clients := []*raw{dial(t, w.addr("web")), dial(t, w.addr("fast"))}
+	for _, letter := range "GET / HTTP/1.1\r\nHost: a" {
+		for _, c := range clients {
+			c.send(string(letter))
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	for i, c := range clients {
+		if r := c.read(20*time.Second, false); r.status != 408 {
+			t.Errorf("connection %d: status %d, %v", i, r.status, r.err)
+		}
+	}
+}

@@ -29,6 +29,23 @@ type connection struct {
 	readable func(fd uintptr) bool // serveReadable, bound once; nil without Poll
 	resting  bool                  // Poll has returned so that the connection can be parked
 	rested   uint64                // the idle state in which that last happened
+	partial  partialHead           // the head that is being read outside Poll, or zero
+}
+
+// partialHead is a request head whose end hasn't arrived.
+type partialHead struct {
+	due   mono.Time // the deadline without grace
+	reads int       // the reads so far
+}
+
+// A head trickles if it comes in many tiny pieces. A bad network delays whole packets instead, so such a head gets no grace.
+const (
+	trickleReads = 8
+	trickleBytes = 32 // the mean size of a piece
+)
+
+func (h partialHead) trickles(size int) bool {
+	return h.reads >= trickleReads && size < h.reads*trickleBytes
 }
 
 // ServeConn serves the requests of a connection and closes it. listener is the name in the configuration.
@@ -115,6 +132,12 @@ func (c *connection) run() {
 func (c *connection) Read(p []byte) (int, error) {
 	if c.polling.Load() {
 		return 0, http1.ErrMore
+	}
+	if c.partial.due != 0 {
+		c.partial.reads++
+		if c.partial.trickles(c.rd.Buffered()) {
+			c.ReadBy(min(c.ReadDue(), c.partial.due))
+		}
 	}
 	return c.Conn.Read(p)
 }
@@ -240,8 +263,10 @@ func (c *connection) readRequest() bool {
 	reads := c.Reads
 	if !c.polling.Load() {
 		c.limitHead(x.Start)
+		c.partial.due = x.Start.Add(c.listener.Limits.HeaderTimeout)
 	}
 	err := c.rd.ReadRequest(x.Head, c.listener.head)
+	c.partial = partialHead{}
 	c.Idle = false
 	c.enter(phaseActive)
 	switch {

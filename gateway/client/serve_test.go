@@ -477,3 +477,20 @@ func TestDrainLosesNothingOnAConnectionThatOnlyLingers(t *testing.T) {
 		t.Errorf("%d requests count as lost", lost)
 	}
 }
+
+func TestTrickles(t *testing.T) {
+	tests := []struct {
+		name        string
+		reads, size int
+		want        bool
+	}{
+		{"a byte at a time", 8, 40, true},
+		{"a few short lines", 4, 60, false},
+		{"large cookies on a slow link", 20, 20 * 536, false},
+	}
+	for _, tt := range tests {
+		if got := (partialHead{reads: tt.reads}).trickles(tt.size); got != tt.want {
+			t.Errorf("%s: trickles = %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}

@@ -156,7 +156,7 @@ runCases('daily work', start, {
     await see('section:not(.billed) .strip-plot');
     await inspect('customer');
     await page.press('section:not(.billed) .strip-plot', 'Home');
-    await see('.strip-labels', `Served${usedOn(PAST_DAYS).toLocaleString('en')}Refused`);
+    await see('.strip-labels', `Admitted${usedOn(PAST_DAYS).toLocaleString('en')}Refused`);
     await go('usage');
     await see('.busiest tbody tr:first-child', 'acme');
     await inspect('usage');

@@ -194,6 +194,11 @@ func (b *Bill) takeSteps(now mono.Time) int {
 	if b.usesStore() {
 		refused = b.remote.take(b, refused, now)
 	}
+	if refused >= 0 && b.uses[refused].lostToProbes(b.decisions()[refused]) {
+		b.uses[refused].probes = false
+		b.planAgain()
+		return b.takeSteps(mono.Now())
+	}
 	if b.probes && refused < 0 {
 		b.returnProbes(now)
 	}

@@ -391,3 +391,31 @@ func TestLimitThatChargesAfterwardsIsShownOnlyWhenItRunsOut(t *testing.T) {
 	play(g, "ann:404 ann:404")
 	expect(t, "without units", shown(), "errors")
 }
+
+// A request holds the unit with which it probes while it waits for a peer or the store.
+func TestProbesDoNotKeepEachOtherOut(t *testing.T) {
+	const afterwards = "limit: 2, cost: 0, settle: 'response.status == 404 ? 1 : 0', "
+	for _, rule := range []string{
+		"algorithm: sliding_window, window: 1h",
+		"algorithm: quota, window: year",
+		"distinct: user, window: 1h",
+	} {
+		inEachScope(t, afterwards+rule, func(t *testing.T, g *Registry) {
+			first, _ := as("ann").charge(g)
+			probe := first.uses[0]
+			first.Settle(mono.Now())
+			play(g, "ann:200") // This waits for the store.
+
+			waiting := new(Bill)
+			waiting.set = first.set
+			waiting.uses = []use{probe, probe}
+			waiting.correctable = true
+			waiting.planAgain()
+			expect(t, "the step that refuses the probes", waiting.takeSteps(mono.Now()), -1)
+			expect(t, "beside the probes", play(g, "bob:200 cat:404"), "++")
+
+			waiting.returnProbes(mono.Now())
+			expect(t, "after them", play(g, "bob:200 dan:404 eve:200"), "++-")
+		})
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"weir/internal/customer"
 	"weir/internal/expr"
 	"weir/internal/mono"
+	"weir/limiter"
 )
 
 const correctEvery = time.Second // how often a running stream pays for its messages
@@ -554,6 +555,14 @@ func (u *use) needs() int64 {
 		return 1
 	}
 	return u.n
+}
+
+// lostToProbes reports whether u's probe was refused only because other probes hold the last units, as they do while their
+// requests wait for a peer or the store. Those units all come back, so the limit is not used up.
+func (u *use) lostToProbes(d limiter.Decision) bool {
+	allProbe := u.probes && u.p.cost == nil
+	refundsFully := u.v.counter != nil || u.v.inStore() // A bucket in memory refunds less once others have spent after the probe.
+	return allProbe && refundsFully && d.Retry == limiter.Soon && !u.isStrict()
 }
 
 // returnProbes gives back the units that a successful take spent only to probe.

@@ -29,6 +29,16 @@ func levelBit(k Key) uint32 {
 	return 1 << level
 }
 
+// overflowLevel returns the level of a new overflow key. keys includes the overflow keys of the levels in use. Those must not
+// raise the level by themselves, because a full table has room for only one level.
+func overflowLevel(keys int64, levels uint32) int {
+	level := max(bits.Len64(uint64(keys)/keysPerOverflowKey)-1, lowestLevel)
+	if inUse := bits.Len32(levels) - 1; level == inUse+1 && keys-int64(levels) < keysPerOverflowKey<<level {
+		return inUse
+	}
+	return min(level, highestLevel)
+}
+
 // fits reports whether the table would be within its memory if it had so many eighths of its size.
 func (t *Table) fits(eighths int64) bool {
 	tm, size := t.terms.Load(), t.bytes.Load()
@@ -72,8 +82,7 @@ func (s *shard) payerLocked(k Key) *entry {
 	shared := s.borrowOverflowLocked(k)
 	if t := s.table; !t.hasRoom() {
 		t.overflow.Add(1)
-		level := bits.Len64(uint64(t.keys.Load())/keysPerOverflowKey) - 1
-		k = overflowKey(k, min(max(level, lowestLevel), highestLevel))
+		k = overflowKey(k, overflowLevel(t.keys.Load(), s.levels))
 		if shared != nil && levelBit(shared.key) >= levelBit(k) {
 			return s.keepLocked(shared)
 		}

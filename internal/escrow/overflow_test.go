@@ -115,3 +115,11 @@ func TestLargeSaveComesInBatches(t *testing.T) {
 	save(rest)
 	expect(t, "saved keys", len(saved), 5000)
 }
+
+func TestOverflowKeysDoNotRaiseTheirOwnLevel(t *testing.T) {
+	expect(t, "a tiny table", overflowLevel(5, 0), lowestLevel)
+	expect(t, "the first overflow key", overflowLevel(64_000, 0), 12)
+	expect(t, "the last overflow key", overflowLevel(64_000+1<<12, 1<<12), 12)
+	expect(t, "after the table has got more memory", overflowLevel(80_000, 1<<12), 13)
+	expect(t, "beside the level of a larger peer", overflowLevel(64_000, 1<<16), 12)
+}

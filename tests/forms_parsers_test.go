@@ -136,10 +136,14 @@ func valuesFoundBy(t *testing.T, address, request string) (values []string) {
 	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	noError(t, err)
 	defer resp.Body.Close()
-	if resp.StatusCode == http.StatusBadRequest { // The server has refused it before the application.
-		return nil
+	if resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusRequestURITooLong {
+		return nil // The server has refused it before the application.
 	}
-	noError(t, json.NewDecoder(resp.Body).Decode(&values))
+	body, err := io.ReadAll(resp.Body)
+	noError(t, err)
+	if err := json.Unmarshal(body, &values); err != nil {
+		t.Errorf("%q: the application answers %d %.500q", request, resp.StatusCode, body)
+	}
 	return values
 }
 

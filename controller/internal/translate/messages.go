@@ -55,6 +55,8 @@ var lineNumber = regexp.MustCompile(` on line \d+`)
 
 // forSettings words an error in the route_settings that a Policy uses.
 func forSettings(message string) string {
-	message, _, _ = strings.Cut(withoutAdvice(lineNumber.ReplaceAllString(message, "")), ": remove one")
+	message = lineNumber.ReplaceAllString(message, "")
+	message = withoutAdvice(message)
+	message, _, _ = strings.Cut(message, ": remove one")
 	return message + ": the setting comes from route_settings in the Gateway's parameters"
 }

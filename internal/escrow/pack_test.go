@@ -119,6 +119,23 @@ func packAll(g *gateway) {
 	}
 }
 
+func TestKeyStaysPackedUntilItsSecondRequest(t *testing.T) {
+	w := startWorld(t, 1, Use{Limit: 2})
+	g := w.gateways[0]
+	var out Result
+	g.table.Take(w.ask(g, Key{Lo: 1}, 1), &out)
+	g.table.Debit(w.ask(g, Key{Lo: 2}, 1))
+	estimate := w.ask(g, Key{Lo: 3}, 1)
+	estimate.Open = true
+	g.table.Take(estimate, &out)
+	g.table.Close(&out.Hold)
+	expect(t, "keys in use after one request each", len(g.table.shard(Key{}).entries), 0)
+
+	g.table.Take(w.ask(g, Key{Lo: 1}, 1), &out)
+	expect(t, "the count at the second request", out.Used, 2)
+	expect(t, "keys in use after it", len(g.table.shard(Key{}).entries), 1)
+}
+
 func TestKeysOfSeldomScannedShardsArePacked(t *testing.T) {
 	w := startWorld(t, 3, Use{Shared: true, Limit: 100})
 	g := w.gateways[0]

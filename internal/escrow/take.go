@@ -118,7 +118,7 @@ func (t *Table) Take(r *Request, out *Result) {
 	default:
 		*out = Result{Outcome: Waiting, Used: b.used, Waiter: s.queueLocked(e, tm, r)}
 	}
-	if (out.Outcome == Granted && e.isBulky(tm)) || len(s.entries) > tooManyInUse {
+	if (out.Outcome == Granted && e.isBulky(tm)) || !s.isWorthKeepingLocked(e) {
 		s.restLocked(e)
 	}
 }
@@ -255,7 +255,7 @@ func (t *Table) Debit(r *Request) Hold {
 	if tm.Shared && e.share.room < e.share.low {
 		s.hurryLocked(e)
 	}
-	if len(s.entries) > tooManyInUse {
+	if !s.isWorthKeepingLocked(e) {
 		s.restLocked(e)
 	}
 	return h
@@ -285,6 +285,9 @@ func (t *Table) Give(h *Hold, units int64, undo bool) {
 	}
 	tm := t.terms.Load()
 	if !tm.Shared && e.share == nil {
+		if !s.isWorthKeepingLocked(e) {
+			s.restLocked(e)
+		}
 		return
 	}
 	own := s.shareLocked(e, tm)

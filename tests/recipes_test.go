@@ -191,6 +191,20 @@ func TestRecipeScanners(t *testing.T) {
 	})
 }
 
+// A browser's parallel requests exceed a small limit that charges only failures, and wait for the key's owner together.
+func TestCrowdPassesABucketThatChargesAfterwards(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, 3, `
+policies:
+  - {name: misses, dimensions: [ip], limit: 3, window: 1h, scope: cluster, cost: 0, settle: "response.status == 404 ? 1 : 0"}
+`, statusServer(t))
+	s.crowd(60, func(_ int, office string) { s.expect(30, "GET /images/%d", 200, 200, office) })
+	s.crowd(1, func(_ int, office string) {
+		s.expect(2, "GET /missing", 404, 404, office)
+		s.expect(3, "GET /", 200, 200, office)
+	})
+}
+
 func TestRecipePoints(t *testing.T) {
 	onOneAndThree(t, "Points, as at GitHub", func(s *site) {
 		s.crowd(30, func(i int, office string) {

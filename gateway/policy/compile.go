@@ -310,7 +310,8 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
 	}
 	spec := limiter.Spec{Algorithm: algorithm, Rate: limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}}
-	spec.AlwaysSoon = p.Penalty != nil && p.Settle != "" && !p.Counts() // Reserved units must cause no penalty.
+	// Reserved units must cause no penalty, and those of probes no refusal.
+	spec.AlwaysSoon = p.settle != nil && !p.Counts() && (p.Penalty != nil || p.alwaysProbes())
 	switch {
 	case p.schedules():
 		spec.MaxWait = p.MaxWait

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"weir/gateway/request"
@@ -392,26 +393,46 @@ func TestLimitThatChargesAfterwardsIsShownOnlyWhenItRunsOut(t *testing.T) {
 	expect(t, "without units", shown(), "errors")
 }
 
-// A request holds the unit with which it probes while it waits for a peer or the store.
+// holdProbes returns a bill that holds two probes, as requests do while they wait for a peer or the store.
+func holdProbes(t *testing.T, g *Registry) *Bill {
+	first, _ := as("ann").charge(g)
+	probe := first.uses[0]
+	first.Settle(mono.Now())
+	play(g, "ann:200") // This waits for the store.
+
+	waiting := new(Bill)
+	waiting.set = first.set
+	waiting.uses = []use{probe, probe}
+	waiting.correctable = true
+	waiting.planAgain()
+	expect(t, "the step that refuses the probes", waiting.takeSteps(mono.Now()), -1)
+	return waiting
+}
+
+const twoMisses = "limit: 2, cost: 0, settle: 'response.status == 404 ? 1 : 0', "
+
 func TestProbesDoNotKeepEachOtherOut(t *testing.T) {
-	const afterwards = "limit: 2, cost: 0, settle: 'response.status == 404 ? 1 : 0', "
 	for _, rule := range []string{
 		"algorithm: sliding_window, window: 1h",
 		"algorithm: quota, window: year",
 		"distinct: user, window: 1h",
 	} {
-		inEachScope(t, afterwards+rule, func(t *testing.T, g *Registry) {
-			first, _ := as("ann").charge(g)
-			probe := first.uses[0]
-			first.Settle(mono.Now())
-			play(g, "ann:200") // This waits for the store.
+		inEachScope(t, twoMisses+rule, func(t *testing.T, g *Registry) {
+			waiting := holdProbes(t, g)
+			expect(t, "beside the probes", play(g, "bob:200 cat:404"), "++")
 
-			waiting := new(Bill)
-			waiting.set = first.set
-			waiting.uses = []use{probe, probe}
-			waiting.correctable = true
-			waiting.planAgain()
-			expect(t, "the step that refuses the probes", waiting.takeSteps(mono.Now()), -1)
+			waiting.returnProbes(mono.Now())
+			expect(t, "after them", play(g, "bob:200 dan:404 eve:200"), "++-")
+		})
+	}
+}
+
+// The second bucket's next unit is due in under a second, which must not hide that only probes are in the way.
+func TestProbesDoNotKeepEachOtherOutOfABucket(t *testing.T) {
+	for _, window := range []time.Duration{time.Hour, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			g := newRegistry(t, byUser+"policies: [{name: p, "+twoMisses+"window: "+window.String()+"}]")
+			waiting := holdProbes(t, g)
 			expect(t, "beside the probes", play(g, "bob:200 cat:404"), "++")
 
 			waiting.returnProbes(mono.Now())

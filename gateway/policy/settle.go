@@ -523,6 +523,9 @@ func (b *Bill) correctStep(i int, n int64, now mono.Time) {
 // a request asks for one unit, and gives that back at once.
 func (p *policy) probes(cost int64) bool { return cost == 0 && p.settle != nil }
 
+// alwaysProbes reports whether all of p's requests pay only afterwards.
+func (p *policy) alwaysProbes() bool { return p.cost == nil && p.probes(p.fixedCost) }
+
 // estimate sets what r costs up front.
 func (u *use) estimate(r *request.Request) {
 	isQuoted := u.p.readsPrice && r.ModelCall != nil && r.Body != nil
@@ -560,9 +563,7 @@ func (u *use) needs() int64 {
 // lostToProbes reports whether u's probe was refused only because other probes hold the last units, as they do while their
 // requests wait for a peer or the store. Those units all come back, so the limit is not used up.
 func (u *use) lostToProbes(d limiter.Decision) bool {
-	allProbe := u.probes && u.p.cost == nil
-	refundsFully := u.v.counter != nil || u.v.inStore() // A bucket in memory refunds less once others have spent after the probe.
-	return allProbe && refundsFully && d.Retry == limiter.Soon && !u.isStrict()
+	return u.probes && u.p.alwaysProbes() && d.Retry == limiter.Soon && !u.isStrict()
 }
 
 // returnProbes gives back the units that a successful take spent only to probe.

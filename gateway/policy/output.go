@@ -65,19 +65,40 @@ func (b *Bill) chargeWholeEstimate(i int, now mono.Time) {
 	}
 }
 
-// fittingOutput returns the field that limits r's output, and its largest value with which r costs at most left. That is 0 if
-// the field is not the reason for the refusal.
-func (u *use) fittingOutput(r *request.Request, left int64) (field string, most int64) {
-	if !u.estimatesOutput(r) || u.allowsDebt() || u.n <= left {
+// fittingOutput returns the field that limits the request's output, and its largest value that all limits would admit. That is 0
+// if no value fits, or if the field is not why that step has refused.
+func (b *Bill) fittingOutput(refused int) (field string, most int64) {
+	r, ds := b.req, b.decisions()
+	if !b.uses[refused].lacksOutput(r, ds[refused].Left) {
 		return "", 0
 	}
-	e := r.Body.Estimate
 	field, addedInput := r.ModelCall.LimitField(&r.Body.Document)
+	most = math.MaxInt64
+	for i := range b.uses {
+		if u := &b.uses[i]; u.lacksOutput(r, ds[i].Left) {
+			most = min(most, u.largestOutput(r, addedInput, ds[i].Left))
+		}
+	}
+	if most == 0 {
+		return "", 0
+	}
+	return field, most
+}
+
+// lacksOutput reports whether u must reserve r's whole output, and has too few units left for that.
+func (u *use) lacksOutput(r *request.Request, left int64) bool {
+	isEnforced := !u.v.soft && left != notAsked
+	return isEnforced && u.estimatesOutput(r) && !u.allowsDebt() && u.n > left
+}
+
+// largestOutput returns the most tokens in each of r's outputs with which r costs at most left.
+func (u *use) largestOutput(r *request.Request, addedInput, left int64) int64 {
+	e := r.Body.Estimate
 	exceeds := func(i int) bool {
 		return u.p.unitsFor(r, expr.Tokens{Input: e.Input + addedInput, Output: int64(i+1) * e.Outputs}) > left
 	}
 	if exceeds(0) { // This spares the search once the credit is used up.
-		return "", 0
+		return 0
 	}
-	return field, int64(sort.Search(int(e.Output/e.Outputs), exceeds))
+	return int64(sort.Search(int(e.Output/e.Outputs), exceeds))
 }

@@ -33,7 +33,7 @@ func (b *Bill) refusalWithShortfall(i int, d *limiter.Decision) verdict.Verdict 
 		currency := chargedQuote(u.p.Policy, b.req).Currency()
 		b.Shortfall = u.shortfall(d, currency, b.set.customerDim)
 		if b.Shortfall.Cause != 0 {
-			b.Shortfall.MaxTokensField, b.Shortfall.MaxTokens = u.fittingOutput(b.req, d.Left)
+			b.Shortfall.MaxTokensField, b.Shortfall.MaxTokens = b.fittingOutput(i)
 		}
 		v.Limit = u.v.textIn(currency)
 	}

@@ -197,9 +197,10 @@ func (k *Key) advise(now time.Time) string {
 	}
 	times := (k.Spent1m + k.Rate1m.Refused*k.Cost) / k.PerSecond
 	total := float64(k.Allowed+k.Refused) * k.Cost / float64(k.Limit)
-	if k.longWindow() > 0 && now.Sub(k.Watched) < time.Minute { // a rate of a few seconds says little about such a window
+	observed := min(now.Sub(k.Watched), time.Minute)
+	if k.longWindow() > 0 && observed < time.Minute { // a rate of a few seconds says little about such a window
 		times = total
-	} else if k.period() > time.Minute && k.Refused > 0 { // One minute's burst may not last.
+	} else if k.period() > observed && k.Refused > 0 { // A burst that is shorter than the period may not last.
 		times = min(times, total)
 	}
 	age := now.Sub(k.LimitedSince)

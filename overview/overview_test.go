@@ -261,6 +261,18 @@ func TestOneBurstAgainstAnHourlyLimitIsNoAttack(t *testing.T) {
 	}
 }
 
+// Thirty model calls arrive together, and each reserves 4,000 tokens.
+func TestOneBatchOfANewKeyIsNoAttack(t *testing.T) {
+	k := Key{Activity: policy.Activity{
+		Algorithm: "token_bucket", Mode: "enforce", Limit: 60_000, PerSecond: 1000, Cost: 4000, Allowed: 15, Refused: 15,
+		Spent1m: 20_000, Rate1m: policy.Rates{Allowed: 5, Refused: 5}, Watched: noon, LimitedSince: noon,
+	}}
+	k.judge(noon.Add(3 * time.Second))
+	if !strings.HasPrefix(k.Advice, "Demand is 2× the limit, and") {
+		t.Error(k.Advice)
+	}
+}
+
 func TestWarningNamesTheOtherGateways(t *testing.T) {
 	for nodes, want := range map[string]string{
 		"":            "",

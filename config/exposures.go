@@ -116,10 +116,10 @@ func (e *edit) withoutSecrets(all []Exposure) []Exposure {
 	return all
 }
 
-// addRoute reports the previous route i.
-func (e *edit) addRoute(i int, message string, mayBeVanished bool) {
+// addRoute reports the previous route i. detail goes only into the exposure's ID.
+func (e *edit) addRoute(i int, message, detail string, mayBeVanished bool) {
 	file := e.was.routeFile(i)
-	x := e.add(Exposure{Kind: "route", Name: e.was.Routes[i].Name}, file, message)
+	x := e.add(Exposure{Kind: "route", Name: e.was.Routes[i].Name, ID: detail}, file, message)
 	if mayBeVanished && e.damage[file] != "" {
 		e.vanished = append(e.vanished, x)
 	}
@@ -128,13 +128,16 @@ func (e *edit) addRoute(i int, message string, mayBeVanished bool) {
 func (e *edit) findInRoutes(retired []exposure.Retirement) {
 	found, isComplete := exposure.Compare(e.forComparison(e.was), e.forComparison(e.now), retired)
 	previous := e.was.routeSet().ByName()
+	current := e.now.routeSet().Routes
 	isReported := map[string]bool{}
 	for _, x := range found {
+		// A message has only one example request, and accepting it must not accept a wider route too.
+		match := exposure.MatchKey(&current[x.Route].Match)
 		if x.IsLost {
 			isReported[x.Guard] = true
-			e.addRoute(previous[x.Guard], x.Message, !x.OnlyALimit) // A lost limit never refuses a reload.
+			e.addRoute(previous[x.Guard], x.Message, match, !x.OnlyALimit) // A lost limit never refuses a reload.
 		} else {
-			e.add(Exposure{Kind: "route", Name: x.Guard}, "", x.Message)
+			e.add(Exposure{Kind: "route", Name: x.Guard, ID: match}, "", x.Message)
 		}
 	}
 	e.findInCutRoutes(isReported)
@@ -157,7 +160,7 @@ func (e *edit) findInCutRoutes(isReported map[string]bool) {
 			continue
 		}
 		if now := &after.Routes[j]; !now.HasGuardsOf(was) || !reflect.DeepEqual(was.Match, now.Match) {
-			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls or conditions", true)
+			e.addRoute(i, "the route "+was.Name+" has lost some of its access controls or conditions", "", true)
 		}
 	}
 }

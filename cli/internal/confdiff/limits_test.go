@@ -47,3 +47,29 @@ policies:
 		}
 	}
 }
+
+func TestAcceptedExposureDoesNotCoverAWiderRoute(t *testing.T) {
+	const before = `
+pools: [{name: app, endpoints: [{address: "127.0.0.1:1"}]}]
+routes:
+  #new
+  - {name: app, pool: app, allow: [10.0.0.0/8]}
+`
+	idOf := func(match string) string {
+		after := strings.Replace(before, "#new", "- {name: open, pool: app, match: {"+match+"}}", 1)
+		report := compare(t, text(before), text(after), nil)
+		if len(report.Exposures) != 1 {
+			t.Fatalf("%s: want one exposure, got:\n%s", match, report.Text())
+		}
+		return report.Exposures[0].ID
+	}
+	for narrow, wide := range map[string]string{
+		`path: "~^/(health)$"`:          `path: "~^/(health|orders)$"`,
+		`path: /orders, methods: [GET]`: `path: /orders`,
+	} {
+		accepted := idOf(narrow)
+		if idOf(narrow) != accepted || idOf(wide) == accepted {
+			t.Errorf("the ID %s must stand for %s, and not for %s", accepted, narrow, wide)
+		}
+	}
+}

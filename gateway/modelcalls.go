@@ -71,5 +71,5 @@ var unmetered = verdict.Verdict{
 var unmeteredUpgrade = verdict.Verdict{
 	Reason: verdict.Forbidden,
 	Status: http.StatusUpgradeRequired,
-	Detail: "WebSockets are not available, because the gateway cannot count their tokens: use plain HTTP requests",
+	Detail: "the gateway cannot count its tokens, so use plain HTTP requests",
 }

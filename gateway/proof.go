@@ -115,6 +115,8 @@ func (x *exchange) relayPreflight() verdict.Verdict {
 // title returns a refusal's reason in words.
 func (x *exchange) title(v verdict.Verdict) string {
 	switch {
+	case v == unmeteredUpgrade:
+		return "WebSocket not supported"
 	case v.Reason != verdict.Unauthenticated || x.request.Caller.Proof == request.NotAsked:
 		return v.Reason.Title()
 	case v.Status != 0:

@@ -240,7 +240,7 @@ func TestModelPaths(t *testing.T) {
 	for _, path := range []string{"/v1/batches", "/api/pull", "/api/embeddings", "/v1/chat/completions/", "/V1/Messages", "/v1/chat%2Fcompletions"} {
 		f("POST", path, `{}`, 403, "cannot count the tokens")
 	}
-	f("GET", "/v1/responses", "", 426, "cannot count their tokens", "Connection: Upgrade", "Upgrade: websocket")
+	f("GET", "/v1/responses", "", 426, "WebSocket not supported", "Connection: Upgrade", "Upgrade: websocket")
 	f("GET", "/v1/models/m:generateContent", "", 403, "cannot count the tokens")
 	f("POST", "/v1beta/models/m:generateContent?fields=candidates", `{}`, 400, "fields is not allowed")
 	f("POST", "/v1beta/models/m:generateContent?alt=proto", `{}`, 400, "alt is not allowed")

@@ -179,6 +179,7 @@ func TestRecipeScanners(t *testing.T) {
 		browser.Wait()
 		s.crowd(30, func(i int, office string) {
 			s.expect(20, fmt.Sprint("GET /thumbnails/", i, "-%d.JPG"), 404, 404, office)
+			s.expect(1, fmt.Sprint("GET /photos/", i, ".png/200x200"), 404, 404, office)
 			s.expect(2, fmt.Sprint("GET /avatars/", i, "-%d"), 404, 404, office, "Accept: image/avif,image/webp,*/*")
 			s.expect(1, "GET /dead-link", 404, 404, office)
 			s.expect(1, "GET /", 200, 200, office)

@@ -310,7 +310,7 @@ func (p *policy) compileVariant(row int, base *variant) (v *variant, err error) 
 		return nil, fmt.Errorf("unknown algorithm %q", p.Algorithm)
 	}
 	spec := limiter.Spec{Algorithm: algorithm, Rate: limiter.Rate{N: n.Limit, Per: p.Window.Every, Burst: n.Burst}}
-	// Reserved units must cause no penalty, and those of probes no refusal.
+	// A request that only reserved units keep out must get Soon. It then earns no penalty, and can pass other requests' probes.
 	spec.AlwaysSoon = p.settle != nil && !p.Counts() && (p.Penalty != nil || p.alwaysProbes())
 	switch {
 	case p.schedules():

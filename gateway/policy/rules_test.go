@@ -427,6 +427,12 @@ func TestProbesDoNotKeepEachOtherOut(t *testing.T) {
 	}
 }
 
+func TestProbeDoesNotSkipAQueue(t *testing.T) {
+	g := newRegistry(t, byUser+"policies: [{name: p, "+twoMisses+"window: 1h, action: queue, max_wait: 1s}]")
+	holdProbes(t, g)
+	expect(t, "beside the probes", play(g, "bob:200"), "-")
+}
+
 // The second bucket's next unit is due in under a second, which must not hide that only probes are in the way.
 func TestProbesDoNotKeepEachOtherOutOfABucket(t *testing.T) {
 	for _, window := range []time.Duration{time.Hour, time.Second} {

@@ -561,9 +561,12 @@ func (u *use) needs() int64 {
 }
 
 // lostToProbes reports whether u's probe was refused only because other probes hold the last units, as they do while their
-// requests wait for a peer or the store. Those units all come back, so the limit is not used up.
+// requests wait for a peer or the store. Those units come back, so the limit is not used up.
 func (u *use) lostToProbes(d limiter.Decision) bool {
-	return u.probes && u.p.alwaysProbes() && d.Retry == limiter.Soon && !u.isStrict()
+	if u.isStrict() || u.p.schedules() { // Without its probe, a request would skip a bucket's queue.
+		return false
+	}
+	return u.probes && u.p.alwaysProbes() && d.Retry == limiter.Soon
 }
 
 // returnProbes gives back the units that a successful take spent only to probe.

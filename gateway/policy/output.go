@@ -8,6 +8,7 @@ import (
 	"weir/gateway/request"
 	"weir/internal/expr"
 	"weir/internal/mono"
+	"weir/limiter"
 )
 
 // This file decides how much of a model call's output a limit reserves. SDKs ask for a model's largest output by default, so the
@@ -65,17 +66,17 @@ func (b *Bill) chargeWholeEstimate(i int, now mono.Time) {
 	}
 }
 
-// fittingOutput returns the field that limits the request's output, and its largest value that all limits would admit. That is 0
-// if no value fits, or if the field is not why that step has refused.
+// fittingOutput returns the field that limits the request's output, and its largest value that fits all limits that were asked.
+// That is 0 if no value fits, or if the field is not why that step has refused.
 func (b *Bill) fittingOutput(refused int) (field string, most int64) {
 	r, ds := b.req, b.decisions()
-	if !b.uses[refused].lacksOutput(r, ds[refused].Left) {
+	if !b.uses[refused].lacksOutput(r, &ds[refused]) {
 		return "", 0
 	}
 	field, addedInput := r.ModelCall.LimitField(&r.Body.Document)
 	most = math.MaxInt64
 	for i := range b.uses {
-		if u := &b.uses[i]; u.lacksOutput(r, ds[i].Left) {
+		if u := &b.uses[i]; u.lacksOutput(r, &ds[i]) {
 			most = min(most, u.largestOutput(r, addedInput, ds[i].Left))
 		}
 	}
@@ -85,10 +86,10 @@ func (b *Bill) fittingOutput(refused int) (field string, most int64) {
 	return field, most
 }
 
-// lacksOutput reports whether u must reserve r's whole output, and has too few units left for that.
-func (u *use) lacksOutput(r *request.Request, left int64) bool {
-	isEnforced := !u.v.soft && left != notAsked
-	return isEnforced && u.estimatesOutput(r) && !u.allowsDebt() && u.n > left
+// lacksOutput reports whether u must reserve r's whole output, and its decision d has too few units left for that.
+func (u *use) lacksOutput(r *request.Request, d *limiter.Decision) bool {
+	refuses := !d.OK && !u.v.soft && u.n > d.Left
+	return refuses && u.estimatesOutput(r) && !u.allowsDebt()
 }
 
 // largestOutput returns the most tokens in each of r's outputs with which r costs at most left.

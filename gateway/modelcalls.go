@@ -71,5 +71,5 @@ var unmetered = verdict.Verdict{
 var unmeteredUpgrade = verdict.Verdict{
 	Reason: verdict.Forbidden,
 	Status: http.StatusUpgradeRequired,
-	Detail: "the gateway cannot count its tokens, so use plain HTTP requests",
+	Detail: "the gateway cannot count tokens on a WebSocket, so use plain HTTP requests",
 }

@@ -72,7 +72,7 @@
 // # Memory
 //
 // Almost all keys are quiet: they have no share, no claim and no open units. A quiet key is a few dozen packed bytes, and an item in
-// the log. Its second request unpacks it until it has been idle for some seconds. Peers, the disk and the sweep only borrow a copy.
+// the log. Repeated requests unpack it until it has been idle for some seconds. Peers, the disk and the sweep only borrow a copy.
 // The budget covers the packed keys and the log; the keys in use depend on the rate of requests, and come on top.
 //
 // A full table never drops a count. New keys share overflow keys instead, of which there is one for every 8 to 16 keys that fit.

@@ -202,8 +202,8 @@ func (s *shard) putLocked(k Key, value []byte) {
 
 // isWorthKeepingLocked reports whether e should stay in use after a request. Most keys of a flood never get a second one.
 func (s *shard) isWorthKeepingLocked(e *entry) bool {
-	hasReturned := e.allowed > 1 || e.refused > 0
-	return hasReturned && len(s.entries) <= tooManyInUse
+	isRepeated := e.allowed > 1 || e.refused > 0
+	return isRepeated && len(s.entries) <= tooManyInUse
 }
 
 // restLocked packs an entry in use if it is quiet.

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests and benchmarks need on Debian or Ubuntu, and only what is missing. Uses sudo unless run as root.
+# If it cannot install them, it prints the command. That is an error only if the variable CI is set.
 set -euo pipefail
 
 PATH=$PATH:/usr/sbin:/sbin
@@ -36,13 +37,27 @@ if ((${#packages[@]} == 0)); then
   echo "deps: nothing is missing"
   exit 0
 fi
-echo "deps: the tests need ${packages[*]}; installing them with apt-get"
+
+give_up() {
+  local package line="apt-get update && apt-get install --no-install-recommends"
+  for package in "${packages[@]}"; do
+    [[ $package != \?* ]] || package="'$package'"
+    line+=" $package"
+  done
+  printf 'deps: %s. To install the missing packages on Debian or Ubuntu, run as root:\n\n  %s\n\n' "$1" "$line" >&2
+  [[ -z ${CI:-} ]] || exit 1
+  echo "deps: until then, the tests that need them are skipped" >&2
+  exit 0
+}
+
+command -v apt-get >/dev/null || give_up "this system has no apt-get"
 apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq)
-((EUID == 0)) || apt=(sudo "${apt[@]}")
-if ! command -v apt-get >/dev/null || ! "${apt[@]}" --version >/dev/null; then
-  echo "deps: that needs apt-get, and root or sudo. Install them yourself, or run 'make quick', which needs only Go." >&2
-  exit 1
+if (($(id -u) != 0)); then
+  command -v sudo >/dev/null || give_up "you are not root, and this system has no sudo"
+  apt=(sudo "${apt[@]}")
 fi
+echo "deps: the tests need ${packages[*]}; installing them with apt-get"
+"${apt[@]}" --version >/dev/null || give_up "you are not permitted to run apt-get"
 for try in 1 2 3; do
   if "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${packages[@]}"; then
     exit 0
@@ -50,4 +65,4 @@ for try in 1 2 3; do
   echo "deps: attempt $try failed" >&2
   sleep $((try * 5))
 done
-exit 1
+give_up "apt-get failed"

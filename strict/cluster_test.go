@@ -14,12 +14,13 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"weir/limiter"
+	"weir/tests/need"
 )
 
 // newCluster is three masters with a replica each, six processes.
 func newCluster(t testing.TB) []*server {
 	t.Helper()
-	cli := binary(t, "redis-cli")
+	cli := need.Program(t, "redis-cli")
 	var nodes []*server
 	args := []string{"--cluster", "create"}
 	for range 6 {
@@ -225,7 +226,7 @@ func TestSentinel(t *testing.T) {
 
 func newSentinel(t *testing.T, master *server) *server {
 	t.Helper()
-	binary(t, "redis-server")
+	need.Program(t, "redis-server")
 	s := &server{t: t, dir: t.TempDir(), port: freePort(t)}
 	conf := filepath.Join(s.dir, "sentinel.conf")
 	writeFile(t, conf, fmt.Sprintf("port %d\nbind 127.0.0.1\ndir %s\nlogfile %s/log\nsentinel monitor m 127.0.0.1 %d 2\n"+

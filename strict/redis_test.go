@@ -19,6 +19,7 @@ import (
 	"go.uber.org/goleak"
 
 	"weir/limiter"
+	"weir/tests/need"
 )
 
 func TestMain(m *testing.M) {
@@ -83,20 +84,11 @@ func must(t testing.TB, err error) {
 // newServer starts a redis-server on a free port of the loopback, and ends it with the test.
 func newServer(t testing.TB, args ...string) *server {
 	t.Helper()
-	binary(t, "redis-server")
+	need.Program(t, "redis-server")
 	s := &server{t: t, dir: t.TempDir(), port: freePort(t), args: args}
 	s.start()
 	t.Cleanup(s.kill)
 	return s
-}
-
-func binary(t testing.TB, name string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("%s is not installed: scripts/deps.sh installs it", name)
-	}
-	return path
 }
 
 func (s *server) addr() string { return "127.0.0.1:" + strconv.Itoa(s.port) }
@@ -110,7 +102,7 @@ func (s *server) start() {
 
 func (s *server) launch(args ...string) {
 	s.t.Helper()
-	s.cmd = exec.Command(binary(s.t, "redis-server"), args...)
+	s.cmd = exec.Command(need.Program(s.t, "redis-server"), args...)
 	must(s.t, s.cmd.Start())
 	s.done = make(chan struct{})
 	go func(cmd *exec.Cmd, done chan struct{}) {

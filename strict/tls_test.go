@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"weir/internal/outbound"
+	"weir/tests/need"
 )
 
 // selfSigned writes a certificate for 127.0.0.1 that serves as root, server and client.
@@ -40,7 +41,7 @@ func selfSigned(t *testing.T) (cert, key1 string, text []byte) {
 
 // TestTLS: a server that speaks TLS alone, with a password; one whose certificate nobody signed is refused, and says why.
 func TestTLS(t *testing.T) {
-	binary(t, "redis-server")
+	need.Program(t, "redis-server")
 	cert, key1, text := selfSigned(t)
 	s := &server{t: t, dir: t.TempDir(), port: freePort(t)}
 	s.args = []string{"--port", "0", "--tls-port", strconv.Itoa(s.port), "--tls-cert-file", cert, "--tls-key-file", key1,
@@ -83,7 +84,7 @@ func TestClientCertificate(t *testing.T) {
 	for slot := range slots {
 		args = append(args, strconv.Itoa(slot))
 	}
-	must(t, exec.Command(binary(t, "redis-cli"), args...).Run())
+	must(t, exec.Command(need.Program(t, "redis-cli"), args...).Run())
 
 	client, err := outbound.TLSConfig(outbound.TLSOptions{CA: cert, Cert: cert, Key: certKey})
 	must(t, err)

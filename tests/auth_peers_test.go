@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 func basicField(user, password string) string {
@@ -34,11 +36,12 @@ func (w *weir) awaitStatus(text string, shown bool) {
 // TestAuthHtpasswd uses a file that Apache's htpasswd writes and changes.
 func TestAuthHtpasswd(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "htpasswd")
 	file := filepath.Join(t.TempDir(), "users")
 	htpasswd := func(flags string, args ...string) {
 		t.Helper()
 		if out, err := exec.Command("htpasswd", append([]string{flags, file}, args...)...).CombinedOutput(); err != nil {
-			t.Fatalf("%v (`make deps` installs htpasswd)\n%s", err, out)
+			t.Fatalf("%v\n%s", err, out)
 		}
 	}
 	htpasswd("-cbB", "acme", "first:pässword")
@@ -254,8 +257,10 @@ func startProvider(t *testing.T, address, dir string, keys ...string) (stop func
 // TestLongOIDCProvider finds the keys of the npm package oidc-provider by discovery. The provider starts late, and rotates its key.
 func TestLongOIDCProvider(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "node")
+	need.Program(t, "npm")
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/oidc/node_modules").CombinedOutput(); err != nil {
-		t.Fatalf("%v (`make deps` installs node and npm)\n%s", err, out)
+		t.Fatalf("%v\n%s", err, out)
 	}
 	address, keys := freeAddr(t), t.TempDir()
 	token := func(resource, scope string) string {
@@ -308,6 +313,7 @@ routes: [{name: api, pool: up, auth: {require: [jwt], scopes: [read]}}]
 
 func TestAuthOfSeveralGuards(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "htpasswd")
 	file := filepath.Join(t.TempDir(), "users")
 	noError(t, exec.Command("htpasswd", "-cbB", file, "ann", "hers").Run())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -4,14 +4,19 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"weir/tests/need"
 )
 
 // TestLongConsole runs the tests in console/test, which drive Chromium against gateways of their own.
 func TestLongConsole(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "node")
+	need.Program(t, "npm")
+	need.Program(t, "chromium")
 	cmd := exec.Command("make", "-s", "-C", "..", "test-console")
 	cmd.Env = append(os.Environ(), "WEIR_BIN="+weirBin)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v (`make deps` installs node and chromium)\n%s", err, out)
+		t.Fatalf("%v\n%s", err, out)
 	}
 }

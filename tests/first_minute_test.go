@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // terminal runs shell commands in an empty directory, with weir on the PATH.
@@ -26,7 +28,13 @@ func isolatedTerminal(t *testing.T) terminal {
 	return terminal{t, t.TempDir(), newNetwork(t, 1).spaces[0]}
 }
 
+// shellPrograms matches the programs from scripts/deps.sh that the manual's commands and the tests' shell lines call.
+var shellPrograms = regexp.MustCompile(`\b(curl|nginx|openssl|promtool|python3|redis-cli) `)
+
 func (term terminal) command(ctx context.Context, line string) *exec.Cmd {
+	for _, match := range shellPrograms.FindAllStringSubmatch(line, -1) {
+		need.Program(term.t, match[1])
+	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", line)
 	cmd.Dir, cmd.Env = term.dir, []string{"PATH=" + filepath.Dir(weirBin) + ":" + os.Getenv("PATH")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

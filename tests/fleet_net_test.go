@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weir/tests/need"
 )
 
 // network joins spaces that have nothing else in common. It is a switch in this process: a packet that one space sends is handed to the
@@ -55,8 +57,9 @@ type space struct {
 func newNetwork(t testing.TB, n int) *network {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("network namespaces take root")
+		t.Skip("network namespaces need root")
 	}
+	need.Program(t, "ip")
 	nw := &network{rules: map[link]rule{}, rng: rand.New(rand.NewPCG(1, 2)), sent: make([]traffic, n)}
 	t.Cleanup(nw.close)
 	for i := range n {

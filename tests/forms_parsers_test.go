@@ -14,10 +14,8 @@ import (
 	"time"
 
 	"weir/internal/caseless"
+	"weir/tests/need"
 )
-
-// debianPython is the interpreter that has python3-django.
-const debianPython = "/usr/bin/python3"
 
 var fieldsByPath = map[string]string{"/flat": "email", "/nested": "user[email]"}
 
@@ -150,9 +148,11 @@ func valuesFoundBy(t *testing.T, address, request string) (values []string) {
 // TestLongFormsAtRealParsers checks that weir refuses each form, or has counted the only value that an application finds in it.
 func TestLongFormsAtRealParsers(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "rackup")
+	need.Program(t, "php")
 	apps := map[string]string{
 		"Express": startNodeApp(t, "forms", nil),
-		"Django":  startScript(t, nil, debianPython, "testdata/forms/app.py"),
+		"Django":  startScript(t, nil, need.Python(t, "django"), "testdata/forms/app.py"),
 		"Rack":    startScript(t, nil, "ruby", "testdata/forms/app.rb"),
 		"PHP":     startScript(t, nil, "sh", "testdata/forms/php.sh"),
 		"Go": serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -203,11 +203,11 @@ routes:
 
 func TestLongNormalizeIsAsWideAsDjango(t *testing.T) {
 	t.Parallel()
-	python := exec.Command(debianPython, "testdata/forms/names.py")
+	python := exec.Command(need.Python(t, "django"), "testdata/forms/names.py")
 	python.Stderr = t.Output()
 	out, err := python.Output()
 	if err != nil {
-		t.Fatalf("%v (`make deps` installs Django)", err)
+		t.Fatalf("%v", err)
 	}
 	var pairs [][2]string
 	if err := json.Unmarshal(out, &pairs); err != nil || len(pairs) < 1000 {

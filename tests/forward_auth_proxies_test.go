@@ -39,7 +39,7 @@ func withEachProxy(t *testing.T, test func(*testing.T, proxyProgram)) {
 				t.Parallel()
 				program := proxyProgram{proxy: proxy, path: path}
 				if path == "" && !program.isNginx() {
-					t.Skip(proxy, "is not in the PATH")
+					t.Skip(proxy, "is not in the PATH: conda-forge has it")
 				}
 				t.Log(path)
 				test(t, program)

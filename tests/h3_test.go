@@ -26,6 +26,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+
+	"weir/tests/need"
 )
 
 // h3Rig is a gateway whose listener has a certificate for a.test, in front of one endpoint.
@@ -77,7 +79,7 @@ func (r *h3Rig) gtlsclient(path string, flags ...string) (log string, body []byt
 	flags = append(flags, "--no-quic-dump", "--no-http-dump", "--exit-on-all-streams-close", "--download="+dir)
 	out, err := exec.CommandContext(ctx, "gtlsclient", append(flags, host, port, "https://a.test"+path)...).CombinedOutput()
 	if err != nil {
-		r.t.Errorf("gtlsclient %s: %v (`make deps` installs it)\n%s", path, err, out)
+		r.t.Errorf("gtlsclient %s: %v\n%s", path, err, out)
 	}
 	body, _ = os.ReadFile(filepath.Join(dir, filepath.Base(path)))
 	return string(out), body
@@ -116,6 +118,7 @@ func isRefusedQUIC(err error) bool {
 
 func TestHTTP3LargeBodies(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "gtlsclient")
 	large := make([]byte, 100_000_000)
 	rand.NewChaCha8([32]byte{}).Read(large)
 	file := filepath.Join(t.TempDir(), "large")
@@ -141,6 +144,7 @@ func TestHTTP3LargeBodies(t *testing.T) {
 
 func TestHTTP3Requests(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "gtlsclient")
 	waiting, left, next := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	limits := "http3: true, limits: {header_bytes: 2KiB, headers: 20, body: 1MiB}"
 	r := startH3(t, limits, func(w http.ResponseWriter, req *http.Request) {
@@ -365,6 +369,7 @@ func TestHTTP3ConnectionLimits(t *testing.T) {
 
 func TestHTTP3FollowsReloads(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "gtlsclient")
 	r := startH3(t, "", say("ok"))
 	taken, err := net.ListenPacket("udp", r.addr("web"))
 	if err != nil {
@@ -390,6 +395,7 @@ func TestHTTP3FollowsReloads(t *testing.T) {
 // Every request that reaches the endpoint must be answered, and nothing may fail before the shutdown.
 func TestHTTP3ReloadAndShutdownUnderLoad(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "gtlsclient")
 	var seen, answered atomic.Int64
 	var stopping atomic.Bool
 	held, release := make(chan struct{}), make(chan struct{})
@@ -510,7 +516,7 @@ fetch('/report', {method: 'POST', body: size + ' ' + refused.status});
 	public, _ := x509.MarshalPKIXPublicKey(pair.Leaf.PublicKey)
 	pin := sha256.Sum256(public)
 	_, port, _ := net.SplitHostPort(r.addr("web"))
-	browser := exec.Command("chromium", "--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server",
+	browser := exec.Command(need.Program(t, "chromium"), "--headless", "--no-sandbox", "--disable-gpu", "--no-proxy-server",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir="+t.TempDir(),
 		"--host-resolver-rules=MAP a.test 127.0.0.1, MAP * ~NOTFOUND",
 		"--ignore-certificate-errors-spki-list="+base64.StdEncoding.EncodeToString(pin[:]),
@@ -518,7 +524,7 @@ fetch('/report', {method: 'POST', body: size + ' ' + refused.status});
 		"https://a.test:"+port+"/")
 	browser.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := browser.Start(); err != nil {
-		t.Fatalf("%v (`make deps` installs chromium)", err)
+		t.Fatalf("%v", err)
 	}
 	defer browser.Wait()
 	defer syscall.Kill(-browser.Process.Pid, syscall.SIGKILL)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/tests/need"
 	"weir/tests/servers"
 )
 
@@ -73,7 +74,7 @@ policies: [{name: credit, dimensions: [user], algorithm: quota, limit: 3, window
 			if scope == "strict" {
 				_, port, _ := net.SplitHostPort(redis.addr)
 				const script = `return redis.call('PTTL', redis.call('KEYS', 'weir:{' .. string.rep('?', 32) .. '}:w*')[1])`
-				if out, err := exec.Command("redis-cli", "-h", "127.0.0.1", "-p", port, "eval", script, "0").Output(); string(out) != "-1\n" {
+				if out, err := exec.Command(need.Program(t, "redis-cli"), "-h", "127.0.0.1", "-p", port, "eval", script, "0").Output(); string(out) != "-1\n" {
 					t.Errorf("the key expires: %s, %v", out, err)
 				}
 			}

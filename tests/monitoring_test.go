@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 func TestLongPrometheusRules(t *testing.T) {
@@ -55,6 +57,8 @@ func TestRulesHaveTheAlertsThatTheManualRecommends(t *testing.T) {
 
 func TestLongMonitoring(t *testing.T) {
 	t.Parallel()
+	need.Program(t, "prometheus")
+	need.Program(t, "prometheus-alertmanager")
 	const start, stop = "scripts/monitoring.sh start", "scripts/monitoring.sh stop"
 	term := isolatedTerminal(t)
 	root, err := filepath.Abs("..")

@@ -8,19 +8,15 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // startNginx runs nginx with http{} holding block, in which @name is replaced as in a weir config, and returns when addr
 // takes connections. It ends with the test.
 func startNginx(t testing.TB, addr, block string) {
 	t.Helper()
-	bin, err := exec.LookPath("nginx")
-	if err != nil {
-		bin = "/usr/sbin/nginx"
-		if _, err := os.Stat(bin); err != nil {
-			t.Fatal("nginx is not installed; `make deps` installs what the tests need")
-		}
-	}
+	bin := need.Program(t, "nginx")
 	dir := t.TempDir()
 	conf := `
 daemon off; master_process off; worker_rlimit_nofile 20000; pid nginx.pid; error_log stderr error;

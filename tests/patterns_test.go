@@ -59,7 +59,7 @@ func TestPatterns(t *testing.T) {
 func TestPatternOfALogin(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("oauth2-proxy"); err != nil {
-		t.Skip("oauth2-proxy is not installed")
+		t.Skip("oauth2-proxy is not in the PATH: conda-forge has it")
 	}
 	provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/login" {

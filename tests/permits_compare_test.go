@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // These tests put gateways in front of an overloaded database. A short run has five weirs that share their permits.
@@ -149,7 +151,7 @@ func startHAProxy(t *testing.T, addr, config string) (stop func()) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "haproxy.cfg")
 	noError(t, os.WriteFile(path, []byte(config), 0o600))
-	cmd := exec.Command("haproxy", "-db", "-f", path)
+	cmd := exec.Command(need.Program(t, "haproxy"), "-db", "-f", path)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {

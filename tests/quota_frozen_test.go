@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // disk is a file system in a file.
@@ -22,6 +24,10 @@ type disk struct {
 // newDisk mounts one, or skips the test where that is not possible.
 func newDisk(t *testing.T) *disk {
 	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("disk images need root")
+	}
+	need.Program(t, "mkfs.ext4")
 	image, d := filepath.Join(t.TempDir(), "image"), &disk{t, t.TempDir()}
 	for _, argv := range [][]string{{"truncate", "-s", "32M", image}, {"mkfs.ext4", "-q", image}, {"mount", "-o", "loop", image, d.dir}} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"weir/tests/need"
 )
 
 const rawPathKey = "the-key-of-acme-0123456789"
@@ -189,6 +191,7 @@ func TestRawPathOverHTTP2(t *testing.T) {
 // TestSignedS3Requests has boto3 sign requests, and a server verify the signatures.
 func TestSignedS3Requests(t *testing.T) {
 	t.Parallel()
+	python := need.Python(t, "boto3")
 	w := startWeir(t, base+`
 listeners: [{name: web, address: "@web"}]
 pools: [{name: s3, endpoints: [{address: "@up"}]}]
@@ -199,7 +202,7 @@ routes:
 `, map[string]string{"up": startWSGI(t, "s3_server.py", 1).Addr})
 	f := func(secret, bucket, want string, keys ...string) {
 		t.Helper()
-		cmd := exec.Command("/usr/bin/python3", append([]string{"testdata/wsgi/s3_client.py", w.url(""), secret, bucket}, keys...)...)
+		cmd := exec.Command(python, append([]string{"testdata/wsgi/s3_client.py", w.url(""), secret, bucket}, keys...)...)
 		cmd.Env = []string{"LC_ALL=C.UTF-8", "HOME=" + t.TempDir(), "AWS_EC2_METADATA_DISABLED=true"}
 		out, err := cmd.CombinedOutput()
 		if got := strings.Join(strings.Fields(string(out)), " "); err != nil || got != want {

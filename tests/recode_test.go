@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"weir/tests/need"
 )
 
 const recodeConfig = base + `
@@ -46,7 +48,7 @@ func recodeUpstream(w http.ResponseWriter, r *http.Request) {
 // curl runs it and returns what it prints: the head, and the body without its coding.
 func curl(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := exec.Command("curl", append([]string{"-sSi", "--max-time", "10"}, args...)...).CombinedOutput()
+	out, err := exec.Command(need.Program(t, "curl"), append([]string{"-sSi", "--max-time", "10"}, args...)...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("curl %q: %v\n%s", args, err, out)
 	}
@@ -56,7 +58,7 @@ func curl(t *testing.T, args ...string) string {
 // TestRecodeWithCurl: method, query, JSON and compression as a client of everyday sees them, over both protocols.
 func TestRecodeWithCurl(t *testing.T) {
 	t.Parallel()
-	version, err := exec.Command("curl", "--version").Output()
+	version, err := exec.Command(need.Program(t, "curl"), "--version").Output()
 	for _, part := range []string{"HTTP2", "brotli", "zstd", "libz"} {
 		if err != nil || !strings.Contains(string(version), part) {
 			t.Skip("no curl with " + part)

@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
+
+	"weir/tests/need"
 )
 
 const refusing = base + `
@@ -54,6 +56,7 @@ func TestRefusedUploadSeesItsRefusal(t *testing.T) {
 			}
 		}
 	}
+	need.Program(t, "curl")
 	// curl 7.88 loses a response over HTTP/2 if the stream is reset right behind it.
 	for _, status := range []string{"413", "403", "429", "401"} {
 		curl := exec.Command("curl", "-sS", "-m", "20", "--http2-prior-knowledge", "-o", os.DevNull, "-w", "%{http_code}", "--data-binary", "@-", w.url("/"+status))

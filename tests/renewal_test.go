@@ -7,13 +7,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"weir/tests/need"
 	"weir/tests/servers"
 )
 
@@ -201,9 +201,7 @@ policies: [{name: all, dimensions: [user], limit: 1000}]
 
 func TestRedisWithDefaultTLSAndRenewedPassword(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is not installed: make deps")
-	}
+	need.Program(t, "redis-server")
 	ca := newAuthority(t)
 	serverCert, serverKey := ca.issue("redis", "redis.test")
 	cert, key := ca.issue("weir", "weir")

@@ -16,13 +16,12 @@ import (
 	"testing"
 	"time"
 
+	"weir/tests/need"
 	"weir/tests/tutorial"
 )
 
 func copyShop(t *testing.T, dir string) {
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
-	}
+	need.Program(t, "python3")
 	noError(t, os.CopyFS(dir, os.DirFS("../examples/shop")))
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // redisServer is a redis-server of the test's own, without persistence.
@@ -24,9 +26,7 @@ type redisServer struct {
 
 func startRedis(t testing.TB) *redisServer {
 	t.Helper()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is not installed: make deps")
-	}
+	need.Program(t, "redis-server")
 	r := &redisServer{t: t, addr: freeAddr(t)}
 	r.start()
 	t.Cleanup(r.kill)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/tests/need"
 	"weir/tests/tutorial"
 )
 
@@ -40,10 +41,10 @@ type machine struct {
 
 // bootMachines starts gw-1, gw-2 and so on. They find each other by name, and share home as /root.
 func bootMachines(t *testing.T, n int, home string) (all []machine) {
-	for _, program := range []string{"systemd-nspawn", "dpkg"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skip(program + " is not installed")
-		}
+	need.Program(t, "systemd-nspawn")
+	need.Program(t, "logrotate")
+	if _, err := exec.LookPath("dpkg"); err != nil {
+		t.Skip("dpkg is not installed")
 	}
 	spaces := newNetwork(t, n).spaces
 	hosts := "127.0.0.1 localhost\n"

@@ -12,13 +12,17 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // startNodeApp runs app.js in a folder of testdata with these variables, and returns its address.
 func startNodeApp(t *testing.T, folder string, variables []string) string {
 	t.Helper()
+	need.Program(t, "node")
+	need.Program(t, "npm")
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/"+folder+"/node_modules").CombinedOutput(); err != nil {
-		t.Fatalf("%v (`make deps` installs node and npm)\n%s", err, out)
+		t.Fatalf("%v\n%s", err, out)
 	}
 	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
 }

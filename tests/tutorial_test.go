@@ -2,10 +2,10 @@ package tests
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"weir/tests/need"
 	"weir/tests/tutorial"
 )
 
@@ -42,9 +42,7 @@ func TestTutorialSellAnAPI(t *testing.T) {
 
 func TestTutorialProtectABackend(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
-	}
+	need.Program(t, "python3")
 	const path = "../docs/tutorials/protect-a-backend.md"
 	followTutorial(t, path, func(term terminal) {
 		noError(t, os.WriteFile(filepath.Join(term.dir, "backend.py"), []byte(codeBlocks(readPage(t, path), "python")), 0o600))

@@ -10,18 +10,18 @@ import (
 
 	"weir/internal/mono"
 	"weir/limiter"
+	"weir/tests/need"
 )
 
 // startRedis runs a server until the test ends, and returns the configuration that uses it.
 func startRedis(t *testing.T) string {
+	need.Program(t, "redis-server")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	mustDo(t, err)
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	l.Close()
 	redis := exec.CommandContext(t.Context(), "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())
-	if err := redis.Start(); err != nil {
-		t.Skip(err)
-	}
+	mustDo(t, redis.Start())
 	t.Cleanup(func() { _ = redis.Wait() })
 	return "redis: {addresses: ['127.0.0.1:" + port + "'], timeout: 1s}\n"
 }

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"weir/tests/need"
 )
 
 const refused = "(refused)"
@@ -93,6 +95,8 @@ func TestOtherParsers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it needs node and python3")
 	}
+	need.Program(t, "node")
+	need.Program(t, "python3")
 	const node = `for (const line of fs.readFileSync(0, "utf8").trim().split("\n")) {
 		try { console.log(JSON.stringify(JSON.parse(Buffer.from(line, "hex")).model ?? "")) } catch { console.log("null") } }`
 	const python = `import json, sys
@@ -107,7 +111,7 @@ for line in sys.stdin:
 		parser.Stdin = bytes.NewReader(input)
 		out, err := parser.Output()
 		if err != nil {
-			t.Fatalf("%s: %v (`make deps` installs it)", parser.Path, err)
+			t.Fatalf("%s: %v", parser.Path, err)
 		}
 		results := json.NewDecoder(bytes.NewReader(out))
 		for _, odd := range oddBodies {

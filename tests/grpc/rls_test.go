@@ -139,8 +139,9 @@ func awayFromMidnight() {
 
 // startRedis returns the section of a configuration for a Redis server that ends with the test.
 func startRedis(t *testing.T) string {
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip("redis-server is not in the PATH")
+	// This module cannot import weir/tests/need, so it repeats that package's rule.
+	if _, err := exec.LookPath("redis-server"); err != nil && os.Getenv("CI") == "" {
+		t.Skip("redis-server is missing: `make deps` installs it, or prints the command")
 	}
 	port := fmt.Sprint(freePorts(t, 1)[0])
 	cmd := exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 func writeFiles(t *testing.T, files map[string]string) string {
@@ -38,7 +39,7 @@ func TestVerdicts(t *testing.T) {
 		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, everyPackage, false, "last words"},
 		{`nonsense()`, everyPackage, false, "undefined: nonsense"},
 		{`t.Log("once more: a stall"); t.SkipNow()`, everyPackage, true, "1 skipped, 1 flaky"},
-		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, nil, true, "m TestX/a: x_test.go:7: no caddy"},
+		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, nil, true, "  no caddy\n      m TestX/a\n"},
 	} {
 		dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
 			import ("os"; "testing")
@@ -52,6 +53,48 @@ func TestVerdicts(t *testing.T) {
 		r.run(job{dir: dir, packages: []string{"."}, flags: []string{"-count=1"}, reruns: c.reruns})
 		if green := r.summarize(); green != c.green || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: green is %v, want %v and %q in\n%s", c.body, green, c.green, c.want, &out)
+		}
+	}
+}
+
+func TestSkipsAreGroupedByReason(t *testing.T) {
+	r := &runner{
+		skipped: map[testID]string{{"m", "Silent"}: "", {"m", "RanLater"}: "too slow"},
+		ran:     map[testID]bool{{"m", "RanLater"}: true},
+	}
+	for i := range 100 {
+		r.skipped[testID{"m", fmt.Sprintf("T%02d", i)}] = fmt.Sprintf("x_test.go:%d: no nginx", i)
+	}
+	const want = "no nginx\n    m T00, m T01, m T02, and 97 more\nno reason given\n    m Silent"
+	lines, total := r.skipsByReason()
+	if got := strings.Join(lines, "\n"); got != want || total != 101 {
+		t.Errorf("got %d skips:\n%s\nwant 101:\n%s", total, got, want)
+	}
+}
+
+func TestSkipIsNotReplayedAfterInstalling(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds a test binary")
+	}
+	source, err := os.ReadFile("../need/need.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := filepath.Join(t.TempDir(), "server")
+	dir := writeFiles(t, map[string]string{
+		"go.mod":    "module m\n",
+		"need.go":   string(source),
+		"x_test.go": fmt.Sprintf(`package need; import "testing"; func TestX(t *testing.T) { Program(t, %q) }`, program),
+	})
+	for _, want := range []string{"1 skipped", "0 skipped"} {
+		var out strings.Builder
+		r := &runner{out: &out, start: time.Now()}
+		r.run(job{dir: dir, packages: []string{"."}, env: []string{"CI="}})
+		if !r.summarize() || !strings.Contains(out.String(), want) {
+			t.Errorf("want a green run with %s, got\n%s", want, &out)
+		}
+		if err := os.WriteFile(program, nil, 0o700); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

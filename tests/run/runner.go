@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"weir/tests/need"
 )
 
 // job is one call of go test.
@@ -30,6 +32,8 @@ const (
 	passesAlone = 2
 	// maxFlaky is how many failures of one job a busy machine may explain. With more, none is run again.
 	maxFlaky = 4
+	// maxNamedSkips is how many skipped tests the summary names for each reason.
+	maxNamedSkips = 3
 )
 
 // finalFailure matches the output of a test that no busy machine can excuse.
@@ -118,6 +122,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=45m"}, args...)...) // make lint runs vet
 	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
 	cmd.Env = append(cmd.Environ(), j.env...)
+	cmd.Env = append(cmd.Env, fmt.Sprint(need.RunVariable, "=", r.start.UnixNano()))
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -204,15 +209,34 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	return failures, fatal
 }
 
-// summarize prints the summary and reports whether the run is green.
-func (r *runner) summarize() bool {
-	var skipped, slowest []string
-	for id, why := range r.skipped {
+// logPosition matches the file and line that package testing puts before a message.
+var logPosition = regexp.MustCompile(`^\S+\.go:\d+: ?`)
+
+// skipsByReason returns the summary's lines about the tests that ran in no suite, and the number of those tests.
+func (r *runner) skipsByReason() (lines []string, total int) {
+	tests := map[string][]string{}
+	for id, message := range r.skipped {
 		if !r.ran[id] {
-			skipped = append(skipped, id.String()+": "+why)
+			reason := cmp.Or(logPosition.ReplaceAllString(message, ""), "no reason given")
+			tests[reason] = append(tests[reason], id.String())
+			total++
 		}
 	}
-	slices.Sort(skipped)
+	for _, reason := range slices.Sorted(maps.Keys(tests)) {
+		names := tests[reason]
+		slices.Sort(names)
+		if more := len(names) - maxNamedSkips; more > 0 {
+			names = append(names[:maxNamedSkips], fmt.Sprintf("and %d more", more))
+		}
+		lines = append(lines, reason, "    "+strings.Join(names, ", "))
+	}
+	return lines, total
+}
+
+// summarize prints the summary and reports whether the run is green.
+func (r *runner) summarize() bool {
+	reasons, skipped := r.skipsByReason()
+	var slowest []string
 	ran := slices.SortedFunc(maps.Keys(r.seconds), func(a, b testID) int { return cmp.Compare(r.seconds[b], r.seconds[a]) })
 	for _, id := range ran[:min(5, len(ran))] {
 		slowest = append(slowest, fmt.Sprintf("%s (%.0fs)", id, r.seconds[id]))
@@ -224,10 +248,10 @@ func (r *runner) summarize() bool {
 	}
 	section("Suites", r.times)
 	section("Slowest", slowest)
-	section("Skipped", skipped)
+	section("Skipped", reasons)
 	section("Needed a second run; please find the cause", r.flaky)
 	section("FAILED", r.failed)
 	fmt.Fprintf(r.out, "\nDONE %d tests, %d skipped, %d flaky, %d failures in %.0fs\n",
-		len(ran)+len(skipped), len(skipped), len(r.flaky), len(r.failed), time.Since(r.start).Seconds())
+		len(ran)+skipped, skipped, len(r.flaky), len(r.failed), time.Since(r.start).Seconds())
 	return len(r.failed) == 0
 }

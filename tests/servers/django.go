@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"weir/tests/need"
 )
 
 // DjangoPassword is the password of each user of a Django.
@@ -14,8 +16,8 @@ type Django struct{ *process }
 
 // StartDjango returns a project that has these users.
 func StartDjango(t testing.TB, users ...string) *Django {
-	const python = "/usr/bin/python3" // Debian installs Django for this one.
 	d := &Django{newProcess(t)}
+	python := need.Python(t, "django")
 	d.run(python, "-m", "django", "startproject", "shop", ".")
 	setup := "from django.core.management import call_command; call_command('migrate')\nfrom django.contrib.auth.models import User\n"
 	for _, name := range users {

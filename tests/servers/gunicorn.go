@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 //go:embed testdata/sleeper.py
@@ -44,7 +46,7 @@ func StartWSGI(t testing.TB, application []byte, size int, threaded bool) *Gunic
 		sizeFlag = "--threads"
 	}
 	// setsid gives the server and its workers a process group of their own, for Kill.
-	g.args = []string{"setsid", "gunicorn", "--bind", g.Addr, sizeFlag, fmt.Sprint(size), "app"}
+	g.args = []string{"setsid", need.Program(t, "gunicorn"), "--bind", g.Addr, sizeFlag, fmt.Sprint(size), "app"}
 	g.launch()
 	t.Cleanup(g.Kill)
 	g.await(g.answers)

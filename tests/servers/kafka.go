@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
+
+	"weir/tests/need"
 )
 
 // Topic is the gateway's default topic. A Kafka has it, with three partitions.
@@ -55,6 +57,7 @@ func (k *Kafka) Kill() {
 // Read returns the values on the topic as kcat prints them, one a line. args go to kcat.
 func (k *Kafka) Read(args ...string) []string {
 	k.t.Helper()
+	need.Program(k.t, "kcat")
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var complaints bytes.Buffer

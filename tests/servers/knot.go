@@ -3,7 +3,6 @@ package servers
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -43,11 +42,7 @@ zone:
     storage: %[2]s
     acl: acme
 `, strings.Replace(k.Addr, ":", "@", 1), k.dir, KnotSecret), 0o600))
-	program, err := exec.LookPath("knotd")
-	if err != nil {
-		program = "/usr/sbin/knotd" // Debian keeps it off a user's PATH
-	}
-	k.args = []string{program, "-c", "knot.conf"}
+	k.args = []string{"knotd", "-c", "knot.conf"}
 	k.launch()
 	t.Cleanup(k.Kill)
 	k.await(func() bool {

@@ -2,14 +2,14 @@ package servers
 
 import (
 	"bytes"
-	"cmp"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"weir/tests/need"
 )
 
 // Postgres is a PostgreSQL server that trusts every user. Its superuser is weir.
@@ -48,9 +48,7 @@ func (p *Postgres) program(name string) string {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
 		return filepath.Join(filepath.Dir(found[len(found)-1]), name)
 	}
-	path, err := exec.LookPath(name)
-	must(p.t, err)
-	return path
+	return need.Program(p.t, name)
 }
 
 // Start starts a killed server, and waits until it accepts connections.
@@ -112,8 +110,7 @@ func (p *Postgres) Pooler() string {
 	config := "[databases]\npostgres = host=127.0.0.1 user=weir port=" + target +
 		"\n[pgbouncer]\npool_mode = transaction\nauth_type = any\nignore_startup_parameters = options\nunix_socket_dir =\nlisten_addr = 127.0.0.1\nlisten_port = " + port + "\n"
 	must(p.t, os.WriteFile(b.data(), []byte(config), 0o644))
-	program, _ := exec.LookPath("pgbouncer")
-	b.args = []string{cmp.Or(program, "/usr/sbin/pgbouncer"), b.data()}
+	b.args = []string{"pgbouncer", b.data()}
 	b.launch()
 	p.t.Cleanup(b.Kill)
 	b.await(b.listens)

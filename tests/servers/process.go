@@ -1,5 +1,5 @@
 // Package servers runs real databases and brokers for tests, on loopback. They end with the test.
-// Starting one skips the test under -short. scripts/deps.sh installs them.
+// Starting one skips the test under -short. Package need decides what happens if one is not installed.
 package servers
 
 import (
@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // process is a server that can be killed and started again, with the same address and data.
@@ -50,7 +52,7 @@ func newProcess(t testing.TB) *process {
 func (p *process) data() string { return filepath.Join(p.dir, "data") }
 
 func (p *process) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(args[0], args[1:]...)
+	cmd := exec.Command(need.Program(p.t, args[0]), args[1:]...)
 	cmd.Dir, cmd.Env = p.dir, []string{"LC_ALL=C"} // the developer's PG* and ETCD* variables must not apply
 	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.user, Pdeathsig: syscall.SIGQUIT}
 	return cmd

@@ -117,6 +117,31 @@ func TestASlowGatewayNeedsNoRoundFarFromTheLimit(t *testing.T) {
 	expect(t, "units beyond the limit", granted, 0)
 }
 
+// Two slow gateways excuse each other. If both acted on that after their recovery, neither would wait for the other.
+func TestGatewaysThatRecoverTogetherGrantTheLastUnitOnce(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 1})
+	w.distance = 20 * ms
+	for _, g := range w.gateways {
+		g.node.SetSlow(true)
+	}
+	w.run(time.Second)
+
+	granted := 0
+	for _, g := range w.gateways {
+		w.at(g, 0, func() {
+			g.node.SetSlow(false)
+			w.take(g, w.ask(g, keyOf(1), 1), func(out Result, _ bool) {
+				if out.Outcome == Granted {
+					granted++
+					g.table.Close(&out.Hold)
+				}
+			})
+		})
+	}
+	w.run(time.Second)
+	expect(t, "units granted under a limit of 1 as both gateways recover", granted, 1)
+}
+
 func TestCancelSpendsNothing(t *testing.T) {
 	for _, after := range []time.Duration{0, 100 * ms} {
 		w, k := startWorld(t, 3, logins), Key{Lo: 1}
@@ -130,10 +155,19 @@ func TestCancelSpendsNothing(t *testing.T) {
 	}
 }
 
-// TestLatenessSimulation starves a gateway of a fleet at random distances. No request within its key's limit may be refused, and no
-// gateway may grant more than the limit.
+func TestLatenessWithFewSeeds(t *testing.T) { simulateLateness(t, 12) }
+
 func TestLatenessSimulation(t *testing.T) {
-	for seed := range uint64(100) {
+	if testing.Short() {
+		t.Skip("TestLatenessWithFewSeeds runs the first seeds")
+	}
+	simulateLateness(t, 100)
+}
+
+// simulateLateness starves a gateway of a fleet at random distances. No request within its key's limit may be refused, and no
+// gateway may grant more than the limit.
+func simulateLateness(t *testing.T, seeds uint64) {
+	for seed := range seeds {
 		w := newWorld(seed, Use{Shared: true, Lenient: true, Limit: []int64{1, 5, 40}[seed%3]}, t.Fatalf)
 		for range 2 + seed%4 {
 			w.start("", nil)

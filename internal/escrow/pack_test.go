@@ -160,3 +160,27 @@ func TestAMessageReadsOnlyPartOfALogWithNothingToSend(t *testing.T) {
 	expect(t, "bytes for a joining peer", len(body.bytes), 0)
 	expect(t, "whether the whole log was read", whole, false)
 }
+
+// When pages merge during a scan, the scan resumes in the middle of a page.
+func TestAScanVisitsEachKeyOnceWhenPagesMerge(t *testing.T) {
+	const total = 4 * keysPerPage
+	var p pages
+	for i := range total {
+		p.put(keyOf(i), []byte{1})
+	}
+	keys, next := p.appendKeys(nil, 0)
+	if len(keys) == 0 || next == positions {
+		t.Fatalf("the first page has %d of %d keys, want only some", len(keys), total)
+	}
+
+	p.resize(len(p.all) / 2)
+	for next < positions {
+		keys, next = p.appendKeys(keys, next)
+	}
+	expect(t, "visits of a scan during which pages merged", len(keys), total)
+	for i := range total {
+		if !slices.Contains(keys, keyOf(i)) {
+			t.Errorf("the scan missed key %d, want it visited once", i)
+		}
+	}
+}

@@ -15,6 +15,14 @@ func bucket(limit int64, per time.Duration) limiter.Spec {
 
 func permits(limit int64) limiter.Spec { return specOf(limiter.Concurrency, limit, time.Second) }
 
+// fewerIfShort returns the cases, or only the first with -short. The race detector makes simulated fleets slow.
+func fewerIfShort[T any](cases ...T) []T {
+	if testing.Short() {
+		return cases[:1]
+	}
+	return cases
+}
+
 // forKeys runs a test for several keys, so that each gateway of a small fleet owns one of them.
 func forKeys(test func(key limiter.Key)) {
 	for k := range 12 {
@@ -56,7 +64,7 @@ func waited(r *request) bool { return r.waited }
 func passed(r *request) bool { return r.OK }
 
 func TestAClientAtAFifthOfItsRateDoesNotWait(t *testing.T) {
-	for _, size := range []int{2, 5, 30} {
+	for _, size := range fewerIfShort(2, 5, 30) {
 		for _, algorithm := range algorithms {
 			limit := int64(2 * size)
 			f := newFleet(t, 1, size, specOf(algorithm, limit, time.Second))
@@ -86,7 +94,7 @@ func TestARequestCostsFewRecordsAtAnySize(t *testing.T) {
 		{name: "too few permits", spec: permits(2), gap: 10 * time.Millisecond, lasts: 50 * time.Millisecond, most: 4},
 		{name: "a flood", spec: bucket(5, time.Minute), gap: 100 * time.Microsecond, most: 0.1},
 	} {
-		for _, size := range []int{3, 40} {
+		for _, size := range fewerIfShort(3, 40) {
 			f := newFleet(t, 1, size, c.spec)
 			requests := f.steady(2000, c.gap, c.lasts)
 			if each := float64(f.records()) / float64(len(requests)); each > c.most {

@@ -195,9 +195,18 @@ func TestAStrictRequestNeedsItsOwner(t *testing.T) {
 	})
 }
 
-// TestLatenessSimulation draws slow gateways, distances and waits. Clients that stay within their limit must never be refused.
+func TestLatenessWithFewSeeds(t *testing.T) { simulateLateness(t, 5) }
+
 func TestLatenessSimulation(t *testing.T) {
-	for seed := range 120 {
+	if testing.Short() {
+		t.Skip("TestLatenessWithFewSeeds runs the first seeds")
+	}
+	simulateLateness(t, 120)
+}
+
+// simulateLateness draws slow gateways, distances and waits. Clients that stay within their limit must never be refused.
+func simulateLateness(t *testing.T, seeds int) {
+	for seed := range seeds {
 		limit := []int64{5, 20, 100}[seed%3]
 		f := newFleet(t, uint64(seed), 2+seed%5, specOf(algorithms[seed%4], limit, 2*time.Second))
 		upTo := func(d time.Duration) time.Duration { return time.Duration(f.random.Int64N(int64(d))) }

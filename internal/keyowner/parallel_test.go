@@ -28,7 +28,8 @@ func TestSeveralLimitsTakeOneRoundTrip(t *testing.T) {
 }
 
 func TestParallelGuessesGetExactlyTheLowestLimit(t *testing.T) {
-	for seed, limits := range [][3]int64{{5, 5, 5}, {1, 1, 1}, {3, 5, 4}, {5, 4, 2}, {20, 5, 10}} {
+	cases := [][3]int64{{5, 5, 5}, {1, 1, 1}, {3, 5, 4}, {5, 4, 2}, {20, 5, 10}}
+	for seed, limits := range fewerIfShort(cases...) {
 		f := regions(t, uint64(seed), bucket(limits[0], 24*time.Hour), permits(limits[1]), bucket(limits[2], 24*time.Hour))
 		want := min(limits[0], limits[1], limits[2])
 		forKeys(func(key limiter.Key) {

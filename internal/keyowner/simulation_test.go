@@ -62,6 +62,9 @@ func drawScenario(seed int) scenario {
 // TestAgainstOneLimiter sends the traffic of a few keys through a fleet, and judges each decision by what a single limiter could
 // have said. SEEDS sets the number of scenarios.
 func TestAgainstOneLimiter(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the scenarios are slow, and run on one goroutine")
+	}
 	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SEEDS"), "14"))
 	if err != nil {
 		t.Fatal(err)

@@ -245,3 +245,16 @@ func TestLimitKeepsItsBounds(t *testing.T) {
 		}
 	})
 }
+
+// The size is a floor for the next overload's first limit, and would be too high for fewer endpoints.
+func TestSizeIsForgottenOnlyWhenThePoolShrinks(t *testing.T) {
+	for highest, want := range map[int]float64{500: 0, 1000: 80, 2000: 80} {
+		c := New(0)
+		c.SetBounds(1, 1000)
+		c.Adopt(80, false, at(0))
+		c.SetBounds(1, highest)
+		if got, _ := c.Size(); got != want {
+			t.Errorf("after the upper bound went from 1000 to %d, the size is %v, want %v", highest, got, want)
+		}
+	}
+}

@@ -19,7 +19,7 @@ var longSimulations = regexp.MustCompile(`^Test(.*Simulation|Detector|Forecaster
 // simulationTests are unit tests that compute on one goroutine, the long ones included. The race detector would only
 // slow them down, so the race suite leaves them out. So does the quick suite.
 var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Overload|FullQueue|Loop|Priorities|` +
-	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|` +
+	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|LatenessWithFewSeeds|` +
 	`AgainstOneCounter|AgainstOneLimiter|ARequestCostsFewRecordsAtAnySize|ReplacedGatewaysLeaveOneLine)$`)
 
 var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)

@@ -108,6 +108,37 @@ func TestNewNames(t *testing.T) {
 	}
 }
 
+func TestNewInternalTypes(t *testing.T) {
+	const plain = "type T int; type U int"
+	using := func(source, internal string) tree {
+		return tree{"a": `import "m/internal/i"; ` + source, "internal/i": internal}
+	}
+	empty := tree{"a": ""}
+	exposed := using("var V i.T", plain)
+	tests := []struct {
+		name          string
+		before, after tree
+		want          string
+	}{
+		{"without members", empty, exposed, "m/internal/i.T, through m/a.V"},
+		{"new alias", empty, using("type A = i.T", plain), "m/internal/i.T, through m/a.A"},
+		{"embedded", empty, using("type S struct{ i.T }", plain), "m/internal/i.T, through m/a.S.T"},
+		{"hidden", empty, using("type S struct{ t i.T }", plain), ""},
+		{"moved", tree{"a": "type T int"}, using("type T = i.T; var A T", plain), ""},
+		{"exposed again", exposed, using("var A, V i.T", plain), ""},
+		{"new method", exposed, using("var V i.T", plain+"; func (T) M() {}"), ""},
+		{
+			"new method with another type", exposed, using("var V i.T", plain+"; func (T) M(U) {}"),
+			"m/internal/i.U, through m/internal/i.T.M",
+		},
+	}
+	for _, test := range tests {
+		if got := strings.Join(newInternalTypes(test.before.load(t), test.after.load(t)), "; "); got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
+		}
+	}
+}
+
 func TestCheck(t *testing.T) {
 	checkout := tree{"a": "const A, B = 1, 2"}.write(t, t.TempDir())
 	lists := t.TempDir()
@@ -137,6 +168,9 @@ func TestCheck(t *testing.T) {
 
 	writeFile(t, filepath.Join(lists, "next.txt"), "# why\nm/a.C\n")
 	expect("listed", nil, "")
+
+	tree{"a": `import "m/internal/i"; const A, B = 1, 2; var C i.T`, "internal/i": "type T int"}.write(t, checkout)
+	expect("listed, with an internal type", errExposed, "m/internal/i.T, through m/a.C")
 
 	tree{"a": "const A, B = 1, 2"}.write(t, checkout)
 	expect("listed but gone", errUnlisted, "m/a.C is not a new public name")

@@ -6,6 +6,7 @@
 // whose change has been released already. A commit that the checkout lacks is skipped with a warning.
 //
 // The first commit is the last release. The file next.txt must list exactly the public names that are new since then.
+// No internal type may have become reachable.
 package main
 
 import (

@@ -28,7 +28,7 @@ type module struct{ merged *types.Package }
 func merge(packages []*types.Package) *module {
 	merged := types.NewPackage(mergedPath, "merged")
 	for _, pkg := range packages {
-		importable := pkg.Name() != "main" && !slices.Contains(strings.Split(pkg.Path(), "/"), "internal")
+		importable := pkg.Name() != "main" && !isInternal(pkg.Path())
 		for _, name := range pkg.Scope().Names() {
 			prefix := privatePrefix
 			if importable && token.IsExported(name) {
@@ -39,6 +39,8 @@ func merge(packages []*types.Package) *module {
 	}
 	return &module{merged: merged}
 }
+
+func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }
 
 // move returns obj as a member of another package, under another name.
 func move(obj types.Object, to *types.Package, name string) types.Object {

@@ -16,8 +16,11 @@ LOADFLAGS   ?= -duration 5s -rate 150
 LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
 
 # The released commits, the last one first.
-RELEASES = f0d251f d5005b3 1fe6e86 c28d375 b332318
+RELEASES = c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
 
+# The CPU profile for optimized builds. As default.pgo, it would make `go run .` and the tests each compile every package.
+PROFILE = packaging/cpu.pgo
+STAMP   = -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)"
 BENCH   = bin/bench
 SUITES  = $(GO) run ./tests/run
 # tests/peers only pins programs, and has no code.
@@ -39,18 +42,21 @@ help: ## list the targets
 
 # Only linker flags belong here. With -trimpath or CGO_ENABLED=0, `go run .` could not reuse what this compiles.
 build: ## build bin/weir
-	$(GO) build -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)" -o bin/weir .
+	$(GO) build $(STAMP) -o bin/weir .
+
+optimized: ## build bin/weir with profile-guided optimization, which compiles every package again
+	$(GO) build -pgo=$(PROFILE) $(STAMP) -o bin/weir .
 
 run: ## the gateway with the example configuration
 	$(GO) run . run -c config.example.yaml
 
-# sudo often has no go on its PATH; then this installs what `make build` left.
-install: $(if $(shell command -v $(GO)),build,bin/weir) ## install the binary, man page and completions under PREFIX (/usr/local)
+# sudo often has no go on its PATH; then this installs what `make optimized` left.
+install: $(if $(shell command -v $(GO)),optimized,bin/weir) ## install the binary, man page and completions under PREFIX (/usr/local)
 	@packaging/install.sh "$(TARGET)" bin/weir
 	@echo "installed $(TARGET)/bin/weir"
 
 bin/weir:
-	$(error $(GO) is not on the PATH: run `make build` first, without sudo)
+	$(error $(GO) is not on the PATH: run `make optimized` first, without sudo)
 
 uninstall: ## remove what install put there
 	packaging/install.sh "$(TARGET)" --remove
@@ -87,7 +93,7 @@ test-long: deps ## long simulations and measurements: fleets, overload, accuracy
 	TEST_LONG=1 $(GO) -C tests/grpc test -run '^TestLongCalls$$' -count 1
 
 robustness: deps ## real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
-	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test -pgo=off ./tests/robustness -count 1 -timeout 0 -v
+	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test ./tests/robustness -count 1 -timeout 0 -v
 
 test-install: deps ## install the last commit from a clone, the tarball and the .deb; run it under systemd, and as an image
 	@$(SUITES) install
@@ -116,7 +122,7 @@ test-all: deps lint ## lint, then test, test-engines, test-long, test-install, t
 fuzz: ## every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
 	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
 
-bench-tools: build
+bench-tools: optimized
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 
 # Benchmarks are built for x86 servers from about 2015 on; the reports say so. `make build` is portable.
@@ -133,17 +139,17 @@ bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under loa
 bench-fleet: bench-tools ## what gateways with shared limits admit → docs/bench/fleet.md (about 8 min)
 	WEIR_BIN="$(CURDIR)/bin/weir" $(BENCH) fleet -out docs/bench/fleet.md $(BENCHFLAGS)
 
-bench-sizing: $(if $(WEIR_BIN),,build) ## CPU, memory and traffic of 3 to 100 gateways → docs/sizing.md (about 8 min; WEIR_BIN=binary skips the build)
+bench-sizing: $(if $(WEIR_BIN),,optimized) ## CPU, memory and traffic of 3 to 100 gateways → docs/sizing.md (about 8 min; WEIR_BIN=binary skips the build)
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 	$(GO) build -o bin/sizingsim ./tests/sizingsim
 	$(BENCH) sizing -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 5 -duration 3s -out docs/sizing.md $(BENCHFLAGS)
 
-bench-overload: ## incidents and overload, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 20 min; WEIR_BIN=binary skips the build)
-	cd tests/bench && WEIR_BIN="$(abspath $(WEIR_BIN))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
+bench-overload: $(if $(WEIR_BIN),,optimized) ## incidents and overload, compared with haproxy; needs gunicorn → docs/bench/overload.md (about 20 min; WEIR_BIN=binary skips the build)
+	cd tests/bench && WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
 		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
 bench-hiccups: ## requests that fail in pauses, restarts and bursts, compared with nginx and haproxy → docs/bench/hiccups.md (about 3 min)
-	$(GO) test -pgo=off ./tests -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
+	$(GO) test ./tests -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
 
 bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)
 	$(BENCH) decisions -rounds 7 -duration 2s -before "$(BEFORE)" -out docs/bench/decisions.md $(BENCHFLAGS)
@@ -184,16 +190,13 @@ soak-usage: bench-tools ## the usage store compared with the clients' counts whi
 	$(BENCH) soak -out bin/usage-soak.md
 
 bench-simulate: | bin/ ## log lines per CPU-second in weir simulate → bin/simulate.md (about 20 s)
-	$(GO) test -pgo=default.pgo ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/bin/simulate.md
+	$(GO) test -pgo=$(PROFILE) ./simulate -run '^TestSpeedReport$$' -count 1 -report $(CURDIR)/bin/simulate.md
 
-bench-console: console/node_modules build ## the console's size, first paint and cost to the gateway → bin/console.md (about 3 min)
+bench-console: console/node_modules optimized ## the console's size, first paint and cost to the gateway → bin/console.md (about 3 min)
 	cd console && node test/budget.js >../bin/console.md
 
-bench-load: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
-bench-load: bin/vegeta ## weir load compared with wrk and vegeta on one core → bin/load.md (about 30 s)
-	$(GO) build -o bin/weir-nopgo .
-	cd tests/bench && $(GO) build -o ../../$(BENCH) .
-	$(BENCH) load -weir bin/weir-nopgo -rounds 3 -duration 3s -out bin/load.md $(BENCHFLAGS)
+bench-load: bench-tools bin/vegeta ## weir load compared with wrk and vegeta on one core → bin/load.md (about 30 s)
+	$(BENCH) load -rounds 3 -duration 3s -out bin/load.md $(BENCHFLAGS)
 
 bin/vegeta:
 	GOBIN="$(CURDIR)/bin" $(GO) install $(VEGETA)
@@ -217,15 +220,12 @@ bench-predict: | bin/ ## adaptive rate and concurrency limits with and without a
 fleet-table: | bin/ ## limits shared by 3, 10 and 30 gateways, in simulation → bin/fleet-sim.md
 	$(GO) test ./tests/fleetsim -run '^TestFleetTable$$' -count 1 -timeout 20m -fleet-table $(CURDIR)/bin/fleet-sim.md
 
-pgo: bench-tools ## refresh default.pgo from the load of the benchmark, and build with it
-	$(BENCH) pgo -rounds 2 -duration 10s -out default.pgo $(BENCHFLAGS)
-	$(MAKE) build
+pgo: bench-tools ## refresh packaging/cpu.pgo from the load of the benchmark, and build with it
+	$(BENCH) pgo -rounds 2 -duration 10s -out $(PROFILE) $(BENCHFLAGS)
+	$(MAKE) optimized
 
 structure: ## files that a request enters, rings of files, lines of code (CHECKOUT=another directory)
 	@$(GO) run ./tests/structure "$(CHECKOUT)"
-
-# With the profile, each tool would analyze every dependency twice.
-lint-api lint-all lint-new fuzz soak-sockets: export GOFLAGS := -pgo=off $(shell $(GO) env GOFLAGS 2>/dev/null)
 
 console/node_modules: console/package-lock.json
 	@command -v npm >/dev/null || { echo "checking the console needs Node.js and npm: run make deps" >&2; exit 1; }
@@ -262,7 +262,7 @@ docs: ## build the manual as a site with search → bin/site; needs MkDocs (apt-
 	@echo "To read and search it, run: mkdocs serve -a 127.0.0.1:8090"
 
 reference: ## write the manual's references from the code: configuration, metrics, commands, API and the Policy CRD
-	$(GO) test -pgo=off ./config ./telemetry ./cli ./app -run '^TestReference$$' -update
+	$(GO) test ./config ./telemetry ./cli ./app -run '^TestReference$$' -update
 	$(if $(CONTROLLER),$(GO) -C controller test ./internal/policyapi -run '^TestReference$$' -update)
 
 fmt: ## gofmt every file

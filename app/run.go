@@ -101,7 +101,7 @@ func serve(ctx context.Context, from origin, signals <-chan os.Signal, o Options
 	}
 }
 
-// profileCPU writes a CPU profile to path, unless that is empty. default.pgo is made this way.
+// profileCPU writes a CPU profile to path, unless that is empty. packaging/cpu.pgo is made this way.
 func profileCPU(path string) (stop func(), err error) {
 	if path == "" {
 		return func() {}, nil

@@ -49,7 +49,8 @@ trap 'rm -rf "$stage"' EXIT
 build() {
   name=weir_${package_version}_$1_$2
   rm -f "$stage/weir"
-  CGO_ENABLED=0 GOOS=$1 GOARCH=$2 "$go" build -trimpath -ldflags "-X main.version=$version" -o "$stage/weir" .
+  # Stack traces and profiles take their names from the runtime's own table, which -s and -w keep.
+  CGO_ENABLED=0 GOOS=$1 GOARCH=$2 "$go" build -trimpath -pgo=packaging/cpu.pgo -ldflags "-s -w -X main.version=$version" -o "$stage/weir" .
   if [[ -e $native ]]; then
     return
   elif [[ $1/$2 == "$("$go" env GOHOSTOS)/$("$go" env GOHOSTARCH)" ]]; then

@@ -1,11 +1,16 @@
 package tests
 
 import (
+	"debug/buildinfo"
+	"debug/elf"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
+	"syscall"
 	"testing"
+	"time"
 )
 
 // TestInstall installs weir in each documented way from a clone of the last commit, deletes the clone, and puts every installed
@@ -34,6 +39,7 @@ func TestInstall(t *testing.T) {
 	}
 	t.Run("clone", func(t *testing.T) { checkInstalled(t, dir+"/my prefix") })
 	t.Run("tarball", func(t *testing.T) { checkInstalled(t, dir+"/tarball") })
+	t.Run("stripped", func(t *testing.T) { checkStripped(t, dir+"/tarball/bin/weir") })
 	t.Run("deb", func(t *testing.T) { checkPackage(t, dir) })
 	t.Run("systemd", func(t *testing.T) { checkSystemd(t, dir) })
 	t.Run("image", func(t *testing.T) { checkImage(t, dir+"/source") })
@@ -43,6 +49,7 @@ func TestInstall(t *testing.T) {
 func checkInstalled(t *testing.T, prefix string) {
 	term := terminal{t: t, dir: prefix}
 	term.run("bin/weir version", 0, "v1.2.0-rc1")
+	requireProfileGuided(t, prefix+"/bin/weir")
 	term.run("bin/weir validate share/doc/weir/config.example.yaml", 0)
 	term.run("cd share/doc/weir && ls docs/README.md docs/tutorials/*.md docs/images/*.png deploy/compose.yaml", 0)
 	term.run("zcat share/man/man1/weir.1.gz", 0, ".TH", "validate")
@@ -58,6 +65,41 @@ policies: [{name: once, limit: 1, window: 1h}]
 `, map[string]string{"up": up}, prefix+"/bin/weir")
 	term.run("curl -si "+w.url("/"), 0, "200 OK", "from nginx")
 	term.run("curl -si "+w.url("/"), 0, "429 Too")
+}
+
+func requireProfileGuided(t *testing.T, binary string) {
+	t.Helper()
+	info, err := buildinfo.ReadFile(binary)
+	noError(t, err)
+	if !strings.Contains(info.String(), "cpu.pgo") {
+		t.Errorf("%s was built with %v, want the CPU profile", binary, info.Settings)
+	}
+}
+
+// checkStripped checks that a binary has no debug data, and that its CPU profiles and stack traces still have names.
+func checkStripped(t *testing.T, binary string) {
+	file, err := elf.Open(binary)
+	noError(t, err)
+	defer file.Close()
+	if _, err := file.DWARF(); err == nil {
+		t.Errorf("%s has debug data, want none", binary)
+	}
+	term := terminal{t: t, dir: t.TempDir()}
+	const config = base + `
+listeners: [{name: web, address: "@web"}]
+routes: [{name: all, respond: {body: ok}}]
+`
+	w := startWeirAs(t, config, nil, "env", "WEIR_CPUPROFILE="+term.dir+"/cpu.gz", binary)
+	term.run("curl -s '"+w.url("/[1-10000]")+"' >/dev/null", 0)
+	w.stop()
+	term.run("zgrep -c 'weir/gateway\\.' cpu.gz", 0)
+
+	w = startWeirAs(t, config, nil, binary)
+	w.signal(syscall.SIGABRT)
+	w.wait(10 * time.Second)
+	if trace := w.log.String(); !strings.Contains(trace, "weir/app/run.go:") {
+		t.Errorf("after SIGABRT, weir printed %q, want a stack trace with app/run.go", trace)
+	}
 }
 
 // checkPackage installs, runs, upgrades and purges dir/weir.deb. dpkg and the package's scripts work in a chroot, which holds

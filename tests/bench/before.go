@@ -38,7 +38,7 @@ func meetsGoal(name string, now, earlier []float64, goal float64) error {
 }
 
 // earlierBinary returns the path of the binary that before stands for. A file is used as it is. A commit is built into the
-// repository's bin/, with its own profile and with the same compiler settings as `make build`.
+// repository's bin/, with its own profile and with the same compiler settings as `make optimized`.
 func earlierBinary(ctx context.Context, repo, before string) (string, error) {
 	if info, err := os.Stat(before); err == nil && !info.IsDir() {
 		return filepath.Abs(before)
@@ -58,11 +58,15 @@ func earlierBinary(ctx context.Context, repo, before string) (string, error) {
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // a leftover in the temporary directory is harmless
 
+	profile := "packaging/cpu.pgo"
+	if exec.CommandContext(ctx, "git", "-C", repo, "cat-file", "-e", commit+":"+profile).Run() != nil {
+		profile = "auto" // Commits up to c18e349 have default.pgo.
+	}
 	fmt.Fprintln(os.Stderr, "building", binary)
 	for _, argv := range [][]string{
 		{"git", "clone", "--shared", "--no-checkout", repo, dir},
 		{"git", "-C", dir, "checkout", commit},
-		{"go", "build", "-C", dir, "-o", binary, "."},
+		{"go", "build", "-C", dir, "-pgo=" + profile, "-o", binary, "."},
 	} {
 		if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
 			return "", fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)

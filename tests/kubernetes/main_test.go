@@ -79,7 +79,7 @@ func weirBinary() string { return binaryOf("weir") }
 
 // provideBinary copies WEIR_BIN, or else builds weir.
 func provideBinary() error {
-	argv := []string{"go", "build", "-pgo=off", "-o", weirBinary(), "weir"}
+	argv := []string{"go", "build", "-o", weirBinary(), "weir"}
 	if given := os.Getenv("WEIR_BIN"); given != "" {
 		argv = []string{"install", "-D", given, weirBinary()}
 	}

@@ -233,7 +233,7 @@ var currentBinary = sync.OnceValues(func() (string, error) {
 		return filepath.Abs(path)
 	}
 	path := filepath.Join(binaries, "weir")
-	return path, command("go", "build", "-pgo=off", "-o", path, "weir")
+	return path, command("go", "build", "-o", path, "weir")
 })
 
 func command(argv ...string) error {

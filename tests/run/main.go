@@ -42,7 +42,7 @@ var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
 
 // racedPackages are those in which requests or gateways share state. Compiling and running under the race detector is slow,
 // so only the race-all suite has the others.
-var racedPackages = regexp.MustCompile(`^weir/(balancer|cluster|fleet|limiter|shaping|internal/(h2|socket)|` +
+var racedPackages = regexp.MustCompile(`^weir/(balancer|cluster|fleet|limiter|shaping|internal/(h2|keyowner|socket)|` +
 	`gateway(/(cache|conn|policy|pool|quota|relay|tunnel|upstream|internal/preempt))?)$`)
 
 func main() {
@@ -57,14 +57,6 @@ func main() {
 }
 
 func runSuites(r *runner, names []string) error {
-	// A profile-guided build compiles every dependency a second time, so tests and the binaries they build go without.
-	goflags, err := goOutput("env", "GOFLAGS")
-	if err != nil {
-		return err
-	}
-	if err := os.Setenv("GOFLAGS", "-pgo=off "+strings.Join(goflags, " ")); err != nil {
-		return err
-	}
 	suites, err := findSuites()
 	if err != nil {
 		return err

@@ -47,7 +47,7 @@ func compileAll(targets []string) error {
 			return fmt.Errorf("%q is not a target such as windows/amd64", target)
 		}
 		fmt.Println("compile", target)
-		cmd := exec.Command("go", "list", "-export", "-pgo=off", "-toolexec='"+self+"' "+wrapArg,
+		cmd := exec.Command("go", "list", "-export", "-toolexec='"+self+"' "+wrapArg,
 			"-gcflags=all="+cheap+" "+typesOnly, ".")
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS="+system, "GOARCH="+processor, "GOGC=400")
 		cmd.Stderr = os.Stderr

@@ -1,11 +1,7 @@
 package tests
 
 import (
-	"bytes"
 	"crypto/tls"
-	"encoding/binary"
-	"encoding/gob"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strings"
@@ -110,47 +106,4 @@ func (w *weir) awaitList(source, path, list, fields, want string) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-}
-
-// moveBucketsToNow shifts the times in a buckets.state as if it had just been saved.
-// Buckets refill and penalties end while weir is down.
-// It declares the released format itself, so that a change to weir's own types can't rewrite the file unnoticed.
-func moveBucketsToNow(t *testing.T, path string) {
-	var file struct {
-		At    time.Time
-		Debts map[uint64][]struct {
-			Key          struct{ Hi, Lo uint64 }
-			Tier         struct{ N, Per, Burst int64 }
-			FullAt       int64
-			Refill, Size float64
-			Shared       bool
-		}
-		Penalties []struct {
-			ID struct {
-				Policy string
-				Shadow bool
-				Key    struct{ Hi, Lo uint64 }
-			}
-			Name, Scope                            string
-			Strikes                                int
-			Since, Until, RetryAt, Forget, Version int64
-		}
-	}
-	noError(t, gob.NewDecoder(strings.NewReader(readPage(t, path))).Decode(&file))
-	shift := time.Since(file.At)
-	file.At = file.At.Add(shift)
-	for _, debts := range file.Debts {
-		for i := range debts {
-			debts[i].FullAt += shift.Milliseconds()
-		}
-	}
-	for i := range file.Penalties {
-		p := &file.Penalties[i]
-		for _, at := range []*int64{&p.Since, &p.Until, &p.RetryAt, &p.Forget, &p.Version} {
-			*at += shift.Microseconds()
-		}
-	}
-	var moved bytes.Buffer
-	noError(t, gob.NewEncoder(&moved).Encode(file))
-	noError(t, os.WriteFile(path, binary.BigEndian.AppendUint32(moved.Bytes(), crc32.ChecksumIEEE(moved.Bytes())), 0o600))
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # write.sh BINARY COMMIT stores what two gateways of a release leave on their disks and in Redis, and the whole data directory
 # of a third one that bills customers. A fourth one sells credit, and leaves its files and a dump of PostgreSQL.
-# A fifth one leaves penalties, distinct values and recent counts. released_data_test.go opens them.
+# A fifth one leaves penalties, distinct values and recent counts, and a sixth one many buckets. released_data_test.go opens them.
 set -euo pipefail
 binary=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
@@ -245,3 +245,18 @@ for key in $(redis keys 'weir:*' | grep -v probe | sort); do
   zset) echo "ZADD $key $(redis zrange "$key" 0 -1 withscores | tac | quote_lines)" ;; # ZADD takes each score first.
   esac
 done >"$out/abuse-redis.txt"
+
+# A gateway with more buckets than one value of buckets.state holds. Releases before c18e349 write a single value.
+cat - "$here/crowd.yaml" >crowd.yaml <<CONFIG
+node: {name: crowd, data_dir: crowd}
+admin: {address: "127.0.0.1:9717"}
+listeners: [{name: web, address: "127.0.0.1:9727"}]
+CONFIG
+"$binary" run -c crowd.yaml >crowd.log 2>&1 &
+gateway=$!
+sleep 3
+curl -fsS --fail-early '127.0.0.1:9727/?client=[1-22000]' >/dev/null
+kill $gateway
+wait $gateway
+mkdir -p "$out/crowd"
+cp crowd/{buckets.state,secret} "$out/crowd"

@@ -55,7 +55,6 @@ func TestParallelRequestsStayExact(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const burst, keys = 3000, 4
 		f, now := runFleet(t, bucket(burst, 10*time.Second))
-		time.Sleep(time.Second)
 		began := now()
 		var passed [keys]atomic.Int64
 		var clients sync.WaitGroup
@@ -111,6 +110,10 @@ func runFleet(t *testing.T, specs ...limiter.Spec) (*fleet, func() mono.Time) {
 	for _, done := range joined {
 		<-done
 	}
+
+	// Gateways that start together may each finish joining before they count the others as members. A key has two owners
+	// until their views agree.
+	time.Sleep(time.Second)
 	return f, now
 }
 

@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/maypok86/otter/v2"
-
-	"weir/internal/mono"
 )
 
 // Options configures a Cache.
@@ -49,6 +47,8 @@ type Cache struct {
 	tags   tagIndex
 	purges purgeLog
 	solos  [1 << 12]atomic.Uint64 // what is not worth waiting for: upper half of a hash, and until when in seconds
+
+	shareable [1 << 14]atomic.Uint64 // hashes of keys whose last response was shareable
 
 	counters counters
 }
@@ -151,22 +151,6 @@ func (c *Cache) get(hash uint64, k *Key) *resource {
 }
 
 func (c *Cache) hash(b []byte) uint64 { return maphash.Bytes(c.seed, b) }
-
-// markSolo remembers for a while that waiting for a key is of no use.
-func (c *Cache) markSolo(hash uint64, now mono.Time) {
-	c.solos[hash%uint64(len(c.solos))].Store(hash&^0xffffffff | uint64(uint32(now/1e9)+solo))
-}
-
-func (c *Cache) unmarkSolo(hash uint64) {
-	if s := &c.solos[hash%uint64(len(c.solos))]; (s.Load()^hash)>>32 == 0 {
-		s.Store(0)
-	}
-}
-
-func (c *Cache) isSolo(hash uint64, now mono.Time) bool {
-	v := c.solos[hash%uint64(len(c.solos))].Load()
-	return (v^hash)>>32 == 0 && uint32(v) > uint32(now/1e9)
-}
 
 type counters struct {
 	stored, freshened, evicted, purged, voided atomic.Int64

@@ -25,7 +25,7 @@
 // With Coalesce, requests with the same key and Vary values wait for the first one, then look up again. If it aborts, one of them
 // takes over. Authenticated and anonymous requests never wait for each other. If the response cannot be shared, waiters proceed at
 // once and the key is not coalesced for ten seconds. HEAD, no-cache, and conditional or range requests that miss are never
-// coalesced.
+// coalesced. A request with a cookie or credentials is coalesced only if its key has had a shareable response.
 //
 // # Purging
 //
@@ -40,13 +40,14 @@
 //   - A response that arrives stale is stored only if it may be served stale, or is explicitly stale and has a validator.
 //   - The policy's stale periods only extend a lifetime, and a lifetime of zero counts only for a 2xx response. A response's own
 //     stale-while-revalidate and stale-if-error need a 2xx status or a lifetime, which may be zero.
+//   - A lifetime of zero is not extended if the request had a cookie or credentials that the response doesn't vary by.
 //   - An error other than 404 and 410 does not replace the response that is being revalidated, unless that is such an error too.
 //   - The first value of a repeated directive wins. A non-numeric value means stale.
 //   - no-cache and private with field names exclude only those fields.
 //   - Endless bodies are not stored. Statuses about the request (400, 416, 431 and the like) are not stored and evict nothing.
 //   - A purged response is neither revived by a 304 nor served after an error.
 //   - RateLimit, X-RateLimit-* and Weir-* fields belong to one client and are not stored.
-//   - A response with Set-Cookie needs public or s-maxage; see Policy.StoreCookies.
+//   - A response with Set-Cookie is not stored, even if it is public; see Policy.StoreCookies.
 //   - s-maxage allows stale use only through the response's own stale-while-revalidate and stale-if-error. must-revalidate,
 //     proxy-revalidate and no-cache allow none.
 //   - A request for several ranges gets the whole body.

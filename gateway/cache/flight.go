@@ -24,8 +24,9 @@ type Flight struct {
 
 	why forward // why it went on its way
 
-	authorized bool // the request has Authorization, or what counts as that
-	cookie     bool // it has Cookie
+	authorized  bool // the request has Authorization, or what counts as that
+	cookie      bool // it has Cookie
+	credentials bool // whether it has credentials of any kind
 
 	// For Begin and after it.
 	request Request
@@ -34,6 +35,7 @@ type Flight struct {
 	length  int64 // what the body must come to, or -1
 	booked  int64 // bytes counted for head and body
 	fate    Fate
+	cookies lines // Set-Cookie fields of a 304, which are never stored
 
 	// Under the mutex of the URL's shard.
 	void    bool          // purged or invalidated meanwhile: must not be stored
@@ -77,6 +79,7 @@ func (c *Cache) newFlight(l *lookupState) *Flight {
 	if f.authorized = l.authorized(); f.authorized {
 		f.second = ^f.second
 	}
+	f.credentials = f.authorized || hasCredentials(l.q.Request)
 	return f
 }
 
@@ -121,10 +124,6 @@ func (f *Flight) Begin(q *Query, r Response, wall time.Time) Fate {
 		switch {
 		case f.fate == Freshened:
 			f.cache.counters.freshened.Add(1)
-			if !f.base.reusable(at.mono) {
-				f.unshare(at.mono)
-				f.release()
-			}
 		case f.fate == Unmatched:
 			f.forget()
 		case r.Status() < 500:
@@ -150,6 +149,7 @@ func (f *Flight) lands(now mono.Time) {
 func (f *Flight) unshare(now mono.Time) {
 	if f.shared {
 		f.cache.markSolo(f.soloHash(), now)
+		f.cache.noteShareable(f.hash, false)
 	}
 }
 
@@ -173,7 +173,7 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 	if why := f.storable(r, &d); why != Stores {
 		return why
 	}
-	s := f.assess(r, &d, at)
+	s := f.assess(r, &d, at, f.mayBeOwn(r))
 	if !s.useful(&d, at.mono) {
 		return Silent
 	}
@@ -336,6 +336,8 @@ func (f *Flight) Commit() bool {
 // stored any more.
 func (f *Flight) store(s, of *variant) bool {
 	c, stored := f.cache, false
+	s.shareable = f.isShareable(s)
+	c.noteShareable(f.hash, s.shareable)
 	c.purges.mu.RLock()
 	defer c.purges.mu.RUnlock()
 	if !c.purges.hitLocked(f.since, f.key.URL(), s.tags) {

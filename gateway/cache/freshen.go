@@ -24,10 +24,26 @@ func (f *Flight) storable(r Response, d *directives) Fate {
 		return Forbidden
 	case f.authorized && !d.has(public|mustRevalidate) && d.sMaxAge == none: // section 3.5
 		return Forbidden
-	case !f.policy.StoreCookies && has(r, "set-cookie") && !d.has(public) && d.sMaxAge == none && !slices.Contains(d.withheld, "set-cookie"):
+	case f.refusesCookies(r, d):
 		return Cookie
 	}
 	return Stores
+}
+
+// refusesCookies reports whether r has a Set-Cookie that keeps it from being stored. RFC 9111 would allow that, but
+// session middleware adds its cookie to responses that the application has marked public.
+func (f *Flight) refusesCookies(r Response, d *directives) bool {
+	return !f.policy.StoreCookies && has(r, "set-cookie") && !slices.Contains(d.withheld, "set-cookie")
+}
+
+// mayBeOwn reports whether the server may have chosen r for one user, although other users would find it.
+func (f *Flight) mayBeOwn(r Response) bool {
+	byCookie := f.cookie && !f.policy.StoreCookies
+	if !byCookie && !f.credentials {
+		return false
+	}
+	vary, _ := selecting(r, lines(nil))
+	return (byCookie && !varies(vary, "cookie")) || (f.credentials && !varies(vary, "authorization"))
 }
 
 // endless reports whether a body is made not to end: those who wait for it would wait for nothing.
@@ -53,7 +69,16 @@ func (f *Flight) freshen(r Response, at instant) Fate {
 	if v := first(r, "etag"); v != "" && !weakEqual(v, f.base.etag) {
 		return Unmatched
 	}
-	return f.merge(r, at)
+	for i := range r.Len() {
+		if name, value := r.FieldAt(i); is(name, "set-cookie") {
+			f.cookies = f.cookies.add(name, value)
+		}
+	}
+	if stored := f.merge(r, at); !stored || !f.base.reusable(at.mono) {
+		f.unshare(at.mono)
+		f.release()
+	}
+	return Freshened
 }
 
 // update does the same with a response to HEAD that is of what is stored, and forgets that if it is of something else (section 4.3.5).
@@ -72,24 +97,29 @@ func (f *Flight) update(r Response, at instant) Fate {
 	return Unfit // it is to be passed on
 }
 
-// merge stores what is stored with the fields of r (section 3.2), and leaves it in f.base.
-func (f *Flight) merge(r Response, at instant) Fate {
+// merge updates the stored response with the fields of r (section 3.2), and reports whether it has stored the result.
+// Either way, f.base is then good for this request, for which it was validated.
+func (f *Flight) merge(r Response, at instant) (stored bool) {
 	m := merged(f.base, r, at)
 	d := responseDirectives(m)
 	why := f.storable(m, &d)
-	s := f.assess(m, &d, at)
+	s := f.assess(m, &d, at, !f.base.hasLifetime && f.mayBeOwn(m))
 	if f.complete(s, m, &d, at) != Stores {
 		f.forget()
-		return Freshened // good for this request, for which it was validated
+		return false
 	}
 	s.body = f.base.body
-	presumes := f.presumes(s, &d)
-	stored := why == Stores && !presumes && s.useful(&d, at.mono) && f.store(s, f.base)
-	if !stored && !((f.authorized || presumes) && !d.has(noStore|private)) { // what is for one who is known says nothing to others
+	isForOneUser := f.presumes(s, &d) || f.refusesCookies(r, &d)
+	if why == Stores && !isForOneUser && s.useful(&d, at.mono) {
+		stored = f.store(s, f.base)
+	}
+	// A response for one user says nothing about what the others would get.
+	keepsOld := (f.authorized || isForOneUser) && !d.has(noStore|private)
+	if !stored && !keepsOld {
 		f.forget()
 	}
 	f.base = s
-	return Freshened
+	return stored
 }
 
 // A message is a response put together from fields.
@@ -127,7 +157,7 @@ func merged(old *variant, r Response, at instant) *message {
 		}
 	}
 	for i := range r.Len() {
-		if name, value := r.FieldAt(i); renews(name) {
+		if name, value := r.FieldAt(i); renews(name) && !is(name, "set-cookie") {
 			m.add(name, value)
 		}
 	}
@@ -152,5 +182,8 @@ func renews(name string) bool {
 func (f *Flight) Answer(q *Query) Answer {
 	a := Answer{cache: f.cache, Outcome: Hit, why: f.why, fwdStatus: 304}
 	a.serve(q, f.base)
+	if len(f.cookies) > 0 {
+		a.Head = slices.Concat(a.Head, f.cookies)
+	}
 	return a
 }

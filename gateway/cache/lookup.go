@@ -91,7 +91,7 @@ func (c *Cache) forward(l *lookupState, a *Answer, why forward) {
 	f.head, f.why = head, why
 	conditional := f.conditional()
 	plain := conditional || !has(q.Request, "if-none-match") && !has(q.Request, "if-modified-since") && !has(q.Request, "range")
-	f.shared = plain && !head && q.Policy.Coalesce && why != forRequest && !l.wants.has(noCache) && !c.isSolo(f.soloHash(), q.Now)
+	f.shared = plain && !head && q.Policy.Coalesce && why != forRequest && !l.wants.has(noCache) && c.worthSharing(f, l)
 	if other := c.launch(f, !q.Alone); other != nil {
 		a.Outcome, a.Await = Wait, other
 		return

@@ -32,8 +32,8 @@ type Policy struct {
 	// IgnoreClient ignores a request's Cache-Control and Pragma, except no-store and only-if-cached (RFC 9111, section 5.2.1).
 	// Untrusted clients could use them to bypass the cache.
 	IgnoreClient bool
-	// StoreCookies treats responses with Set-Cookie like any other. Otherwise they need public, s-maxage, no-cache="set-cookie" or
-	// private="set-cookie".
+	// StoreCookies treats responses with Set-Cookie like any other. Otherwise they need no-cache="set-cookie" or
+	// private="set-cookie". The cookies of a 304 are never stored.
 	StoreCookies bool
 }
 

@@ -226,7 +226,7 @@ func TestWhoWaitsForWhom(t *testing.T) {
 		}
 	}
 	f(Wait, "/a")
-	f(Wait, "/a", "cookie: x")
+	f(Miss, "/a", "cookie: x")
 	f(Miss, "/b")
 	f(Miss, "/a", "cache-control: no-cache")
 	f(Miss, "/a", "range: bytes=0-1")

@@ -12,6 +12,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
+	"weir/internal/credential"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -112,9 +113,27 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 		l.addCaller(r)
 	}
 	known := r.Identified() || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
-	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
+	l.query = cache.Query{Request: forwarded{out}, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
 	return true
+}
+
+// forwarded is a request as the endpoint gets it.
+type forwarded struct{ *transform.Outgoing }
+
+// HasCredentials reports whether weir has authenticated the caller, or the endpoint gets a header such as X-Api-Key.
+func (f forwarded) HasCredentials() bool {
+	if f.Request.Caller.Proof > request.Anonymous {
+		return true
+	}
+	h := f.Request.Head
+	for i := range h.Fields {
+		name := http1.View(h.Name(i))
+		if credential.Named(name) && !http1.EqualFold(name, "cookie") && f.Forwards(i) {
+			return true
+		}
+	}
+	return false
 }
 
 // addCaller adds to the key all that the endpoint learns of the caller. So anonymous callers share their responses.

@@ -1,0 +1,60 @@
+package cache
+
+import "weir/internal/mono"
+
+// This file decides which requests may wait for each other.
+
+// worthSharing reports whether f may wait for another flight of its key, and others for f.
+func (c *Cache) worthSharing(f *Flight, l *lookupState) bool {
+	if c.isSolo(f.soloHash(), l.q.Now) {
+		return false
+	}
+	// The response to a signed-in user is usually private, so it takes evidence to the contrary.
+	return !f.isPersonal() || (l.base != nil && l.base.shareable) || c.wasShareable(f.hash)
+}
+
+// isPersonal reports whether the request has a cookie or credentials.
+func (f *Flight) isPersonal() bool { return f.cookie || f.credentials }
+
+// hasCredentials reports whether a request has credentials that don't count as Authorization, such as an API key.
+func hasCredentials(r Request) bool {
+	c, ok := r.(interface{ HasCredentials() bool })
+	return ok && c.HasCredentials()
+}
+
+// isShareable reports whether s shows that signed-in users get the same response. The policy's TTL on a response to an
+// anonymous request doesn't.
+func (f *Flight) isShareable(s *variant) bool {
+	isPerUser := varies(s.vary, "cookie") || varies(s.vary, "authorization")
+	return s.reusable(s.came) && !isPerUser && (s.explicit || f.isPersonal())
+}
+
+// noteShareable remembers whether a key's last response was shareable. Unlike the response, this outlasts a purge.
+func (c *Cache) noteShareable(hash uint64, shareable bool) {
+	slot := &c.shareable[hash%uint64(len(c.shareable))]
+	if shareable {
+		slot.Store(hash)
+	} else {
+		slot.CompareAndSwap(hash, 0)
+	}
+}
+
+func (c *Cache) wasShareable(hash uint64) bool {
+	return c.shareable[hash%uint64(len(c.shareable))].Load() == hash
+}
+
+// markSolo remembers for a while that waiting for a key is of no use.
+func (c *Cache) markSolo(hash uint64, now mono.Time) {
+	c.solos[hash%uint64(len(c.solos))].Store(hash&^0xffffffff | uint64(uint32(now/1e9)+solo))
+}
+
+func (c *Cache) unmarkSolo(hash uint64) {
+	if s := &c.solos[hash%uint64(len(c.solos))]; (s.Load()^hash)>>32 == 0 {
+		s.Store(0)
+	}
+}
+
+func (c *Cache) isSolo(hash uint64, now mono.Time) bool {
+	v := c.solos[hash%uint64(len(c.solos))].Load()
+	return (v^hash)>>32 == 0 && uint32(v) > uint32(now/1e9)
+}

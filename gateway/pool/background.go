@@ -94,7 +94,7 @@ func (r *Registry) send(p *Pool, b *Background) {
 		return
 	}
 	defer func() { lease.Done(mono.Now()) }()
-	c, err := lease.Endpoint().Value.(*endpoint).conns.Get(begun, false, true)
+	c, err := b.connect(lease.Endpoint().Value.(*endpoint).conns, begun)
 	if err != nil {
 		lease.Report(balancer.Unreachable, 0, mono.Now())
 		return
@@ -145,6 +145,13 @@ func (r *Registry) send(p *Pool, b *Background) {
 		b.Receiver.End()
 	}
 	reuse = err == io.EOF && head.Minor == 1
+}
+
+func (b *Background) connect(e *upstream.Endpoint, now mono.Time) (*upstream.Conn, error) {
+	if upstream.SignsIn(b.Head) {
+		return e.GetUnshared(nil)
+	}
+	return e.Get(now, false, true)
 }
 
 // track lists c, so that Close can abort it. It reports false if Close came first.

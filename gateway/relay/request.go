@@ -5,12 +5,10 @@ package relay
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"io"
 	"net/http"
 	"os"
-	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -26,6 +24,7 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
@@ -59,7 +58,7 @@ type Relay struct {
 	transfer
 	permit tunnel.Permit // held while a stream or tunnel runs
 	head   http1.Head    // being sent, in either direction
-	kept   []byte        // the start of a chunked request body, or a changed one
+	kept   []byte        // the start of a streamed request body, or a changed one
 	watch  uploadWatch
 }
 
@@ -106,6 +105,7 @@ type Outcome struct {
 const SmallBody = 16 << 10
 
 const (
+	maxRetired = 16                     // connections that an endpoint may retire during one attempt
 	maxInterim = 16                     // 1xx responses before one response
 	lastPiece  = 100 * time.Millisecond // how long to wait for an upload that is nearly done
 	lastWords  = 2 * time.Second        // how long an endpoint that stops reading has to say why
@@ -247,12 +247,20 @@ type connecting struct{ *Relay }
 // KeepsConnecting prefers a stale response from the cache to a long wait.
 func (c connecting) KeepsConnecting() bool { return !c.Cache.CanRescue() && c.Visit.KeepsConnecting() }
 
+// connect returns a connection or a stream for the request. See [upstream.Endpoint.Get] for the arguments.
+func (r *Relay) connect(e *upstream.Endpoint, fresh, careful bool) (*upstream.Conn, error) {
+	if upstream.SignsIn(r.Request.Head) {
+		return e.GetUnshared(connecting{r})
+	}
+	return e.GetFor(connecting{r}, r.Visit.Begun, fresh, careful)
+}
+
 // attempt is Attempt, but its result is void if the request was preempted.
 func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	idempotent := pool.Idempotent(r.SentMethod())
-	to, err := e.GetFor(connecting{r}, r.Visit.Begun, false, !idempotent)
+	to, err := r.connect(e, false, !idempotent)
 	r.ConnectTime = 0
-	for fresh := false; err == nil; fresh = true {
+	for repeats := 0; err == nil; repeats++ {
 		if to.Dialed {
 			r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
 		}
@@ -267,12 +275,14 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 			return result
 		}
 		stale := result.Fault == pool.FaultReset && (!result.Sent || idempotent && to.Stale())
+		// A server that retires its connections after a number of requests can do so several times within one burst.
+		mayRepeat := repeats == 0 || (errors.Is(cause, h2.ErrRetired) && repeats < maxRetired)
 		r.release(false)
 		switch {
 		case errors.Is(cause, upstream.ErrNoConnect):
 			to, err = e.GetForTunnel()
-		case stale && !fresh && r.Replayable():
-			to, err = e.GetFor(connecting{r}, r.Visit.Begun, true, !idempotent)
+		case stale && mayRepeat && r.Replayable():
+			to, err = r.connect(e, true, !idempotent)
 		default:
 			return result
 		}
@@ -419,8 +429,8 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 	case errors.Is(err, io.EOF):
 		result.Error = pool.FaultReset.String()
 	}
-	if r.upload != nil && !result.Sent { // the body may be needed once more
-		r.upload.await(lastPiece)
+	if r.upload != nil && errors.Is(err, upstream.ErrNotActedOn) {
+		r.awaitRefusedBody()
 	}
 	if v := r.stopUpload(); v.Refuses() {
 		result.Fault, result.Client, result.Error = pool.FaultClient, v, v.EndedBy()
@@ -472,145 +482,4 @@ func (r *Relay) detach() *upstream.Conn {
 	c := r.conn
 	r.conn, r.Response, r.feed = nil, nil, nil
 	return c
-}
-
-// upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read
-// everything. It owns the client's reader and Relay.kept until done is closed.
-type upload struct {
-	done   chan struct{}
-	readAt atomic.Int64  // the mono.Time at which the client's last byte was read; 0 before that
-	clock  atomic.Uint32 // which side has set the deadline for reading the response; 0: neither
-
-	// Valid after done.
-	wrong verdict.Verdict // what the client did wrong
-	sent  bool            // to its end
-	kept  bool            // all of it is in Relay.kept after all
-}
-
-const (
-	clockOfUpload = 1 + iota
-	clockOfResponse
-)
-
-// end returns the value of [pool.Result.UploadEnd]. u may be nil.
-func (u *upload) end() mono.Time {
-	if u == nil {
-		return 0
-	}
-	return cmp.Or(mono.Time(u.readAt.Load()), mono.Never)
-}
-
-// await waits for the end of the upload for at most d, and reports whether it came.
-func (u *upload) await(d time.Duration) bool {
-	select {
-	case <-u.done:
-		return true
-	default:
-		if d == 0 {
-			return false
-		}
-	}
-	select {
-	case <-u.done:
-		return true
-	case <-time.After(d):
-		return false
-	}
-}
-
-// runUpload copies the request body to the endpoint. It keeps a short chunked body for a retry. For that it even reads on when an
-// HTTP/2 stream takes no more, as the endpoint may have refused the stream unseen.
-func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
-	defer close(up.done)
-	defer func() {
-		if p := recover(); p != nil {
-			r.Tunnels.OnPanic("upload", p)
-			to.Abort()
-		}
-	}()
-	if r.file != nil {
-		r.sendFile(up, to)
-		return
-	}
-	c, stall := r.Client, r.Visit.Stall()
-	unwanted := func() bool { return c.ReadAborted() || c.Gone() }
-	var failed, err error // of writing, and of reading
-	keeping := c.Chunked()
-	for piece := first; err == nil; {
-		for len(piece) > 0 && failed == nil {
-			n := r.Upload.Next(len(piece), nil, unwanted)
-			if n == 0 {
-				failed = conn.ErrAborted
-				break
-			}
-			to.WriteBy(mono.Now().Add(stall))
-			failed, piece = to.Write(piece[:n]), piece[n:]
-		}
-		if failed != nil && !(keeping && to.HTTP2()) {
-			break
-		}
-		piece, err = c.Next()
-		r.Bill.RequestPiece(piece)
-		if keeping = keeping && len(r.kept)+len(piece) <= SmallBody; keeping {
-			r.kept = append(r.kept, piece...)
-		}
-		if c.Done() {
-			up.readAt.CompareAndSwap(0, int64(mono.Now()))
-		}
-	}
-	if err != nil && err != io.EOF {
-		up.wrong = c.Fault(err)
-		to.Abort()
-		return
-	}
-	if failed == nil {
-		to.WriteBy(mono.Now().Add(stall))
-		failed = to.End(r.FilterTrailers(c.Trailers()))
-	}
-	c.ReleaseBody()
-	up.sent, up.kept = failed == nil, keeping && c.Done()
-	r.startResponseClock(up, to)
-}
-
-// startResponseClock ends an upload. The time for the response runs from now, unless the response has begun already.
-func (r *Relay) startResponseClock(up *upload, to *upstream.Conn) {
-	now, due := mono.Now(), mono.Time(0)
-	if t := r.Visit.Extend(r.route.Conf.Timeout); t > 0 {
-		due = now.Add(t)
-	}
-	if v := r.Visit; v.ByClient && (due == 0 || v.Due < due) {
-		due = v.Due
-	}
-	due = r.Visit.HeadDue(now, due)
-	if !up.sent {
-		due = now.Add(lastWords)
-	}
-	if due != 0 && up.clock.CompareAndSwap(0, clockOfUpload) {
-		to.HastenRead(due)
-	}
-}
-
-// stopUpload ends the upload, if there is one, and returns what the client did wrong.
-func (r *Relay) stopUpload() verdict.Verdict {
-	up := r.upload
-	if up == nil {
-		return verdict.Verdict{}
-	}
-	if !up.await(0) {
-		r.Client.AbortRead()
-		r.conn.Close() //nolint:errcheck // it only ends a blocked write
-		<-up.done
-		r.Client.ResumeRead()
-		r.spoiled = true
-		if up.wrong.Reason == verdict.ClientGone { // that was the abort
-			up.wrong = verdict.Verdict{}
-		}
-	}
-	r.upload = nil
-	r.body, r.stored = r.kept, up.kept
-	r.spoiled = r.spoiled || !up.sent
-	if !r.Client.Done() {
-		r.Client.CloseAfter()
-	}
-	return up.wrong
 }

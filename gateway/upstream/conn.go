@@ -45,6 +45,7 @@ type Conn struct {
 	chunked    bool // the request body
 	toHead     bool // the request is a HEAD
 	persistent bool // the response allows reuse
+	signedIn   bool // see SignsIn
 
 	Dialed bool // the request had to wait for this connection to be made
 
@@ -58,6 +59,7 @@ type Conn struct {
 	identity string           // of the Dial that made it
 	since    mono.Time        // when it last entered or left the idle list; 0 if it is new
 	emptyAt  mono.Time        // when lookAhead last found nothing to read
+	maxIdle  time.Duration    // see announcedIdle; 0 if the server has announced nothing
 }
 
 // HTTP2 reports whether c is an HTTP/2 stream.
@@ -114,6 +116,7 @@ func (c *Conn) begin(head *http1.Head) {
 	c.persistent = false
 	c.chunked = head.Chunked
 	c.toHead = string(head.Method()) == http.MethodHead
+	c.signedIn = SignsIn(head)
 }
 
 // chunkBuffers hold a piece of a request body with its chunk framing.
@@ -164,6 +167,7 @@ func (c *Conn) ReadHead() (h *http1.Head, err error) {
 	}
 	c.Body.Response(h, &c.rd, Limits, c.toHead)
 	c.persistent = h.Status >= 200 && !h.Close && (h.Minor == 1 || h.KeepAlive) && !c.Body.UntilClose()
+	c.noteKeepAlive(h)
 	if c.stream != nil {
 		c.Body.FromStream(&c.stream.call)
 		if here && !c.Body.Done() { // lets a small response go out in one write
@@ -279,7 +283,7 @@ func (c *Conn) Release(reuse bool) { c.ReleaseAt(reuse, mono.Now()) }
 func (c *Conn) ReleaseAt(reuse bool, now mono.Time) {
 	reuse = reuse && c.persistent && !c.Aborted() && c.Body.Here() && int64(c.rd.Buffered()) == c.Body.Left()
 	c.rd.Release()
-	if !reuse {
+	if !reuse || c.signedIn {
 		c.Close() //nolint:errcheck // nothing to do about it
 		return
 	}
@@ -364,18 +368,22 @@ func (l *idleConns) lookAhead(now mono.Time) {
 // once would mean dialing them again a few milliseconds later.
 const surplusLasts = time.Second
 
-// expire closes the connections that became idle before t, and the surplus that did so before surplusBy. With mono.Never it also
-// closes those that are released later.
-func (l *idleConns) expire(t, surplusBy mono.Time) {
+// expire closes the connections that have been idle for too long. With mono.Never it closes all, and also those that are
+// released later.
+func (l *idleConns) expire(now mono.Time) {
+	d := l.dial.Load()
 	l.mu.Lock()
-	l.closed = l.closed || t == mono.Never
-	surplus := len(l.conns) - l.dial.Load().idle
-	n := 0
-	for n < len(l.conns) && (l.conns[n].since < t || n < surplus && l.conns[n].since < surplusBy) {
-		n++
-	}
-	old := slices.Clone(l.conns[:n])
-	l.conns = slices.Delete(l.conns, 0, n)
+	l.closed = l.closed || now == mono.Never
+	surplus := len(l.conns) - d.idle
+	var old []*Conn
+	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool {
+		isSurplus := len(old) < surplus && now.Sub(c.since) > surplusLasts
+		closes := l.closed || isSurplus || c.hasExpired(now, d)
+		if closes {
+			old = append(old, c)
+		}
+		return closes
+	})
 	l.mu.Unlock()
 	for _, c := range old {
 		c.Close() //nolint:errcheck // nothing to do about it

@@ -72,7 +72,10 @@ const (
 // ErrNoTunnel is wrapped by the errors of GetForTunnel.
 var ErrNoTunnel = errors.New("the endpoint does not support WebSockets over HTTP/2 (RFC 8441); use a pool whose protocol is http1")
 
-var errNoStreams = errors.New("the endpoint does not allow any HTTP/2 streams")
+var (
+	errNoStreams = errors.New("the endpoint does not allow any HTTP/2 streams")
+	errNoHTTP2   = errors.Join(ErrHandshake, errors.New("the endpoint does not speak HTTP/2"))
+)
 
 // NewEndpoint returns an endpoint without connections.
 func NewEndpoint(o Options) *Endpoint { return &Endpoint{o: o, idle: idleConns{dial: o.Dial}} }
@@ -96,7 +99,7 @@ func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool)
 		if c == nil {
 			break
 		}
-		if now.Sub(c.since) > d.idleTimeout || c.identity != d.identity || e.isStale(c, now, careful) {
+		if c.hasExpired(now, d) || c.identity != d.identity || e.isStale(c, now, careful) {
 			c.Close() //nolint:errcheck // nothing to do about it
 			continue
 		}
@@ -252,12 +255,12 @@ func (e *Endpoint) dialLink(ctx context.Context, d *Dial) (*Conn, error) {
 	if d.protocol == "auto" {
 		return nil, nil
 	}
-	return nil, errors.Join(ErrHandshake, errors.New("the endpoint does not speak HTTP/2"))
+	return nil, errNoHTTP2
 }
 
-// addLink starts HTTP/2 on nc, and returns its first stream. It waits for the endpoint's settings, because an earlier request might
-// exceed them. If e is closed, the link serves only that stream.
-func (e *Endpoint) addLink(ctx context.Context, d *Dial, nc net.Conn) (*Conn, error) {
+// startLink starts HTTP/2 on nc, and reserves its first stream. It waits for the endpoint's settings, because an earlier request
+// might exceed them.
+func (e *Endpoint) startLink(ctx context.Context, d *Dial, nc net.Conn) (link, error) {
 	l := link{identity: d.identity, Client: h2.NewClient(nc, &h2.ClientOptions{
 		Streams: linkStreams, Limits: Limits, ControlFrames: linkFrames,
 		HeadTimeout: linkHead, IdleTimeout: d.idleTimeout, Quiet: linkQuiet, Dead: linkDead,
@@ -275,11 +278,20 @@ func (e *Endpoint) addLink(ctx context.Context, d *Dial, nc net.Conn) (*Conn, er
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("waiting for HTTP/2 settings: %w", err)
+		return link{}, fmt.Errorf("waiting for HTTP/2 settings: %w", err)
 	}
 	if !l.Reserve() {
 		l.Retire()
-		return nil, errNoStreams
+		return link{}, errNoStreams
+	}
+	return l, nil
+}
+
+// addLink starts a link for all requests, and returns its first stream. If e is closed, the link serves only that stream.
+func (e *Endpoint) addLink(ctx context.Context, d *Dial, nc net.Conn) (*Conn, error) {
+	l, err := e.startLink(ctx, d, nc)
+	if err != nil {
+		return nil, err
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -300,13 +312,11 @@ func (e *Endpoint) Idle() int {
 }
 
 // Expire closes HTTP/1 connections that have been idle too long. HTTP/2 connections do that themselves.
-func (e *Endpoint) Expire(now mono.Time) {
-	e.idle.expire(now.Add(-e.o.Dial.Load().idleTimeout), now.Add(-surplusLasts))
-}
+func (e *Endpoint) Expire(now mono.Time) { e.idle.expire(now) }
 
 // Close closes idle connections now, and the others when their exchanges end.
 func (e *Endpoint) Close() {
-	e.idle.expire(mono.Never, mono.Never)
+	e.idle.expire(mono.Never)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, l := range e.links {

@@ -61,7 +61,9 @@ func (k *Call) Ask(a *Request) error {
 	switch {
 	case k.err != nil:
 		return k.err
-	case c.err != nil, c.gone, c.running+c.unheard >= c.limitLocked(), len(c.out) > 0 && int64(len(c.out))+size > maxQueued:
+	case c.gone != nil:
+		return c.gone
+	case c.err != nil, c.running+c.unheard >= c.limitLocked(), len(c.out) > 0 && int64(len(c.out))+size > maxQueued:
 		return ErrNotActedOn
 	case size > int64(c.allows.headList):
 		return ErrTooLong

@@ -36,7 +36,7 @@ type Client struct {
 	next     uint32    // the stream that comes
 	reserved int       // streams that were promised
 	away     bool      // no more streams are promised
-	gone     bool      // the server takes no more
+	gone     error     // why the server takes no more, or nil
 	unheard  int       // streams that were cancelled, and that the server may not know of yet
 	asked    bool      // a ping that says that it does is under way
 	patient  bool      // no such ping before it says something on a stream
@@ -48,6 +48,9 @@ var (
 	ErrNotActedOn = errors.New("the endpoint did not accept the stream")
 	ErrTooLong    = errors.New("the request headers exceed the endpoint's limit")
 	ErrNoConnect  = errors.New("the endpoint does not support extended CONNECT")
+
+	// ErrRetired is ErrNotActedOn from a server that has served other streams, and then closed the connection in good order.
+	ErrRetired = fmt.Errorf("%w, because it is closing the connection", ErrNotActedOn)
 )
 
 var (
@@ -242,12 +245,16 @@ func (c *Client) heardLocked(data []byte) bool {
 }
 
 // goAwayLocked takes note that the server serves no streams beyond last.
-func (c *Client) goAwayLocked(last uint32, _ Code) error {
-	c.away, c.gone = true, true
+func (c *Client) goAwayLocked(last uint32, code Code) error {
+	c.away = true
+	c.gone = ErrNotActedOn
+	if last > 0 && code == NoError {
+		c.gone = ErrRetired
+	}
 	for id, s := range c.streams {
 		if id > last {
 			c.past.add(id, endedByBoth)
-			c.closeLocked(s, ErrNotActedOn, true)
+			c.closeLocked(s, c.gone, true)
 		}
 	}
 	c.leaveLocked()

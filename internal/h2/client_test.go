@@ -134,14 +134,14 @@ func TestGoAway(t *testing.T) {
 	a, b := asks(t, p.c, "GET", true), asks(t, p.c, "GET", true)
 	c := newCall(t, p.c)
 	p.WriteGoAway(1, http2.ErrCodeNo, nil)
-	if _, err := b.ReadHead(); err != ErrNotActedOn {
+	if _, err := b.ReadHead(); err != ErrRetired {
 		t.Error(err)
 	}
 	b.Close()
 	if p.c.Reserve() || p.c.Usable() {
 		t.Error("it takes more")
 	}
-	if err := c.Ask(request("GET", true)); err != ErrNotActedOn {
+	if err := c.Ask(request("GET", true)); err != ErrRetired {
 		t.Error(err)
 	}
 	c.Close()

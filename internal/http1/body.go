@@ -39,6 +39,7 @@ type Body struct {
 	kind   bodyKind
 	state  chunkState
 	done   bool
+	padded bool  // whether whitespace may follow a chunk size
 	left   int64 // of the body, or of the chunk
 	read   int64
 	ext    int
@@ -73,6 +74,7 @@ func (b *Body) Response(h *Head, rd *Reader, lim Limits, toHead bool) {
 		b.done = true
 	case h.Chunked:
 		b.kind = bodyChunked
+		b.padded = true // Some servers pad the size. In a request, a proxy in front could read that differently.
 	case h.Length >= 0:
 		b.kind, b.left, b.done = bodyLength, h.Length, h.Length == 0
 	default:
@@ -306,6 +308,9 @@ func (b *Body) size() Fault {
 		digits++
 	}
 	ext := line[digits:]
+	if b.padded {
+		ext = bytes.TrimLeft(ext, " \t")
+	}
 	if digits == 0 || len(ext) > 0 && ext[0] != ';' || !cleanValue(ext) {
 		return BadChunk
 	}

@@ -159,6 +159,7 @@ func (p *Poster) Call(ctx context.Context, method, address string, header http.H
 	maps.Copy(req.Header, header)
 	maps.Copy(req.Header, p.options.Header)
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
+	req.Close = req.Header.Get("Connection") == "close" // Otherwise a server that ignores the header keeps the connection in use.
 
 	resp, err := p.transport.RoundTrip(req)
 	if err != nil && connecting.Load() {

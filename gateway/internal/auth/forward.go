@@ -217,6 +217,9 @@ func (s *service) call(call []request.Field, sum digest) (*request.ServiceRespon
 	for _, f := range call {
 		header.Set(f.Name, strings.Clone(f.Value)) // the transport may outlive the request's buffer
 	}
+	if credential.SignsInConnection(header.Get("Authorization")) {
+		header.Set("Connection", "close")
+	}
 	got, err := s.poster.Call(context.Background(), http.MethodGet, s.conf.URL, header, nil)
 	if err == nil && (got.Status < http.StatusOK || got.Status >= http.StatusInternalServerError) {
 		err = fmt.Errorf("the service returned status %d", got.Status) // its body may quote the client's credential

@@ -49,6 +49,10 @@ type origin struct {
 }
 
 func notifySignals() chan os.Signal {
+	// Without a handler, a write to stdout or stderr kills the process once their reader has gone.
+	// With signal.Ignore, the commands that weir runs would ignore the signal too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
 	return signals

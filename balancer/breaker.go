@@ -260,6 +260,13 @@ func (b *Breaker) HalfOpen() {
 	}
 }
 
+// resetBackoff makes the next opening last Timeout again.
+func (b *Breaker) resetBackoff() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.openings = 0
+}
+
 // warnedPart is the part of FailureThreshold that opens a warned breaker.
 const warnedPart = 4
 

@@ -61,6 +61,10 @@ type Config struct {
 	// burst of failures once. It doesn't apply to LeaseWithFallback.
 	LenientBreakers bool
 
+	// These say which back-offs end early when Hooks.Connect succeeds after a failed connection.
+	ReconnectEndsEjection bool
+	ReconnectHalfOpens    bool
+
 	// Overload is how far above its share an endpoint may be before RingHash passes it over. 0 is 0.25, and +Inf is no bound.
 	Overload float64
 

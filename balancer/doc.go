@@ -39,6 +39,9 @@
 // A failed probe followed by Rise successes is a recovery: it ends an ejection and half-opens the breaker. A long breaker timeout
 // therefore does not outlast a short fault. An endpoint that fails only requests keeps its timeout.
 //
+// Without probes, Hooks.Connect is called each second for an endpoint that is ejected or has an open breaker. A success after a
+// failed connection is a recovery too, as far as [Config.ReconnectEndsEjection] and [Config.ReconnectHalfOpens] allow.
+//
 // # Blame
 //
 // A failed connection is always the endpoint's fault. Any other failure may be the request's, so it ejects, rests or opens a breaker
@@ -73,7 +76,7 @@
 // # Time and locks
 //
 // Time is an argument; only [Pool.Run] and [Pool.SetDrains] read Hooks.Now. Ejections and rests expire even without Run.
-// One mutex guards membership and another health, both off the hot path. Attach is the only hook called under either. Addresses
+// One mutex guards membership and another health, both off the hot path. Only Attach and Select are called under either. Addresses
 // hash alike in every process, so gateways with the same configuration agree. Each algorithm cites its source where it is
 // implemented.
 //

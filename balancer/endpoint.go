@@ -41,6 +41,7 @@ type Endpoint struct {
 	onTrial     atomic.Bool // it has not responded well since its ejection ended
 	unreachable atomic.Bool // it has not responded since a connection failed
 
+	connectFailed atomic.Bool // like unreachable, but Hooks.Connect sets and clears it too
 	outOfRotation atomic.Bool // the current view has it in no tier
 
 	elsewhere atomic.Int64 // requests of other gateways
@@ -120,6 +121,7 @@ func (e *Endpoint) breakerChanged(to BreakerState, wait time.Duration) {
 	e.pool.usableChanged()
 	switch to {
 	case BreakerStateOpen:
+		e.pool.nudge() // Run starts to reconnect.
 		detail := "for " + wait.String()
 		if e.breaker.openedEarly() {
 			detail += ", opened early because another gateway's breaker is open"

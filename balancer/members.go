@@ -174,7 +174,11 @@ func (p *Pool) gather(c *Config, slowly bool, now mono.Time) (m membership) {
 			add(s, s.literal)
 			continue
 		}
-		for _, a := range p.answers[s.host].addrs {
+		addrs := p.answers[s.host].addrs
+		if p.hooks.Select != nil {
+			addrs = p.hooks.Select(s.Address, addrs)
+		}
+		for _, a := range addrs {
 			add(s, netip.AddrPortFrom(a, s.port).String())
 		}
 	}

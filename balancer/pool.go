@@ -73,6 +73,12 @@ type Hooks struct {
 	UsableChanged func() // after Usable or Stranded may have changed, on the goroutine that caused it; it may call only those two
 
 	SkipsProbes func() bool // reports whether the endpoints must be left alone for now; their health then stays as it is
+
+	// Connect opens a connection as a request would, and closes it. It must time out by itself.
+	Connect func(ctx context.Context, e *Endpoint) error
+	// Select returns those addresses of a configured host:port that become endpoints. It is called by Reconfigure and when the
+	// addresses change. It must neither change addrs nor call the pool.
+	Select func(name string, addrs []netip.Addr) []netip.Addr
 }
 
 // turnCounter is the counter behind round robin, apart from what leases only read.

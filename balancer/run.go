@@ -17,6 +17,7 @@ import (
 // pool and returns when all have ended. Call it once.
 func (p *Pool) Run(ctx context.Context) {
 	r := runner{p: p, probers: map[uint64]context.CancelFunc{}, resolvers: map[*resolution]context.CancelFunc{}}
+	r.reconnectors = map[uint64]context.CancelFunc{}
 	defer r.wg.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -41,10 +42,11 @@ func (p *Pool) Run(ctx context.Context) {
 
 // runner owns the goroutines of a pool.
 type runner struct {
-	p         *Pool
-	wg        sync.WaitGroup
-	probers   map[uint64]context.CancelFunc // by Endpoint.id
-	resolvers map[*resolution]context.CancelFunc
+	p            *Pool
+	wg           sync.WaitGroup
+	probers      map[uint64]context.CancelFunc // by Endpoint.id
+	reconnectors map[uint64]context.CancelFunc // by Endpoint.id
+	resolvers    map[*resolution]context.CancelFunc
 }
 
 // reconcile starts and stops probers and resolvers as the present configuration wants them.
@@ -73,6 +75,23 @@ func (r *runner) reconcile(ctx context.Context) {
 	}
 	retire(r.probers, wanted)
 	retire(r.resolvers, answers)
+	r.reconcileReconnectors(ctx, members)
+}
+
+// reconcileReconnectors runs a goroutine for each member that awaits a reconnect.
+func (r *runner) reconcileReconnectors(ctx context.Context, members []*Endpoint) {
+	wanted := map[uint64]bool{}
+	now := r.p.hooks.Now()
+	for _, e := range members {
+		if !r.p.awaitsReconnect(e, now) {
+			continue
+		}
+		wanted[e.id] = true
+		if r.reconnectors[e.id] == nil {
+			r.reconnectors[e.id] = r.start(ctx, func(ctx context.Context) { r.p.reconnect(ctx, e) })
+		}
+	}
+	retire(r.reconnectors, wanted)
 }
 
 func (r *runner) start(ctx context.Context, f func(context.Context)) context.CancelFunc {

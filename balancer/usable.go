@@ -51,6 +51,9 @@ func (p *Pool) usableChanged() {
 
 // setUnreachable notes whether the last attempt failed to connect.
 func (e *Endpoint) setUnreachable(unreachable bool) {
+	if e.connectFailed.Load() != unreachable {
+		e.connectFailed.Store(unreachable)
+	}
 	if e.unreachable.Load() != unreachable {
 		e.unreachable.Store(unreachable)
 		e.pool.usableChanged()

@@ -112,7 +112,7 @@ func (p *Pool) stats() balancer.PoolStats {
 
 // LookUp finds the endpoints of the host names and discovery sources that are new in s, so that s can serve requests as soon
 // as it is installed. It waits until each first look-up has ended, for 5 s at most, and returns a warning for each that
-// has failed. Call it between Compile and Install.
+// has failed. It also tests the address families of new names. Call it between Compile and Install.
 func (r *Registry) LookUp(ctx context.Context, s *Set) (warnings config.Faults) {
 	ctx, cancel := context.WithTimeout(ctx, lookUpTimeout)
 	defer cancel()
@@ -134,7 +134,7 @@ func (r *Registry) LookUp(ctx context.Context, s *Set) (warnings config.Faults) 
 			if answers[host] == nil {
 				a := new(answer)
 				answers[host] = a
-				lookups.Go(func() { a.addresses, a.err = r.lookUpHost(ctx, host) })
+				lookups.Go(func() { a.addresses, a.err = r.lookUpHost(ctx, host, nil) })
 			}
 		}
 	}
@@ -148,10 +148,12 @@ func (r *Registry) LookUp(ctx context.Context, s *Set) (warnings config.Faults) 
 		for _, host := range newHosts[p] {
 			a := answers[host]
 			p.balance.Resolved[host] = a.addresses
+			p.resolved.Record(host, a.addresses, a.err)
 			if a.err != nil {
 				warn(p, host, a.err)
 			}
 		}
+		lookups.Go(func() { p.resolved.TestNew(ctx, p.names) })
 		if isNew[p.watcher] {
 			p.watcher.Await(ctx)
 			if problem := p.watcher.State().Problem; problem != "" {
@@ -159,6 +161,7 @@ func (r *Registry) LookUp(ctx context.Context, s *Set) (warnings config.Faults) 
 			}
 		}
 	}
+	lookups.Wait()
 	return warnings
 }
 
@@ -174,28 +177,32 @@ func (p *Pool) newHosts() []string {
 
 // hosts returns the host names among the configured endpoints, each once.
 func (p *Pool) hosts() (hosts []string) {
-	for _, e := range p.Conf.Endpoints {
-		if _, ok := socket.UnixPath(e.Address); ok {
-			continue
-		}
-		host, _, _ := net.SplitHostPort(e.Address) // it is validated
-		if _, err := netip.ParseAddr(host); err != nil {
-			hosts = append(hosts, host)
-		}
+	for _, name := range p.names {
+		host, _, _ := net.SplitHostPort(name)
+		hosts = append(hosts, host)
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
 }
 
-func (r *Registry) lookUpHost(ctx context.Context, host string) (addresses []netip.Addr, err error) {
+// hasHostName reports whether a valid endpoint address needs a look-up.
+func hasHostName(address string) bool {
+	if _, ok := socket.UnixPath(address); ok {
+		return false
+	}
+	host, _, _ := net.SplitHostPort(address)
+	_, err := netip.ParseAddr(host)
+	return err != nil
+}
+
+// lookUpHost resolves a host name. previous is its last answer.
+func (r *Registry) lookUpHost(ctx context.Context, host string, previous []netip.Addr) ([]netip.Addr, error) {
+	if r.resolve == nil {
+		return discovery.LookupHost(ctx, host, previous)
+	}
 	found, err := r.resolve(ctx, host)
 	if err != nil {
 		return nil, err
 	}
-	for _, text := range found {
-		if a, err := netip.ParseAddr(text); err == nil {
-			addresses = append(addresses, a.Unmap())
-		}
-	}
-	return addresses, nil
+	return discovery.ParseAddresses(found), nil
 }

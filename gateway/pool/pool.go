@@ -49,6 +49,7 @@ type Pool struct {
 	dial     *upstream.Dial
 	check    *probe.Check
 	watcher  *discovery.Watcher // nil: the endpoints are configured
+	names    []string           // configured endpoints that have a host name, as host:port
 
 	fleet  *permits.Node    // nil: the permits are this gateway's own
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
@@ -67,6 +68,7 @@ type Pool struct {
 type state struct {
 	identity   string
 	balancer   *balancer.Pool
+	resolved   discovery.Hosts
 	gate       *shaping.Gate
 	limit      localLimit
 	forecast   predict.Gate

@@ -44,7 +44,7 @@ type Registry struct {
 	hub     *telemetry.Hub
 	log     *slog.Logger
 	floods  *conn.FloodLog
-	resolve func(ctx context.Context, host string) ([]string, error)
+	resolve func(ctx context.Context, host string) ([]string, error) // nil for the system's resolver
 	current atomic.Pointer[Set]
 
 	pauseBegun chan struct{} // has room for one
@@ -57,9 +57,6 @@ type Registry struct {
 
 // NewRegistry returns a registry without pools. resolve looks up the host names of endpoints; nil means the system's resolver.
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, floods *conn.FloodLog, resolve func(context.Context, string) ([]string, error)) *Registry {
-	if resolve == nil {
-		resolve = discovery.LookupHost
-	}
 	r := &Registry{Load: load.NewMonitor(log), hub: hub, log: log, floods: floods, resolve: resolve, sending: map[*upstream.Conn]struct{}{}}
 	r.pauseBegun = make(chan struct{}, 1)
 	r.current.Store(&Set{})
@@ -132,6 +129,9 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 	return s, nil
 }
 
+// defaultEject is the default of health.passive.eject.
+const defaultEject = 5 * time.Second
+
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
@@ -178,7 +178,12 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
 	}
 	p.balance.LenientBreakers = c.IsDefault("breaker") && (conf.Backpressure == nil || conf.Backpressure.CircuitBreaker == nil)
+	p.balance.ReconnectEndsEjection = passive.Eject == defaultEject
+	p.balance.ReconnectHalfOpens = p.balance.LenientBreakers
 	for _, e := range c.Endpoints {
+		if hasHostName(e.Address) {
+			p.names = append(p.names, e.Address)
+		}
 		p.balance.Endpoints = append(p.balance.Endpoints, balancer.EndpointConfig{Address: e.Address, Weight: e.Weight, Zone: e.Zone})
 	}
 	p.balance.Balance, err = balancer.ParseBalance(c.Balance)
@@ -260,8 +265,12 @@ func (r *Registry) hooks(pool string, s *state) balancer.Hooks {
 		Probe: func(ctx context.Context, e *balancer.Endpoint) error {
 			return s.liveCheck.Load().Run(ctx, e.Name(), e.Address())
 		},
+		Connect: func(ctx context.Context, e *balancer.Endpoint) error {
+			return s.liveDial.Load().Check(ctx, e.Name(), e.Address())
+		},
+		Select: s.resolved.Select,
 		Resolve: func(ctx context.Context, host string) (addrs []netip.Addr, ttl time.Duration, err error) {
-			addrs, err = r.lookUpHost(ctx, host)
+			addrs, err = r.resolveAgain(ctx, s, host)
 			return addrs, 0, err
 		},
 		Attach: func(e *balancer.Endpoint) any {
@@ -298,7 +307,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 	var names []string
 	var loads []*load.Pool
 	for _, p := range s.pools {
-		if err := p.install(now); err != nil {
+		if err := r.install(p, now); err != nil {
 			r.log.Error("BUG: a pool passed validation but cannot be installed", "pool", p.Name, "error", err)
 		}
 		names, loads = append(names, p.Name), append(loads, p.load)
@@ -322,7 +331,7 @@ func (r *Registry) Install(s *Set, now mono.Time) (retire func()) {
 }
 
 // install makes p the active version of its pool. It starts discovery, probing and resolving, unless they are running.
-func (p *Pool) install(now mono.Time) error {
+func (r *Registry) install(p *Pool, now mono.Time) error {
 	p.liveDial.Store(p.dial)
 	p.liveCheck.Store(p.check)
 	p.pause.SetMax(p.longestPause())
@@ -333,13 +342,16 @@ func (p *Pool) install(now mono.Time) error {
 	p.active = p
 	err := p.applyLocked(now)
 	p.applying.Unlock()
+	p.resolved.Retain(p.names)
 	if p.watcher != nil {
 		p.watcher.Start()
 	}
 	if p.stop == nil {
 		var running sync.WaitGroup
 		ctx, cancel := context.WithCancel(context.Background())
-		running.Go(func() { p.balancer.Run(ctx) })
+		shared := p.state // The goroutines outlive this version of the pool.
+		running.Go(func() { shared.balancer.Run(ctx) })
+		running.Go(func() { r.followFamilies(ctx, shared) })
 		p.stop = func() {
 			cancel()
 			running.Wait()

@@ -6,6 +6,7 @@ import (
 	cryptotls "crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -134,6 +135,46 @@ func (d *Dial) connect(ctx context.Context, name, address string, offer []string
 		return nil, false, fmt.Errorf("%w: %w", ErrHandshake, cmp.Or(context.Cause(ctx), err))
 	}
 	return secure, secure.ConnectionState().NegotiatedProtocol == "h2", nil
+}
+
+// Check opens a connection within the dial timeout, completes the handshakes that a request would need, and closes it.
+func (d *Dial) Check(ctx context.Context, name, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout)
+	defer cancel()
+	nc, http2, err := d.connect(ctx, name, address, nil)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	switch {
+	case http2 || (d.http2 && d.tls == nil):
+		stop := context.AfterFunc(ctx, func() { nc.Close() })
+		defer stop()
+		return exchangePrefaces(nc)
+	case d.protocol == "h2":
+		return errNoHTTP2
+	}
+	return nil
+}
+
+// exchangePrefaces starts HTTP/2, and waits for the header of the server's SETTINGS frame (RFC 9113, section 3.4).
+func exchangePrefaces(nc net.Conn) error {
+	const (
+		preface       = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+		emptySettings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+		typeOffset    = 3
+	)
+	if _, err := io.WriteString(nc, preface+emptySettings); err != nil {
+		return err
+	}
+	var header [len(emptySettings)]byte
+	if _, err := io.ReadFull(nc, header[:]); err != nil {
+		return err
+	}
+	if header[typeOffset] != emptySettings[typeOffset] {
+		return errNoHTTP2
+	}
+	return nil
 }
 
 // Transport returns a transport for health probes, and the base URL of its requests. Each request gets a new connection.

@@ -1,4 +1,5 @@
 // Package discovery finds a pool's endpoints in Kubernetes EndpointSlices or in DNS SRV records, and follows their changes.
+// It also resolves host names, and [Hosts] finds out which of their address families work.
 //
 // An answer always counts, even one without endpoints: their old addresses may belong to another application by now.
 // A source that can't be asked leaves the last list in place, and the [State] says why.

@@ -113,7 +113,7 @@ func (s *srv) resolveTargets(ctx context.Context, records []*net.SRV, previous [
 		slots <- struct{}{}
 		lookups.Go(func() {
 			defer func() { <-slots }()
-			addresses[i], failures[i] = s.resolve(ctx, record.Target)
+			addresses[i], failures[i] = s.resolve(ctx, record.Target, previous)
 		})
 	}
 	lookups.Wait()
@@ -139,8 +139,8 @@ func (s *srv) resolveTargets(ctx context.Context, records []*net.SRV, previous [
 }
 
 // resolve returns a target's addresses of one family, so that a dual-stack server counts once.
-func (s *srv) resolve(ctx context.Context, target string) ([]netip.Addr, error) {
-	all, err := confirmed(s.targetResolver, func(r *net.Resolver) ([]netip.Addr, error) { return r.LookupNetIP(ctx, "ip", target) })
+func (s *srv) resolve(ctx context.Context, target string, previous []Endpoint) ([]netip.Addr, error) {
+	all, err := lookUpHost(ctx, s.targetResolver, target, addressesOf(strings.TrimSuffix(target, "."), previous))
 	wantIPv4 := !hasOnlyIPv6()
 	isUnwanted := func(a netip.Addr) bool { return a.Unmap().Is4() != wantIPv4 }
 	if wanted := slices.DeleteFunc(slices.Clone(all), isUnwanted); len(wanted) > 0 {

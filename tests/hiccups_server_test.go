@@ -18,10 +18,12 @@ type hiccupServer struct {
 	server  *http.Server
 	paused  sync.RWMutex // locked during a pause
 	failing atomic.Bool
+	workers chan struct{} // one element for each request to /work in progress
 }
 
 func startHiccupServer(t *testing.T, backlog int) *hiccupServer {
 	s := &hiccupServer{t: t, addr: freeAddr(t), backlog: backlog}
+	s.workers = make(chan struct{}, 10)
 	s.start()
 	t.Cleanup(s.kill)
 	return s
@@ -73,6 +75,12 @@ func (s *hiccupServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		time.Sleep(6 * time.Second)
 	case r.URL.Path == "/slow":
 		time.Sleep(4 * time.Second)
+	case r.URL.Path == "/work": // at most 40 requests a second
+		s.workers <- struct{}{}
+		if r.Context().Err() == nil {
+			time.Sleep(250 * time.Millisecond)
+		}
+		<-s.workers
 	default:
 		time.Sleep(20 * time.Millisecond)
 	}

@@ -23,6 +23,9 @@ type hiccupRun struct {
 	cookie       string
 	requests     sync.WaitGroup
 	sent, failed atomic.Int64
+
+	mu      sync.Mutex
+	slowest time.Duration
 }
 
 var hiccupClient = &http.Client{Timeout: 25 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
@@ -47,9 +50,13 @@ func (r *hiccupRun) send(n int, over time.Duration, method, path string) {
 	for i := range n {
 		r.requests.Go(func() {
 			time.Sleep(over * time.Duration(i) / time.Duration(n))
+			began := time.Now()
 			if !r.isServed(method, path) {
 				r.failed.Add(1)
 			}
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.slowest = max(r.slowest, time.Since(began))
 		})
 	}
 }
@@ -92,6 +99,7 @@ routes: [{name: all, pool: app}]
 var hiccups = []struct {
 	name             string
 	servers, backlog int
+	timed            bool // whether the slowest requests are compared too
 	play             func(r *hiccupRun)
 }{
 	{name: "A server with a backlog of 100 pauses for 0.4 s while 400 requests arrive", backlog: 100, play: func(r *hiccupRun) {
@@ -112,6 +120,13 @@ var hiccups = []struct {
 		for _, s := range r.servers {
 			s.restart(2 * time.Second)
 			time.Sleep(time.Second)
+		}
+	}},
+	{name: "Four servers restart in turn, each for 20 s, and three can carry the load", servers: 4, timed: true, play: func(r *hiccupRun) {
+		r.send(9500, 95*time.Second, "GET", "/work")
+		for _, s := range r.servers {
+			time.Sleep(2 * time.Second)
+			s.restart(20 * time.Second)
 		}
 	}},
 	{name: "Three of four servers stop while 400 requests arrive", servers: 4, play: func(r *hiccupRun) {
@@ -177,6 +192,13 @@ func TestLongHiccups(t *testing.T) {
 			playing.Wait()
 			weir, nginx := runs[0].failed.Load(), runs[1].failed.Load()
 			row := fmt.Sprintf("| %s. | %d | %d | %d | %d |\n", h.name, runs[0].sent.Load(), weir, nginx, runs[2].failed.Load())
+			if h.timed {
+				row += fmt.Sprintf("| The slowest request of that incident | | %.2f s | %.2f s | %.2f s |\n",
+					runs[0].slowest.Seconds(), runs[1].slowest.Seconds(), runs[2].slowest.Seconds())
+				if runs[0].slowest > 2*runs[1].slowest {
+					t.Errorf("weir's slowest request took %v, want at most twice nginx's %v", runs[0].slowest, runs[1].slowest)
+				}
+			}
 			t.Log(row)
 			report += row
 			if weir > nginx+4 {

@@ -37,6 +37,9 @@ var lenientPoolKeys = []string{
 	"connections.max",
 	"timeout.response_header",
 	"timeout.idle",
+	"health.passive.eject",
+	"breaker.timeout",
+	"breaker.max_timeout",
 }
 
 var lenientRouteKeys = []string{"timeout", "hold", "request.json.max"}

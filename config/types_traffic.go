@@ -75,7 +75,7 @@ type PassiveHealth struct {
 	ConsecutiveFailures int      `yaml:"consecutive_failures" default:"5" min:"0" max:"1000000" doc:"consecutive failures that eject an endpoint; 0 disables this check. Failures are connection errors, and the server errors, timeouts and overdue requests that the pool's other endpoints don't have"`
 	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"error rate over the last 10 seconds at which an endpoint is ejected; 0% disables this check"`
 	MinRequests         int      `yaml:"min_requests" default:"20" min:"1" max:"1000000" doc:"requests needed before error_rate applies"`
-	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value"`
+	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value. Unless you set it, an ejection ends when a server that was down accepts connections again"`
 	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"maximum percentage of the pool that can be ejected. One endpoint can always be ejected, unless it is the last one"`
 }
 

@@ -16,7 +16,8 @@ func TestBackoffsInTheFileOutlastAReconnect(t *testing.T) {
 		}
 	}
 	f("", true, true)
-	f("health: {passive: {eject: 1m}}", false, true)
+	f("health: {passive: {eject: 5s}}", false, true)
+	f("breaker: {failure_threshold: 3}", true, true)
 	f("breaker: {timeout: 30s}", true, false)
 	f("breaker: {max_timeout: 1m}", true, false)
 	f("\nbackpressure: {circuit_breaker: {timeout: 30s}}", true, false)

@@ -129,9 +129,6 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 	return s, nil
 }
 
-// defaultEject is the default of health.passive.eject.
-const defaultEject = 5 * time.Second
-
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
@@ -178,8 +175,11 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
 	}
 	p.balance.LenientBreakers = c.IsDefault("breaker") && (conf.Backpressure == nil || conf.Backpressure.CircuitBreaker == nil)
-	p.balance.ReconnectEndsEjection = passive.Eject == defaultEject
-	p.balance.ReconnectHalfOpens = p.balance.LenientBreakers
+	p.balance.ReconnectEndsEjection = c.IsDefault("health.passive.eject")
+	setsBreaker := func(key string) bool {
+		return !c.IsDefault("breaker."+key) || conf.Given("backpressure.circuit_breaker."+key)
+	}
+	p.balance.ReconnectHalfOpens = !setsBreaker("timeout") && !setsBreaker("max_timeout")
 	for _, e := range c.Endpoints {
 		if hasHostName(e.Address) {
 			p.names = append(p.names, e.Address)

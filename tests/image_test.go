@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/tests/need"
 )
 
 // buildImage builds the Dockerfile in $PWD. Its base has this machine's Go, shell and certificates, so nothing is pulled.
@@ -33,9 +35,7 @@ buildah from --name weir localhost/weir`
 // checkImage builds the image from a source tree, and runs it as a container runtime would: its own command, user and health check.
 func checkImage(t *testing.T, source string) {
 	t.Parallel()
-	if _, err := exec.LookPath("buildah"); err != nil {
-		t.Skip("buildah is not installed")
-	}
+	need.Program(t, "buildah")
 	term := isolatedTerminal(t)
 	storage := term.dir + "/storage.conf"
 	settings := fmt.Sprintf("[storage]\ndriver = \"vfs\"\ngraphroot = \"%s/graph\"\nrunroot = \"%[1]s/run\"\n", term.dir)

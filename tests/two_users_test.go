@@ -70,7 +70,7 @@ func TestTwoUsersStaleFiles(t *testing.T) {
 	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		user := r.Header.Get(r.URL.Path[1:])
 		w.Header().Set("Cache-Control", "public, max-age=0")
-		w.Header().Set("ETag", `"`+user+`"`)
+		w.Header().Set("ETag", `W/"3-1"`) // the same size and date
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(user))
 	})
 	w := startWeir(t, twoUsersCache, map[string]string{"up": up.addr})

@@ -48,7 +48,7 @@ type Cache struct {
 	purges purgeLog
 	solos  [1 << 12]atomic.Uint64 // what is not worth waiting for: upper half of a hash, and until when in seconds
 
-	shareable [1 << 14]atomic.Uint64 // hashes of keys whose last response was shareable
+	shareable [1 << 14]atomic.Uint64 // hashes of keys, inverted if the last response wasn't shareable
 
 	counters counters
 }

@@ -1,6 +1,11 @@
 package cache
 
-import "weir/internal/mono"
+import (
+	"slices"
+
+	"weir/internal/credential"
+	"weir/internal/mono"
+)
 
 // This file decides which requests may wait for each other.
 
@@ -10,37 +15,37 @@ func (c *Cache) worthSharing(f *Flight, l *lookupState) bool {
 		return false
 	}
 	// The response to a signed-in user is usually private, so it takes evidence to the contrary.
-	return !f.isPersonal() || (l.base != nil && l.base.shareable) || c.wasShareable(f.hash)
+	return !f.isPersonal() || c.wasShareable(f.hash, l.base)
 }
 
 // isPersonal reports whether the request has a cookie or credentials.
-func (f *Flight) isPersonal() bool { return f.cookie || f.credentials }
-
-// hasCredentials reports whether a request has credentials that don't count as Authorization, such as an API key.
-func hasCredentials(r Request) bool {
-	c, ok := r.(interface{ HasCredentials() bool })
-	return ok && c.HasCredentials()
-}
+func (f *Flight) isPersonal() bool { return f.cookie || len(f.credentials) > 0 }
 
 // isShareable reports whether s shows that signed-in users get the same response. The policy's TTL on a response to an
 // anonymous request doesn't.
 func (f *Flight) isShareable(s *variant) bool {
-	isPerUser := varies(s.vary, "cookie") || varies(s.vary, "authorization")
+	isPerUser := slices.ContainsFunc(s.vary, func(v varyField) bool { return credential.Named(v.name) })
 	return s.reusable(s.came) && !isPerUser && (s.explicit || f.isPersonal())
 }
 
 // noteShareable remembers whether a key's last response was shareable. Unlike the response, this outlasts a purge.
 func (c *Cache) noteShareable(hash uint64, shareable bool) {
 	slot := &c.shareable[hash%uint64(len(c.shareable))]
-	if shareable {
-		slot.Store(hash)
-	} else {
-		slot.CompareAndSwap(hash, 0)
+	if !shareable {
+		hash = ^hash
 	}
+	slot.Store(hash)
 }
 
-func (c *Cache) wasShareable(hash uint64) bool {
-	return c.shareable[hash%uint64(len(c.shareable))].Load() == hash
+// wasShareable goes by the stored response, which may be nil, if another key has taken the slot.
+func (c *Cache) wasShareable(hash uint64, stored *variant) bool {
+	switch c.shareable[hash%uint64(len(c.shareable))].Load() {
+	case hash:
+		return true
+	case ^hash:
+		return false
+	}
+	return stored != nil && stored.shareable
 }
 
 // markSolo remembers for a while that waiting for a key is of no use.

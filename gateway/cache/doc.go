@@ -40,7 +40,7 @@
 //   - A response that arrives stale is stored only if it may be served stale, or is explicitly stale and has a validator.
 //   - The policy's stale periods only extend a lifetime, and a lifetime of zero counts only for a 2xx response. A response's own
 //     stale-while-revalidate and stale-if-error need a 2xx status or a lifetime, which may be zero.
-//   - A lifetime of zero is not extended if the request had a cookie or credentials that the response doesn't vary by.
+//   - A response with no-cache or a lifetime of zero is not stored if the request had a cookie or credentials that it doesn't vary by.
 //   - An error other than 404 and 410 does not replace the response that is being revalidated, unless that is such an error too.
 //   - The first value of a repeated directive wins. A non-numeric value means stale.
 //   - no-cache and private with field names exclude only those fields.

@@ -15,7 +15,7 @@ type Fields interface {
 }
 
 // Request is a request head as the upstream sees it. It must include the fields that the gateway sets, or Vary serves the wrong
-// clients. If it has a method HasCredentials() bool, that reports credentials other than Authorization and Cookie.
+// clients.
 type Request interface {
 	Fields
 	Method() string

@@ -24,9 +24,10 @@ type Flight struct {
 
 	why forward // why it went on its way
 
-	authorized  bool // the request has Authorization, or what counts as that
-	cookie      bool // it has Cookie
-	credentials bool // whether it has credentials of any kind
+	authorized  bool     // the request has Authorization, or what counts as that
+	cookie      bool     // it has Cookie
+	credentials []string // lower-case names of the fields with credentials, except Cookie
+	private     bool     // see Query.Private
 
 	// For Begin and after it.
 	request Request
@@ -79,7 +80,13 @@ func (c *Cache) newFlight(l *lookupState) *Flight {
 	if f.authorized = l.authorized(); f.authorized {
 		f.second = ^f.second
 	}
-	f.credentials = f.authorized || hasCredentials(l.q.Request)
+	f.private = l.q.Private
+	if l.q.Credentials != nil {
+		f.credentials = l.q.Credentials(l.q.Request)
+	}
+	if f.authorized {
+		f.credentials = append(f.credentials, "authorization")
+	}
 	return f
 }
 
@@ -173,7 +180,7 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 	if why := f.storable(r, &d); why != Stores {
 		return why
 	}
-	s := f.assess(r, &d, at, f.mayBeOwn(r))
+	s := f.assess(r, &d, at)
 	if !s.useful(&d, at.mono) {
 		return Silent
 	}
@@ -183,7 +190,7 @@ func (f *Flight) begin(q *Query, r Response, at instant) Fate {
 	if why := f.complete(s, r, &d, at); why != Stores {
 		return why
 	}
-	if f.presumes(s, &d) {
+	if f.presumes(s, &d) || f.mayBeOwn(s) {
 		return Cookie
 	}
 	f.making, f.length = s, -1

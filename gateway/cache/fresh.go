@@ -77,8 +77,7 @@ func ageOf(r Fields) time.Duration {
 }
 
 // timingOf works out how long a response may be used that was asked for at begun and came at at (RFC 9111, section 4.2).
-// isOwn says that the response may be meant for one user.
-func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant, isOwn bool) timing {
+func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant) timing {
 	date, ok := fieldDate(r, "date", at)
 	if !ok {
 		date = at.wall
@@ -94,11 +93,6 @@ func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant,
 	t.fresh = t.born.Add(life)
 	t.always = d.has(noCache)
 	t.strict = t.always || d.has(mustRevalidate|proxyRevalidate) || d.sMaxAge != none
-	// With max-age=0, the server expects to check each user. Express sends it with every file, also with private ones.
-	if isOwn && life == 0 {
-		t.hasLifetime = false
-		t.strict = true
-	}
 	if t.hasLifetime || explicit || isSuccess {
 		t.whileRevalidate = t.until(d.whileRevalidate, p.StaleWhileRevalidate, d)
 		t.ifError = t.until(d.ifError, p.StaleIfError, d)

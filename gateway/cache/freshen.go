@@ -36,14 +36,16 @@ func (f *Flight) refusesCookies(r Response, d *directives) bool {
 	return !f.policy.StoreCookies && has(r, "set-cookie") && !slices.Contains(d.withheld, "set-cookie")
 }
 
-// mayBeOwn reports whether the server may have chosen r for one user, although other users would find it.
-func (f *Flight) mayBeOwn(r Response) bool {
-	byCookie := f.cookie && !f.policy.StoreCookies
-	if !byCookie && !f.credentials {
+// mayBeOwn reports whether s may be one user's own, although other users would find it. With max-age=0 or no-cache, the server
+// expects to check each user, and Express sends that with private files too. Validation doesn't make such a response
+// safe to store, because two users' files can have the same date or ETag.
+func (f *Flight) mayBeOwn(s *variant) bool {
+	if s.fresh > s.born && !s.always {
 		return false
 	}
-	vary, _ := selecting(r, lines(nil))
-	return (byCookie && !varies(vary, "cookie")) || (f.credentials && !varies(vary, "authorization"))
+	isIgnored := func(name string) bool { return !varies(s.vary, name) }
+	byCookie := f.cookie && !f.policy.StoreCookies && isIgnored("cookie")
+	return byCookie || (!f.private && slices.ContainsFunc(f.credentials, isIgnored))
 }
 
 // endless reports whether a body is made not to end: those who wait for it would wait for nothing.
@@ -103,13 +105,13 @@ func (f *Flight) merge(r Response, at instant) (stored bool) {
 	m := merged(f.base, r, at)
 	d := responseDirectives(m)
 	why := f.storable(m, &d)
-	s := f.assess(m, &d, at, !f.base.hasLifetime && f.mayBeOwn(m))
+	s := f.assess(m, &d, at)
 	if f.complete(s, m, &d, at) != Stores {
 		f.forget()
 		return false
 	}
 	s.body = f.base.body
-	isForOneUser := f.presumes(s, &d) || f.refusesCookies(r, &d)
+	isForOneUser := f.presumes(s, &d) || f.mayBeOwn(s) || f.refusesCookies(r, &d)
 	if why == Stores && !isForOneUser && s.useful(&d, at.mono) {
 		stored = f.store(s, f.base)
 	}

@@ -46,6 +46,10 @@ func (c *Cache) Lookup(q *Query) Answer {
 	case useStale:
 		a.Outcome, a.why = Stale, notForwarded
 	case useBehind:
+		if c.newFlight(&l).mayBeOwn(l.base) { // A user who has just signed in must not get the anonymous page.
+			c.forward(&l, &a, forStale)
+			return a
+		}
 		a.Outcome, a.why = Stale, notForwarded
 		a.Flight = c.behind(&l)
 	case useRefused:

@@ -139,9 +139,9 @@ func (r *resource) secondary(seed maphash.Seed, req Fields) uint64 {
 	return secondary(seed, r.variants[0].vary, req)
 }
 
-// assess says how long a response may be used, and how it can be validated. d is what the response says. For isOwn, see mayBeOwn.
-func (f *Flight) assess(r Response, d *directives, at instant, isOwn bool) *variant {
-	s := &variant{status: r.Status(), timing: timingOf(f.policy, r, d, f.begun, at, isOwn), came: at.mono}
+// assess says how long a response may be used, and how it can be validated. d is what the response says.
+func (f *Flight) assess(r Response, d *directives, at instant) *variant {
+	s := &variant{status: r.Status(), timing: timingOf(f.policy, r, d, f.begun, at), came: at.mono}
 	if v := first(r, "etag"); entityTag(v) {
 		s.etag = string([]byte(v))
 	}

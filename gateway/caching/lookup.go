@@ -113,27 +113,27 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 		l.addCaller(r)
 	}
 	known := r.Identified() || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
-	l.query = cache.Query{Request: forwarded{out}, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
+	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
+	l.query.Credentials = credentialFields
+	l.query.Private = route.private && r.Caller.Proof > request.Anonymous
 	return true
 }
 
-// forwarded is a request as the endpoint gets it.
-type forwarded struct{ *transform.Outgoing }
-
-// HasCredentials reports whether weir has authenticated the caller, or the endpoint gets a header such as X-Api-Key.
-func (f forwarded) HasCredentials() bool {
-	if f.Request.Caller.Proof > request.Anonymous {
-		return true
+// credentialFields implements cache.Query.Credentials. A proof that weir has checked counts as Authorization.
+func credentialFields(r cache.Request) (names []string) {
+	out := r.(*transform.Outgoing)
+	if out.Request.Caller.Proof > request.Anonymous {
+		names = append(names, "authorization")
 	}
-	h := f.Request.Head
+	h := out.Request.Head
 	for i := range h.Fields {
-		name := http1.View(h.Name(i))
-		if credential.Named(name) && !http1.EqualFold(name, "cookie") && f.Forwards(i) {
-			return true
+		name := h.Name(i)
+		if credential.Named(http1.View(name)) && !http1.EqualFold(name, "cookie") && out.Forwards(i) {
+			names = append(names, string(bytes.ToLower(name)))
 		}
 	}
-	return false
+	return names
 }
 
 // addCaller adds to the key all that the endpoint learns of the caller. So anonymous callers share their responses.
@@ -371,6 +371,7 @@ func (r *Route) Explain(out *transform.Outgoing) string {
 	}
 	defer l.Leave()
 	l.query.Request = onlyIfCached{out}
+	l.query.Credentials = nil // Nothing is fetched or stored.
 	if l.ask(); l.result == unavailable {
 		l.result = miss
 	}

@@ -148,8 +148,8 @@ bench-overload: $(if $(WEIR_BIN),,optimized) ## incidents and overload, compared
 	cd tests/bench && WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(GO) test -run '^TestOverloadReport$$' -count 1 -timeout 0 \
 		-overload-report $(CURDIR)/docs/bench/overload.md -overload-chart $(CURDIR)/docs/images/overload.svg
 
-bench-hiccups: ## requests that fail in pauses, restarts and bursts, compared with nginx and haproxy → docs/bench/hiccups.md (about 5 min)
-	$(GO) test ./tests -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
+bench-hiccups: $(if $(WEIR_BIN),,optimized) ## requests that fail in pauses, restarts and bursts, compared with nginx and haproxy → docs/bench/hiccups.md (about 5 min)
+	WEIR_BIN="$(abspath $(or $(WEIR_BIN),bin/weir))" $(GO) test ./tests -run '^TestLongHiccups$$' -count 1 -hiccup-report $(CURDIR)/docs/bench/hiccups.md
 
 bench-decisions: bench-tools ## CPU per decision for Envoy, forward auth and checks → docs/bench/decisions.md (about 2 min)
 	$(BENCH) decisions -rounds 7 -duration 2s -before "$(BEFORE)" -out docs/bench/decisions.md $(BENCHFLAGS)

@@ -29,6 +29,9 @@ func (r *Registry) resolveAgain(ctx context.Context, s *state, host string) ([]n
 func (r *Registry) followFamilies(ctx context.Context, s *state) {
 	for backoff.Sleep(ctx, retestEvery) {
 		p := s.activeVersion()
+		if len(p.names) == 0 || p.Paused().Refuses() {
+			continue
+		}
 		failing := sync.OnceValue(p.failingNames)
 		changed := s.resolved.Retest(ctx, p.names, func(name string) bool { return failing()[name] })
 		if changed && ctx.Err() == nil {

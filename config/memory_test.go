@@ -31,3 +31,26 @@ func TestBudgets(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestMemory(t *testing.T) {
+	const mib = 1 << 20
+	for _, test := range []struct {
+		node             string
+		limit, all, json Size
+	}{
+		{"{}", math.MaxInt64, 2048 * mib, 256 * mib},
+		{"{}", 8192 * mib, 3072 * mib, 256 * mib},
+		{"{}", 400 * mib, 150 * mib, 150 * mib},
+		{"{json_memory: 8MiB}", 400 * mib, 150 * mib, 8 * mib},
+		{"{json_memory: 256MiB}", 400 * mib, 320 * mib, 256 * mib},
+	} {
+		text := "listeners: [{name: web, address: ':8000'}]\nroutes: [{name: a, respond: {}}]\nnode: " + test.node
+		conf, err := Parse("test.yaml", []byte(text), func(string) (string, bool) { return "", false })
+		if err != nil {
+			t.Fatal(err)
+		}
+		if all, json := conf.requestMemoryWithin(test.limit); all != test.all || json != test.json {
+			t.Errorf("%s within %v: got %v, with %v for JSON; want %v and %v", test.node, test.limit, all, json, test.all, test.json)
+		}
+	}
+}

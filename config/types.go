@@ -67,7 +67,7 @@ type Node struct {
 
 	RefuseVanishedFiles bool `yaml:"refuse_vanished_files" sparse:"view" doc:"if true, an automatic reload fails when a deleted or truncated included file would expose a protected route. weir reload and a restart still apply the files"`
 
-	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when this memory is full, additional requests get 503. Bodies that are still arriving can use at most half"`
+	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when it runs short, requests to the pool that holds the most get 503. Bodies that are still arriving can use at most half. The default shrinks to fit a memory limit"`
 
 	BufferDisk Size   `yaml:"buffer_disk" default:"1GiB" min:"1MiB" sparse:"view" doc:"disk space for all request bodies over 64KiB that buffer_requests holds; when it is used up, further large requests get 503. A body that is larger than this gets 413"`
 	BufferDir  string `yaml:"buffer_dir" sparse:"view" doc:"directory for buffered request bodies; default: the first writable one of systemd's state directory, TMPDIR, data_dir and the working directory"`

@@ -24,6 +24,14 @@ type Admission struct {
 
 // Admit finds a request's route and caller, and says whether it may go on to the limits.
 func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) verdict.Verdict {
+	if v := s.admitToRoute(r, by, a); v.Refuses() {
+		return v
+	}
+	return s.admitAtRoute(r, by, a)
+}
+
+// admitToRoute is the first part of Admit, which finds the route and never waits.
+func (s *Snapshot) admitToRoute(r *request.Request, by auth.Entrance, a *Admission) verdict.Verdict {
 	v := s.match(r, by, &a.Match)
 	if v.Close {
 		return v
@@ -33,7 +41,12 @@ func (s *Snapshot) Admit(r *request.Request, by auth.Entrance, a *Admission) ver
 	if denied := s.admitAddress(r, a); denied.Refuses() {
 		return denied
 	}
-	if v.Refuses() || a.Preflight && !by.Decides {
+	return v
+}
+
+// admitAtRoute is the rest of Admit.
+func (s *Snapshot) admitAtRoute(r *request.Request, by auth.Entrance, a *Admission) (v verdict.Verdict) {
+	if a.Preflight && !by.Decides {
 		return v
 	}
 	if v = s.identify(r, by, a); v.Refuses() {

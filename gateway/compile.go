@@ -112,7 +112,8 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	r := &Route{Route: relay.Route{Conf: c, Metrics: g.hub.Route(c.Name)}, shaping: s.Shaping.ForRoute(c.Name),
 		fallback: s.Pools.Get(c.Fallback.Pool)}
 	for _, m := range c.AllMirrors() {
-		r.mirrors = append(r.mirrors, mirror{pool: s.Pools.Get(m.Pool), share: float64(m.Percent)})
+		p := s.Pools.Get(m.Pool)
+		r.mirrors = append(r.mirrors, mirror{pool: p, account: g.accountOf(r, p), share: float64(m.Percent)})
 	}
 	r.nameHash = overload.RouteHash(c.Name)
 	if r.Overrides, err = pool.NewOverrides(c); err != nil {
@@ -177,6 +178,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	for reason := range verdict.Reasons {
 		r.FallsBack[reason] = slices.Contains(c.Fallback.On, reason.String()) || reason == verdict.UpstreamTimeout && slices.Contains(c.Fallback.On, "timeout")
 	}
+	r.account = g.firstAccount(r)
 	r.fallsBackOnPause = slices.Contains(c.Fallback.On, verdict.Paused.String())
 	mayPause := slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool != nil && t.Pool.Pauses() })
 	r.pausesFirst = mayPause && r.Cache == nil && !r.fallsBackOnPause
@@ -354,7 +356,7 @@ func (g *Gateway) Install(s *Snapshot) {
 		g.log.Error("BUG: a shaping rule passed validation and cannot be changed", "error", err)
 	}
 	g.Cache.Install(s.cache, s.Conf)
-	g.recoding.Limit.Store(int64(s.Conf.Node.JSONMemory))
+	g.installMemory(s)
 	g.spool.Configure(int64(s.Conf.Node.BufferDisk), spool.Dirs(s.Conf.Node.BufferDir, s.Conf.Node.DataDir))
 	if s.Conf.Node.BufferDir != "" {
 		if err := g.spool.Check(); err != nil {

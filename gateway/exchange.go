@@ -21,6 +21,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
@@ -35,6 +36,7 @@ type exchange struct {
 	cache   caching.Lookup   // what the cache has for it
 	visit   pool.Visit       // its seat, endpoint and attempts
 	relay   relay.Relay      // its bytes, and the outcome
+	claim   budget.Claim     // its memory
 	progress
 
 	head http1.Head // of a response of the gateway's own
@@ -51,17 +53,18 @@ type exchange struct {
 // progress is what the pipeline itself remembers of a request.
 type progress struct {
 	Admission
-	snapshot    *Snapshot
-	limit       *verdict.Limit // that refused
-	detail      string         // of the refusal
-	logged      logfields.Kept // of the endpoint's response
-	picked      *Target        // the route's first choice, or nil
-	fellBack    bool           // to another pool
-	substituted bool           // a stale or fixed response stood in for the pool's
-	fromCache   bool           // a stored response was sent, or part of it
-	abandoned   bool           // whether the client left before its response began
-	authTime    time.Duration  // wait for the check of the credentials
-	pacedFor    time.Duration  // wait for bandwidth before the first attempt
+	snapshot     *Snapshot
+	limit        *verdict.Limit // that refused
+	detail       string         // of the refusal
+	logged       logfields.Kept // of the endpoint's response
+	picked       *Target        // the route's first choice, or nil
+	fellBack     bool           // to another pool
+	substituted  bool           // a stale or fixed response stood in for the pool's
+	fromCache    bool           // a stored response was sent, or part of it
+	abandoned    bool           // whether the client left before its response began
+	countsStream bool           // whether the client's stream counts its buffer in the claim
+	authTime     time.Duration  // wait for the check of the credentials
+	pacedFor     time.Duration  // wait for bandwidth before the first attempt
 
 	forwardAuth bool             // the request is one that another proxy describes
 	usesCall    bool             // it is a gRPC call on a listener with decide: rls
@@ -78,6 +81,9 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		x.relay.Outgoing = transform.Outgoing{Request: &x.request, Visit: &x.visit, Bill: &x.bill}
 		x.relay.Client, x.relay.Cache = c, &x.cache
 		x.relay.BeforeRead = x.prefetch
+		x.relay.OnSent = x.dropJSON
+		x.relay.Memory = x.claim.Hold
+		x.visit.Memory = x.relay.Memory
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
@@ -86,6 +92,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.Listener = c.Listener.Name
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
+	g.openClaim(x)
 	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" {
 		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0
 	}
@@ -127,7 +134,13 @@ func (x *exchange) read() (v verdict.Verdict) {
 
 // admit is [Snapshot.Admit] for the exchange. The books count the request from here on, also if it is refused.
 func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
-	v := x.snapshot.Admit(&x.request, by, &x.Admission)
+	v := x.snapshot.admitToRoute(&x.request, by, &x.Admission)
+	if !v.Refuses() {
+		v = x.claimAtRoute()
+	}
+	if !v.Refuses() {
+		v = x.snapshot.admitAtRoute(&x.request, by, &x.Admission)
+	}
 	isFree := x.Preflight && !by.Decides || x.Route != nil && x.Route.Conf.Usage
 	if !isFree {
 		x.bill.Open(x.snapshot.Policies, &x.request)
@@ -179,9 +192,13 @@ func (x *exchange) admitBody() verdict.Verdict {
 	return x.snapshot.admitCalls(r, &reading, &x.Admission)
 }
 
-// dropJSON frees a large body when its response begins, unless something may still read it.
+// dropJSON frees a large body that no attempt can need again, unless something may still read it.
 func (x *exchange) dropJSON() {
-	if b := x.request.Body; b != nil && b.Calls == nil && !x.Route.body.AtSettle && x.relay.DropBody() {
+	b := x.request.Body
+	if b != nil && (b.Calls != nil || x.Route.body.AtSettle) {
+		return
+	}
+	if x.relay.DropBody() && b != nil {
 		b.Reset()
 	}
 }

@@ -33,6 +33,7 @@ import (
 	"weir/gateway/verdict"
 	"weir/internal/backoff"
 	"weir/internal/blocklist"
+	"weir/internal/budget"
 	"weir/internal/customer"
 	"weir/internal/h3"
 	"weir/internal/hugepage"
@@ -73,6 +74,8 @@ type Gateway struct {
 	shaping   pace.Registry
 	tunnels   tunnel.Registry
 	recoding  recode.Memory
+	memory    budget.Budget
+	unrouted  *budget.Account // of requests without a route
 	spool     spool.Disk
 	unlimited rls.Troubles
 	clients   *client.Server
@@ -104,6 +107,7 @@ func New(o Options) *Gateway {
 	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
+	g.unrouted = g.memory.Account(budget.Owner{})
 	g.tunnels.OnPanic = g.panicked
 	g.refusals = make([]*telemetry.Counter, verdict.Count())
 	for r := verdict.Pass + 1; r < verdict.Count(); r++ {

@@ -16,7 +16,6 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
-	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/acmepath"
@@ -46,7 +45,7 @@ func (g *Gateway) handle(c *client.Exchange) {
 	}
 	if v.Refuses() {
 		x.bill.FindPayer()
-		x.refuse(v)
+		x.refuse(x.nameShortage(v))
 		x.abandoned = v.Reason == verdict.ClientGone
 		x.timeRefusal(v.Reason)
 	}
@@ -266,6 +265,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = p.Paused(); v.Refuses() {
 		return v
 	}
+	if v = x.claimAtPool(p); v.Refuses() {
+		return v
+	}
 	if x.request.Upgrade {
 		if v = visit.TakeSlot(); v.Refuses() {
 			return v
@@ -297,7 +299,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	}
 	for _, m := range route.mirrors {
 		if !x.fellBack && visit.Degraded&load.Mirror == 0 && rand.Float64() < m.share {
-			g.mirror(x, m.pool)
+			if !g.mirror(x, m) {
+				g.hub.MirrorsDropped().Inc()
+			}
 		}
 	}
 
@@ -343,9 +347,11 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 
 	// JSON is changed before any of it is sent. (package recode)
 	if route.Recode != nil && route.Recode.Response != nil {
-		return relay.ChangeResponse()
+		if v = relay.ChangeResponse(); v.Refuses() {
+			return v
+		}
 	}
-	return v
+	return relay.HoldDownload()
 }
 
 // awaitPauseAndRecharge lets a charged request wait until p is not paused. The request waits without its charge, and passes the
@@ -383,28 +389,26 @@ func (g *Gateway) serveStored(x *exchange) verdict.Verdict {
 	return v
 }
 
-// mirror sends a copy of the request to a mirror pool. Only a request that is whole in memory is copied.
-func (g *Gateway) mirror(x *exchange, p *pool.Pool) {
+// mirror sends a copy of the request to a mirror pool, and reports whether it could. Only a request that is whole in memory is copied.
+func (g *Gateway) mirror(x *exchange, m mirror) bool {
 	body, stored := x.relay.Stored()
-	held := int64(0)
-	if len(body) > relay.SmallBody { // JSON that was read or changed, whose memory is bounded
-		held = int64(len(body))
+	if !stored || x.request.Upgrade {
+		return false
 	}
-	if stored && !x.request.Upgrade && g.recoding.Hold(held) {
-		t := x.relay.FilterTrailers(x.client.Trailers())
-		b := &pool.Background{Head: new(http1.Head), Body: bytes.Clone(body), Done: func() { g.recoding.Hold(-held) },
-			Trailers: &http1.Head{Buf: bytes.Clone(t.Buf), Fields: slices.Clone(t.Fields)}}
+	release, ok := g.holdForMirror(m, len(body))
+	if !ok {
+		return false
+	}
+	t := x.relay.FilterTrailers(x.client.Trailers())
+	b := &pool.Background{Head: new(http1.Head), Body: bytes.Clone(body), Done: release,
+		Trailers: &http1.Head{Buf: bytes.Clone(t.Buf), Fields: slices.Clone(t.Fields)}}
 
-		// A split entry's headers are meant for its own pool.
-		ofEntry := x.relay.Route
-		x.relay.Route = x.Route.Transform
-		x.relay.BuildRequest(b.Head)
-		x.relay.Route = ofEntry
-		if g.Pools.Mirror(p, b) {
-			return
-		}
-	}
-	g.hub.MirrorsDropped().Inc()
+	// A split entry's headers are meant for its own pool.
+	ofEntry := x.relay.Route
+	x.relay.Route = x.Route.Transform
+	x.relay.BuildRequest(b.Head)
+	x.relay.Route = ofEntry
+	return g.Pools.Mirror(m.pool, b)
 }
 
 // settle ends every request. It gives back what the request holds, counts it, logs it, and clears the exchange.
@@ -458,6 +462,7 @@ func (g *Gateway) settle(x *exchange) {
 
 	x.client.Ended = end
 	x.relay.Reset(end)
+	x.closeClaim()
 	x.bill.Reset()
 	visit.Reset()
 	if req.Body != nil {

@@ -24,6 +24,7 @@ import (
 	"weir/gateway/switches"
 	"weir/gateway/verdict"
 	"weir/internal/blocklist"
+	"weir/internal/budget"
 	"weir/internal/iprange"
 	"weir/internal/routing"
 	"weir/telemetry"
@@ -113,14 +114,16 @@ type Route struct {
 	stickyBy int                       // the index of the dimension, if the split is sticky
 	byPool   map[string]*splitCounters // nil: the route has no split
 
-	judged *atomic.Uint64 // see Gateway.Outcomes
-	cells  []poolCell
+	judged  *atomic.Uint64 // see Gateway.Outcomes
+	cells   []poolCell
+	account *budget.Account // see Gateway.firstAccount
 }
 
 // mirror is a pool that gets copies of a share of a route's requests.
 type mirror struct {
-	pool  *pool.Pool
-	share float64
+	pool    *pool.Pool
+	account *budget.Account
+	share   float64
 }
 
 // fallsBackOn is FallsBack for any reason. A caller who may not call gets no fallback.

@@ -6,6 +6,7 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/mono"
 	"weir/internal/responses"
 )
@@ -14,7 +15,8 @@ import (
 
 // poolCell counts the requests that a route sends to one pool.
 type poolCell struct {
-	pool *pool.Pool // nil for the requests that the route answers itself
+	pool    *pool.Pool      // nil for the requests that the route answers itself
+	account *budget.Account // the pool's
 	*responses.Cell
 }
 
@@ -24,7 +26,7 @@ func (g *Gateway) compileCells(r *Route) {
 	r.cells = []poolCell{{Cell: table.Cell(responses.Key{Route: r.Conf.Name})}}
 	add := func(p *pool.Pool) {
 		if p != nil {
-			r.cells = append(r.cells, poolCell{p, table.Cell(responses.Key{Route: r.Conf.Name, Pool: p.Name})})
+			r.cells = append(r.cells, poolCell{p, g.accountOf(r, p), table.Cell(responses.Key{Route: r.Conf.Name, Pool: p.Name})})
 		}
 	}
 	for _, t := range r.Targets {

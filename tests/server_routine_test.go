@@ -71,10 +71,11 @@ func TestSlowPostIsSentAgain(t *testing.T) {
 			const status200 = 0x88 // in HPACK's static table
 			f.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: []byte{status200}, EndHeaders: true, EndStream: true})
 		})
-		w := startWeir(t, oneH2CPool, map[string]string{"up": addr})
+		config := strings.Replace(oneH2CPool, "pool: up}", "pool: up, timeout: 1s}", 1)
+		w := startWeir(t, config, map[string]string{"up": addr})
 		c := dial(t, w.addr("web"))
 		noError(t, c.send(fmt.Sprintf("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\nx", test.size)))
-		time.Sleep(500 * time.Millisecond)
+		time.Sleep(1200 * time.Millisecond) // The upload doesn't count against the timeout.
 		got := c.ask(strings.Repeat("x", test.size-1))
 		if got.status != test.wantStatus || arrived.Load() != test.wantArrived {
 			t.Errorf("%s: status %d after %d streams, want %d after %d", test.name, got.status, arrived.Load(), test.wantStatus, test.wantArrived)

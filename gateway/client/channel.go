@@ -6,6 +6,7 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/request"
+	"weir/internal/budget"
 	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/socket"
@@ -46,6 +47,7 @@ type channel struct {
 type framer interface {
 	send(head *http1.Head, data []byte, trailers *http1.Head, end bool) error
 	Progress() (sent int64, starved bool)
+	Count(hold budget.Hold, prepaid bool)
 	IsGone() bool
 	Reset()
 }

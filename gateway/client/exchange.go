@@ -12,6 +12,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
+	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
@@ -211,6 +213,14 @@ func (x *Exchange) UploadTime() time.Duration { return x.uploaded }
 // Trailers returns the request's trailers, once the body is done.
 func (x *Exchange) Trailers() *http1.Head { return &x.body.Trailers }
 
+// CountBuffer makes an HTTP/2 or HTTP/3 stream count the unread request body with hold, until a call with nil. prepaid says
+// that the caller has counted the stream's first window. No read may be running.
+func (x *Exchange) CountBuffer(hold budget.Hold, prepaid bool) {
+	if x.HTTP2 {
+		x.ch.stream.Count(hold, prepaid)
+	}
+}
+
 // NextHere is Next, but returns http1.ErrMore instead of waiting.
 func (x *Exchange) NextHere() ([]byte, error) { return x.body.NextHere() }
 
@@ -356,6 +366,8 @@ func (x *Exchange) Fault(err error) verdict.Verdict {
 		v.Detail += " of " + config.Size(x.body.Max).String()
 	case malformed:
 		v.Reason = verdict.BadRequest
+	case errors.Is(err, h2.ErrNoMemory):
+		v = verdict.NoMemory
 	case err == ErrSilent, err == ErrTooSlow:
 		v.Reason = verdict.RequestTimeout
 	default:

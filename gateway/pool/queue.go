@@ -6,6 +6,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/mono"
 	"weir/shaping"
 )
@@ -44,6 +45,16 @@ func testLength(conf *config.Config, c *config.Pool) int {
 
 // queue waits for a seat.
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
+	if v.Memory != nil && v.Request.Bodiless { // A request with a body has counted since it arrived.
+		need := budget.Normal
+		if v.Request.Priority > request.Normal {
+			need = budget.Urgent
+		}
+		if !v.Memory(budget.RequestOverhead, need) {
+			return verdict.NoMemory
+		}
+		defer v.Memory(-budget.RequestOverhead, budget.Forced)
+	}
 	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)
 	targetDue := mono.Never

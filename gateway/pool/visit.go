@@ -13,6 +13,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/work"
@@ -36,6 +37,7 @@ type Visit struct {
 	// Set by the caller.
 	Request  *request.Request
 	Client   Client
+	Memory   budget.Hold   // may be nil
 	Degraded load.Features // switched off when the request arrived
 	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
 
@@ -448,9 +450,11 @@ func (v *Visit) Leave(now mono.Time) {
 	v.leaveSlot()
 }
 
-// Reset makes v ready for another request. It keeps Request and Client.
+// Reset makes v ready for another request. It keeps Request, Client and Memory.
 func (v *Visit) Reset() {
 	r, c := v.Request, v.Client
+	memory := v.Memory
 	*v = Visit{}
+	v.Memory = memory
 	v.Request, v.Client = r, c
 }

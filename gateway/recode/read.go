@@ -12,6 +12,7 @@ import (
 	"weir/gateway/internal/form"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -31,7 +32,8 @@ func (c *Coder) ReadRequest(from *client.Exchange, req *request.Request, limit i
 		longest = from.Left()
 	}
 
-	memory, u := c.route.memory, &upload{abort: from.AbortRead, sender: strings.Clone(cmp.Or(req.Caller.Name, req.ClientText()))}
+	memory := c.route.memory
+	u := &upload{abort: from.AbortRead, route: req.Route, sender: strings.Clone(cmp.Or(req.Caller.Name, req.ClientText()))}
 	defer func() {
 		if memory.uploads.end(u) {
 			from.ResumeRead()
@@ -58,6 +60,9 @@ func (c *Coder) ReadRequest(from *client.Exchange, req *request.Request, limit i
 
 // HoldSpare is Hold that leaves half of the memory free. It is for what a few bytes of a request can take much of.
 func (c *Coder) HoldSpare(n int) bool {
+	if c.hold != nil { // The budget applies that rule only to the pool that holds the most.
+		return c.holdAs(n, budget.Spare)
+	}
 	memory := c.route.memory
 	return memory.Documents.Load()+int64(n) <= memory.limit()/2 && c.Hold(n)
 }
@@ -66,7 +71,7 @@ func (c *Coder) HoldSpare(n int) bool {
 // It leaves three quarters of the memory to the bodies that must be read.
 func (c *Coder) Reserve(length int) bool {
 	memory := c.route.memory
-	if memory.Documents.Load()+2*int64(length) > memory.limit()/4 || !c.Hold(2*length) {
+	if memory.Documents.Load()+2*int64(length) > memory.limit()/4 || !c.holdAs(2*length, budget.Spare) {
 		return false
 	}
 	if cap(c.Plain) < length {
@@ -75,8 +80,8 @@ func (c *Coder) Reserve(length int) bool {
 	return true
 }
 
-// HoldCopy makes sure that Plain is counted twice, because it is copied behind its head to be sent.
-func (c *Coder) HoldCopy() bool { return c.Hold(max(0, cap(c.Plain)+len(c.Plain)-int(c.held))) }
+// HoldCopy makes Plain count twice, because it is copied behind its head to be sent. The buffers that it has outgrown stop counting.
+func (c *Coder) HoldCopy() bool { return c.Hold(cap(c.Plain) + len(c.Plain) - int(c.held)) }
 
 func unsupported(detail string) verdict.Verdict {
 	return verdict.Verdict{Reason: verdict.BadRequest, Status: http.StatusUnsupportedMediaType, Detail: detail, Close: true}

@@ -18,6 +18,7 @@ import (
 	"weir/gateway/compress"
 	"weir/gateway/request"
 	"weir/gateway/transform"
+	"weir/internal/budget"
 	"weir/internal/http1"
 	"weir/telemetry"
 )
@@ -138,8 +139,9 @@ type Coder struct {
 	Whole bool   // Plain is a response, read to its end
 
 	route   *Route
-	made    []byte // the changed response
-	changed bool   // made is what the client gets
+	hold    budget.Hold // the request's, which counts the same bytes for its pool; may be nil
+	made    []byte      // the changed response
+	changed bool        // made is what the client gets
 	edited  http1.Head
 	counted bool  // the buffers that an earlier exchange left are in held
 	held    int64 // bytes counted in Memory.Documents
@@ -152,9 +154,13 @@ type Coder struct {
 var coders = sync.Pool{New: func() any { return new(Coder) }}
 
 // Acquire returns a coder for one exchange of r.
-func (r *Route) Acquire() *Coder {
+func (r *Route) Acquire() *Coder { return r.AcquireFor(nil) }
+
+// AcquireFor is Acquire for a request whose memory also counts with hold, which may be nil.
+func (r *Route) AcquireFor(hold budget.Hold) *Coder {
 	c := coders.Get().(*Coder)
 	c.route = r
+	c.hold = hold
 	return c
 }
 
@@ -162,6 +168,7 @@ func (r *Route) Acquire() *Coder {
 func (c *Coder) Release() {
 	c.releaseEncoder()
 	c.route.memory.Hold(-c.held)
+	c.holdForPool(-int(c.held), budget.Forced)
 	keep := func(b []byte) []byte {
 		if cap(b) > 64<<10 {
 			return nil
@@ -182,14 +189,31 @@ func (c *Coder) releaseEncoder() {
 
 // Hold is Memory.Hold until Release. The first call also counts the buffers that an earlier exchange left, even if n is 0.
 func (c *Coder) Hold(n int) bool {
+	const smallDocument = 128 << 10 // with its copies, and the buffers of an earlier exchange
+	if c.held+int64(n) <= smallDocument {
+		return c.holdAs(n, budget.Urgent)
+	}
+	return c.holdAs(n, budget.Normal)
+}
+
+func (c *Coder) holdAs(n int, need budget.Need) bool {
 	if !c.counted {
 		n += cap(c.Plain) + cap(c.made)
 	}
-	ok := c.route.memory.Hold(int64(n))
-	if ok {
-		c.held, c.counted = c.held+int64(n), true
+	if !c.holdForPool(n, need) {
+		return false
 	}
-	return ok
+	if !c.route.memory.Hold(int64(n)) {
+		c.holdForPool(-n, budget.Forced)
+		return false
+	}
+	c.held += int64(n)
+	c.counted = true
+	return true
+}
+
+func (c *Coder) holdForPool(n int, need budget.Need) bool {
+	return n == 0 || c.hold == nil || c.hold(n, need|budget.Document)
 }
 
 // joined returns the values of all fields of a lower-case name, as one list.

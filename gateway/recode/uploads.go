@@ -22,6 +22,7 @@ type uploads struct {
 // upload is one of them. The mutex of uploads guards it.
 type upload struct {
 	abort   func() // ends its read without waiting; it is called under the mutex, so never after end
+	route   string
 	sender  string
 	began   mono.Time
 	bytes   int64
@@ -75,7 +76,23 @@ func (all *uploads) victimLocked(u *upload, now mono.Time) *upload {
 	if hasSeveral && victim.sender != u.sender || now.Sub(victim.began) >= slowAfter {
 		return victim
 	}
-	return u
+	return all.ofLargestRouteLocked(u)
+}
+
+// ofLargestRouteLocked returns the oldest upload of the route that holds the most, or u if that is its own route.
+func (all *uploads) ofLargestRouteLocked(u *upload) *upload {
+	byRoute := map[string]int64{}
+	for e := all.byAge.Front(); e != nil; e = e.Next() {
+		other := e.Value.(*upload)
+		byRoute[other.route] += other.bytes
+	}
+	victim := u
+	for e := all.byAge.Front(); e != nil; e = e.Next() {
+		if other := e.Value.(*upload); byRoute[other.route] > byRoute[victim.route] {
+			victim = other
+		}
+	}
+	return victim
 }
 
 // end forgets u, and reports whether it was aborted.

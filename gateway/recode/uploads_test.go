@@ -41,3 +41,14 @@ func TestOneSenderCannotEndTheUploadsOfOthers(t *testing.T) {
 		all.grow(&upload{sender: "flood", abort: func() {}}, 24, 100, now)
 	}
 }
+
+func TestBurstOnOneRouteRefusesNoUploadOfAnother(t *testing.T) {
+	var all uploads
+	aborted := 0
+	for range 10 {
+		all.grow(&upload{route: "hung", abort: func() { aborted++ }}, 10, 100, 0)
+	}
+	if ok := all.grow(&upload{route: "healthy"}, 10, 100, 0); !ok || aborted != 1 {
+		t.Errorf("the other route's upload may go on: %v, after %d were ended; want true after 1", ok, aborted)
+	}
+}

@@ -17,7 +17,7 @@ func (r *Relay) ReadAhead(reader *recode.Route, limit int64) (body []byte, v ver
 		}
 	} else {
 		if r.reader == nil {
-			r.reader = reader.Acquire()
+			r.reader = reader.AcquireFor(r.Memory)
 		}
 		if v = r.reader.ReadRequest(c, r.Request, limit); v.Refuses() {
 			return nil, v
@@ -40,7 +40,7 @@ func (r *Relay) Reserve(reader *recode.Route) bool {
 	if left <= SmallBody {
 		return true
 	}
-	r.reader = reader.Acquire()
+	r.reader = reader.AcquireFor(r.Memory)
 	if r.reader.Reserve(int(left)) {
 		return true
 	}
@@ -52,7 +52,7 @@ func (r *Relay) Reserve(reader *recode.Route) bool {
 // Hold counts n more bytes in the memory of reader, for as long as the body. A large n must leave half of it free.
 func (r *Relay) Hold(reader *recode.Route, n int) bool {
 	if r.reader == nil {
-		r.reader = reader.Acquire()
+		r.reader = reader.AcquireFor(r.Memory)
 	}
 	if n > 4*SmallBody {
 		return r.reader.HoldSpare(n)
@@ -77,19 +77,29 @@ func (r *Relay) changeAhead() (v verdict.Verdict) {
 	return v
 }
 
-// DropBody frees a large body from ReadAhead once no further attempt can need it, because the response may stream for minutes.
-// It reports whether it did.
+// largeBody is the length above which a body's buffers are not pooled, and so are worth freeing early.
+const largeBody = 2 * http1.LargeBuffer
+
+// DropBody frees a large body that was read or changed, and reports whether it did. Call it once no further attempt can need
+// the body, because the response may take minutes.
 func (r *Relay) DropBody() bool {
-	if r.reader == nil || len(r.reader.Plain) <= 2*http1.LargeBuffer {
+	isRead := r.reader != nil && len(r.reader.Plain) > largeBody
+	isOnlyChanged := r.reader == nil && r.Request.Body == nil && r.stored && len(r.body) > largeBody
+	if !isRead && !isOnlyChanged {
 		return false
 	}
-	r.reader.Release()
-	r.reader = nil
-	if r.coder != nil && !r.route.Recode.ChangesResponse() {
+	if isRead {
+		r.reader.Release()
+		r.reader = nil
+	}
+	if r.coder != nil && !r.coder.Whole {
 		r.coder.Release()
 		r.coder = nil
 	}
 	r.body, r.kept = nil, nil
 	r.head.Buf = nil
+	r.stored = false
+	r.touched = true
+	r.releaseUpload()
 	return true
 }

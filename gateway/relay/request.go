@@ -24,6 +24,7 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -53,7 +54,9 @@ type Relay struct {
 	Server  *client.Server
 	Tunnels *tunnel.Registry // its OnPanic also reports a panic in an upload
 
-	BeforeRead func() // It is optional. See [upstream.Conn.BeforeRead].
+	BeforeRead func()      // It is optional. See [upstream.Conn.BeforeRead].
+	OnSent     func()      // optional; called once no attempt can need a large body again, so that it may call DropBody
+	Memory     budget.Hold // optional; the caller gives back what it has counted after Reset
 
 	transfer
 	permit tunnel.Permit // held while a stream or tunnel runs
@@ -84,6 +87,8 @@ type transfer struct {
 	file     *spool.File // holds a buffered body that is too long for memory
 	wasPaced bool        // Buffer has waited for the body's bandwidth
 
+	held holdings
+
 	unfinished bool // see Unfinished
 	isCall     bool // see noteCall
 }
@@ -105,7 +110,6 @@ type Outcome struct {
 const SmallBody = 16 << 10
 
 const (
-	maxRetired = 16                     // connections that an endpoint may retire during one attempt
 	maxInterim = 16                     // 1xx responses before one response
 	lastPiece  = 100 * time.Millisecond // how long to wait for an upload that is nearly done
 	lastWords  = 2 * time.Second        // how long an endpoint that stops reading has to say why
@@ -149,7 +153,7 @@ func (r *Relay) Prefetch() {
 
 func (r *Relay) recoder() *recode.Coder {
 	if r.coder == nil {
-		r.coder = r.route.Recode.Acquire()
+		r.coder = r.route.Recode.AcquireFor(r.Memory)
 	}
 	return r.coder
 }
@@ -266,6 +270,7 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 		}
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
+		to.CountBuffer(r.Memory, false)
 		if !r.Visit.ReadsFrom(&to.Conn) {
 			return pool.Result{Fault: pool.FaultPreempted}
 		}
@@ -275,13 +280,14 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 			return result
 		}
 		stale := result.Fault == pool.FaultReset && (!result.Sent || idempotent && to.Stale())
-		// A server that retires its connections after a number of requests can do so several times within one burst.
-		mayRepeat := repeats == 0 || (errors.Is(cause, h2.ErrRetired) && repeats < maxRetired)
 		r.release(false)
 		switch {
 		case errors.Is(cause, upstream.ErrNoConnect):
 			to, err = e.GetForTunnel()
-		case stale && mayRepeat && r.Replayable():
+		case repeats == 1 && errors.Is(cause, h2.ErrRetired) && r.Replayable():
+			// A burst can use up one connection after another, but the first request of each is served.
+			to, err = e.GetUnshared(connecting{r})
+		case repeats == 0 && stale && r.Replayable():
 			to, err = r.connect(e, true, !idempotent)
 		default:
 			return result
@@ -318,6 +324,7 @@ func (r *Relay) send() (rest []byte, all bool, err error) {
 	rest, err = u.SendNow(&r.head, body)
 	if len(rest) == 0 {
 		c.ReleaseBody()
+		r.releaseUpload()
 	}
 	return rest, len(rest) == 0, err
 }
@@ -330,8 +337,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Stall()))
-	if r.finishes() {
-		u.AllowResume()
+	isLastSend := r.OnSent != nil && r.isLastSend()
+	if r.finishes() || isLastSend {
+		u.AllowResume() // Send then writes the request itself.
 	}
 	if v.LongPoll && r.Request.Method() == http.MethodGet {
 		c.MarkResumable()
@@ -346,6 +354,9 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	}
 	if err != nil {
 		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
+	}
+	if isLastSend {
+		r.OnSent()
 	}
 	if !whole {
 		if c.Continue() != nil {
@@ -423,6 +434,9 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 		result.Sent = false
 	case errors.Is(err, upstream.ErrTooLong):
 		result.Fault, result.Sent, result.Client = pool.FaultClient, false, verdict.Verdict{Reason: verdict.TooLarge, Status: 431, Detail: err.Error()}
+	case errors.Is(err, h2.ErrNoMemory):
+		result.Fault = pool.FaultClient // The endpoint is not to blame.
+		result.Client = verdict.NoMemory
 	case errors.Is(err, conn.ErrAborted), err == errClientLeft:
 		result.Fault = pool.FaultClient
 		result.ClientLeft = true

@@ -20,6 +20,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -46,6 +47,8 @@ func (r *Relay) ChangeResponse() verdict.Verdict {
 			coder.Whole, v = true, coder.ChangeResponse(coder.Plain, r.Request)
 		case err == errClientLeft, err == conn.ErrAborted:
 			v = verdict.Gone
+		case errors.Is(err, h2.ErrNoMemory):
+			v = verdict.NoMemory
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			v = verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the endpoint did not finish its response in time"}
 		default:
@@ -142,6 +145,9 @@ func (r *Relay) Deliver() {
 
 // sendStream sends r.head, and then the response body piece by piece, each as it comes. filter may be nil.
 func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
+	if r.upload == nil && r.Client.Done() { // The response may stream for minutes, and no attempt follows.
+		r.dropKept()
+	}
 	body := &r.conn.Body
 	isEventStream := tunnel.IsEventStream(r.Response)
 	if body.Left() < 0 && r.hasType(messageTypes) {
@@ -253,7 +259,7 @@ func (r *Relay) maySplice() bool {
 	}
 	changed := r.coder.Encoding() || r.Download.Paced() || r.head.Length < 0
 	watched := r.Cache.Filling || r.web != nil || r.Bill.WantsPieces()
-	return !changed && !watched
+	return !changed && !watched && r.mayUseHugeBuffer()
 }
 
 // splice passes on what has arrived of the response body without copying it, and reports whether that was anything.
@@ -268,7 +274,8 @@ func (r *Relay) splice() bool {
 // readAhead reports whether more of the response body has arrived, which can then share a write with what came before.
 func (r *Relay) readAhead() bool {
 	r.setReadDeadline(0)
-	if !r.conn.ReadAhead(r.Client.KeepsUp() && !r.Download.Paced()) {
+	isFast := r.conn.Body.Left() > http1.LargeBuffer && r.Client.KeepsUp() && !r.Download.Paced()
+	if !r.conn.ReadAhead(isFast && r.mayUseHugeBuffer()) {
 		return false
 	}
 	if r.BytesOut > http1.HugeBuffer {
@@ -446,6 +453,8 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Ended = r.permit.Lost()
 		v := lostPermit[r.Ended]
 		r.Reason, r.Failure = v.Reason, v.EndedBy()
+	case r.held.starved, errors.Is(err, h2.ErrNoMemory):
+		r.Reason, r.Failure = verdict.NoMemory.Reason, "gateway: "+verdict.NoMemory.Detail
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
 	case err == client.ErrSilent, err == client.ErrTooSlow:
@@ -554,6 +563,7 @@ func (r *Relay) nextPiece() ([]byte, error) {
 func (r *Relay) SlowReader(now mono.Time) {
 	if r.conn != nil {
 		r.Visit.BecomeTunnel(now)
+		r.holdForSlowReader()
 	}
 }
 

@@ -3,12 +3,14 @@ package relay
 import (
 	"cmp"
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"weir/gateway/conn"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
+	"weir/internal/budget"
 	"weir/internal/mono"
 )
 
@@ -74,14 +76,44 @@ func (r *Relay) keepLimit(to *upstream.Conn) int {
 	return 0
 }
 
+// keep adds a piece to the copy of the body. If the copy is of no more use, it frees it and reports false.
+func (r *Relay) keep(up *upload, piece []byte, limit int) bool {
+	if len(r.kept)+len(piece) > limit || up.clock.Load() == clockOfResponse {
+		r.kept = nil
+		return false
+	}
+	if r.Client.Chunked() && len(r.kept)+len(piece) > SmallBody { // HoldUpload has counted a body of known length.
+		r.hold(len(piece), budget.Forced)
+		r.held.upload.Add(int64(len(piece)))
+	}
+	r.kept = slices.Grow(r.kept, len(piece)+int(max(0, r.Client.Left())))
+	r.kept = append(r.kept, piece...)
+	return true
+}
+
 // awaitRefusedBody waits for the rest of a body that the endpoint has not processed, so that it can be sent again.
 // The upload ends by itself if the body is too long for that, or the client too slow.
 func (r *Relay) awaitRefusedBody() {
-	if r.isCall {
-		r.upload.await(refusedCallWait)
-	} else {
-		r.upload.await(r.Visit.Stall())
+	v := r.Visit
+	wait := v.Stall()
+	switch {
+	case r.Request.Head.Length > maxResent:
+		return
+	case r.isCall:
+		wait = refusedCallWait
 	}
+	if v.ByClient {
+		wait = min(wait, v.Due.Sub(mono.Now()))
+	}
+	if !r.upload.await(wait) {
+		return
+	}
+	// As after any upload, the endpoint's time begins at the end of the body.
+	now := mono.Now()
+	if v.Due != 0 && !v.ByClient {
+		v.Due = v.Due.Add(now.Sub(v.Begun))
+	}
+	v.Begun = now
 }
 
 // runUpload copies the request body to the endpoint. It keeps a short body for a retry. For that it even reads on when an
@@ -118,9 +150,7 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 		}
 		piece, err = c.Next()
 		r.Bill.RequestPiece(piece)
-		if keeping = keeping && len(r.kept)+len(piece) <= limit; keeping {
-			r.kept = append(r.kept, piece...)
-		}
+		keeping = keeping && r.keep(up, piece, limit)
 		if c.Done() {
 			up.readAt.CompareAndSwap(0, int64(mono.Now()))
 		}
@@ -136,6 +166,9 @@ func (r *Relay) runUpload(up *upload, to *upstream.Conn, first []byte) {
 	}
 	c.ReleaseBody()
 	up.sent, up.kept = failed == nil, keeping && c.Done()
+	if c.Done() && !up.kept {
+		r.releaseUpload()
+	}
 	r.startResponseClock(up, to)
 }
 

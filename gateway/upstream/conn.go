@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/gateway/conn"
+	"weir/internal/budget"
 	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
@@ -64,6 +65,14 @@ type Conn struct {
 
 // HTTP2 reports whether c is an HTTP/2 stream.
 func (c *Conn) HTTP2() bool { return c.stream != nil }
+
+// CountBuffer makes an HTTP/2 stream count the unread response body with hold, until Release. prepaid says that the caller
+// has counted the stream's first window.
+func (c *Conn) CountBuffer(hold budget.Hold, prepaid bool) {
+	if c.stream != nil {
+		c.stream.call.Count(hold, prepaid)
+	}
+}
 
 // AllowResume keeps the exchange intact if ReadHead times out or is aborted, so that ResumeHead can follow. Call it before Send.
 func (c *Conn) AllowResume() {

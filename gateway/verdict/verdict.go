@@ -205,3 +205,6 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 
 // RoundUp returns d in whole units, rounded up.
 func RoundUp(d, unit time.Duration) int64 { return int64((d + unit - 1) / unit) }
+
+// NoMemory refuses a request for which the gateway has no memory.
+var NoMemory = Verdict{Reason: QueueFull, Detail: "the gateway is short of memory, because too many requests are waiting for this pool or its clients"}

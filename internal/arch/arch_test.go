@@ -63,8 +63,9 @@ var floors = map[string][]string{
 	"internal/filewatch":         {"internal/backoff", "github.com/fsnotify/fsnotify"},
 	"internal/pemfile":           {"internal/filewatch"},
 	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},
-	"internal/h2":                {"internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
-	"internal/h3":                {"internal/h2", "internal/http1", "github.com/quic-go"},
+	"internal/budget":            {"internal/mono"},
+	"internal/h2":                {"internal/budget", "internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
+	"internal/h3":                {"internal/backoff", "internal/budget", "internal/h2", "internal/http1", "github.com/quic-go"},
 	"internal/h2/h2test":         {"golang.org/x/net"},
 
 	"internal/customer": {},
@@ -94,7 +95,7 @@ var floors = map[string][]string{
 	"gateway/route":    {"internal/...", "golang.org/x"},
 	"gateway/body":     {"internal/...", "golang.org/x"},
 	"gateway/compress": {"internal/...", "golang.org/x", "github.com/klauspost/compress", "github.com/andybalholm/brotli"},
-	"gateway/cache":    {"internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
+	"gateway/cache":    {"internal/credential", "internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
 	"config/internal/fileglob": {},
 	"config/internal/yamltree": {"internal/textfile", "go.yaml.in/yaml/v3"},

@@ -144,7 +144,7 @@ func (k *Call) ReadHead() (*Response, error) {
 		if k.taken < len(k.heads) {
 			h := k.heads[k.taken]
 			k.taken++
-			h.Here = k.r < len(k.in) || k.remoteEnd || k.err != nil
+			h.Here = k.in.size > 0 || k.remoteEnd || k.err != nil
 			return h, nil
 		}
 		if k.err != nil {
@@ -220,6 +220,7 @@ func (k *Call) Close() {
 		k.trailLocked()
 	}
 	k.cancelLocked()
+	k.countLocked(nil, false)
 	k.releaseLocked()
 	c.leaveLocked()
 	c.kickLocked()

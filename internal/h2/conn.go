@@ -34,12 +34,6 @@ type Options struct {
 	ControlFrames int           // burst of control frames
 }
 
-// Bounds of what a client may have on its way in, unread: of a stream, and of all together.
-const (
-	streamWindow = 256 << 10
-	connWindow   = 1 << 20
-)
-
 // Conn is the server's end of one connection.
 type Conn struct {
 	base

@@ -49,7 +49,7 @@ const (
 	windowsPerHead  = 4       // updates of windows: what a client may say of a new stream,
 	windowsPerFrame = 2       // of each frame of data that it gets,
 	windowEvery     = 512     // and of so many bytes of it
-	latePerBody     = 256     // frames of data: a stream's window in pieces of 1 KiB
+	latePerBody     = 256     // frames of data: a large window in pieces of 2 KiB
 	mostCredit      = 1 << 16 // of either
 	mostLate        = 1 << 30 // bytes, of a client
 	lateHead        = 1 << 10 // bytes that a head counts for

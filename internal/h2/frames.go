@@ -87,28 +87,21 @@ func (c *base) takeData(h header, p []byte) error {
 	if !ok {
 		return connError(ProtocolError)
 	}
-	if int64(h.length) > c.recvWindow {
-		return connError(FlowControlError)
-	}
 	c.recvWindow -= int64(h.length)
+	c.oweLocked(h.length)
 	end := h.has(flagEndStream)
 	if len(p) == 0 && !end {
 		c.gate.barren(mono.Now())
 	}
 	s := c.streams[h.stream]
 	if s == nil {
-		c.oweLocked(h.length)
 		c.gate.behind(h.length, mono.Now())
 		if how := c.past.of(h.stream); (how == endedByBoth || how == endedUnknown && !c.client) && !c.told { // a client cancels a lot
 			c.out = appendReset(c.roomLocked(), h.stream, StreamClosed)
 		}
 		return nil
 	}
-	if c.client {
-		c.oweLocked(h.length)
-	}
 	if code := s.faultLocked(h, len(p)); code != NoError {
-		c.readLocked(h.length)
 		if code == ProtocolError && c.client && s.headed {
 			s.putLocked(p[:min(int64(len(p)), s.left)]) // as much as was announced
 		}
@@ -122,12 +115,10 @@ func (c *base) takeData(h header, p []byte) error {
 	if end {
 		s.endRemoteLocked()
 	}
-	s.tookLocked(h.length - len(p))
-	if s.readErr != nil {
-		c.readLocked(len(p)) // nobody reads it, and no more of it is asked for
-		return nil
+	s.tookLocked(h.length-len(p), false)
+	if s.readErr == nil { // Otherwise nobody reads it, and no more of it is asked for.
+		s.putLocked(p)
 	}
-	s.putLocked(p)
 	return nil
 }
 

@@ -197,14 +197,6 @@ func TestRules(t *testing.T) {
 	}))
 	f("pseudo-fields in trailers", "reset PROTOCOL_ERROR", open(func(p *peer) { p.trailers(1, ":path", "/") }))
 	f("bad trailers", "reset PROTOCOL_ERROR", open(func(p *peer) { p.trailers(1, "X", "y") }))
-	f("more than the connection's window", "goaway FLOW_CONTROL_ERROR", func(p *peer) {
-		for id := uint32(1); id <= 9; id += 2 {
-			p.ask(id, false, ":path", "/hang")
-			for range streamWindow / maxFrame {
-				p.WriteData(id, false, make([]byte, maxFrame))
-			}
-		}
-	})
 }
 
 // hang waits until the client has left.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"weir/internal/budget"
 	"weir/internal/http1"
 )
 
@@ -31,11 +32,9 @@ type stream struct {
 	served *Stream // of a server
 	call   *Call   // of a client
 
-	in          []byte // of the body, not read yet, from r on
-	r           int
+	inflow
+	in          unread
 	left        int64 // what Content-Length says of the body that has not come; -1: nothing
-	recvWindow  int64
-	owed        int64 // bytes that were read, and that the peer may not know of
 	sendWindow  int64
 	sent        int64 // bytes of the body that were put into frames
 	body        bool  // the request has one
@@ -59,9 +58,6 @@ var (
 	errCut      = errors.New("the stream was aborted")
 	errEnded    = errors.New("BUG: write after the end of the stream")
 )
-
-// mostKept is how much memory of bodies a stream keeps for the next one.
-const mostKept = 16 << 10
 
 var streams = sync.Pool{New: func() any { return new(Stream) }}
 
@@ -90,13 +86,12 @@ func (s *Stream) begin(c *Conn, id uint32) {
 
 // begin makes s a stream of c.
 func (s *stream) begin(c *base) {
-	if cap(s.in) > mostKept {
-		s.in = nil
-	}
 	s.c = c
-	s.in, s.r, s.drained = s.in[:0], 0, false
+	s.in.reset()
+	s.inflow = inflow{recvWindow: streamWindow, hold: budget.Unlimited}
+	s.drained = false
 	s.trailers.Begin(http1.Limits{})
-	s.recvWindow, s.owed, s.sent = streamWindow, 0, 0
+	s.sent = 0
 	s.body, s.headed, s.remoteEnd, s.localEnd, s.whole, s.needsWindow = false, false, false, false, false, false
 	s.readErr, s.err = nil, nil
 	s.readable.L, s.writable.L = &c.mu, &c.mu
@@ -136,26 +131,27 @@ func (s *stream) Read(p []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
-		ready := len(s.in)
+		ready := s.in.size
 		if s.left == 0 && !s.remoteEnd && !c.client {
 			ready--
 		}
 		switch {
 		case s.readErr != nil:
 			return 0, s.readErr
-		case s.r < ready: // not if err is to end it at once: nothing is left then
-			n := copy(p, s.in[s.r:ready])
-			if s.r += n; s.r == len(s.in) {
-				s.in, s.r = s.in[:0], 0
+		case ready > 0: // not if err is to end it at once: nothing is left then
+			n := s.in.read(p[:min(len(p), ready)])
+			s.tookLocked(n, true)
+			if s.in.size == 0 {
+				s.emptiedLocked()
 			}
-			s.tookLocked(n)
 			c.kickLocked()
-			if s.remoteEnd && s.r == len(s.in) && s.err == nil {
+			if s.remoteEnd && s.in.size == 0 && s.err == nil {
 				s.drained = true
 				return n, io.EOF
 			}
 			return n, nil
 		case s.remoteEnd && (s.err == nil || c.client):
+			s.emptiedLocked()
 			s.drained = true
 			return 0, io.EOF
 		case s.err != nil:
@@ -192,10 +188,11 @@ func (s *Stream) Reopen() bool {
 	}
 	s.readErr, s.left, s.reopened = nil, noLength, true
 	s.dropLocked()
-	if used := streamWindow - s.recvWindow; used > 0 {
+	window := streamWindow + s.growth
+	if used := window - s.recvWindow; used > 0 {
 		c.out = appendWindowUpdate(c.roomLocked(), s.id, used)
 	}
-	s.recvWindow, s.owed = streamWindow, 0
+	s.recvWindow, s.owed = window, 0
 	c.kickLocked()
 	return true
 }
@@ -379,50 +376,4 @@ func (s *stream) wholeLocked() {
 		delete(s.c.streams, s.id)
 		s.c.side.wholeLocked(s)
 	}
-}
-
-// tookLocked lets the peer send n bytes more.
-func (s *stream) tookLocked(n int) {
-	s.c.readLocked(n)
-	if s.remoteEnd || s.err != nil {
-		return
-	}
-	if s.owed += int64(n); s.owed >= streamWindow/2 {
-		s.c.out = appendWindowUpdate(s.c.roomLocked(), s.id, s.owed)
-		s.recvWindow += s.owed
-		s.owed = 0
-	}
-}
-
-// dropLocked forgets what has come and was not read.
-func (s *stream) dropLocked() {
-	s.c.readLocked(len(s.in) - s.r)
-	s.in, s.r = s.in[:0], 0
-}
-
-// readLocked takes note of n bytes that are in memory no more. Towards a server the connection's window is none of what waits here, or streams
-// that nobody reads would stop the others.
-func (c *base) readLocked(n int) {
-	if !c.client {
-		c.oweLocked(n)
-	}
-}
-
-// oweLocked gives n bytes of the connection's window back, if not at once.
-func (c *base) oweLocked(n int) {
-	if c.owed += int64(n); c.owed >= c.mostWindow/4 && c.err == nil {
-		c.out = appendWindowUpdate(c.roomLocked(), 0, c.owed)
-		c.recvWindow += c.owed
-		c.owed = 0
-	}
-}
-
-// putLocked takes a piece of the body.
-func (s *stream) putLocked(p []byte) {
-	if len(s.in)+len(p) > cap(s.in) && s.r >= len(s.in)/2 {
-		s.in = s.in[:copy(s.in, s.in[s.r:])]
-		s.r = 0
-	}
-	s.in = append(s.in, p...)
-	s.readable.Signal()
 }

@@ -134,16 +134,10 @@ func (l *Listener) Serve(log *slog.Logger) error {
 	}
 }
 
-// A stream's window grows only while its body is read quickly. The connection has credit for all windows that have not grown,
-// since heads need credit too: uploads that wait in a queue must not keep other requests from being sent.
-const (
-	streamWindow    = 32 << 10
-	maxStreamWindow = 2 << 20
-)
-
 func (l *Listener) quicConfig(*quic.ClientInfo) (*quic.Config, error) {
 	o := l.opts.Load()
-	credit := uint64(o.Streams)*streamWindow + 4*maxStreamWindow
+	// The connection has credit for all its streams, so that stalled uploads hold up no other request.
+	credit := uint64(o.Streams+1) * maxStreamWindow
 	return &quic.Config{
 		Allow0RTT:                      false, // early data can be replayed
 		InitialPacketSize:              initialPacketSize,

@@ -166,12 +166,16 @@ func (s *Stream) readTrailers() error {
 // Read reads from the request body.
 func (s *Stream) Read(p []byte) (int, error) {
 	if err := s.awaitData(); err != nil {
+		if s.drained {
+			s.window.release()
+		}
 		return 0, err
 	}
 	n, err := s.frames.read(p)
 	if s.expected > 0 {
 		s.expected -= int64(n)
 	}
+	s.pace(n)
 	return n, s.readError(err)
 }
 

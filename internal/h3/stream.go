@@ -32,6 +32,7 @@ type Stream struct {
 	trailing     bool  // the trailers have begun
 	trailerFault http1.Fault
 	drained      bool
+	window       window
 
 	// Of the sender.
 	sent    atomic.Int64

@@ -44,7 +44,8 @@ func (l *Limit) Prepare(conf *config.Config) (component.Change, error) {
 	return component.Change{Commit: func() {
 		if b != l.logged {
 			l.logged = b
-			l.log.Info("memory", "limit", l.bytes, "limiter", b.Limiter, "cache", b.Cache, "compress", b.Compress)
+			requests, _ := conf.RequestMemory()
+			l.log.Info("memory", "limit", l.bytes, "limiter", b.Limiter, "cache", b.Cache, "compress", b.Compress, "requests", requests)
 		}
 		if text := tooLarge(conf, b, l.bytes); text != "" {
 			l.log.Warn(text)

@@ -1,0 +1,134 @@
+package relay
+
+import (
+	"net/http"
+	"sync/atomic"
+
+	"weir/gateway/pool"
+	"weir/gateway/verdict"
+	"weir/internal/budget"
+	"weir/internal/h2"
+	"weir/internal/http1"
+)
+
+// This file counts a relay's buffers in the gateway's budget. They count before they fill, so that a request is refused
+// before an endpoint sees it, and not half-way. Streams are mostly idle, so theirs count only once they stall.
+
+const (
+	uploadBuffers   = h2.FirstWindow + http1.LargeBuffer
+	downloadBuffers = 2 * http1.LargeBuffer // one for the endpoint, and one for the client
+
+	// longDownload is the length from which a response will probably have to wait for its client.
+	longDownload = 1 << 20
+)
+
+// holdings is what a relay has counted.
+type holdings struct {
+	overhead int          // budget.RequestOverhead until the response begins, or 0
+	upload   atomic.Int64 // bytes for the request body, which the upload's goroutine changes too
+	download bool         // whether the response's buffers count
+	huge     bool         // whether a huge buffer counts as well
+	starved  bool         // whether a slow client was cut off for lack of memory
+}
+
+func (r *Relay) hold(n int, need budget.Need) bool { return r.Memory == nil || r.Memory(n, need) }
+
+// HoldUpload counts the memory of a request that has a body. An important request may use the pool's last bytes.
+func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
+	left := r.Client.Left()
+	buffers := uploadBuffers
+	switch {
+	case left < 0 && r.Client.HTTP2 && r.Request.IsGRPC():
+		buffers = 0
+	case 0 <= left && left <= SmallBody:
+		buffers = int(left)
+	case left > 0:
+		buffers = int(min(left+http1.LargeBuffer, uploadBuffers))
+	}
+	need := budget.Normal
+	if isImportant || buffers <= SmallBody {
+		need = budget.Urgent
+	}
+	if !r.hold(budget.RequestOverhead+buffers, need) {
+		return verdict.NoMemory
+	}
+	r.held.overhead = budget.RequestOverhead
+	r.held.upload.Store(int64(buffers))
+	if buffers > 0 {
+		r.Client.CountBuffer(r.Memory, true)
+	}
+	return verdict.Verdict{}
+}
+
+// releaseUpload gives back the buffers of a request body that is no longer in memory.
+func (r *Relay) releaseUpload() {
+	if n := r.held.upload.Swap(0); n > 0 {
+		r.hold(-int(n), budget.Forced)
+	}
+}
+
+// dropKept frees the copy of a request body that was kept for another attempt.
+func (r *Relay) dropKept() {
+	if cap(r.kept) > SmallBody {
+		r.body, r.kept = nil, nil
+	}
+	r.releaseUpload()
+}
+
+// HoldDownload counts the memory of the last attempt's response. If there is none, it discards a long download. Any other
+// response goes on for as long as its client keeps up, so slow readers can't lock out the others.
+func (r *Relay) HoldDownload() verdict.Verdict {
+	if r.held.overhead > 0 {
+		r.hold(-r.held.overhead, budget.Forced)
+		r.held.overhead = 0
+	}
+	left := r.conn.Body.Left()
+	isSmall := 0 <= left && left <= http1.LargeBuffer
+	if isSmall || r.isStream() || r.holdDownloadBuffers(budget.Normal) {
+		return verdict.Verdict{}
+	}
+	if left < longDownload || r.SentMethod() != http.MethodGet {
+		return verdict.Verdict{}
+	}
+	r.Discard()
+	return verdict.NoMemory
+}
+
+func (r *Relay) holdDownloadBuffers(need budget.Need) bool {
+	if r.held.download {
+		return true
+	}
+	n := budget.RequestOverhead + downloadBuffers
+	if r.conn.HTTP2() {
+		n += h2.FirstWindow
+	}
+	r.held.download = r.hold(n, need)
+	if r.held.download {
+		r.conn.CountBuffer(r.Memory, true)
+	}
+	return r.held.download
+}
+
+// holdForSlowReader counts the buffers of a response that waits for its client, or else cuts that client off.
+func (r *Relay) holdForSlowReader() {
+	need := budget.Normal
+	if r.isStream() {
+		need = budget.Urgent
+	}
+	if !r.held.starved && !r.holdDownloadBuffers(need) {
+		r.held.starved = true
+		r.Client.Kill()
+	}
+}
+
+// mayUseHugeBuffer reports whether the budget can spare the buffer that makes a fast download cheaper.
+func (r *Relay) mayUseHugeBuffer() bool {
+	r.held.huge = r.held.huge || r.hold(http1.HugeBuffer-downloadBuffers, budget.Spare)
+	return r.held.huge
+}
+
+// isLastSend reports whether nothing can need a large body in memory again, once it has been written to r.conn. Retries and
+// fallbacks repeat only idempotent requests, but an HTTP/2 endpoint may still refuse any.
+func (r *Relay) isLastSend() bool {
+	return r.stored && len(r.body) > largeBody && !r.conn.HTTP2() && !pool.Idempotent(r.SentMethod())
+}

@@ -1,0 +1,113 @@
+package budget
+
+import (
+	"sync"
+	"testing"
+)
+
+func threePools(limits Limits) (b *Budget, hung, second, healthy *Account) {
+	b = new(Budget)
+	hung = b.Account(Owner{Pool: "hung"})
+	second = b.Account(Owner{Pool: "second"})
+	healthy = b.Account(Owner{Pool: "healthy"})
+	b.Configure(limits, []*Account{hung, second, healthy})
+	return b, hung, second, healthy
+}
+
+func claimOn(a *Account) *Claim {
+	c := new(Claim)
+	c.Open(a, Forced)
+	return c
+}
+
+// fill adds requests of one byte until one is denied, and returns what the account then holds.
+func fill(a *Account, need Need) int64 {
+	for claimOn(a).Hold(1, need) {
+	}
+	return a.held[all].Load()
+}
+
+func expect(t *testing.T, what string, got, want int64) {
+	t.Helper()
+	if got != want {
+		t.Errorf("%s: got %d, want %d", what, got, want)
+	}
+}
+
+func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
+	b, hung, second, healthy := threePools(Limits{All: 1000, Shared: true})
+	expect(t, "spare bytes of the hung pool", fill(hung, Spare), 330)
+	expect(t, "shortages while it is only slowed", int64(len(b.Shortages())), 0)
+	expect(t, "with its new bodies", fill(hung, Normal), 670)
+	expect(t, "with its small requests", fill(hung, Urgent), 750)
+	if got := b.Shortages(); len(got) != 1 || got[0].Pool != "hung" || got[0].Documents {
+		t.Errorf("got the shortages %+v, want only the hung pool's", got)
+	}
+	expect(t, "spare bytes of a second pool", fill(second, Spare), 125)
+	expect(t, "once that hangs too", fill(second, Normal), 222)
+	expect(t, "what is left for a third pool", fill(healthy, Normal), 24)
+}
+
+func TestOnlyPoolGetsTheWholeBudget(t *testing.T) {
+	_, only, _, _ := threePools(Limits{All: 1000, Documents: 300})
+	expect(t, "documents", fill(only, Normal|Document), 300)
+	expect(t, "all bytes", fill(only, Urgent), 1000)
+}
+
+func TestDocumentsAreSharedToo(t *testing.T) {
+	b, hung, _, healthy := threePools(Limits{All: 10_000, Documents: 1000, Shared: true})
+	expect(t, "documents of the hung pool", fill(hung, Normal|Document), 670)
+	if got := b.Shortages(); len(got) != 1 || !got[0].Documents {
+		t.Errorf("got the shortages %+v, want one of documents", got)
+	}
+	expect(t, "documents of another pool", fill(healthy, Normal|Document), 293)
+	expect(t, "all bytes of the hung pool", fill(hung, Normal), 6700-293)
+}
+
+func TestSingleRequestMayTakeAllThatIsFree(t *testing.T) {
+	_, a, _, _ := threePools(Limits{All: 1000, Shared: true})
+	c := claimOn(a)
+	if !c.Hold(600, Normal) || !c.Hold(400, Normal) || c.Hold(1, Urgent) {
+		t.Errorf("the request got %d bytes, want exactly 1000", c.held[all])
+	}
+}
+
+func TestMoveToAFullPoolChangesNothing(t *testing.T) {
+	b, hung, route, healthy := threePools(Limits{All: 1000, Documents: 1000, Shared: true})
+	fill(hung, Normal)
+	c := claimOn(route)
+	c.Hold(50, Normal|Document)
+	if c.Open(hung, Normal) {
+		t.Error("the hung pool took the request, want a denial")
+	}
+	expect(t, "bytes left at the route", route.held[documents].Load(), 50)
+	if !c.Open(healthy, Normal) || !new(Claim).Open(hung, Normal) {
+		t.Error("a healthy pool or a request without bytes was denied")
+	}
+	expect(t, "bytes at the healthy pool", healthy.held[all].Load(), 50)
+	c.Close()
+	expect(t, "all bytes after the request", b.Held(), 670)
+	expect(t, "documents after the request", b.held[documents].Load(), 0)
+}
+
+func TestRemovedPoolStillCountsAsTheLargest(t *testing.T) {
+	b, hung, second, healthy := threePools(Limits{All: 1000, Shared: true})
+	fill(hung, Normal)
+	b.Configure(b.Limits(), []*Account{healthy})
+	expect(t, "bytes of the remaining pool", fill(healthy, Normal), 293)
+	if b.Account(Owner{Pool: "second"}) == second {
+		t.Error("an empty, removed account was kept")
+	}
+}
+
+func TestConcurrentRequestsStayWithinTheBudget(t *testing.T) {
+	b, hung, second, healthy := threePools(Limits{All: 10_000, Shared: true})
+	var requests sync.WaitGroup
+	for _, a := range []*Account{hung, hung, hung, second, second, healthy} {
+		requests.Go(func() { fill(a, Urgent) })
+	}
+	requests.Wait()
+	if held := b.Held(); held > 10_000 || held < 7000 {
+		t.Errorf("requests hold %d bytes, want 7,000 to 10,000", held)
+	}
+}

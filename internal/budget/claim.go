@@ -1,0 +1,99 @@
+package budget
+
+import "sync"
+
+// Claim is the bytes that one request holds. It is safe for concurrent use, and reusable after Close.
+// Until Open, it allows everything and counts nothing.
+type Claim struct {
+	mu      sync.Mutex
+	account *Account
+	held    [kinds]int64
+	denied  [kinds]bool
+}
+
+// Open makes a the claim's account, and moves the claim's bytes there. If a can't take them, it changes nothing and
+// reports false.
+func (c *Claim) Open(a *Account, need Need) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	previous := c.account
+	c.moveLocked(a)
+	for kind, n := range c.held {
+		if n > 0 && a != previous && !c.allowedLocked(kind, need) {
+			c.moveLocked(previous)
+			return false
+		}
+	}
+	return true
+}
+
+func (c *Claim) moveLocked(to *Account) {
+	for kind, n := range c.held {
+		if n != 0 && to != c.account {
+			c.account.held[kind].Add(-n)
+			to.held[kind].Add(n)
+		}
+	}
+	c.account = to
+}
+
+// Hold is the request's [Hold]. With 0 bytes, it reports whether the account is within the level of that need.
+func (c *Claim) Hold(n int, need Need) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.account == nil {
+		return true
+	}
+	isDocument := need&Document != 0
+	need &^= Document
+
+	// The bytes count before the check, so that concurrent requests can't pass it together.
+	c.addLocked(int64(n), isDocument)
+	if n < 0 {
+		return true
+	}
+	ok := c.allowedLocked(all, need) && (!isDocument || c.allowedLocked(documents, need))
+	if !ok {
+		c.addLocked(-int64(n), isDocument)
+	}
+	return ok
+}
+
+func (c *Claim) addLocked(n int64, isDocument bool) {
+	c.held[all] += n
+	c.account.add(all, n)
+	if isDocument {
+		c.held[documents] += n
+		c.account.add(documents, n)
+	}
+}
+
+func (c *Claim) allowedLocked(kind int, need Need) bool {
+	ok := c.account.allows(kind, need, c.held[kind])
+	if !ok && need != Spare {
+		c.denied[kind] = true
+		c.account.noteDenial(kind)
+	}
+	return ok
+}
+
+// HitOverallLimit reports whether Limits.All has caused a denial.
+func (c *Claim) HitOverallLimit() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.denied[all]
+}
+
+// Close gives back all bytes.
+func (c *Claim) Close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for kind, n := range c.held {
+		if n != 0 {
+			c.account.add(kind, -n)
+		}
+	}
+	c.account = nil
+	c.held = [kinds]int64{}
+	c.denied = [kinds]bool{}
+}

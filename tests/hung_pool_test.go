@@ -1,0 +1,214 @@
+package tests
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/quic-go/quic-go"
+	"github.com/quic-go/quic-go/http3"
+)
+
+const hungPoolConfig = base + `
+listeners: [{name: web, address: "@web", tls: true, http3: true}]
+tls: {certificates: [{cert: "@cert", key: "@key"}]}
+pools:
+  - {name: hung, protocol: "@protocol", endpoints: [{address: "@hung"}]}
+  - {name: healthy, endpoints: [{address: "@healthy"}]}
+routes:
+  - {name: hung-model, match: {path: /hung/v1/*}, pool: hung, api: openai}
+  - {name: hung, match: {path: /hung/*}, pool: hung}
+  - {name: healthy-model, match: {path: /healthy/v1/*}, pool: healthy, api: openai}
+  - {name: healthy, pool: healthy}
+policies:
+  - {name: tokens, routes: [hung-model, healthy-model], limit: 100000000000, window: 1m,
+     cost: request.tokens.total, settle: response.tokens.total}
+`
+
+// hungSite is a gateway with a healthy pool, and one that answers nothing but downloads.
+type hungSite struct {
+	*weir
+	ca *authority
+}
+
+var (
+	photo     = strings.Repeat("x", 300_000)
+	video     = strings.Repeat("x", 8<<20)
+	imageCall = `{"model":"m","stream":true,"messages":[{"role":"user","content":[{"type":"image_url","image_url":{"url":"data:image/png;base64,` +
+		strings.Repeat("A", 2_000_000) + `"}}]}]}`
+)
+
+// heavyRequests are an upload, a model call and a download. The second upload fills the sockets to the server.
+var heavyRequests = []struct{ method, path, body string }{
+	{"POST", "/photos", photo},
+	{"GET", "/download", ""},
+	{"POST", "/v1/chat/completions", imageCall},
+	{"POST", "/videos", video},
+}
+
+func startHungSite(t *testing.T, protocol, goLimit string) *hungSite {
+	server := func(hangs bool) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.Method == "GET":
+				http.ServeContent(w, r, "a.mp4", time.Time{}, strings.NewReader(video))
+			case hangs:
+				<-t.Context().Done()
+			default:
+				io.Copy(io.Discard, r.Body)
+				w.Header().Set("Content-Type", "application/json")
+				io.WriteString(w, `{"choices":[],"usage":{"prompt_tokens":9,"completion_tokens":1}}`)
+			}
+		}
+	}
+	ca := newAuthority(t)
+	vars := map[string]string{"protocol": protocol, "hung": serveBothProtocols(t, server(true)), "healthy": serve(t, server(false)).addr}
+	vars["cert"], vars["key"] = ca.issue("a", "a.test")
+	w := startWeirAs(t, hungPoolConfig, vars, "env", "GOMEMLIMIT="+goLimit, weirBin)
+	t.Cleanup(w.kill)
+	return &hungSite{weir: w, ca: ca}
+}
+
+// newClient returns a client with its own connections. Its buffers are small, so that thousands fit into the test.
+func (s *hungSite) newClient(version int) *http.Client {
+	const buffer = 64 << 10
+	secure := &tls.Config{RootCAs: s.ca.pool, ServerName: "a.test"}
+	if version == 3 {
+		transport := &http3.Transport{
+			TLSClientConfig: secure,
+			QUICConfig:      &quic.Config{InitialStreamReceiveWindow: buffer, HandshakeIdleTimeout: 30 * time.Second},
+		}
+		s.t.Cleanup(func() { transport.Close() })
+		return &http.Client{Transport: transport}
+	}
+	transport := &http.Transport{
+		TLSClientConfig:   secure,
+		ForceAttemptHTTP2: version == 2,
+		HTTP2:             &http.HTTP2Config{MaxReceiveBufferPerStream: buffer},
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := new(net.Dialer).DialContext(ctx, network, addr)
+			if err == nil {
+				c.(*net.TCPConn).SetWriteBuffer(buffer)
+			}
+			return c, err
+		},
+	}
+	s.t.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{Transport: transport}
+}
+
+// request sends one of heavyRequests.
+func (s *hungSite) request(ctx context.Context, client *http.Client, pool string, kind int) (*http.Response, error) {
+	r := heavyRequests[kind%len(heavyRequests)]
+	req, _ := http.NewRequestWithContext(ctx, r.method, "https://"+s.addr("web")+"/"+pool+r.path, strings.NewReader(r.body))
+	req.Header.Set("Content-Type", "application/json")
+	return client.Do(req)
+}
+
+// stall sends a request to the hung pool, and never reads a download. It returns the body of an error response.
+func (s *hungSite) stall(ctx context.Context, client *http.Client, kind int) (refusal string) {
+	resp, err := s.request(ctx, client, "hung", kind)
+	if err != nil {
+		return ""
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusOK {
+		<-ctx.Done()
+		return ""
+	}
+	body, _ := io.ReadAll(resp.Body)
+	return string(body)
+}
+
+func (s *hungSite) expectServed(client *http.Client, pool string, kind int) {
+	ctx, cancel := context.WithTimeout(s.t.Context(), 25*time.Second)
+	defer cancel()
+	resp, err := s.request(ctx, client, pool, kind)
+	if err != nil {
+		s.t.Errorf("a request to the %s pool failed: %v", pool, err)
+		return
+	}
+	defer resp.Body.Close()
+	if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != http.StatusOK {
+		s.t.Errorf("%s %s gets %s (%v): %.300s; want 200", resp.Proto, resp.Request.URL.Path, resp.Status, err, body)
+	}
+}
+
+// peakMiB returns the highest resident memory that the process has had.
+func (w *weir) peakMiB() int {
+	status := readPage(w.t.(*testing.T), fmt.Sprintf("/proc/%d/status", w.cmd.Process.Pid))
+	kiB, _ := strconv.Atoi(regexp.MustCompile(`VmHWM:\s+(\d+)`).FindStringSubmatch(status)[1])
+	return kiB >> 10
+}
+
+// TestHungPoolIsRefusedAlone fills a small budget over one connection, which must still serve the other pool.
+func TestHungPoolIsRefusedAlone(t *testing.T) {
+	t.Parallel()
+	for version := 1; version <= 3; version++ {
+		t.Run(fmt.Sprint("http", version), func(t *testing.T) {
+			s := startHungSite(t, "h2c", "128MiB")
+			client := s.newClient(version)
+			s.expectServed(client, "healthy", 0)
+			const requests = 60
+			refusals := make(chan string, requests)
+			for kind := range requests {
+				go func() { refusals <- s.stall(t.Context(), client, kind) }()
+			}
+			if got := <-refusals; !strings.Contains(got, "queue_full") || !strings.Contains(got, "memory") {
+				t.Errorf("the first request to end gets %q, want queue_full for lack of memory", got)
+			}
+			for kind := range heavyRequests {
+				s.expectServed(client, "healthy", kind)
+			}
+		})
+	}
+}
+
+// TestLongHungPool runs with the Go memory limit that weir chooses in a container of 512 MiB. Each client has its own
+// connection, and keeps it to the end.
+func TestLongHungPool(t *testing.T) {
+	for _, clients := range []int{500, 5000} {
+		for _, protocol := range []string{"http1", "h2c"} {
+			t.Run(fmt.Sprint(clients, "-", protocol), func(t *testing.T) { hangPool(t, clients, protocol) })
+		}
+	}
+}
+
+func hangPool(t *testing.T, clients int, protocol string) {
+	s := startHungSite(t, protocol, "435MiB")
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	for version := 1; version <= 3; version++ {
+		client := s.newClient(version)
+		running.Go(func() {
+			for kind := 0; ctx.Err() == nil || kind < len(heavyRequests); kind++ {
+				s.expectServed(client, "healthy", kind)
+				time.Sleep(200 * time.Millisecond)
+			}
+		})
+	}
+	for i := range clients {
+		client := s.newClient(1 + i%3)
+		running.Go(func() { s.stall(ctx, client, i) })
+		time.Sleep(4 * time.Millisecond)
+	}
+	time.Sleep(5 * time.Second)
+	refused := s.metric("weir_refusals_total", "queue_full")
+	cancel()
+	running.Wait()
+
+	peak := s.peakMiB()
+	t.Logf("%d clients: %d MiB at the peak, %.0f refused", clients, peak, refused)
+	if peak >= 512 || refused == 0 {
+		t.Errorf("the gateway took %d MiB and refused %.0f requests, want less than 512 MiB with a full budget", peak, refused)
+	}
+}

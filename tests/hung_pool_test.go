@@ -85,7 +85,11 @@ func (s *hungSite) newClient(version int) *http.Client {
 	if version == 3 {
 		transport := &http3.Transport{
 			TLSClientConfig: secure,
-			QUICConfig:      &quic.Config{InitialStreamReceiveWindow: buffer, HandshakeIdleTimeout: 30 * time.Second},
+			QUICConfig: &quic.Config{
+				InitialStreamReceiveWindow:     buffer,
+				InitialConnectionReceiveWindow: 100 * buffer,
+				HandshakeIdleTimeout:           30 * time.Second,
+			},
 		}
 		s.t.Cleanup(func() { transport.Close() })
 		return &http.Client{Transport: transport}

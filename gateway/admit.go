@@ -92,6 +92,7 @@ func (s *Snapshot) identify(r *request.Request, by auth.Entrance, a *Admission) 
 		if v = s.authorize(r, &Admission{Match: Match{Route: other}}); v.Refuses() { // the next proof may name another caller
 			return v
 		}
+		r.KeepProof(other.Conf.Name)
 	}
 	if route.Auth != nil {
 		v = route.Auth.ProveAt(r, by)

@@ -65,6 +65,9 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
 	s.logFields = logfields.Compile(c.Telemetry.AccessLog.Fields, s.Rules)
+	s.secretCaller.customer = s.Rules.Secrets.Dimension("customer")
+	s.secretCaller.plan = s.Rules.Secrets.Dimension("plan")
+	s.secretCaller.keyID = s.Rules.Secrets.Dimension("key_id")
 	s.descriptor, _ = s.Rules.Lookup(config.DescriptorDimension)
 	var oldSwitches *switches.Set
 	if old := g.Snapshot(); old != nil {
@@ -74,7 +77,8 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	rules := make([]route.Rule, len(c.Routes))
 	s.Routes = make([]*Route, len(c.Routes))
 	for i := range c.Routes {
-		if s.Routes[i], err = g.compileRoute(s, &c.Routes[i], &rules[i]); err != nil {
+		conf := c.Routes[i] // a copy, so that a stream doesn't keep all routes in memory
+		if s.Routes[i], err = g.compileRoute(s, &conf, &rules[i]); err != nil {
 			return nil, fmt.Errorf("route %s: %w", c.Routes[i].Name, err)
 		}
 	}
@@ -91,6 +95,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 			return nil, fmt.Errorf("route %s: %w", r.Conf.Name, err)
 		}
 	}
+	s.compileLean()
 	return s, nil
 }
 
@@ -181,6 +186,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	r.account = g.firstAccount(r)
 	r.fallsBackOnPause = slices.Contains(c.Fallback.On, verdict.Paused.String())
 	mayPause := slices.ContainsFunc(r.Targets, func(t Target) bool { return t.Pool != nil && t.Pool.Pauses() })
+	r.mayRecharge = mayPause || (r.fallback != nil && r.fallback.Pauses())
 	r.pausesFirst = mayPause && r.Cache == nil && !r.fallsBackOnPause
 	freesEarly := c.Hold == "headers" || c.Hold == "request"
 	r.HoldsSeat = !freesEarly && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
@@ -233,11 +239,7 @@ func (g *Gateway) compileTargets(s *Snapshot, r *Route) (err error) {
 		return err
 	}
 	newCache := func(conf *config.Route, t *transform.Route) *caching.Route {
-		cache := caching.NewRoute(s.cache, conf, s.Rules, t, r.Recode, g.hub)
-		if cache != nil && c.Sticky != "" {
-			cache.Pool = r.certainPool
-		}
-		return cache
+		return caching.NewRoute(s.cache, conf, s.Rules, t, r.Recode, g.hub)
 	}
 	r.Cache = newCache(c, r.Transform)
 

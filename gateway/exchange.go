@@ -53,7 +53,8 @@ type exchange struct {
 // progress is what the pipeline itself remembers of a request.
 type progress struct {
 	Admission
-	snapshot     *Snapshot
+	snapshot     *Snapshot      // only the lean copy after releaseConfig, like Route
+	full         fullConfig     // set while a pause may have the request charged again
 	limit        *verdict.Limit // that refused
 	detail       string         // of the refusal
 	logged       logfields.Kept // of the endpoint's response
@@ -93,7 +94,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	r.Listener = c.Listener.Name
 	r.HTTP2, r.Upgrade, r.Bodiless = c.HTTP2, c.Upgrade, c.Done()
 	g.openClaim(x)
-	if t := &x.snapshot.Conf.Telemetry.Tracing; t.OTLP != "" {
+	if t := &x.snapshot.lean.Conf.Telemetry.Tracing; t.OTLP != "" {
 		r.Tracing, r.NoSpans = t, g.Pools.Load.Degraded()&load.Tracing != 0
 	}
 	return x
@@ -146,7 +147,7 @@ func (x *exchange) admit(by auth.Entrance) verdict.Verdict {
 		x.bill.Open(x.snapshot.Policies, &x.request)
 	}
 	if !v.Refuses() {
-		x.relay.Use(&x.Route.Route)
+		x.relay.Use(&cmp.Or(x.Route.lean, x.Route).Route)
 	}
 	return v
 }

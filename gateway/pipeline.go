@@ -179,6 +179,10 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 		visit.Begun = mono.Now()
 	}
 
+	// The rest may take days, so the request keeps only its own part of the configuration. (lean.go)
+	x.releaseConfig()
+	route = x.Route
+
 	// Ask a pool. The loop runs again only for a fallback pool, after a pause, or after a 304 that the cache can't use.
 	for p := x.target().Pool; ; visit.Begun = mono.Now() {
 		if !v.Refuses() { // the wait for the cache may have failed already
@@ -196,6 +200,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 				next = x.cache.Received(g.Cache, &relay.Outgoing, relay.Response)
 			}
 			if next == caching.Deliver {
+				x.full = fullConfig{}
 				x.dropJSON()
 				x.timeResponse()
 				relay.Deliver()
@@ -365,6 +370,8 @@ func (x *exchange) awaitPauseAndRecharge(p *pool.Pool) verdict.Verdict {
 	if v := x.visit.AwaitPause(p); v.Refuses() {
 		return v
 	}
+	x.useConfig(x.full.snapshot, x.full.route)
+	defer x.releaseConfig()
 	return x.bill.Charge(x.Route.policies, &x.request, x.client)
 }
 

@@ -57,14 +57,11 @@ func (s *Snapshot) judgeStream(r *request.Request, listener string) tunnel.Endin
 	if a.Internal != nil || s.AdmitAtListener(r, listener).Refuses() || s.admitAddress(r, &a).Refuses() {
 		return tunnel.Blocked
 	}
-	if !s.Auth.Holds(r, a.provingAuth()) {
-		return tunnel.Revoked
+	if why := s.judgeGuards(r, &a.Match); why != tunnel.NotEnded {
+		return why
 	}
-	if s.authorize(r, &a).Refuses() {
-		if a.Block != nil {
-			return tunnel.Blocked
-		}
-		return tunnel.Revoked
+	if why := s.judgeCaller(r, &a); why != tunnel.NotEnded {
+		return why
 	}
 
 	route, token := a.Route, r.VerifiedToken()
@@ -79,6 +76,36 @@ func (s *Snapshot) judgeStream(r *request.Request, listener string) tunnel.Endin
 		return tunnel.Revoked
 	}
 	return tunnel.NotEnded
+}
+
+// judgeGuards checks a stream's proofs for the other routes whose auth applies to it, such as those in guards_of.
+func (s *Snapshot) judgeGuards(r *request.Request, m *Match) (why tunnel.Ending) {
+	for _, other := range m.others() {
+		if other.Auth == nil || m.Route == nil || other.sameAuth(m.Route) {
+			continue
+		}
+		holds := func() bool {
+			why = s.judgeCaller(r, &Admission{Match: Match{Route: other}})
+			return why == tunnel.NotEnded
+		}
+		if !r.RecheckProof(other.Conf.Name, holds) {
+			return why
+		}
+	}
+	return tunnel.NotEnded
+}
+
+// judgeCaller checks a stream's current proof, and the blocks and plan of its caller.
+func (s *Snapshot) judgeCaller(r *request.Request, a *Admission) tunnel.Ending {
+	switch {
+	case !s.Auth.Holds(r, a.provingAuth()):
+		return tunnel.Revoked
+	case !s.authorize(r, a).Refuses():
+		return tunnel.NotEnded
+	case a.Block != nil:
+		return tunnel.Blocked
+	}
+	return tunnel.Revoked
 }
 
 // provingAuth returns the auth that names the request's caller, or nil.
@@ -145,15 +172,16 @@ func (x *exchange) addChallenge(h *http1.Head, v verdict.Verdict) {
 // describeCaller names the caller in a log entry. A name that usage.hash lists is hashed.
 func (x *exchange) describeCaller(e *entry) {
 	r := &x.request
-	shown := func(dimension, value string) string {
-		if at := len(e.text); value != "" && r.Rules.Secrets.Dimension(dimension) {
+	secret := x.snapshot.secretCaller
+	shown := func(isSecret bool, value string) string {
+		if at := len(e.text); value != "" && isSecret {
 			e.text = x.snapshot.Policies.Payers.AppendHash(e.text, value)
 			return http1.View(e.text[at:])
 		}
 		return value
 	}
 	e.Auth = r.Caller.Proof.String()
-	e.Customer = shown("customer", r.Caller.Name)
-	e.Plan = shown("plan", r.Caller.Plan)
-	e.KeyID = shown("key_id", r.Caller.KeyID)
+	e.Customer = shown(secret.customer, r.Caller.Name)
+	e.Plan = shown(secret.plan, r.Caller.Plan)
+	e.KeyID = shown(secret.keyID, r.Caller.KeyID)
 }

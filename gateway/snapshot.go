@@ -53,7 +53,8 @@ type Snapshot struct {
 
 	serviceFields []string // in lower case; a request that another proxy describes must not have them
 
-	logFields logfields.List
+	logFields    logfields.List
+	secretCaller struct{ customer, plan, keyID bool } // names that logs and traces show as hashes
 
 	callerDimensions uint64 // a bit for each dimension that says who calls or pays, on every route
 
@@ -67,6 +68,8 @@ type Snapshot struct {
 	judged    map[string]*atomic.Uint64 // by route: see Gateway.Outcomes
 
 	splits map[string]map[string]*splitCounters // by route and pool
+
+	lean *Snapshot // see lean.go
 }
 
 // Discard frees a snapshot that will not be installed.
@@ -88,6 +91,7 @@ type Route struct {
 
 	pausesFirst      bool // Requests wait for a paused pool before the limits, as nothing else could answer them.
 	picksFirst       bool // Some entry of the split has a fixed response or changes headers, so the cache depends on the pick.
+	mayRecharge      bool // One of its pools may pause; see awaitPauseAndRecharge.
 	fallsBackOnPause bool
 	onlyDecides      bool                  // it has no target
 	routing          *routing.Route        // This is the route's entry in the router.
@@ -117,6 +121,8 @@ type Route struct {
 	judged  *atomic.Uint64 // see Gateway.Outcomes
 	cells   []poolCell
 	account *budget.Account // see Gateway.firstAccount
+
+	lean *Route // see lean.go; nil without Targets
 }
 
 // mirror is a pool that gets copies of a share of a route's requests.

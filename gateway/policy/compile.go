@@ -25,6 +25,7 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	s = &Set{registry: g, conf: c, rules: rules, routes: map[string]*Route{}, keyGroups: map[string]int{},
 		variants: make(map[string]*variant, len(old.variants)), byName: make(map[string]*policy, len(c.Policies))}
 	s.counters, s.byFormerShare = map[uint64]*counter{}, map[uint64]*variant{}
+	s.pools = map[*policy][]Pool{}
 	s.forLimits = map[time.Duration]string{}
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
@@ -151,7 +152,7 @@ func (s *Set) keyGroup(dims []int, shared bool) int {
 func (s *Set) FitsBeside(other *Set) bool { return s.fixed+other.fixed <= s.maxFixed() }
 
 // reuse takes over an unchanged policy of old whose order is above after, or returns nil. That keeps one change among many policies
-// cheap. Counts and adaptive policies are always compiled again, because Install and ForRoute write to them.
+// cheap. Counts and adaptive policies are always compiled again, because Install updates them.
 func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 	p := old.byName[c.Name]
 	if p == nil || !p.Same(c) || p.order <= after || p.parent != s.byName[c.Parent] || old.rules.Env != s.rules.Env ||
@@ -168,8 +169,8 @@ func (s *Set) reuse(old *Set, c *config.Policy, after int) *policy {
 func (s *Set) ForRoute(name string, pools ...Pool) *Route {
 	for _, pool := range pools {
 		for _, p := range s.policies {
-			if p.Algorithm == "adaptive" && p.covers(name) && !slices.Contains(p.pools, pool) {
-				p.pools = append(p.pools, pool)
+			if p.Algorithm == "adaptive" && p.covers(name) && !slices.Contains(s.pools[p], pool) {
+				s.pools[p] = append(s.pools[p], pool)
 			}
 		}
 	}

@@ -74,7 +74,6 @@ type policy struct {
 	columns    int             // 1, or if some number is a share of the parent's, one for each entry of the parent's table
 	variants   []*variant      // those in table, each once
 
-	pools []Pool                       // behind its routes, if it is adaptive
 	cell  *telemetry.PolicyCell        // set by Install
 	tape  atomic.Pointer[traffic.Tape] // set by Install
 	skips skips.Counter                // started by Install

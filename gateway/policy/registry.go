@@ -121,6 +121,9 @@ type Set struct {
 
 	formers       []quota.Former
 	byFormerShare map[uint64]*variant
+
+	pools map[*policy][]Pool // behind the routes of each adaptive policy
+	lean  *Set               // result of Lean, or nil
 }
 
 // Route is the policies of one route.
@@ -172,6 +175,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	if s.store == nil && s.redis.identity != "" {
 		s.redis.inherit(old)
 		s.store = s.redis.open(g.log)
+	}
+	if s.lean != nil {
+		s.lean.store = s.store
 	}
 	g.Quotas.Install(nil)
 	g.budget.Set(s.tableBytes())
@@ -308,7 +314,7 @@ func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
 	for _, p := range s.policies {
 		if p.Algorithm == "adaptive" {
 			pressures[p] = load
-			for _, pool := range p.pools {
+			for _, pool := range s.pools[p] {
 				pressures[p] = max(pressures[p], pool.Pressure(now))
 			}
 		}

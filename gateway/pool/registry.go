@@ -109,7 +109,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		return nil, err
 	}
 	for i := range conf.Pools {
-		c := &conf.Pools[i]
+		c := new(conf.Pools[i]) // a copy, so that a stream doesn't keep all pools in memory
 		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), fairness: f, sheds: b != nil && b.LoadShedding != nil}
 		if err = p.compile(conf, r.log); err == nil {
 			p.compileSticky(conf.NamesKey(r.Secret))

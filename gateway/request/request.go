@@ -96,6 +96,8 @@ type Facts struct {
 	assumed    uint64 // of values, a bit for each that a check has set
 	token      bearer
 	spared     *headerNames // See Doubt.Spare. The pointer keeps Facts comparable.
+
+	guardProofs *[]guardProof // nil before KeepProof
 }
 
 // Priority is how much a request matters. The zero value is Normal.

@@ -13,6 +13,7 @@ type Saved struct {
 // Save copies r into s. It does not allocate.
 func (s *Saved) Save(r *Request) {
 	s.facts = r.Facts
+	s.facts.Rules = nil // Restore gets the active ones.
 	s.head = *r.Head
 	if r.Body != nil {
 		s.ofBody = r.Body.fixed

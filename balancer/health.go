@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
 const (
@@ -61,7 +62,7 @@ func hurried(interval time.Duration) time.Duration {
 }
 
 // probed takes the result of a probe that asked what key stands for, and returns when the next is due. One that was overtaken
-// by a Reconfigure to another key, or to no probes, says nothing.
+// by a Reconfigure to another key, or to no probes, says nothing. Neither does one for which the gateway had no file.
 //
 // With no history one probe decides. After that Fall bad ones in a row make an endpoint unhealthy and Rise good ones healthy,
 // and while a count is under way probes hurry. A failed probe and then Rise good ones are a recovery, also where Fall was not
@@ -69,7 +70,7 @@ func hurried(interval time.Duration) time.Duration {
 func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Duration {
 	p.mu.Lock()
 	c := p.cfg.Active
-	if !c.Enabled || c.Key != key {
+	if !c.Enabled || c.Key != key || system.IsOutOfFiles(err) {
 		p.unlock()
 		return hurried(c.Interval)
 	}

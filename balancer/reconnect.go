@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/system"
 )
 
 // This file notices that a server is back, in a pool without probes. It connects in the background, because a trial request
@@ -45,6 +46,9 @@ func (p *Pool) reconnect(ctx context.Context, e *Endpoint) {
 		err := p.hooks.Connect(ctx, e)
 		if ctx.Err() != nil {
 			return
+		}
+		if system.IsOutOfFiles(err) { // The next success must not look like a restart.
+			continue
 		}
 		if hadFailed := e.connectFailed.Swap(err != nil); hadFailed && err == nil {
 			p.reconnected(e, p.hooks.Now())

@@ -38,6 +38,7 @@ import (
 	"weir/internal/h3"
 	"weir/internal/hugepage"
 	"weir/internal/mono"
+	"weir/internal/shortage"
 	"weir/limiter"
 	"weir/predict"
 	"weir/telemetry"
@@ -76,6 +77,8 @@ type Gateway struct {
 	recoding  recode.Memory
 	memory    budget.Budget
 	unrouted  *budget.Account // of requests without a route
+	shortages shortage.Log
+	files     fileWatch
 	spool     spool.Disk
 	unlimited rls.Troubles
 	clients   *client.Server

@@ -302,6 +302,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if v = p.Paused(); v.Refuses() { // A pause may have begun during those waits.
 		return v
 	}
+	if g.takesLastFiles(x) {
+		return verdict.NoFiles
+	}
 	for _, m := range route.mirrors {
 		if !x.fellBack && visit.Degraded&load.Mirror == 0 && rand.Float64() < m.share {
 			if !g.mirror(x, m) {
@@ -323,6 +326,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 			return v
 		}
 		result := relay.Attempt(endpoint)
+		for result.Fault == pool.FaultNoFiles && g.awaitFile(x) {
+			result = relay.Attempt(endpoint)
+		}
 		if x.bill.WantsServerTime {
 			x.bill.ServerTime = result.ServerTime(visit.Begun, mono.Now())
 		}
@@ -447,6 +453,7 @@ func (g *Gateway) settle(x *exchange) {
 	}
 	if failed {
 		g.refusals[out.Reason].Inc()
+		g.noteShortage(x, end)
 	}
 	if out.Code != grpc.NoCall && out.Code != grpc.Awaited {
 		metrics.ObserveGRPC(out.Code.Number())

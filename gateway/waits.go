@@ -93,6 +93,7 @@ func (x *exchange) timeRefusal(reason verdict.Reason) {
 		x.Route.cell(nil).Observe(responses.Failed, responses.Wait{Auth: mono.Now().Sub(x.request.Start)})
 	case reason == verdict.ClientGone:
 		x.timeDeparture()
+	case reason == verdict.QueueFull && v.Tries > 0: // The gateway lacked memory or a file, so the pool has not failed.
 	case !v.LongPoll && (v.Tries > 0 || v.Queued > 0):
 		x.Route.cell(v.Pool).Observe(responses.Failed, x.waitUntil(mono.Now()))
 	}

@@ -304,7 +304,7 @@ func (f *facts) judgeConditions() {
 		} else if c.Severity == alerts.Critical {
 			level = Serious
 		}
-		if len(c.nodes) < len(f.health) && c.Kind != "anomaly" {
+		if len(c.nodes) < len(f.health) && c.Kind != "anomaly" && c.Kind != "shortage" {
 			where = "Reported by " + strings.Join(c.nodes, ", ")
 		}
 		f.add(level, s, what, c.Since, c.Summary, where, note)
@@ -336,6 +336,8 @@ func describe(c alerts.Condition) (s subject, what string) {
 	switch l := c.Labels; c.Kind {
 	case "control_store":
 		return named("", "The control store"), "is failing"
+	case "shortage":
+		return subject{"pools", "", "Gateway ", l["peer"]}, "is short of " + l["resource"]
 	case "redis_down":
 		return named("", "Redis"), "is unavailable"
 	case "route_failing":

@@ -16,6 +16,7 @@ type Ask struct {
 	Client Client    // polled every 50 ms in the queue; may be nil
 
 	MaxWait time.Duration // replaces the gate's MaxWait if it is longer
+	Origin  any           // comparable identity of the client's connection, for Gate.Evict; may be nil
 }
 
 // GateConfig configures a Gate.
@@ -227,6 +228,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	}
 	q := g.waiters.Get().(*waiter)
 	g.pushLocked(q, a.Class, wait, victim)
+	q.origin = a.Origin
 	q.testDeadline = min(q.testDeadline, a.Due)
 	if victim != nil {
 		victim.answer <- Displaced
@@ -572,6 +574,7 @@ func (g *Gate) await(w *waiter, wait time.Duration, c Client) (seat Seat, answer
 	}
 	w.timer.Stop()
 	w.poll.Stop()
+	w.origin = nil
 	g.waiters.Put(w)
 	return seat, answer
 }

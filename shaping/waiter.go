@@ -29,6 +29,7 @@ type waiter struct {
 	ticket   *Ticket // only in a Dispatcher, where answer and the timers are nil
 
 	testDeadline mono.Time // end of its wait if it meets a test
+	origin       any       // see Ask.Origin
 	grantFacts
 
 	answer chan Refusal // 1 slot; sent to under the mutex, once for every wait
@@ -118,7 +119,10 @@ const (
 	Refusals     = 6
 )
 
-var refusals = [Refusals]string{"ok", "queue_full", "queue_timeout", "too_late", "displaced", "gone"}
+// Evicted is the answer after [Gate.Evict]. The gate has not caused it, so it is not among the counted Refusals.
+const Evicted Refusal = Refusals
+
+var refusals = [...]string{"ok", "queue_full", "queue_timeout", "too_late", "displaced", "gone", "evicted"}
 
 // String returns the name used in metrics and logs.
 func (r Refusal) String() string { return refusals[r] }

@@ -93,12 +93,19 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collectOptional(s, src.Cache, s.cache)
 	collectOptional(s, src.Store, s.store)
 	collectOptional(s, src.Load, s.load)
-	if src.LimiterMemory != nil {
-		defer s.reportPanic(src.LimiterMemory)
-		used, most := src.LimiterMemory()
-		s.gauge(limiterMemory, float64(used))
-		s.gauge(limiterMemoryMax, float64(most))
+	s.memory(src.RequestMemory, requestMemory, requestMemoryMax)
+	s.memory(src.LimiterMemory, limiterMemory, limiterMemoryMax)
+}
+
+// memory sends the two gauges of a budget. The source may be nil.
+func (s sink) memory(source func() (used, limit int64), usedGauge, limitGauge *prometheus.Desc) {
+	if source == nil {
+		return
 	}
+	defer s.reportPanic(source)
+	used, limit := source()
+	s.gauge(usedGauge, float64(used))
+	s.gauge(limitGauge, float64(limit))
 }
 
 // collect passes a source's reading to send. The source may be nil.

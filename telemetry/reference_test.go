@@ -19,7 +19,7 @@ const referenceIntro = "# Metrics\n\n" +
 
 // referenceSections groups metrics by the first word of their name.
 var referenceSections = []struct{ title, words string }{
-	{"Requests", "http grpc refusals latency"},
+	{"Requests", "http grpc refusals latency request"},
 	{"Limits and tokens", "limiter expression jwt auth plan blocks"},
 	{"Cluster and Redis", "cluster redis"},
 	{"Control store", "control"},

@@ -13,7 +13,8 @@ import (
 type Sources struct {
 	Pools            func() []balancer.PoolStats
 	Limiters         func() []LimiterStats
-	LimiterMemory    func() (used, most int64) // bytes
+	LimiterMemory    func() (used, most int64)  // bytes
+	RequestMemory    func() (held, limit int64) // bytes
 	Tokens           func() (stats TokenStats, ok bool)
 	Auth             func() []AuthSourceStats
 	Plans            func() PlanStats

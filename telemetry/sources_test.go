@@ -58,6 +58,7 @@ func someSources() Sources {
 		Config: func() ConfigInfo {
 			return ConfigInfo{Hash: "abc", ReloadOK: true, ReloadedAt: time.Unix(1_600_000_000, 0)}
 		},
+		RequestMemory: func() (int64, int64) { return 500, 1 << 20 },
 		LimiterMemory: func() (int64, int64) { return 400, 1 << 20 },
 		Plans:         func() PlanStats { return PlanStats{Missing: map[string]int{"gold": 2}} },
 		Blocks:        func() BlockStats { return BlockStats{Active: 1} },

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/netip"
 	"runtime/debug"
@@ -16,6 +17,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
+	"weir/internal/shortage"
 	"weir/internal/socket"
 	"weir/internal/system"
 )
@@ -49,6 +51,13 @@ type MuxOptions struct {
 
 	Detachable bool // handlers may call Conn.Detach
 
+	// Evict is asked to close n of the eligible connections when the listener is nearly full. It returns how many will
+	// close. It may be nil.
+	Evict func(n int, isEligible func(*Conn) bool) int
+
+	// OnAccept gets each new connection's file descriptor, or math.MaxInt if there was none left. It may be nil.
+	OnAccept func(descriptor int)
+
 	Log *slog.Logger
 }
 
@@ -81,6 +90,8 @@ type Mux struct {
 	graced  gracedHandshakes
 	jobs    chan job // to the spare goroutines
 	spare   atomic.Int32
+
+	relief, clientRelief shortage.Relief // for Connections, and for a lenient PerIP
 
 	closing   sync.Once
 	closed    chan struct{}
@@ -176,6 +187,9 @@ func (m *Mux) Serve(handle func(*Conn)) error {
 		if !transient(err) {
 			return fmt.Errorf("accepting connections on %s: %w", m.ln.Addr(), err)
 		}
+		if o := m.opts.Load(); o.OnAccept != nil && system.IsOutOfFiles(err) {
+			o.OnAccept(math.MaxInt)
+		}
 		if failures++; failures == 1 {
 			m.opts.Load().Log.Error("accept failed, retrying", "address", m.ln.Addr(), "error", err)
 		}
@@ -202,6 +216,9 @@ func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
 	o := m.opts.Load()
 	c := newConn(nc)
 	key := o.clientOf(c.Remote.Addr())
+	o.reportDescriptor(c)
+	m.makeRoom(o, key)
+	m.awaitRoom(o)
 	if !m.enter(o, key) {
 		nc.Close()
 		return
@@ -382,6 +399,12 @@ func (c *clients) enter(key netip.Addr, bound int) bool {
 	}
 	c.open[key] = n + 1
 	return true
+}
+
+func (c *clients) count(key netip.Addr) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open[key]
 }
 
 // leave takes back an enter that succeeded.

@@ -40,6 +40,7 @@ func (m *Mux) Admit(client netip.Addr) (leave func(), ok bool) {
 		return nil, false
 	}
 	key := o.clientOf(client)
+	m.makeRoom(o, key)
 	if !m.enter(o, key) {
 		return nil, false
 	}

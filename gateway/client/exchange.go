@@ -383,6 +383,8 @@ const (
 	dropBytes   = 64 << 10        // a body up to this length is dropped and the connection kept
 	lingerTime  = 2 * time.Minute // for all that is dropped
 	lingerPause = 2 * time.Second // between two reads, on an HTTP/2 stream or if no well-formed body is expected
+
+	lingerEvicted = 150 * time.Millisecond // replaces lingerTime if another client needs the connection's place
 )
 
 // dropBody drops the rest of the body, and reports whether it ended in time and within the size limit.
@@ -414,6 +416,10 @@ func (x *Exchange) lingerIfNeeded() {
 	}
 	a, within := x.slowest().forUpload(x.Listener.Limits.IdleTimeout), lingerTime
 	switch {
+	case x.blame == verdict.QueueFull && x.body.Done() && c.rd.Buffered() == 0:
+		return // Nothing is left to read, and the gateway may need the file.
+	case x.blame == verdict.QueueFull && c.closing.Load():
+		within = lingerEvicted
 	case x.blame == verdict.RequestTimeout:
 		within = lingerPause
 	case x.blame == verdict.BadRequest, x.body.Done(), x.Malformed, x.HTTP2:

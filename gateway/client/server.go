@@ -228,6 +228,20 @@ func (s *Server) DrainListener(name string) {
 	s.drainIf(func(listener string, _ *tls.Conn) bool { return name == "" || listener == name })
 }
 
+// DrainConns is DrainListener for the connections that pass a test, which must not block.
+func (s *Server) DrainConns(test func(*tls.Conn) bool) {
+	s.drainIf(func(_ string, nc *tls.Conn) bool { return test(nc) })
+}
+
+// DrainConnOf closes the connection of a running exchange once its requests have ended.
+func (s *Server) DrainConnOf(x *Exchange) {
+	if x.HTTP2 {
+		s.DrainConns(func(nc *tls.Conn) bool { return nc == x.Conn })
+	} else {
+		x.ch.closing.Store(true)
+	}
+}
+
 // drainIf is DrainListener for the connections that pass a test, which runs under the server's lock.
 func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 	var sessions []*session

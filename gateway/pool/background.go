@@ -14,6 +14,7 @@ import (
 	"weir/gateway/upstream"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/system"
 	"weir/shaping"
 )
 
@@ -96,7 +97,11 @@ func (r *Registry) send(p *Pool, b *Background) {
 	defer func() { lease.Done(mono.Now()) }()
 	c, err := b.connect(lease.Endpoint().Value.(*endpoint).conns, begun)
 	if err != nil {
-		lease.Report(balancer.Unreachable, 0, mono.Now())
+		outcome := balancer.Unreachable
+		if system.IsOutOfFiles(err) {
+			outcome = balancer.Ignore
+		}
+		lease.Report(outcome, 0, mono.Now())
 		return
 	}
 	reuse := false

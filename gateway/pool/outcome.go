@@ -65,7 +65,9 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 		}
 	}
 	v.Result.obeyed = v.Pool.obey(r.Status, response, v.Begun, v.HeadAt)
-	v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
+	if r.Fault != FaultNoFiles {
+		v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
+	}
 	if r.Fault != NoFault {
 		v.lease.Done(v.HeadAt)
 	} else if v.Pool.readsLoad {

@@ -62,6 +62,7 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 		targetDue = p.targetDue(v.Request, class, since)
 	}
 	ask := shaping.Ask{Class: class, Due: min(v.latest(), targetDue), Client: v.Client, MaxWait: p.longerWait(class.Band)}
+	ask.Origin = v.Request.Conn
 	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)

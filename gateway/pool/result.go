@@ -46,6 +46,7 @@ const (
 	FaultAborted         // the gateway gave up for a reason of its own
 	FaultTunnel          // the endpoint accepts no tunnels over its protocol
 	FaultPreempted       // the gateway cancelled it for a request of higher priority
+	FaultNoFiles         // the gateway had no file for a connection; nothing was sent
 )
 
 // faults says what the balancer and the client are told about each fault.
@@ -64,6 +65,7 @@ var faults = [...]struct {
 	FaultAborted:   {"aborted", balancer.Ignore, verdict.UpstreamError, "the gateway aborted the request"},
 	FaultTunnel:    {"tunnel", balancer.Ignore, verdict.UpstreamError, upstream.ErrNoTunnel.Error()},
 	FaultPreempted: {"preempted", balancer.Ignore, verdict.Preempted, "the request was cancelled to make room for a request of higher priority"},
+	FaultNoFiles:   {"open_files", balancer.Ignore, verdict.QueueFull, verdict.NoFiles.Detail},
 }
 
 // String describes the fault in a sentence.
@@ -71,6 +73,9 @@ func (f Fault) String() string { return faults[f].detail }
 
 // Verdict returns what the client is told about the fault; Pass if there is none.
 func (r *Result) Verdict() verdict.Verdict {
+	if r.Fault == FaultNoFiles {
+		return verdict.NoFiles
+	}
 	if r.Fault == FaultClient && r.Client.Refuses() {
 		return r.Client
 	}
@@ -86,12 +91,13 @@ func (r *Result) ServerTime(begun, ended mono.Time) time.Duration {
 }
 
 // queueVerdicts refuse a request that got no seat.
-var queueVerdicts = [shaping.Refusals]verdict.Verdict{
+var queueVerdicts = [...]verdict.Verdict{
 	shaping.QueueFull:    {Reason: verdict.QueueFull, Detail: "the pool is at capacity and its queue is full"},
 	shaping.Displaced:    {Reason: verdict.QueueFull, Detail: "the pool's queue is full, and this request was dropped to make room for a higher-ranked request"},
 	shaping.TooLate:      {Reason: verdict.QueueTimeout, Detail: "the pool's queue is too long for the request to be served in time"},
 	shaping.QueueTimeout: {Reason: verdict.QueueTimeout, Detail: "the request timed out in the pool's queue"},
 	shaping.Gone:         verdict.Gone,
+	shaping.Evicted:      {Reason: verdict.QueueFull, Detail: "the gateway is short of connections or open files, and this pool has the longest queue"},
 }
 
 // missVerdicts refuse a request that got no lease.

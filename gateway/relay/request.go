@@ -29,6 +29,7 @@ import (
 	"weir/internal/http1"
 	"weir/internal/mono"
 	"weir/internal/prefetch"
+	"weir/internal/system"
 	"weir/telemetry"
 )
 
@@ -295,7 +296,9 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 	}
 	r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
 	result := pool.Result{Fault: pool.FaultConnect, Error: err.Error()}
-	if errors.Is(err, upstream.ErrNoTunnel) {
+	if system.IsOutOfFiles(err) {
+		result.Fault = pool.FaultNoFiles
+	} else if errors.Is(err, upstream.ErrNoTunnel) {
 		result.Fault = pool.FaultTunnel
 	} else if errors.Is(err, upstream.ErrHandshake) {
 		result.Fault = pool.FaultHandshake

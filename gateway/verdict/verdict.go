@@ -208,3 +208,6 @@ func RoundUp(d, unit time.Duration) int64 { return int64((d + unit - 1) / unit) 
 
 // NoMemory refuses a request for which the gateway has no memory.
 var NoMemory = Verdict{Reason: QueueFull, Detail: "the gateway is short of memory, because too many requests are waiting for this pool or its clients"}
+
+// NoFiles refuses a request for which the gateway can't open a connection. It frees the client's connection too.
+var NoFiles = Verdict{Reason: QueueFull, Detail: "the gateway is short of open files", Close: true}

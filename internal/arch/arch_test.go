@@ -60,10 +60,11 @@ var floors = map[string][]string{
 	"internal/statefile":         {},
 	"internal/backoff":           {},
 	"internal/duration":          {},
-	"internal/filewatch":         {"internal/backoff", "github.com/fsnotify/fsnotify"},
+	"internal/filewatch":         {"internal/backoff", "internal/system", "github.com/fsnotify/fsnotify"},
 	"internal/pemfile":           {"internal/filewatch"},
 	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},
-	"internal/budget":            {"internal/mono"},
+	"internal/budget":            {},
+	"internal/shortage":          {"internal/mono", "internal/system"},
 	"internal/h2":                {"internal/budget", "internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
 	"internal/h3":                {"internal/backoff", "internal/budget", "internal/h2", "internal/http1", "github.com/quic-go"},
 	"internal/h2/h2test":         {"golang.org/x/net"},
@@ -75,7 +76,7 @@ var floors = map[string][]string{
 
 	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
 
-	"gateway/internal/discovery": {"internal/backoff", "internal/kubeapi", "internal/printable"},
+	"gateway/internal/discovery": {"internal/backoff", "internal/kubeapi", "internal/printable", "internal/shortage", "internal/system"},
 	"internal/kubeapi/kubetest":  {},
 	"internal/kubeapi":           {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
 

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"weir/internal/mono"
 )
 
 // Need says how badly a request needs bytes. Like Hold, it is an alias, so that public signatures expose no internal type.
@@ -77,11 +75,9 @@ type Owner struct{ Pool, Route string }
 
 // Account counts the bytes of one owner's requests.
 type Account struct {
-	budget   *Budget
-	owner    Owner
-	held     [kinds]atomic.Int64
-	denied   atomic.Uint64
-	deniedAt [kinds]atomic.Int64 // mono.Time
+	budget *Budget
+	owner  Owner
+	held   [kinds]atomic.Int64
 }
 
 // Account returns an owner's account, which it creates if necessary.
@@ -115,32 +111,19 @@ func (b *Budget) Held() int64 { return b.held[all].Load() }
 // Limits returns the current limits.
 func (b *Budget) Limits() Limits { return *b.limits.Load() }
 
-// Shortage describes an account that was denied more than spare bytes.
-type Shortage struct {
-	Owner
-	Held      int64
-	Denied    uint64    // denials since the account was created
-	At        mono.Time // time of the last denial
-	Documents bool      // whether Limits.Documents caused the last denial
-}
-
-// Shortages returns the accounts that have had a denial.
-func (b *Budget) Shortages() (list []Shortage) {
-	for _, a := range *b.active.Load() {
-		denied := a.denied.Load()
-		if denied == 0 {
-			continue
-		}
-		byAll, byDocuments := a.deniedAt[all].Load(), a.deniedAt[documents].Load()
-		list = append(list, Shortage{
-			Owner:     a.owner,
-			Held:      a.held[all].Load(),
-			Denied:    denied,
-			At:        mono.Time(max(byAll, byDocuments)),
-			Documents: byDocuments > byAll,
-		})
+// Largest returns the owner that holds the most bytes, or the most in parsed bodies. It is zero if none holds any.
+func (b *Budget) Largest(inDocuments bool) (owner Owner) {
+	kind := all
+	if inDocuments {
+		kind = documents
 	}
-	return list
+	var most int64
+	for _, a := range *b.active.Load() {
+		if held := a.held[kind].Load(); held > most {
+			owner, most = a.owner, held
+		}
+	}
+	return owner
 }
 
 func (a *Account) add(kind int, n int64) {
@@ -172,9 +155,4 @@ func (a *Account) allows(kind int, need Need, own int64) bool {
 func (a *Account) isLargest(kind int, held int64) bool {
 	isLarger := func(other *Account) bool { return other != a && other.held[kind].Load() > held }
 	return !slices.ContainsFunc(*a.budget.active.Load(), isLarger)
-}
-
-func (a *Account) noteDenial(kind int) {
-	a.deniedAt[kind].Store(int64(mono.Now()))
-	a.denied.Add(1)
 }

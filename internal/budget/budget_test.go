@@ -37,11 +37,10 @@ func expect(t *testing.T, what string, got, want int64) {
 func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
 	b, hung, second, healthy := threePools(Limits{All: 1000, Shared: true})
 	expect(t, "spare bytes of the hung pool", fill(hung, Spare), 330)
-	expect(t, "shortages while it is only slowed", int64(len(b.Shortages())), 0)
 	expect(t, "with its new bodies", fill(hung, Normal), 670)
 	expect(t, "with its small requests", fill(hung, Urgent), 750)
-	if got := b.Shortages(); len(got) != 1 || got[0].Pool != "hung" || got[0].Documents {
-		t.Errorf("got the shortages %+v, want only the hung pool's", got)
+	if got := b.Largest(false); got.Pool != "hung" {
+		t.Errorf("%+v holds the most, want the hung pool", got)
 	}
 	expect(t, "spare bytes of a second pool", fill(second, Spare), 125)
 	expect(t, "once that hangs too", fill(second, Normal), 222)
@@ -57,8 +56,8 @@ func TestOnlyPoolGetsTheWholeBudget(t *testing.T) {
 func TestDocumentsAreSharedToo(t *testing.T) {
 	b, hung, _, healthy := threePools(Limits{All: 10_000, Documents: 1000, Shared: true})
 	expect(t, "documents of the hung pool", fill(hung, Normal|Document), 670)
-	if got := b.Shortages(); len(got) != 1 || !got[0].Documents {
-		t.Errorf("got the shortages %+v, want one of documents", got)
+	if got := b.Largest(true); got.Pool != "hung" {
+		t.Errorf("%+v holds the most documents, want the hung pool", got)
 	}
 	expect(t, "documents of another pool", fill(healthy, Normal|Document), 293)
 	expect(t, "all bytes of the hung pool", fill(hung, Normal), 6700-293)

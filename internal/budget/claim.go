@@ -72,7 +72,6 @@ func (c *Claim) allowedLocked(kind int, need Need) bool {
 	ok := c.account.allows(kind, need, c.held[kind])
 	if !ok && need != Spare {
 		c.denied[kind] = true
-		c.account.noteDenial(kind)
 	}
 	return ok
 }

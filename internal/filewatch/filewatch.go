@@ -21,6 +21,8 @@ import (
 // MaxSize is the size limit of a followed file, in bytes.
 const MaxSize = 64 << 20
 
+var errTooLarge = fmt.Errorf("the file is larger than %d MiB", MaxSize>>20)
+
 // Read returns a file's content. Errors start with kind, such as "certificate", and say what to do.
 func Read(kind, path string) ([]byte, error) {
 	if path == "" {
@@ -46,7 +48,7 @@ func readBounded(path string) ([]byte, error) {
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, MaxSize+1))
 	if err == nil && len(data) > MaxSize {
-		return nil, fmt.Errorf("the file is larger than %d MiB", MaxSize>>20)
+		return nil, errTooLarge
 	}
 	return data, err
 }
@@ -62,6 +64,7 @@ type version struct {
 	info     os.FileInfo // nil if the file is missing, a stream or a directory
 	readable bool
 	sum      uint64
+	err      error // error of reading it
 }
 
 var seed = maphash.MakeSeed()
@@ -74,17 +77,17 @@ func versionOf(path string) version {
 	if err != nil || !info.Mode().IsRegular() {
 		return version{}
 	}
-	sum, readable := hashFile(path)
-	return version{info: info, readable: readable, sum: sum}
+	sum, err := hashFile(path)
+	return version{info: info, readable: err == nil, sum: sum, err: err}
 }
 
 var hashBuffers = sync.Pool{New: func() any { return new([32 << 10]byte) }}
 
 // hashFile reads a file in pieces, because large ones are polled too.
-func hashFile(path string) (sum uint64, readable bool) {
+func hashFile(path string) (sum uint64, err error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return 0, false
+		return 0, err
 	}
 	defer f.Close()
 	buffer := hashBuffers.Get().(*[32 << 10]byte)
@@ -92,10 +95,13 @@ func hashFile(path string) (sum uint64, readable bool) {
 	var h maphash.Hash
 	h.SetSeed(seed)
 	size, err := io.CopyBuffer(&h, io.LimitReader(f, MaxSize+1), buffer[:])
-	if err != nil || size > MaxSize {
-		return 0, false
+	if err != nil {
+		return 0, err
 	}
-	return h.Sum64(), true
+	if size > MaxSize {
+		return 0, errTooLarge
+	}
+	return h.Sum64(), nil
 }
 
 // versionOfDir takes the names in a directory as its content.
@@ -105,7 +111,7 @@ func versionOfDir(path string) version {
 	for _, entry := range entries {
 		names = append(append(names, entry.Name()...), 0)
 	}
-	return version{readable: err == nil, sum: maphash.Bytes(seed, names)}
+	return version{readable: err == nil, sum: maphash.Bytes(seed, names), err: err}
 }
 
 func versionsOf(paths []string) []version {

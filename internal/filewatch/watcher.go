@@ -12,6 +12,7 @@ import (
 	"github.com/fsnotify/fsnotify"
 
 	"weir/internal/backoff"
+	"weir/internal/system"
 )
 
 const (
@@ -89,6 +90,9 @@ func (w *Watcher) Run(ctx context.Context, changed func()) {
 			continue
 		}
 		now = settle(ctx, paths, now, cmp.Or(w.Settle, Settle))
+		if slices.ContainsFunc(now, func(v version) bool { return system.IsOutOfFiles(v.err) }) {
+			continue // That is no change of the file, and the next poll looks again.
+		}
 		if ctx.Err() == nil && !slices.EqualFunc(now, reported, sameVersion) {
 			reported = now
 			changed()

@@ -16,9 +16,9 @@ var (
 	reset         = []error{syscall.ECONNRESET}
 	addressInUse  = []error{syscall.EADDRINUSE}
 	diskFull      = []error{syscall.ENOSPC}
-	outOfFiles    = []error{syscall.EMFILE}
+	outOfFiles    = []error{syscall.EMFILE, syscall.ENFILE}
 	passingAccept = []error{
-		syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR, syscall.ECONNABORTED, syscall.EPROTO, syscall.EPERM,
+		syscall.ENOBUFS, syscall.ENOMEM, syscall.EINTR, syscall.ECONNABORTED, syscall.EPROTO, syscall.EPERM,
 		syscall.ENETDOWN, syscall.ENETUNREACH, syscall.EHOSTDOWN, syscall.EHOSTUNREACH, syscall.ENOPROTOOPT, syscall.EOPNOTSUPP,
 	}
 )

@@ -6,7 +6,12 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"weir/internal/shortage"
 )
+
+// errNoFiles replaces "not found", which a resolver also reports if it can't open its files or sockets.
+var errNoFiles = errors.New("the gateway is short of open files")
 
 // LookupHost resolves a host name with the system's resolver. Its error is "not found" only if the name does not exist.
 // If only one family's query fails, that family keeps its addresses in previous.
@@ -28,7 +33,7 @@ func lookUpHost(ctx context.Context, r *net.Resolver, host string, previous []ne
 			continue
 		}
 		again, err := strict(r).LookupNetIP(ctx, string(f), host)
-		if dnsError, ok := errors.AsType[*net.DNSError](err); ok && !dnsError.IsNotFound {
+		if dnsError, ok := errors.AsType[*net.DNSError](err); ok && (!dnsError.IsNotFound || shortage.OfFiles()) {
 			again = had
 		}
 		for _, a := range again {
@@ -59,7 +64,12 @@ func confirmed[T any](r *net.Resolver, lookUp func(*net.Resolver) (T, error)) (T
 	if !isNotFound(err) {
 		return found, err
 	}
-	return lookUp(strict(r))
+	wasShort := shortage.OfFiles()
+	found, err = lookUp(strict(r))
+	if isNotFound(err) && (wasShort || shortage.OfFiles()) {
+		err = errNoFiles
+	}
+	return found, err
 }
 
 func strict(r *net.Resolver) *net.Resolver {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/internal/backoff"
+	"weir/internal/system"
 )
 
 const (
@@ -104,10 +105,14 @@ func (h *Hosts) Retest(ctx context.Context, names []string, isFailing func(name 
 			if isTested && omitted == noFamily && !isFailing(name) {
 				return
 			}
-			if omitted != noFamily && !h.accepts(ctx, omitted.among(addresses), port) {
+			test := familyTest{connect: h.connect, port: port}
+			if omitted != noFamily && !test.accepts(ctx, omitted.among(addresses)) {
 				return
 			}
-			broken := h.brokenFamily(ctx, addresses, port)
+			broken := test.brokenFamily(ctx, addresses)
+			if test.lackedFiles.Load() {
+				return
+			}
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			if h.omitted[name] != broken {
@@ -120,11 +125,18 @@ func (h *Hosts) Retest(ctx context.Context, names []string, isFailing func(name 
 	return anyChanged.Load()
 }
 
+// familyTest is one test of a name's address families.
+type familyTest struct {
+	connect     func(ctx context.Context, address string) error // nil for connectTCP
+	port        string
+	lackedFiles atomic.Bool // whether the gateway had no file for a connect, which voids the result
+}
+
 // brokenFamily returns the family that accepts no connection while the other one does, or noFamily.
-func (h *Hosts) brokenFamily(ctx context.Context, addresses []netip.Addr, port string) family {
+func (t *familyTest) brokenFamily(ctx context.Context, addresses []netip.Addr) family {
 	result := make(chan bool)
-	go func() { result <- h.accepts(ctx, ipv6.among(addresses), port) }()
-	ipv4Works := h.accepts(ctx, ipv4.among(addresses), port)
+	go func() { result <- t.accepts(ctx, ipv6.among(addresses)) }()
+	ipv4Works := t.accepts(ctx, ipv4.among(addresses))
 	ipv6Works := <-result
 	switch {
 	case ipv4Works == ipv6Works:
@@ -136,8 +148,8 @@ func (h *Hosts) brokenFamily(ctx context.Context, addresses []netip.Addr, port s
 }
 
 // accepts reports whether any of the addresses accepts a connection.
-func (h *Hosts) accepts(ctx context.Context, addresses []netip.Addr, port string) bool {
-	connect := h.connect
+func (t *familyTest) accepts(ctx context.Context, addresses []netip.Addr) bool {
+	connect := t.connect
 	if connect == nil {
 		connect = connectTCP
 	}
@@ -151,7 +163,10 @@ func (h *Hosts) accepts(ctx context.Context, addresses []netip.Addr, port string
 			break
 		}
 		connects.Go(func() {
-			if connect(ctx, net.JoinHostPort(a.String(), port)) == nil {
+			switch err := connect(ctx, net.JoinHostPort(a.String(), t.port)); {
+			case system.IsOutOfFiles(err):
+				t.lackedFiles.Store(true)
+			case err == nil:
 				accepted.Store(true)
 				cancel()
 			}

@@ -42,13 +42,14 @@ type Sources struct {
 // Dashboard is the component.
 type Dashboard struct {
 	component.Base
+	node  string
 	from  Sources
 	board *overview.Board
 }
 
 // New returns the component.
 func New(p component.Process, from Sources) *Dashboard {
-	d := &Dashboard{from: from}
+	d := &Dashboard{node: p.Conf.Node.Name, from: from}
 	gw := from.Gateway
 	d.board = overview.New(p.Life, overview.Sources{
 		Node:     p.Conf.Node.Name,
@@ -74,6 +75,7 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
+	h.Conditions = slices.Concat(h.Conditions, d.shortages())
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
 	for _, warnings := range d.from.Warnings {
@@ -86,6 +88,20 @@ func (d *Dashboard) health() overview.Health {
 		h.WouldExpose = last.WouldExpose
 	}
 	return h
+}
+
+// shortages returns the gateway's own shortages as conditions, which reach the status of all gateways but raise no alert.
+func (d *Dashboard) shortages() (all []alerts.Held) {
+	for _, s := range d.from.Gateway.Shortages() {
+		c := alerts.Condition{
+			Kind:     "shortage",
+			Labels:   alerts.Labels{"peer": d.node, "resource": s.Resource},
+			Severity: alerts.Critical,
+			Summary:  s.Summary,
+		}
+		all = append(all, alerts.Held{Condition: c, Key: "shortage/" + d.node + "/" + s.Resource, Since: s.Since})
+	}
+	return all
 }
 
 // drift spares a gateway without protected files the cost of describing its health.

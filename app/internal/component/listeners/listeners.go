@@ -164,6 +164,8 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 		PerIP:            l.Limits.ConnectionsPerIP,
 		LenientPerIP:     l.IsDefault("limits.connections_per_ip"),
 		IPv6Prefix:       l.Limits.IPv6Prefix,
+		Evict:            ls.gateway.EvictQueued,
+		OnAccept:         ls.gateway.NoteAccept,
 		Detachable:       true,
 		Log:              ls.process.Log,
 	}

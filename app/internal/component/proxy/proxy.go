@@ -83,6 +83,7 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	s.Pacings = func() []telemetry.PacingStats { return gw.Snapshot().Shaping.Stats() }
 	s.Switches = func() []telemetry.SwitchStats { return gw.Snapshot().Switches.Stats() }
 	s.Limiters = func() []telemetry.LimiterStats { return gw.Snapshot().Policies.Stats() }
+	s.RequestMemory = gw.RequestMemory
 	s.LimiterMemory = func() (int64, int64) { return gw.Snapshot().Policies.Memory() }
 	s.Load = gw.Pools.Load.Stats
 	s.Cache = gw.Cache.Stats

@@ -1,0 +1,42 @@
+package gateway
+
+import (
+	"strings"
+	"testing"
+
+	"weir/gateway/recode"
+	"weir/gateway/verdict"
+	"weir/internal/budget"
+)
+
+func TestNoteShortage(t *testing.T) {
+	for name, tt := range map[string]struct {
+		denied                int
+		detail, failure, want string
+	}{
+		"refused":       {denied: 2000, detail: verdict.NoMemory.Detail, want: "more memory"},
+		"cut":           {denied: 2000, failure: verdict.NoMemory.EndedBy(), want: "Pool hung holds the most"},
+		"parsed body":   {denied: 200, detail: recode.NoRoom.Detail, want: "node.json_memory"},
+		"served anyway": {denied: 2000},
+		"full queue":    {detail: "the pool is at capacity and its queue is full"},
+	} {
+		var g Gateway
+		var x exchange
+		hung := g.memory.Account(budget.Owner{Pool: "hung"})
+		g.memory.Configure(budget.Limits{All: 1000, Documents: 100}, []*budget.Account{hung})
+		x.claim.Open(hung, budget.Forced)
+		x.claim.Hold(10, budget.Normal)
+		x.claim.Hold(tt.denied, budget.Normal|budget.Document)
+		x.detail = tt.detail
+		x.relay.Reason = verdict.QueueFull
+		x.relay.Failure = tt.failure
+		g.noteShortage(&x, 1)
+		got := ""
+		for _, s := range g.shortages.Current(1) {
+			got += s.Summary
+		}
+		if !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%s: the status says %q, want %q", name, got, tt.want)
+		}
+	}
+}

@@ -30,8 +30,13 @@ type GateConfig struct {
 	ShareTime bool          // flows share the time for which they hold seats, instead of the number of requests
 	Reserve   bool          // permits are reserved for critical requests when lower bands keep them out
 
-	// TestLength is the queue's length while an adaptive limit is being tested. Requests may then wait for up to 10 s.
-	// With 0, a test changes nothing about the queue.
+	// LongWait replaces MaxWait until clients give up in the queue, or it runs out. It returns once MaxWait has refused no
+	// request for ten times its length. 0 turns it off.
+	LongWait time.Duration
+
+	// TestLength lets so many requests wait for up to 10 s, so that they outlast the test of an adaptive limit.
+	//
+	// Deprecated: Set MaxLength and LongWait, which a value above 0 now raises.
 	TestLength int
 }
 
@@ -61,6 +66,7 @@ type Gate struct {
 	delay   standingDelay
 
 	testEnd mono.Time // end of the grace period after the last test
+	choice  waitChoice
 	exempt  exemptRequests
 
 	lease      *Lease // nil: the gate owns its seats
@@ -112,7 +118,7 @@ func (c *GateConfig) check() {
 	}
 }
 
-// Enter takes a seat, waiting until a.Due or for MaxWait, whichever ends first. A free seat is granted even after Due, with one
+// Enter takes a seat, waiting until a.Due or for the queue's wait, whichever ends first. A free seat is granted even after Due, with one
 // compare-and-swap and no allocation. A refusal returns an empty Seat, which is safe to leave.
 func (g *Gate) Enter(a Ask, now mono.Time) (Seat, Refusal) {
 	if crowd := g.tryEnter(); crowd > 0 {
@@ -193,7 +199,7 @@ func (g *Gate) tryEnter() (crowd int) {
 	}
 }
 
-// enqueue returns a waiter in the queue and how long it may wait, or no waiter: OK if a seat came free meanwhile and is
+// enqueue returns a waiter in the queue and its short wait, or no waiter: OK if a seat came free meanwhile and is
 // taken, else why nobody may wait.
 func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) {
 	g.mu.Lock()
@@ -213,9 +219,10 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 			break
 		}
 	}
-	_, longest := g.boundsLocked()
-	longest = max(longest, a.MaxWait)
-	wait := min(a.Due.Sub(now), longest)
+	_, short := g.boundsLocked()
+	short = max(short, a.MaxWait)
+	wait := min(a.Due.Sub(now), g.waitLocked(short))
+	short = min(short, wait)
 	victim, r := g.placeLocked(a.Class, wait)
 	if r == QueueTimeout && a.Due <= now {
 		r = TooLate
@@ -223,18 +230,19 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	if r != OK {
 		g.refused[r][a.Band]++
 		g.missLocked(a.Band)
+		g.noteRefusalLocked(now)
 		g.restLocked()
 		return nil, 0, r
 	}
 	q := g.waiters.Get().(*waiter)
 	g.pushLocked(q, a.Class, wait, victim)
 	q.origin = a.Origin
-	q.testDeadline = min(q.testDeadline, a.Due)
+	q.shortDeadline = now.Add(short)
 	if victim != nil {
 		victim.answer <- Displaced
 	}
 	g.lease.arriveLocked(q)
-	return q, wait, OK
+	return q, short, OK
 }
 
 // pushLocked puts w into the queue, in place of victim if that isn't nil.
@@ -251,16 +259,14 @@ func (g *Gate) pushLocked(w *waiter, c Class, wait time.Duration, victim *waiter
 	w.id = c.Flow
 	w.arrived = g.now
 	w.deadline = g.now.Add(wait)
-	w.testDeadline = g.now.Add(max(wait, testWait))
+	w.shortDeadline = w.deadline
+	w.extended = false
 	g.queue.push(w)
 }
 
-// boundsLocked returns how many requests may wait, and for how long. Under a Lease they can always wait for an answer.
+// boundsLocked returns how many requests may wait, and the short wait. Under a Lease they can always wait for an answer.
 func (g *Gate) boundsLocked() (length int, wait time.Duration) {
 	length = g.config.MaxLength
-	if g.meetsTestLocked(g.now) {
-		length = max(length, g.config.TestLength)
-	}
 	if g.lease == nil {
 		return length, g.config.MaxWait
 	}
@@ -305,6 +311,7 @@ func (g *Gate) removeLocked(w *waiter, r Refusal) {
 	g.lease.departLocked(w)
 	g.refused[r][w.band]++
 	g.missLocked(w.band)
+	g.noteEndLocked(w, r)
 }
 
 // abandon takes w out of the queue because of r and reports false if it has had its answer already.
@@ -436,6 +443,10 @@ func (g *Gate) limitLocked(now mono.Time) {
 // places and deadlines. Passing the same Estimator keeps what it has learned.
 func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	c.check()
+	if c.TestLength > 0 {
+		c.MaxLength = max(c.MaxLength, c.TestLength)
+		c.LongWait = max(c.LongWait, testWait)
+	}
 	g.reshape.Lock()
 	defer g.reshape.Unlock()
 	t := g.tuner.Load()
@@ -555,10 +566,7 @@ func (g *Gate) await(w *waiter, wait time.Duration, c Client) (seat Seat, answer
 		case answer = <-w.answer:
 			answered = true
 		case <-w.timer.C:
-			if step := g.extension(w, wait); step > 0 {
-				wait += step
-				w.timer.Reset(step)
-			} else {
+			if !g.extend(w) {
 				answer, answered = g.giveUp(w, QueueTimeout), true
 			}
 		case <-poll:

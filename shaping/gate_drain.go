@@ -62,8 +62,8 @@ func (g *Gate) DrainTime(b Band, fleet FleetQueue, now mono.Time) time.Duration 
 	ahead := max(inFleet, g.queue.upTo(b))
 	drain := float64(hold) * float64(ahead+1) / float64(max(1, limit))
 
-	// However long the queue is, its requests have left after MaxWait, and a permit is free after one hold time.
-	return time.Duration(min(drain, float64(max(g.config.MaxWait, hold))))
+	// However long the queue is, its requests have left after its wait, and a permit is free after one hold time.
+	return time.Duration(min(drain, float64(max(g.waitLocked(g.config.MaxWait), hold))))
 }
 
 // holdTimeLocked estimates for how long a request holds its permit.

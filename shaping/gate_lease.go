@@ -100,6 +100,7 @@ func (l *Lease) End(now mono.Time) {
 	defer g.mu.Unlock()
 	l.requeueLocked()
 	g.lease = nil
+	g.choice.byFleet = false
 	g.overload.Store(nil)
 	g.limitLocked(g.clockLocked(now))
 }
@@ -144,7 +145,7 @@ func (l *Lease) Refuse(number uint64, r Refusal, now mono.Time) {
 		return
 	}
 	now = g.clockLocked(now)
-	ownDeadline := w.deadline.Sub(w.arrived) < l.waitLocked() // it says nothing about other requests
+	ownDeadline := w.deadline.Sub(w.arrived) < g.waitLocked(l.waitLocked()) // it says nothing about other requests
 	if r == QueueFull || r == TooLate && !ownDeadline {
 		if len(l.refusals) >= LeaseQueue {
 			clear(l.refusals)

@@ -7,13 +7,11 @@ import (
 	"weir/internal/overload"
 )
 
-// This file makes the queue follow the overload controller. A limit that is being tested may be a false alarm, so requests wait
-// for the result instead of being refused.
+// This file makes the queue follow the overload controller. A limit that is being tested may be a false alarm, so its queue is
+// no reason to shed requests, or to refuse them by a forecast.
 
-const (
-	testWait  = 10 * time.Second       // longest wait of a request that meets a test
-	testGrace = 500 * time.Millisecond // time for the queue to empty after a false alarm
-)
+// testGrace is the time for the queue to empty after a false alarm.
+const testGrace = 500 * time.Millisecond
 
 // Overload returns the state of the gate's overload controller, or the zero value if it has none. It takes no lock.
 func (g *Gate) Overload() overload.Status {
@@ -42,7 +40,7 @@ func (g *Gate) noteTestLocked() {
 
 // meetsTestLocked reports whether a request that arrived at that time waits for a test, or behind what a false alarm has queued.
 func (g *Gate) meetsTestLocked(arrived mono.Time) bool {
-	if g.config.TestLength <= 0 {
+	if !g.hasLongWaitLocked() {
 		return false
 	}
 	state := g.Overload().State
@@ -50,19 +48,4 @@ func (g *Gate) meetsTestLocked(arrived mono.Time) bool {
 		return g.testEnd != 0 && arrived < g.testEnd
 	}
 	return state == overload.Testing
-}
-
-// dueLocked returns when the wait of w ends, if the controller's state stays as it is.
-func (g *Gate) dueLocked(w *waiter) mono.Time {
-	if g.meetsTestLocked(w.arrived) {
-		return w.testDeadline
-	}
-	return w.deadline
-}
-
-// extension returns how much longer w may wait before it has to ask again. It is 0 or less if the wait is over.
-func (g *Gate) extension(w *waiter, waited time.Duration) time.Duration {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return min(g.dueLocked(w).Sub(w.arrived)-waited, pollEvery)
 }

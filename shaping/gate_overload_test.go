@@ -2,7 +2,6 @@ package shaping
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"weir/internal/mono"
@@ -11,53 +10,14 @@ import (
 
 var queuesInTests = GateConfig{Limit: 1, MaxLength: 1, MaxWait: time.Second, TestLength: 3}
 
-func TestWaitDuringATest(t *testing.T) {
-	// The test begins after the request has arrived, and ends after 2 s. A permit comes at permitAt.
-	f := func(c GateConfig, due mono.Time, end overload.State, permitAt time.Duration, want Refusal, after time.Duration) {
-		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
-			g := NewGate(c)
-			l := g.Lease(func() {}, 0)
-			start := time.Now()
-			go func() {
-				_, got := g.Enter(Ask{Due: due}, 0)
-				if took := time.Since(start); got != want || took < after || took > after+pollEvery {
-					t.Errorf("%s: %v after %v, want %v after %v", end, got, took, want, after)
-				}
-			}()
-			synctest.Wait()
-			l.SetOverload(overload.Status{State: overload.Testing}, 0)
-			time.Sleep(2 * time.Second)
-			l.SetOverload(overload.Status{State: end}, 0)
-			time.Sleep(permitAt - 2*time.Second)
-			l.SetTerms(Terms{Seats: 1}, mono.Time(permitAt))
-			synctest.Wait()
-		})
-	}
-	const s = time.Second
-	f(queuesInTests, mono.Never, overload.Open, 3*s, OK, 3*s)
-	f(queuesInTests, mono.Never, overload.Limiting, 3*s, QueueTimeout, 2*s)
-	f(queuesInTests, mono.Never, overload.Stalled, 2*s, QueueTimeout, 2*s)
-	f(queuesInTests, mono.Never, overload.Testing, 20*s, QueueTimeout, testWait)
-	f(queuesInTests, mono.Time(4*s), overload.Testing, 20*s, QueueTimeout, 4*s)
-	f(GateConfig{MaxLength: 1, MaxWait: s}, mono.Never, overload.Open, 3*s, QueueTimeout, s)
-}
-
-func TestDispatcherQueuesDuringATest(t *testing.T) {
-	for end, isCalled := range map[overload.State]bool{overload.Open: true, overload.Limiting: false} {
-		d := NewDispatcher(queuesInTests)
-		d.Gate.overload.Store(&overload.Status{State: overload.Testing})
-		for i, want := range []Refusal{OK, OK, OK, QueueFull} {
-			d.Gate.pace.per = time.Hour
-			d.Gate.pace.limit = 1
-			if _, got := d.Add(new(Ticket), Class{}, time.Second, 0); got != want {
-				t.Errorf("request %d: %v, want %v", i, got, want)
-			}
-		}
-		d.Gate.overload.Store(&overload.Status{State: end})
-		later := mono.Time(2 * time.Second)
-		if got := d.Next(0, later) != nil; got != isCalled || d.Gate.meetsTestLocked(later) {
-			t.Errorf("%s: called %v, or new requests still get the long wait", end, got)
+func TestDispatcherMakesNoForecastDuringATest(t *testing.T) {
+	d := NewDispatcher(queuesInTests)
+	d.Gate.overload.Store(&overload.Status{State: overload.Testing})
+	for i, want := range []Refusal{OK, OK, OK, QueueFull} {
+		d.Gate.pace.per = time.Hour
+		d.Gate.pace.limit = 1
+		if _, got := d.Add(new(Ticket), Class{}, time.Second, 0); got != want {
+			t.Errorf("request %d: %v, want %v", i, got, want)
 		}
 	}
 }

@@ -103,8 +103,11 @@ func (g *Gate) growReserveLocked(size int32) {
 // noteGrantLocked adjusts the reserve for a request of band b that is about to get a permit.
 func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	r := &g.reserve
-	if b == Critical && waited >= max(g.config.MaxWait, interval) { // Only its Ask.MaxWait has saved the request.
+	if b == Critical && waited >= max(g.config.MaxWait, interval) { // Only a longer wait has saved the request.
 		g.growReserveLocked(1)
+		if g.config.LongWait > 0 {
+			g.missLocked(b)
+		}
 	}
 	size := r.size.Load()
 	if size == 0 {

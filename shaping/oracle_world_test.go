@@ -1,6 +1,7 @@
 package shaping
 
 import (
+	"cmp"
 	"container/heap"
 	"math"
 	"math/rand/v2"
@@ -22,6 +23,10 @@ type call struct {
 	due, sent mono.Time
 	holds     bool // it has a permit
 	ended     bool
+
+	tenant  uint64
+	timeout time.Duration     // replaces the day's, unless it is 0
+	done    func(served bool) // may be nil
 }
 
 type appointment struct {
@@ -42,6 +47,9 @@ func (c *calendar) Pop() any {
 	return last
 }
 
+// longWait is that of a pool with overload settings.
+const longWait = 10 * time.Second
+
 // A setup is what stands in front of the server.
 type setup int
 
@@ -61,11 +69,13 @@ type world struct {
 	random   *rand.Rand // of the traffic, which is the same for all setups
 	dice     *rand.Rand // of the shedder
 
-	queue   Dispatcher
-	running int
-	backlog Backlog
-	meter   *Meter
-	shedder *Shedder
+	queue    Dispatcher
+	running  int
+	extended []*call // requests that have begun the long wait
+	backlog  Backlog
+	meter    *Meter
+	shedder  *Shedder
+	sheds    bool // whether requests obey the shedder
 
 	size     int // workers now
 	line     []*call
@@ -82,11 +92,14 @@ func newWorld(d day, s setup) *world {
 	w := &world{day: d, setup: s, now: 1, size: d.workers, lowest: math.MaxInt}
 	w.random = newSimRandom(d.seed)
 	w.dice = newSimRandom(^d.seed)
-	conf := GateConfig{Limit: DefaultMax, MaxLength: 1024, MaxWait: d.maxWait(), TestLength: 10_000}
+	conf := GateConfig{Limit: DefaultMax, MaxLength: 1024, MaxWait: d.maxWait()}
 	switch s {
 	case oracle, perfect:
 		conf.Limit = d.workers
 	case recommended:
+		conf.MaxLength = 10_000
+		conf.LongWait = longWait
+		w.sheds = true
 		conf.Estimator, _ = NewEstimator(EstimatorConfig{Algorithm: d.algorithm})
 		w.meter, _ = NewMeter(LoadConfig{QueueDelay: 50 * time.Millisecond, AutoDelay: true, InFlight: InFlightAuto})
 		w.shedder, _ = NewShedder(ShedConfig{Threshold: 0.8, Rate: 0.1, Multipliers: [Bands]float64{0, 0.1, 0.5, 1}})
@@ -151,6 +164,9 @@ func (w *world) step() {
 	}
 	w.now = now
 	heap.Pop(next).(appointment).do()
+	if !w.queue.Gate.hasLongWaitLocked() {
+		w.wakeExtended()
+	}
 	w.dispatch()
 	w.work()
 }
@@ -203,7 +219,7 @@ func (w *world) sendNew(repeats bool) {
 
 func (w *world) send(c *call) {
 	c.Owner = c
-	c.due = w.now.Add(c.work + w.timeout())
+	c.due = w.now.Add(c.work + cmp.Or(c.timeout, w.timeout()))
 	if c.other {
 		c.due = w.now.Add(w.times(w.others.timeout))
 	}
@@ -211,39 +227,61 @@ func (w *world) send(c *call) {
 		w.start(c)
 		return
 	}
-	class := Class{Band: Normal}
-	if w.shedder != nil && w.shedder.Shed(Normal, w.dice.Uint32()) && w.queue.Gate.Crowds(class) {
+	class := Class{Band: Normal, Flow: c.tenant}
+	if w.sheds && w.shedder.Shed(Normal, w.dice.Uint32()) && w.queue.Gate.Crowds(class) {
+		w.queue.Gate.NoteShed(w.now)
 		w.fail(c)
 		return
 	}
-	wait := min(w.maxWait(), c.due.Sub(w.now))
-	if _, refusal := w.queue.Add(&c.Ticket, class, wait, w.now); refusal != OK {
+	// The gateway doesn't know when a client will give up.
+	gate := w.queue.Gate
+	if _, refusal := w.queue.Add(&c.Ticket, class, gate.Wait(w.now), w.now); refusal != OK {
+		gate.noteRefusalLocked(w.now)
 		w.fail(c)
 		return
 	}
+	c.waiter.shortDeadline = w.now.Add(gate.config.MaxWait)
 	w.dispatch()
 	if c.sent == 0 {
-		w.await(c, wait)
+		w.after(min(gate.config.MaxWait, c.due.Sub(w.now)), func() { w.await(c) })
 	}
 }
 
-// await is Gate.await on the virtual clock.
-func (w *world) await(c *call, wait time.Duration) {
-	w.after(wait, func() {
-		left := min(c.due, w.queue.Gate.dueLocked(&c.waiter)).Sub(w.now)
-		switch {
-		case c.sent != 0:
-		case left > 0:
-			w.await(c, min(left, pollEvery))
-		default:
-			w.queue.Remove(&c.Ticket, w.now)
-			w.fail(c)
-		}
-	})
+// await is Gate.await on the virtual clock, when a timer ends.
+func (w *world) await(c *call) {
+	if c.sent != 0 || c.ended {
+		return
+	}
+	gate := w.queue.Gate
+	if left := min(c.due, gate.dueLocked(&c.waiter)).Sub(w.now); left > 0 {
+		c.waiter.extended = true
+		w.extended = append(w.extended, c)
+		w.after(left, func() { w.await(c) })
+		return
+	}
+	why := QueueTimeout
+	if w.now >= c.due {
+		why = Gone
+	}
+	c.ended = true
+	w.queue.Remove(&c.Ticket, w.now)
+	gate.noteEndLocked(&c.waiter, why)
+	w.fail(c)
+}
+
+// wakeExtended is Gate.wakeExtendedLocked on the virtual clock.
+func (w *world) wakeExtended() {
+	calls := w.extended
+	w.extended = nil
+	for _, c := range calls {
+		w.await(c)
+	}
 }
 
 func (w *world) fail(c *call) {
 	switch {
+	case c.done != nil:
+		c.done(false)
 	case c.repeats:
 		w.after(w.service, func() { w.sendNew(true) })
 	case c.retries > 0:
@@ -295,6 +333,9 @@ func (w *world) respond(c *call) {
 	if !w.end(c, Success) {
 		return
 	}
+	if c.done != nil {
+		c.done(true)
+	}
 	if c.counts {
 		w.served++
 	}
@@ -315,6 +356,9 @@ func (w *world) end(c *call, sample Sample) bool {
 		o.RTT = min(held, w.times(w.others.head))
 	}
 	w.queue.Observe(o, 1)
+	if c.waiter.extended {
+		w.queue.Gate.NoteLongWait(sample == Abandoned, w.now)
+	}
 	if c.holds {
 		w.running--
 	}

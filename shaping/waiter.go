@@ -22,14 +22,15 @@ type waiter struct {
 	id       uint64 // of its flow
 	flow     *flow  // nil: it waits no more
 	arrived  mono.Time
-	deadline mono.Time // end of its normal wait; see Gate.dueLocked
+	deadline mono.Time // end of its longest wait; see Gate.dueLocked
 	links    [2]link
 	number   uint64  // under a Lease; 0 otherwise
 	called   bool    // it has left the queue, and waits in the Lease's list for a seat
 	ticket   *Ticket // only in a Dispatcher, where answer and the timers are nil
 
-	testDeadline mono.Time // end of its wait if it meets a test
-	origin       any       // see Ask.Origin
+	shortDeadline mono.Time // end of its wait while the queue has the short wait
+	extended      bool      // whether it has outlasted shortDeadline
+	origin        any       // see Ask.Origin
 	grantFacts
 
 	answer chan Refusal // 1 slot; sent to under the mutex, once for every wait

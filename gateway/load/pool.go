@@ -48,7 +48,9 @@ func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, sh
 		if s = p.gauge.shedder.Load(); s == nil || !s.Shed(b, rand.Uint32()) || !crowds() {
 			return 0, false
 		}
-		retry = p.DrainTime(b, mono.Now())
+		now := mono.Now()
+		p.gate.NoteShed(now)
+		retry = p.DrainTime(b, now)
 	}
 	p.shed[b].Add(1)
 	return max(retry, s.RetryAfter()), true

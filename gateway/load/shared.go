@@ -52,6 +52,7 @@ func (p *Pool) reportWork(now mono.Time) {
 	}
 	l.Usable = p.balancer.Usable(now)
 	l.Stranded = p.balancer.Stranded()
+	l.ShortWait = p.gate.WantsShortWait(now)
 	if r := p.Endpoints(); r.Err == nil {
 		l.Endpoints = &r.Value
 	}

@@ -115,7 +115,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 		return balancer.NoRoom
 	}
 	since := mono.Now()
-	maxWait := conf.MaxWait
+	maxWait := v.Pool.gate.Wait(since)
 	if v.Request.Priority == request.Critical {
 		maxWait = max(maxWait, v.Pool.criticalWait)
 	}

@@ -11,36 +11,33 @@ import (
 	"weir/shaping"
 )
 
-// The bounds of the queue in a pool for which nobody has set a limit.
+// The defaults of a queue.
 const (
-	lenientQueueLength = 10_000
-	lenientQueueWait   = 30 * time.Second
+	defaultQueueLength = 10_000
+	longWait           = 10 * time.Second
+	unprotectedWait    = 30 * time.Second // long wait of a pool without overload settings
+
+	// writtenDefault is what the configuration has for an omitted connections.max or queue length.
+	writtenDefault = 1024
 )
 
-// defaultQueueLength is the default of backpressure.queue.max_length.
-const defaultQueueLength = 1024
-
-// queueBounds returns the length of a pool's queue, and the longest wait. The default connections.max says nothing about what the
-// servers can take, and a busy pool reaches it in any pause. So unless the file asks for overload control, requests wait that out.
-func queueBounds(conf *config.Config, c *config.Pool) (length int, wait time.Duration) {
-	setsQueue := c.Connections.Queue != nil || c.Connections.QueueTimeout != nil || c.PauseOn429 != nil
-	setsLimit := !c.IsDefault("connections.max") || conf.Backpressure != nil || conf.SharesPermits(c)
-	if setsQueue || setsLimit {
-		return conf.Queue(c)
+// queueBounds returns the length of a pool's queue and its two waits. long is 0 if the configuration sets the wait.
+// The default connections.max says nothing about what the servers can take, and a busy pool reaches it in any pause. So only
+// a lower limit shortens the long wait, and a higher one never does.
+func queueBounds(conf *config.Config, c *config.Pool) (length int, short, long time.Duration) {
+	length, short = conf.Queue(c)
+	setsLength := c.Connections.Queue != nil || conf.Given("backpressure.queue.max_length") || length != writtenDefault
+	if !setsLength {
+		length = defaultQueueLength
 	}
-	return lenientQueueLength, lenientQueueWait
-}
-
-// testLength returns a pool's shaping.GateConfig.TestLength. A wait or a length that the configuration sets holds in a test too.
-func testLength(conf *config.Config, c *config.Pool) int {
-	if setsWait := conf.CriticalWait(c) == 0; setsWait {
-		return 0
+	lowersLimit := c.Connections.Max < writtenDefault || length < defaultQueueLength
+	switch {
+	case conf.CriticalWait(c) == 0:
+		return length, short, 0
+	case lowersLimit, conf.Backpressure != nil, conf.SharesPermits(c), c.PauseOn429 != nil:
+		return length, short, longWait
 	}
-	length, _ := conf.Queue(c)
-	if c.Connections.Queue != nil || conf.Given("backpressure.queue.max_length") || length != defaultQueueLength {
-		return length
-	}
-	return lenientQueueLength
+	return length, short, unprotectedWait
 }
 
 // queue waits for a seat.
@@ -67,7 +64,7 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
-	byTarget := targetDue < min(v.latest(), since.Add(max(ask.MaxWait, p.gateConf.MaxWait)))
+	byTarget := targetDue < v.latest() && targetDue < since.Add(max(ask.MaxWait, p.gate.Wait(v.Begun)))
 	return p.queueVerdict(refusal, class.Band, byTarget, v.Begun)
 }
 

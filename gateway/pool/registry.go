@@ -149,7 +149,8 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	// Seats and queue.
 	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c), Reserve: true}
 	p.criticalWait = conf.CriticalWait(c)
-	p.gateConf.MaxLength, p.gateConf.MaxWait = queueBounds(conf, c)
+	p.gateConf.MaxLength, p.gateConf.MaxWait, p.gateConf.LongWait = queueBounds(conf, c)
+	p.shared.MaxLength, _ = conf.Queue(c)
 	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
 		if err = p.compileAdaptive(conf); err != nil {
@@ -201,7 +202,6 @@ func (p *Pool) compileAdaptive(conf *config.Config) (err error) {
 	if c.Max == shaping.DefaultMax && !conf.Given("backpressure.concurrency.max") {
 		p.tuning.Max = uncapped
 	}
-	p.gateConf.TestLength = testLength(conf, p.Conf)
 	p.tuning.Algorithm, err = shaping.ParseAlgorithm(c.Algorithm)
 	return err
 }

@@ -32,6 +32,9 @@ func (v *Visit) returnPermit(now mono.Time) {
 	if o.Sample == shaping.Success && r.isError() {
 		o.Route = overload.ErrorsOf(v.Route)
 	}
+	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
+		p.gate.NoteLongWait(r.ClientLeft || r.Fault == FaultTimeout, now)
+	}
 	v.seat.LeaveWith(o, head)
 }
 

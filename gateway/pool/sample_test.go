@@ -100,13 +100,13 @@ func TestOnlyWrittenBoundsBind(t *testing.T) {
 		t.Helper()
 		v := routedVisit(t, pool, "", "backpressure: {concurrency: {algorithm: gradient, "+concurrency+"}, queue: {"+queue+"}}")
 		gate, tuning, _ := v.Pool.sized(10)
-		if gate.Floor != floor || tuning.Max != most || gate.TestLength != length {
+		if gate.Floor != floor || tuning.Max != most || gate.MaxLength != length {
 			t.Errorf("got %+v and %+v", gate, tuning)
 		}
 	}
 	f("", "", "", 0, 10240, 10000)
 	f("", "min: 8, max: 4096", "max_length: 1024", 8, 4096, 1024)
-	f("", "min: 2, max: 5000", "max_wait: 500ms", 2, 5000, 0)
+	f("", "min: 2, max: 5000", "max_wait: 500ms", 2, 5000, 10000)
 	f("connections: {queue: 5}", "", "", 0, 10240, 5)
 	f("connections: {queue: 0}", "", "", 0, 10240, 0)
 }

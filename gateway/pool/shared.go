@@ -41,11 +41,14 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	s := p.shared
 	s.Limit = gate.Limit
 	s.PerEndpoint = p.Conf.Connections.Max
-	s.MaxLength = gate.MaxLength
+	s.Length = gate.MaxLength
 	s.MaxWait = gate.MaxWait
 	s.Aging = gate.Aging
 	s.ShareTime = gate.ShareTime
-	s.TestLength = gate.TestLength
+	s.LongWait = gate.LongWait
+	if tuning != nil && gate.LongWait > 0 {
+		s.TestLength = gate.MaxLength
+	}
 	s.MinIsFloor = gate.Floor == shaping.DefaultMin
 	if !s.MinIsFloor {
 		s.Floor = gate.Floor

@@ -30,6 +30,8 @@
 // takes the next permit that is released at its own gateway. Returned permits go to the oldest call without one, and no call is made
 // further than that window beyond it. So a request is overtaken by at most one window, and permits follow the demand.
 //
+// Only a member sees its clients give up. While any member wants the queue's short wait for that reason, all of them use it.
+//
 // The dispatcher also keeps the reserve for critical requests. Members report how many permits those hold, as they do for the flows
 // of a pool that shares time. The pool stays contended while it has a reserve, so the idle reserved permits are at the coordinator.
 //

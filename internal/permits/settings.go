@@ -31,16 +31,20 @@ type Settings struct {
 	Floor    int                     `json:"floor"` // see shaping.GateConfig
 
 	// Release f0d251f ignores these fields. It compares Tuning and Floor, so those keep the values that it would send.
-	TestLength int  `json:"test_length,omitzero"`  // see shaping.GateConfig
+	TestLength int  `json:"test_length,omitzero"`  // queue length during a test; only release c18e349 reads it
 	Uncapped   bool `json:"uncapped,omitzero"`     // Limit replaces Tuning.Max
 	MinIsFloor bool `json:"min_is_floor,omitzero"` // Tuning.Min replaces Floor
+
+	// Release c18e349 ignores these fields. It compares MaxLength, so that keeps the value that it would send.
+	Length   int           `json:"length,omitzero"`    // replaces MaxLength
+	LongWait time.Duration `json:"long_wait,omitzero"` // see shaping.GateConfig
 
 	Signals shaping.LoadConfig `json:"signals"`
 	Shed    shaping.ShedConfig `json:"shed"` // with Rate 0, nothing is shed
 }
 
 func (s *Settings) validate() error {
-	if s.Limit < 1 || s.Limit > MaxLimit || s.MaxLength < 0 || s.MaxWait < 0 || s.Aging < 0 {
+	if s.Limit < 1 || s.Limit > MaxLimit || s.length() < 0 || s.MaxWait < 0 || s.Aging < 0 {
 		return errors.New("permits: invalid pool size")
 	}
 	if s.Adaptive {
@@ -58,6 +62,8 @@ func (s *Settings) tuning() shaping.EstimatorConfig {
 	return t
 }
 
+func (s *Settings) length() int { return cmp.Or(s.Length, s.MaxLength) }
+
 func (s *Settings) floor() int {
 	if s.MinIsFloor {
 		return s.Tuning.Min
@@ -68,21 +74,21 @@ func (s *Settings) floor() int {
 // gate returns the configuration of a member's gate, without an estimator.
 func (s *Settings) gate() shaping.GateConfig {
 	return shaping.GateConfig{
-		Limit:      s.Limit,
-		MaxLength:  s.MaxLength,
-		MaxWait:    s.MaxWait,
-		Aging:      s.Aging,
-		Floor:      s.floor(),
-		TestLength: s.TestLength,
-		ShareTime:  s.ShareTime,
-		Reserve:    true,
+		Limit:     s.Limit,
+		MaxLength: s.length(),
+		MaxWait:   s.MaxWait,
+		Aging:     s.Aging,
+		Floor:     s.floor(),
+		LongWait:  s.LongWait,
+		ShareTime: s.ShareTime,
+		Reserve:   true,
 	}
 }
 
 // queue returns that of the fleet's queue. Even a pool without a queue needs one, where requests wait for permits to be recalled.
 func (s *Settings) queue() shaping.GateConfig {
 	conf := s.gate()
-	conf.MaxLength = cmp.Or(s.MaxLength, shaping.LeaseQueue)
+	conf.MaxLength = cmp.Or(s.length(), shaping.LeaseQueue)
 	return conf
 }
 
@@ -94,6 +100,7 @@ type Load struct {
 	Endpoints *float64              `json:"endpoints,omitempty"` // the utilization that they report; nil if it is not known
 	Work      work.Summary          `json:"work"`
 
+	ShortWait   bool                       `json:"short_wait,omitzero"` // see shaping.Gate.WantsShortWait
 	Preemptible [shaping.Bands]Preemptible `json:"preemptible,omitzero"`
 }
 
@@ -114,6 +121,7 @@ type Summary struct {
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 	Hold      time.Duration      `json:"hold,omitzero"`    // see shaping.Dispatcher.HoldTime
 
+	ShortWait  bool `json:"short_wait,omitzero"`   // whether any member wants the short wait
 	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit; older coordinators never say so
 
 	Tolerance shaping.Tolerance `json:"tolerance,omitzero"`

@@ -112,7 +112,7 @@ func (led *ledger) shed(stats *shaping.GateStats, now mono.Time) {
 	if led.status().State != overload.Testing { // the queue that a test causes is no evidence of overload
 		queue.Standing = stats.Delay
 		queue.Waiting = stats.Waiting
-		r[shaping.InFlight].Value = Occupancy(led.running+stats.Waiting, stats.Limit, led.settings.MaxLength)
+		r[shaping.InFlight].Value = Occupancy(led.running+stats.Waiting, stats.Limit, led.settings.length())
 	}
 	r[shaping.QueueDelay] = led.backlog.Tick(now, queue)
 	led.reading = r[shaping.QueueDelay].Value
@@ -144,7 +144,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Running:     led.running,
 		Waiting:     stats.Waiting,
 		Depth:       stats.Depth,
-		MaxLength:   led.settings.MaxLength,
+		MaxLength:   led.settings.length(),
 		Delay:       stats.Delay,
 		Backlog:     led.reading,
 		Tolerance:   led.tolerance,
@@ -170,6 +170,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		s.Gateways++
 		if h.load != nil {
 			s.Work = s.Work.Add(h.load.Work)
+			s.ShortWait = s.ShortWait || h.load.ShortWait
 		}
 		if h.settings.written() != led.settings.written() {
 			s.Differing = append(s.Differing, h.session.name)
@@ -202,6 +203,8 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 func (s Settings) written() Settings {
 	s.Signals.AutoDelay = false
 	s.TestLength = 0
+	s.Length = 0
+	s.LongWait = 0
 	s.Uncapped = false
 	s.MinIsFloor = false
 	return s

@@ -27,7 +27,6 @@ type Flight struct {
 	authorized  bool     // the request has Authorization, or what counts as that
 	cookie      bool     // it has Cookie
 	credentials []string // lower-case names of the fields with credentials, except Cookie
-	private     bool     // see Query.Private
 
 	// For Begin and after it.
 	request Request
@@ -80,7 +79,6 @@ func (c *Cache) newFlight(l *lookupState) *Flight {
 	if f.authorized = l.authorized(); f.authorized {
 		f.second = ^f.second
 	}
-	f.private = l.q.Private
 	if l.q.Credentials != nil {
 		f.credentials = l.q.Credentials(l.q.Request)
 	}

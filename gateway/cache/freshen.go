@@ -40,12 +40,12 @@ func (f *Flight) refusesCookies(r Response, d *directives) bool {
 // expects to check each user, and Express sends that with private files too. Validation doesn't make such a response
 // safe to store, because two users' files can have the same date or ETag.
 func (f *Flight) mayBeOwn(s *variant) bool {
-	if s.fresh > s.born && !s.always {
+	if s.reusable(s.born) {
 		return false
 	}
 	isIgnored := func(name string) bool { return !varies(s.vary, name) }
 	byCookie := f.cookie && !f.policy.StoreCookies && isIgnored("cookie")
-	return byCookie || (!f.private && slices.ContainsFunc(f.credentials, isIgnored))
+	return byCookie || slices.ContainsFunc(f.credentials, isIgnored)
 }
 
 // endless reports whether a body is made not to end: those who wait for it would wait for nothing.

@@ -46,7 +46,8 @@ func (c *Cache) Lookup(q *Query) Answer {
 	case useStale:
 		a.Outcome, a.why = Stale, notForwarded
 	case useBehind:
-		if c.newFlight(&l).mayBeOwn(l.base) { // A user who has just signed in must not get the anonymous page.
+		// A user who has just signed in must not get the anonymous page.
+		if !l.base.reusable(l.base.born) && c.newFlight(&l).mayBeOwn(l.base) {
 			c.forward(&l, &a, forStale)
 			return a
 		}

@@ -48,12 +48,11 @@ type Query struct {
 	// It may be nil, and isn't called for a fresh response.
 	Credentials func(Request) []string
 
-	Private bool // the key includes the caller's credentials
-	Known   bool // authenticated by other means than Authorization, and treated alike
-	Bypass  bool // skip the cache: the request has a body, or its key does not describe it
-	Loaded  bool // the gateway is overloaded; see StaleUnderLoad
-	Waited  bool // it has waited for a flight
-	Alone   bool // do not wait for another flight
+	Known  bool // authenticated by other means than Authorization, and treated alike
+	Bypass bool // skip the cache: the request has a body, or its key does not describe it
+	Loaded bool // the gateway is overloaded; see StaleUnderLoad
+	Waited bool // it has waited for a flight
+	Alone  bool // do not wait for another flight
 }
 
 const (

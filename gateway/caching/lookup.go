@@ -116,7 +116,6 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
 	l.query.Credentials = credentialFields
-	l.query.Private = route.private && r.Caller.Proof > request.Anonymous
 	return true
 }
 

@@ -40,7 +40,7 @@ func (g *Gate) noteTestLocked() {
 
 // meetsTestLocked reports whether a request that arrived at that time waits for a test, or behind what a false alarm has queued.
 func (g *Gate) meetsTestLocked(arrived mono.Time) bool {
-	if !g.hasLongWaitLocked() {
+	if g.config.LongWait == 0 {
 		return false
 	}
 	state := g.Overload().State

@@ -114,7 +114,8 @@ nothing. Both get the same random days on a virtual clock, with weir's real queu
   becomes four times as slow, or loses nine tenths of its workers for a while. The load ends at 0.1 to 0.6, or at 1.5 or 3.
 - Half of the days also have requests that use no worker: cancellations, timeouts, a hung route, streams, long polls or health checks.
   They take the oracle's permits too. The *perfect* oracle lets them pass.
-- Requests wait 500 ms or one service time, and clients give up after 1.5 s or four service times beyond their own work.
+- Requests wait 500 ms or one service time, and at weir for 10 s until clients give up.
+  Clients do so after 1.5 s or four service times beyond their own work.
 
 On a day with room to spare, all requests count. On the others, counting begins ten service times after the last change.
 Repeat with ` + "`make oracle-table`" + `; the figures don't depend on the machine.
@@ -163,6 +164,7 @@ func TestOracleSimulation(t *testing.T) {
 			t.Errorf("%v: %.1f %% of the days with room and %.1f %% of the others are within the margin", a, room.within(), full.within())
 		}
 	}
+	notes.WriteString(reportWaits(t))
 	t.Log("\n" + table.String() + notes.String())
 	if *oracleReport != "" {
 		if err := os.WriteFile(*oracleReport, []byte(oracleHead+table.String()+notes.String()), 0o644); err != nil {

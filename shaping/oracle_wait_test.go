@@ -219,10 +219,25 @@ func TestWaitsWithFewSeeds(t *testing.T) {
 	compareWaits(t, "fixed", waitSetup{setup: oracle}, 24)
 }
 
-func TestWaitsSimulation(t *testing.T) {
+const waitsHead = `
+## The queue's two waits
+
+These are 200 further days of each kind, with the default waits. Servers have 2 to 100 workers, and take 20 ms to 1 s.
+
+- Patient clients wait for 15 to 60 s. They are a batch job, cron, page loads, or the traffic of a server that is warming up, and bring
+  up to 7 s of work at once. A few other clients cancel. The comparison is with no protection.
+- A flood asks for 1.2 to 5 times the capacity, and its clients wait for 1 to 30 s. The comparison is with a fixed wait of 500 ms
+  and a queue of 1,024, and leaves out the flood's first 15 s.
+
+| Limit | Figure | Days within two points | Mean points lost |
+|---|---|--:|--:|
+`
+
+// reportWaits runs many days, and returns a section of the report.
+func reportWaits(t *testing.T) string {
 	const days = 200
-	t.Log("\n| Limit | Figure | Days within two points | Mean points lost |\n|---|---|--:|--:|\n" +
+	return waitsHead +
 		compareWaits(t, "fixed", waitSetup{setup: oracle}, days) +
 		compareWaits(t, "`gradient`", waitSetup{setup: recommended}, days) +
-		compareWaits(t, "`gradient` with shedding", waitSetup{setup: recommended, sheds: true}, days))
+		compareWaits(t, "`gradient` with shedding", waitSetup{setup: recommended, sheds: true}, days)
 }

@@ -108,13 +108,13 @@ func TestOnlyDefaultsAreLenient(t *testing.T) {
 	f := func(yaml string, wantWait time.Duration, wantLenient bool) {
 		t.Helper()
 		p := newRig(t, yaml).pool
-		if p.gateConf.MaxWait != wantWait || p.balance.LenientBreakers != wantLenient {
-			t.Errorf("the queue waits %v, and lenient breakers are %v", p.gateConf.MaxWait, p.balance.LenientBreakers)
+		if p.gateConf.LongWait != wantWait || p.balance.LenientBreakers != wantLenient {
+			t.Errorf("the queue waits %v, and lenient breakers are %v", p.gateConf.LongWait, p.balance.LenientBreakers)
 		}
 	}
 	f(plainPool(1, ""), 30*time.Second, true)
-	f(plainPool(1, "connections: {max: 1024}"), 500*ms, true)
+	f(plainPool(1, "connections: {max: 1000}"), 10*time.Second, true)
 	f(plainPool(1, "breaker: {failure_threshold: 10}"), 30*time.Second, false)
-	f(plainPool(1, "")+"backpressure: {}", 500*ms, true)
-	f(plainPool(1, "")+"backpressure: {circuit_breaker: {timeout: 30s}}", 500*ms, false)
+	f(plainPool(1, "")+"backpressure: {}", 10*time.Second, true)
+	f(plainPool(1, "")+"backpressure: {circuit_breaker: {timeout: 30s}}", 10*time.Second, false)
 }

@@ -73,6 +73,16 @@ func (x *exchange) claimAtRoute() verdict.Verdict {
 	return x.relay.HoldUpload(x.Route.priority > request.Normal)
 }
 
+// claimAtTarget is claimAtPool before the waits for a pause and at the limits. Otherwise the bodies that wait for one pool
+// of a split would fill the account that all its pools begin in.
+func (x *exchange) claimAtTarget() verdict.Verdict {
+	r := x.Route
+	if x.request.Bodiless || len(r.Targets) < 2 || r.FallsBack[verdict.QueueFull] {
+		return verdict.Verdict{}
+	}
+	return x.claimAtPool(x.target().Pool)
+}
+
 // claimAtPool moves the request's memory to the account of the pool that it is about to wait for.
 func (x *exchange) claimAtPool(p *pool.Pool) verdict.Verdict {
 	need := budget.Normal

@@ -116,6 +116,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	if v = route.RequirePool(req); v.Refuses() {
 		return v
 	}
+	if v = x.claimAtTarget(); v.Refuses() {
+		return v
+	}
 
 	// Has the pool's server asked for a pause? The wait comes before the limits; see awaitPauseAndRecharge. (package pool)
 	if route.pausesFirst && !x.LastHop {

@@ -105,7 +105,7 @@ func (g *Gateway) takesLastFiles(x *exchange) bool {
 	if int64(x.visit.Begun) >= g.files.scarceUntil.Load() || g.files.relief.IsUnderWay() {
 		return false
 	}
-	isBusiest := len(g.Snapshot().Conf.Pools) > 1 && g.fileHolder() == "Pool "+x.visit.Pool.Name
+	isBusiest := len(g.Snapshot().Conf.Pools) > 1 && g.busiestPool() == x.visit.Pool.Name
 	if !isBusiest || !shortage.OfFiles() {
 		return false
 	}
@@ -114,13 +114,20 @@ func (g *Gateway) takesLastFiles(x *exchange) bool {
 	return true
 }
 
-// fileHolder names the busiest pool, if its requests need at least a quarter of the files.
-func (g *Gateway) fileHolder() string {
+// busiestPool returns the name of the busiest pool if its requests need at least a quarter of the files, or "".
+func (g *Gateway) busiestPool() string {
 	p, requests := g.Snapshot().Pools.Busiest()
 	if p == nil || requests*filesPerRequest < shortage.FileThreshold()/4 {
 		return ""
 	}
-	return "Pool " + p.Name
+	return p.Name
+}
+
+func (g *Gateway) fileHolder() string {
+	if name := g.busiestPool(); name != "" {
+		return "Pool " + name
+	}
+	return ""
 }
 
 func (g *Gateway) memoryHolder(inDocuments bool) string {

@@ -51,7 +51,11 @@ func (c *Coder) ReadRequest(from *client.Exchange, req *request.Request, limit i
 		case !c.take(piece, longest):
 			return NoRoom
 		}
-		if c.held > held && !from.Done() && !memory.uploads.grow(u, c.held, memory.limit()/2, mono.Now()) {
+		hasGrown := c.held > held
+		if hasGrown { // The outgrown buffer is garbage.
+			c.Hold(cap(c.Plain) + cap(c.made) - int(c.held))
+		}
+		if hasGrown && !from.Done() && !memory.uploads.grow(u, c.held, memory.limit()/2, mono.Now()) {
 			return NoRoom
 		}
 	}
@@ -80,7 +84,7 @@ func (c *Coder) Reserve(length int) bool {
 	return true
 }
 
-// HoldCopy makes Plain count twice, because it is copied behind its head to be sent. The buffers that it has outgrown stop counting.
+// HoldCopy makes Plain count twice, because it is copied behind its head to be sent.
 func (c *Coder) HoldCopy() bool { return c.Hold(cap(c.Plain) + len(c.Plain) - int(c.held)) }
 
 func unsupported(detail string) verdict.Verdict {

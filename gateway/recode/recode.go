@@ -60,7 +60,7 @@ type Memory struct {
 func (m *Memory) limit() int64 { return cmp.Or(m.Limit.Load(), MaxDocuments) }
 
 // MaxDocuments is the default memory for JSON bodies: as they came, between passes, and as they go. A buffer counts before it is made,
-// with its whole capacity, and so does the smaller one that it replaces.
+// with its whole capacity, and so does the smaller one that it replaces, except in a request that is being read.
 const MaxDocuments = 256 << 20
 
 // Hold counts n bytes of documents if there is room for them. A negative n gives bytes back.

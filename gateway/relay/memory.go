@@ -1,14 +1,17 @@
 package relay
 
 import (
+	"cmp"
 	"net/http"
 	"sync/atomic"
+	"time"
 
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
 	"weir/internal/budget"
 	"weir/internal/h2"
 	"weir/internal/http1"
+	"weir/internal/mono"
 )
 
 // This file counts a relay's buffers in the gateway's budget. They count before they fill, so that a request is refused
@@ -20,15 +23,19 @@ const (
 
 	// longDownload is the length from which a response will probably have to wait for its client.
 	longDownload = 1 << 20
+	// overdraftLasts is how long a slow client may keep a response for which there is no room.
+	overdraftLasts = 2 * time.Second
 )
 
 // holdings is what a relay has counted.
 type holdings struct {
-	overhead int          // budget.RequestOverhead until the response begins, or 0
-	upload   atomic.Int64 // bytes for the request body, which the upload's goroutine changes too
-	download bool         // whether the response's buffers count
-	huge     bool         // whether a huge buffer counts as well
-	starved  bool         // whether a slow client was cut off for lack of memory
+	overhead    int          // budget.RequestOverhead until the response begins, or 0
+	upload      atomic.Int64 // bytes for the request body, which the upload's goroutine changes too
+	sent        bool         // whether the copy of a large body has stopped counting
+	download    bool         // whether the response's buffers count
+	overdrawnAt mono.Time    // since when they count without room in the budget, or 0
+	huge        bool         // whether a huge buffer counts as well
+	starved     bool         // whether a slow client was cut off for lack of memory
 }
 
 func (r *Relay) hold(n int, need budget.Need) bool { return r.Memory == nil || r.Memory(n, need) }
@@ -87,38 +94,43 @@ func (r *Relay) HoldDownload() verdict.Verdict {
 	if isSmall || r.isStream() || r.holdDownloadBuffers(budget.Normal) {
 		return verdict.Verdict{}
 	}
-	if left < longDownload || r.SentMethod() != http.MethodGet {
-		return verdict.Verdict{}
+	isLong := left >= longDownload || r.Download.Paced()
+	if r.SentMethod() == http.MethodGet && (isLong || !r.hold(0, budget.Urgent)) {
+		r.Discard()
+		return verdict.NoMemory
 	}
-	r.Discard()
-	return verdict.NoMemory
+	r.overdraw(r.Visit.HeadAt)
+	return verdict.Verdict{}
 }
 
 func (r *Relay) holdDownloadBuffers(need budget.Need) bool {
-	if r.held.download {
-		return true
-	}
-	n := budget.RequestOverhead + downloadBuffers
-	if r.conn.HTTP2() {
-		n += h2.FirstWindow
-	}
-	r.held.download = r.hold(n, need)
-	if r.held.download {
-		r.conn.CountBuffer(r.Memory, true)
-	}
+	r.held.download = r.held.download || r.hold(budget.RequestOverhead+downloadBuffers, need)
 	return r.held.download
 }
 
-// holdForSlowReader counts the buffers of a response that waits for its client, or else cuts that client off.
-func (r *Relay) holdForSlowReader() {
+// holdForSlowReader counts the buffers of a response that waits for its client. If there is no room for them, and the client
+// stays slow, it cuts that client off.
+func (r *Relay) holdForSlowReader(now mono.Time) {
 	need := budget.Normal
 	if r.isStream() {
 		need = budget.Urgent
 	}
-	if !r.held.starved && !r.holdDownloadBuffers(need) {
+	if !r.holdDownloadBuffers(need) {
+		r.overdraw(now)
+	}
+	switch {
+	case r.held.overdrawnAt == 0:
+	case r.hold(0, need):
+		r.held.overdrawnAt = 0
+	case now.Sub(r.held.overdrawnAt) >= overdraftLasts:
 		r.held.starved = true
 		r.Client.Kill()
 	}
+}
+
+func (r *Relay) overdraw(now mono.Time) {
+	r.holdDownloadBuffers(budget.Forced)
+	r.held.overdrawnAt = now
 }
 
 // mayUseHugeBuffer reports whether the budget can spare the buffer that makes a fast download cheaper.
@@ -127,8 +139,16 @@ func (r *Relay) mayUseHugeBuffer() bool {
 	return r.held.huge
 }
 
-// isLastSend reports whether nothing can need a large body in memory again, once it has been written to r.conn. Retries and
-// fallbacks repeat only idempotent requests, but an HTTP/2 endpoint may still refuse any.
-func (r *Relay) isLastSend() bool {
-	return r.stored && len(r.body) > largeBody && !r.conn.HTTP2() && !pool.Idempotent(r.SentMethod())
+// freeSentBody follows the sending of a large body in memory. Retries and fallbacks repeat only idempotent requests, but an
+// HTTP/2 endpoint may still refuse any. If the body must stay, only its copy goes.
+func (r *Relay) freeSentBody() {
+	r.head.Buf = nil
+	r.releaseUpload()
+	if owner := cmp.Or(r.coder, r.reader); owner != nil && !r.held.sent {
+		r.held.sent = true
+		owner.Hold(-len(r.body))
+	}
+	if !r.conn.HTTP2() && !pool.Idempotent(r.SentMethod()) {
+		r.OnSent()
+	}
 }

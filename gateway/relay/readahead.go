@@ -70,6 +70,9 @@ func (r *Relay) changeAhead() (v verdict.Verdict) {
 	if len(r.Request.Body.Root()) == 0 && !changes.ChangesRequest(r.Request) {
 		return v
 	}
+	if r.reader != nil { // The changed body is copied instead.
+		r.reader.Hold(-len(r.reader.Plain))
+	}
 	r.kept, v = r.recoder().ChangeBody(r.kept, r.body, r.Client, r.Request)
 	r.body = r.kept
 	r.stored = !v.Refuses()
@@ -77,18 +80,23 @@ func (r *Relay) changeAhead() (v verdict.Verdict) {
 	return v
 }
 
-// largeBody is the length above which a body's buffers are not pooled, and so are worth freeing early.
-const largeBody = 2 * http1.LargeBuffer
+// holdsLargeBody reports whether a body in memory is worth freeing early. One that was only changed is in pooled buffers
+// up to twice their size.
+func (r *Relay) holdsLargeBody() bool {
+	if r.reader != nil {
+		return len(r.reader.Plain) > SmallBody
+	}
+	return r.stored && len(r.body) > 2*http1.LargeBuffer
+}
 
 // DropBody frees a large body that was read or changed, and reports whether it did. Call it once no further attempt can need
 // the body, because the response may take minutes.
 func (r *Relay) DropBody() bool {
-	isRead := r.reader != nil && len(r.reader.Plain) > largeBody
-	isOnlyChanged := r.reader == nil && r.Request.Body == nil && r.stored && len(r.body) > largeBody
-	if !isRead && !isOnlyChanged {
+	if !r.holdsLargeBody() {
 		return false
 	}
-	if isRead {
+	if r.reader != nil {
+		r.reader.Plain = nil // Views of it may remain, so no other request may get the buffer.
 		r.reader.Release()
 		r.reader = nil
 	}

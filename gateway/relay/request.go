@@ -271,7 +271,7 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 		}
 		r.conn, r.spoiled = to, false
 		to.BeforeRead = r.BeforeRead
-		to.CountBuffer(r.Memory, false)
+		to.CountBuffer(r.Memory)
 		if !r.Visit.ReadsFrom(&to.Conn) {
 			return pool.Result{Fault: pool.FaultPreempted}
 		}
@@ -340,8 +340,8 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	// Send a stored body with its head. Any other streams beside this goroutine, and its end starts the clock for the response.
 	r.BuildRequest(&r.head)
 	u.WriteBy(v.Begun.Add(v.Stall()))
-	isLastSend := r.OnSent != nil && r.isLastSend()
-	if r.finishes() || isLastSend {
+	freesBody := r.OnSent != nil && r.holdsLargeBody()
+	if r.finishes() || (freesBody && !u.HTTP2()) {
 		u.AllowResume() // Send then writes the request itself.
 	}
 	if v.LongPoll && r.Request.Method() == http.MethodGet {
@@ -358,8 +358,8 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 	if err != nil {
 		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
 	}
-	if isLastSend {
-		r.OnSent()
+	if freesBody {
+		r.freeSentBody()
 	}
 	if !whole {
 		if c.Continue() != nil {
@@ -437,9 +437,6 @@ func (r *Relay) failed(err error) (pool.Result, error) {
 		result.Sent = false
 	case errors.Is(err, upstream.ErrTooLong):
 		result.Fault, result.Sent, result.Client = pool.FaultClient, false, verdict.Verdict{Reason: verdict.TooLarge, Status: 431, Detail: err.Error()}
-	case errors.Is(err, h2.ErrNoMemory):
-		result.Fault = pool.FaultClient // The endpoint is not to blame.
-		result.Client = verdict.NoMemory
 	case errors.Is(err, conn.ErrAborted), err == errClientLeft:
 		result.Fault = pool.FaultClient
 		result.ClientLeft = true

@@ -20,7 +20,6 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/h2"
 	"weir/internal/http1"
 	"weir/internal/mono"
 )
@@ -47,8 +46,6 @@ func (r *Relay) ChangeResponse() verdict.Verdict {
 			coder.Whole, v = true, coder.ChangeResponse(coder.Plain, r.Request)
 		case err == errClientLeft, err == conn.ErrAborted:
 			v = verdict.Gone
-		case errors.Is(err, h2.ErrNoMemory):
-			v = verdict.NoMemory
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			v = verdict.Verdict{Reason: verdict.UpstreamTimeout, Detail: "the endpoint did not finish its response in time"}
 		default:
@@ -453,7 +450,8 @@ func (r *Relay) cut(err error, byClient bool) {
 		r.Ended = r.permit.Lost()
 		v := lostPermit[r.Ended]
 		r.Reason, r.Failure = v.Reason, v.EndedBy()
-	case r.held.starved, errors.Is(err, h2.ErrNoMemory):
+	case r.held.starved:
+		r.Bill.Ending = cmp.Or(r.Bill.Ending, cost.ClientLeft) // Reading slowly must not make a call free.
 		r.Reason, r.Failure = verdict.NoMemory.Reason, "gateway: "+verdict.NoMemory.Detail
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
 		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
@@ -563,7 +561,7 @@ func (r *Relay) nextPiece() ([]byte, error) {
 func (r *Relay) SlowReader(now mono.Time) {
 	if r.conn != nil {
 		r.Visit.BecomeTunnel(now)
-		r.holdForSlowReader()
+		r.holdForSlowReader(now)
 	}
 }
 

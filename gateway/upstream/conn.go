@@ -66,11 +66,10 @@ type Conn struct {
 // HTTP2 reports whether c is an HTTP/2 stream.
 func (c *Conn) HTTP2() bool { return c.stream != nil }
 
-// CountBuffer makes an HTTP/2 stream count the unread response body with hold, until Release. prepaid says that the caller
-// has counted the stream's first window.
-func (c *Conn) CountBuffer(hold budget.Hold, prepaid bool) {
+// CountBuffer makes an HTTP/2 stream count the unread response body with hold, until Release.
+func (c *Conn) CountBuffer(hold budget.Hold) {
 	if c.stream != nil {
-		c.stream.call.Count(hold, prepaid)
+		c.stream.call.Count(hold, false)
 	}
 }
 
@@ -97,7 +96,7 @@ func (c *Conn) ResumeHead(due mono.Time) {
 // request, and ReadHead must follow at once. Otherwise body is its first piece, or empty.
 //
 // Send uses the spare capacity of head.Buf, so leave head alone until ReadHead returns. It can be sent again afterwards.
-// Most failures show only in ReadHead.
+// Leave a whole body over 64 KiB unchanged until Release. Most failures show only in ReadHead.
 func (c *Conn) Send(head *http1.Head, body []byte, trailers *http1.Head, whole bool) error {
 	c.begin(head)
 	if c.stream != nil {

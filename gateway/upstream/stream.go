@@ -79,13 +79,18 @@ func (s *stream) send(h *http1.Head, body []byte, trailers *http1.Head, whole bo
 		}
 	}
 	if len(body) > 0 || trailers != nil {
+		if !whole || len(body) <= maxCopied {
+			body = bytes.Clone(body)
+		}
 		s.sendRest(body, trailers, end)
 	}
 }
 
-// sendRest copies what flow control has held back, and sends it in a goroutine that Close waits for.
-func (s *stream) sendRest(body []byte, trailers *http1.Head, end bool) {
-	rest := bytes.Clone(body)
+// maxCopied is the longest unsent rest of a whole body that a stream copies.
+const maxCopied = 64 << 10
+
+// sendRest sends what flow control has held back, in a goroutine that Close waits for.
+func (s *stream) sendRest(rest []byte, trailers *http1.Head, end bool) {
 	var last *http1.Head
 	if trailers != nil {
 		last = &http1.Head{Buf: bytes.Clone(trailers.Buf), Fields: slices.Clone(trailers.Fields)}

@@ -143,16 +143,28 @@ func (a *Account) allows(kind int, need Need, own int64) bool {
 		levels = &sharedLevels
 	}
 	held, total := a.held[kind].Load(), a.budget.held[kind].Load()
-	switch {
-	case need == Forced, total <= limit/100*levels[kind][need]:
+	level := func(need Need) int64 { return limit / 100 * levels[kind][need] }
+	if need == Forced || total <= level(need) {
 		return true
-	case need != Spare && held <= own: // A single request may be as large as the free memory.
-		return total <= limit
 	}
-	return held <= freeMultiples[need]*(limit-total) && !a.isLargest(kind, held)
+	// What the largest account has forced beyond its level doesn't come out of the others' share.
+	largest := a.largestOther(kind)
+	free := limit - total
+	if kind == all {
+		free += max(0, largest-level(Urgent))
+	}
+	if need != Spare && held <= own { // A single request may be as large as the free memory.
+		return free >= 0
+	}
+	return held < largest && held <= freeMultiples[need]*free
 }
 
-func (a *Account) isLargest(kind int, held int64) bool {
-	isLarger := func(other *Account) bool { return other != a && other.held[kind].Load() > held }
-	return !slices.ContainsFunc(*a.budget.active.Load(), isLarger)
+// largestOther returns the most that any other account holds.
+func (a *Account) largestOther(kind int) (most int64) {
+	for _, other := range *a.budget.active.Load() {
+		if other != a {
+			most = max(most, other.held[kind].Load())
+		}
+	}
+	return most
 }

@@ -110,3 +110,15 @@ func TestConcurrentRequestsStayWithinTheBudget(t *testing.T) {
 		t.Errorf("requests hold %d bytes, want 7,000 to 10,000", held)
 	}
 }
+
+func TestForcedBytesLeaveTheOthersTheirShare(t *testing.T) {
+	_, hung, _, healthy := threePools(Limits{All: 1000, Shared: true})
+	claimOn(hung).Hold(1100, Forced)
+	expect(t, "bytes of the healthy pool", fill(healthy, Normal), 222)
+}
+
+func TestLargeWindowsRefuseNoBatch(t *testing.T) {
+	_, busy, _, _ := threePools(Limits{All: 1000, Documents: 1000, Shared: true})
+	fill(busy, Spare)
+	expect(t, "bytes with spare documents", fill(busy, Spare|Document), 670)
+}

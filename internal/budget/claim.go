@@ -52,7 +52,11 @@ func (c *Claim) Hold(n int, need Need) bool {
 	if n < 0 {
 		return true
 	}
-	ok := c.allowedLocked(all, need) && (!isDocument || c.allowedLocked(documents, need))
+	overall := need
+	if isDocument { // Large windows may fill the spare level, and must not keep documents out.
+		overall = max(need, Normal)
+	}
+	ok := c.allowedLocked(all, overall) && (!isDocument || c.allowedLocked(documents, need))
 	if !ok {
 		c.addLocked(-int64(n), isDocument)
 	}

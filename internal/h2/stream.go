@@ -157,7 +157,9 @@ func (s *stream) Read(p []byte) (int, error) {
 		case s.err != nil:
 			return 0, s.err
 		}
+		s.awaited = true
 		s.readable.Wait()
+		s.awaited = false
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	minBacklog = smallBuffer
 )
 
-// ErrNoMemory is the error of reading a body for whose unread bytes the budget had no room.
+// ErrNoMemory is the error of reading a stalled request body for whose unread bytes the budget had no room.
 var ErrNoMemory = errors.New("the gateway has no memory to buffer the stream")
 
 // inflow is a stream's receive window, and what that counts in a budget.
@@ -41,6 +41,7 @@ type inflow struct {
 	hold       budget.Hold // never nil
 	prepaid    bool        // whether the caller has counted the first window
 	backlogged bool        // whether the stream itself has counted it
+	awaited    bool        // whether a Read is waiting
 }
 
 // Count makes the stream count its buffer with hold, in place of any earlier one. nil ends that. prepaid says that the
@@ -64,16 +65,14 @@ func (s *stream) countLocked(hold budget.Hold, prepaid bool) {
 	if s.growth > 0 {
 		hold(int(s.growth), budget.Forced)
 	}
-	s.countBacklogLocked(budget.Forced)
+	s.countBacklogLocked()
 }
 
-// countBacklogLocked counts the first window once unread bytes pile up in it, and reports whether the budget allows that.
-func (s *stream) countBacklogLocked(need budget.Need) bool {
-	if s.prepaid || s.backlogged || s.in.size <= minBacklog {
-		return true
+// countBacklogLocked counts the first window once unread bytes pile up in it.
+func (s *stream) countBacklogLocked() {
+	if !s.prepaid && !s.backlogged && s.in.size > minBacklog {
+		s.backlogged = s.hold(streamWindow, budget.Forced)
 	}
-	s.backlogged = s.hold(streamWindow, need)
-	return s.backlogged
 }
 
 func (s *stream) endBacklogLocked() {
@@ -86,7 +85,11 @@ func (s *stream) endBacklogLocked() {
 // putLocked takes a piece of the body.
 func (s *stream) putLocked(p []byte) {
 	s.in.write(p)
-	if !s.countBacklogLocked(budget.Urgent) {
+	s.countBacklogLocked()
+
+	// A response is never dropped here, because the server has acted. The caller cuts off a client that reads too slowly.
+	isStalled := s.backlogged && !s.c.client && !s.awaited && s.in.size > streamWindow/2
+	if isStalled && !s.hold(0, budget.Urgent) {
 		s.readErr = ErrNoMemory
 		s.dropLocked()
 	}

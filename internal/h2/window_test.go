@@ -92,6 +92,10 @@ func TestStreamCountsOnlyWhileItStalls(t *testing.T) {
 	s.expect("read", streamWindow, 0)
 
 	s.least = budget.Forced
+	s.awaited = true
+	s.forward()
+	s.expect("read at once, without memory", streamWindow, 0)
+	s.awaited = false
 	s.receive(streamWindow)
 	if _, err := s.Read(make([]byte, 1)); err != ErrNoMemory || s.in.size > 0 {
 		t.Errorf("stalled without memory: got %v with %d bytes buffered, want ErrNoMemory with none", err, s.in.size)

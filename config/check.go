@@ -19,6 +19,8 @@ type checker struct {
 	faults *faultList
 	over   bool // root is a section that is laid over one that is right: what it does not give need not be checked
 
+	auto map[string]bool // paths of the keys that are written as auto
+
 	hints     hints
 	pools     nameSet
 	routePath string // This is the pattern of the route that is being checked.
@@ -43,10 +45,10 @@ func (k *checker) report(path, problem string) {
 	}
 }
 
-// given says whether the file gives a value for path, right or wrong.
+// given says whether the file gives a value for path, right or wrong. The word auto is not a value.
 func (k *checker) given(path string) bool {
 	_, given := yamltree.Locate(k.root, path)
-	return given || k.faults.paths[path]
+	return (given && !k.auto[path]) || k.faults.paths[path]
 }
 
 // faultyBelow says whether a value inside the one at path has a fault.

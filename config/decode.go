@@ -23,6 +23,8 @@ type decoder struct {
 	verbatim bool     // the text comes from the network: variables are text, and no files are read
 	yaml11   bool     // yes, no, on and off are booleans too
 	path     []string // of the value being decoded: routes, [2], match
+
+	auto map[string]bool // paths of the keys that are written as auto
 }
 
 // where returns the current path as text.
@@ -188,6 +190,10 @@ func (d *decoder) unknownKey(key *yaml.Node, l *layout, given map[string]bool) {
 
 // member decodes the value of a field and refuses what this version does not do yet.
 func (d *decoder) member(n *yaml.Node, v reflect.Value, f *field) {
+	if f.auto != "" {
+		d.valueOrAuto(n, v, f)
+		return
+	}
 	before := len(d.faults.list)
 	d.value(n, v, f)
 	if f.later == "" || len(d.faults.list) > before {

@@ -99,6 +99,7 @@ Write durations as ` + "`250ms`, `5s`, `1m`, `24h`, `7d`" + `; sizes as ` + "`51
 ` + "`${NAME:-default}`" + ` are environment variables if the name is uppercase; ` + "`$${`" + ` is a literal ` + "`${`" + `. Secrets may be
 ` + "`file:/path`" + `. weir looks for input files in the working directory, then next to the configuration file ([files.md](files.md)). A key marked *later* is reserved, and accepts only its
 default. Flags and environment variables override individual values ([files.md](files.md#where-settings-come-from)).
+A default of ` + "`auto`" + ` can [behave differently](files.md#automatic-defaults) from writing the value in parentheses.
 
 ` + "`include`, `route_settings`, a route's `use` and `x-` keys" + ` are described in [several files and shared settings](include.md).
 `)
@@ -176,11 +177,18 @@ func valueCell(f *field) string {
 	if f.words != nil {
 		name += ", or `" + f.wordList("` or `") + "`"
 	}
+	if f.auto != "" {
+		name += ", or `auto`"
+	}
 	return list + name
 }
 
 func defaultCell(f *field) string {
 	switch {
+	case f.auto == autoListed && (f.def == "" || strings.Contains(f.doc, "'auto' is")):
+		return "`auto`"
+	case f.auto == autoListed:
+		return "`auto` (`" + f.def + "`)"
 	case f.unless != "":
 		return "**required** without `" + f.unless + "`"
 	case f.required:

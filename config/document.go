@@ -43,7 +43,7 @@ type document struct {
 	tlsFiles []TLSFile
 
 	secrets   map[string]SecretFile // by key
-	given     map[string]bool       // see Config.Given
+	auto      map[string]bool       // paths of the keys that are written as auto
 	overrides map[string]override   // by key
 	ignored   []string              // variables that name a key but do not override it, each with the reason
 
@@ -82,7 +82,8 @@ func (s *document) locate(path string) (n *yaml.Node, given bool) {
 		_ = p.read(s.text) // it has passed before
 		s.root = p.root
 	})
-	return yamltree.Locate(s.root, path)
+	n, given = yamltree.Locate(s.root, path)
+	return n, given && !s.auto[path]
 }
 
 // place returns where the value at path is in the tree, or its nearest ancestor.

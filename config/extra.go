@@ -151,6 +151,7 @@ func (c *Config) WithBackpressure(text []byte) (*Config, error) {
 	k.c, k.known = &out, c.known
 	out.Backpressure = k.readPressure(c.Backpressure)
 	if len(k.faults.list) == 0 {
+		out.given = k.stillGiven(c.given)
 		k.fitPools()
 	}
 	if err := k.faults.err(); err != nil {
@@ -185,6 +186,7 @@ func (k *checker) readPressure(was *Backpressure) *Backpressure {
 	}
 	d := &decoder{faults: k.faults, verbatim: true}
 	d.value(k.root, v, nil)
+	k.auto = d.auto
 	k.checkPressure(&b, "")
 	return &b
 }

@@ -33,6 +33,7 @@ type field struct {
 	unless    string   // required: unless KEY
 	rival     string   // rival: a list that says the same in another way; if the file has it, this key's variable is ignored
 	words     []word   // words: named values such as off=0, exempt from min and max
+	auto      string   // auto: listed or plain; the word auto equals omitting the key; see auto.go
 	write     string   // write: what a value that cannot be read should be
 	list      bool     // list: a string that the file may also give as a list; see joinList
 	untrimmed bool     // untrimmed: a secret that is passed on as it was saved, because its user tries both forms
@@ -91,6 +92,7 @@ func layoutOf(t reflect.Type) *layout {
 		if other, ok := strings.CutPrefix(sf.Tag.Get("required"), "unless "); ok {
 			f.required, f.unless = true, other
 		}
+		f.auto = sf.Tag.Get("auto")
 		f.words = parseWords(sf.Tag.Get("words"))
 		if e := sf.Tag.Get("enum"); e != "" {
 			f.enum = strings.Split(e, ",")

@@ -9,8 +9,6 @@ import (
 	"slices"
 
 	"go.yaml.in/yaml/v3"
-
-	"weir/config/internal/yamltree"
 )
 
 // Parse reads a configuration from data and the files that it names, without overrides; [Source.Load] applies those. name is the file's path, or stands
@@ -39,10 +37,7 @@ func (c *Config) WithSecrets(files ...SecretFile) (*Config, error) {
 
 // build decodes and checks the tree with overrides in it. The Config is nil if there are faults.
 func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
-	root := p.root
-	for _, key := range slices.Sorted(maps.Keys(overrides)) {
-		root = yamltree.WithValue(root, yamltree.Steps(key), overrides[key].text)
-	}
+	root := p.withOverrides(overrides)
 	c := layoutOf(reflect.TypeFor[Config]()).defaults.Interface().(Config)
 	dir, _ := filepath.Split(p.path)
 	c.source = &document{
@@ -64,7 +59,6 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 		weakHashes:  map[string]string{},
 	}
 	c.source.substitutions = map[string][]Substitution{"routes": slices.Clone(p.variables)}
-	c.source.given = givenKeys(root)
 	maps.Copy(c.source.secrets, p.secrets)
 	if p.previous != nil {
 		c.source.renew(p.previous)
@@ -77,6 +71,8 @@ func (p *parser) build(overrides map[string]override) (*Config, *faultList) {
 	}
 	d := &decoder{env: p.env, source: c.source, faults: faults, expanded: c.source.expanded}
 	d.value(root, reflect.ValueOf(&c).Elem(), nil)
+	c.source.auto = d.auto
+	c.given = givenKeys(root, d.auto)
 	if c.Node.Name == "" && p.review == nil {
 		c.Node.Name, _ = os.Hostname()
 	}
@@ -113,6 +109,7 @@ func (c *Config) rebuild(p *parser, main []byte, inputs *Inputs) (*Config, error
 // check records every fault of c that decoding could not see. It is silent about paths that have a fault already.
 func check(c *Config, root *yaml.Node, faults *faultList) {
 	k := &checker{c: c, root: root, faults: faults, known: &known{}, addressFiles: c.source.addressFiles}
+	k.auto = c.source.auto
 	c.known = k.known
 	for i := range c.Routes {
 		if own := c.source.ownKeys[i]; own != nil {

@@ -48,6 +48,8 @@ type dumper struct {
 
 	lists         *addrlist.Lists // It may be nil.
 	mostAddresses int             // A longer address file of these lists appears as its path.
+
+	keepsAuto bool // Listed auto keys appear even if they are nil or sparse.
 }
 
 // dumperFor returns a dumper that shortens the address lists of a document, which may be nil.
@@ -127,13 +129,19 @@ func (d dumper) dumpStruct(v reflect.Value) any {
 	for i := range l.fields {
 		f := &l.fields[i]
 		value := v.Field(f.index)
+		isKept := d.keepsAuto && f.auto == autoListed
+		if isKept && value.Kind() == reflect.Pointer && value.IsNil() {
+			o = append(o, member{f.key, autoWord})
+			continue
+		}
 		if (f.later != "" && f.enum == nil) || (value.Kind() == reflect.Pointer && value.IsNil()) || (value.Type() == amountType && value.IsZero()) {
 			continue
 		}
 		if f.key == "burst" && value.Type() == amountType && value.Field(0).Int() < 0 { // it follows a limit that has none
 			continue
 		}
-		if f.sparse == "view" && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {
+		isSparse := f.sparse == "view" && !isKept
+		if isSparse && l.isDefault(v, f) && policy.differs&(1<<f.index) == 0 {
 			continue
 		}
 		if text := f.wordFor(value); text != "" {
@@ -172,6 +180,9 @@ type Setting struct {
 	Key    string `json:"key"` // routes[2].match.path
 	Value  any    `json:"value"`
 	Source string `json:"source"` // a flag, a variable, file:line, or "default"
+
+	// Auto says what applies if the key is auto. The admin API and weir config fill it in.
+	Auto string `json:"auto,omitempty"`
 }
 
 // Settings lists every value of Redacted with its source, and says which variables name a key but were ignored.
@@ -181,7 +192,9 @@ func (c *Config) Settings() (all []Setting, ignored []string) {
 
 // SettingsOver is Settings for a file with values laid over it. over returns the source of such a value, and "" for all others.
 func (c *Config) SettingsOver(over func(path string) string) (all []Setting, ignored []string) {
-	all = valuesIn(c.Redacted())
+	d := dumperFor(c.source, addrlist.MaxShown)
+	d.keepsAuto = true
+	all = valuesIn(d.redact(c))
 	policies := make(map[string]int, len(c.Policies))
 	for i := range c.Policies {
 		policies[c.Policies[i].Name] = i

@@ -58,6 +58,9 @@ func fieldSchema(f *field, defs schema) schema {
 	if f.list {
 		s = schema{"anyOf": []schema{s, {"type": "array", "items": s, "minItems": 1}}}
 	}
+	if f.auto != "" {
+		s = orVariable(s, schema{"enum": []any{autoWord}})
+	}
 	doc := f.doc
 	if f.later != "" {
 		doc += " (" + f.later + ")"
@@ -67,7 +70,9 @@ func fieldSchema(f *field, defs schema) schema {
 		s = schema{"anyOf": []schema{s, {"type": "null"}}} // a key with nothing after it has its default
 	}
 	s["description"] = strings.TrimSpace(doc)
-	if f.def != "" {
+	if f.auto == autoListed { // An editor that filled in the number would change the behavior.
+		s["default"] = autoWord
+	} else if f.def != "" {
 		s["default"] = defaultOf(f)
 	}
 	return s

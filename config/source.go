@@ -50,10 +50,10 @@ func singleValues(t reflect.Type, path string) map[string]*field {
 }
 
 // givenKeys returns those of overridable that a tree sets.
-func givenKeys(root *yaml.Node) map[string]bool {
+func givenKeys(root *yaml.Node, auto map[string]bool) map[string]bool {
 	keys := map[string]bool{}
 	for key := range overridable {
-		if _, given := yamltree.Locate(root, key); given {
+		if _, given := yamltree.Locate(root, key); given && !auto[key] {
 			keys[key] = true
 		}
 	}

@@ -76,9 +76,6 @@ func (k *checker) stretchTimeouts() {
 			if !k.given(fmt.Sprintf("routes[%d].timeout", i)) {
 				r.Timeout = longer(r.Timeout, *r.AttemptTimeout)
 			}
-			for _, p := range r.answeringPools(byName) {
-				c.Pools[p].hasDefaultIdle = !k.given(fmt.Sprintf("pools[%d].timeout.idle", p))
-			}
 			continue
 		}
 		for _, p := range r.answeringPools(byName) {
@@ -95,10 +92,13 @@ func (k *checker) stretchTimeouts() {
 	}
 }
 
+// idleTimeoutBit spares each request the search for the key.
+var idleTimeoutBit = poolAutoKeys.bit("timeout.idle")
+
 // IdleTimeout returns p's timeout.idle as it applies to r. Its default rises to the timeout of a route with AttemptTimeout, for
 // that route alone.
 func (r *Route) IdleTimeout(p *Pool) time.Duration {
-	if r.AttemptTimeout != nil && p.hasDefaultIdle {
+	if r.AttemptTimeout != nil && p.defaulted&idleTimeoutBit != 0 {
 		return max(p.Timeout.Idle, r.Timeout)
 	}
 	return p.Timeout.Idle

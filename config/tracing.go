@@ -8,14 +8,14 @@ import (
 type Tracing struct {
 	OTLP       string             `yaml:"otlp" doc:"URL of an OTLP collector, such as http://127.0.0.1:4318; default: no spans are exported"`
 	Protocol   string             `yaml:"protocol" default:"auto" enum:"auto,http,grpc" doc:"OTLP transport; 'auto' uses grpc for port 4317 and http otherwise"`
-	Sample     Percent            `yaml:"sample" default:"1%" doc:"percentage of requests to trace when the traceparent header does not determine sampling"`
-	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" doc:"when to honor the sampling decision in a request's traceparent: always, only from trusted_proxies, or never"`
+	Sample     Percent            `yaml:"sample" default:"1%" auto:"plain" doc:"percentage of requests to trace when the traceparent header does not determine sampling"`
+	Parent     string             `yaml:"parent" default:"follow" enum:"follow,trusted,ignore" auto:"plain" doc:"when to honor the sampling decision in a request's traceparent: always, only from trusted_proxies, or never"`
 	Errors     bool               `yaml:"errors" doc:"if true, weir also traces every request that ends in a server error"`
 	Service    string             `yaml:"service" default:"weir" doc:"the service.name of the spans"`
 	Resource   []TracingAttribute `yaml:"resource" doc:"additional resource attributes that describe this gateway"`
 	Headers    []TracingHeader    `yaml:"headers" doc:"headers sent to the collector"`
-	Gzip       bool               `yaml:"gzip" doc:"if true, spans are compressed, which saves bandwidth but uses more CPU"`
-	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" doc:"timeout for each call to the collector"`
+	Gzip       bool               `yaml:"gzip" auto:"plain" doc:"if true, spans are compressed, which saves bandwidth but uses more CPU"`
+	Timeout    Duration           `yaml:"timeout" default:"10s" min:"100ms" max:"5m" auto:"plain" doc:"timeout for each call to the collector"`
 	CA         string             `yaml:"ca" doc:"CA certificates (PEM file) used to verify the collector's certificate; default: the system roots"`
 	Cert       string             `yaml:"cert" doc:"client certificate for the collector (PEM file); requires the 'key' setting"`
 	Key        string             `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`

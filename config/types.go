@@ -53,8 +53,9 @@ type Config struct {
 
 	HasGeneratedRoutes bool // See [Source.GeneratedRoutes].
 
-	source *document // for Pos
-	known  *known    // for With
+	source *document       // for Pos
+	known  *known          // for With
+	given  map[string]bool // for Given
 }
 
 // Node is this gateway's identity and local resources.
@@ -67,12 +68,12 @@ type Node struct {
 
 	RefuseVanishedFiles bool `yaml:"refuse_vanished_files" sparse:"view" doc:"if true, an automatic reload fails when a deleted or truncated included file would expose a protected route. weir reload and a restart still apply the files"`
 
-	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" doc:"memory for all JSON bodies being read or transformed; when it runs short, requests to the pool that holds the most get 503. Bodies that are still arriving can use at most half. The default shrinks to fit a memory limit"`
+	JSONMemory Size `yaml:"json_memory" default:"256MiB" min:"8MiB" sparse:"view" auto:"listed" doc:"memory for all JSON bodies being read or transformed; when it runs short, requests to the pool that holds the most get 503. Bodies that are still arriving can use at most half. The default shrinks to fit a memory limit"`
 
 	BufferDisk Size   `yaml:"buffer_disk" default:"1GiB" min:"1MiB" sparse:"view" doc:"disk space for all request bodies over 64KiB that buffer_requests holds; when it is used up, further large requests get 503. A body that is larger than this gets 413"`
 	BufferDir  string `yaml:"buffer_dir" sparse:"view" doc:"directory for buffered request bodies; default: the first writable one of systemd's state directory, TMPDIR, data_dir and the working directory"`
 
-	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" doc:"memory for all rate limit buckets and counters; the buckets of one policy or override can use half, and a quota three quarters. When this memory is full, new clients share buckets, and clients that are over their limit stay limited. The default is reduced to fit a container's memory limit"`
+	LimiterMemory Size `yaml:"limiter_memory" default:"256MiB" min:"1MiB" auto:"listed" doc:"memory for all rate limit buckets and counters; the buckets of one policy or override can use half, and a quota three quarters. When this memory is full, new clients share buckets, and clients that are over their limit stay limited. The default is reduced to fit a container's memory limit"`
 }
 
 // Admin is the operator's listener.
@@ -83,7 +84,7 @@ type Admin struct {
 	Key      string  `yaml:"key" doc:"private key (PEM file) for the certificate in 'cert'"`
 	Insecure bool    `yaml:"insecure" doc:"if true, tokens can be sent in plaintext to a non-loopback address"`
 
-	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" doc:"memory for the traffic recording, which lets you test other limits against the last hour of traffic"`
+	Recording Size `yaml:"recording" default:"16MiB" min:"1MiB" max:"256MiB" words:"off=0" auto:"listed" doc:"memory for the traffic recording, which lets you test other limits against the last hour of traffic"`
 
 	Connections int `yaml:"connections" default:"16384" min:"16" max:"1000000" sparse:"hash" doc:"maximum open connections, capped at two thirds of the open file limit. Beyond that, the longest-idle connection is closed so that probes and scrapes get through"`
 
@@ -133,14 +134,14 @@ type VirtualHost struct {
 // ListenerLimits bounds a listener's connections and requests.
 type ListenerLimits struct {
 	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"maximum open connections; additional connections are closed immediately"`
-	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" doc:"maximum open connections per client address (per prefix for IPv6). If omitted, the default applies only while the listener is more than half full"`
+	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" auto:"listed" doc:"maximum open connections per client address (per prefix for IPv6). With 'auto', the default applies only while the listener is more than half full"`
 	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"IPv6 prefix length that identifies one client"`
-	HeaderBytes      Size     `yaml:"header_bytes" default:"32KiB" min:"1KiB" max:"1MiB" doc:"maximum size of the request line and headers; larger requests get 431"`
+	HeaderBytes      Size     `yaml:"header_bytes" default:"32KiB" min:"1KiB" max:"1MiB" auto:"listed" doc:"maximum size of the request line and headers; larger requests get 431"`
 	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of headers; requests with more get 431"`
-	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" doc:"maximum time from the first byte of a request or handshake to the end of the request headers. If omitted, clients get 60s until the listener is more than half full"`
-	IdleTimeout      Duration `yaml:"idle_timeout" default:"75s" min:"10ms" max:"24h" doc:"how long a connection may stay idle between requests; keep it longer than the idle timeout of a load balancer in front"`
-	Body             Size     `yaml:"body" default:"10MiB" doc:"maximum request body; larger ones get 413; 0 means no limit. The default applies to each message of a gRPC stream"`
-	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
+	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" auto:"listed" doc:"maximum time from the first byte of a request or handshake to the end of the request headers. With 'auto', clients get 60s until the listener is more than half full"`
+	IdleTimeout      Duration `yaml:"idle_timeout" default:"75s" min:"10ms" max:"24h" auto:"listed" doc:"how long a connection may stay idle between requests; keep it longer than the idle timeout of a load balancer in front"`
+	Body             Size     `yaml:"body" default:"10MiB" auto:"listed" doc:"maximum request body; larger ones get 413; 0 means no limit. The default applies to each message of a gRPC stream"`
+	BodyMinRate      Size     `yaml:"body_min_rate" default:"1KiB" auto:"listed" doc:"minimum average rate, in bytes per second, at which a client must send or read a body; 0 means no minimum"`
 	BodyGrace        Duration `yaml:"body_grace" default:"auto" min:"1s" max:"1h" words:"auto=0" doc:"how far a client may fall behind body_min_rate. 'auto' is twice body_timeout, or 5s if body_timeout is auto and the rate is over 1KiB"`
 	BodyTimeout      Duration `yaml:"body_timeout" default:"auto" min:"10ms" max:"24h" words:"auto=0" doc:"how long a client can stall while sending or reading a body. 'auto' is 60s, or longer in some cases (docs/proxying.md)"`
 	Streams          int      `yaml:"streams" default:"100" min:"1" max:"10000" doc:"maximum concurrent HTTP/2 or HTTP/3 requests per connection; additional requests wait, or are refused and can be retried"`
@@ -255,7 +256,7 @@ type Telemetry struct {
 
 // AccessLog is the log of requests.
 type AccessLog struct {
-	Output string  `yaml:"output" default:"stdout" doc:"where to write the access log: stdout, stderr, off or a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
+	Output string  `yaml:"output" default:"stdout" auto:"listed" doc:"where to write the access log: stdout, stderr, off or a file path. Under systemd, the default is access.log in the unit's LogsDirectory, if it has one"`
 	Format string  `yaml:"format" default:"json" enum:"json" doc:"log format; json writes one object per line"`
 	Sample Percent `yaml:"sample" default:"100%" doc:"percentage of requests that are logged; refusals and 5xx are always logged"`
 
@@ -332,7 +333,8 @@ func (c *Config) Pos(path string) (line, col int) {
 }
 
 // Given reports whether the file, a flag or a variable sets a key that has a single value and is not inside a list.
-func (c *Config) Given(key string) bool { return c.source != nil && c.source.given[key] }
+// It is false for a key that is auto.
+func (c *Config) Given(key string) bool { return c.given[key] }
 
 // Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {

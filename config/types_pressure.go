@@ -14,7 +14,7 @@ type Backpressure struct {
 	Queue          Queue          `yaml:"queue" doc:"where requests wait for a pool: by priority, and fairly within each priority"`
 	Degrade        []DegradeLevel `yaml:"degrade" doc:"features to turn off while load is high, lowest level first"`
 	Global         bool           `yaml:"global" default:"true" doc:"if true, the load of other gateways in the cluster is also taken into account"`
-	CircuitBreaker *Breaker       `yaml:"circuit_breaker" doc:"defaults for every pool's breaker"`
+	CircuitBreaker *Breaker       `yaml:"circuit_breaker" auto:"plain" doc:"defaults for every pool's breaker"`
 }
 
 // Signals holds the value at which each signal means full load. Zero turns a signal off, except InFlight.
@@ -48,8 +48,8 @@ type PriorityLevel struct {
 // Concurrency is how many requests a pool has in progress. Initial is 0 for auto.
 type Concurrency struct {
 	Algorithm string `yaml:"algorithm" default:"fixed" enum:"gradient,vegas,aimd,fixed" doc:"how the concurrency limit is set. 'fixed' (the default) allows connections.max requests per endpoint. The other algorithms impose no further limit until the server is full. 'gradient' then follows response times, 'vegas' the upstream's queue length, and 'aimd' failures only"`
-	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. If omitted, the limit can drop below the default for a smaller server"`
-	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm. If omitted, only connections.max applies"`
+	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" auto:"listed" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. With 'auto', the limit can drop below the default for a smaller server"`
+	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" auto:"listed" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm. With 'auto', only connections.max applies"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"concurrency limit that a pool starts with, between 'min' and 'max'. It doubles while it is reached and responses are prompt. With 'auto', a pool starts without a limit. Ignored by the 'fixed' algorithm"`
 	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local' (the default), each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting"`
 }
@@ -60,9 +60,9 @@ type Queue struct {
 	Share         string        `yaml:"share" default:"requests" enum:"requests,time" sparse:"view" doc:"how fairness between tenants is measured: 'requests' uses each tenant's number of requests, and 'time' uses how long those requests hold concurrency permits"`
 	Weights       []QueueWeight `yaml:"weights" doc:"weights, from 1 to 1000, for specific values of the queue.by dimension"`
 	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight for dimension values that are not listed in 'weights', and for requests without a value"`
-	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" doc:"maximum time in the queue; a longer wait rejects fewer requests but adds latency. 0s disables queueing. If omitted, requests may wait for up to 10s while an adaptive limit is being tested"`
-	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" doc:"maximum queued requests per pool; 0 disables queueing. If both this and max_wait are omitted, 10000 requests may wait while an adaptive limit is being tested"`
-	Aging         *Duration     `yaml:"aging" max:"10m" doc:"prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables aging. Default: 125ms, or a quarter of the maximum wait if that is less"`
+	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" auto:"listed" doc:"maximum time in the queue; a longer wait rejects fewer requests but adds latency. 0s disables queueing. 'auto' is 10s, and drops to 500ms while clients give up in the queue or that wait runs out. Defaults that derive from an 'auto' max_wait use 500ms"`
+	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" auto:"listed" doc:"maximum queued requests per pool; 0 disables queueing. 'auto' is 10000"`
+	Aging         *Duration     `yaml:"aging" max:"10m" auto:"plain" doc:"prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables aging. Default: 125ms, or a quarter of the maximum wait if that is less"`
 }
 
 // QueueWeight is the share of one value of the queue's dimension.

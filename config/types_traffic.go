@@ -13,7 +13,7 @@ type Pool struct {
 	SlowStart   Duration    `yaml:"slow_start" default:"0s" max:"1h" doc:"how long a new or returning endpoint takes to reach its full weight"`
 	LoadMetric  string      `yaml:"load_metric" sparse:"view" doc:"the ORCA metric that backpressure.signals.endpoints reads, such as named_metrics.kv_cache_usage_perc for vLLM; 'off' excludes the pool. Default: application_utilization, falling back to cpu_utilization"`
 	Health      Health      `yaml:"health" doc:"health checks"`
-	Breaker     Breaker     `yaml:"breaker" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker. If neither is set, a burst of failures counts once, and no request is refused while it has nowhere else to go"`
+	Breaker     Breaker     `yaml:"breaker" auto:"listed" doc:"per-endpoint circuit breaker; omitted keys come from backpressure.circuit_breaker. If neither is set, a burst of failures counts once, and no request is refused while it has nowhere else to go"`
 	Retry       Retry       `yaml:"retry" doc:"retries failed attempts on another endpoint"`
 	Connections Connections `yaml:"connections" doc:"connections to each endpoint"`
 	Timeout     PoolTimeout `yaml:"timeout" doc:"response timeouts"`
@@ -25,8 +25,6 @@ type Pool struct {
 	BufferRequests bool `yaml:"buffer_requests" sparse:"view" doc:"if true, weir buffers each request body before the request takes a permit, and sends it with Content-Length. Use it for servers such as gunicorn, whose workers wait for slow uploads. gRPC calls and upgrades are not buffered"`
 
 	own uint64 // bits of the fields of Breaker that the file gives
-
-	hasDefaultIdle bool // The file doesn't give Timeout.Idle. It is set only if a route with AttemptTimeout uses the pool.
 
 	defaulted keySet // keys for which IsDefault is true
 }
@@ -60,7 +58,7 @@ type ActiveHealth struct {
 	Timeout  Duration      `yaml:"timeout" default:"5s" min:"1ms" max:"10m" doc:"timeout for each probe"`
 	Rise     int           `yaml:"rise" default:"2" min:"1" max:"1000" doc:"consecutive successful probes needed to mark an endpoint healthy"`
 	Fall     int           `yaml:"fall" default:"3" min:"1" max:"1000" doc:"consecutive failed probes needed to mark an endpoint unhealthy"`
-	Expect   string        `yaml:"expect" default:"200-399" doc:"status codes that count as healthy, such as 200, 200-399 or 200,204"`
+	Expect   string        `yaml:"expect" default:"200-399" auto:"listed" doc:"status codes that count as healthy, such as 200, 200-399 or 200,204"`
 	Host     string        `yaml:"host" doc:"Host header for probes; default: the endpoint's address"`
 	Headers  []HeaderValue `yaml:"headers" doc:"headers sent with each probe"`
 }
@@ -75,30 +73,30 @@ type PassiveHealth struct {
 	ConsecutiveFailures int      `yaml:"consecutive_failures" default:"5" min:"0" max:"1000000" doc:"consecutive failures that eject an endpoint; 0 disables this check. Failures are connection errors, and the server errors, timeouts and overdue requests that the pool's other endpoints don't have"`
 	ErrorRate           Percent  `yaml:"error_rate" default:"50%" doc:"error rate over the last 10 seconds at which an endpoint is ejected; 0% disables this check"`
 	MinRequests         int      `yaml:"min_requests" default:"20" min:"1" max:"1000000" doc:"requests needed before error_rate applies"`
-	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value. Unless you set it, an ejection ends when a server that was down accepts connections again"`
+	Eject               Duration `yaml:"eject" default:"5s" min:"1ms" max:"24h" auto:"listed" doc:"how long an endpoint stays ejected; doubles with each consecutive ejection, up to 10 times this value. With 'auto', an ejection ends when a server that was down accepts connections again"`
 	MaxEject            Percent  `yaml:"max_eject" default:"50%" doc:"maximum percentage of the pool that can be ejected. One endpoint can always be ejected, unless it is the last one"`
 }
 
 // Breaker pauses traffic to a failing endpoint. A pool's Breaker includes inherited values.
 type Breaker struct {
-	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" doc:"consecutive failures that open the breaker; 0 disables the breaker. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
-	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" doc:"consecutive successes that close a half-open breaker"`
-	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. After connection failures, a pool's last endpoint is retried every second"`
-	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" doc:"maximum time that the breaker stays open as its timeout doubles"`
-	HalfOpen          int      `yaml:"half_open" default:"3" min:"1" max:"1000000" doc:"maximum concurrent requests while the breaker is half-open"`
+	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" auto:"listed" doc:"consecutive failures that open the breaker; 0 disables the breaker. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
+	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" auto:"listed" doc:"consecutive successes that close a half-open breaker"`
+	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" auto:"listed" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. After connection failures, a pool's last endpoint is retried every second"`
+	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" auto:"listed" doc:"maximum time that the breaker stays open as its timeout doubles"`
+	HalfOpen          int      `yaml:"half_open" default:"3" min:"1" max:"1000000" auto:"listed" doc:"maximum concurrent requests while the breaker is half-open"`
 }
 
 // Retry says when a failed attempt is repeated on another endpoint.
 type Retry struct {
-	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" doc:"total attempts; 1 disables retries. Unless you set it, a failed connection doesn't count while there is another endpoint to try"`
+	Attempts int      `yaml:"attempts" default:"2" min:"1" max:"5" auto:"listed" doc:"total attempts; 1 disables retries. With 'auto', a failed connection doesn't count while there is another endpoint to try"`
 	On       []string `yaml:"on" default:"connect,reset,503" doc:"conditions that trigger a retry: connect | reset | timeout | a status code | grpc-cancelled | grpc-deadline-exceeded | grpc-internal | grpc-resource-exhausted | grpc-unavailable. Non-idempotent requests are retried only on 'connect' and gRPC statuses"`
-	Budget   Percent  `yaml:"budget" default:"20%" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second. Unless you set it, it doesn't limit failover after connection errors"`
+	Budget   Percent  `yaml:"budget" default:"20%" auto:"listed" doc:"maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second. With 'auto', it doesn't limit failover after connection errors"`
 	Backoff  Duration `yaml:"backoff" default:"25ms" max:"1m" doc:"delay before the second retry; the delay doubles for each further retry, with full jitter. The first retry is immediate"`
 }
 
 // RouteRetry overrides a pool's Retry for one route. A nil field has the pool's value.
 type RouteRetry struct {
-	Attempts *int      `yaml:"attempts" min:"1" max:"10" doc:"total attempts; 1 disables retries"`
+	Attempts *int      `yaml:"attempts" min:"1" max:"10" auto:"plain" doc:"total attempts; 1 disables retries"`
 	On       *[]string `yaml:"on" doc:"conditions that trigger a retry, as in a pool's retry.on"`
 	Backoff  *Duration `yaml:"backoff" max:"1m" doc:"shortest delay before every retry, including the first; jitter adds up to half of it"`
 }
@@ -111,22 +109,22 @@ type PauseOn429 struct {
 
 // Connections bounds the connections to each endpoint.
 type Connections struct {
-	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" doc:"maximum open connections and requests in flight; further requests wait in the queue. Event streams and gRPC streams count only if this key is set or the limit is adaptive"`
+	Max          int       `yaml:"max" default:"1024" min:"1" max:"1000000" auto:"listed" doc:"maximum open connections and requests in flight; further requests wait in the queue. Event streams and gRPC streams count only if this is a number or the limit is adaptive. A number below 1024 shortens an 'auto' queue_timeout from 30s to 10s"`
 	Scope        string    `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'cluster', the gateways share this pool's concurrency limit and queue, so 'max' is the total per endpoint across all gateways. With 'local', each gateway has its own limit and queue, which suits sidecars. Default: backpressure.concurrency.scope"`
 	Tunnels      int       `yaml:"tunnels" default:"10000" min:"0" max:"1000000" doc:"maximum number of connections that don't count against the concurrency limit: WebSockets, other tunnels, streams, and responses to slow readers. Further tunnels get 503; 0 allows none"`
-	Queue        *int      `yaml:"queue" min:"0" max:"1000000" doc:"maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure, or 10000 if the pool sets no limit either). 0 disables queueing"`
-	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" doc:"maximum wait in the queue; overrides backpressure.queue.max_wait (500ms without backpressure, or 30s if the pool sets no limit either)"`
-	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
-	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" doc:"how long an idle connection stays open. Unless you set it, a request that can't be repeated, such as a POST, reuses a plaintext connection only within 1s"`
-	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" doc:"timeout for the TCP and TLS handshakes. Unless you set it, a request that has no other endpoint to try keeps connecting until the route's timeout"`
+	Queue        *int      `yaml:"queue" min:"0" max:"1000000" auto:"listed" doc:"maximum queued requests for the pool; 0 disables queueing. 'auto' is backpressure.queue.max_length, or 10000 if that is not set"`
+	QueueTimeout *Duration `yaml:"queue_timeout" max:"10m" auto:"listed" doc:"maximum wait in the queue. 'auto' is backpressure.queue.max_wait if that is set. Otherwise it is 10s, or 30s in a pool without backpressure, pause_on_429, shared permits, or a 'max' or 'queue' below the default. It drops to 500ms while clients give up in the queue or that wait runs out"`
+	Idle         int       `yaml:"idle" default:"512" min:"0" max:"1000000" auto:"listed" doc:"maximum idle connections to keep open; extra ones close after one idle second, or immediately if this is 0"`
+	IdleTimeout  Duration  `yaml:"idle_timeout" default:"30s" min:"10ms" max:"24h" auto:"listed" doc:"how long an idle connection stays open. With 'auto', a request that can't be repeated, such as a POST, reuses a plaintext connection only within 1s"`
+	DialTimeout  Duration  `yaml:"dial_timeout" default:"1s" min:"1ms" max:"10m" auto:"listed" doc:"timeout for the TCP and TLS handshakes. With 'auto', a request that has no other endpoint to try keeps connecting until the route's timeout"`
 
 	OnDisconnect string `yaml:"on_disconnect" default:"cancel" enum:"cancel,finish" sparse:"view" doc:"what happens to a request whose client leaves. 'cancel' closes its connection and frees its permit. 'finish' keeps both until the server answers or times out, which suits servers that don't notice a cancellation"`
 }
 
 // PoolTimeout bounds an endpoint's response time.
 type PoolTimeout struct {
-	ResponseHeader Duration `yaml:"response_header" default:"30s" doc:"maximum time from the end of the request to the response headers; 0s means no limit. The default increases to match the longest timeout among the pool's routes, or a gRPC call's deadline of up to 1h"`
-	Idle           Duration `yaml:"idle" default:"60s" doc:"maximum time between chunks of a response body; 0s means no limit. The default increases to match the longest timeout among the pool's routes, and is 1h for gRPC calls"`
+	ResponseHeader Duration `yaml:"response_header" default:"30s" auto:"listed" doc:"maximum time from the end of the request to the response headers; 0s means no limit. The default increases to match the longest timeout among the pool's routes, or a gRPC call's deadline of up to 1h"`
+	Idle           Duration `yaml:"idle" default:"60s" auto:"listed" doc:"maximum time between chunks of a response body; 0s means no limit. The default increases to match the longest timeout among the pool's routes, and is 1h for gRPC calls"`
 	Total          Duration `yaml:"total" default:"0s" doc:"timeout for one attempt, including the body; 0s means no limit"`
 }
 
@@ -140,7 +138,7 @@ type Route struct {
 	Redirect *Redirect     `yaml:"redirect" doc:"returns a redirect instead of proxying"`
 	Usage    bool          `yaml:"usage" doc:"if true, the route shows clients their own usage and limits instead of proxying. Only policies that list the route apply"`
 	Priority Priority      `yaml:"priority" doc:"decides which requests are served first under load; fixed, or taken from the request"`
-	Timeout  Duration      `yaml:"timeout" default:"30s" doc:"maximum time from the end of the request to the response headers, across all attempts; 0s means no limit. The default increases to match a longer pool timeout, unless another route uses that timeout. A gRPC call's deadline extends the default to at most 1h"`
+	Timeout  Duration      `yaml:"timeout" default:"30s" auto:"listed" doc:"maximum time from the end of the request to the response headers, across all attempts; 0s means no limit. The default increases to match a longer pool timeout, unless another route uses that timeout. A gRPC call's deadline extends the default to at most 1h"`
 	Rewrite  Rewrite       `yaml:"rewrite" doc:"rewrites the method, path, query and host sent upstream"`
 	Request  Transform     `yaml:"request" doc:"changes to the request's headers and JSON body"`
 	Response Transform     `yaml:"response" doc:"changes to the response's headers and JSON body"`
@@ -148,16 +146,16 @@ type Route struct {
 	Compress RouteCompress `yaml:"compress" doc:"compresses responses for clients that support compression. Avoid compression where responses mix secrets with request data (BREACH)"`
 	Mirror   Mirror        `yaml:"mirror" doc:"copies requests to another pool and discards that pool's responses"`
 	Fallback Fallback      `yaml:"fallback" doc:"the response to use when the pool can't serve a request"`
-	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls. If omitted, event streams and gRPC streams don't count against the default connections.max, except for an event stream that answers a POST under an adaptive limit"`
+	Hold     string        `yaml:"hold" default:"body" enum:"body,headers,request" auto:"listed" doc:"how long a request counts as in flight: until the response ends ('body'), until the response begins ('headers'), which suits event streams, or only until it is sent ('request'), which suits long polls. If omitted, event streams and gRPC streams don't count against the default connections.max, except for an event stream that answers a POST under an adaptive limit"`
 	Stream   Stream        `yaml:"stream" doc:"time limits for WebSockets, other tunnels, event streams and responses of unknown length"`
-	Body     *Size         `yaml:"body" min:"0" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
+	Body     *Size         `yaml:"body" min:"0" auto:"plain" doc:"maximum request body size, which overrides the listener's limit; 0 means no limit"`
 
 	PoolBy     string `yaml:"pool_by" sparse:"view" doc:"dimension, such as plan or a model name, whose value selects a pool from the 'split' list"`
 	Sticky     string `yaml:"sticky" sparse:"view" doc:"a dimension, such as customer or ip; requests with the same value go to the same pool in the 'split' list, on every gateway"`
 	IgnoreBody bool   `yaml:"ignore_body" sparse:"view" doc:"if true, limits and usage don't read the body, so the body does not have to be JSON or a form. Dimensions that read the body use their default, and request.json is empty"`
 
 	Retry          *RouteRetry   `yaml:"retry" sparse:"view" doc:"overrides the pool's retry settings for this route; omitted keys come from the pool. The pool's retry budget still applies"`
-	AttemptTimeout *Duration     `yaml:"attempt_timeout" sparse:"view" doc:"maximum time from the end of the request to the response headers, for one attempt; 0s means no limit. It replaces the pool's timeout.response_header, and the route's timeouts then leave the pool's defaults unchanged"`
+	AttemptTimeout *Duration     `yaml:"attempt_timeout" sparse:"view" auto:"plain" doc:"maximum time from the end of the request to the response headers, for one attempt; 0s means no limit. It replaces the pool's timeout.response_header, and the route's timeouts then leave the pool's defaults unchanged"`
 	Mirrors        []MirrorEntry `yaml:"mirrors" sparse:"view" doc:"copies requests to up to 16 other pools; an alternative to 'mirror'"`
 
 	LatencyTarget Duration `yaml:"latency_target" min:"1ms" max:"10m" words:"off=0" default:"off" sparse:"view" doc:"time within which a response should begin. A request that would miss it because of the pool's queue gets 503 at once. A plan's latency_target overrides it"`
@@ -177,7 +175,7 @@ type Route struct {
 
 	ErrorPages []ErrorPage `yaml:"error_pages" sparse:"view" doc:"pages that browsers get with the gateway's own errors on this route; they take precedence over the top-level error_pages"`
 
-	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" doc:"overrides the listener's limits.body_min_rate"`
+	BodyMinRate *Size     `yaml:"body_min_rate" min:"0" auto:"plain" doc:"overrides the listener's limits.body_min_rate"`
 	BodyGrace   *Duration `yaml:"body_grace" min:"1s" max:"1h" words:"auto=0" doc:"overrides the listener's limits.body_grace"`
 	BodyTimeout *Duration `yaml:"body_timeout" min:"10ms" max:"24h" words:"auto=0" doc:"overrides the listener's limits.body_timeout"`
 
@@ -186,7 +184,7 @@ type Route struct {
 
 	GuardsOf []string `yaml:"guards_of" sparse:"view" opens:"only the route's own access controls apply" doc:"up to 16 other routes whose auth, allow and deny a request must pass before this route's own. The Gateway API controller sets it where several Policies protect one rule"`
 
-	EncodedSlash bool  `yaml:"encoded_slash" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
+	EncodedSlash bool  `yaml:"encoded_slash" auto:"plain" doc:"if true, %2F is allowed inside a path segment and forwarded unchanged (needed for npm scoped packages, GitLab, RabbitMQ and object stores). Otherwise such paths get 400"`
 	CORS         *CORS `yaml:"cors" doc:"lets scripts from other origins use the route. The gateway handles preflights itself, and they don't count against limits"`
 	Via          bool  `yaml:"via" doc:"if true, weir adds a Via header to requests and responses. Some servers disable compression when Via is present"`
 
@@ -353,13 +351,13 @@ type Priority struct {
 // Cache is the response memory shared by all routes.
 type Cache struct {
 	Enabled bool `yaml:"enabled" default:"true" doc:"if false, caching is disabled for every route and the cache is emptied"`
-	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" doc:"total cache size, including headers, keys and responses being fetched; the least requested entries are evicted first. The default is reduced to fit a container's memory limit"`
+	MaxSize Size `yaml:"max_size" default:"256MiB" min:"1MiB" auto:"listed" doc:"total cache size, including headers, keys and responses being fetched; the least requested entries are evicted first. The default is reduced to fit a container's memory limit"`
 }
 
 // RouteCache configures a route's response cache.
 type RouteCache struct {
 	Enabled              bool     `yaml:"enabled" doc:"if true, weir stores cacheable GET responses and uses them to serve GET and HEAD requests"`
-	MaxObject            Size     `yaml:"max_object" default:"8MiB" doc:"largest body to store; 0 allows any body that fits in the cache"`
+	MaxObject            Size     `yaml:"max_object" default:"8MiB" auto:"listed" doc:"largest body to store; 0 allows any body that fits in the cache"`
 	TTL                  Duration `yaml:"ttl" default:"0s" max:"8760h" doc:"freshness lifetime for responses that don't specify one; with 0s, such responses are not cached"`
 	StaleWhileRevalidate Duration `yaml:"stale_while_revalidate" default:"0s" max:"8760h" doc:"how long a stale response is served while it is refreshed in the background. The response's Cache-Control header can set this time or forbid stale responses"`
 	StaleIfError         Duration `yaml:"stale_if_error" default:"0s" max:"8760h" doc:"how long a stale response is served when the upstream fails or is overloaded. The response's Cache-Control header can set this time or forbid stale responses"`
@@ -392,7 +390,7 @@ type JSONTransform struct {
 	Set    []JSONValue  `yaml:"set" doc:"JSON fields to set; missing parent objects are created"`
 	Rename []JSONRename `yaml:"rename" doc:"JSON fields to rename in place, replacing any field that already has the new name"`
 	Remove []string     `yaml:"remove" doc:"paths of the fields to remove, such as user.password, items[0], items[].price, [].id, user[\"first.name\"]"`
-	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" doc:"maximum size of a body that is transformed or read for limits; a larger request gets 413, a larger response 502. Unless you set it, a multipart form can have 16MiB"`
+	Max    Size         `yaml:"max" default:"1MiB" min:"1KiB" max:"16MiB" auto:"listed" doc:"maximum size of a body that is transformed or read for limits; a larger request gets 413, a larger response 502. Unless you set it, a multipart form can have 16MiB"`
 }
 
 // JSONValue is a value in a JSON document. One of Value and JSON is given.
@@ -414,7 +412,7 @@ func (t *JSONTransform) Empty() bool { return len(t.Set)+len(t.Rename)+len(t.Rem
 
 // Compress bounds the compression of all routes.
 type Compress struct {
-	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed. The default is reduced to fit a container's memory limit"`
+	MaxMemory Size `yaml:"max_memory" default:"128MiB" min:"8MiB" auto:"listed" doc:"memory for all active compressors, 0.8MiB to 5MiB each; when it runs out, responses are sent uncompressed. The default is reduced to fit a container's memory limit"`
 }
 
 // RouteCompress is how a route's responses are compressed.

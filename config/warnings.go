@@ -138,7 +138,7 @@ func (c *Config) StoredWarnings() (all Faults) {
 // warnOfStores finds settings that look like a shared store and are none.
 func (c *Config) warnOfStores(warn func(path, format string, args ...any)) {
 	for path, local := range map[string]bool{"control.postgres": c.Control.Backend() == "file", "usage.postgres": c.Usage.Postgres == ""} {
-		if !local || !c.source.given[path] { // Testing given first avoids the second parse that locate needs.
+		if !local || !c.given[path] { // Testing given first avoids the second parse that locate needs.
 			continue
 		}
 		if n, _ := c.source.locate(path); !yamltree.IsNull(n) && n.Value != "" {

@@ -66,7 +66,7 @@ func (k *checker) lacksEnabled(n *yaml.Node, v reflect.Value, path string) bool 
 	l := layoutOf(v.Type())
 	hasValue := func(key string) bool {
 		value := yamltree.Follow(yamltree.Lookup(n, key))
-		return value != nil && !yamltree.IsNull(value)
+		return value != nil && !yamltree.IsNull(value) && !k.auto[under(path, key)]
 	}
 	if f := l.byKey["enabled"]; f == nil || v.Field(f.index).Bool() || hasValue("enabled") {
 		return false

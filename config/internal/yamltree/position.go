@@ -113,8 +113,15 @@ func placeAt(data []byte, i int) Place {
 
 // WithValue returns n with text at path. It copies the nodes on the way, because aliases may share them.
 func WithValue(n *yaml.Node, path []string, text string) *yaml.Node {
+	return withScalar(n, path, "", text)
+}
+
+// WithNull is WithValue for a null.
+func WithNull(n *yaml.Node, path []string) *yaml.Node { return withScalar(n, path, "!!null", "") }
+
+func withScalar(n *yaml.Node, path []string, tag, text string) *yaml.Node {
 	if len(path) == 0 {
-		return &yaml.Node{Kind: yaml.ScalarNode, Value: text, Line: n.Line, Column: n.Column}
+		return &yaml.Node{Kind: yaml.ScalarNode, Tag: tag, Value: text, Line: n.Line, Column: n.Column}
 	}
 	m := *cmp.Or(Follow(n), n)
 	if m.Kind != yaml.MappingNode && !IsNull(&m) {
@@ -123,7 +130,7 @@ func WithValue(n *yaml.Node, path []string, text string) *yaml.Node {
 	m.Kind, m.Content = yaml.MappingNode, slices.Clone(m.Content)
 	empty := &yaml.Node{Kind: yaml.MappingNode, Line: m.Line, Column: m.Column}
 	old := cmp.Or(Lookup(&m, path[0]), empty)
-	value := WithValue(old, path[1:], text)
+	value := withScalar(old, path[1:], tag, text)
 	if i := slices.Index(m.Content, old); i >= 0 {
 		m.Content[i] = value
 	} else {

@@ -243,8 +243,8 @@ pools:                          # groups of endpoints that serve requests
   #    max: 1024                # maximum open connections and requests in flight; further requests wait in the queue
   #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope
   #    tunnels: 10000           # maximum additional connections that don't hold a permit: WebSockets, other tunnels, and responses to slow readers. Further tunnels get 503; 0 allows none
-  #    queue: 1024              # maximum queued requests for the pool; overrides backpressure.queue.max_length (1024 without backpressure). 0 disables queueing
-  #    queue_timeout: 500ms     # maximum wait before a 503; overrides backpressure.queue.max_wait
+  #    queue: auto              # maximum queued requests for the pool; overrides backpressure.queue.max_length. auto is that, or 10000. 0 disables queueing
+  #    queue_timeout: auto      # maximum wait before a 503; overrides backpressure.queue.max_wait
   #    idle: 512                # maximum idle connections to keep open
   #    idle_timeout: 30s        # how long an idle connection stays open; keep it below the endpoint's own idle timeout
   #    dial_timeout: 1s         # timeout for the TCP and TLS handshakes
@@ -615,8 +615,8 @@ policies:                       # limits; a request is charged to every policy t
 #    share: requests            # how fairness between tenants is measured: requests counts their requests, and time counts how long their requests hold permits
 #    weights: [{value: gold, weight: 4}] # weights for specific values of by, 1 to 1000
 #    default_weight: 1          # weight for all other values, and for requests without a value
-#    max_wait: 500ms            # maximum time in the queue; a longer wait rejects fewer requests but adds latency. 0s disables queueing
-#    max_length: 1024           # maximum queued requests per pool; 0 disables queueing
+#    max_wait: auto             # maximum time in the queue; auto is 10s, or 500ms while clients give up or that wait runs out. 0s disables queueing
+#    max_length: auto           # maximum queued requests per pool; auto is 10000, and 0 disables queueing
 #    aging: 125ms               # prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables it. Default: 125ms, or a quarter of the wait if that is less
 #  degrade:                     # features to turn off while load is high, lowest level first
 #    - at: 0.9                  # 0.01 to 1

@@ -19,6 +19,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/resolved"
 	"weir/overlay"
 	"weir/store"
 	"weir/tls"
@@ -30,6 +31,7 @@ func configCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "config [FILE]", Short: "Print the effective configuration and the source of each value", Args: args(cobra.MaximumNArgs(1)),
 		Long: `Print the configuration that weir run would use, and the source of each value. Secrets are hidden.
+For a key that is auto, the comment says what applies.
 Changes made through the API are included. They are read from control.db, or from the gateway if it is running.
 With --admin, print what a running gateway uses instead. $WEIR_ADMIN does the same, unless you give a file or an override flag.
 
@@ -54,6 +56,10 @@ With --admin, print what a running gateway uses instead. $WEIR_ADMIN does the sa
 			}
 			w := bufio.NewWriter(cmd.OutOrStdout())
 			for _, s := range settings {
+				if s.Auto != "" {
+					s.Value = "auto"
+					s.Source += ": " + s.Auto
+				}
 				if text, ok := s.Value.(string); ok {
 					s.Value = strconv.Quote(text)
 				}
@@ -101,6 +107,7 @@ func fileSettings(cmd *cobra.Command, named []string, token string) ([]config.Se
 		cmd.PrintErrln("warning: cannot read the control store, so values set through the API are omitted:", err)
 	}
 	if state == nil {
+		resolved.Describe(conf, settings)
 		return settings, nil
 	}
 	layer := overlay.Offline(conf, state)

@@ -25,6 +25,7 @@ import (
 	"weir/internal/expr"
 	"weir/internal/mono"
 	"weir/internal/overload"
+	"weir/internal/resolved"
 )
 
 // Compile turns a validated configuration into a snapshot. It changes nothing that is in force, and the result may be discarded.
@@ -331,7 +332,7 @@ func (s *Snapshot) compileBody(r *Route, reads []int) {
 	}
 	r.body = jsoncall.NewRules(s.bodyReaders.OfRoute(c.Name, c.Usage), own, &c.Request.JSON)
 	if r.body != nil {
-		r.body.HasDefaultLimit = c.IsDefault("request.json.max")
+		r.body.FormLimit = resolved.RouteOf(c).FormLimit
 	}
 }
 

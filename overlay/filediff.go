@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/internal/resolved"
 )
 
 // maxFileDiff bounds the differences that are kept of a reload.
@@ -35,6 +36,7 @@ func DiffReviews(old, next *config.Review) []Difference {
 
 func diffFiles(was, now *version, most int) []Difference {
 	f := &fileDiff{was: was, now: now, most: most, lists: newListChanges(most)}
+	old, next := was.conf, now.conf // These copies stay whole.
 	a, b := &was.conf, &now.conf
 	narrow(f, "routes", &a.Routes, &b.Routes, func(r *config.Route) string { return r.Name })
 	narrow(f, "pools", &a.Pools, &b.Pools, func(p *config.Pool) string { return p.Name })
@@ -44,7 +46,28 @@ func diffFiles(was, now *version, most int) []Difference {
 	narrow(f, "customers", &a.Customers, &b.Customers, func(c *config.Customer) string { return c.Name })
 	f.reduceAddressLists()
 	f.compare("", was.values(), now.values())
+	if len(f.all) <= most { // Otherwise narrow may have skipped changed values.
+		f.addAutoKeys(&old, &next)
+	}
 	return f.all
+}
+
+// addAutoKeys reports the keys whose behavior changes although their values don't.
+func (f *fileDiff) addAutoKeys(old, next *config.Config) {
+	reported := map[string]bool{}
+	for _, d := range f.all {
+		reported[d.Path] = true
+	}
+	for p := range resolved.Pairs(old, next) {
+		if !p.Differs() || reported[p.Path()] {
+			continue
+		}
+		d := Difference{Path: p.Path(), Old: p.Old.Value(), New: p.New.Value()}
+		if d.Old == d.New { // Another key has changed what auto means.
+			d.Old, d.New = "auto ("+p.Old.Auto()+")", "auto ("+p.New.Auto()+")"
+		}
+		f.all = append(f.all, d)
+	}
 }
 
 // reduceAddressLists leaves only the changes in long address lists, so that a new version of a large file is cheap to compare.

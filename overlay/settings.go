@@ -7,11 +7,13 @@ import (
 
 	"weir/config"
 	"weir/control/seal"
+	"weir/internal/resolved"
 )
 
 // Settings is [config.Config.Settings] with all stored entries, and with the store as their source.
 func (l *Layer) Settings() (all []config.Setting, ignored []string) {
 	all, ignored = l.Conf.SettingsOver(func(path string) string { return l.source(l.keyAt(path)) })
+	resolved.Describe(l.Conf, all)
 	for i, s := range all {
 		if seal.Sealed(l.inForce(l.keyAt(s.Key)).Value) {
 			all[i].Value = config.Redact(s.Key, s.Value)

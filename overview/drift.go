@@ -50,7 +50,15 @@ func driftOf(others map[string]*Health, node string, own *Health) Drift {
 
 // differsFrom reports whether two gateways run different configurations. A change takes a moment to reach all of them.
 func (h *Health) differsFrom(other *Health) bool {
-	return h.Config != other.Config && min(h.ConfigAge, other.ConfigAge) > usableFor
+	if min(h.ConfigAge, other.ConfigAge) <= usableFor {
+		return false
+	}
+	for part, digest := range h.AutoDigests {
+		if theirs, hasPart := other.AutoDigests[part]; hasPart && theirs != digest {
+			return true
+		}
+	}
+	return h.Config != other.Config
 }
 
 // fileMissingFrom returns a file that h's gateway lacks and one of the others has, or the zero value. It prefers an overdue one.

@@ -63,6 +63,9 @@ type Health struct {
 	Conditions   []alerts.Held
 	Warnings     []string // as weir status prints them
 
+	// AutoDigests identify the automatic defaults that each part of the configuration replaces. Older releases don't send them.
+	AutoDigests map[string]string
+
 	// Older releases send none of these, so their Uptime is zero.
 	Uptime         time.Duration
 	ProtectedFiles map[string]time.Duration // how long the gateway has had each included file with protected routes

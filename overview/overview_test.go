@@ -250,6 +250,19 @@ func TestDriftIgnoresAChangeThatIsStillSpreading(t *testing.T) {
 	expect(t, "[lagging]", driftOf(others, "own", own).Differing)
 }
 
+func TestDriftComparesTheDigestsThatBothGatewaysHave(t *testing.T) {
+	with := func(part, digest string) *Health {
+		return &Health{ConfigAge: time.Hour, AutoDigests: map[string]string{part: digest}}
+	}
+	others := map[string]*Health{
+		"same":       with("pools.a", "1"),
+		"older":      {ConfigAge: time.Hour},
+		"other pool": with("pools.b", "2"),
+		"written":    with("pools.a", "2"),
+	}
+	expect(t, "[written]", driftOf(others, "own", with("pools.a", "1")).Differing)
+}
+
 func TestOneBurstAgainstAnHourlyLimitIsNoAttack(t *testing.T) {
 	for _, algorithm := range []string{"token_bucket", "fixed_window"} {
 		k := Key{Activity: policy.Activity{Algorithm: algorithm, Mode: "enforce", Limit: 36, PerSecond: 0.01, Cost: 1, Allowed: 36, Refused: 72,

@@ -23,7 +23,7 @@ var callPause = allowance{bodyLimits: bodyLimits{timeout: grpcstream.MaxWait}}
 func (x *Exchange) LimitEachMessage(read []byte) {
 	x.call.isScanned = true
 	x.call.messages.Scan(read)
-	if x.Listener.hasDefaultBody && (x.route == nil || x.route.Body == nil) {
+	if x.Listener.behavior.BodyPerMessage && (x.route == nil || x.route.Body == nil) {
 		x.call.maxMessage = x.body.Max
 		x.body.Max = 0
 	}
@@ -59,7 +59,7 @@ func (x *Exchange) downloadAllowance() allowance {
 // hasDefaultSpeed reports whether the file sets no limit on slow clients for this request.
 func (x *Exchange) hasDefaultSpeed() bool {
 	l := x.slowest()
-	hasDefaultRate := x.Listener.hasDefaultRate && (x.route == nil || x.route.BodyMinRate == nil)
+	hasDefaultRate := x.Listener.behavior.CallsMayPause && (x.route == nil || x.route.BodyMinRate == nil)
 	if l.minRate > 0 && !hasDefaultRate {
 		return false
 	}

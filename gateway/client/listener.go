@@ -10,6 +10,7 @@ import (
 	"weir/config"
 	"weir/internal/h2"
 	"weir/internal/http1"
+	"weir/internal/resolved"
 	"weir/telemetry"
 )
 
@@ -21,9 +22,7 @@ type Listener struct {
 	slowest bodyLimits
 	floods  [len(floodNames)]*telemetry.Counter
 
-	// Keys that the file omits.
-	hasDefaultBody bool // limits.body
-	hasDefaultRate bool // limits.body_min_rate
+	behavior resolved.Listener
 
 	hosts      *virtualHosts     // nil without virtual hosts
 	clientAuth config.ClientAuth // the listener's own, or else the top-level one
@@ -76,8 +75,7 @@ func Compile(conf *config.Config, hub *telemetry.Hub) Listeners {
 			head:     http1.Limits{Bytes: int(c.Limits.HeaderBytes), Fields: c.Limits.Headers},
 			slowest:  bodyLimits{minRate: int64(c.Limits.BodyMinRate), grace: c.Limits.BodyGrace, timeout: c.Limits.BodyTimeout},
 		}
-		l.hasDefaultBody = c.IsDefault("limits.body")
-		l.hasDefaultRate = c.IsDefault("limits.body_min_rate")
+		l.behavior = resolved.ListenerOf(c)
 		l.latestName = new(atomic.Pointer[string])
 		l.latestName.Store(&c.Name)
 		l.clientAuth = conf.TLS.ClientAuthOf(c)

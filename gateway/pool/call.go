@@ -37,7 +37,7 @@ func (v *Visit) setCallAt(p *Pool, isCall bool) {
 	}
 	v.isCall = isCall
 	wantsLonger := v.hasCallDeadline() && v.clientDue > v.latest()
-	if !wantsLonger || !p.hasDefaultHeadTimeout || v.Overrides.boundsHead() {
+	if !wantsLonger || !p.behavior.CallsExtendTimeout || v.Overrides.boundsHead() {
 		return
 	}
 	v.routeDue = v.Due
@@ -67,7 +67,7 @@ func (v *Visit) Extend(timeout time.Duration) time.Duration {
 
 // CallIdleTimeout is IdleTimeout for a gRPC call. Its default is longer, because HTTP/2 pings detect a dead endpoint.
 func (v *Visit) CallIdleTimeout() time.Duration {
-	if v.Pool.hasDefaultIdle {
+	if v.Pool.behavior.CallsMayIdle {
 		return max(v.IdleTimeout(), grpcstream.MaxWait)
 	}
 	return v.IdleTimeout()

@@ -32,7 +32,7 @@ type failovers struct {
 // KeepsConnecting reports whether the attempt goes on waiting for its connection, although the dial timeout has passed.
 // It does so while the request has time, and nowhere better to go. When it gives up, it notes the reason for Retry.
 func (v *Visit) KeepsConnecting() bool {
-	if !v.Pool.Conf.IsDefault("connections.dial_timeout") {
+	if !v.Pool.behavior.KeepsConnecting {
 		return false
 	}
 	now := mono.Now()
@@ -72,7 +72,7 @@ func (v *Visit) hasAttemptsLeft() bool { return v.countedTries() < v.Overrides.a
 // mayFailOver reports whether another failed connect is free. A retry.attempts in the file counts all attempts.
 func (v *Visit) mayFailOver() bool {
 	routeSets := v.Overrides != nil && v.Overrides.retry.Attempts != nil
-	return !routeSets && v.Pool.Conf.IsDefault("retry.attempts") && v.failovers.count < maxFailovers
+	return !routeSets && v.Pool.behavior.FreeFailovers && v.failovers.count < maxFailovers
 }
 
 // failedToConnect reports whether the last attempt was refused, or abandoned for another endpoint. Other timeouts don't count,
@@ -112,7 +112,7 @@ func (v *Visit) takeAttempt() bool {
 func (v *Visit) takeBudget() bool {
 	isHarmless := false
 	switch {
-	case !v.Pool.Conf.IsDefault("retry.budget"):
+	case !v.Pool.behavior.UnbudgetedFailovers:
 	case v.Result.Fault == FaultConnect, v.failedToConnect():
 		isHarmless = v.alternative(v.HeadAt) != balancer.NoAlternative
 	case v.Result.Fault == FaultReset:

@@ -117,7 +117,7 @@ func (v *Visit) awaitRoom() balancer.Miss {
 	since := mono.Now()
 	maxWait := v.Pool.gate.Wait(since)
 	if v.Request.Priority == request.Critical {
-		maxWait = max(maxWait, v.Pool.criticalWait)
+		maxWait = max(maxWait, v.Pool.behavior.CriticalWait)
 	}
 	due := min(v.latest(), since.Add(maxWait-v.Queued))
 	miss, now := balancer.NoRoom, since

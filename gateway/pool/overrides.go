@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/grpc"
 	"weir/internal/mono"
+	"weir/internal/resolved"
 )
 
 // This file gives a visit its retry settings and timeouts. They are the pool's, unless the route overrides them.
@@ -18,9 +19,7 @@ type Overrides struct {
 	retry   config.RouteRetry
 	retryOn *retryOn // retryOn is nil unless retry.On is set.
 
-	// Keys that the file sets.
-	setsTimeout bool
-	setsHold    bool
+	behavior resolved.Route
 
 	// missedAt holds each *Pool at which the route has timed out, until an endpoint of that pool responds to the route in time.
 	missedAt sync.Map
@@ -28,7 +27,7 @@ type Overrides struct {
 
 // NewOverrides returns nil for a route that overrides nothing.
 func NewOverrides(c *config.Route) (*Overrides, error) {
-	o := &Overrides{route: c, setsTimeout: !c.IsDefault("timeout"), setsHold: !c.IsDefault("hold")}
+	o := &Overrides{route: c, behavior: resolved.RouteOf(c)}
 	if c.Retry == nil && !o.boundsHead() && !o.holdsBody() {
 		return nil, nil
 	}
@@ -81,10 +80,10 @@ func (o *Overrides) backoff(p *Pool, tries int) time.Duration {
 func (o *Overrides) hasAttemptTimeout() bool { return o != nil && o.route.AttemptTimeout != nil }
 
 // boundsHead reports whether the file gives the route a timeout for response heads.
-func (o *Overrides) boundsHead() bool { return o != nil && (o.setsTimeout || o.hasAttemptTimeout()) }
+func (o *Overrides) boundsHead() bool { return o != nil && !o.behavior.CallsExtendTimeout }
 
 // holdsBody reports whether the file says that the route's responses keep their permits to the end.
-func (o *Overrides) holdsBody() bool { return o != nil && o.setsHold && o.route.Hold == "body" }
+func (o *Overrides) holdsBody() bool { return o != nil && o.behavior.HoldsStreams }
 
 // headTimeout returns how long one attempt may wait for its response head. 0 is no limit.
 func (o *Overrides) headTimeout(p *Pool) time.Duration {

@@ -25,6 +25,7 @@ import (
 	"weir/internal/mono"
 	"weir/internal/orca"
 	"weir/internal/permits"
+	"weir/internal/resolved"
 	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
@@ -54,14 +55,9 @@ type Pool struct {
 	fleet  *permits.Node    // nil: the permits are this gateway's own
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
 
-	// Keys that the file omits.
-	hasDefaultMax         bool // connections.max
-	hasDefaultHeadTimeout bool // timeout.response_header
-	hasDefaultIdle        bool // timeout.idle
+	behavior resolved.Pool
 
 	readsLoad bool // the endpoints' load reports are a signal
-
-	criticalWait time.Duration // see config.Config.CriticalWait
 }
 
 // state is the part of a pool that survives a reload.

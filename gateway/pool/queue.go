@@ -3,42 +3,12 @@ package pool
 import (
 	"time"
 
-	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/budget"
 	"weir/internal/mono"
 	"weir/shaping"
 )
-
-// The defaults of a queue.
-const (
-	defaultQueueLength = 10_000
-	longWait           = 10 * time.Second
-	unprotectedWait    = 30 * time.Second // long wait of a pool without overload settings
-
-	// writtenDefault is what the configuration has for an omitted connections.max or queue length.
-	writtenDefault = 1024
-)
-
-// queueBounds returns the length of a pool's queue and its two waits. long is 0 if the configuration sets the wait.
-// The default connections.max says nothing about what the servers can take, and a busy pool reaches it in any pause. So only
-// a lower limit shortens the long wait, and a higher one never does.
-func queueBounds(conf *config.Config, c *config.Pool) (length int, short, long time.Duration) {
-	length, short = conf.Queue(c)
-	setsLength := c.Connections.Queue != nil || conf.Given("backpressure.queue.max_length") || length != writtenDefault
-	if !setsLength {
-		length = defaultQueueLength
-	}
-	lowersLimit := c.Connections.Max < writtenDefault || length < defaultQueueLength
-	switch {
-	case conf.CriticalWait(c) == 0:
-		return length, short, 0
-	case lowersLimit, conf.Backpressure != nil, conf.SharesPermits(c), c.PauseOn429 != nil:
-		return length, short, longWait
-	}
-	return length, short, unprotectedWait
-}
 
 // queue waits for a seat.
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
@@ -103,5 +73,5 @@ func (p *Pool) longerWait(b shaping.Band) time.Duration {
 	if b != shaping.Critical || p.load.ServesCritical() {
 		return 0
 	}
-	return p.criticalWait
+	return p.behavior.CriticalWait
 }

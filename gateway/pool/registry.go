@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"net/netip"
 	"sync"
 	"sync/atomic"
@@ -22,6 +21,7 @@ import (
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/permits"
+	"weir/internal/resolved"
 	"weir/predict"
 	"weir/shaping"
 	"weir/telemetry"
@@ -132,9 +132,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 // compile works out the settings of p.
 func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	c := p.Conf
-	p.hasDefaultMax = c.IsDefault("connections.max")
-	p.hasDefaultHeadTimeout = c.IsDefault("timeout.response_header")
-	p.hasDefaultIdle = c.IsDefault("timeout.idle")
+	p.behavior = resolved.PoolOf(conf, c)
 	p.readsLoad = conf.ReadsLoad(c)
 	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
 		return err
@@ -148,8 +146,8 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 
 	// Seats and queue.
 	p.gateConf = shaping.GateConfig{Limit: c.Connections.Max, Aging: conf.Aging(c), Reserve: true}
-	p.criticalWait = conf.CriticalWait(c)
-	p.gateConf.MaxLength, p.gateConf.MaxWait, p.gateConf.LongWait = queueBounds(conf, c)
+	p.gateConf.MaxLength = p.behavior.QueueLength
+	p.gateConf.MaxWait, p.gateConf.LongWait = p.behavior.QueueWait, p.behavior.LongQueueWait
 	p.shared.MaxLength, _ = conf.Queue(c)
 	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
@@ -175,12 +173,9 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 			Timeout: breaker.Timeout, MaxTimeout: breaker.MaxTimeout, HalfOpen: breaker.HalfOpen},
 		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
 	}
-	p.balance.LenientBreakers = c.IsDefault("breaker") && (conf.Backpressure == nil || conf.Backpressure.CircuitBreaker == nil)
-	p.balance.ReconnectEndsEjection = c.IsDefault("health.passive.eject")
-	setsBreaker := func(key string) bool {
-		return !c.IsDefault("breaker."+key) || conf.Given("backpressure.circuit_breaker."+key)
-	}
-	p.balance.ReconnectHalfOpens = !setsBreaker("timeout") && !setsBreaker("max_timeout")
+	p.balance.LenientBreakers = p.behavior.LenientBreakers
+	p.balance.ReconnectEndsEjection = p.behavior.ReconnectEndsEjection
+	p.balance.ReconnectHalfOpens = p.behavior.ReconnectHalfOpens
 	for _, e := range c.Endpoints {
 		if hasHostName(e.Address) {
 			p.names = append(p.names, e.Address)
@@ -191,23 +186,14 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	return err
 }
 
-// compileAdaptive works out the settings of an adaptive limit. The default min and max bind only if the file writes them.
-// The API can't make them bind, because its clients send back the defaults that they have read.
+// compileAdaptive works out the settings of an adaptive limit.
 func (p *Pool) compileAdaptive(conf *config.Config) (err error) {
 	c := &conf.Backpressure.Concurrency
-	p.tuning = &shaping.EstimatorConfig{Min: c.Min, Max: c.Max, Initial: c.Initial}
-	if c.Min != shaping.DefaultMin || conf.Given("backpressure.concurrency.min") {
-		p.gateConf.Floor = c.Min
-	}
-	if c.Max == shaping.DefaultMax && !conf.Given("backpressure.concurrency.max") {
-		p.tuning.Max = uncapped
-	}
+	p.tuning = &shaping.EstimatorConfig{Min: c.Min, Initial: c.Initial}
+	p.gateConf.Floor, p.tuning.Max = resolved.AdaptiveBounds(conf)
 	p.tuning.Algorithm, err = shaping.ParseAlgorithm(c.Algorithm)
 	return err
 }
-
-// uncapped stands for an omitted concurrency.max.
-const uncapped = math.MaxInt32
 
 // sized returns the settings of the gate and of its estimator, and the number of tunnel slots, for a number of endpoints.
 func (p *Pool) sized(endpoints int) (gate shaping.GateConfig, tuning *shaping.EstimatorConfig, tunnels int64) {

@@ -10,6 +10,7 @@ import (
 	"weir/internal/identity"
 	"weir/internal/mono"
 	"weir/internal/permits"
+	"weir/internal/resolved"
 	"weir/shaping"
 )
 
@@ -56,7 +57,7 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	if tuning != nil {
 		s.Adaptive = true
 		s.Tuning = *tuning
-		s.Uncapped = p.tuning.Max == uncapped
+		s.Uncapped = p.tuning.Max == resolved.Uncapped
 	}
 	if s.Uncapped {
 		s.Tuning.Max = min(s.Tuning.Max, shaping.DefaultMax)

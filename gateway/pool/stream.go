@@ -32,7 +32,7 @@ func (v *Visit) BecomeStream(now mono.Time) {
 	switch {
 	case v.Overrides.holdsBody():
 		v.beginGeneration()
-	case v.Pool.hasDefaultMax && v.generation == notGenerated:
+	case !v.Pool.behavior.CountsStreams && v.generation == notGenerated:
 		v.tradePermit(now)
 	}
 }

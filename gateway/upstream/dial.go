@@ -18,6 +18,7 @@ import (
 	"weir/internal/backoff"
 	"weir/internal/identity"
 	"weir/internal/outbound"
+	"weir/internal/resolved"
 	"weir/internal/socket"
 )
 
@@ -33,10 +34,6 @@ type Dial struct {
 	identity    string            // connections made under another identity are not reused
 }
 
-// safeIdle is below the keep-alive timeout of common servers, such as gunicorn's 2 s. An older connection may close just as a request
-// arrives, and a new one without TLS is cheap.
-const safeIdle = time.Second
-
 // NewDial compiles a pool's connection settings, and loads its TLS files.
 func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 	var altNames []string
@@ -50,10 +47,7 @@ func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 		protocol: c.Protocol, identity: identity.Of(settings, altNames, c.Protocol),
 		http2: c.Protocol == "h2" || c.Protocol == "h2c" || c.Protocol == "auto" && c.TLS.Enabled,
 	}
-	d.carefulIdle = d.idleTimeout
-	if c.IsDefault("connections.idle_timeout") && !c.TLS.Enabled {
-		d.carefulIdle = safeIdle
-	}
+	d.carefulIdle = resolved.CarefulIdle(c)
 	if c.TLS.Enabled {
 		t, err := outbound.TLSConfig(outbound.TLSOptions{
 			CA:         c.TLS.CA,

@@ -39,12 +39,18 @@ var (
 // Config is the effective configuration.
 type Config struct {
 	Keys any `json:"-"` // from config.Config.Redacted; a client reads them from Reply.Body
+
+	// A configuration file ignores keys that begin with x-, so the response still loads as one.
+	Auto map[string]string `json:"x-auto,omitempty" doc:"The paths of the keys that are auto, each with a description of what applies."`
 }
 
 func (c Config) configKeys() any { return c.Keys }
 
-// MarshalJSON sends the keys.
-func (c Config) MarshalJSON() ([]byte, error) { return joinJSON(c, struct{}{}) }
+// MarshalJSON sends Keys and the other fields as one object.
+func (c Config) MarshalJSON() ([]byte, error) {
+	type plain Config
+	return joinJSON(c, plain(c))
+}
 
 // ConfigFile is a configuration to validate.
 type ConfigFile struct {

@@ -23,6 +23,7 @@ var configDocs = map[reflect.Type]map[string]string{
 		"key":    "The path of the setting, such as routes[2].match.path.",
 		"value":  "The setting's effective value, with secrets redacted.",
 		"source": "Where the value comes from: a flag, an environment variable, a file and line, or default.",
+		"auto":   "A description of what applies. Present only if the key is auto.",
 	},
 	reflect.TypeFor[config.SharedUse](): {
 		"name": "The name of the route_settings entry.",

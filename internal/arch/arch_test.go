@@ -125,6 +125,8 @@ var floors = map[string][]string{
 	"simulate/traffic":   {"internal/mono"},
 	"simulate/accesslog": {"internal/printable", "internal/textfile", "gateway/compress"},
 
+	"internal/resolved": {"config", "internal/identity", "internal/printable"},
+
 	"loadgen": {"internal/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
 
 	"predict": {"internal/mono", "limiter", "shaping"},
@@ -143,7 +145,7 @@ var floors = map[string][]string{
 	"internal/customer/stored": {"control", "internal/customer"},
 	"internal/customer/keycsv": {"config", "internal/customer", "internal/suggest"},
 
-	"overlay": {"internal/blocklist", "internal/credential", "internal/customer/stored", "internal/printable", "config", "control", "control/seal", "store"},
+	"overlay": {"internal/resolved", "internal/blocklist", "internal/credential", "internal/customer/stored", "internal/printable", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
@@ -197,7 +199,7 @@ var floors = map[string][]string{
 	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli"},
 
-	"cli/internal/confdiff": {"internal/postgres", "internal/printable", "config", "gateway/policy", "overlay"},
+	"cli/internal/confdiff": {"internal/resolved", "internal/postgres", "internal/printable", "config", "gateway/policy", "overlay"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.

@@ -37,6 +37,15 @@ func TestNewPackagesAreInternal(t *testing.T) {
 	}
 }
 
+// Behavior that depends on whether a key is written must be visible to weir config and weir diff.
+func TestOnlyResolvedAsksWhetherAKeyIsWritten(t *testing.T) {
+	cmd := exec.Command("git", "grep", "-nE", `\.(IsDefault|Given)\("`, "--", "*.go", ":!*_test.go", ":!config", ":!internal/resolved")
+	cmd.Dir = root(t)
+	if out, _ := cmd.Output(); len(out) > 0 { // It fails if nothing matches.
+		t.Errorf("move these look-ups to internal/resolved:\n%s", out)
+	}
+}
+
 func TestNoNewTopLevelFolder(t *testing.T) {
 	cmd := exec.Command("git", "ls-files", "-z")
 	cmd.Dir = root(t)

@@ -9,6 +9,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/policy"
+	"weir/internal/resolved"
 	"weir/overlay"
 )
 
@@ -28,6 +29,10 @@ type Change struct {
 	Path   string `json:"path"`
 	Old    any    `json:"old"` // It is null for an added value, and for a whole item.
 	New    any    `json:"new"` // It is null for a removed value, and for a whole item.
+
+	// What applies, if the key is auto.
+	OldAuto string `json:"old_auto,omitempty"`
+	NewAuto string `json:"new_auto,omitempty"`
 }
 
 // Exposure is a guard or limit that some requests lose. See [config.Exposure].
@@ -62,8 +67,19 @@ func Compare(old, next *config.Review) (*Report, error) {
 	restore := func(text string) string { return old.Restore(next.Restore(text)) }
 	r := &Report{Changes: []Change{}, Exposures: []Exposure{}, Resets: []string{}, Warnings: []string{}}
 	r.Unknown = sortedSet(slices.Concat(old.Unknown, next.Unknown))
+	auto := map[string]resolved.Pair{}
+	for p := range resolved.Pairs(old.Config, next.Config) {
+		auto[p.Path()] = p
+	}
 	for _, d := range overlay.DiffReviews(old, next) {
-		r.Changes = append(r.Changes, changeOf(d, restore))
+		c := changeOf(d, restore)
+		if c.Old != nil {
+			c.OldAuto = restore(auto[d.Path].Old.Auto())
+		}
+		if c.New != nil {
+			c.NewAuto = restore(auto[d.Path].New.Auto())
+		}
+		r.Changes = append(r.Changes, c)
 	}
 	r.Restart = sortedSet(restartKeys(old.Config, next.Config, r.Changes))
 	for _, e := range next.Config.ExposedSince(old.Config) {

@@ -58,20 +58,23 @@ func (e Exposure) line() string {
 func (c Change) line() string {
 	switch {
 	case c.Action == "changed":
-		return fmt.Sprintf("~ %s: %s -> %s", c.Path, valueText(c.Old), valueText(c.New))
+		return fmt.Sprintf("~ %s: %s -> %s", c.Path, valueText(c.Old, c.OldAuto), valueText(c.New, c.NewAuto))
 	case c.New != nil:
-		return "+ " + c.Path + ": " + valueText(c.New)
+		return "+ " + c.Path + ": " + valueText(c.New, c.NewAuto)
 	case c.Old != nil:
-		return "- " + c.Path + ": " + valueText(c.Old)
+		return "- " + c.Path + ": " + valueText(c.Old, c.OldAuto)
 	case c.Action == "added":
 		return "+ " + c.Path
 	}
 	return "- " + c.Path
 }
 
-// valueText quotes a value only if it would be hard to see where it ends.
-func valueText(value any) string {
+// valueText quotes a value only if it would be hard to see where it ends. auto is what applies if the key is auto.
+func valueText(value any, auto string) string {
 	text := fmt.Sprint(value)
+	if auto != "" && !strings.Contains(text, "${") {
+		return "auto (" + auto + ")"
+	}
 	if text == "" || strings.ContainsAny(text, " \t\r\n\"") {
 		return strconv.Quote(text)
 	}

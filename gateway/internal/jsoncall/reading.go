@@ -5,7 +5,6 @@ import (
 	"math/bits"
 	"net/http"
 
-	"weir/config"
 	"weir/gateway/internal/form"
 	"weir/gateway/policy"
 	"weir/gateway/recode"
@@ -90,8 +89,8 @@ func (rd *Reading) CheckHead(r *request.Request, length int64) (v verdict.Verdic
 
 // Limit returns the size of the largest body. It follows CheckHead.
 func (rd *Reading) Limit() int64 {
-	if rd.formType.IsMultipart() && rd.rules.HasDefaultLimit {
-		return config.MaxJSON // The form may have a photo beside the field.
+	if rd.formType.IsMultipart() {
+		return max(rd.rules.Limit, rd.rules.FormLimit)
 	}
 	return rd.rules.Limit
 }

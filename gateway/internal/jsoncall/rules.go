@@ -32,7 +32,7 @@ type Rules struct {
 	Limit    int64 // Limit is the largest body, in bytes.
 	AtSettle bool  // A settle expression reads the body.
 
-	HasDefaultLimit bool // The route doesn't set Limit, so a multipart form may be larger.
+	FormLimit int64 // limit for a multipart form, if it is above Limit
 
 	policies policy.BodyNeeds
 	own      Own

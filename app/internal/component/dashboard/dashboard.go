@@ -76,6 +76,7 @@ func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
 	h.Conditions = slices.Concat(h.Conditions, d.shortages())
+	h.AutoDigests = active.AutoDigests()
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
 	for _, warnings := range d.from.Warnings {

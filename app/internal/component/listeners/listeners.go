@@ -18,6 +18,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/iprange"
+	"weir/internal/resolved"
 	ossocket "weir/internal/socket"
 	"weir/internal/system"
 	"weir/telemetry"
@@ -156,21 +157,20 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 		ls.process.Log.Info("accepting fewer connections than configured because the open file limit is too low: raise it with ulimit -n",
 			"listener", l.Name, "configured", l.Limits.Connections, "connections", connections)
 	}
+	behavior := resolved.ListenerOf(l)
 	o := tls.MuxOptions{
 		ProxyProtocol:    l.ProxyProtocol,
 		Trusted:          trusted(conf),
 		HandshakeTimeout: l.Limits.HeaderTimeout,
 		Connections:      connections,
 		PerIP:            l.Limits.ConnectionsPerIP,
-		LenientPerIP:     l.IsDefault("limits.connections_per_ip"),
+		LenientPerIP:     behavior.LenientPerIP,
+		HeaderGrace:      behavior.HeaderGrace,
 		IPv6Prefix:       l.Limits.IPv6Prefix,
 		Evict:            ls.gateway.EvictQueued,
 		OnAccept:         ls.gateway.NoteAccept,
 		Detachable:       true,
 		Log:              ls.process.Log,
-	}
-	if l.IsDefault("limits.header_timeout") {
-		o.HeaderGrace = lenientHeaderTimeout - l.Limits.HeaderTimeout
 	}
 	if l.TLS {
 		o.TLS = ls.certificates.store.Load()
@@ -179,9 +179,6 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 	}
 	return o
 }
-
-// lenientHeaderTimeout replaces the default header_timeout while a listener has room. It equals nginx's client_header_timeout.
-const lenientHeaderTimeout = time.Minute
 
 // descriptorReserve is kept for what is not a client's connection: files, the admin address, probes, accepting.
 const descriptorReserve = 96

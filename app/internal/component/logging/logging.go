@@ -13,6 +13,7 @@ import (
 	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/gateway"
+	"weir/internal/resolved"
 	"weir/telemetry"
 )
 
@@ -74,7 +75,7 @@ func accessOptions(conf *config.Config, log *slog.Logger) telemetry.AccessLogOpt
 // journal's rate limit, which then drops those too.
 func accessOutput(conf *config.Config) string {
 	dirs := filepath.SplitList(os.Getenv("LOGS_DIRECTORY"))
-	if conf.Given("telemetry.access_log.output") || len(dirs) == 0 || !systemd.StdoutIsJournal() {
+	if !resolved.AccessLogAvoidsJournal(conf) || len(dirs) == 0 || !systemd.StdoutIsJournal() {
 		return conf.Telemetry.AccessLog.Output
 	}
 	return filepath.Join(dirs[0], "access.log")

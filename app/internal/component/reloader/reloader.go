@@ -20,6 +20,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
+	"weir/internal/resolved"
 	"weir/overlay"
 	"weir/telemetry"
 )
@@ -83,6 +84,7 @@ type Active struct {
 	// Hash identifies the configuration, and FleetHash the part that all gateways should share. They are slow, so they are
 	// computed on demand.
 	Hash, FleetHash func() string
+	AutoDigests     func() map[string]string // see resolved.Digests
 
 	AccessWarnings func() config.Faults // those of Conf
 	ProtectedFiles ProtectedFiles
@@ -141,7 +143,10 @@ func (r *Reloader) Observe(s *telemetry.Sources) {
 // Routes implements component.Component.
 func (r *Reloader) Routes() []api.Route {
 	return []api.Route{
-		api.Show(api.GetConfig, func() *api.Config { return &api.Config{Keys: r.Conf().Redacted()} }),
+		api.Show(api.GetConfig, func() *api.Config {
+			conf := r.Conf()
+			return &api.Config{Keys: conf.Redacted(), Auto: resolved.AutoKeys(conf)}
+		}),
 		api.Show(api.ListSources, func() []config.Setting {
 			all, _ := r.Active().Settings()
 			return all

@@ -12,6 +12,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/api"
+	"weir/internal/resolved"
 	"weir/overlay"
 )
 
@@ -138,6 +139,7 @@ func (r *Reloader) publish(l *overlay.Layer) {
 		Hash:      sync.OnceValue(l.Conf.Hash),
 		FleetHash: sync.OnceValue(func() string { return fleetHash(l.Conf) }),
 
+		AutoDigests:    sync.OnceValue(func() map[string]string { return resolved.Digests(l.Conf) }),
 		AccessWarnings: sync.OnceValue(l.Conf.AccessWarnings),
 		ProtectedFiles: files.next(l.Base.ProtectedFiles(), time.Now()),
 	})

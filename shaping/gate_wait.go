@@ -138,7 +138,11 @@ func (g *Gate) keepShortLocked(at mono.Time) {
 }
 
 // shortenLocked changes to the short wait.
+// It doesn't during the test of an adaptive limit, because a false alarm queues requests in front of an idle server.
 func (g *Gate) shortenLocked(at mono.Time) {
+	if g.meetsTestLocked(g.now) {
+		return
+	}
 	g.choice.abandoned = 0
 	g.keepShortLocked(at)
 	g.wakeExtendedLocked()

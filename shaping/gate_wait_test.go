@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/overload"
 )
 
 const shortWait = 500 * time.Millisecond
@@ -133,4 +134,14 @@ func TestFleetShortensTheWait(t *testing.T) {
 		l.SetShortWait(false)
 		g.expectWait(0, longWait)
 	})
+}
+
+func TestUnprovenLimitKeepsTheLongWait(t *testing.T) {
+	for state, want := range map[overload.State]time.Duration{overload.Testing: longWait, overload.Limiting: shortWait} {
+		withFullGate(t, longWait, func(g *fullGate) {
+			g.overload.Store(&overload.Status{State: state})
+			g.giveUpAfter(strayRequests, time.Second)
+			g.expectWait(2*time.Second, want)
+		})
+	}
 }

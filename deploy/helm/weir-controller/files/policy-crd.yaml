@@ -100,8 +100,8 @@ spec:
                   pods share them
                 properties:
                   dial_timeout:
-                    description: timeout for the TCP and TLS handshakes. Unless you
-                      set it, a request that has no other endpoint to try keeps connecting
+                    description: timeout for the TCP and TLS handshakes. With 'auto',
+                      a request that has no other endpoint to try keeps connecting
                       until the route's timeout
                     x-kubernetes-int-or-string: true
                   idle:
@@ -109,14 +109,15 @@ spec:
                       close after one idle second, or immediately if this is 0
                     x-kubernetes-int-or-string: true
                   idle_timeout:
-                    description: how long an idle connection stays open. Unless you
-                      set it, a request that can't be repeated, such as a POST, reuses
-                      a plaintext connection only within 1s
+                    description: how long an idle connection stays open. With 'auto',
+                      a request that can't be repeated, such as a POST, reuses a plaintext
+                      connection only within 1s
                     x-kubernetes-int-or-string: true
                   max:
                     description: maximum open connections and requests in flight;
                       further requests wait in the queue. Event streams and gRPC streams
-                      count only if this key is set or the limit is adaptive
+                      count only if this is a number or the limit is adaptive. A number
+                      below 1024 shortens an 'auto' queue_timeout from 30s to 10s
                     x-kubernetes-int-or-string: true
                   on_disconnect:
                     description: what happens to a request whose client leaves. 'cancel'
@@ -128,14 +129,16 @@ spec:
                     - finish
                     type: string
                   queue:
-                    description: maximum queued requests for the pool; overrides backpressure.queue.max_length
-                      (1024 without backpressure, or 10000 if the pool sets no limit
-                      either). 0 disables queueing
+                    description: maximum queued requests for the pool; 0 disables
+                      queueing. 'auto' is backpressure.queue.max_length, or 10000
+                      if that is not set
                     x-kubernetes-int-or-string: true
                   queue_timeout:
-                    description: maximum wait in the queue; overrides backpressure.queue.max_wait
-                      (500ms without backpressure, or 30s if the pool sets no limit
-                      either)
+                    description: maximum wait in the queue. 'auto' is backpressure.queue.max_wait
+                      if that is set. Otherwise it is 10s, or 30s in a pool without
+                      backpressure, pause_on_429, shared permits, or a 'max' or 'queue'
+                      below the default. It drops to 500ms while clients give up in
+                      the queue or that wait runs out
                     x-kubernetes-int-or-string: true
                   scope:
                     description: 'with ''cluster'', the gateways share this pool''s

@@ -83,8 +83,8 @@ func (r *Relay) changeAhead() (v verdict.Verdict) {
 // holdsLargeBody reports whether a body in memory is worth freeing early. One that was only changed is in pooled buffers
 // up to twice their size.
 func (r *Relay) holdsLargeBody() bool {
-	if r.reader != nil {
-		return len(r.reader.Plain) > SmallBody
+	if r.reader != nil && len(r.reader.Plain) > SmallBody {
+		return true
 	}
 	return r.stored && len(r.body) > 2*http1.LargeBuffer
 }

@@ -31,12 +31,13 @@ type GateConfig struct {
 	Reserve   bool          // permits are reserved for critical requests when lower bands keep them out
 
 	// LongWait replaces MaxWait until clients give up in the queue, or it runs out. It returns once MaxWait has refused no
-	// request for ten times its length. 0 turns it off.
+	// request for a while. 0 turns it off.
 	LongWait time.Duration
 
-	// TestLength lets so many requests wait for up to 10 s, so that they outlast the test of an adaptive limit.
+	// TestLength is the queue's length while an adaptive limit is being tested. Requests may then wait for up to 10 s, and
+	// only then.
 	//
-	// Deprecated: Set MaxLength and LongWait, which a value above 0 now raises.
+	// Deprecated: Use LongWait.
 	TestLength int
 }
 
@@ -230,7 +231,7 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 	if r != OK {
 		g.refused[r][a.Band]++
 		g.missLocked(a.Band)
-		g.noteRefusalLocked(now)
+		g.noteRefusalLocked(wait, now)
 		g.restLocked()
 		return nil, 0, r
 	}
@@ -267,6 +268,9 @@ func (g *Gate) pushLocked(w *waiter, c Class, wait time.Duration, victim *waiter
 // boundsLocked returns how many requests may wait, and the short wait. Under a Lease they can always wait for an answer.
 func (g *Gate) boundsLocked() (length int, wait time.Duration) {
 	length = g.config.MaxLength
+	if g.config.TestLength > length && g.meetsTestLocked(g.now) {
+		length = g.config.TestLength
+	}
 	if g.lease == nil {
 		return length, g.config.MaxWait
 	}
@@ -444,8 +448,7 @@ func (g *Gate) limitLocked(now mono.Time) {
 func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 	c.check()
 	if c.TestLength > 0 {
-		c.MaxLength = max(c.MaxLength, c.TestLength)
-		c.LongWait = max(c.LongWait, testWait)
+		c.LongWait = testWait
 	}
 	g.reshape.Lock()
 	defer g.reshape.Unlock()
@@ -531,6 +534,7 @@ func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 		g.queue.serve(w, open)
 	}
 	g.waited++
+	g.choice.busyAt = g.now
 	g.noteGrantLocked(w.band, g.now.Sub(w.arrived))
 	g.pace.grant(limit, g.now)
 	// Only an empty queue may read as zero. The caller can have read the clock before the request arrived.

@@ -188,6 +188,7 @@ func (l *Lease) Restart() {
 	defer g.mu.Unlock()
 	l.requeueLocked()
 	l.activity = Activity{}
+	g.choice.byFleet = false
 	for b := range g.queue.lanes {
 		for w := g.queue.lanes[b].line.head; w != nil; w = w.links[byLane].next {
 			l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class()})

@@ -13,11 +13,15 @@ import (
 const (
 	// A request that is served after a long wait makes up for this part of one that was abandoned.
 	servedCredit = 0.2
-	// Fewer abandoned requests than this, or than this share of the queue, are stray cancellations.
+	// Cancellations are stray if they come on fewer occasions than this, or are less than this share of the queue.
 	strayRequests = 4
 	strayShare    = 0.1
+	// Cancellations within this time are one occasion, as when a browser tab closes.
+	occasion = 2 * pollEvery
 	// calmWaits is how many short waits without a refusal restore the long wait.
 	calmWaits = 10
+	// emptyWaits replaces it while the queue is empty. Otherwise, regular bursts at an idle server would keep the short wait.
+	emptyWaits = 4
 
 	// testWait is the long wait that GateConfig.TestLength stands for.
 	testWait = 10 * time.Second
@@ -26,14 +30,27 @@ const (
 // waitChoice is the evidence for the short wait. The gate's mutex guards it.
 type waitChoice struct {
 	abandoned   float64   // requests abandoned after more than the short wait, less the credit for served ones
-	abandonedAt mono.Time // time of the last one
+	occasions   int       // separate occasions among them
+	abandonedAt mono.Time // start of the last occasion
+	busyAt      mono.Time // last time that the queue held or refused a request
 	shortUntil  mono.Time // end of the short wait, unless it refuses another request
 	byFleet     bool      // whether some gate that shares the permits has the short wait
 }
 
 // hasLongWaitLocked reports whether requests may wait for LongWait now.
 func (g *Gate) hasLongWaitLocked() bool {
-	return g.config.LongWait > 0 && g.now >= g.choice.shortUntil && !g.choice.byFleet
+	if g.config.TestLength > 0 {
+		return g.meetsTestLocked(g.now)
+	}
+	return g.config.LongWait > 0 && !g.wantsShortLocked(g.now) && !g.choice.byFleet
+}
+
+func (g *Gate) wantsShortLocked(now mono.Time) bool {
+	hasRested := g.queue.length == 0 && now.Sub(g.choice.busyAt) >= emptyWaits*g.config.MaxWait
+	if hasRested {
+		g.choice.shortUntil = 0
+	}
+	return now < g.choice.shortUntil
 }
 
 // waitLocked returns how long a request may wait now, given its short wait.
@@ -54,7 +71,8 @@ func (g *Gate) Wait(now mono.Time) time.Duration {
 
 // dueLocked returns when the wait of w ends, if the queue keeps its current wait.
 func (g *Gate) dueLocked(w *waiter) mono.Time {
-	if g.hasLongWaitLocked() || g.config.LongWait == 0 { // A reload that sets a wait leaves the deadlines as they are.
+	// A called request is about to get its permit. A reload that sets a wait leaves the deadlines as they are.
+	if g.hasLongWaitLocked() || w.called || g.config.LongWait == 0 {
 		return w.deadline
 	}
 	return w.shortDeadline
@@ -89,20 +107,22 @@ func (g *Gate) NoteLongWait(abandoned bool, now mono.Time) {
 func (g *Gate) NoteShed(now mono.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.noteRefusalLocked(g.clockLocked(now))
+	g.noteRefusalLocked(g.config.MaxWait, g.clockLocked(now))
 }
 
 // noteEndLocked follows the removal of a request that has got no permit.
 func (g *Gate) noteEndLocked(w *waiter, r Refusal) {
 	at := g.now
+	g.choice.busyAt = max(g.choice.busyAt, at)
 	if r == QueueTimeout {
 		at = max(at, g.dueLocked(w))
 	}
-	hasOwnDeadline := w.deadline.Sub(w.arrived) < g.config.LongWait
+	allowed := w.deadline.Sub(w.arrived)
+	hasOwnDeadline := allowed < g.config.LongWait
 	switch {
 	case !g.hasLongWaitLocked():
 		if r != Gone {
-			g.noteRefusalLocked(at)
+			g.noteRefusalLocked(allowed, at)
 		}
 	case r == QueueTimeout && !hasOwnDeadline:
 		g.shortenLocked(at)
@@ -117,33 +137,39 @@ func (g *Gate) noteAbandonedLocked(at mono.Time) {
 		return
 	}
 	c := &g.choice
-	if at.Sub(c.abandonedAt) > g.config.LongWait {
+	if c.abandoned == 0 || at.Sub(c.abandonedAt) > g.config.LongWait {
 		c.abandoned = 0
+		c.occasions = 0
 	}
 	c.abandoned++
-	c.abandonedAt = at
-	if c.abandoned >= max(strayRequests, strayShare*float64(g.queue.length)) {
+	if at.Sub(c.abandonedAt) >= occasion {
+		c.occasions++
+		c.abandonedAt = at
+	}
+	if c.occasions >= strayRequests && c.abandoned >= max(strayRequests, strayShare*float64(g.queue.length)) {
 		g.shortenLocked(at)
 	}
 }
 
-func (g *Gate) noteRefusalLocked(at mono.Time) {
-	if g.config.LongWait > 0 && !g.hasLongWaitLocked() {
+// noteRefusalLocked keeps the short wait, unless the request's own deadline allowed even less.
+func (g *Gate) noteRefusalLocked(allowed time.Duration, at mono.Time) {
+	if g.config.LongWait > 0 && allowed >= g.config.MaxWait && !g.hasLongWaitLocked() {
 		g.keepShortLocked(at)
 	}
 }
 
 func (g *Gate) keepShortLocked(at mono.Time) {
+	g.choice.busyAt = max(g.choice.busyAt, at)
 	g.choice.shortUntil = max(g.choice.shortUntil, at.Add(calmWaits*g.config.MaxWait))
 }
 
 // shortenLocked changes to the short wait.
 // It doesn't during the test of an adaptive limit, because a false alarm queues requests in front of an idle server.
 func (g *Gate) shortenLocked(at mono.Time) {
+	g.choice.abandoned = 0
 	if g.meetsTestLocked(g.now) {
 		return
 	}
-	g.choice.abandoned = 0
 	g.keepShortLocked(at)
 	g.wakeExtendedLocked()
 }
@@ -163,7 +189,7 @@ func (g *Gate) wakeExtendedLocked() {
 func (g *Gate) WantsShortWait(now mono.Time) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return now < g.choice.shortUntil
+	return g.wantsShortLocked(now)
 }
 
 // SetShortWait says whether any gate that shares the permits wants the short wait.

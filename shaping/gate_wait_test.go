@@ -55,6 +55,19 @@ func (g *fullGate) giveUpAfter(n int, d time.Duration) {
 	g.ask(n, Ask{Due: mono.Never, Client: leavesAt(time.Now().Add(d))}, Gone, d)
 }
 
+// giveUpInTurn has n clients give up one after the other. It returns at d, with the last of them.
+func (g *fullGate) giveUpInTurn(n int, d time.Duration) {
+	for i := range time.Duration(n) {
+		g.giveUpAfter(1, d-i*occasion)
+	}
+	for range d / occasion {
+		time.Sleep(occasion - 1)
+		g.Wait(g.clock() + 1) // A gate learns the time from its callers.
+		time.Sleep(1)
+	}
+	synctest.Wait()
+}
+
 func (g *fullGate) expectWait(after, want time.Duration) {
 	g.t.Helper()
 	time.Sleep(after)
@@ -71,8 +84,8 @@ func TestStrayCancellationsKeepTheLongWait(t *testing.T) {
 		withFullGate(t, longWait, func(g *fullGate) {
 			g.ask(waiting, patientAsk, OK, 9*time.Second)
 			g.giveUpAfter(100, 300*time.Millisecond) // as in a search box
-			g.giveUpAfter(strays, 2*time.Second)
-			g.expectWait(9*time.Second, longWait)
+			g.giveUpInTurn(strays, 3*time.Second)
+			g.expectWait(6*time.Second, longWait)
 			g.seat.Leave(Ignore, 0, g.clock())
 		})
 	}
@@ -82,15 +95,16 @@ func TestClientsThatGiveUpShortenTheWait(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
 		g.ask(3, patientAsk, QueueTimeout, 2*time.Second)
 		g.ask(1, Ask{Due: mono.Never, MaxWait: 30 * time.Second}, QueueTimeout, 30*time.Second)
-		g.giveUpAfter(strayRequests-1, time.Second)
 		g.ask(1, Ask{Due: mono.Time(2 * time.Second)}, QueueTimeout, 2*time.Second)
-		g.expectWait(2*time.Second, shortWait)
+		g.giveUpInTurn(strayRequests-1, time.Second)
+		g.expectWait(time.Second, shortWait)
 	})
 }
 
 func TestShortWaitLastsWhileItRefuses(t *testing.T) {
 	const calm = calmWaits * shortWait
 	withFullGate(t, longWait, func(g *fullGate) {
+		g.ask(1, Ask{Due: mono.Never, MaxWait: time.Minute}, QueueTimeout, time.Minute) // The queue is never empty.
 		g.ask(1, patientAsk, QueueTimeout, longWait)
 		g.expectWait(longWait+calm-time.Second, shortWait)
 		g.ask(1, patientAsk, QueueTimeout, shortWait)
@@ -107,7 +121,8 @@ func TestClientsThatGiveUpJustAfterTheQueueCount(t *testing.T) {
 	for oneIn, want := range map[int]time.Duration{10: longWait, 3: shortWait} {
 		withFullGate(t, longWait, func(g *fullGate) {
 			for i := range 100 {
-				g.NoteLongWait(i%oneIn == 0, 0)
+				g.NoteLongWait(i%oneIn == 0, g.clock())
+				time.Sleep(occasion / 5)
 			}
 			g.expectWait(0, want)
 		})
@@ -133,6 +148,9 @@ func TestFleetShortensTheWait(t *testing.T) {
 		}
 		l.SetShortWait(false)
 		g.expectWait(0, longWait)
+		l.SetShortWait(true)
+		l.Restart()
+		g.expectWait(0, longWait)
 	})
 }
 
@@ -140,8 +158,48 @@ func TestUnprovenLimitKeepsTheLongWait(t *testing.T) {
 	for state, want := range map[overload.State]time.Duration{overload.Testing: longWait, overload.Limiting: shortWait} {
 		withFullGate(t, longWait, func(g *fullGate) {
 			g.overload.Store(&overload.Status{State: state})
-			g.giveUpAfter(strayRequests, time.Second)
-			g.expectWait(2*time.Second, want)
+			g.giveUpInTurn(strayRequests, time.Second)
+			g.expectWait(time.Second, want)
 		})
 	}
+}
+
+func TestEarlyDeadlinesDoNotKeepTheShortWait(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpInTurn(strayRequests, time.Second)
+		g.ask(1, Ask{Due: mono.Never, MaxWait: time.Minute}, QueueTimeout, time.Minute)
+		g.expectWait(calmWaits*shortWait-time.Second, shortWait)
+		g.ask(1, Ask{Due: g.clock()}, TooLate, 0)
+		g.ask(1, Ask{Due: g.clock().Add(shortWait / 5)}, QueueTimeout, shortWait/5)
+		g.expectWait(time.Second, longWait)
+	})
+}
+
+func TestLengthAppliesOnlyDuringATest(t *testing.T) {
+	withFullGate(t, 0, func(g *fullGate) {
+		g.Reshape(GateConfig{Limit: 1, MaxLength: 1, MaxWait: shortWait, TestLength: 3}, 0)
+		g.ask(1, patientAsk, QueueTimeout, shortWait)
+		g.ask(1, patientAsk, QueueFull, 0)
+		g.expectWait(time.Second, shortWait)
+		g.overload.Store(&overload.Status{State: overload.Testing})
+		g.ask(3, patientAsk, QueueTimeout, testWait)
+		g.ask(1, patientAsk, QueueFull, 0)
+	})
+}
+
+func TestClosedTabIsOneCancellation(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpAfter(30, time.Second)
+		g.giveUpInTurn(1, 2*time.Second)
+		g.expectWait(0, longWait)
+	})
+}
+
+func TestEmptyQueueRegainsTheLongWait(t *testing.T) {
+	withFullGate(t, longWait, func(g *fullGate) {
+		g.giveUpInTurn(strayRequests, time.Second)
+		g.expectWait(emptyWaits*shortWait-1, shortWait)
+		time.Sleep(1)
+		g.ask(3, patientAsk, QueueTimeout, longWait)
+	})
 }

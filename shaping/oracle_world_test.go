@@ -236,7 +236,7 @@ func (w *world) send(c *call) {
 	// The gateway doesn't know when a client will give up.
 	gate := w.queue.Gate
 	if _, refusal := w.queue.Add(&c.Ticket, class, gate.Wait(w.now), w.now); refusal != OK {
-		gate.noteRefusalLocked(w.now)
+		gate.noteRefusalLocked(gate.config.MaxWait, w.now)
 		w.fail(c)
 		return
 	}

@@ -41,8 +41,9 @@ func TestFleetWaitsAsLongAsItsClients(t *testing.T) {
 	noError(t, holder.send("GET /hang HTTP/1.1\r\nHost: a\r\n\r\n"))
 	eventually(t, 5*time.Second, "the permit is taken", func() bool { return up.hits.Load() == 11 })
 	hasty := &http.Client{Timeout: 1500 * time.Millisecond, Transport: plainClient.Transport}
-	for range 8 {
+	for range 24 {
 		go tryFetch(hasty, "GET", f.nodes[1].url("/"), "")
+		time.Sleep(150 * time.Millisecond)
 	}
 	awaitWait(f.nodes[0], "500")
 	if resp, _, err := tryFetch(hasty, "GET", f.nodes[0].url("/"), ""); err != nil || reasonOf(resp) != "queue_timeout" {

@@ -33,9 +33,17 @@ func (v *Visit) returnPermit(now mono.Time) {
 		o.Route = overload.ErrorsOf(v.Route)
 	}
 	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
-		p.gate.NoteLongWait(r.ClientLeft || r.Fault == FaultTimeout, now)
+		p.gate.NoteLongWait(v.wasAbandoned(), now)
 	}
 	v.seat.LeaveWith(o, head)
+}
+
+// wasAbandoned reports whether the client left, or the request's time ran out, before the response began.
+// A timeout of the attempt alone has nothing to do with the queue.
+func (v *Visit) wasAbandoned() bool {
+	r := &v.Result
+	ranOut := r.Fault == FaultTimeout && v.HeadAt >= v.Due
+	return r.ClientLeft || ranOut || v.clientTimedOut()
 }
 
 // isRefusal reports whether the attempt ended as it would at a server that is full.

@@ -15,6 +15,18 @@ func (led *ledger) lead() time.Duration {
 	return min(lookAhead*(led.roundTrip+batchGap), led.settings.MaxWait/4)
 }
 
+// wait returns how long requests may wait now. A member of an older release has only the short wait, so its requests would all
+// fail behind a long queue.
+func (led *ledger) wait() time.Duration {
+	for _, h := range led.holders {
+		wantsShort := h.settings.LongWait == 0 || (h.load != nil && h.load.ShortWait)
+		if wantsShort && h.session.link != nil {
+			return led.settings.MaxWait
+		}
+	}
+	return max(led.settings.MaxWait, led.settings.LongWait)
+}
+
 // enqueue puts a request into the fleet's queue. It leaves the queue early enough for a call to be of use.
 func (led *ledger) enqueue(t *ticket, now mono.Time) {
 	if led.claim(t, now) {
@@ -24,7 +36,7 @@ func (led *ledger) enqueue(t *ticket, now mono.Time) {
 
 	// A request with a shorter wait than the others has a latency target or a deadline. The queue's own early rejection allows for
 	// twice its speed, so it would let such a request wait in vain.
-	hasOwnDeadline := wait < led.settings.MaxWait*7/8
+	hasOwnDeadline := wait < led.wait()*7/8
 	wait -= min(led.roundTrip+2*led.lead(), wait/2)
 	if hasOwnDeadline && led.queue.ExpectedWait(t.class) > wait {
 		t.holder.refuse(t, shaping.TooLate)

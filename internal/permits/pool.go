@@ -378,7 +378,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 		}
 		p.summary.Store(s)
 		p.lease.SetOverload(s.Overload, s.Spare)
-		p.lease.SetShortWait(s.ShortWait)
+		p.lease.SetShortWait(!s.LongWait)
 		if p.shedder != nil {
 			p.shedder.Follow(s.Shedding)
 		}

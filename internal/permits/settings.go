@@ -121,7 +121,7 @@ type Summary struct {
 	Pace      time.Duration      `json:"pace,omitzero"`    // see shaping.Dispatcher.Pace
 	Hold      time.Duration      `json:"hold,omitzero"`    // see shaping.Dispatcher.HoldTime
 
-	ShortWait  bool `json:"short_wait,omitzero"`   // whether any member wants the short wait
+	LongWait   bool `json:"long_wait,omitzero"`    // whether the long wait applies; older coordinators never say so
 	NoCritical bool `json:"no_critical,omitempty"` // no critical request holds a permit; older coordinators never say so
 
 	Tolerance shaping.Tolerance `json:"tolerance,omitzero"`

@@ -150,6 +150,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		Tolerance:   led.tolerance,
 		Pace:        led.queue.Pace(),
 		Hold:        led.queue.HoldTime(),
+		LongWait:    led.wait() > led.settings.MaxWait,
 		NoCritical:  led.critical() == 0,
 		Overload:    led.status(),
 		Forecast:    led.forecast.View(),
@@ -170,7 +171,6 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 		s.Gateways++
 		if h.load != nil {
 			s.Work = s.Work.Add(h.load.Work)
-			s.ShortWait = s.ShortWait || h.load.ShortWait
 		}
 		if h.settings.written() != led.settings.written() {
 			s.Differing = append(s.Differing, h.session.name)

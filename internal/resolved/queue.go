@@ -26,8 +26,9 @@ func queueBounds(conf *config.Config, c *config.Pool) (length int, short, long t
 		length = defaultQueueLength
 	}
 	lowersLimit := c.Connections.Max < writtenDefault || length < defaultQueueLength
+	setsWait := conf.CriticalWait(c) == 0
 	switch {
-	case conf.CriticalWait(c) == 0:
+	case setsWait:
 		return length, short, 0
 	case lowersLimit, conf.Backpressure != nil, conf.SharesPermits(c), c.PauseOn429 != nil:
 		return length, short, longWait

@@ -63,7 +63,7 @@ All setups run at the same time and receive the same requests. Each has its own 
 
 | setup | tuned to the server's capacity | settings |
 |---|---|---|
-| weir, gradient | no | ` + "`concurrency: {algorithm: gradient, scope: cluster}`" + `, and a queue by tenant with the default wait of 500 ms |
+| weir, gradient | no | ` + "`concurrency: {algorithm: gradient, scope: cluster}`" + `, and a queue by tenant with the default waits |
 | weir, gradient, scope local | no | the same with ` + "`scope: local`" + `, so each gateway decides alone |
 | weir, fixed | yes | ` + "`concurrency: {algorithm: fixed, scope: cluster}`" + ` and ` + "`connections: {max: 20}`" + `, with the same queue |
 | HAProxy | yes | ` + "`maxconn 4`" + ` for each of five, ` + "`timeout queue 500ms`" + ` and ` + "`option abortonclose`" + ` |

@@ -30,7 +30,7 @@ func TestRoutesShareALongAddressList(t *testing.T) {
 	}
 	settings, _ := c.Settings()
 	settings = slices.DeleteFunc(settings, func(s Setting) bool { return !strings.HasPrefix(s.Key, "routes[1].deny") })
-	const want = "[{routes[1].deny[0] file:l.txt main.yaml:5} {routes[1].deny[1] ${OFFICE} main.yaml:5 ${OFFICE}}]"
+	const want = "[{routes[1].deny[0] file:l.txt main.yaml:5 } {routes[1].deny[1] ${OFFICE} main.yaml:5 ${OFFICE} }]"
 	if got := fmt.Sprint(settings); got != want {
 		t.Errorf("got %.300s, want %s", got, want)
 	}

@@ -206,7 +206,7 @@ func TestPermitsFixedSize(t *testing.T) {
 // TestPermitsFollowTheDemand floods one gateway, and then another. Each gets all the permits, also if the pool has no queue.
 func TestPermitsFollowTheDemand(t *testing.T) {
 	t.Parallel()
-	for name, connections := range map[string]string{"with a queue": "", "without a queue": "queue: 0"} {
+	for name, connections := range map[string]string{"with a queue": "queue_timeout: 500ms", "without a queue": "queue: 0"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			steadily(t, func(r *trial) {
@@ -220,7 +220,7 @@ func TestPermitsFollowTheDemand(t *testing.T) {
 					r.expectServed(c, 0, long, "0")
 					o := c.sent(0, long)
 					waited := o.kinds["503 queue_timeout"] > 0
-					r.expect(waited == (connections == ""), "the refusals at node %d are %s", i+1, o.seen())
+					r.expect(waited == (name == "with a queue"), "the refusals at node %d are %s", i+1, o.seen())
 				}
 				f.stopAtOnce()
 			})

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// outlastingClient waits longer than a queue does by default.
+var outlastingClient = &http.Client{Timeout: time.Minute, Transport: plainClient.Transport}
+
 // mixedServer answers /hold only when it is released, and /slow after 300 ms. Every response has the request's Weir-Priority.
 type mixedServer struct {
 	t       *testing.T
@@ -42,7 +45,7 @@ func (s *mixedServer) hold(w *weir, n int) {
 	requests := func() float64 { return w.metric("weir_concurrency_inflight") + w.metric("weir_queue_depth") }
 	want := requests() + float64(n)
 	for range n {
-		s.clients.Go(func() { tryFetch(plainClient, "GET", w.url("/hold"), "") })
+		s.clients.Go(func() { tryFetch(outlastingClient, "GET", w.url("/hold"), "") })
 	}
 	eventually(s.t, 5*time.Second, "the requests are in the pool", func() bool { return requests() == want })
 }
@@ -67,14 +70,14 @@ routes:
 
 	paid := make(chan int, 1)
 	go func() {
-		if resp, _, err := tryFetch(plainClient, "GET", w.url("/pay"), ""); err == nil {
+		if resp, _, err := tryFetch(outlastingClient, "GET", w.url("/pay"), ""); err == nil {
 			paid <- resp.StatusCode
 		}
 		close(paid)
 	}()
 	eventually(t, 5*time.Second, "the critical request waits", func() bool { return w.metric("weir_queue_depth") == 1 })
-	if resp, _ := fetch(t, "GET", w.url("/export"), ""); resp.StatusCode != 503 {
-		t.Fatalf("an export that came later got %d, want a timeout in the queue", resp.StatusCode)
+	if resp, _, err := tryFetch(outlastingClient, "GET", w.url("/export"), ""); err != nil || resp.StatusCode != 503 {
+		t.Fatalf("an export that came later got %v (%v), want a timeout in the queue", resp, err)
 	}
 	up.release <- struct{}{}
 	if status := <-paid; status != 200 {

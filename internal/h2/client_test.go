@@ -243,9 +243,9 @@ func TestUnread(t *testing.T) {
 	if _, err := b.ReadHead(); err != nil {
 		t.Fatal(err)
 	}
-	for range 200 { // more than the connection's window by far
-		fill(3, 100_000)
-		for n := 0; n < 100_000; {
+	for range 650 { // more than the connection's window by far
+		fill(3, streamWindow/2)
+		for n := 0; n < streamWindow/2; {
 			m, err := b.Read(read)
 			if n += m; err != nil {
 				t.Fatal(err)

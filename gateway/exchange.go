@@ -84,7 +84,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 		x.relay.BeforeRead = x.prefetch
 		x.relay.OnSent = x.dropJSON
 		x.relay.Memory = x.claim.Hold
-		x.visit.Memory = x.relay.Memory
+		x.visit.Memory = &x.claim
 		c.Owner, c.OnSlowReader = x, x.relay.SlowReader
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels

@@ -13,8 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"weir/internal/need"
 	"weir/limiter"
-	"weir/tests/need"
 )
 
 // newCluster is three masters with a replica each, six processes.

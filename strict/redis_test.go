@@ -18,8 +18,8 @@ import (
 	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
 
+	"weir/internal/need"
 	"weir/limiter"
-	"weir/tests/need"
 )
 
 func TestMain(m *testing.M) {

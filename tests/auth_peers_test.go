@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 func basicField(user, password string) string {

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // TestLongConsole runs the tests in console/test, which drive Chromium against gateways of their own.

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // terminal runs shell commands in an empty directory, with weir on the PATH.

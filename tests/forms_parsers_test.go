@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"weir/internal/caseless"
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 var fieldsByPath = map[string]string{"/flat": "email", "/nested": "user[email]"}

@@ -27,7 +27,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // h3Rig is a gateway whose listener has a certificate for a.test, in front of one endpoint.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // These tests put gateways in front of an overloaded database. A short run has five weirs that share their permits.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 const rawPathKey = "the-key-of-acme-0123456789"

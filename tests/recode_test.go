@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 const recodeConfig = base + `

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 const refusing = base + `

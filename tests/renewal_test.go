@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 	"weir/tests/servers"
 )
 

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 	"weir/tests/tutorial"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // redisServer is a redis-server of the test's own, without persistence.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 	"weir/tests/tutorial"
 )
 

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // startNodeApp runs app.js in a folder of testdata with these variables, and returns its address.

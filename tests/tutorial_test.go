@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 	"weir/tests/tutorial"
 )
 

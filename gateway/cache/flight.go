@@ -80,7 +80,7 @@ func (c *Cache) newFlight(l *lookupState) *Flight {
 		f.second = ^f.second
 	}
 	if l.q.Credentials != nil {
-		f.credentials = l.q.Credentials(l.q.Request)
+		f.credentials = l.q.Credentials.Of(l.q.Request)
 	}
 	if f.authorized {
 		f.credentials = append(f.credentials, "authorization")

@@ -44,9 +44,9 @@ type Query struct {
 	Policy  *Policy // nil disables caching
 	Now     mono.Time
 
-	// Credentials returns the lower-case names of a request's other fields that identify a user, such as x-api-key.
+	// Credentials finds the lower-case names of a request's other fields that identify a user, such as x-api-key.
 	// It may be nil, and isn't called for a fresh response.
-	Credentials func(Request) []string
+	Credentials interface{ Of(Request) []string }
 
 	Known  bool // authenticated by other means than Authorization, and treated alike
 	Bypass bool // skip the cache: the request has a body, or its key does not describe it

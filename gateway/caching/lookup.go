@@ -115,12 +115,14 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 	known := r.Identified() || r.Caller.Proof == request.ByService // the service may know more of the caller than it has said
 	l.query = cache.Query{Request: out, Key: &l.key, Policy: &route.policy, Now: out.Visit.Begun, Known: known, Bypass: bypass,
 		Loaded: out.Visit.Degraded&load.Revalidation != 0}
-	l.query.Credentials = credentialFields
+	l.query.Credentials = credentialFields{}
 	return true
 }
 
 // credentialFields implements cache.Query.Credentials. A proof that weir has checked counts as Authorization.
-func credentialFields(r cache.Request) (names []string) {
+type credentialFields struct{}
+
+func (credentialFields) Of(r cache.Request) (names []string) {
 	out := r.(*transform.Outgoing)
 	if out.Request.Caller.Proof > request.Anonymous {
 		names = append(names, "authorization")

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/need"
 	"weir/limiter"
-	"weir/tests/need"
 )
 
 // startRedis runs a server until the test ends, and returns the configuration that uses it.

@@ -17,10 +17,10 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 		if v.Request.Priority > request.Normal {
 			need = budget.Urgent
 		}
-		if !v.Memory(budget.RequestOverhead, need) {
+		if !v.Memory.Hold(budget.RequestOverhead, need) {
 			return verdict.NoMemory
 		}
-		defer v.Memory(-budget.RequestOverhead, budget.Forced)
+		defer v.Memory.Hold(-budget.RequestOverhead, budget.Forced)
 	}
 	p, since := v.Pool, mono.Now()
 	v.Request.Enter(request.StageQueue, since)

@@ -37,9 +37,9 @@ type Visit struct {
 	// Set by the caller.
 	Request  *request.Request
 	Client   Client
-	Memory   budget.Hold   // may be nil
-	Degraded load.Features // switched off when the request arrived
-	Begun    mono.Time     // when the current attempt began; waits in the pool move it forward
+	Memory   interface{ Hold(int, budget.Need) bool } // may be nil
+	Degraded load.Features                            // switched off when the request arrived
+	Begun    mono.Time                                // when the current attempt began; waits in the pool move it forward
 
 	Overrides *Overrides // of the request's route; may be nil
 	Route     uint32     // see shaping.Observation.Route

@@ -77,6 +77,7 @@ var floors = map[string][]string{
 	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
 
 	"gateway/internal/discovery": {"internal/backoff", "internal/kubeapi", "internal/printable", "internal/shortage", "internal/system"},
+	"internal/need":              {},
 	"internal/kubeapi/kubetest":  {},
 	"internal/kubeapi":           {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 const refused = "(refused)"

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // job is one call of go test.

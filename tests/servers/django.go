@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // DjangoPassword is the password of each user of a Django.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 //go:embed testdata/sleeper.py

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // Topic is the gateway's default topic. A Kafka has it, with three partitions.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // Postgres is a PostgreSQL server that trusts every user. Its superuser is weir.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/tests/need"
+	"weir/internal/need"
 )
 
 // process is a server that can be killed and started again, with the same address and data.

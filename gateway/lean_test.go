@@ -103,7 +103,7 @@ func newStreamSite(t *testing.T) *streamSite {
 			w.Header().Set("Content-Type", "application/grpc")
 			talk(w, r)
 		default:
-			io.Copy(io.Discard, r.Body) //nolint:errcheck // the client reports failures
+			io.Copy(io.Discard, r.Body)
 			events("text/event-stream")(w, r)
 		}
 	}
@@ -164,11 +164,11 @@ func (s *streamSite) open(t *testing.T, protocol, path string) io.Reader {
 	transport := &http.Transport{Protocols: protocols(protocol), DisableCompression: true}
 	t.Cleanup(transport.CloseIdleConnections)
 	if path == "/calls/silent" {
-		go transport.RoundTrip(req) //nolint:errcheck // the end of the test cancels it
+		go transport.RoundTrip(req) // The end of the test cancels it.
 		<-s.silent
 		return nil
 	}
-	resp := must(transport.RoundTrip(req))
+	resp := must(transport.RoundTrip(req)) //nolint:bodyclose // the cleanup closes it
 	t.Cleanup(func() { resp.Body.Close() })
 	if resp.StatusCode > http.StatusOK {
 		t.Fatalf("%s %s got %s: %s", method, path, resp.Status, must(io.ReadAll(resp.Body)))
@@ -256,7 +256,8 @@ func keptByStreams(t *testing.T, n int) int {
 		kept = append(kept, liveHeap()-before)
 	}
 	t.Logf("with %d more of everything, the reloads kept %v bytes", n, kept)
-	return slices.Min(kept) // A leak shows in every round, and background work only in some.
+	// A leak shows in every round, and background work only in some. A round is negative if an earlier test's memory is freed in it.
+	return max(0, slices.Min(kept))
 }
 
 // This finds the parts that watchParts doesn't know.

@@ -57,8 +57,8 @@ func (g *fullGate) giveUpAfter(n int, d time.Duration) {
 
 // giveUpInTurn has n clients give up one after the other. It returns at d, with the last of them.
 func (g *fullGate) giveUpInTurn(n int, d time.Duration) {
-	for i := range time.Duration(n) {
-		g.giveUpAfter(1, d-i*occasion)
+	for i := range n {
+		g.giveUpAfter(1, d-time.Duration(i)*occasion)
 	}
 	for range d / occasion {
 		time.Sleep(occasion - 1)

@@ -198,7 +198,7 @@ func (r *Relay) stopUpload() verdict.Verdict {
 	}
 	if !up.await(0) {
 		r.Client.AbortRead()
-		r.conn.Close() //nolint:errcheck // it only ends a blocked write
+		r.conn.Close() // It only ends a blocked write.
 		<-up.done
 		r.Client.ResumeRead()
 		r.spoiled = true

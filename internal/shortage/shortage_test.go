@@ -11,7 +11,7 @@ import (
 
 func TestLog(t *testing.T) {
 	var l Log
-	at := func(seconds time.Duration) mono.Time { return mono.Time(seconds * time.Second) }
+	at := func(seconds int) mono.Time { return mono.Time(time.Duration(seconds) * time.Second) }
 	l.Note(JSONMemory, at(1), func() string { return "Pool a" })
 	l.Note(JSONMemory, at(10), func() string { return "Pool b" })
 	l.Note(JSONMemory, at(10), func() string { return "a needless search" })

@@ -76,7 +76,7 @@ func TestSkipIsNotReplayedAfterInstalling(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a test binary")
 	}
-	source, err := os.ReadFile("../need/need.go")
+	source, err := os.ReadFile("../../internal/need/need.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -262,6 +262,9 @@ func keptByStreams(t *testing.T, n int) int {
 
 // This finds the parts that watchParts doesn't know.
 func TestMemoryOfStreamsDoesNotGrowWithTheSite(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reloads 1,000 routes twelve times")
+	}
 	const noise = 64 << 10
 	small, large := keptByStreams(t, 1), keptByStreams(t, 1000)
 	if large > small+noise {

@@ -48,7 +48,7 @@ func (g *Gateway) installMemory(s *Snapshot) {
 // openClaim counts what an HTTP/2 or HTTP/3 client sends before the gateway reads it.
 func (g *Gateway) openClaim(x *exchange) {
 	c := x.client
-	x.countsStream = c.HTTP2 && (!c.Done() || c.Upgrade)
+	x.countsStream = c.HTTP2 && (x.relay.MayBufferUpload() || c.Upgrade)
 	if x.countsStream {
 		x.claim.Open(g.unrouted, budget.Forced)
 		c.CountBuffer(x.relay.Memory, false)
@@ -85,6 +85,9 @@ func (x *exchange) claimAtTarget() verdict.Verdict {
 
 // claimAtPool moves the request's memory to the account of the pool that it is about to wait for.
 func (x *exchange) claimAtPool(p *pool.Pool) verdict.Verdict {
+	if len(x.Route.cells) == 2 && x.Route.cells[1].account == x.Route.account { // The request began in its only pool's account.
+		return verdict.Verdict{}
+	}
 	need := budget.Normal
 	if length := x.request.Head.Length; (0 <= length && length <= relay.SmallBody) || x.request.Priority > request.Normal {
 		need = budget.Urgent

@@ -40,6 +40,13 @@ type holdings struct {
 
 func (r *Relay) hold(n int, need budget.Need) bool { return r.Memory == nil || r.Memory(n, need) }
 
+// MayBufferUpload reports whether the client's stream may come to hold more than budget.RequestOverhead covers.
+// HTTP/2 enforces a declared length on receipt, and HTTP/3 doesn't.
+func (r *Relay) MayBufferUpload() bool {
+	length := r.Request.Head.Length
+	return !r.Request.Bodiless && (length < 0 || length > http1.SmallBuffer || r.Request.IsHTTP3())
+}
+
 // HoldUpload counts the memory of a request that has a body. An important request may use the pool's last bytes.
 func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
 	left := r.Client.Left()
@@ -61,7 +68,7 @@ func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
 	}
 	r.held.overhead = budget.RequestOverhead
 	r.held.upload.Store(int64(buffers))
-	if buffers > 0 {
+	if buffers > 0 && r.MayBufferUpload() {
 		r.Client.CountBuffer(r.Memory, true)
 	}
 	return verdict.Verdict{}

@@ -10,6 +10,7 @@ type unread struct {
 	blocks [][]byte
 	offset int // of the first unread byte in blocks[0]
 	size   int
+	tiny   [256]byte // first block of a body such as a unary call's, which is not worth the pool
 }
 
 var frameBlocks = sync.Pool{New: func() any { return new([maxFrame]byte) }}
@@ -19,6 +20,8 @@ func (u *unread) write(p []byte) {
 	for len(p) > 0 {
 		last := len(u.blocks) - 1
 		switch {
+		case last < 0 && len(p) <= len(u.tiny):
+			u.blocks = append(u.blocks, u.tiny[:0])
 		case last < 0 && len(p) <= smallBuffer:
 			u.blocks = append(u.blocks, small.Get().(*[smallBuffer]byte)[:0])
 		case last < 0 || len(u.blocks[last]) == cap(u.blocks[last]):
@@ -55,7 +58,7 @@ func (u *unread) reset() {
 func (u *unread) freeFirst() {
 	if block := u.blocks[0]; cap(block) == smallBuffer {
 		small.Put((*[smallBuffer]byte)(block[:smallBuffer]))
-	} else {
+	} else if cap(block) == maxFrame {
 		frameBlocks.Put((*[maxFrame]byte)(block[:maxFrame]))
 	}
 	u.blocks = slices.Delete(u.blocks, 0, 1)

@@ -855,7 +855,7 @@ alerts:                         # weir alerts lists alerts even if no receiver i
   after: 30s                    # how long a problem with a pool, store or sink must last before an alert fires
   resolve_after: 1m             # how long a problem must stay clear before its alert resolves
   certificate: 336h             # how long before a certificate expires to fire an alert
-  failed_share: 5%              # a route counts as failing if more than this percentage of its requests fail; 100% disables the alert
+  failed_share: 5%              # a route counts as failing if more than this percentage of its clients fail; 100% disables the alert
 
 headers:                        # response headers that tell clients about limits
   ratelimit: draft10            # sends RateLimit and RateLimit-Policy as defined in draft-ietf-httpapi-ratelimit-headers-10; or off

@@ -194,9 +194,6 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Drift:        drift.Conditions,
 		Exposures:    a.config.Exposures,
 		LastReload:   a.config.LastReload,
-		Outcomes:     gw.Outcomes,
-		PoolOutcomes: gw.SplitOutcomes,
-		Responses:    hub.Responses.Reports,
 	})
 	alerts := alerting.New(p, alerting.Sources{
 		Conditions: rules.Conditions,

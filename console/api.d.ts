@@ -25,7 +25,7 @@ interface Responses {
   customers: { customers: CustomerSummary[]; total: number; next?: string };
   forecast: { quotas: Quota[] };
   history: { step_s: number; until: string; nodes?: string[] } & Record<
-    'served' | 'limited' | 'no_room' | 'failed' | 'abandoned' | 'p99_ms',
+    'served' | 'limited' | 'no_room' | 'refused' | 'failed' | 'abandoned' | 'p99_ms',
     Series
   >;
   invoice: { invoices: Invoice[] };
@@ -104,6 +104,7 @@ interface Key extends Limit {
   advice?: string;
   gateways?: number;
   wrong_credentials?: boolean;
+  untrusted_proxy?: boolean;
 }
 type Quota = {
   policy: string;
@@ -203,6 +204,7 @@ interface Change {
   note?: string;
   diff?: Difference[];
 }
+type PathGroup = { name: string } & Record<'requests' | 'failed' | 'refused' | 'p50_ms' | 'p99_ms', number>;
 type Route = {
   name: string;
   path?: string;
@@ -210,6 +212,7 @@ type Route = {
   answers?: string;
   latency_target_ms?: number;
   recent?: Recent;
+  path_groups?: PathGroup[];
   latency_target_1m?: { requests: number; met: number };
 } & Partial<Record<'hosts' | 'methods' | 'pools' | 'policies' | 'auth' | 'guards', string[]>>;
 type Switch = {

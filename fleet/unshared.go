@@ -28,6 +28,8 @@ type Unshared struct {
 	Links       []Link        // links that don't work, including those to the Silent members
 	JoinProblem string        // why this gateway reaches none of the others that it was told to join, or ""
 	AloneFor    time.Duration // how long that has lasted
+
+	LateDecisions uint64 // decisions so far for which another gateway has responded too late
 }
 
 // Link describes what is wrong between this gateway and another member.
@@ -57,6 +59,7 @@ func (f *Fleet) Unshared() (u Unshared) {
 		}
 	}
 	u.Twins = status.Twins
+	u.LateDecisions = f.policies.Owners.Stats().TimedOut + status.Late
 	u.Alone = status.Unsure && len(f.others()) == 0 && node.Stats().RejoinErrors > 0 && mono.Now().Sub(0) < expectCountsFor
 	u.JoinProblem, u.AloneFor = node.JoinProblem()
 	seen := linkStates{unlinked: f.policies.Owners.Unlinked(), silent: u.Silent, slow: f.slow()}

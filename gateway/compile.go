@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"weir/config"
 	"weir/gateway/caching"
@@ -97,6 +98,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 		}
 	}
 	s.compileLean()
+	s.compiledAt = time.Now()
 	return s, nil
 }
 

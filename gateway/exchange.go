@@ -24,7 +24,9 @@ import (
 	"weir/internal/budget"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/pathgroup"
 	"weir/internal/prefetch"
+	"weir/internal/responses"
 	"weir/telemetry"
 )
 
@@ -53,19 +55,21 @@ type exchange struct {
 // progress is what the pipeline itself remembers of a request.
 type progress struct {
 	Admission
-	snapshot     *Snapshot      // only the lean copy after releaseConfig, like Route
-	full         fullConfig     // set while a pause may have the request charged again
-	limit        *verdict.Limit // that refused
-	detail       string         // of the refusal
-	logged       logfields.Kept // of the endpoint's response
-	picked       *Target        // the route's first choice, or nil
-	fellBack     bool           // to another pool
-	substituted  bool           // a stale or fixed response stood in for the pool's
-	fromCache    bool           // a stored response was sent, or part of it
-	abandoned    bool           // whether the client left before its response began
-	countsStream bool           // whether the client's stream counts its buffer in the claim
-	authTime     time.Duration  // wait for the check of the credentials
-	pacedFor     time.Duration  // wait for bandwidth before the first attempt
+	snapshot     *Snapshot        // only the lean copy after releaseConfig, like Route
+	full         fullConfig       // set while a pause may have the request charged again
+	limit        *verdict.Limit   // that refused
+	detail       string           // of the refusal
+	logged       logfields.Kept   // of the endpoint's response
+	picked       *Target          // the route's first choice, or nil
+	fellBack     bool             // to another pool
+	substituted  bool             // a stale or fixed response stood in for the pool's
+	fromCache    bool             // a stored response was sent, or part of it
+	abandoned    bool             // whether the client left before its response began
+	countsStream bool             // whether the client's stream counts its buffer in the claim
+	authTime     time.Duration    // wait for the check of the credentials
+	pacedFor     time.Duration    // wait for bandwidth before the first attempt
+	waited       responses.Wait   // wait for the response headers, if it was measured
+	group        *pathgroup.Group // nil until Gateway.groupOf
 
 	forwardAuth bool             // the request is one that another proxy describes
 	usesCall    bool             // it is a gRPC call on a listener with decide: rls
@@ -89,6 +93,7 @@ func (g *Gateway) open(c *client.Exchange) *exchange {
 	}
 	x.snapshot, x.relay.Server, x.relay.Tunnels = g.snapshot.Load(), g.clients, &g.tunnels
 	g.pages.NoteRequest()
+	c.Conn.NoteRequest()
 	r := &x.request
 	r.Rules, r.Head, r.Conn, r.Peer, r.Start = x.snapshot.Rules, c.Head, c.Conn, c.Peer, c.Start
 	r.Listener = c.Listener.Name

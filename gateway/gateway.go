@@ -38,6 +38,8 @@ import (
 	"weir/internal/h3"
 	"weir/internal/hugepage"
 	"weir/internal/mono"
+	"weir/internal/outcome"
+	"weir/internal/pathgroup"
 	"weir/internal/shortage"
 	"weir/limiter"
 	"weir/predict"
@@ -79,6 +81,8 @@ type Gateway struct {
 	unrouted  *budget.Account // of requests without a route
 	shortages shortage.Log
 	files     fileWatch
+	judge     *outcome.Judge
+	groups    pathgroup.Table
 	spool     spool.Disk
 	unlimited rls.Troubles
 	clients   *client.Server
@@ -111,6 +115,7 @@ func New(o Options) *Gateway {
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
 	g.Traces = otlp.NewExporter(o.Log)
 	g.unrouted = g.memory.Account(budget.Owner{})
+	g.judge = outcome.New()
 	g.tunnels.OnPanic = g.panicked
 	g.refusals = make([]*telemetry.Counter, verdict.Count())
 	for r := verdict.Pass + 1; r < verdict.Count(); r++ {
@@ -180,6 +185,7 @@ func (g *Gateway) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	tasks.Go(func() { g.recheckCallers(ctx) })
+	tasks.Go(func() { g.watchClients(ctx) })
 	tasks.Go(func() { g.pages.Run(ctx) })
 	const sweepEvery = 250 * time.Millisecond
 	sweep := time.NewTimer(sweepEvery)

@@ -206,6 +206,7 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 				x.full = fullConfig{}
 				x.dropJSON()
 				x.timeResponse()
+				g.noteStream(x)
 				relay.Deliver()
 				return v
 			}
@@ -472,6 +473,7 @@ func (g *Gateway) settle(x *exchange) {
 		metrics.Fail(cause)
 		failed = true
 	}
+	g.countOutcome(x, metrics, works)
 
 	// The books, the log and the trace.
 	x.record(end)

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"weir/config"
 	"weir/gateway/cache"
@@ -69,7 +70,8 @@ type Snapshot struct {
 
 	splits map[string]map[string]*splitCounters // by route and pool
 
-	lean *Snapshot // see lean.go
+	lean       *Snapshot // see lean.go
+	compiledAt time.Time
 }
 
 // Discard frees a snapshot that will not be installed.

@@ -56,17 +56,23 @@ func (r *Route) cell(p *pool.Pool) *responses.Cell {
 	return r.cells[0].Cell
 }
 
+// observe counts the request's wait in a cell, and keeps it for the outcome.
+func (x *exchange) observe(cell *responses.Cell, ending responses.Ending, wait responses.Wait) {
+	x.waited = wait
+	cell.Observe(ending, wait)
+}
+
 // timeResponse counts a pool's response when it begins, because a stream may last for hours.
 func (x *exchange) timeResponse() {
 	v := &x.visit
 	switch cell := x.Route.cell(v.Pool); {
 	case v.Result.Status == http.StatusTooManyRequests || v.Result.Code == grpc.ResourceExhausted:
-		cell.Observe(responses.Throttled, x.waitUntil(v.HeadAt))
+		x.observe(cell, responses.Throttled, x.waitUntil(v.HeadAt))
 	case v.LongPoll:
 	case v.Result.Status >= http.StatusInternalServerError || v.Result.Code.ServerError():
-		cell.Observe(responses.Failed, x.waitUntil(v.HeadAt))
+		x.observe(cell, responses.Failed, x.waitUntil(v.HeadAt))
 	default:
-		cell.Observe(responses.Answered, x.waitUntil(v.HeadAt))
+		x.observe(cell, responses.Answered, x.waitUntil(v.HeadAt))
 	}
 }
 
@@ -79,7 +85,7 @@ func (x *exchange) timeOwnResponse() {
 	if x.relay.Reason != verdict.Pass { // The response stands in for the pool's.
 		ending = responses.Failed
 	}
-	x.Route.cell(x.visit.Pool).Observe(ending, x.waitUntil(mono.Now()))
+	x.observe(x.Route.cell(x.visit.Pool), ending, x.waitUntil(mono.Now()))
 }
 
 // timeRefusal counts a refused request. Immediate refusals are not timed, because a flood of them would hide all other waits.
@@ -90,12 +96,12 @@ func (x *exchange) timeRefusal(reason verdict.Reason) {
 	case reason == verdict.Limited || (reason == verdict.Paused && !x.substituted):
 		x.Route.cell(nil).Limit()
 	case reason == verdict.Unauthenticated && x.status >= http.StatusInternalServerError: // The auth service has failed.
-		x.Route.cell(nil).Observe(responses.Failed, responses.Wait{Auth: mono.Now().Sub(x.request.Start)})
+		x.observe(x.Route.cell(nil), responses.Failed, responses.Wait{Auth: mono.Now().Sub(x.request.Start)})
 	case reason == verdict.ClientGone:
 		x.timeDeparture()
 	case reason == verdict.QueueFull && v.Tries > 0: // The gateway lacked memory or a file, so the pool has not failed.
 	case !v.LongPoll && (v.Tries > 0 || v.Queued > 0):
-		x.Route.cell(v.Pool).Observe(responses.Failed, x.waitUntil(mono.Now()))
+		x.observe(x.Route.cell(v.Pool), responses.Failed, x.waitUntil(mono.Now()))
 	}
 }
 
@@ -110,7 +116,7 @@ func (x *exchange) timeDeparture() {
 	if isDue := !x.isLongPoll() && v.Result.UploadEnd != mono.Never; isDue {
 		wait = x.waitUntil(mono.Now())
 	}
-	x.Route.cell(p).Observe(responses.Abandoned, wait)
+	x.observe(x.Route.cell(p), responses.Abandoned, wait)
 }
 
 // isLongPoll is Visit.LongPoll, but also holds before a pool is asked.

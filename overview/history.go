@@ -8,12 +8,13 @@ import (
 
 	"weir/gateway/verdict"
 	"weir/internal/latency"
+	"weir/internal/outcome"
 	"weir/telemetry"
 )
 
 // counts is what became of the requests that ended in one step.
 type counts struct {
-	Served, Limited, NoRoom, Failed, Abandoned uint64
+	Served, Limited, NoRoom, Refused, Failed, Abandoned uint64
 
 	Durations latency.Counts      // absent at older releases
 	Latencies telemetry.Latencies // the same in wider buckets, for older releases
@@ -23,6 +24,7 @@ func (c counts) plus(d counts) counts {
 	c.Served += d.Served
 	c.Limited += d.Limited
 	c.NoRoom += d.NoRoom
+	c.Refused += d.Refused
 	c.Failed += d.Failed
 	c.Abandoned += d.Abandoned
 	c.Durations = c.Durations.Plus(d.Durations, 1)
@@ -46,7 +48,6 @@ func (s series) trim(now time.Time) {
 // recorder keeps this gateway's steps.
 type recorder struct {
 	steps series
-	early uint64 // refusals that were read before their 503
 }
 
 func (r *recorder) record(t telemetry.Traffic, now time.Time) {
@@ -57,13 +58,14 @@ func (r *recorder) record(t telemetry.Traffic, now time.Time) {
 		return n
 	}
 	less := func(a, b uint64) uint64 { return a - min(a, b) }
-	c := counts{Limited: refused(verdict.Limited, verdict.Paused), NoRoom: refused(verdict.QueueFull, verdict.QueueTimeout, verdict.Shed)}
-	broken := refused(verdict.BreakerOpen, verdict.NoEndpoint, verdict.UpstreamError, verdict.UpstreamTimeout, verdict.Internal, verdict.NoStore, verdict.Loop)
-	errors := less(t.ServerErrors, r.early)
-	c.Failed, r.early = max(broken, less(errors, c.NoRoom)), less(c.NoRoom, errors)
-	c.Failed = max(c.Failed, t.Failures) // gRPC calls fail with status 200
-	c.Abandoned = t.Abandoned
-	c.Served = less(t.Requests, c.Limited+c.NoRoom+c.Failed+c.Abandoned)
+	c := counts{
+		Served:    t.ByOutcome[outcome.Served],
+		Limited:   t.ByOutcome[outcome.Limited],
+		NoRoom:    t.ByOutcome[outcome.NoRoom],
+		Refused:   t.ByOutcome[outcome.Refused],
+		Failed:    t.ByOutcome[outcome.Failed],
+		Abandoned: t.ByOutcome[outcome.Abandoned],
+	}
 
 	// A flood of instant refusals would hide how long the other requests take. They are taken to be the fastest.
 	instant := refused(verdict.Limited, verdict.Paused, verdict.QueueFull, verdict.Shed)
@@ -103,6 +105,7 @@ type History struct {
 	Served      []float64  `json:"served" doc:"Served requests per second for each time step, oldest first."`
 	Limited     []float64  `json:"limited" doc:"Requests per second rejected by a policy, for each time step, oldest first."`
 	NoRoom      []float64  `json:"no_room" doc:"Requests per second rejected because of overload, for each time step, oldest first."`
+	Refused     []float64  `json:"refused" doc:"Requests per second that weir refused for another reason, such as a missing route or wrong credentials, for each time step, oldest first."`
 	Failed      []float64  `json:"failed" doc:"Failed requests per second for each time step, oldest first."`
 	Abandoned   []float64  `json:"abandoned" doc:"Requests per second whose client left before the response began, for each time step, oldest first."`
 	P50         []*float64 `json:"p50_ms" doc:"The median latency for each time step, in milliseconds. Null for steps without requests."`
@@ -139,6 +142,7 @@ func history(a answers[traffic], now time.Time) History {
 		Served:      make([]float64, n),
 		Limited:     make([]float64, n),
 		NoRoom:      make([]float64, n),
+		Refused:     make([]float64, n),
 		Failed:      make([]float64, n),
 		Abandoned:   make([]float64, n),
 		P50:         make([]*float64, n),
@@ -148,6 +152,7 @@ func history(a answers[traffic], now time.Time) History {
 	for i := range n {
 		c := sum[first+i]
 		h.Served[i], h.Limited[i], h.NoRoom[i], h.Failed[i] = rate(c.Served), rate(c.Limited), rate(c.NoRoom), rate(c.Failed)
+		h.Refused[i] = rate(c.Refused)
 		h.Abandoned[i] = rate(c.Abandoned)
 		h.P50[i], h.P99[i] = c.millis(0.5), c.millis(0.99)
 	}

@@ -11,6 +11,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/quota"
 	"weir/internal/mono"
+	"weir/internal/outcome"
 	"weir/limiter"
 )
 
@@ -116,6 +117,7 @@ func add(k *policy.Activity, a policy.Activity) {
 		k.Caller = a.Caller
 	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
+	k.UntrustedProxy = k.UntrustedProxy || a.UntrustedProxy
 	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)
 	k.LimitedSince, k.Watched = earlier(k.LimitedSince, a.LimitedSince), earlier(k.Watched, a.Watched)
 	if k.Remaining < 0 || a.Remaining >= 0 && a.Remaining < k.Remaining {
@@ -149,6 +151,9 @@ func (k *Key) judge(now time.Time) {
 		k.Severity, k.Advice = k.judgeQuota()
 	} else if k.Rate1m.Refused > 0 {
 		k.Severity, k.Advice = Notable, k.advise(now)
+	}
+	if k.UntrustedProxy {
+		k.Advice = sentences("This address sends most of a listener's requests, and forwards them for many clients", outcome.ProxyAdvice)
 	}
 	if k.Mode != "enforce" || k.Action == "tag" {
 		k.Severity = Well

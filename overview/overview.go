@@ -18,6 +18,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/mono"
+	"weir/internal/outcome"
 	"weir/internal/responses"
 	"weir/internal/rpc"
 	"weir/telemetry"
@@ -48,7 +49,9 @@ type Sources struct {
 	Suspects func(mono.Time) []policy.Activity        // the addresses that send wrong credentials; optional
 	Targets  func() map[string]telemetry.TargetCounts // by route; optional
 
-	Responses *responses.Table // optional; the board takes its steps
+	Responses  *responses.Table             // optional; the board takes its steps
+	PathGroups func() []outcome.GroupReport // optional
+	IsProxy    func(key string) bool        // whether a key seems to be an untrusted load balancer; optional
 }
 
 // Health is what a gateway says about itself.
@@ -90,6 +93,7 @@ type Board struct {
 	health  peers[Health]
 	traffic peers[traffic]
 	reports peers[reports]
+	groups  peers[groups]
 	active  cached[[]policy.Activity]
 	keys    cached[[]Key]
 
@@ -109,6 +113,7 @@ func New(ctx context.Context, from Sources) *Board {
 	return &Board{life: ctx, from: from, own: recorder{steps: series{}},
 		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health"},
 		reports: peers[reports]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/responses", awaitAfter: step},
+		groups:  peers[groups]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/groups", awaitAfter: step},
 		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps,
 			awaitAfter: trafficFreshFor}}
 }
@@ -118,10 +123,12 @@ func (b *Board) Run(ctx context.Context) {
 	b.health.serve(b.from.Fleet, b.from.Health)
 	b.traffic.serve(b.from.Fleet, b.shared)
 	b.reports.serve(b.from.Fleet, b.ownReports)
+	b.groups.serve(b.from.Fleet, b.ownGroups)
 	rpc.Serve(b.from.Fleet, keyMethod, b.serveKey)
 	defer b.health.wait()
 	defer b.traffic.wait()
 	defer b.reports.wait()
+	defer b.groups.wait()
 	for {
 		b.sampleRates(time.Now())
 		select {
@@ -165,6 +172,9 @@ func (b *Board) ownKeys() []policy.Activity {
 		if b.from.Suspects != nil {
 			all = append(all, b.from.Suspects(now)...)
 			slices.SortStableFunc(all, func(x, y policy.Activity) int { return cmp.Compare(y.Rate1m.Refused, x.Rate1m.Refused) })
+		}
+		for i := range all {
+			all[i].UntrustedProxy = b.from.IsProxy != nil && all[i].Rate1m.Refused > 0 && b.from.IsProxy(all[i].Key)
 		}
 		return all
 	})

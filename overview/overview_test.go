@@ -12,6 +12,8 @@ import (
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
+	"weir/internal/latency"
+	"weir/internal/outcome"
 	"weir/internal/rpc"
 	"weir/telemetry"
 )
@@ -31,6 +33,9 @@ func TestHistoryAddsUpCompleteSteps(t *testing.T) {
 	for range 5 {
 		hub.Route("r").Observe(telemetry.GET, 200, 70*time.Millisecond, 0, 0)
 		hub.Route("r").Observe(telemetry.GET, 500, 70*time.Millisecond, 0, 0)
+		for _, o := range []outcome.Outcome{outcome.Served, outcome.Failed, outcome.Limited, outcome.NoRoom} {
+			hub.Route("r").CountOutcome(o)
+		}
 		for status, reason := range map[int]string{429: "limited", 503: "shed"} {
 			hub.Route("r").Observe(telemetry.GET, status, 0, 0, 0)
 			hub.Refusal(reason).Inc()
@@ -74,9 +79,12 @@ func TestHeadlines(t *testing.T) {
 		"2 Gateway b has crashed":                          func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
 		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
 		"2 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
-		"2 Pool p is failing 25%":                          func(f *facts) { f.pools[0].requests, f.pools[0].failures = 8, 2 },
-		"0 All is well [\\u001b[2J is over its limit":      func(f *facts) { f.keys = overLimit("\x1b[2J") },
-		"1 The fleet is over its limit":                    func(f *facts) { f.keys = overLimit("") },
+		"1 10.0.0.1 looks like a proxy": func(f *facts) {
+			f.keys = overLimit("10.0.0.1")
+			f.keys[0].UntrustedProxy = true
+		},
+		"0 All is well [\\u001b[2J is over its limit": func(f *facts) { f.keys = overLimit("\x1b[2J") },
+		"1 The fleet is over its limit":               func(f *facts) { f.keys = overLimit("") },
 		"1 Pool p is recovering": func(f *facts) {
 			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
 		},
@@ -296,4 +304,18 @@ func TestWarningNamesTheOtherGateways(t *testing.T) {
 			t.Errorf("%q: got %q", nodes, got)
 		}
 	}
+}
+
+func TestPathGroupsListTheFailingAndThenTheSlowest(t *testing.T) {
+	var one groups
+	for i := range 20 {
+		g := outcome.GroupReport{Route: "shop", Name: fmt.Sprint(i), Requests: 9, Failed: max(0, 7-i)}
+		latency.Add(&g.Waits, 100*time.Microsecond<<i)
+		one.All = append(one.All, g)
+	}
+	var got []string
+	for _, g := range worstGroups(map[string]*groups{"a": &one, "b": &one})["shop"] {
+		got = append(got, fmt.Sprintf("%s:%d/%d", g.Name, g.Failed, g.Requests))
+	}
+	expect(t, "[0:14/18 1:12/18 2:10/18 3:8/18 4:6/18 19:0/18 18:0/18 17:0/18 16:0/18 15:0/18]", got)
 }

@@ -136,7 +136,7 @@ func (b *Board) Pools() []pool.View {
 // busyPool is a pool with its present rates.
 type busyPool struct {
 	pool.View
-	requests, failures, refused float64
+	refused float64
 }
 
 func (b *Board) busyPools() (all []busyPool) {
@@ -146,12 +146,6 @@ func (b *Board) busyPools() (all []busyPool) {
 	for _, v := range pools {
 		p := busyPool{View: v}
 		p.refused, _, _ = b.queues.over(lately, p.Name, "")
-		for _, e := range p.Endpoints {
-			if e.Reason == "" {
-				requests, failures, _ := b.endpoints.over(lately, p.Name, e.Address)
-				p.requests, p.failures = p.requests+requests, p.failures+failures
-			}
-		}
 		all = append(all, p)
 	}
 	return all

@@ -25,11 +25,10 @@ const (
 )
 
 const (
-	slowQueueMS  = 50
-	failingShare = 0.05
-	fullFor      = 3 * time.Second  // until a pool that only queues briefly is worth a look
-	startTakes   = 15 * time.Second // from a gateway's join until it reports
-	maxPerKind   = 5                // conditions that are listed
+	slowQueueMS = 50
+	fullFor     = 3 * time.Second  // until a pool that only queues briefly is worth a look
+	startTakes  = 15 * time.Second // from a gateway's join until it reports
+	maxPerKind  = 5                // conditions that are listed
 )
 
 // Status is the response to GET /api/v1/status.
@@ -105,6 +104,7 @@ func (f *facts) status() Status {
 	f.judgeGateways()
 	f.judgeConditions()
 	f.judgeSharing()
+	f.judgeProxies()
 	f.judgeLimits()
 	f.judgeSuspects()
 	f.judgeWarnings()
@@ -191,8 +191,6 @@ func (f *facts) judgePool(p busyPool) {
 		f.add(Serious, s, isFull, full, queue.size, lost, shed)
 	case p.Panic:
 		f.add(Serious, s, "is using unhealthy endpoints", since, lost, reason)
-	case p.failures >= 0.5 && p.failures >= failingShare*p.requests:
-		f.add(Serious, s, "is failing "+number(100*p.failures/max(p.requests, p.failures))+"% of its requests", since, lost, reason)
 	case len(downAt) > 0:
 		f.add(Serious, s, "has no available endpoints at "+strings.Join(downAt, ", "), f.held(downAt[0], "pool_down", p.Name), f.node+" can still reach the pool")
 	case out > 0:
@@ -320,7 +318,7 @@ func ownPage(c alerts.Condition) string {
 	switch c.Kind {
 	case "anomaly":
 		return "#/alerts/" + url.PathEscape(c.Labels["anomaly"])
-	case "route_failing":
+	case "route_failing", "refusing":
 		return "#/routes"
 	case "usage_gap":
 		return "#/usage"
@@ -341,7 +339,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "redis_down":
 		return named("", "Redis"), "is unavailable"
 	case "route_failing":
-		return subject{"pools", "", "Route ", l["route"]}, "is failing"
+		return routeOrListener(l), "is failing"
+	case "refusing":
+		return routeOrListener(l), "is refusing its clients"
 	case "discovery_failing":
 		return subject{"pools", l["pool"], "Pool ", l["pool"]}, "can't look up its endpoints"
 	case "jwks_failing":
@@ -392,6 +392,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 		if l["cause"] == "alone" {
 			return named("Gateway ", l["peer"]), "cannot reach any other gateway"
 		}
+		if l["cause"] == "late" {
+			return named("Gateway ", l["peer"]), "is getting late responses about shared limits"
+		}
 		return named("Gateway ", l["peer"]), "is not sharing limits"
 	case "permits_unshared":
 		return permitsSubject, permitsUnshared
@@ -413,13 +416,29 @@ func describe(c alerts.Condition) (s subject, what string) {
 	return s, ""
 }
 
+func routeOrListener(l alerts.Labels) subject {
+	if l["route"] == "" {
+		return subject{"pools", "", "Listener ", l["listener"]}
+	}
+	return subject{"pools", "", "Route ", l["route"]}
+}
+
+// judgeProxies adds the most refused key that seems to be a load balancer.
+func (f *facts) judgeProxies() {
+	if i := slices.IndexFunc(f.keys, func(k Key) bool { return k.UntrustedProxy && k.Severity != Well }); i >= 0 {
+		k := &f.keys[i]
+		f.add(Notable, aboutKey(k), "looks like a proxy, so its clients share one limit", k.LimitedSince, k.Advice, "The policy is "+k.Policy)
+	}
+}
+
 // judgeLimits adds the most refused key, the most urgent quota, and the policy that refuses most without a known key.
 func (f *facts) judgeLimits() {
 	var over, quotas []*Key
 	explained := map[string]bool{}
 	for i := range f.keys {
 		k := &f.keys[i]
-		if k.WrongCredentials {
+		if k.WrongCredentials || k.UntrustedProxy { // These have their own notices.
+			explained[k.Policy] = true
 			continue
 		}
 		if k.Limit == 0 && k.PerSecond == 0 { // The operator has shut the key out, as at the end of a trial.

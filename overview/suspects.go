@@ -17,7 +17,7 @@ func (f *facts) judgeSuspects() {
 	refused := 0.0
 	for i := range f.keys {
 		k := &f.keys[i]
-		if !k.WrongCredentials || k.Severity == Well {
+		if !k.WrongCredentials || k.UntrustedProxy || k.Severity == Well {
 			continue
 		}
 		if worst == nil {

@@ -81,6 +81,7 @@ type Route struct {
 	target   Target
 
 	abandoned Counter
+	outcomes  [outcomeKinds]atomic.Uint64
 
 	Tunnels      Lasting // WebSockets and other tunnels
 	EventStreams Lasting // uses only Out

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"weir/internal/latency"
+	"weir/internal/outcome"
 )
 
 // Latencies counts requests by duration, in the buckets of the duration metrics.
@@ -40,11 +41,18 @@ func coarsen(c latency.Counts) (l Latencies) {
 type Traffic struct {
 	Requests, ServerErrors uint64
 	Latencies              Latencies
-	Refusals               map[string]uint64 // by reason
-	Failures               uint64            // as counted by Route.Fail
-	Abandoned              uint64            // as counted by Route.Abandon
-	Durations              latency.Counts    // Latencies in finer buckets
+	Refusals               map[string]uint64    // by reason
+	Failures               uint64               // as counted by Route.Fail
+	Abandoned              uint64               // as counted by Route.Abandon
+	Durations              latency.Counts       // Latencies in finer buckets
+	ByOutcome              [outcomeKinds]uint64 // as counted by Route.CountOutcome
 }
+
+// outcomeKinds leaves room for more outcomes, because the length of a public array can't change.
+const outcomeKinds = 8
+
+// CountOutcome counts what has become of a request.
+func (r *Route) CountOutcome(o outcome.Outcome) { r.outcomes[o].Add(1) }
 
 // FollowTraffic returns a function that reports the traffic of all routes since its last call. Calls must not overlap.
 func (h *Hub) FollowTraffic() func() Traffic {
@@ -58,6 +66,9 @@ func (h *Hub) FollowTraffic() func() Traffic {
 			sum.ServerErrors += is.ServerErrors - was.ServerErrors
 			sum.Failures += is.Failures - was.Failures
 			sum.Abandoned += is.Abandoned - was.Abandoned
+			for o, n := range is.ByOutcome {
+				sum.ByOutcome[o] += n - was.ByOutcome[o]
+			}
 			sum.Durations = sum.Durations.Plus(is.Durations.Plus(was.Durations, -1), 1)
 		}
 		sum.Latencies = coarsen(sum.Durations)
@@ -75,6 +86,9 @@ func (r *Route) traffic() (t Traffic) {
 	t.Failures = r.failed().Total()
 	for m := range r.requests {
 		t.ServerErrors += r.requests[m][classOf(500)].Load()
+	}
+	for o := range r.outcomes {
+		t.ByOutcome[o] = r.outcomes[o].Load()
 	}
 	t.Durations = r.duration.counts.Read()
 	t.Requests = uint64(t.Durations.Total())

@@ -178,6 +178,16 @@ routes: [{name: all, respond: {body: ok}}]
 	// CCP Games: the cluster did not form after a patch
 	{"the cluster never forms", joining(2), "1 Gateway first cannot reach any other gateway.*nothing answers at"},
 
+	{"an edit closes the site", afterCalm(watchedPool, func(s *watched) {
+		s.writeConfig(base + strings.Replace(watchedConfig, `"@web"`, `"@web", allow: [192.0.2.1]`, 1) + watchedPool)
+	}), "2 Listener web is failing.*forbidden.*on GET /.*reloaded just before"},
+	{"responses stall after their headers", afterCalm(watchedPool, func(s *watched) {
+		s.fault.Store(new(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		})))
+	}), "2 Route orders is failing.*stall after their headers"},
+
 	{name: "a search box", run: fromTheStart(func(s *watched) {
 		s.send("orders", 6, "800ms", 300*time.Millisecond)
 		s.send("orders", 1, "800ms", 6*time.Second)

@@ -29,6 +29,8 @@ type Conn struct {
 	opts     *MuxOptions
 	client   netip.Addr // whom the connection counts for
 	detached *bool      // tells the running handler's goroutine to leave the connection open
+
+	hasRequest uint32 // 1 after NoteRequest; atomic, but callers may copy a Conn
 }
 
 // Detachable reports whether the handler may call Detach.

@@ -58,6 +58,10 @@ type MuxOptions struct {
 	// OnAccept gets each new connection's file descriptor, or math.MaxInt if there was none left. It may be nil.
 	OnAccept func(descriptor int)
 
+	// OnFailure gets each TCP connection that ends before [Conn.NoteRequest], unless it has sent nothing. The reason is limit,
+	// per_ip, proxy_protocol, handshake or unused. client is invalid for a proxy's connection. OnFailure may be nil.
+	OnFailure func(client netip.Addr, reason, detail string)
+
 	Log *slog.Logger
 }
 
@@ -240,8 +244,10 @@ func (m *Mux) enter(o *MuxOptions, client netip.Addr) bool {
 	switch {
 	case o.Connections > 0 && n > int64(o.Connections):
 		m.limit.Add(1)
+		o.reportFailure(client, "limit", "")
 	case !m.clients.enter(client, o.perIPAt(n)):
 		m.perIP.Add(1)
+		o.reportFailure(client, "per_ip", "")
 	default:
 		return true
 	}
@@ -273,6 +279,7 @@ func (m *Mux) run(c *Conn, handle func(*Conn)) {
 			o.Log.Error("panic while serving a connection", "panic", p, "stack", string(debug.Stack()))
 		}
 		if !detached {
+			o.reportIfUnused(c)
 			m.clients.leave(c.client)
 			m.open.Add(-1)
 			m.endTask()
@@ -308,6 +315,7 @@ func (m *Mux) unwrap(c *Conn, o *MuxOptions, key *netip.Addr) bool {
 	if err != nil {
 		m.proxy.Add(1)
 		o.Log.Debug("connection refused", "peer", peer, "reason", "proxy_protocol", "error", err)
+		o.reportProxyHeader(peer.Addr(), err)
 		return false
 	}
 	if !p.local {
@@ -316,6 +324,7 @@ func (m *Mux) unwrap(c *Conn, o *MuxOptions, key *netip.Addr) bool {
 	client := o.clientOf(c.Remote.Addr())
 	if !m.clients.enter(client, o.perIPAt(m.open.Load())) {
 		m.perIP.Add(1)
+		o.reportFailure(client, "per_ip", "")
 		return false
 	}
 	*key = client
@@ -336,6 +345,7 @@ func (m *Mux) refuseHeader(c *Conn, o *MuxOptions) bool {
 	if opensProxyHeader(first[:n]) {
 		m.proxy.Add(1)
 		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "proxy_protocol", "error", "PROXY header from an untrusted peer")
+		o.reportFailure(netip.Addr{}, "proxy_protocol", c.Remote.Addr().String()+" sends one, but is not in trusted_proxies")
 		return false
 	}
 	return true
@@ -355,6 +365,7 @@ func (m *Mux) shake(c *Conn, o *MuxOptions) bool {
 	if err := t.HandshakeContext(context.WithValue(context.Background(), connKey{}, c)); err != nil {
 		m.handshake.Add(1)
 		o.Log.Debug("connection refused", "peer", c.Remote, "reason", "handshake", "error", err)
+		o.reportHandshake(c, t, err)
 		var record stdtls.RecordHeaderError
 		if errors.As(err, &record) && record.Conn != nil && looksLikeHTTP(record.RecordHeader) {
 			io.WriteString(record.Conn, httpOnHTTPS)

@@ -164,6 +164,7 @@ runCases('daily work', start, {
     await see('.strip-plot[aria-valuemax="23"]');
     await go('routes');
     await see('.routes tr', /login.*app.*logins[1-9]/);
+    await see('.routes .paths', 'Most failing and slowest paths');
     await inspect('routes');
   },
 

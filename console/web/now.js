@@ -87,6 +87,7 @@ function Traffic() {
         { label: 'Served', kind: 'served', values: unknown.concat(history.served), format: perSecond },
         { label: 'Limited', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
         { label: 'Shed (503)', kind: 'noroom', values: unknown.concat(history.no_room), format: perSecond },
+        { label: 'Refused', kind: 'limited', values: unknown.concat(history.refused), format: perSecond },
         { label: 'Failed', kind: 'failed', values: unknown.concat(history.failed), format: perSecond },
         { label: 'Abandoned', kind: 'failed', values: unknown.concat(history.abandoned), format: perSecond },
         { label: 'p99 latency', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },

@@ -124,7 +124,7 @@ export const advice = (key, actions) =>
       key.advice,
       Number(key.gateways) > 1 && ` Seen on ${key.gateways} gateways.`,
     ),
-    actions,
+    !key.untrusted_proxy && actions, // A block or an exemption would apply to all clients behind it.
   );
 
 /** @param {Key} key */

@@ -6,6 +6,7 @@ import { ms, percent } from './format.js';
 import { DAY, usePeriod } from './history.js';
 import { useState } from './lib/hooks.js';
 import { loaded, problemRow, useSearch } from './parts.js';
+import { pathGroups } from './pathgroups.js';
 import { usageCells, usageHeads } from './usage.js';
 import { routeWaits } from './waits.js';
 
@@ -76,8 +77,10 @@ export function Routes({ item }) {
   ];
   const content = loaded(useData('routes'), routes => {
     const found = routes.filter(route => [route.name, pattern(route), ...(route.pools ?? [])].some(search.matches));
+    const isOpen = (/** @type {Route} */ route) => found.length === 1 || problems.some(p => p.title[0] === route.name);
+    const rows = found.slice(0, length).flatMap(route => [row(route), pathGroups(route, isOpen(route))]);
     return [
-      found.length ? table('routes', heads, found.slice(0, length).map(row)) : nothing('No matching routes.'),
+      found.length ? table('routes', heads, rows) : nothing('No matching routes.'),
       found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
     ];
   });

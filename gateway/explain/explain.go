@@ -497,6 +497,18 @@ type RouteView struct {
 	Target1m *TargetShare `json:"latency_target_1m,omitempty" doc:"How requests with a latency target have fared on all gateways in about the last minute. Omitted if there were none."` // set by the caller
 
 	Recent *responses.View `json:"recent,omitempty" doc:"What clients got on all gateways in the last 30 seconds. Omitted if there were no requests."` // set by the caller
+
+	PathGroups []PathGroup `json:"path_groups,omitempty" doc:"The five path groups with the most failures, and then the five slowest, on all gateways in the last 30 seconds."` // set by the caller
+}
+
+// PathGroup is the recent requests of one kind on a route.
+type PathGroup struct {
+	Name     string  `json:"name" doc:"The method and the first segments of the path, with identifiers collapsed, such as GET /api/orders/*."`
+	Requests int     `json:"requests" doc:"The number of requests, without early cancellations."`
+	Failed   int     `json:"failed" doc:"The number of requests that got an error, or whose response didn't come or end."`
+	Refused  int     `json:"refused" doc:"The number of requests that weir refused, or that got 400, 401, 403 or 404 from the application."`
+	P50      float64 `json:"p50_ms" doc:"The median wait for the response headers, in milliseconds. 0 if no wait was measured."`
+	P99      float64 `json:"p99_ms" doc:"The 99th percentile of that wait, in milliseconds."`
 }
 
 // TargetShare says how many of a route's requests met their latency target.

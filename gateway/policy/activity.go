@@ -42,6 +42,7 @@ type Activity struct {
 	LimitedSince time.Time `json:"limited_since,omitzero" doc:"When the key started being limited. Omitted if it is not being limited."`
 
 	WrongCredentials bool `json:"wrong_credentials,omitempty" doc:"Whether the key is a client address that auth.failures or auth.guesses tracks for failed authentication."`
+	UntrustedProxy   bool `json:"untrusted_proxy,omitempty" doc:"Whether the key has an address that sends most of a listener's requests, and claims to forward them for many clients."`
 
 	Bucket    quota.Bucket `json:"-"`
 	Cost      float64      `json:"-"` // of a request, on average

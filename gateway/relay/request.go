@@ -104,6 +104,7 @@ type Outcome struct {
 	WentIdle      bool           // a stream that had begun reached its idle timeout or lifetime
 	Failure       string         // who broke the response off, and why
 	ConnectTime   time.Duration  // how long the last attempt waited for a new connection
+	Stalled       time.Duration  // how long a body that is no stream had been silent when its client left
 }
 
 // SmallBody is the longest request body that is read whole before an endpoint is asked. It can be sent again, and a client that

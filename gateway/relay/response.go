@@ -537,9 +537,13 @@ func (r *Relay) awaitPiece() ([]byte, error) {
 		}
 		return piece, err
 	}
+	since := mono.Now()
 	r.Client.WaitFor(&r.conn.Conn)
 	piece, err := r.nextPiece()
 	if !r.Client.Waited() {
+		if !r.isStream() {
+			r.Stalled = mono.Now().Sub(since)
+		}
 		r.spoiled = true
 		return nil, errClientLeft
 	}

@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"weir/internal/http1"
 )
 
 // forwardedClient is clientAddr for Forwarded (RFC 7239), and also returns the scheme by which that client came. It parses from
@@ -71,6 +73,18 @@ func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) (addr netip.A
 		}
 	}
 	return addr, false
+}
+
+// ClaimedClient returns the first address in X-Forwarded-For, or else Client. Any client can forge it, so it must decide nothing.
+func (r *Request) ClaimedClient() netip.Addr {
+	list, ok := r.Known(http1.XForwardedFor)
+	first, _, hasMore := strings.Cut(list, ",")
+	if ok && (hasMore || !r.Trusted) {
+		if a, isValid := ParseAddr(strings.TrimSpace(first)); isValid {
+			return a
+		}
+	}
+	return r.Client
 }
 
 // ParseAddr reads an address as proxies write it: with or without port, IPv6 in brackets or not.

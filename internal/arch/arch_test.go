@@ -46,6 +46,8 @@ var floors = map[string][]string{
 	"internal/keyowner":          {"internal/lateness", "internal/mono"},
 	"internal/overload":          {"internal/mono"},
 	"internal/latency":           {},
+	"internal/pathgroup":         {},
+	"internal/outcome":           {"internal/latency", "internal/pathgroup", "internal/printable"},
 	"internal/responses":         {"internal/latency"},
 	"internal/lateness":          {"internal/mono"},
 	"internal/bandwidth":         {"internal/mono"},
@@ -167,7 +169,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/latency", "internal/responses", "internal/customer", "internal/overload", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
+	"overview": {"internal/latency", "internal/outcome", "internal/responses", "internal/customer", "internal/overload", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},

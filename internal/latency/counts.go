@@ -1,6 +1,9 @@
 package latency
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // negligible is the weight below which a bucket is dropped.
 const negligible = 1e-3
@@ -35,6 +38,19 @@ func (c Counts) Plus(d Counts, weight float64) Counts {
 		}
 	}
 	return sum
+}
+
+// Add counts a duration in counts that nothing else has seen yet.
+func Add(c *Counts, d time.Duration) {
+	bucket := bucketOf(d)
+	i := 0
+	for i < len(*c) && (*c)[i].Bucket < bucket {
+		i++
+	}
+	if i == len(*c) || (*c)[i].Bucket != bucket {
+		*c = slices.Insert(*c, i, bin{Bucket: bucket})
+	}
+	(*c)[i].N++
 }
 
 // Total returns the number of durations.

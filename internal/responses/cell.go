@@ -46,13 +46,16 @@ type counters struct {
 // Limit counts a 429 of the gateway's own.
 func (c *Cell) Limit() { c.limited.Add(1) }
 
+// OverdueAfter returns the wait after which a client that leaves was not just impatient.
+func (c *Cell) OverdueAfter() time.Duration { return time.Duration(c.overdueAfter.Load()) }
+
 // Observe counts a request. It allocates only for the cell's first one.
 func (c *Cell) Observe(e Ending, w Wait) {
 	switch {
 	case e == Throttled:
 		c.throttled.Add(1)
 	case e != Abandoned:
-	case w.total()-w.Limits < time.Duration(c.overdueAfter.Load()): // A limit delays a client on purpose.
+	case w.total()-w.Limits < c.OverdueAfter(): // A limit delays a client on purpose.
 		c.cancelled.Add(1)
 		return
 	default:

@@ -9,12 +9,6 @@ const (
 	minute      = int(time.Minute / StepLength) // in steps
 	recentSteps = minute / 2
 
-	// A key is judged by its last judgedSteps. At low traffic, that window reaches back for judgedRequests.
-	judgedSteps    = 3
-	judgedRequests = 10
-	longestWindow  = 5 * minute
-	fewOverdue     = 5 // Fewer are strays, whatever their share.
-
 	// leastOverdue is longer than a pause in typing, and shorter than a client's timeout of one second.
 	leastOverdue = 950 * time.Millisecond
 
@@ -76,13 +70,10 @@ func (j *judge) step(s Sample) Report {
 		r.SlowFor = time.Duration(steps) * StepLength
 		r.Slow = j.last(min(steps, recentSteps))
 	}
-	first := j.firstJudged()
-	r.Unanswered, r.Judged = unanswered(j.window[first:])
-	stale := 0
-	for stale < first && j.now-j.window[stale].step >= recentSteps {
-		stale++
+	if 2*float64(r.Recent.Overdue) > r.Recent.timed() {
+		r.Unanswered, r.Judged = r.Recent.Overdue, uint64(r.Recent.timed())
 	}
-	j.window = slices.Delete(j.window, 0, stale)
+	j.window = slices.DeleteFunc(j.window, func(old record) bool { return j.now-old.step >= recentSteps })
 	return r
 }
 
@@ -94,37 +85,6 @@ func (j *judge) last(steps int) (sum Sample) {
 		}
 	}
 	return sum
-}
-
-// firstJudged returns the index of the oldest record that is still judged.
-func (j *judge) firstJudged() int {
-	requests := 0.0
-	for i, r := range slices.Backward(j.window) {
-		age := j.now - r.step
-		isEnough := len(j.window)-i > judgedSteps && requests >= judgedRequests
-		if isEnough || age >= longestWindow {
-			return i + 1
-		}
-		requests += r.timed()
-	}
-	return 0
-}
-
-// unanswered returns the overdue requests and all timed ones if most are overdue, or else zeros. Clients must keep leaving, so
-// that one cancelled batch is no outage.
-func unanswered(window []record) (overdue, all uint64) {
-	steps := 0
-	for _, r := range window {
-		overdue += r.Overdue
-		all += uint64(r.timed())
-		if 2*float64(r.Overdue) > r.timed() {
-			steps++
-		}
-	}
-	if overdue < fewOverdue || 2*overdue <= all || steps < 2 {
-		return 0, 0
-	}
-	return min(overdue, all), all
 }
 
 // overdueAfter returns the wait after which a client that leaves was not just impatient.

@@ -1,5 +1,6 @@
 // Package responses follows what clients get: how long they wait for response headers, where that time goes, and whether they
-// leave first. It learns what is usual for each pair of a route and a pool, and finds the pairs that are slow or don't answer.
+// leave first. It learns what is usual for each pair of a route and a pool, and finds the pairs that are slow. Package outcome
+// judges the requests that fail.
 //
 // It does no I/O and reads no clock. Time passes with each call of [Table.Step].
 package responses
@@ -25,7 +26,7 @@ type Report struct {
 	Slow    Sample        // latest of those requests
 
 	// These are 0 unless most clients leave long after a response was due.
-	Unanswered, Judged uint64 // overdue requests, and all timed ones in the same window
+	Unanswered, Judged uint64 // overdue requests, and all timed ones, of Recent
 }
 
 // Table has a gateway's cells. The zero value is empty. It is safe for concurrent use.
@@ -64,7 +65,7 @@ func (t *Table) Step() {
 	for k, c := range t.cells {
 		r := c.judge.step(c.take())
 		c.overdueAfter.Store(int64(c.judge.overdueAfter()))
-		if !r.Recent.isEmpty() || r.SlowFor > 0 || r.Unanswered > 0 {
+		if !r.Recent.isEmpty() || r.SlowFor > 0 {
 			t.reports[k] = r
 		}
 	}

@@ -19,7 +19,6 @@ import (
 	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/mono"
-	"weir/internal/responses"
 	"weir/telemetry"
 	"weir/tls"
 	"weir/usage/report"
@@ -51,18 +50,15 @@ type Sources struct {
 	UsageGaps    func() []report.Gap
 	Certificates func() (served []tls.CertInfo, ok bool)
 	ACMEFailure  func(domain string) string
-	Outcomes     func() map[string]telemetry.Outcomes // by route
-	PoolOutcomes func(route, pool string) telemetry.Outcomes
-	Responses    func() map[responses.Key]responses.Report
 }
 
 // Rules evaluates the rules. It is not safe for concurrent use.
 type Rules struct {
-	from    Sources
-	queued  map[string]uint64       // by pool: requests that had found no free concurrency permit, as of the last evaluation
-	windows map[string]*routeWindow // by route, and by route/pool for splits
-	unread  map[string]time.Time    // by gateway: since when it has been running while its usage can't be read
-	found   []alerts.Condition
+	from   Sources
+	queued map[string]uint64 // by pool: requests that had found no free concurrency permit, as of the last evaluation
+	late   lateness
+	unread map[string]time.Time // by gateway: since when it has been running while its usage can't be read
+	found  []alerts.Condition
 }
 
 // New returns the rules for a gateway.
@@ -72,8 +68,8 @@ func New(from Sources) *Rules { return &Rules{from: from} }
 func (r *Rules) Conditions() []alerts.Condition {
 	conf := r.from.Conf()
 	r.found = nil
-	down := r.pools(conf.Alerts.After)
-	r.routes(conf, down)
+	r.pools(conf.Alerts.After)
+	r.routes(r.from.Gateway.Unserved(), conf.Alerts.After)
 	r.tokenKeys(conf.Alerts.After)
 	r.authSources(conf.Alerts.After)
 	r.redis(conf)
@@ -98,9 +94,7 @@ func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.La
 	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
 }
 
-// pools returns those that have no healthy endpoint.
-func (r *Rules) pools(after time.Duration) (down map[string]bool) {
-	down = map[string]bool{}
+func (r *Rules) pools(after time.Duration) {
 	pools := r.from.Gateway.Snapshot().Pools
 	for _, p := range pools.Stats() {
 		drained := 0
@@ -119,7 +113,6 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 			}
 		}
 		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
-			down[p.Name] = true
 			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
 		}
 	}
@@ -128,7 +121,6 @@ func (r *Rules) pools(after time.Duration) (down map[string]bool) {
 	r.unsharedPermits(queues, after)
 	r.unreportedLoad(r.from.Gateway.Pools.Load.View().Unreported, after)
 	r.unsharedBandwidth(r.from.Gateway.Snapshot().Shaping.Views(), r.from.Fleet.Peers(), after)
-	return down
 }
 
 func (r *Rules) tokenKeys(after time.Duration) {

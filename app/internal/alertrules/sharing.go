@@ -47,6 +47,7 @@ func (r *Rules) sharing(conf *config.Config, u fleet.Unshared) {
 	after := conf.Alerts.After
 	need := needsOf(conf)
 	r.alone(conf, u, need)
+	r.lateDecisions(conf, u.LateDecisions, time.Now())
 	reported := map[string]bool{}
 	report := func(peer, format string, args ...any) {
 		if !reported[peer] {

@@ -64,7 +64,9 @@ func New(p component.Process, from Sources) *Dashboard {
 		Suspects: gw.Suspects,
 		Targets:  from.Hub.Targets,
 
-		Responses: &from.Hub.Responses,
+		Responses:  &from.Hub.Responses,
+		PathGroups: gw.PathGroups,
+		IsProxy:    gw.IsUntrustedProxy,
 	})
 	return d
 }
@@ -75,7 +77,7 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
-	h.Conditions = slices.Concat(h.Conditions, d.shortages())
+	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.refusals())
 	h.AutoDigests = active.AutoDigests()
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
@@ -101,6 +103,23 @@ func (d *Dashboard) shortages() (all []alerts.Held) {
 			Summary:  s.Summary,
 		}
 		all = append(all, alerts.Held{Condition: c, Key: "shortage/" + d.node + "/" + s.Resource, Since: s.Since})
+	}
+	return all
+}
+
+// refusals is like shortages, for the refused clients that are only worth a look.
+func (d *Dashboard) refusals() (all []alerts.Held) {
+	for _, f := range d.from.Gateway.Unserved() {
+		if !f.IsNotice {
+			continue
+		}
+		c := alerts.Condition{
+			Kind:     "refusing",
+			Labels:   alerts.Labels{"listener": f.Listener, "route": f.Route},
+			Severity: alerts.Warning,
+			Summary:  f.Summary,
+		}
+		all = append(all, alerts.Held{Condition: c, Key: "refusing/" + f.Listener + "/" + f.Route})
 	}
 	return all
 }

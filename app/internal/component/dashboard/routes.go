@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"slices"
+	"sync"
 
 	"weir/config"
 	"weir/gateway/explain"
@@ -11,9 +12,14 @@ import (
 func (d *Dashboard) routes() []explain.RouteView {
 	s := d.from.Gateway.Snapshot()
 	views := explain.Routes(s)
+	var groups map[string][]explain.PathGroup
+	var asking sync.WaitGroup
+	asking.Go(func() { groups = d.board.PathGroups() })
 	samples := d.board.RecentByRoute()
+	asking.Wait()
 	for i := range views {
 		views[i].Recent = samples[views[i].Name].View()
+		views[i].PathGroups = groups[views[i].Name]
 	}
 	hasTarget := func(r config.Route) bool { return s.Conf.MayHaveLatencyTarget(&r) }
 	if !slices.ContainsFunc(s.Conf.Routes, hasTarget) { // There is no need to ask the other gateways again.

@@ -172,6 +172,10 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 		Detachable:       true,
 		Log:              ls.process.Log,
 	}
+	name := l.Name // Open connections must not keep the configuration in memory.
+	o.OnFailure = func(client netip.Addr, reason, detail string) {
+		ls.gateway.NoteFailedConn(name, client, reason, detail)
+	}
 	if l.TLS {
 		o.TLS = ls.certificates.store.Load()
 		o.Listener = l.Address

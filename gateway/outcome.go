@@ -1,0 +1,194 @@
+package gateway
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"time"
+
+	"weir/gateway/tunnel"
+	"weir/gateway/verdict"
+	"weir/internal/outcome"
+	"weir/internal/pathgroup"
+	"weir/telemetry"
+)
+
+// This file gives each request and each failed connection its outcome.
+
+// leastStall is the shortest pause in a response body that a client's departure is blamed on.
+const leastStall = 900 * time.Millisecond
+
+// classify returns the outcome of a request that has ended, and its cause unless the client was served.
+func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
+	out := &x.relay.Outcome
+	if failure, failed := x.failure(); failed {
+		return outcome.Failed, x.failureCause(failure)
+	}
+	isOwnResponse := x.status != 0
+	switch {
+	case x.abandoned:
+		return outcome.Abandoned, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Detail: x.awaited()}
+	case out.Stalled >= leastStall && !x.isLongPoll():
+		return outcome.Failed, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Stalled, Detail: x.poolName()}
+	case out.Reason == verdict.Pass && isOwnResponse && out.Status >= http.StatusBadRequest && x.Route != nil:
+		return outcome.Refused, x.fixedCause()
+	case out.Reason == verdict.Pass, out.Reason == verdict.ClientGone, out.WentIdle:
+		return outcome.Served, appCause(out.Status)
+	case (x.fellBack || x.substituted) && !isOwnResponse: // Another pool or the cache has made it good.
+		return outcome.Served, outcome.Cause{}
+	}
+
+	cause := outcome.Cause{Kind: outcome.Refusal, Reason: out.Reason.String(), Detail: x.detail}
+	if x.limit != nil && IsAuthLimit(x.limit.Policy) {
+		cause.Reason, cause.Detail = verdict.Unauthenticated.String(), ""
+	} else if x.limit != nil {
+		cause.Detail = x.limit.Policy
+	}
+	switch out.Reason {
+	case verdict.Limited, verdict.Paused:
+		return outcome.Limited, cause
+	case verdict.QueueFull, verdict.QueueTimeout, verdict.Shed, verdict.Preempted:
+		return outcome.NoRoom, cause
+	default:
+		if x.substituted && out.Status < http.StatusBadRequest {
+			return outcome.Served, outcome.Cause{}
+		}
+		return outcome.Refused, cause
+	}
+}
+
+func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
+	switch {
+	case failure == telemetry.ErrorResponse:
+		return outcome.Cause{Kind: outcome.Error, Reason: outcome.ServerError}
+	case failure == telemetry.NoResponse:
+		return outcome.Cause{Kind: outcome.Error, Reason: outcome.NoResponse, Detail: x.poolName()}
+	case x.Route == nil: // Only routes are judged by their errors.
+		return outcome.Cause{Kind: outcome.Refusal, Reason: x.relay.Reason.String(), Detail: x.detail}
+	}
+	return outcome.Cause{Kind: outcome.Error, Reason: x.relay.Reason.String(), Detail: x.detail}
+}
+
+func (x *exchange) fixedCause() outcome.Cause {
+	if x.status == http.StatusNotFound { // Such a route takes what no other has matched.
+		return outcome.Cause{Kind: outcome.Refusal, Reason: verdict.NoRoute.String()}
+	}
+	return outcome.Cause{Kind: outcome.Refusal, Reason: outcome.FixedResponse, Detail: x.Route.Conf.Name}
+}
+
+// appRefusals are the causes for the statuses with which an application refuses a client. Its 429s have their own notice.
+var appRefusals = func() map[int]outcome.Cause {
+	causes := map[int]outcome.Cause{}
+	for _, status := range []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
+		causes[status] = outcome.Cause{Kind: outcome.Refusal, Reason: outcome.AppRefusal, Detail: "status " + strconv.Itoa(status)}
+	}
+	return causes
+}()
+
+func appCause(status int) outcome.Cause {
+	if status < http.StatusBadRequest {
+		return outcome.Cause{}
+	}
+	return appRefusals[status]
+}
+
+func (x *exchange) poolName() string {
+	if x.visit.Pool != nil {
+		return x.visit.Pool.Name
+	}
+	if x.picked != nil && x.picked.Pool != nil {
+		return x.picked.Pool.Name
+	}
+	return ""
+}
+
+// awaited names what a request has mostly waited for.
+func (x *exchange) awaited() string {
+	switch w := &x.waited; {
+	case x.poolName() == "" || w.Auth > w.Queue+w.Server:
+		return "authentication"
+	case w.Queue > w.Server:
+		return "a permit of pool " + x.poolName()
+	}
+	return "pool " + x.poolName()
+}
+
+// groupOf returns a request's path group. The first call counts the request in it.
+func (g *Gateway) groupOf(x *exchange) *pathgroup.Group {
+	switch r := &x.request; {
+	case x.group != nil:
+	case r.NormalPath == "":
+		x.group = pathgroup.Other
+	case x.Route == nil:
+		x.group = g.groups.Find(0, r.Method(), r.NormalPath)
+	default:
+		x.group = g.groups.Find(x.Route.nameHash, r.Method(), r.NormalPath)
+	}
+	return x.group
+}
+
+// locate fills in where a request has come from, and where it has gone.
+func (x *exchange) locate(e *outcome.Event) {
+	r := &x.request
+	e.Listener = x.client.Listener.Name
+	if x.Route != nil && e.Reason != verdict.NoRoute.String() {
+		e.Route = x.Route.Conf.Name
+		if x.Route.byPool != nil && x.picked != nil && x.picked.Pool != nil {
+			e.Pool = x.picked.Pool.Name
+		}
+	}
+	origin := r.ClaimedClient()
+	if origin != r.Client {
+		e.Proxy = r.Client
+	}
+	e.Address = outcome.AddressID(origin)
+	if r.Trusted && x.client.Malformed { // See NoteFailedConn.
+		e.Address = rand.Uint32()
+	}
+	e.Caller = e.Address
+	if r.Caller.Name != "" {
+		e.Caller = outcome.NameID(r.Caller.Name)
+	}
+}
+
+// countOutcome counts a request that has ended. showsWork is the result of showsRouteWorks.
+func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork bool) {
+	result, cause := x.classify()
+	metrics.CountOutcome(result)
+	w := &x.waited
+	e := outcome.Event{Cause: cause, Group: g.groupOf(x), ShowsWork: showsWork, Wait: w.Auth + w.Limits + w.Queue + w.Server}
+	if cause.Kind == outcome.Departure {
+		e.Wait = cmp.Or(x.relay.Stalled, e.Wait-w.Limits) // A limit delays a client on purpose.
+		e.Due = time.Second
+		if x.Route != nil {
+			e.Due = x.Route.cell(x.visit.Pool).OverdueAfter()
+		}
+	}
+	x.locate(&e)
+	g.judge.Observe(&e)
+}
+
+// noteStream shows the judge a client whose response has begun, if that may last for days.
+func (g *Gateway) noteStream(x *exchange) {
+	h := x.relay.Response
+	if h.Status == http.StatusSwitchingProtocols || (h.Length < 0 && !x.request.IsGRPC() && tunnel.IsEventStream(h)) {
+		var e outcome.Event
+		x.locate(&e)
+		g.judge.Observe(&e)
+	}
+}
+
+// NoteFailedConn implements [tls.MuxOptions.OnFailure] for a listener.
+func (g *Gateway) NoteFailedConn(listener string, client netip.Addr, reason, detail string) {
+	e := outcome.Event{
+		Place:   outcome.Place{Listener: listener},
+		Cause:   outcome.Cause{Kind: outcome.Refusal, Reason: reason, Detail: detail},
+		Address: outcome.AddressID(client),
+	}
+	if !client.IsValid() { // Each of a proxy's connections stands for another client.
+		e.Address = rand.Uint32()
+	}
+	g.judge.Observe(&e)
+}

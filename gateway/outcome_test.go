@@ -1,0 +1,89 @@
+package gateway
+
+import (
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/config"
+	"weir/gateway/verdict"
+	"weir/internal/outcome"
+	"weir/internal/pathgroup"
+)
+
+// refusedFor returns a request that the gateway has refused.
+func refusedFor(reason verdict.Reason) *exchange {
+	x := new(exchange)
+	x.Route = new(Route)
+	x.Route.Conf = &config.Route{Name: "all"}
+	x.status = verdict.Verdict{Reason: reason}.HTTPStatus()
+	x.relay.Status = x.status
+	x.relay.Reason = reason
+	x.abandoned = reason == verdict.ClientGone
+	return x
+}
+
+func TestNoReasonRefusesEverybodyUnnoticed(t *testing.T) {
+	for reason := verdict.Pass + 1; reason < verdict.Count(); reason++ {
+		x := refusedFor(reason)
+		result, cause := x.classify()
+		if result == outcome.Served {
+			t.Errorf("%s counts as served", reason)
+		}
+		for _, calmSteps := range []int{0, 6} {
+			judge := outcome.New()
+			for step := range calmSteps + 6 {
+				for client := range uint32(30) {
+					e := outcome.Event{Address: client, Caller: client, Group: pathgroup.Other, Wait: time.Minute, ShowsWork: true}
+					e.Place = outcome.Place{Listener: "web", Route: "all"}
+					if step >= calmSteps {
+						e.Cause = cause
+					}
+					judge.Observe(&e)
+				}
+				judge.Step(outcome.Context{Tolerated: 0.05, IsDown: func(string) bool { return false }})
+			}
+			wantsNotice := reason == verdict.Blocked || (calmSteps == 0 && cause.Kind == outcome.Refusal)
+			if found := judge.Findings(); len(found) != 1 || found[0].IsNotice != wantsNotice {
+				t.Errorf("%s after %d calm steps: got %+v, want one finding with IsNotice %v", reason, calmSteps, found, wantsNotice)
+			}
+		}
+	}
+}
+
+func TestEachRequestHasOneOutcome(t *testing.T) {
+	var calls atomic.Int32
+	up := endpoint(t, "http1", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/error" || (r.URL.Path == "/retried" && calls.Add(1) == 1) {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+	})
+	g := newGateway(t, poolYAML("    retry: {attempts: 2, on: ['502']}\n", up)+`  - {name: gone, endpoints: [{address: '127.0.0.1:1'}]}
+routes:
+  - {name: closed, match: {path: /closed}, respond: {status: 503}}
+  - {name: limited, match: {path: /limited}, pool: api}
+  - {name: standby, match: {path: /standby}, pool: gone, fallback: {pool: api, on: [upstream_error, no_endpoint]}}
+  - {name: api, match: {path: '/{name}'}, pool: api}
+policies: [{name: none, routes: [limited], limit: 1, window: 1h}]
+`)
+	traffic := g.hub.FollowTraffic()
+	for _, c := range []struct {
+		path string
+		want outcome.Outcome
+	}{
+		{"/retried", outcome.Served}, {"/standby", outcome.Served}, {"/limited", outcome.Served}, {"/limited", outcome.Limited},
+		{"/closed", outcome.Refused}, {"/no/route", outcome.Refused}, {"/error", outcome.Failed},
+	} {
+		get(t, g, c.path)
+		var got, want [8]uint64
+		eventually(t, func() bool {
+			got = traffic().ByOutcome
+			return got != want
+		})
+		want[c.want] = 1
+		if got != want {
+			t.Errorf("%s counts as %v, want %v", c.path, got, want)
+		}
+	}
+}

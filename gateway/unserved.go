@@ -1,0 +1,64 @@
+package gateway
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"weir/balancer"
+	"weir/internal/backoff"
+	"weir/internal/credential"
+	"weir/internal/outcome"
+)
+
+// This file runs the judge of package outcome, and reports what it finds.
+
+const fadeGroupsEvery = 30 * time.Second
+
+// Unserved returns the listeners and routes whose clients aren't being served.
+func (g *Gateway) Unserved() []outcome.Finding { return g.judge.Findings() }
+
+// PathGroups returns the path groups that have had requests in the last 30 seconds.
+func (g *Gateway) PathGroups() []outcome.GroupReport { return g.judge.Groups() }
+
+// IsUntrustedProxy reports whether a policy's key has an address that seems to be a load balancer's.
+func (g *Gateway) IsUntrustedProxy(key string) bool {
+	return slices.ContainsFunc(g.judge.Proxies(), func(a netip.Addr) bool {
+		if network, err := a.Prefix(64); err == nil { // As in the dimension ip.
+			a = network.Addr()
+		}
+		if rules := g.Snapshot().Rules; rules.HidesClient {
+			return strings.Contains(key, string(rules.AppendHash(nil, a.String())[:credential.ShortHash]))
+		}
+		return strings.Contains(":"+key+":", ":"+a.String()+":")
+	})
+}
+
+func (g *Gateway) watchClients(ctx context.Context) {
+	step, fade := backoff.Tick(outcome.StepLength), backoff.Tick(fadeGroupsEvery)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-fade:
+			g.groups.Fade()
+		case <-step:
+			g.judgeClients()
+		}
+	}
+}
+
+func (g *Gateway) judgeClients() {
+	s := g.Snapshot()
+	if s == nil {
+		return
+	}
+	stats := sync.OnceValue(s.Pools.Stats)
+	isDown := func(pool string) bool {
+		return slices.ContainsFunc(stats(), func(p balancer.PoolStats) bool { return p.Name == pool && p.Healthy == 0 })
+	}
+	g.judge.Step(outcome.Context{Tolerated: float64(s.Conf.Alerts.FailedShare), ChangedAt: s.compiledAt, IsDown: isDown})
+}

@@ -1,0 +1,208 @@
+package outcome
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// StepLength is the time between two calls of [Judge.Step].
+const StepLength = 5 * time.Second
+
+const (
+	minute       = int(time.Minute / StepLength) // in steps
+	memorySteps  = 5 * minute
+	lastingSteps = 3 // Fewer are a hiccup.
+
+	few     = 5 // requests; fewer are strays, whatever their share
+	several = 3 // clients that are no coincidence
+	many    = 5 // clients among which a single one doesn't count
+)
+
+// Judge follows a gateway's clients. It is safe for concurrent use, but calls of Step must not overlap.
+type Judge struct {
+	*recorder
+	latest atomic.Pointer[result]
+
+	// Only Step uses these.
+	now      int // number of the current step
+	watches  map[Place]*watch
+	unrouted window
+	waits    usualWaits
+	proxies  map[netip.Addr]int // latest step in which each was found
+	change   change
+}
+
+// result is what a step has found. It is immutable.
+type result struct {
+	findings []Finding
+	proxies  []netip.Addr
+	steps    []map[Place]*tally // events of the last reportSteps
+}
+
+// change is a change of the configuration.
+type change struct {
+	at   time.Time
+	step int // 0 if there has been none
+}
+
+// watch follows a listener, a route, or one pool of a route's split.
+type watch struct {
+	errors   errorWatch
+	refusals refusalWatch
+	idle     idleWatch
+	seen     int // latest step with an event or a finding
+
+	hasFinding bool
+	changedAt  time.Time // change that came just before the finding, or zero
+}
+
+// Context is what a step needs to know about the gateway.
+type Context struct {
+	Tolerated float64                // share of the clients that may fail
+	ChangedAt time.Time              // latest change of the configuration
+	IsDown    func(pool string) bool // Such a pool has its own alert.
+}
+
+// New returns a judge that has seen nothing.
+func New() *Judge {
+	j := &Judge{recorder: newRecorder(), proxies: map[netip.Addr]int{}}
+	j.latest.Store(new(result))
+	return j
+}
+
+// Findings returns what the last step has found. Don't change the result.
+func (j *Judge) Findings() []Finding { return j.latest.Load().findings }
+
+// Step judges the events since the last step.
+func (j *Judge) Step(c Context) {
+	j.now++
+	if j.now > 1 && !c.ChangedAt.Equal(j.change.at) { // The start is no change.
+		j.change.step = j.now
+	}
+	j.change.at = c.ChangedAt
+	tallies := j.take()
+	j.setTails(j.waits.learn(j.now, tallies))
+	records := j.sortByWatch(tallies)
+
+	// Listeners come first, and a split's pools before their route, because their findings replace the route's.
+	places := slices.SortedFunc(maps.Keys(j.watches), func(a, b Place) int {
+		return cmp.Or(cmp.Compare(a.Route, b.Route), cmp.Compare(b.Pool, a.Pool), cmp.Compare(a.Listener, b.Listener))
+	})
+	s := step{Judge: j, Context: c, strays: unrouted{j.unrouted, j.unrouted.counts().refused}, explained: map[string]bool{}}
+	for _, place := range places {
+		s.judge(place, cmp.Or(records[place], &record{step: j.now}))
+	}
+
+	maps.DeleteFunc(j.watches, func(_ Place, w *watch) bool { return j.now-w.seen > memorySteps })
+	maps.DeleteFunc(j.proxies, func(_ netip.Addr, seen int) bool { return j.now-seen > minute })
+	steps := j.latest.Load().steps
+	j.latest.Store(&result{
+		findings: s.findings,
+		proxies:  slices.Collect(maps.Keys(j.proxies)),
+		steps:    append(slices.Clone(steps[len(steps)/reportSteps:]), tallies),
+	})
+}
+
+// sortByWatch returns a record for each listener, route and pool that has had events.
+func (j *Judge) sortByWatch(tallies map[Place]*tally) (records map[Place]*record) {
+	strays := &record{step: j.now}
+	add := func(place Place, t *tally) {
+		entry(&j.watches, place).seen = j.now
+		r := entry(&records, place)
+		r.step = j.now
+		r.add(t)
+	}
+	for place, t := range tallies {
+		add(Place{Listener: place.Listener}, t)
+		if place.Route == "" {
+			strays.add(t)
+		} else {
+			add(Place{Route: place.Route}, t)
+		}
+		if place.Pool != "" {
+			add(Place{Route: place.Route, Pool: place.Pool}, t)
+		}
+	}
+	j.unrouted = append(slices.Clone(j.unrouted.since(j.now-censusSteps+1)), strays)
+	return records
+}
+
+// step is the state of one call of Step.
+type step struct {
+	*Judge
+	Context
+	strays    unrouted
+	explained map[string]bool // reasons that a listener's finding names
+	findings  []Finding
+}
+
+func (s *step) judge(place Place, r *record) {
+	w := s.watches[place]
+	var found *statement
+	if place.Route == "" {
+		found = s.judgeListener(w, r)
+	} else {
+		found = s.judgeRoute(w, r, place.Pool)
+	}
+	if found != nil && !w.hasFinding {
+		w.changedAt = s.changeBefore(found.first)
+	}
+	w.hasFinding = found != nil
+	if found == nil {
+		return
+	}
+	w.seen = s.now
+	if n := len(s.findings); n > 0 && place.Route != "" && s.findings[n-1].Route == place.Route {
+		return
+	}
+	s.findings = append(s.findings, Finding{
+		Listener: place.Listener,
+		Route:    place.Route,
+		Summary:  found.summary(place, w.changedAt),
+		IsNotice: found.isNotice || s.Tolerated >= 1,
+		QuietFor: time.Duration(s.now-found.last) * StepLength,
+	})
+}
+
+// changeBefore returns the time of a change in the minute up to a step, or zero.
+func (s *step) changeBefore(first int) time.Time {
+	if c := s.change; c.step > 0 && c.step <= first && first-c.step <= minute {
+		return c.at
+	}
+	return time.Time{}
+}
+
+func (s *step) judgeListener(w *watch, r *record) *statement {
+	lost := w.refusals.step(r, unrouted{})
+	idle := w.idle.step(r, &w.refusals)
+	for _, address := range findProxies(w.refusals.window) {
+		s.proxies[address] = s.now
+	}
+	if lost != nil {
+		s.explained[lost.cause.Reason] = true
+	}
+	return describeRefusals(cmp.Or(lost, idle))
+}
+
+func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
+	var lost *refusing
+	if pool == "" {
+		lost = w.refusals.step(r, s.strays)
+	}
+	if f := w.errors.step(r, s.Tolerated); f != nil {
+		cause := f.commonestCause()
+		if cause.Reason == ServerError || !s.IsDown(strings.TrimPrefix(cause.Detail, "pool ")) {
+			return describeErrors(f, cause, &s.waits)
+		}
+		w.errors.window = nil
+	}
+	if lost == nil || s.explained[lost.cause.Reason] {
+		return nil
+	}
+	return describeRefusals(lost)
+}

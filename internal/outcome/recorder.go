@@ -1,0 +1,93 @@
+package outcome
+
+import (
+	"math/rand/v2"
+	"runtime"
+	"sync"
+	"time"
+)
+
+// batchSize is how many events are counted together. That keeps the tallies in the CPU's cache, and their lock rare.
+const batchSize = 32
+
+// recorder collects the events of the current step. It is safe for concurrent use.
+type recorder struct {
+	batches []batch
+
+	mu      sync.Mutex
+	tallies map[Place]*tally
+	tails   map[uint32]time.Duration // usual 90th percentile by group; immutable
+}
+
+type batch struct {
+	mu     sync.Mutex
+	n      int
+	events [batchSize]Event
+}
+
+func newRecorder() *recorder { return &recorder{batches: make([]batch, runtime.GOMAXPROCS(0))} }
+
+// Observe counts an event.
+func (r *recorder) Observe(e *Event) {
+	b := &r.batches[0]
+	if len(r.batches) > 1 {
+		b = &r.batches[rand.IntN(len(r.batches))]
+	}
+	b.mu.Lock()
+	b.events[b.n] = *e
+	b.n++
+	if b.n == batchSize {
+		r.flush(b)
+	}
+	b.mu.Unlock()
+}
+
+// flush empties a batch whose mutex the caller holds.
+func (r *recorder) flush(b *batch) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var t *tally
+	for i := range b.n {
+		e := &b.events[i]
+		if i == 0 || e.Place != b.events[i-1].Place {
+			t = entry(&r.tallies, e.Place)
+		}
+		if e.Kind == Departure && e.Wait < r.dueLocked(e) {
+			t.admitted.add(e.Address) // A cancellation says nothing about the application.
+		} else {
+			t.add(e)
+		}
+	}
+	b.n = 0
+}
+
+// dueLocked returns the wait after which a client that leaves was not just impatient. A group may be far slower or quicker
+// than the rest of its route.
+func (r *recorder) dueLocked(e *Event) time.Duration {
+	tail, isKnown := r.tails[e.Group.ID]
+	if !isKnown {
+		return e.Due
+	}
+	return min(max(e.Due, tail*5/4), max(time.Second, 2*tail))
+}
+
+// take ends a step, and returns its events.
+func (r *recorder) take() map[Place]*tally {
+	for i := range r.batches {
+		b := &r.batches[i]
+		b.mu.Lock()
+		r.flush(b)
+		b.mu.Unlock()
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	taken := r.tallies
+	r.tallies = nil
+	return taken
+}
+
+func (r *recorder) setTails(tails map[uint32]time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tails = tails
+}

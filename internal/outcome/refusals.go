@@ -1,0 +1,174 @@
+package outcome
+
+import (
+	"maps"
+	"slices"
+)
+
+// This file finds the listeners and routes that refuse the clients they used to serve. Refusals alone say nothing,
+// because scanners and floods get them all day.
+
+const (
+	censusSteps = 3           // steps that count as the present
+	usualSteps  = 2 * minute  // steps whose median is usual
+	longestLoss = 60 * minute // until a loss of clients becomes usual
+)
+
+// census is the numbers of clients at present.
+type census struct{ served, refused float64 }
+
+// refusalWatch follows the clients of a listener or a route.
+type refusalWatch struct {
+	window window   // the present
+	past   []census // without the steps of a loss
+	known  pastClients
+	loss   loss
+}
+
+// loss is a run of steps in which refusals have replaced most clients.
+type loss struct {
+	steps, refusingSteps, refusals int
+	last                           int // latest step with refusals
+}
+
+// refusing is the evidence that clients are being refused.
+type refusing struct {
+	window window
+	cause  Cause
+	census
+	usual       float64 // served clients before
+	first, last int     // steps
+}
+
+// unrouted is the present events that reached no route. A route's clients end up there if its match is wrong.
+type unrouted struct {
+	window  window
+	refused clients
+}
+
+// takeCensus counts each client by most of its requests.
+func takeCensus(c *counts) census {
+	return census{
+		served:  c.admitted.countIf(func(one client) bool { return one.requests >= c.refused.requestsOf(one.id) }),
+		refused: c.refused.countIf(func(one client) bool { return one.requests > c.admitted.requestsOf(one.id) }),
+	}
+}
+
+// step takes the next record, and returns nil unless most clients have been refused for a while.
+func (w *refusalWatch) step(r *record, strays unrouted) *refusing {
+	w.window = append(slices.Clone(w.window.since(r.step-censusSteps+1)), r)
+	sum := w.window.counts()
+	now := takeCensus(&sum)
+	isCrowd := now.refused >= many
+	now.refused += strays.refused.count()
+	found := w.findLoss(&sum, now, isCrowd, strays)
+	if found == nil || w.loss.steps >= longestLoss {
+		w.learn(r, now)
+		return nil
+	}
+
+	l := &w.loss
+	l.steps++
+	for _, latest := range found.window {
+		if c := (window{latest}).causes()[found.cause]; c != nil && latest.step == r.step {
+			l.refusingSteps++
+			l.refusals += c.requests
+			l.last = r.step
+		}
+	}
+	if l.refusingSteps < lastingSteps-1 || l.refusals < few { // The census has taken a step to change.
+		return nil
+	}
+	found.first, found.last = r.step-l.steps+1, l.last
+	return found
+}
+
+func (w *refusalWatch) learn(r *record, now census) {
+	if w.loss.steps >= longestLoss {
+		w.past = nil
+	}
+	w.loss = loss{}
+	w.known.step(r.admitted)
+	w.past = append(slices.Delete(w.past, 0, len(w.past)/usualSteps), now)
+}
+
+// findLoss returns nil unless most of the usual clients are no longer served, and refusals explain that.
+func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays unrouted) *refusing {
+	if now.refused == 0 || len(w.past) < lastingSteps {
+		return nil
+	}
+	usual := w.usual()
+	hasFallen := now.served < usual.served/2
+	hasRisen := now.refused-usual.refused >= max(usual.served/2, usual.refused/4)
+	if !hasFallen || !hasRisen {
+		return nil
+	}
+
+	f := &refusing{window: slices.Concat(strays.window, w.window), census: now, usual: usual.served}
+	var hit *clients
+	f.cause, hit = w.commonestRefusal(f.window)
+	f.refused = hit.count()
+
+	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
+	areTheSame := hit.countIf(w.known.has) >= usual.served/2
+	isReplaced := isCrowd || (usual.served >= many && f.refused >= many)
+	// Many users may share an address, so a single one counts only if it gets nothing.
+	isPartial := f.refused < several && sum.admitted.countIf(func(c client) bool { return hit.requestsOf(c.id) > 0 }) > 0
+	if (!areTheSame && !isReplaced) || isPartial || f.refused < refusalRules[f.cause.Reason].forProblem {
+		return nil
+	}
+	return f
+}
+
+func (w *refusalWatch) usual() census {
+	var served, refused []float64
+	for _, c := range w.past {
+		served = append(served, c.served)
+		refused = append(refused, c.refused)
+	}
+	slices.Sort(served)
+	slices.Sort(refused)
+	return census{served: served[len(served)/2], refused: refused[len(refused)/4]} // The last steps may be part of the loss.
+}
+
+// commonestRefusal returns the cause that hits the most clients, and those clients. Known ones count more. There must be one.
+func (w *refusalWatch) commonestRefusal(in window) (Cause, *clients) {
+	causes := in.causes()
+	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind != Refusal })
+	cause := commonest(causes, func(c *clients) float64 { return c.count() + many*c.countIf(w.known.has) })
+	hit := new(clients)
+	for other, c := range causes {
+		if other.Reason == cause.Reason {
+			hit.merge(*c)
+		}
+	}
+	return cause, hit
+}
+
+// idleWatch finds a listener that keeps refusing, and has served nobody lately.
+type idleWatch struct {
+	refusals window // latest steps with any
+}
+
+// step follows that of the listener's refusalWatch.
+func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
+	if r.refused.requests > 0 {
+		w.refusals = append(slices.Delete(w.refusals, 0, len(w.refusals)/few), r)
+	}
+	w.refusals = w.refusals.since(r.step - memorySteps)
+	if len(w.refusals) <= lastingSteps || !goesOn(w.refusals, r.step) {
+		return nil
+	}
+	f := &refusing{window: w.refusals, first: w.refusals[0].step, last: w.refusals[len(w.refusals)-1].step}
+	var hit *clients
+	f.cause, hit = listener.commonestRefusal(w.refusals)
+	f.refused = hit.count()
+
+	known := &listener.known.all
+	servesNobody := known.requests < few && listener.window.counts().admitted.requests == 0
+	servesOnlyChecks := known.count() < many && f.refused >= 2*many*max(1, known.count()) // Those come from a load balancer's few nodes.
+	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < refusalRules[f.cause.Reason].forNotice {
+		return nil
+	}
+	return f
+}

@@ -1,0 +1,178 @@
+package outcome
+
+import (
+	"net/netip"
+
+	"weir/internal/latency"
+	"weir/internal/pathgroup"
+)
+
+// Bounds of one place in one step.
+const (
+	maxCauses  = 16 // Further ones lose their details.
+	maxProxies = 16
+	maxGroups  = 256 // Further ones count as pathgroup.Other.
+)
+
+// tally is the events of some places in some steps.
+type tally struct {
+	counts
+	causes  map[Cause]*clients // by address
+	groups  map[pathgroup.Group]*groupTally
+	proxies map[netip.Addr]*proxyTally
+}
+
+// counts is the part of a tally that is cheap to merge.
+type counts struct {
+	admitted, refused      clients // by address, because a refused client may have no name
+	worked, failed, gaveUp clients // by caller
+}
+
+type groupTally struct {
+	served          int
+	failed, refused clients
+	answers, others latency.Counts // waits of the served requests, and of the failed ones
+}
+
+// proxyTally is the requests that one address claims to forward.
+type proxyTally struct {
+	forwarded clients
+	isLimited bool
+}
+
+// entry returns the value of a key, which it adds if necessary.
+func entry[K comparable, V any](m *map[K]*V, key K) *V {
+	v := (*m)[key]
+	if v == nil {
+		if *m == nil {
+			*m = map[K]*V{}
+		}
+		v = new(V)
+		(*m)[key] = v
+	}
+	return v
+}
+
+// add counts an event. A departure must be overdue.
+func (t *tally) add(e *Event) {
+	if e.Kind == Refusal {
+		t.refused.add(e.Address)
+	} else {
+		t.admitted.add(e.Address)
+	}
+	switch {
+	case e.Kind == Error:
+		t.failed.add(e.Caller)
+	case e.Kind == Departure:
+		t.gaveUp.add(e.Caller)
+	case e.ShowsWork:
+		t.worked.add(e.Caller)
+	}
+	if cause := e.Cause; cause.Kind != 0 {
+		if len(t.causes) >= maxCauses && t.causes[cause] == nil {
+			cause.Detail = ""
+		}
+		entry(&t.causes, cause).add(e.Address)
+	}
+	if group := e.Group; group != nil {
+		if len(t.groups) >= maxGroups && t.groups[*group] == nil {
+			group = pathgroup.Other
+		}
+		entry(&t.groups, *group).add(e)
+	}
+	if e.Proxy.IsValid() && (len(t.proxies) < maxProxies || t.proxies[e.Proxy] != nil) {
+		p := entry(&t.proxies, e.Proxy)
+		p.forwarded.add(e.Address)
+		p.isLimited = p.isLimited || e.Reason == "limited"
+	}
+}
+
+func (g *groupTally) add(e *Event) {
+	waits := &g.others
+	switch e.Kind {
+	case Refusal:
+		g.refused.add(e.Address)
+	case Error, Departure:
+		g.failed.add(e.Caller)
+	default:
+		g.served++
+		waits = &g.answers
+	}
+	if e.Wait > 0 {
+		latency.Add(waits, e.Wait)
+	}
+}
+
+func (c *counts) merge(d *counts) {
+	c.admitted.merge(d.admitted)
+	c.refused.merge(d.refused)
+	c.worked.merge(d.worked)
+	c.failed.merge(d.failed)
+	c.gaveUp.merge(d.gaveUp)
+}
+
+func (g *groupTally) merge(h *groupTally) {
+	g.served += h.served
+	g.failed.merge(h.failed)
+	g.refused.merge(h.refused)
+	g.answers = g.answers.Plus(h.answers, 1)
+	g.others = g.others.Plus(h.others, 1)
+}
+
+// record is one step of the places that are judged together.
+type record struct {
+	step int
+	counts
+	parts []*tally
+}
+
+func (r *record) add(t *tally) {
+	r.merge(&t.counts)
+	r.parts = append(r.parts, t)
+}
+
+// window is some records, the oldest first.
+type window []*record
+
+// since returns the records from a step on.
+func (w window) since(step int) window {
+	for len(w) > 0 && w[0].step < step {
+		w = w[1:]
+	}
+	return w
+}
+
+func (w window) counts() (sum counts) {
+	for _, r := range w {
+		sum.merge(&r.counts)
+	}
+	return sum
+}
+
+func (w window) tallies(yield func(*tally) bool) {
+	for _, r := range w {
+		for _, t := range r.parts {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+func (w window) causes() (sum map[Cause]*clients) {
+	for t := range w.tallies {
+		for cause, c := range t.causes {
+			entry(&sum, cause).merge(*c)
+		}
+	}
+	return sum
+}
+
+func (w window) groups() (sum map[pathgroup.Group]*groupTally) {
+	for t := range w.tallies {
+		for group, g := range t.groups {
+			entry(&sum, group).merge(g)
+		}
+	}
+	return sum
+}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
 	"weir/internal/budget"
@@ -40,7 +41,7 @@ type holdings struct {
 
 func (r *Relay) hold(n int, need budget.Need) bool { return r.Memory == nil || r.Memory(n, need) }
 
-// MayBufferUpload reports whether the client's stream may come to hold more than budget.RequestOverhead covers.
+// MayBufferUpload reports whether the request body may come to hold more than budget.RequestOverhead covers.
 // HTTP/2 enforces a declared length on receipt, and HTTP/3 doesn't.
 func (r *Relay) MayBufferUpload() bool {
 	length := r.Request.Head.Length
@@ -52,7 +53,7 @@ func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
 	left := r.Client.Left()
 	buffers := uploadBuffers
 	switch {
-	case left < 0 && r.Client.HTTP2 && r.Request.IsGRPC():
+	case !r.MayBufferUpload(), left < 0 && r.Client.HTTP2 && r.Request.IsGRPC():
 		buffers = 0
 	case 0 <= left && left <= SmallBody:
 		buffers = int(left)
@@ -67,8 +68,8 @@ func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
 		return verdict.NoMemory
 	}
 	r.held.overhead = budget.RequestOverhead
-	r.held.upload.Store(int64(buffers))
-	if buffers > 0 && r.MayBufferUpload() {
+	if buffers > 0 {
+		r.held.upload.Store(int64(buffers))
 		r.Client.CountBuffer(r.Memory, true)
 	}
 	return verdict.Verdict{}
@@ -76,8 +77,8 @@ func (r *Relay) HoldUpload(isImportant bool) verdict.Verdict {
 
 // releaseUpload gives back the buffers of a request body that is no longer in memory.
 func (r *Relay) releaseUpload() {
-	if n := r.held.upload.Swap(0); n > 0 {
-		r.hold(-int(n), budget.Forced)
+	if r.held.upload.Load() > 0 {
+		r.hold(-int(r.held.upload.Swap(0)), budget.Forced)
 	}
 }
 
@@ -98,7 +99,8 @@ func (r *Relay) HoldDownload() verdict.Verdict {
 	}
 	left := r.conn.Body.Left()
 	isSmall := 0 <= left && left <= http1.LargeBuffer
-	if isSmall || r.isStream() || r.holdDownloadBuffers(budget.Normal) {
+	isCall := r.isCall && r.Visit.Result.Code == grpc.Awaited // That is a stream, and saves looking for its type.
+	if isSmall || isCall || r.isStream() || r.holdDownloadBuffers(budget.Normal) {
 		return verdict.Verdict{}
 	}
 	isLong := left >= longDownload || r.Download.Paced()

@@ -75,7 +75,9 @@ func (r *Relay) Deliver() {
 		r.tunnel()
 		return
 	}
-	r.watchWeb(from)
+	if !r.relaysCall() {
+		r.watchWeb(from)
+	}
 	if up := r.upload; up != nil {
 		if up.await(0) || up.readAt.Load() != 0 && up.await(lastPiece) {
 			r.stopUpload()
@@ -146,8 +148,8 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 		r.dropKept()
 	}
 	body := &r.conn.Body
-	isEventStream := tunnel.IsEventStream(r.Response)
-	if body.Left() < 0 && r.hasType(messageTypes) {
+	isEventStream := !r.relaysCall() && tunnel.IsEventStream(r.Response)
+	if body.Left() < 0 && !r.relaysCall() && r.hasType(messageTypes) {
 		r.Visit.NoteStream(r.SentMethod())
 	}
 	if body.Left() < 0 && isEventStream {

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// unread is the part of a body that has arrived and was not read. Its blocks are pooled, so an empty one holds no memory.
+// unread is the part of a body that has arrived and was not read. Its blocks are pooled, so an empty one is small.
 type unread struct {
 	blocks [][]byte
 	offset int // of the first unread byte in blocks[0]
@@ -19,10 +19,11 @@ func (u *unread) write(p []byte) {
 	u.size += len(p)
 	for len(p) > 0 {
 		last := len(u.blocks) - 1
+		isTinyFull := last == 0 && cap(u.blocks[0]) == len(u.tiny) && len(u.blocks[0]) == len(u.tiny)
 		switch {
 		case last < 0 && len(p) <= len(u.tiny):
 			u.blocks = append(u.blocks, u.tiny[:0])
-		case last < 0 && len(p) <= smallBuffer:
+		case len(p) <= smallBuffer && (last < 0 || isTinyFull):
 			u.blocks = append(u.blocks, small.Get().(*[smallBuffer]byte)[:0])
 		case last < 0 || len(u.blocks[last]) == cap(u.blocks[last]):
 			u.blocks = append(u.blocks, frameBlocks.Get().(*[maxFrame]byte)[:0])

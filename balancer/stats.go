@@ -112,3 +112,12 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 	}
 	return "", 0
 }
+
+// IsDown reports whether the pool has no healthy endpoint, unless the operator has drained them all.
+func (p *PoolStats) IsDown() bool {
+	isDrained := len(p.Endpoints) > 0
+	for _, e := range p.Endpoints {
+		isDrained = isDrained && e.State == "draining"
+	}
+	return p.Healthy == 0 && !isDrained
+}

@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/netip"
-	"strconv"
 	"time"
 
+	"weir/gateway/grpc"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
 	"weir/internal/outcome"
@@ -29,13 +29,13 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 	isOwnResponse := x.status != 0
 	switch {
 	case x.abandoned:
-		return outcome.Abandoned, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Detail: x.awaited()}
+		return outcome.Abandoned, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Pool: x.poolName(), Detail: x.awaited()}
 	case out.Stalled >= leastStall && !x.isLongPoll():
-		return outcome.Failed, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Stalled, Detail: x.poolName()}
+		return outcome.Failed, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Stalled, Pool: x.poolName()}
 	case out.Reason == verdict.Pass && isOwnResponse && out.Status >= http.StatusBadRequest && x.Route != nil:
 		return outcome.Refused, x.fixedCause()
 	case out.Reason == verdict.Pass, out.Reason == verdict.ClientGone, out.WentIdle:
-		return outcome.Served, appCause(out.Status)
+		return outcome.Served, appCause(out.Status, cmp.Or(out.Code, out.WebCode))
 	case (x.fellBack || x.substituted) && !isOwnResponse: // Another pool or the cache has made it good.
 		return outcome.Served, outcome.Cause{}
 	}
@@ -45,6 +45,8 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 		cause.Reason, cause.Detail = verdict.Unauthenticated.String(), ""
 	} else if x.limit != nil {
 		cause.Detail = x.limit.Policy
+	} else if out.Reason == verdict.Blocked && x.detail != blocked.Detail && out.Ended != tunnel.Blocked { // An address list has refused it.
+		cause.Reason = verdict.Forbidden.String()
 	}
 	switch out.Reason {
 	case verdict.Limited, verdict.Paused:
@@ -64,7 +66,7 @@ func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
 	case failure == telemetry.ErrorResponse:
 		return outcome.Cause{Kind: outcome.Error, Reason: outcome.ServerError}
 	case failure == telemetry.NoResponse:
-		return outcome.Cause{Kind: outcome.Error, Reason: outcome.NoResponse, Detail: x.poolName()}
+		return outcome.Cause{Kind: outcome.Error, Reason: outcome.NoResponse, Pool: x.poolName()}
 	case x.Route == nil: // Only routes are judged by their errors.
 		return outcome.Cause{Kind: outcome.Refusal, Reason: x.relay.Reason.String(), Detail: x.detail}
 	}
@@ -78,20 +80,17 @@ func (x *exchange) fixedCause() outcome.Cause {
 	return outcome.Cause{Kind: outcome.Refusal, Reason: outcome.FixedResponse, Detail: x.Route.Conf.Name}
 }
 
-// appRefusals are the causes for the statuses with which an application refuses a client. Its 429s have their own notice.
-var appRefusals = func() map[int]outcome.Cause {
-	causes := map[int]outcome.Cause{}
-	for _, status := range []int{http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
-		causes[status] = outcome.Cause{Kind: outcome.Refusal, Reason: outcome.AppRefusal, Detail: "status " + strconv.Itoa(status)}
-	}
-	return causes
-}()
-
-func appCause(status int) outcome.Cause {
-	if status < http.StatusBadRequest {
+// appCause returns a cause if the application has refused the request. Its 429s have their own notice.
+func appCause(status int, code grpc.Code) outcome.Cause {
+	switch {
+	case code == grpc.Unauthenticated:
+		status = http.StatusUnauthorized
+	case code == grpc.PermissionDenied:
+		status = http.StatusForbidden
+	case status < http.StatusBadRequest || status > http.StatusNotFound:
 		return outcome.Cause{}
 	}
-	return appRefusals[status]
+	return outcome.Cause{Kind: outcome.Refusal, Reason: outcome.AppRefusal, Detail: http.StatusText(status)}
 }
 
 func (x *exchange) poolName() string {
@@ -104,15 +103,15 @@ func (x *exchange) poolName() string {
 	return ""
 }
 
-// awaited names what a request has mostly waited for.
+// awaited names what a request has mostly waited for, unless that is the server.
 func (x *exchange) awaited() string {
 	switch w := &x.waited; {
 	case x.poolName() == "" || w.Auth > w.Queue+w.Server:
 		return "authentication"
 	case w.Queue > w.Server:
-		return "a permit of pool " + x.poolName()
+		return "a permit"
 	}
-	return "pool " + x.poolName()
+	return ""
 }
 
 // groupOf returns a request's path group. The first call counts the request in it.
@@ -136,14 +135,17 @@ func (x *exchange) locate(e *outcome.Event) {
 	if x.Route != nil && e.Reason != verdict.NoRoute.String() {
 		e.Route = x.Route.Conf.Name
 		if x.Route.byPool != nil && x.picked != nil && x.picked.Pool != nil {
-			e.Pool = x.picked.Pool.Name
+			e.Place.Pool = x.picked.Pool.Name
 		}
 	}
-	origin := r.ClaimedClient()
-	if origin != r.Client {
+	e.Address = outcome.AddressID(r.Client)
+	if claimed := r.ClaimedClient(); claimed != r.Client {
 		e.Proxy = r.Client
+		e.Claimed = outcome.AddressID(claimed)
+		if r.Client.IsPrivate() || r.Client.IsLoopback() { // That is more likely a forgotten balancer than a forger.
+			e.Address = e.Claimed
+		}
 	}
-	e.Address = outcome.AddressID(origin)
 	if r.Trusted && x.client.Malformed { // See NoteFailedConn.
 		e.Address = rand.Uint32()
 	}
@@ -173,7 +175,7 @@ func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork 
 // noteStream shows the judge a client whose response has begun, if that may last for days.
 func (g *Gateway) noteStream(x *exchange) {
 	h := x.relay.Response
-	if h.Status == http.StatusSwitchingProtocols || (h.Length < 0 && !x.request.IsGRPC() && tunnel.IsEventStream(h)) {
+	if h.Status == http.StatusSwitchingProtocols || (h.Length < 0 && x.visit.Result.Code == grpc.NoCall && tunnel.IsEventStream(h)) {
 		var e outcome.Event
 		x.locate(&e)
 		g.judge.Observe(&e)

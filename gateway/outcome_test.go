@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,6 +22,9 @@ func refusedFor(reason verdict.Reason) *exchange {
 	x.relay.Status = x.status
 	x.relay.Reason = reason
 	x.abandoned = reason == verdict.ClientGone
+	if reason == verdict.Blocked {
+		x.detail = blocked.Detail
+	}
 	return x
 }
 
@@ -84,6 +88,28 @@ policies: [{name: none, routes: [limited], limit: 1, window: 1h}]
 		want[c.want] = 1
 		if got != want {
 			t.Errorf("%s counts as %v, want %v", c.path, got, want)
+		}
+	}
+}
+
+func TestAddressListIsNoIntendedBlock(t *testing.T) {
+	x := refusedFor(verdict.Blocked)
+	x.detail = deniedAtRoute.Detail
+	if _, cause := x.classify(); cause.Reason != "forbidden" {
+		t.Errorf("got %+v, want the reason forbidden", cause)
+	}
+}
+
+func TestUntrustedProxyIsFoundInKeys(t *testing.T) {
+	g := newGateway(t, "routes: [{name: all, respond: {body: ok}}]")
+	for client := range uint32(20) {
+		proxy := netip.MustParseAddr([]string{"10.0.0.1", "fd00::5"}[client%2])
+		g.judge.Observe(&outcome.Event{Cause: outcome.Cause{Kind: outcome.Refusal, Reason: "limited"}, Proxy: proxy, Claimed: client})
+	}
+	g.judge.Step(outcome.Context{})
+	for key, want := range map[string]bool{"10.0.0.1": true, "GET:10.0.0.1": true, "fd00::": true, "10.0.0.12": false, "": false} {
+		if got := g.IsUntrustedProxy(key); got != want {
+			t.Errorf("%q: got %v, want %v", key, got, want)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"weir/telemetry"
 )
 
+// The status doesn't use this file's counters. They stay for the released Go API.
+
 // Outcomes returns each route's failures, and the requests by which it is judged. Those leave out refusals and cache hits,
 // which say nothing about the application, however many they are.
 func (g *Gateway) Outcomes() map[string]telemetry.Outcomes {

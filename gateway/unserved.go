@@ -58,7 +58,7 @@ func (g *Gateway) judgeClients() {
 	}
 	stats := sync.OnceValue(s.Pools.Stats)
 	isDown := func(pool string) bool {
-		return slices.ContainsFunc(stats(), func(p balancer.PoolStats) bool { return p.Name == pool && p.Healthy == 0 })
+		return slices.ContainsFunc(stats(), func(p balancer.PoolStats) bool { return p.Name == pool && p.IsDown() })
 	}
 	g.judge.Step(outcome.Context{Tolerated: float64(s.Conf.Alerts.FailedShare), ChangedAt: s.compiledAt, IsDown: isDown})
 }

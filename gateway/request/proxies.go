@@ -75,7 +75,7 @@ func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) (addr netip.A
 	return addr, false
 }
 
-// ClaimedClient returns the first address in X-Forwarded-For, or else Client. Any client can forge it, so it must decide nothing.
+// ClaimedClient returns the first address in X-Forwarded-For, or else Client. Any client can forge it, so no limit or guard may use it.
 func (r *Request) ClaimedClient() netip.Addr {
 	list, ok := r.Known(http1.XForwardedFor)
 	first, _, hasMore := strings.Cut(list, ",")

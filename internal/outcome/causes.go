@@ -5,7 +5,8 @@ import "math"
 // Cause is why a client was not served.
 type Cause struct {
 	Reason string // a token of Weir-Reason, or one of the constants below
-	Detail string // for people; the pool's name if the reason is about a pool
+	Detail string // for people
+	Pool   string // pool that has not responded, or ""
 	Kind   Kind
 }
 
@@ -67,11 +68,14 @@ func (c Cause) explain() (text, advice string) {
 	case ServerError:
 		return "the route's endpoints are returning server errors", "See the application's log"
 	case NoResponse:
-		return "the route's endpoints are unreachable, too slow or dropping connections", "Check pool " + c.Detail + " and the access log"
+		return "the route's endpoints are unreachable, too slow or dropping connections", "Check pool " + c.Pool + " and the access log"
 	case Unanswered:
-		return "clients gave up waiting for " + c.Detail, `Check whether it hangs, or set "hold: request" on a route for long polls`
+		if c.Detail != "" {
+			return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"
+		}
+		return "clients gave up waiting for pool " + c.Pool, `Check whether it hangs, or set "hold: request" on a route for long polls`
 	case Stalled:
-		return "the responses of pool " + c.Detail + " stall after their headers",
+		return "the responses of pool " + c.Pool + " stall after their headers",
 			`Check whether the application hangs, or set "hold: headers" on a route for streams`
 	}
 	rule, ok := refusalRules[c.Reason]

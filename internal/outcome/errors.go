@@ -19,7 +19,7 @@ const (
 // errorWatch follows the errors of a route, or of one pool of its split.
 type errorWatch struct {
 	window  window
-	callers pastClients
+	callers pastClients // those that the application has served
 }
 
 // failing is the evidence that clients keep failing.
@@ -31,18 +31,19 @@ type failing struct {
 }
 
 func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
-func (c *counts) judged() int   { return c.failures() + c.worked.requests }
+func (c *counts) judged() int   { return c.failures() + c.worked.requests + c.turnedAway.requests }
 
 func (c *counts) callers() clients {
 	all := c.worked
 	all.merge(c.failed)
 	all.merge(c.gaveUp)
+	all.merge(c.turnedAway)
 	return all
 }
 
 // step takes the next record, and returns nil unless more than the tolerated share of the clients keep failing.
 func (w *errorWatch) step(r *record, tolerated float64) *failing {
-	w.callers.step(r.callers())
+	w.callers.step(r.worked)
 	failures, requests := w.slide(r)
 	if failures < few {
 		return nil
@@ -64,7 +65,7 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 		w.window = after
 		return nil
 	}
-	keepsFailing := len(bad) >= lastingSteps || (sum.worked.requests == 0 && sum.failed.requests >= few)
+	keepsFailing := len(bad) >= lastingSteps || (failures == requests && sum.failed.requests >= few)
 	if !keepsFailing || !goesOn(bad, r.step) {
 		return nil
 	}
@@ -119,8 +120,11 @@ func (w *errorWatch) newVote(sum *counts) (v vote) {
 			v.brokenGroups = append(v.brokenGroups, group)
 		}
 	}
-	if failed := v.failed(sum); w.callers.all.count() >= many && failed.requests > 0 {
-		v.excused = new(slices.MaxFunc(failed.sample, func(a, b client) int { return int(a.requests) - int(b.requests) }))
+	if failed, past := v.failed(sum), &w.callers.all; past.count() >= many && failed.requests > 0 {
+		worst := slices.MaxFunc(failed.sample, func(a, b client) int { return int(a.requests) - int(b.requests) })
+		if isMainClient := 2*int(past.requestsOf(worst.id)) > past.requests; !isMainClient { // The others may be health checks.
+			v.excused = &worst
+		}
 	}
 	return v
 }

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -100,11 +99,10 @@ func (j *Judge) Step(c Context) {
 
 	maps.DeleteFunc(j.watches, func(_ Place, w *watch) bool { return j.now-w.seen > memorySteps })
 	maps.DeleteFunc(j.proxies, func(_ netip.Addr, seen int) bool { return j.now-seen > minute })
-	steps := j.latest.Load().steps
 	j.latest.Store(&result{
 		findings: s.findings,
 		proxies:  slices.Collect(maps.Keys(j.proxies)),
-		steps:    append(slices.Clone(steps[len(steps)/reportSteps:]), tallies),
+		steps:    appendLatest(j.latest.Load().steps, tallies, reportSteps),
 	})
 }
 
@@ -128,7 +126,7 @@ func (j *Judge) sortByWatch(tallies map[Place]*tally) (records map[Place]*record
 			add(Place{Route: place.Route, Pool: place.Pool}, t)
 		}
 	}
-	j.unrouted = append(slices.Clone(j.unrouted.since(j.now-censusSteps+1)), strays)
+	j.unrouted = appendLatest(j.unrouted, strays, censusSteps)
 	return records
 }
 
@@ -196,7 +194,7 @@ func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
 	}
 	if f := w.errors.step(r, s.Tolerated); f != nil {
 		cause := f.commonestCause()
-		if cause.Reason == ServerError || !s.IsDown(strings.TrimPrefix(cause.Detail, "pool ")) {
+		if cause.Pool == "" || !s.IsDown(cause.Pool) {
 			return describeErrors(f, cause, &s.waits)
 		}
 		w.errors.window = nil

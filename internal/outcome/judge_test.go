@@ -22,8 +22,9 @@ var (
 // flow is equal requests of some clients in each step.
 type flow struct {
 	first, clients, each int
-	churns               bool // whether each step has new clients
-	every                int  // steps between the requests; 0 is 1
+	churns               bool   // whether each step has new clients
+	every                int    // steps between the requests; 0 is 1
+	customer             uint32 // of all the clients, or 0
 	Event
 }
 
@@ -36,6 +37,7 @@ func (f flow) from(first int) flow           { f.first = first; return f }
 func (f flow) on(g *pathgroup.Group) flow    { f.Group = g; return f }
 func (f flow) at(route string) flow          { f.Route = route; return f }
 func (f flow) after(wait time.Duration) flow { f.Wait = wait; return f }
+func (f flow) ofOneCustomer() flow           { f.customer = 1; return f }
 func (f flow) churning() flow                { f.churns = true; return f }
 func (f flow) rarely(steps int) flow         { f.every = steps; return f }
 func (f flow) because(c Cause) flow          { f.Cause = c; return f }
@@ -45,12 +47,12 @@ func failed(clients, each int) flow {
 }
 
 func left(clients, each int) flow {
-	return served(clients, each).after(3 * time.Second).because(Cause{Kind: Departure, Reason: Unanswered, Detail: "pool app"})
+	return served(clients, each).after(3 * time.Second).because(Cause{Kind: Departure, Reason: Unanswered, Pool: "app"})
 }
 
 func refused(reason string, clients, each int) flow {
 	f := served(clients, each).after(0).because(Cause{Kind: Refusal, Reason: reason})
-	f.ShowsWork = false
+	f.ShowsWork = reason == AppRefusal
 	if reason == "no_route" || reason == "unused" {
 		f.Route = ""
 	}
@@ -77,7 +79,8 @@ func (r *rig) run(steps int, flows ...flow) (got string) {
 			}
 			for i := 0; i < f.clients*f.each && step%cmp.Or(f.every, 1) == 0; i++ {
 				f.Address = idOf(f.first + i%f.clients)
-				f.Caller = f.Address
+				f.Caller = cmp.Or(f.customer, f.Address)
+				f.Claimed = f.Address
 				r.Observe(&f.Event)
 			}
 		}
@@ -108,21 +111,23 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 	scanner := refused("no_route", 1, 500).from(1000)
 	blog := served(200, 1).from(100).at("blog")
 	for name, phases := range map[string][]phase{
-		"all fail, and recover":       {calm, steps("..PP", failed(40, 5)), calm},
-		"recovery with usual errors":  {calm, steps("..PP", failed(40, 5)), steps(quiet, served(40, 33), failed(40, 1))},
-		"a tenth of all requests":     {steps(".."+lasting, served(40, 9), failed(40, 1))},
-		"a few percent":               {steps(quiet, served(40, 29), failed(40, 1))},
-		"a fifth of the clients":      {calm, steps("..PP", served(32, 500), failed(8, 5).from(32))},
-		"a fifth of 5000 clients":     {steps("..PP", served(4000, 1).churning(), failed(1000, 1).from(4000).churning())},
-		"the only client":             {alone, steps("..PP", failed(1, 20))},
-		"two requests a minute":       {steps(quiet[:24]+lasting, failed(1, 1).rarely(6))},
-		"a rare path fails for all":   {calm, steps("..PP", served(40, 200), failed(10, 1).on(checkout))},
-		"one broken client of forty":  {calm, steps(quiet, site, failed(1, 900).from(40).on(checkout))},
-		"one broken client of six":    {steps(quiet, served(5, 1).rarely(minute*2), failed(1, 900).from(40))},
-		"a short restart":             {calm, steps("..", failed(40, 5)), calm},
-		"four strays":                 {steps("....", failed(1, 1)), steps(quiet)},
-		"the failing clients go away": {calm, steps("..P", failed(40, 5)), steps("PP...")},
-		"a pool with its own alert":   {calm, steps(quiet, site.because(Cause{Kind: Error, Reason: NoResponse, Detail: "down"})), calm},
+		"all fail, and recover":         {calm, steps("..PP", failed(40, 5)), calm},
+		"recovery with usual errors":    {calm, steps("..PP", failed(40, 5)), steps(quiet, served(40, 33), failed(40, 1))},
+		"a tenth of all requests":       {steps(".."+lasting, served(40, 9), failed(40, 1))},
+		"a few percent":                 {steps(quiet, served(40, 29), failed(40, 1))},
+		"a fifth of the clients":        {calm, steps("..PP", served(32, 500), failed(8, 5).from(32))},
+		"a fifth of 5000 clients":       {steps("..PP", served(4000, 1).churning(), failed(1000, 1).from(4000).churning())},
+		"the only client":               {alone, steps("..PP", failed(1, 20))},
+		"the only client, and scanners": {steps("..PP", failed(1, 20), refused(AppRefusal, 6, 1).from(9))},
+		"the only client, and checks":   {steps("......", served(1, 50), served(6, 1).from(9)), steps("....P", failed(1, 50), served(6, 1).from(9))},
+		"two requests a minute":         {steps(quiet[:24]+lasting, failed(1, 1).rarely(6))},
+		"a rare path fails for all":     {calm, steps("..PP", served(40, 200), failed(10, 1).on(checkout))},
+		"one broken client of forty":    {calm, steps(quiet, site, failed(1, 900).from(40).on(checkout))},
+		"one broken client of six":      {steps(quiet, served(5, 1).rarely(minute*2), failed(1, 900).from(40))},
+		"a short restart":               {calm, steps("..", failed(40, 5)), calm},
+		"four strays":                   {steps("....", failed(1, 1)), steps(quiet)},
+		"the failing clients go away":   {calm, steps("..P", failed(40, 5)), steps("PP...")},
+		"a pool with its own alert":     {calm, steps(quiet, site.because(Cause{Kind: Error, Reason: NoResponse, Pool: "down"})), calm},
 
 		"a hang, and its end":    {calm, steps("..PP", left(40, 5)), calm},
 		"never answered":         {steps("..PP", left(1, 50))},
@@ -150,6 +155,10 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 		"one revoked key":             {calm, steps(quiet, served(39, 5), refused("unauthenticated", 1, 900).from(39))},
 		"one revoked key at a NAT":    {alone, steps(quiet, served(1, 20), refused("unauthenticated", 1, 900))},
 		"a renamed route":             {steps("......", site, refused("no_route", 40, 1)), steps(quiet, site.at("new"), refused("no_route", 40, 1))},
+		"a customer's workers":        {calm, steps(quiet+quiet, refused("limited", 40, 5).ofOneCustomer())},
+		"scanners beside one client":  {steps(quiet, served(1, 20), refused("no_route", 20, 1).from(9))},
+		"checks after closing":        {steps(quiet, served(3, 9), refused("unused", 3, 1)), steps(quiet, refused("unused", 3, 1))},
+		"refused for over an hour":    {calm, steps(".."+strings.Repeat("P", longestLoss-1)+"nnn", refused("forbidden", 40, 5))},
 		"TLS checks":                  {steps(quiet, refused("unused", 3, 1))},
 		"a lookup that mostly misses": {steps(quiet, refused(AppRefusal, 40, 5))},
 	} {
@@ -182,7 +191,7 @@ func TestFindingNamesReasonPathsAndReload(t *testing.T) {
 
 	r.run(30, served(40, 5), served(40, 1).on(checkout))
 	canary := left(40, 5).on(checkout)
-	canary.Pool = "canary"
+	canary.Place.Pool = "canary"
 	r.run(4, served(40, 5), canary)
 	r.wantSummary(t, "route shop is failing: pool canary failed 100%", "pool app, which usually responds in 19 ms", "on POST /checkout. Check")
 

@@ -45,6 +45,7 @@ type Event struct {
 	Address uint32     // ID of the client's address
 	Caller  uint32     // ID of its customer, or else Address
 	Proxy   netip.Addr // address that the limits saw, if that claims to forward for another
+	Claimed uint32     // ID of that other address
 
 	Wait      time.Duration // wait for the response; 0 if it was not measured
 	Due       time.Duration // wait from which the route's responses are overdue, if the client has left

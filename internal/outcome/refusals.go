@@ -3,6 +3,8 @@ package outcome
 import (
 	"maps"
 	"slices"
+
+	"weir/internal/pathgroup"
 )
 
 // This file finds the listeners and routes that refuse the clients they used to serve. Refusals alone say nothing,
@@ -11,11 +13,18 @@ import (
 const (
 	censusSteps = 3           // steps that count as the present
 	usualSteps  = 2 * minute  // steps whose median is usual
-	longestLoss = 60 * minute // until a loss of clients becomes usual
+	longestLoss = 60 * minute // until a loss of clients becomes usual, or only a notice if none are left
+
+	knownWeight = 5  // strangers that a known client outweighs in the choice of a cause
+	idleSteps   = 5  // latest steps with refusals by which a listener without clients is judged
+	checksEach  = 15 // most health checks from one address in the present
 )
 
 // census is the numbers of clients at present.
-type census struct{ served, refused float64 }
+type census struct {
+	served, refused float64
+	knownRefusals   float64 // refused requests of the clients that have been served
+}
 
 // refusalWatch follows the clients of a listener or a route.
 type refusalWatch struct {
@@ -56,13 +65,18 @@ func takeCensus(c *counts) census {
 
 // step takes the next record, and returns nil unless most clients have been refused for a while.
 func (w *refusalWatch) step(r *record, strays unrouted) *refusing {
-	w.window = append(slices.Clone(w.window.since(r.step-censusSteps+1)), r)
+	w.window = appendLatest(w.window, r, censusSteps)
 	sum := w.window.counts()
 	now := takeCensus(&sum)
 	isCrowd := now.refused >= many
 	now.refused += strays.refused.count()
+	for _, c := range slices.Concat(sum.refused.sample, strays.refused.sample) {
+		if w.known.has(c) {
+			now.knownRefusals += float64(c.requests)
+		}
+	}
 	found := w.findLoss(&sum, now, isCrowd, strays)
-	if found == nil || w.loss.steps >= longestLoss {
+	if found == nil || (w.loss.steps >= longestLoss && now.served > 0) {
 		w.learn(r, now)
 		return nil
 	}
@@ -89,7 +103,7 @@ func (w *refusalWatch) learn(r *record, now census) {
 	}
 	w.loss = loss{}
 	w.known.step(r.admitted)
-	w.past = append(slices.Delete(w.past, 0, len(w.past)/usualSteps), now)
+	w.past = appendLatest(w.past, now, usualSteps)
 }
 
 // findLoss returns nil unless most of the usual clients are no longer served, and refusals explain that.
@@ -110,7 +124,8 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays un
 	f.refused = hit.count()
 
 	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
-	areTheSame := hit.countIf(w.known.has) >= usual.served/2
+	// A balancer's checks may have been refused all along.
+	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
 	isReplaced := isCrowd || (usual.served >= many && f.refused >= many)
 	// Many users may share an address, so a single one counts only if it gets nothing.
 	isPartial := f.refused < several && sum.admitted.countIf(func(c client) bool { return hit.requestsOf(c.id) > 0 }) > 0
@@ -121,21 +136,24 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays un
 }
 
 func (w *refusalWatch) usual() census {
-	var served, refused []float64
+	var served, refused, known []float64
 	for _, c := range w.past {
 		served = append(served, c.served)
 		refused = append(refused, c.refused)
+		known = append(known, c.knownRefusals)
 	}
 	slices.Sort(served)
 	slices.Sort(refused)
-	return census{served: served[len(served)/2], refused: refused[len(refused)/4]} // The last steps may be part of the loss.
+	slices.Sort(known)
+	n := len(w.past)
+	return census{served: served[n/2], refused: refused[n/4], knownRefusals: known[n/4]} // The last steps may be part of the loss.
 }
 
 // commonestRefusal returns the cause that hits the most clients, and those clients. Known ones count more. There must be one.
 func (w *refusalWatch) commonestRefusal(in window) (Cause, *clients) {
 	causes := in.causes()
 	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind != Refusal })
-	cause := commonest(causes, func(c *clients) float64 { return c.count() + many*c.countIf(w.known.has) })
+	cause := commonest(causes, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
 	hit := new(clients)
 	for other, c := range causes {
 		if other.Reason == cause.Reason {
@@ -153,7 +171,7 @@ type idleWatch struct {
 // step follows that of the listener's refusalWatch.
 func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
 	if r.refused.requests > 0 {
-		w.refusals = append(slices.Delete(w.refusals, 0, len(w.refusals)/few), r)
+		w.refusals = appendLatest(w.refusals, r, idleSteps)
 	}
 	w.refusals = w.refusals.since(r.step - memorySteps)
 	if len(w.refusals) <= lastingSteps || !goesOn(w.refusals, r.step) {
@@ -166,9 +184,20 @@ func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
 
 	known := &listener.known.all
 	servesNobody := known.requests < few && listener.window.counts().admitted.requests == 0
-	servesOnlyChecks := known.count() < many && f.refused >= 2*many*max(1, known.count()) // Those come from a load balancer's few nodes.
+	servesOnlyChecks := f.refused >= 2*many*max(1, known.count()) && listener.admitsOnlyChecks()
 	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < refusalRules[f.cause.Reason].forNotice {
 		return nil
 	}
 	return f
+}
+
+// admitsOnlyChecks reports whether the served requests look like health checks: a few addresses, one path and a low rate.
+func (w *refusalWatch) admitsOnlyChecks() bool {
+	addresses := w.known.all.count()
+	if addresses >= many || float64(w.window.counts().admitted.requests) > checksEach*addresses {
+		return false
+	}
+	groups := w.window.groups()
+	maps.DeleteFunc(groups, func(_ pathgroup.Group, g *groupTally) bool { return g.served == 0 })
+	return len(groups) <= 1
 }

@@ -61,7 +61,7 @@ func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
 		last:    f.last,
 	}
 	s.cause, s.advice = cause.explain()
-	if cause.Reason == Unanswered && strings.HasPrefix(cause.Detail, "pool ") && len(s.groups) > 0 {
+	if cause.Reason == Unanswered && cause.Detail == "" && len(s.groups) > 0 {
 		if usual := waits.median(s.groups[0]); usual > 0 {
 			s.cause += ", which usually responds in " + printable.Latency(usual)
 		} else {
@@ -82,7 +82,7 @@ func describeRefusals(f *refusing) *statement {
 		groups:   worstGroups(f.window, func(g *groupTally) *clients { return &g.refused }),
 		first:    f.first,
 		last:     f.last,
-		isNotice: f.usual == 0 || refusalRules[f.cause.Reason].isIntended,
+		isNotice: f.usual == 0 || f.last-f.first >= longestLoss || refusalRules[f.cause.Reason].isIntended,
 	}
 	if f.usual == 0 {
 		s.symptom = "is serving next to none of its clients"

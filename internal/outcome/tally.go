@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"net/netip"
+	"slices"
 
 	"weir/internal/latency"
 	"weir/internal/pathgroup"
@@ -26,6 +27,7 @@ type tally struct {
 type counts struct {
 	admitted, refused      clients // by address, because a refused client may have no name
 	worked, failed, gaveUp clients // by caller
+	turnedAway             clients // by caller; the application has refused them, as it does scanners
 }
 
 type groupTally struct {
@@ -65,6 +67,8 @@ func (t *tally) add(e *Event) {
 		t.failed.add(e.Caller)
 	case e.Kind == Departure:
 		t.gaveUp.add(e.Caller)
+	case e.ShowsWork && e.Kind == Refusal:
+		t.turnedAway.add(e.Caller)
 	case e.ShowsWork:
 		t.worked.add(e.Caller)
 	}
@@ -72,7 +76,11 @@ func (t *tally) add(e *Event) {
 		if len(t.causes) >= maxCauses && t.causes[cause] == nil {
 			cause.Detail = ""
 		}
-		entry(&t.causes, cause).add(e.Address)
+		id := e.Address
+		if cause.Reason == "limited" { // A customer at its own limit may have many addresses.
+			id = e.Caller
+		}
+		entry(&t.causes, cause).add(id)
 	}
 	if group := e.Group; group != nil {
 		if len(t.groups) >= maxGroups && t.groups[*group] == nil {
@@ -82,7 +90,7 @@ func (t *tally) add(e *Event) {
 	}
 	if e.Proxy.IsValid() && (len(t.proxies) < maxProxies || t.proxies[e.Proxy] != nil) {
 		p := entry(&t.proxies, e.Proxy)
-		p.forwarded.add(e.Address)
+		p.forwarded.add(e.Claimed)
 		p.isLimited = p.isLimited || e.Reason == "limited"
 	}
 }
@@ -109,6 +117,7 @@ func (c *counts) merge(d *counts) {
 	c.worked.merge(d.worked)
 	c.failed.merge(d.failed)
 	c.gaveUp.merge(d.gaveUp)
+	c.turnedAway.merge(d.turnedAway)
 }
 
 func (g *groupTally) merge(h *groupTally) {
@@ -133,6 +142,11 @@ func (r *record) add(t *tally) {
 
 // window is some records, the oldest first.
 type window []*record
+
+// appendLatest appends to a copy of s, and keeps the last n elements.
+func appendLatest[S ~[]E, E any](s S, e E, n int) S {
+	return append(slices.Clone(s[max(0, len(s)-n+1):]), e)
+}
 
 // since returns the records from a step on.
 func (w window) since(step int) window {

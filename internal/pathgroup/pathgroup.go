@@ -50,8 +50,13 @@ func (t *Table) Find(route uint32, method, path string) *Group {
 	ids[0] = extend(route, parts[0])
 	last := 0
 	for path != "" && last <= depth {
-		var segment string
-		if segment, path, _ = strings.Cut(path, "/"); segment == "" {
+		end := 0
+		for end < len(path) && path[end] != '/' { // Segments are too short for strings.Cut to pay.
+			end++
+		}
+		segment := path[:end]
+		path = path[min(end+1, len(path)):]
+		if segment == "" {
 			continue
 		}
 		last++

@@ -97,11 +97,8 @@ func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.La
 func (r *Rules) pools(after time.Duration) {
 	pools := r.from.Gateway.Snapshot().Pools
 	for _, p := range pools.Stats() {
-		drained := 0
 		for _, e := range p.Endpoints {
-			if e.State == "draining" {
-				drained++
-			} else if e.BreakerState != "closed" {
+			if e.State != "draining" && e.BreakerState != "closed" {
 				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
 					"pool %s: the circuit breaker for %s has opened and not yet closed", p.Name, e.Address)
 			}
@@ -112,7 +109,7 @@ func (r *Rules) pools(after time.Duration) {
 					"pool %s is using its last known endpoints because the lookup of %s failed: %s", p.Name, l.Source, l.Problem)
 			}
 		}
-		if p.Healthy == 0 && (drained == 0 || drained < len(p.Endpoints)) {
+		if p.IsDown() {
 			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
 		}
 	}

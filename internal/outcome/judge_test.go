@@ -119,7 +119,7 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 		"a fifth of 5000 clients":       {steps("..PP", served(4000, 1).churning(), failed(1000, 1).from(4000).churning())},
 		"the only client":               {alone, steps("..PP", failed(1, 20))},
 		"the only client, and scanners": {steps("..PP", failed(1, 20), refused(AppRefusal, 6, 1).from(9))},
-		"the only client, and checks":   {steps("......", served(1, 50), served(6, 1).from(9)), steps("....P", failed(1, 50), served(6, 1).from(9))},
+		"the only client, and checks":   {steps("......", served(1, 50), served(6, 1).from(9)), steps("...PP", failed(1, 50), served(6, 1).from(9))},
 		"two requests a minute":         {steps(quiet[:24]+lasting, failed(1, 1).rarely(6))},
 		"a rare path fails for all":     {calm, steps("..PP", served(40, 200), failed(10, 1).on(checkout))},
 		"one broken client of forty":    {calm, steps(quiet, site, failed(1, 900).from(40).on(checkout))},

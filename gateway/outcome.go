@@ -157,10 +157,28 @@ func (x *exchange) locate(e *outcome.Event) {
 
 // countOutcome counts a request that has ended. showsWork is the result of showsRouteWorks.
 func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork bool) {
-	result, cause := x.classify()
-	metrics.CountOutcome(result)
+	out, r := &x.relay.Outcome, &x.request
+	isPlainSuccess := out.Reason == verdict.Pass && out.Status < http.StatusBadRequest && max(out.Code, out.WebCode) <= grpc.OK
+	if !isPlainSuccess || x.Route == nil || r.ClaimedClient() != r.Client {
+		result, cause := x.classify()
+		metrics.CountOutcome(result)
+		g.showJudge(x, cause, showsWork, 1)
+		return
+	}
+	metrics.CountOutcome(outcome.Served)
+	key := outcome.AddressID(r.Client) ^ x.Route.nameHash
+	if r.Caller.Name != "" {
+		key ^= outcome.NameID(r.Caller.Name)
+	}
+	if weight := g.judge.Weigh(key); weight > 0 {
+		g.showJudge(x, outcome.Cause{}, showsWork, weight)
+	}
+}
+
+func (g *Gateway) showJudge(x *exchange, cause outcome.Cause, showsWork bool, weight int) {
 	w := &x.waited
-	e := outcome.Event{Cause: cause, Group: g.groupOf(x), ShowsWork: showsWork, Wait: w.Auth + w.Limits + w.Queue + w.Server}
+	e := outcome.Event{Cause: cause, Group: g.groupOf(x), ShowsWork: showsWork, Weight: weight}
+	e.Wait = w.Auth + w.Limits + w.Queue + w.Server
 	if cause.Kind == outcome.Departure {
 		e.Wait = cmp.Or(x.relay.Stalled, e.Wait-w.Limits) // A limit delays a client on purpose.
 		e.Due = time.Second

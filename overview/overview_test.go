@@ -310,7 +310,7 @@ func TestPathGroupsListTheFailingAndThenTheSlowest(t *testing.T) {
 	var one groups
 	for i := range 20 {
 		g := outcome.GroupReport{Route: "shop", Name: fmt.Sprint(i), Requests: 9, Failed: max(0, 7-i)}
-		latency.Add(&g.Waits, 100*time.Microsecond<<i)
+		latency.Add(&g.Waits, 100*time.Microsecond<<i, 1)
 		one.All = append(one.All, g)
 	}
 	var got []string

@@ -78,8 +78,10 @@ func (s *Rules) clientAddr(peer netip.Addr, forwardedFor []string) (addr netip.A
 // ClaimedClient returns the first address in X-Forwarded-For, or else Client. Any client can forge it, so no limit or guard may use it.
 func (r *Request) ClaimedClient() netip.Addr {
 	list, ok := r.Known(http1.XForwardedFor)
-	first, _, hasMore := strings.Cut(list, ",")
-	if ok && (hasMore || !r.Trusted) {
+	if !ok {
+		return r.Client
+	}
+	if first, _, hasMore := strings.Cut(list, ","); hasMore || !r.Trusted {
 		if a, isValid := ParseAddr(strings.TrimSpace(first)); isValid {
 			return a
 		}

@@ -40,8 +40,8 @@ func (c Counts) Plus(d Counts, weight float64) Counts {
 	return sum
 }
 
-// Add counts a duration in counts that nothing else has seen yet.
-func Add(c *Counts, d time.Duration) {
+// Add counts a duration n times, in counts that nothing else has seen yet.
+func Add(c *Counts, d time.Duration, n int) {
 	bucket := bucketOf(d)
 	i := 0
 	for i < len(*c) && (*c)[i].Bucket < bucket {
@@ -50,7 +50,7 @@ func Add(c *Counts, d time.Duration) {
 	if i == len(*c) || (*c)[i].Bucket != bucket {
 		*c = slices.Insert(*c, i, bin{Bucket: bucket})
 	}
-	(*c)[i].N++
+	(*c)[i].N += float64(n)
 }
 
 // Total returns the number of durations.

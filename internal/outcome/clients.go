@@ -38,8 +38,8 @@ func (c *clients) find(id uint32) (int, bool) {
 	return low, low < len(c.sample) && c.sample[low].id == id
 }
 
-func (c *clients) add(id uint32) {
-	c.requests++
+func (c *clients) add(id uint32, n int) {
+	c.requests += n
 	if id > c.bound() {
 		return
 	}
@@ -47,7 +47,7 @@ func (c *clients) add(id uint32) {
 	if !found {
 		c.sample = slices.Insert(c.sample[:min(len(c.sample), sampleSize-1)], i, client{id: id})
 	}
-	c.sample[i].requests++
+	c.sample[i].requests += uint32(n)
 }
 
 // requestsOf returns 0 for a client outside the sample.

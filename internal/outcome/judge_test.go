@@ -246,8 +246,8 @@ func TestHeavyTailsRaiseNoAlertInADay(t *testing.T) {
 func TestSamplesAreBoundedAndMerge(t *testing.T) {
 	var a, b clients
 	for i := range 60000 {
-		a.add(idOf(i))
-		b.add(idOf(i + 40000))
+		a.add(idOf(i), 1)
+		b.add(idOf(i+40000), 1)
 	}
 	a.merge(b)
 	if got := a.count(); len(a.sample) != sampleSize || math.Abs(got-100000) > 15000 || a.requests != 120000 {
@@ -264,5 +264,33 @@ func TestGroupsCoverHalfAMinuteAndIdlePlacesGo(t *testing.T) {
 	r.run(2 * memorySteps)
 	if len(r.watches)+len(r.Groups()) > 0 {
 		t.Errorf("left over: %v %v", r.watches, r.Groups())
+	}
+}
+
+func TestOnlyBusyClientsAreThinned(t *testing.T) {
+	j := New()
+	events, busy, quiet := 0, 0, 0
+	for i := range 200000 {
+		weight := j.Weigh(idOf(0))
+		busy += weight
+		events += min(1, weight)
+		if i%4000 == 0 {
+			quiet += j.Weigh(idOf(1))
+		}
+	}
+	if busy < 180000 || busy > 220000 || events > 20000 || quiet != 50 {
+		t.Errorf("%d events weigh %d, and the quiet client's %d; want few events, about 200000, and 50", events, busy, quiet)
+	}
+}
+
+func TestNeighboringAddressesGiveAFairSample(t *testing.T) {
+	var c clients
+	a := netip.MustParseAddr("10.0.0.0")
+	for range 50000 {
+		a = a.Next()
+		c.add(AddressID(a), 1)
+	}
+	if got := c.count(); got < 33000 || got > 75000 {
+		t.Errorf("got %.0f clients, want about 50000", got)
 	}
 }

@@ -9,7 +9,9 @@
 package outcome
 
 import (
+	"encoding/binary"
 	"hash/maphash"
+	"math/rand/v2"
 	"net/netip"
 	"time"
 
@@ -49,18 +51,25 @@ type Event struct {
 
 	Wait      time.Duration // wait for the response; 0 if it was not measured
 	Due       time.Duration // wait from which the route's responses are overdue, if the client has left
+	Weight    int           // number of requests that it stands for; 0 is 1
 	ShowsWork bool          // whether a response shows the application at work, unlike a cache hit
 }
 
-var seed = maphash.MakeSeed()
+var (
+	seed = maphash.MakeSeed()
+	salt = rand.Uint64()
+)
 
-// AddressID identifies a client by its IPv4 address, or by its IPv6 network.
+// AddressID identifies a client by its IPv4 address, or by its IPv6 network. The address must be unmapped.
 func AddressID(a netip.Addr) uint32 {
 	bytes := a.As16()
-	if a.Unmap().Is4() {
-		return uint32(maphash.Bytes(seed, bytes[8:]))
+	x := binary.BigEndian.Uint64(bytes[:8])
+	if a.Is4() {
+		x = binary.BigEndian.Uint64(bytes[8:])
 	}
-	return uint32(maphash.Bytes(seed, bytes[:8]))
+	const odd = 0x9e3779b97f4a7c15 // Two multiplications mix well enough for a sample, and every request pays for this.
+	x = (x ^ salt) * odd
+	return uint32((x ^ x>>32) * odd >> 32)
 }
 
 // NameID identifies a client by its name.

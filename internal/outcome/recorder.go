@@ -12,6 +12,7 @@ const batchSize = 32
 
 // recorder collects the events of the current step. It is safe for concurrent use.
 type recorder struct {
+	thinning
 	batches []batch
 
 	mu      sync.Mutex
@@ -49,11 +50,12 @@ func (r *recorder) flush(b *batch) {
 	var t *tally
 	for i := range b.n {
 		e := &b.events[i]
+		e.Weight = max(1, e.Weight)
 		if i == 0 || e.Place != b.events[i-1].Place {
 			t = entry(&r.tallies, e.Place)
 		}
 		if e.Kind == Departure && e.Wait < r.dueLocked(e) {
-			t.admitted.add(e.Address) // A cancellation says nothing about the application.
+			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
 		} else {
 			t.add(e)
 		}
@@ -73,6 +75,7 @@ func (r *recorder) dueLocked(e *Event) time.Duration {
 
 // take ends a step, and returns its events.
 func (r *recorder) take() map[Place]*tally {
+	r.reset()
 	for i := range r.batches {
 		b := &r.batches[i]
 		b.mu.Lock()

@@ -58,19 +58,19 @@ func entry[K comparable, V any](m *map[K]*V, key K) *V {
 // add counts an event. A departure must be overdue.
 func (t *tally) add(e *Event) {
 	if e.Kind == Refusal {
-		t.refused.add(e.Address)
+		t.refused.add(e.Address, e.Weight)
 	} else {
-		t.admitted.add(e.Address)
+		t.admitted.add(e.Address, e.Weight)
 	}
 	switch {
 	case e.Kind == Error:
-		t.failed.add(e.Caller)
+		t.failed.add(e.Caller, e.Weight)
 	case e.Kind == Departure:
-		t.gaveUp.add(e.Caller)
+		t.gaveUp.add(e.Caller, e.Weight)
 	case e.ShowsWork && e.Kind == Refusal:
-		t.turnedAway.add(e.Caller)
+		t.turnedAway.add(e.Caller, e.Weight)
 	case e.ShowsWork:
-		t.worked.add(e.Caller)
+		t.worked.add(e.Caller, e.Weight)
 	}
 	if cause := e.Cause; cause.Kind != 0 {
 		if len(t.causes) >= maxCauses && t.causes[cause] == nil {
@@ -80,7 +80,7 @@ func (t *tally) add(e *Event) {
 		if cause.Reason == "limited" { // A customer at its own limit may have many addresses.
 			id = e.Caller
 		}
-		entry(&t.causes, cause).add(id)
+		entry(&t.causes, cause).add(id, e.Weight)
 	}
 	if group := e.Group; group != nil {
 		if len(t.groups) >= maxGroups && t.groups[*group] == nil {
@@ -90,7 +90,7 @@ func (t *tally) add(e *Event) {
 	}
 	if e.Proxy.IsValid() && (len(t.proxies) < maxProxies || t.proxies[e.Proxy] != nil) {
 		p := entry(&t.proxies, e.Proxy)
-		p.forwarded.add(e.Claimed)
+		p.forwarded.add(e.Claimed, e.Weight)
 		p.isLimited = p.isLimited || e.Reason == "limited"
 	}
 }
@@ -99,15 +99,15 @@ func (g *groupTally) add(e *Event) {
 	waits := &g.others
 	switch e.Kind {
 	case Refusal:
-		g.refused.add(e.Address)
+		g.refused.add(e.Address, e.Weight)
 	case Error, Departure:
-		g.failed.add(e.Caller)
+		g.failed.add(e.Caller, e.Weight)
 	default:
-		g.served++
+		g.served += e.Weight
 		waits = &g.answers
 	}
 	if e.Wait > 0 {
-		latency.Add(waits, e.Wait)
+		latency.Add(waits, e.Wait, e.Weight)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/outcome"
 	"weir/internal/responses"
 	"weir/telemetry"
 )
@@ -40,6 +41,7 @@ func TestHistoryShowsAbandonedRequests(t *testing.T) {
 	for range 5 {
 		hub.Route("r").Observe(telemetry.GET, 499, 10100*time.Millisecond, 0, 0)
 		hub.Route("r").Abandon()
+		hub.Route("r").CountOutcome(outcome.Abandoned)
 	}
 	own := recorder{steps: series{}}
 	own.record(hub.FollowTraffic()(), noon)

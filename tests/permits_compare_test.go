@@ -278,7 +278,7 @@ func TestLongPermitsSpread(t *testing.T) {
 // get equal shares of the work. When the slow tenant stops, the fast one gets all of it.
 func TestLongPermitsSlowAndFast(t *testing.T) {
 	const slowWork = 10 * usualWork
-	from, to := either(3*time.Second, 10*time.Second), either(12*time.Second, 25*time.Second)
+	from, to := 10*time.Second, either(19*time.Second, 25*time.Second) // The queue has its long wait until clients give up.
 	alone := to + 2*time.Second
 	end := alone + either(2*time.Second, 5*time.Second)
 	steadily(t, func(r *trial) {

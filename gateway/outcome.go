@@ -41,12 +41,15 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 	}
 
 	cause := outcome.Cause{Kind: outcome.Refusal, Reason: out.Reason.String(), Detail: x.detail}
-	if x.limit != nil && IsAuthLimit(x.limit.Policy) {
+	switch {
+	case x.limit != nil && IsAuthLimit(x.limit.Policy):
 		cause.Reason, cause.Detail = verdict.Unauthenticated.String(), ""
-	} else if x.limit != nil {
+	case x.limit != nil:
 		cause.Detail = x.limit.Policy
-	} else if out.Reason == verdict.Blocked && x.detail != blocked.Detail && out.Ended != tunnel.Blocked { // An address list has refused it.
+	case out.Reason == verdict.Blocked && x.detail != blocked.Detail && out.Ended != tunnel.Blocked: // An address list has refused it.
 		cause.Reason = verdict.Forbidden.String()
+	case x.detail == unrouted.Detail: // It would repeat the reason.
+		cause.Detail = ""
 	}
 	switch out.Reason {
 	case verdict.Limited, verdict.Paused:
@@ -63,7 +66,9 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 
 func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
 	switch {
-	case failure == telemetry.ErrorResponse:
+	case failure == telemetry.ErrorResponse && x.relay.Status >= http.StatusInternalServerError:
+		return outcome.Cause{Kind: outcome.Error, Reason: outcome.ServerError, Detail: http.StatusText(x.relay.Status)}
+	case failure == telemetry.ErrorResponse: // by its gRPC status
 		return outcome.Cause{Kind: outcome.Error, Reason: outcome.ServerError}
 	case failure == telemetry.NoResponse:
 		return outcome.Cause{Kind: outcome.Error, Reason: outcome.NoResponse, Pool: x.poolName()}
@@ -87,7 +92,7 @@ func appCause(status int, code grpc.Code) outcome.Cause {
 		status = http.StatusUnauthorized
 	case code == grpc.PermissionDenied:
 		status = http.StatusForbidden
-	case status < http.StatusBadRequest || status > http.StatusNotFound:
+	case status < http.StatusBadRequest || status >= http.StatusInternalServerError || status == http.StatusTooManyRequests:
 		return outcome.Cause{}
 	}
 	return outcome.Cause{Kind: outcome.Refusal, Reason: outcome.AppRefusal, Detail: http.StatusText(status)}

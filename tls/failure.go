@@ -4,6 +4,7 @@ import (
 	"bytes"
 	stdtls "crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -47,6 +48,8 @@ func (o *MuxOptions) reportHandshake(c *Conn, t *stdtls.Conn, err error) {
 	switch {
 	case isNoTLS && (bytes.HasPrefix(signatureV1, first) || bytes.HasPrefix(signatureV2, first)):
 		o.reportFailure(netip.Addr{}, "proxy_protocol", c.Remote.Addr().String()+" sends one, but the listener expects none")
+	case err.Error() == "tls: no certificates configured": // crypto/tls exports no such error, and its text would mislead.
+		o.reportFailure(o.clientOf(c.Remote.Addr()), "handshake", fmt.Sprintf("no certificate is valid for %.64q", t.ConnectionState().ServerName))
 	case !isDisconnect(err):
 		o.reportFailure(o.clientOf(c.Remote.Addr()), "handshake", err.Error())
 	case t.ConnectionState().Version != 0: // The client has sent its hello.

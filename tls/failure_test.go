@@ -33,13 +33,18 @@ func TestFailedConnectionsAreReported(t *testing.T) {
 		"a proxy's TCP check":       {proxied, sends(""), ""},
 		"one with a PROXY header":   {proxied, sends(header), ""},
 		"no request":                {secure, speaksTLS("a.test", ""), "unused"},
-		"a wrong name":              {secure, speaksTLS("b.test", "x"), "handshake"},
+		"a wrong name":              {secure, speaksTLS("b.test", "x"), `handshake no certificate is valid for "b.test"`},
 		"an unexpected header":      {secure, sends(header), "proxy_protocol"},
 		"a missing header":          {proxied, sends("GET / HTTP/1.1\r\n\r\n"), "proxy_protocol"},
 		"a stranger's PROXY header": {MuxOptions{ProxyProtocol: true}, sends(header), "proxy_protocol"},
 	} {
 		var got []string
-		c.options.OnFailure = func(_ netip.Addr, reason, _ string) { got = append(got, reason) }
+		c.options.OnFailure = func(_ netip.Addr, reason, detail string) {
+			got = append(got, reason)
+			if reason == "handshake" {
+				got = append(got, detail)
+			}
+		}
 		m, addr := serve(t, c.options, func(c *Conn) {
 			defer c.Close()
 			if n, _ := c.Read(make([]byte, 1)); n > 0 {

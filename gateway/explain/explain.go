@@ -506,7 +506,7 @@ type PathGroup struct {
 	Name     string  `json:"name" doc:"The method and the first segments of the path, with identifiers collapsed, such as GET /api/orders/*."`
 	Requests int     `json:"requests" doc:"The number of requests, without early cancellations."`
 	Failed   int     `json:"failed" doc:"The number of requests that got an error, or whose response didn't come or end."`
-	Refused  int     `json:"refused" doc:"The number of requests that weir refused, or that got 400 to 404 from the application."`
+	Refused  int     `json:"refused" doc:"The number of requests that weir refused, or that got a 4xx other than 429 from the application."`
 	P50      float64 `json:"p50_ms" doc:"The median wait for the response headers, in milliseconds. 0 if no wait was measured."`
 	P99      float64 `json:"p99_ms" doc:"The 99th percentile of that wait, in milliseconds."`
 }

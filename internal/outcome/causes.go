@@ -66,7 +66,11 @@ var refusalRules = map[string]refusalRule{
 func (c Cause) explain() (text, advice string) {
 	switch c.Reason {
 	case ServerError:
-		return "the route's endpoints are returning server errors", "See the application's log"
+		text = "the route's endpoints are returning server errors"
+		if c.Detail != "" {
+			text += " (" + c.Detail + ")"
+		}
+		return text, "See the application's log"
 	case NoResponse:
 		return "the route's endpoints are unreachable, too slow or dropping connections", "Check pool " + c.Pool + " and the access log"
 	case Unanswered:

@@ -136,7 +136,7 @@ func (w window) mostlyFails(group pathgroup.Group) bool {
 		for _, t := range r.parts {
 			if g := t.groups[group]; g != nil {
 				failed += g.failed.requests
-				others += g.served
+				others += g.served.requests
 			}
 		}
 		if failed >= few && len(w)-i >= lastingSteps {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"weir/internal/latency"
@@ -25,10 +26,12 @@ type GroupReport = struct {
 
 // usualWaits learns how long each group takes.
 type usualWaits struct {
-	byGroup map[uint32]*usualWait
+	byGroup  map[uint32]*usualWait
+	familiar map[string]bool // names of the groups that have had answers, unless they are any path
 }
 
 type usualWait struct {
+	name    string
 	answers latency.Counts
 	seen    int // latest step with a request
 }
@@ -38,7 +41,9 @@ func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.D
 	for _, t := range tallies {
 		for group, g := range t.groups {
 			if group != *pathgroup.Other && (len(g.answers) > 0 || u.byGroup[group.ID] != nil) {
-				entry(&u.byGroup, group.ID).learn(step, g)
+				w := entry(&u.byGroup, group.ID)
+				w.name = group.Name
+				w.learn(step, g)
 			}
 		}
 	}
@@ -49,9 +54,11 @@ func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.D
 		}
 	}
 	tails := make(map[uint32]time.Duration, len(u.byGroup))
+	u.familiar = map[string]bool{pathgroup.Other.Name: true}
 	for id, w := range u.byGroup {
 		if w.answers.Total() > several {
 			tails[id] = w.answers.Quantile(0.9)
+			u.familiar[w.name] = !strings.HasSuffix(w.name, " /*")
 		}
 	}
 	return tails
@@ -88,7 +95,7 @@ func (j *Judge) Groups() (all []GroupReport) {
 			all = append(all, GroupReport{
 				Route:    route,
 				Name:     group.Name,
-				Requests: g.served + g.failed.requests + g.refused.requests,
+				Requests: g.served.requests + g.failed.requests + g.refused.requests,
 				Failed:   g.failed.requests,
 				Refused:  g.refused.requests,
 				Waits:    g.answers.Plus(g.others, 1),

@@ -54,6 +54,7 @@ type watch struct {
 	errors   errorWatch
 	refusals refusalWatch
 	idle     idleWatch
+	paths    pathWatches
 	seen     int // latest step with an event or a finding
 
 	hasFinding bool
@@ -92,7 +93,7 @@ func (j *Judge) Step(c Context) {
 	places := slices.SortedFunc(maps.Keys(j.watches), func(a, b Place) int {
 		return cmp.Or(cmp.Compare(a.Route, b.Route), cmp.Compare(b.Pool, a.Pool), cmp.Compare(a.Listener, b.Listener))
 	})
-	s := step{Judge: j, Context: c, strays: unrouted{j.unrouted, j.unrouted.counts().refused}, explained: map[string]bool{}}
+	s := step{Judge: j, Context: c, strays: j.unrouted.counts().refused, explained: map[string]bool{}}
 	for _, place := range places {
 		s.judge(place, cmp.Or(records[place], &record{step: j.now}))
 	}
@@ -134,7 +135,7 @@ func (j *Judge) sortByWatch(tallies map[Place]*tally) (records map[Place]*record
 type step struct {
 	*Judge
 	Context
-	strays    unrouted
+	strays    clients         // see background
 	explained map[string]bool // reasons that a listener's finding names
 	findings  []Finding
 }
@@ -176,7 +177,7 @@ func (s *step) changeBefore(first int) time.Time {
 }
 
 func (s *step) judgeListener(w *watch, r *record) *statement {
-	lost := w.refusals.step(r, unrouted{})
+	lost := w.refusals.step(r, background{familiar: s.waits.familiar})
 	idle := w.idle.step(r, &w.refusals)
 	for _, address := range findProxies(w.refusals.window) {
 		s.proxies[address] = s.now
@@ -190,7 +191,8 @@ func (s *step) judgeListener(w *watch, r *record) *statement {
 func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
 	var lost *refusing
 	if pool == "" {
-		lost = w.refusals.step(r, s.strays)
+		whole := w.refusals.step(r, background{unrouted: s.unrouted, strays: s.strays, familiar: s.waits.familiar})
+		lost = cmp.Or(whole, w.paths.step(r, background{familiar: s.waits.familiar}))
 	}
 	if f := w.errors.step(r, s.Tolerated); f != nil {
 		cause := f.commonestCause()

@@ -150,6 +150,8 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 		"only health checks pass":     {steps("...nn", served(2, 1).from(99), refused("no_route", 40, 5))},
 		"a scanner":                   {calm, steps(quiet, site, scanner)},
 		"a scanner after closing":     {calm, steps(quiet[:4*minute], scanner)},
+		"many scanners after closing": {calm, steps(quiet, refused(AppRefusal, 30, 1).from(99).on(checkout))},
+		"one path is gone":            {steps("......", site, served(20, 1).on(checkout)), steps("..nn", site, refused(AppRefusal, 20, 1).on(checkout))},
 		"a botnet":                    {calm, steps(quiet, site, refused("limited", 5000, 1).from(40))},
 		"a client at its own limit":   {alone, steps(quiet+quiet, refused("limited", 1, 20))},
 		"one revoked key":             {calm, steps(quiet, served(39, 5), refused("unauthenticated", 1, 900).from(39))},
@@ -187,7 +189,7 @@ func TestFindingNamesReasonPathsAndReload(t *testing.T) {
 	r.run(6, served(40, 5), scanner)
 	r.ChangedAt = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	r.run(30, refused("forbidden", 40, 5), scanner)
-	r.wantSummary(t, "listener web is refusing most", "forbidden", "40 clients, on GET /. ", "reloaded just before, at 12:00:00 UTC")
+	r.wantSummary(t, "listener web is refusing most", "forbidden", "40 clients, mostly at route shop, on GET /. ", "reloaded just before, at 12:00:00 UTC")
 
 	r.run(30, served(40, 5), served(40, 1).on(checkout))
 	canary := left(40, 5).on(checkout)

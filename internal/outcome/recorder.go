@@ -53,6 +53,7 @@ func (r *recorder) flush(b *batch) {
 		e.Weight = max(1, e.Weight)
 		if i == 0 || e.Place != b.events[i-1].Place {
 			t = entry(&r.tallies, e.Place)
+			t.route = e.Route
 		}
 		if e.Kind == Departure && e.Wait < r.dueLocked(e) {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.

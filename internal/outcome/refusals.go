@@ -47,12 +47,14 @@ type refusing struct {
 	census
 	usual       float64 // served clients before
 	first, last int     // steps
+	isOnePath   bool    // whether the rest of the route is served
 }
 
-// unrouted is the present events that reached no route. A route's clients end up there if its match is wrong.
-type unrouted struct {
-	window  window
-	refused clients
+// background is what a watch needs to know about the rest of the gateway.
+type background struct {
+	unrouted window          // present events without a route; a route's clients end up there if its match is wrong
+	strays   clients         // the refused clients of those
+	familiar map[string]bool // see usualWaits
 }
 
 // takeCensus counts each client by most of its requests.
@@ -64,18 +66,18 @@ func takeCensus(c *counts) census {
 }
 
 // step takes the next record, and returns nil unless most clients have been refused for a while.
-func (w *refusalWatch) step(r *record, strays unrouted) *refusing {
+func (w *refusalWatch) step(r *record, b background) *refusing {
 	w.window = appendLatest(w.window, r, censusSteps)
 	sum := w.window.counts()
 	now := takeCensus(&sum)
 	isCrowd := now.refused >= many
-	now.refused += strays.refused.count()
-	for _, c := range slices.Concat(sum.refused.sample, strays.refused.sample) {
+	now.refused += b.strays.count()
+	for _, c := range slices.Concat(sum.refused.sample, b.strays.sample) {
 		if w.known.has(c) {
 			now.knownRefusals += float64(c.requests)
 		}
 	}
-	found := w.findLoss(&sum, now, isCrowd, strays)
+	found := w.findLoss(&sum, now, isCrowd, b)
 	if found == nil || (w.loss.steps >= longestLoss && now.served > 0) {
 		w.learn(r, now)
 		return nil
@@ -107,7 +109,7 @@ func (w *refusalWatch) learn(r *record, now census) {
 }
 
 // findLoss returns nil unless most of the usual clients are no longer served, and refusals explain that.
-func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays unrouted) *refusing {
+func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, b background) *refusing {
 	if now.refused == 0 || len(w.past) < lastingSteps {
 		return nil
 	}
@@ -118,7 +120,7 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays un
 		return nil
 	}
 
-	f := &refusing{window: slices.Concat(strays.window, w.window), census: now, usual: usual.served}
+	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual.served}
 	var hit *clients
 	f.cause, hit = w.commonestRefusal(f.window)
 	f.refused = hit.count()
@@ -126,13 +128,27 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, strays un
 	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
 	// A balancer's checks may have been refused all along.
 	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
-	isReplaced := isCrowd || (usual.served >= many && f.refused >= many)
+	areMany := isCrowd || (usual.served >= many && f.refused >= many)
+	isReplaced := areMany && b.countVisitors(hit, f.window) >= f.refused/2
 	// Many users may share an address, so a single one counts only if it gets nothing.
 	isPartial := f.refused < several && sum.admitted.countIf(func(c client) bool { return hit.requestsOf(c.id) > 0 }) > 0
 	if (!areTheSame && !isReplaced) || isPartial || f.refused < refusalRules[f.cause.Reason].forProblem {
 		return nil
 	}
 	return f
+}
+
+// countVisitors counts refused clients, without those that have only asked for paths that were never served.
+func (b background) countVisitors(hit *clients, w window) float64 {
+	var visitors, scanners clients
+	for group, g := range w.groups() {
+		if b.familiar[group.Name] {
+			visitors.merge(g.refused)
+		} else {
+			scanners.merge(g.refused)
+		}
+	}
+	return hit.countIf(func(c client) bool { return visitors.requestsOf(c.id) > 0 || scanners.requestsOf(c.id) == 0 })
 }
 
 func (w *refusalWatch) usual() census {
@@ -198,6 +214,6 @@ func (w *refusalWatch) admitsOnlyChecks() bool {
 		return false
 	}
 	groups := w.window.groups()
-	maps.DeleteFunc(groups, func(_ pathgroup.Group, g *groupTally) bool { return g.served == 0 })
+	maps.DeleteFunc(groups, func(_ pathgroup.Group, g *groupTally) bool { return g.served.requests == 0 })
 	return len(groups) <= 1
 }

@@ -88,14 +88,30 @@ func describeRefusals(f *refusing) *statement {
 		s.symptom = "is serving next to none of its clients"
 		s.extent = "Unless they are scanners, that is a mistake"
 	}
+	if f.isOnePath { // The path may have been removed on purpose.
+		s.symptom = "has a path that refuses most of its clients"
+		s.isNotice = true
+	}
 	if len(s.groups) > 0 {
-		s.extent += ". It refuses " + countClients(f.refused)
+		s.extent += ". It refuses " + countClients(f.refused) + f.describeRoute()
 	}
 	s.cause, s.advice = f.cause.explain()
 	if f.cause.Reason == "limited" && len(findProxies(f.window)) > 0 {
 		s.advice = "One address forwards for many of them. " + ProxyAdvice
 	}
 	return s
+}
+
+// describeRoute names the route at which the cause hits the most clients, or returns "".
+func (f *refusing) describeRoute() (text string) {
+	most := 0.0
+	for t := range f.window.tallies {
+		if c := t.causes[f.cause]; c != nil && t.route != "" && c.count() > most {
+			most = c.count()
+			text = ", mostly at route " + t.route
+		}
+	}
+	return text
 }
 
 func countClients(n float64) string {

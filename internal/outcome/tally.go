@@ -17,6 +17,7 @@ const (
 
 // tally is the events of some places in some steps.
 type tally struct {
+	route string
 	counts
 	causes  map[Cause]*clients // by address
 	groups  map[pathgroup.Group]*groupTally
@@ -31,9 +32,8 @@ type counts struct {
 }
 
 type groupTally struct {
-	served          int
-	failed, refused clients
-	answers, others latency.Counts // waits of the served requests, and of the failed ones
+	served, failed, refused clients
+	answers, others         latency.Counts // waits of the served requests, and of the failed ones
 }
 
 // proxyTally is the requests that one address claims to forward.
@@ -103,7 +103,7 @@ func (g *groupTally) add(e *Event) {
 	case Error, Departure:
 		g.failed.add(e.Caller, e.Weight)
 	default:
-		g.served += e.Weight
+		g.served.add(e.Address, e.Weight)
 		waits = &g.answers
 	}
 	if e.Wait > 0 {
@@ -121,7 +121,7 @@ func (c *counts) merge(d *counts) {
 }
 
 func (g *groupTally) merge(h *groupTally) {
-	g.served += h.served
+	g.served.merge(h.served)
 	g.failed.merge(h.failed)
 	g.refused.merge(h.refused)
 	g.answers = g.answers.Plus(h.answers, 1)

@@ -19,6 +19,7 @@ func TestNames(t *testing.T) {
 		"/":                                       "",
 		"/checkout":                               "",
 		"/api/v1/order-items":                     "",
+		"/v1.2/getUserNotificationSettings":       "",
 		"/oauth2/token":                           "",
 		"/healthcheck":                            "",
 		"/wp-login.php":                           "",

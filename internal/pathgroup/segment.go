@@ -3,7 +3,7 @@ package pathgroup
 import "strings"
 
 const (
-	longestName    = 24
+	longestName    = 32
 	longestService = 48 // for a name with dots, such as a gRPC service
 	longestWord    = 15
 	mostHyphens    = 2 // More make a slug.
@@ -17,6 +17,9 @@ func collapse(segment string) string {
 	if dot := strings.LastIndexByte(segment, '.'); dot >= 0 {
 		if pattern, isFile := staticFiles[segment[dot+1:]]; isFile {
 			return pattern
+		}
+		if segment[0] == 'v' && len(segment) <= len("v10.10") && strings.Trim(segment[1:], ".0123456789") == "" {
+			return segment
 		}
 		longest = longestService
 	}

@@ -24,7 +24,9 @@ func TestAbandonedRequestsAreNotServed(t *testing.T) {
 	t.Parallel()
 	s := startWatched(t, watchedPool+"alerts: {after: 1s}\n")
 	s.send("orders", 4, "1h", 1500*time.Millisecond)
-	eventually(t, namedWithin, "the route has an alert", s.alertsShow("route orders is failing: clients gave up"))
+	eventually(t, namedWithin, "the route has an alert", func() bool {
+		return s.alertsShow("route orders failed 100%")() && s.alertsShow("clients gave up waiting for pool shop")()
+	})
 	var history struct{ Served, Abandoned []float64 }
 	_, body := s.admin("GET", "/api/v1/history", "")
 	noError(t, json.Unmarshal([]byte(body), &history))

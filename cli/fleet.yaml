@@ -5,10 +5,13 @@ cluster:
   bind: ":7946"                     # TCP and UDP, open between the hosts
   join: ["10.0.0.1:7946", "10.0.0.2:7946", "10.0.0.3:7946"]
   key: "${WEIR_CLUSTER_KEY}"        # from weir keygen; the same on all hosts
-pools: [{name: api, endpoints: [{address: "10.0.0.9:3000"}]}]
-routes: [{name: api, pool: api}]
+pools:
+  - name: api
+    endpoints: [{address: "10.0.0.9:3000"}]
+    connections: {max: 32}          # requests that one server can work on: its workers times their threads
+routes: [{name: api, pool: api, hold: headers}]   # open event streams don't count against that
 policies:                           # one limit: 120 requests in any minute for each client
   - {name: per-client, dimensions: [ip], algorithm: sliding_window, limit: 120, window: 1m, scope: cluster}
-backpressure:                       # one overload control: it finds what your servers can take
-  concurrency: {algorithm: gradient, scope: cluster}
+backpressure:                       # one overload control: the gateways share each pool's max
+  concurrency: {scope: cluster}
   queue: {by: ip}                   # clients share that capacity fairly

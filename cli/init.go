@@ -16,7 +16,8 @@ import (
 //go:embed fleet.yaml
 var fleetStarter string
 
-const fleetSteps = `wrote %[1]s. Put your addresses in join and endpoints, and copy the file to each host.
+const fleetSteps = `wrote %[1]s. Put your addresses in join and endpoints, and your servers' size in connections.max.
+Then copy the file to each host.
 Generate one key with "%[2]s keygen", and start each gateway with it:
 
   WEIR_CLUSTER_KEY=… %[2]s %[3]s

@@ -48,5 +48,5 @@ func TestReadmeOnThreeHosts(t *testing.T) {
 	}
 	proof := regexp.MustCompile(`(?m)^curl .*uniq -c`).FindString(readPage(t, "../README.md"))
 	outside.run(ownAddresses.Replace(proof), 0, "120 200", "240 429")
-	gateways[0].run("weir status --fail-on problem | tr -s ' '", 0, "No action is needed", "GATEWAYS COORDINATOR\napi 1024 0 0 3 ")
+	gateways[0].run("weir status --fail-on problem | tr -s ' '", 0, "No action is needed", "GATEWAYS COORDINATOR\napi 32 0 0 3 ")
 }

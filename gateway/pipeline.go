@@ -21,6 +21,7 @@ import (
 	"weir/internal/acmepath"
 	"weir/internal/http1"
 	"weir/internal/mono"
+	"weir/internal/overload"
 	"weir/telemetry"
 	"weir/usage"
 )
@@ -266,6 +267,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	visit.LongPoll = route.Conf.Hold == "request"
 	visit.Overrides = route.Overrides
 	visit.Route = route.nameHash
+	if p.LearnsGroups() {
+		visit.Route = overload.GroupHash(cmp.Or(g.groupOf(x).ID, route.nameHash))
+	}
 
 	// Shed load first, before any work is done for the request.
 	if v = visit.Enter(p, !x.fellBack); v.Refuses() {

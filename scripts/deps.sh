@@ -11,7 +11,7 @@ wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmana
 wanted+=(prometheus:prometheus)
 wanted+=(gtlsclient:ngtcp2-client)
 wanted+=(knotd:knot)
-wanted+=(gunicorn:gunicorn rackup:ruby-rack php:php-cli)
+wanted+=(gunicorn:gunicorn rackup:ruby-rack php:php-cli puma:puma)
 wanted+=(htpasswd:apache2-utils)
 wanted+=(nft:nftables openssl:openssl python3:python3)
 wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate)
@@ -23,6 +23,7 @@ for pair in "${wanted[@]}"; do
 done
 # Debian keeps PostgreSQL's server programs off the PATH.
 command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
+compgen -G '/usr/sbin/php-fpm*' >/dev/null || packages+=(php-fpm)
 # Newer releases have promtool in a package of its own.
 command -v promtool >/dev/null || packages+=('?name(^promtool$)')
 # Older releases of Ubuntu have no Caddy, and its tests are then skipped.

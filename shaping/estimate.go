@@ -32,7 +32,7 @@ type Observation struct {
 
 	Held time.Duration // from getting the permit to its release, if that is longer than RTT
 
-	Route uint32 // hash of the route's name, the same at all gateways; 0 if it is not known
+	Route uint32 // hash of the route or its path group, the same at all gateways; 0 if it is not known
 	Crowd int    // permits in use when the request got its own, including that one; 0 if it is not known
 }
 
@@ -45,7 +45,7 @@ func (o Observation) forEstimator() Observation {
 
 func (o Observation) request() overload.Request {
 	return overload.Request{
-		Route:    o.Route,
+		Group:    o.Route,
 		Answered: o.Sample == Success,
 		Latency:  o.RTT,
 		Held:     o.Held,

@@ -139,7 +139,7 @@ func TestGradientAtItsBounds(t *testing.T) {
 	f := func(c EstimatorConfig, workers int, goodput float64) {
 		t.Helper()
 		s := newSimulation(simUpstream{workers: workers, service: exponential(ms10)}, 20000, mustEstimator(t, c))
-		s.run(5 * time.Second)
+		s.run(30 * time.Second) // Three workers need that long for the requests that arrive before the limit.
 		w := totalOf(s.run(10 * time.Second))
 		if w.goodput() < goodput || w.limit < float64(c.Min) || math.Round(w.limit) > float64(max(c.Max, 16)) {
 			t.Errorf("%+v: goodput %.3f, limit %.1f", c, w.goodput(), w.limit)
@@ -149,7 +149,7 @@ func TestGradientAtItsBounds(t *testing.T) {
 	f(EstimatorConfig{Min: 8}, 3, 0.99)
 }
 
-// A minute without requests, then a burst: the limit is what it was, and holds.
+// A minute without requests, then a burst: the limit is lifted meanwhile, and returns without a dip.
 func TestGradientAfterIdling(t *testing.T) {
 	if estimateRace {
 		t.Skip("one goroutine, and slow")
@@ -162,15 +162,17 @@ func TestGradientAfterIdling(t *testing.T) {
 		return 10000
 	}
 	s.run(10 * time.Second)
-	before := s.gates[0].estimator.Limit()
 	s.run(60 * time.Second)
-	if after := s.gates[0].estimator.Limit(); after < 40 || after < before*3/4 || after > before*3/2 {
-		t.Errorf("limit %d after a minute without requests, %d before", after, before)
+	if after := s.gates[0].estimator.Limit(); after != DefaultMax {
+		t.Errorf("limit %d after a minute without requests, want none", after)
 	}
 	for i, g := range goodputs(s.run(5 * time.Second)) {
 		if g < 0.95 {
 			t.Errorf("goodput %.3f in second %d of the burst", g, i)
 		}
+	}
+	if limit := s.gates[0].estimator.Limit(); limit > 100 {
+		t.Errorf("limit %d for 50 workers after 5 s of the burst", limit)
 	}
 }
 
@@ -213,7 +215,7 @@ func TestGradientsShareAnUpstream(t *testing.T) {
 		first := totalOf(s.run(30 * time.Second))
 		s.run(time.Minute)
 		last := totalOf(s.run(30 * time.Second))
-		if last.goodput() < 0.95 || first.inFlight > 20*n || last.inFlight > 1.3*first.inFlight {
+		if last.goodput() < 0.95 || max(first.inFlight, last.inFlight) > 4*n {
 			t.Errorf("%d gateways: goodput %.3f, in flight for %.0f workers %.0f, a minute later %.0f",
 				gateways, last.goodput(), n, first.inFlight, last.inFlight)
 		}

@@ -123,6 +123,18 @@ type simGate struct {
 	inFlight  int
 }
 
+// inGate is gradient as gateways run it: without a limit until it has found an overload.
+type inGate struct{ Dispatcher }
+
+func (g inGate) Observe(o Observation) int {
+	if o.Sample == Drop { // a 503
+		o.Sample = Ignore
+		o.Refused = true
+	}
+	g.Dispatcher.Observe(o, 1)
+	return g.Limit()
+}
+
 // simWindow is what happened in one tick.
 type simWindow struct {
 	work      float64 // worker-seconds used
@@ -139,6 +151,9 @@ func newSimulation(up simUpstream, load float64, e ...Estimator) *simulation {
 	s := &simulation{up: up, random: newSimRandom(1), tick: 100 * time.Millisecond}
 	s.arrivals = func(mono.Time) float64 { return load }
 	for _, e := range e {
+		if g, ok := e.(*gradient); ok {
+			e = inGate{NewDispatcher(GateConfig{Limit: DefaultMax, Floor: g.min, Estimator: e})}
+		}
 		s.gates = append(s.gates, &simGate{estimator: e, bound: 1000})
 	}
 	return s
@@ -212,6 +227,13 @@ func (s *simulation) advance(to mono.Time) {
 	for _, g := range s.gates {
 		w.inFlight += d * float64(g.inFlight) / float64(s.tick)
 		w.limit += d * float64(g.estimator.Limit()) / float64(s.tick)
+	}
+	const tickEvery = mono.Time(100 * time.Millisecond)
+	for _, g := range s.gates {
+		if gate, ok := g.estimator.(inGate); ok && to/tickEvery > s.now/tickEvery {
+			gate.SetUsage(g.inFlight, 0, to)
+			gate.Tick(g.queue > 0, to)
+		}
 	}
 	s.now = to
 }

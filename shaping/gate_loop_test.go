@@ -115,11 +115,15 @@ func (l *loop) offer(rate float64, end mono.Time) {
 // TestLoop: from half to ten times of what can be done is offered for 15 s, between times at half. The upstream is kept busy, who waits does not wait for too
 // long, what matters is served, and when it is over so is shedding.
 func TestLoop(t *testing.T) {
-	for _, algorithm := range []Algorithm{Fixed, Gradient} {
+	for algorithm, config := range map[string]EstimatorConfig{
+		"fixed":                          {Algorithm: Fixed, Initial: DefaultInitial},
+		"gradient with an initial limit": {Algorithm: Gradient, Initial: DefaultInitial},
+		"the defaults":                   {},
+	} {
 		for _, offered := range []float64{0.5, 1.5, 3, 10} {
 			const from, to = mono.Time(5 * time.Second), mono.Time(20 * time.Second)
 			c := GateConfig{Limit: 4096, MaxLength: 1024, MaxWait: 500 * time.Millisecond, Aging: 125 * time.Millisecond}
-			c.Estimator = mustEstimator(t, EstimatorConfig{Algorithm: algorithm, Initial: DefaultInitial})
+			c.Estimator = mustEstimator(t, config)
 			l := newLoop(t, c)
 			l.tick()
 			l.offer(loopRate/2, from)
@@ -148,7 +152,11 @@ func TestLoop(t *testing.T) {
 				t.Error("refuses what can be done:", at)
 			}
 			// All that is critical, or 15/16 of what is done.
-			if rates[Critical] < min(0.999, 0.99*goodput*(openEvery-1)/openEvery/(offered*offeredMix[Critical])) || rates[Low] == 0 || math.IsNaN(rates[Low]) {
+			share := 0.99
+			if config.Initial == 0 { // Until the alarm, all priorities reach the server; see ADR 016.
+				share = 0.9
+			}
+			if rates[Critical] < min(0.999, share*goodput*(openEvery-1)/openEvery/(offered*offeredMix[Critical])) || rates[Low] == 0 || math.IsNaN(rates[Low]) {
 				t.Error("starves:", at)
 			}
 			for b := High; b < Bands; b++ {

@@ -77,7 +77,7 @@ func (t *tuner) status() *overload.Status {
 		return s
 	}
 	if t.refusing == nil || !slices.Equal(t.refusing.Exempt, s.Exempt) {
-		t.refusing = &overload.Status{State: overload.Refusing, Exempt: s.Exempt}
+		t.refusing = &overload.Status{State: overload.Refusing, Rule: overload.ServersRefuse, Exempt: s.Exempt}
 	}
 	return t.refusing
 }

@@ -20,6 +20,7 @@ type day struct {
 	routes    bool          // three routes take a quarter, one and four times as long
 	hasty     bool          // clients give up after three service times, not four
 	others    others
+	pages     int // paths for each of those routes, if one route takes them all
 }
 
 var traffics = []string{
@@ -33,6 +34,9 @@ var traffics = []string{
 	"stall",    // nine tenths of the workers stop for a while
 	"retries",  // the same, and clients retry
 }
+
+// afterChecks is a further kind of traffic: only health checks, and then all of the load.
+const afterChecks = "a start after health checks"
 
 // others are further requests, which use no worker and don't count. Their times are in service times.
 type others struct {
@@ -53,6 +57,8 @@ var bystanders = []others{
 	{name: "long polls", share: 0.02, head: 50, timeout: 1000},
 	{name: "health checks", share: 0.1, head: 0.02, timeout: 10, route: 9},
 }
+
+var staticFiles = others{name: "static files", share: 0.25, head: 0.01, timeout: 10, route: 9}
 
 // drawDay draws a server and its traffic. The work of a day grows with its capacity, which stays below most requests a second.
 func drawDay(seed uint64, most float64) day {
@@ -75,11 +81,28 @@ func drawDay(seed uint64, most float64) day {
 	return d
 }
 
+// drawSiteDay is drawDay with all paths on one route. Some days begin with health checks, or have static files.
+func drawSiteDay(seed uint64, most float64) day {
+	d := drawDay(seed, most)
+	r := newSimRandom(seed<<8 + 1)
+	d.pages = []int{1, 12}[r.IntN(2)]
+	if r.IntN(4) == 0 {
+		d.traffic = afterChecks
+	}
+	if r.IntN(4) == 0 {
+		d.others = staticFiles
+	}
+	return d
+}
+
 func (d day) String() string {
 	text := fmt.Sprintf("%v, %d workers of %v (sigma %g, %s), %s at %g", d.algorithm, d.workers, d.service.Round(time.Millisecond),
 		d.spread, d.model, d.traffic, d.load)
 	if d.routes {
 		text += ", three routes"
+	}
+	if d.pages > 0 {
+		text += fmt.Sprintf(", as paths of one route (%d of each kind)", d.pages)
 	}
 	if d.others.share > 0 {
 		text += ", " + d.others.name
@@ -110,7 +133,7 @@ func (d day) timeout() time.Duration {
 func (d day) changes() (first, final time.Duration) {
 	first = max(2*time.Second, 30*d.service)
 	switch d.traffic {
-	case "spike", "shift", "slowdown", "clients":
+	case "spike", "shift", "slowdown", "clients", afterChecks:
 		return first, first
 	case "rising":
 		return first, first + 100*d.service

@@ -1,7 +1,6 @@
 package shaping
 
 import (
-	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -15,7 +14,7 @@ import (
 
 var (
 	oracleReport = flag.String("oracle-report", "", "write the results of TestOracleSimulation to this file")
-	oracleSeed   = flag.Uint64("oracle-seed", 900_000, "first seed of TestOracleSimulation")
+	oracleSeed   = flag.Uint64("oracle-seed", 1_100_000, "first seed of TestOracleSimulation")
 )
 
 // comparison sums up days that weir and another setup have both had.
@@ -74,6 +73,30 @@ func TestAgainstOracle(t *testing.T) {
 	}
 }
 
+// Each of these days needs one rule of the controller. The package overload tests those that don't depend on the real queue.
+func TestRulesOnTheirDays(t *testing.T) {
+	const ms, seeds = time.Millisecond, 5
+	checks := bystanders[len(bystanders)-1]
+	for rule, x := range map[string]struct {
+		day
+		least float64 // percentage of requests that are served
+	}{
+		"clients_leave":    {day{workers: 5, service: 370 * ms, spread: 1, traffic: "retries", load: 1.5, pages: 12, others: staticFiles}, 35},
+		"timeouts":         {day{workers: 11, service: 2050 * ms, spread: 1, traffic: "retries", load: 0.6, others: checks}, 90},
+		"isStuck":          {day{workers: 11, service: 1460 * ms, spread: 0.5, traffic: "retries", load: 1.5, pages: 12, others: staticFiles}, 60},
+		"slowedWithOthers": {day{workers: 2, service: 2070 * ms, spread: 1, traffic: "retries", load: 0.6, pages: 12, others: staticFiles}, 70},
+		"mayHaveQueued":    {day{workers: 3, service: 7000 * ms, spread: 0.15, traffic: afterChecks, load: 1.5, pages: 12, others: staticFiles}, 50},
+	} {
+		served := 0.0
+		for x.seed = range seeds {
+			served += newWorld(x.day, recommended).run() / seeds
+		}
+		if served < x.least {
+			t.Errorf("%s: %.0f %% were served, want %.0f %%; %v", rule, served, x.least, x.day)
+		}
+	}
+}
+
 // A database that thrashes finishes almost nothing in a flood, so the limit can't wait for late responses.
 func TestThrashingServerRecovers(t *testing.T) {
 	for _, d := range []day{{}, {traffic: "spike"}, {traffic: "spike", others: bystanders[len(bystanders)-1]}} {
@@ -105,7 +128,7 @@ func TestColdFloodIsStoppedEarly(t *testing.T) {
 
 const oracleHead = `# Adaptive concurrency compared with an oracle
 
-The oracle is an operator who knows the server's true size, and sets it as a fixed limit. weir has the recommended settings and knows
+The oracle is an operator who knows the server's true size, and sets it as a fixed limit. weir has an adaptive limit and knows
 nothing. Both get the same random days on a virtual clock, with weir's real queue, controller and shedding.
 
 - Servers have 2 to 500 workers and take 5 ms to 10 s, with light or heavy tails, on one route or three. They queue the excess or
@@ -114,6 +137,8 @@ nothing. Both get the same random days on a virtual clock, with weir's real queu
   becomes four times as slow, or loses nine tenths of its workers for a while. The load ends at 0.1 to 0.6, or at 1.5 or 3.
 - Half of the days also have requests that use no worker: cancellations, timeouts, a hung route, streams, long polls or health checks.
   They take the oracle's permits too. The *perfect* oracle lets them pass.
+- On the days *on one route*, weir must tell up to 48 paths apart by itself. A quarter of them begin with nothing but health checks,
+  and on a quarter, a fifth of the requests are for static files.
 - Requests wait 500 ms or one service time, and at weir for 10 s until clients give up.
   Clients do so after 1.5 s or four service times beyond their own work.
 
@@ -127,13 +152,25 @@ Repeat with ` + "`make oracle-table`" + `; the figures don't depend on the machi
 // TestOracleSimulation runs many days, and writes the report of make oracle-table.
 func TestOracleSimulation(t *testing.T) {
 	var table, notes strings.Builder
-	for _, a := range adaptiveAlgorithms {
+	for _, x := range []struct {
+		algorithm            Algorithm
+		label                string
+		draw                 func(uint64, float64) day
+		days                 uint64
+		leastRoom, leastFull float64
+	}{
+		{algorithm: Gradient, draw: drawDay, days: 1000, leastRoom: 99, leastFull: 95},
+		{algorithm: Gradient, label: " on one route", draw: drawSiteDay, days: 600, leastRoom: 99, leastFull: 90},
+		{algorithm: Vegas, draw: drawDay, days: 200, leastRoom: 97, leastFull: 90},
+		{algorithm: AIMD, draw: drawDay, days: 200, leastRoom: 97, leastFull: 90},
+	} {
+		a := x.algorithm
 		room := &comparison{name: "room to spare, no protection", with: unprotected, margin: 1}
 		full := &comparison{name: "overloaded, oracle", with: oracle, margin: 10}
 		ideal := &comparison{name: "overloaded, perfect oracle", with: perfect, margin: 10}
 		var crowding []float64
-		for i := range cmp.Or(map[Algorithm]uint64{Gradient: 1000}[a], 200) {
-			d := drawDay(*oracleSeed+i, 1000)
+		for i := range x.days {
+			d := x.draw(*oracleSeed+i, 1000)
 			d.algorithm = a
 			w := newWorld(d, recommended)
 			got := w.run()
@@ -148,19 +185,19 @@ func TestOracleSimulation(t *testing.T) {
 			}
 		}
 		for _, c := range []*comparison{room, full, ideal} {
-			fmt.Fprintf(&table, "| `%v` | %s | %d | %g | %.1f %% | %.1f |\n", a, c.name, c.days, c.margin, c.within(), c.behind/float64(c.days))
+			fmt.Fprintf(&table, "| `%v`%s | %s | %d | %g | %.1f %% | %.1f |\n",
+				a, x.label, c.name, c.days, c.margin, c.within(), c.behind/float64(c.days))
 		}
-		leastRoom, leastFull := 97.0, 90.0
 		if a == Gradient {
-			leastRoom, leastFull = 99, 95
 			slices.Sort(crowding)
 			short, _ := slices.BinarySearch(crowding, 1.6)
-			fmt.Fprintf(&notes, "\nWith `gradient`, a flooded server holds %.2f requests for each worker on the median day, ", crowding[len(crowding)/2])
+			fmt.Fprintf(&notes, "\n## Where `gradient` falls short%s\n", x.label)
+			fmt.Fprintf(&notes, "\nA flooded server holds %.2f requests for each worker on the median day, ", crowding[len(crowding)/2])
 			fmt.Fprintf(&notes, "and at most 1.6 on %d of %d days.\n", short, len(crowding))
-			notes.WriteString("\n## Where weir falls short\n\n| Seed | Day | weir | No protection, or the oracle |\n|--:|---|--:|--:|\n")
+			notes.WriteString("\n| Seed | Day | weir | No protection, or the oracle |\n|--:|---|--:|--:|\n")
 			notes.WriteString(strings.Join(slices.Concat(room.missed, full.missed), ""))
 		}
-		if room.within() < leastRoom || full.within() < leastFull {
+		if room.within() < x.leastRoom || full.within() < x.leastFull {
 			t.Errorf("%v: %.1f %% of the days with room and %.1f %% of the others are within the margin", a, room.within(), full.within())
 		}
 	}

@@ -9,11 +9,15 @@ import (
 	"time"
 
 	"weir/internal/mono"
+	"weir/internal/overload"
+	"weir/internal/pathgroup"
 )
 
 type call struct {
 	Ticket
 	route     uint32
+	group     uint32 // what the controller gets for the route
+	isCheck   bool
 	work      time.Duration
 	other     bool
 	counts    bool
@@ -69,6 +73,7 @@ type world struct {
 	random   *rand.Rand // of the traffic, which is the same for all setups
 	dice     *rand.Rand // of the shedder
 
+	groups   pathgroup.Table
 	queue    Dispatcher
 	running  int
 	extended []*call // requests that have begun the long wait
@@ -129,9 +134,19 @@ func (w *world) run() float64 {
 		w.after(first, func() { w.size = max(1, w.workers/10) })
 		w.after(final, func() { w.size = w.workers })
 	}
-	w.arrive()
+	othersFrom := first / 3
+	if w.traffic == afterChecks {
+		const checks = 40
+		for i := range time.Duration(checks) {
+			w.after(i*first/checks, func() { w.send(&call{isCheck: true, route: 8, work: time.Millisecond}) })
+		}
+		w.after(first, w.arrive)
+		othersFrom = first
+	} else {
+		w.arrive()
+	}
 	if w.others.share > 0 {
-		w.after(first/3, w.arriveOther)
+		w.after(othersFrom, w.arriveOther)
 	}
 	w.tick()
 	for end := w.until.Add(4 * (w.timeout() + 4*w.service)); w.now < end; {
@@ -217,13 +232,26 @@ func (w *world) sendNew(repeats bool) {
 	w.send(c)
 }
 
+// groupOf returns what a gateway would tell the controller about a request. Earlier pages are more popular.
+func (w *world) groupOf(c *call) uint32 {
+	if w.pages == 0 || w.setup != recommended {
+		return c.route
+	}
+	path := "/" + string(rune('a'+c.route))
+	if !c.isCheck {
+		path += "/" + string(rune('a'+int(math.Pow(float64(w.pages+1), w.dice.Float64()))))
+	}
+	return overload.GroupHash(w.groups.Find(1, "GET", path).ID)
+}
+
 func (w *world) send(c *call) {
+	c.group = w.groupOf(c)
 	c.Owner = c
 	c.due = w.now.Add(c.work + cmp.Or(c.timeout, w.timeout()))
 	if c.other {
 		c.due = w.now.Add(w.times(w.others.timeout))
 	}
-	if (c.other && w.setup == perfect) || slices.Contains(w.queue.Gate.Overload().Exempt, c.route) {
+	if (c.other && w.setup == perfect) || slices.Contains(w.queue.Gate.Overload().Exempt, c.group) {
 		w.start(c)
 		return
 	}
@@ -351,7 +379,7 @@ func (w *world) end(c *call, sample Sample) bool {
 	}
 	c.ended = true
 	held := w.now.Sub(c.sent)
-	o := Observation{RTT: held, Held: held, Route: c.route, Crowd: c.crowd, InFlight: w.running, Sample: sample, Now: w.now}
+	o := Observation{RTT: held, Held: held, Route: c.group, Crowd: c.crowd, InFlight: w.running, Sample: sample, Now: w.now}
 	if c.other {
 		o.RTT = min(held, w.times(w.others.head))
 	}

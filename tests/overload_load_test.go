@@ -37,6 +37,7 @@ const crowdConns = 4000
 // ask is a stream of requests with random gaps (Poisson).
 type ask struct {
 	who    string
+	path   string   // "/" if it is empty
 	fields []string // "Name: value"
 	rate   func(at time.Duration) float64
 	to     []entrance // each request goes to a random one; without any, to the crowd's addr
@@ -92,7 +93,7 @@ func (c *crowd) run(long time.Duration) {
 	for i, a := range c.asks {
 		gaps[i] = rand.New(rand.NewPCG(1, uint64(i)))
 		next[i] = gap(gaps[i], a.rate(0))
-		head := append([]string{"GET / HTTP/1.1", "Host: a.test"}, a.fields...)
+		head := append([]string{"GET " + cmp.Or(a.path, "/") + " HTTP/1.1", "Host: a.test"}, a.fields...)
 		requests[i] = []byte(strings.Join(head, "\r\n") + "\r\n\r\n")
 	}
 	choices := rand.New(rand.NewPCG(2, 0))

@@ -221,6 +221,7 @@ func (m *Monitor) Tick(now mono.Time) {
 	for _, p := range s.pools {
 		p.gate.Tick(now)
 		st := p.gate.Stats()
+		p.logStateLocked(m.log, st.Limit)
 		requests += st.InFlight + st.Waiting
 		r := p.readQueueLocked(&st, now)
 		r[shaping.Peers].Value = m.peers.mean(p.name, p.gauge.last().Own)

@@ -3,6 +3,7 @@ package load
 import (
 	"cmp"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"weir/balancer"
 	"weir/gateway/request"
 	"weir/internal/mono"
+	"weir/internal/overload"
 	"weir/internal/permits"
 	"weir/internal/work"
 	"weir/shaping"
@@ -34,6 +36,7 @@ type Pool struct {
 	shed     [shaping.Bands]atomic.Uint64 // requests, by either gauge
 	usual    usualLatency
 	recent   recentLatency
+	logged   overload.State // state of the adaptive limit at the last tick
 
 	endpoints endpointSignal
 	shared    atomic.Pointer[permits.Pool] // nil: the gate is this gateway's own
@@ -203,4 +206,20 @@ func (r *recentLatency) slower(endpoints []balancer.EndpointStats, peaks float64
 		return 0
 	}
 	return latencyPressure(r.mean, cmp.Or(r.calm, usual))
+}
+
+// logStateLocked logs a change in the state of the pool's adaptive limit, with the rule that has caused it.
+func (p *Pool) logStateLocked(log *slog.Logger, limit int) {
+	status := p.gate.Overload()
+	from := p.logged
+	p.logged = status.State
+	if from == status.State || from == "" || status.State == "" {
+		return
+	}
+	if shared := p.Shared(); shared != nil {
+		if fleet := shared.Summary(); fleet != nil {
+			limit = fleet.Limit
+		}
+	}
+	log.Info("the adaptive limit changed state", "pool", p.name, "from", from, "to", status.State, "rule", status.Rule, "limit", limit)
 }

@@ -88,3 +88,16 @@ func (v *Visit) sample() shaping.Sample {
 	}
 	return shaping.Success
 }
+
+// LearnsGroups reports whether the pool has an adaptive limit that takes a request's path group for Visit.Route.
+func (p *Pool) LearnsGroups() bool {
+	if p.tuning == nil {
+		return false
+	}
+	shared := p.load.Shared()
+	if shared == nil {
+		return true
+	}
+	s := shared.Summary()
+	return s == nil || s.ByGroup
+}

@@ -56,6 +56,7 @@ func (p *Pool) shareLocked(gate shaping.GateConfig, tuning *shaping.EstimatorCon
 	}
 	if tuning != nil {
 		s.Adaptive = true
+		s.ByGroup = true
 		s.Tuning = *tuning
 		s.Uncapped = p.tuning.Max == resolved.Uncapped
 	}

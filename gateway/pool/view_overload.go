@@ -43,7 +43,7 @@ func describeLimit(s overload.Status, limit string) string {
 	case overload.Testing:
 		return "Testing a limit of " + limit + ", because " + describeSlowdown(s) + "."
 	case overload.Limiting:
-		return "Limited to " + limit + ": with more, " + describeSlowdown(s) + "."
+		return "Limited to " + limit + ", after " + describeSlowdown(s) + "."
 	case overload.Stalled:
 		return "Limited to " + limit + " until the servers answer again."
 	case overload.Refusing:
@@ -64,14 +64,14 @@ func describeSlowdown(s overload.Status) string {
 	return "responses slowed from " + usual + " to " + crowded
 }
 
-func describeExempt(routes int) string {
-	switch routes {
+func describeExempt(groups int) string {
+	switch groups {
 	case 0:
 		return ""
 	case 1:
-		return " 1 route is exempt because it doesn't add to the overload."
+		return " 1 path group is exempt."
 	}
-	return fmt.Sprintf(" %d routes are exempt because they don't add to the overload.", routes)
+	return fmt.Sprintf(" %d path groups are exempt.", groups)
 }
 
 func atOnce(requests int) string {

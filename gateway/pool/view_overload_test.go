@@ -29,9 +29,9 @@ func TestOverloadViewGivesTheReason(t *testing.T) {
 	f(overload.Status{State: overload.Testing}, QueueView{Limit: 12},
 		"Testing a limit of 12 requests at once, because requests piled up at the servers.")
 	f(overload.Status{State: overload.Limiting, Usual: ms / 4, Crowded: 1500 * ms}, QueueView{Limit: 2, Fleet: &FleetView{Limit: 25}},
-		"Limited to 25 requests at once: with more, responses slowed from 0.25 ms to 1.5 s.")
+		"Limited to 25 requests at once, after responses slowed from 0.25 ms to 1.5 s.")
 	f(overload.Status{State: overload.Limiting, Crowded: 80 * ms, Exempt: []uint32{1, 2}}, QueueView{Limit: 8},
-		"Limited to 8 requests at once: with more, responses slowed to 80 ms. 2 routes are exempt because they don't add to the overload.")
+		"Limited to 8 requests at once, after responses slowed to 80 ms. 2 path groups are exempt.")
 	f(overload.Status{State: overload.Stalled}, QueueView{Limit: 1}, "Limited to 1 request at a time until the servers answer again.")
 	f(overload.Status{State: overload.Refusing}, QueueView{Limit: 20}, "Limited to 20 requests at once, because the servers refuse more.")
 

@@ -18,13 +18,13 @@ const (
 	enough = 16
 	many   = 32
 
-	cheap        = 0.2 // A route is cheap below this share of the typical latency.
+	cheap        = 0.2 // A group is cheap below this share of the typical latency.
 	streamLength = 10  // A response is a stream if it holds its permit for so many response times.
 )
 
 // Request is a request that the server has answered, or that has stopped waiting for it.
 type Request struct {
-	Route    uint32
+	Group    uint32
 	Answered bool          // false after a timeout, a reset or a cancellation
 	Latency  time.Duration // wait for the response
 	Held     time.Duration // time for which it held its permit
@@ -42,6 +42,7 @@ type Controller struct {
 	expected int  // requests in flight that a forecast calls normal
 
 	state    State
+	rule     string    // name of the rule that led to the state
 	entered  mono.Time // when the state began
 	status   *Status
 	limit    float64
@@ -50,7 +51,7 @@ type Controller struct {
 	plainAt  mono.Time // end of the latest response that was no stream
 
 	// What is known about the server.
-	routes   map[uint32]*route
+	groups   map[uint32]*group
 	usual    float64 // mean latency without a queue, in ns
 	typical  float64 // the same, but with each request weighted by its latency
 	size     float64 // requests that kept it busy when it was last full, or 0
@@ -61,7 +62,7 @@ type Controller struct {
 	calm    calm
 	streak  streak
 	silence silence
-	costly  streak // prompt responses of the routes that are not cheap
+	costly  streak // like streak, but without the cheap groups
 	scouts  scouts
 	round   round
 	ratios  ratios
@@ -70,11 +71,11 @@ type Controller struct {
 
 // New returns a controller that is open, or that starts under an initial limit above 0.
 func New(initial int) *Controller {
-	c := &Controller{min: 1, max: unlimited, routes: map[uint32]*route{}}
+	c := &Controller{min: 1, max: unlimited, groups: map[uint32]*group{}}
 	if initial > 0 {
-		c.enter(Starting, float64(initial))
+		c.enter(Starting, float64(initial), "")
 	} else {
-		c.enter(Open, unlimited)
+		c.enter(Open, unlimited, "")
 	}
 	return c
 }
@@ -111,9 +112,12 @@ func (c *Controller) Status() *Status { return c.status }
 // Usual returns the mean latency without a queue, or 0 if it is not known.
 func (c *Controller) Usual() time.Duration { return time.Duration(c.usual) }
 
+// responseTime is the pool's unit of time, in ns. Many cheap requests shorten it only a little.
+func (c *Controller) responseTime() float64 { return max(c.usual, c.typical/2) }
+
 func (c *Controller) isOpen() bool { return c.state == Open || c.state == Starting }
 
-// Observe takes the end of a request. Requests may come out of order. It allocates only for a new route or status.
+// Observe takes the end of a request. Requests may come out of order. It allocates only for a new group or status.
 func (c *Controller) Observe(r Request) {
 	r.Latency = min(max(r.Latency, 1), time.Hour)
 	r.Held = max(r.Held, r.Latency)
@@ -121,13 +125,15 @@ func (c *Controller) Observe(r Request) {
 	r.Crowd = min(max(cmp.Or(r.Crowd, r.InFlight), 1), unlimited)
 	c.advance(1, r.InFlight, r.End)
 
-	rt := c.route(r.Route)
-	rt.seenAt = c.now
-	c.episode.heard = c.episode.heard || rt.role.isLimited()
+	grp := c.group(r.Group)
+	grp.seenAt = c.now
 	if r.Answered {
-		c.answered(rt, &r)
+		c.answered(grp, &r)
 	} else {
-		c.unanswered(rt, &r)
+		c.unanswered(grp, &r)
+	}
+	if !c.isOpen() && grp.role.isLimited() && !c.pinned {
+		c.watchLimit(grp, &r)
 	}
 }
 
@@ -156,83 +162,95 @@ func (c *Controller) advance(ended, inFlight int, now mono.Time) {
 	}
 }
 
-func (c *Controller) answered(rt *route, r *Request) {
-	known := rt.usual.isKnown()
-	prompt := known && r.Latency <= rt.usual.bound()
-	rt.answeredAt = r.End
-	c.learn(rt, r)
-	if float64(r.Held) < streamLength*max(float64(r.Latency), c.usual) {
+func (c *Controller) answered(grp *group, r *Request) {
+	known := grp.usual.isKnown()
+	prompt := known && r.Latency <= grp.usual.bound()
+	grp.answeredAt = r.End
+	c.learn(grp, r)
+	isStream := float64(r.Held) >= streamLength*max(float64(r.Latency), c.usual)
+	if !isStream {
 		c.plainAt = r.End
 	} else if c.plainAt > r.sent() { // Other responses have told more since this stream's head.
 		return
 	}
-	if prompt {
-		rt.streak.addPrompt(r, c.usual)
-	} else if known {
-		rt.streak.addLate(r, &rt.usual, c.idle)
+	if c.isOpen() {
+		grp.addUnlimited(r, prompt)
 	}
-	if !rt.role.isLimited() {
-		c.reviewRole(rt)
+	if prompt {
+		grp.streak.addPrompt(r, c.usual)
+	} else if known {
+		grp.streak.addLate(r, &grp.usual, c.idle)
+	}
+	if !grp.role.isLimited() {
+		c.reviewRole(grp)
 		return
 	}
 
-	c.usual += (rt.usual.mean - c.usual) / min(1+c.streak.gaps, many)
-	c.typical += (rt.usual.mean - c.typical) * min(1, rt.usual.mean/(many*c.usual))
-	c.traffic.work.sum += rt.usual.mean
-	if prompt || r.Route == c.silence.route || r.sent() >= c.silence.firstSent { // Any other request may be what the others wait for.
+	// A rare group may have had no request during the alarm. If it is costly, it waits in the same queue.
+	if !c.isOpen() && c.isCostly(grp) {
+		grp.role = delayed
+	}
+	c.usual += (grp.usual.mean - c.usual) / min(1+c.streak.gaps, many)
+	c.typical += (grp.usual.mean - c.typical) * min(1, grp.usual.mean/(many*c.usual))
+	c.typical = max(c.typical, c.usual)
+	c.traffic.work.sum += grp.usual.mean
+	if prompt || r.Group == c.silence.group || r.sent() >= c.silence.firstSent { // Any other request may be what the others wait for.
 		c.silence.missed = 0
 	}
 	if prompt {
 		c.streak.addPrompt(r, c.usual)
-		if rt.usual.mean > cheap*c.typical {
+		if c.isCostly(grp) {
 			c.costly.addPrompt(r, c.usual)
 		}
-		c.noteRoom(rt, r)
+		c.noteRoom(grp, r)
 	} else if known {
-		c.streak.addLate(r, &rt.usual, c.idle)
-		c.watch(rt, r)
+		c.addLate(grp, r)
+		c.watch(grp, r)
 	}
-	c.hearScout(rt, r)
+	c.hearScout(grp, r)
 
 	switch c.state {
 	case Open, Starting:
-		c.survey(rt, r)
+		c.survey(grp, r)
 	case Stalled:
-		c.awaitRecovery(rt, r)
+		c.awaitRecovery(grp, r)
 	default:
-		c.measure(rt, r)
+		c.measure(grp, r)
 	}
 }
 
-func (c *Controller) unanswered(rt *route, r *Request) {
+func (c *Controller) unanswered(grp *group, r *Request) {
 	switch {
-	case rt.role == delayed:
+	case grp.role == delayed:
 		c.noteLoss(r)
-	case rt.role == hung && r.sent() < c.episode.began && c.idle >= 1: // Its successors take no permit.
+	case grp.role == hung && r.sent() < c.episode.began && c.idle >= 1: // Its successors take no permit.
 		c.idle--
 		c.limit--
 	}
-	if r.Latency <= rt.usual.bound()/2 || (rt.usual.settled && r.Latency <= rt.usual.bound()) { // The client left before a response was due.
+	if r.Latency <= grp.usual.bound()/2 || (grp.usual.settled && r.Latency <= grp.usual.bound()) { // The client left before a response was due.
 		return
 	}
-	rt.streak.addLate(r, &rt.usual, c.idle)
-	if rt.role.isLimited() && rt.streak.hasSlowedFirst() {
-		c.streak.addLate(r, &rt.usual, c.idle)
+	grp.streak.addLate(r, &grp.usual, c.idle)
+	// A rare group has too few responses to show that it has slowed, so the others speak for it.
+	slowedWithOthers := c.costly.hasSlowedFirst() && grp.answeredAt != 0
+	if grp.role.isLimited() && (grp.streak.hasSlowedFirst() || slowedWithOthers) {
+		c.addLate(grp, r)
 	}
-	answering := rt.role.isLimited() && c.round.began != 0 && rt.answeredAt >= c.round.began
+	answering := grp.role.isLimited() && c.round.began != 0 && grp.answeredAt >= c.round.began
 	if answering && float64(r.Latency) > c.round.answers.mean() && r.sent() >= c.round.set {
 		c.round.lost++
 	}
-	counts := c.isOpen() || rt.role == delayed || (rt.role == unproven && rt.answeredAt != 0)
-	if counts && c.state != Stalled && c.addSilence(r, &rt.usual) {
+	counts := c.isOpen() || grp.role == delayed || (grp.role == unproven && grp.answeredAt != 0)
+	if counts && c.state != Stalled && c.addSilence(r, &grp.usual) {
 		c.stall()
 	}
-	c.watch(rt, r)
+	c.watch(grp, r)
 }
 
 // enter changes the state and the limit.
-func (c *Controller) enter(state State, limit float64) {
+func (c *Controller) enter(state State, limit float64, rule string) {
 	c.state = state
+	c.rule = rule
 	c.entered = c.now
 	c.setLimit(limit)
 	c.publish()
@@ -242,22 +260,32 @@ func (c *Controller) enter(state State, limit float64) {
 func (c *Controller) setLimit(limit float64) {
 	c.limit = min(max(limit, float64(c.min)), unlimited)
 	c.round = round{set: c.now, holds: c.now}
-	for _, rt := range c.routes {
-		rt.round = sums{}
+	for _, grp := range c.groups {
+		grp.round = sums{}
 	}
 }
 
 func (c *Controller) publish() {
-	c.status = &Status{State: c.state}
+	c.status = &Status{State: c.state, Rule: c.rule}
 	if c.isOpen() {
 		return
 	}
 	c.status.Usual = time.Duration(cmp.Or(c.episode.alarm.meanUsual(), c.usual))
 	c.status.Crowded = time.Duration(c.episode.alarm.mean())
-	for id, rt := range c.routes {
-		if !rt.role.isLimited() && id&errorBit == 0 {
+	for id, grp := range c.groups {
+		if !grp.role.isLimited() && id&errorBit == 0 {
 			c.status.Exempt = append(c.status.Exempt, id)
 		}
 	}
 	slices.Sort(c.status.Exempt)
+}
+
+func (c *Controller) isCostly(grp *group) bool { return grp.usual.mean > cheap*c.typical }
+
+// addLate adds a request to the pool's streaks. Static files and health checks may end the first, but not the second.
+func (c *Controller) addLate(grp *group, r *Request) {
+	c.streak.addLate(r, &grp.usual, c.idle)
+	if c.isCostly(grp) {
+		c.costly.addLate(r, &grp.usual, c.idle)
+	}
 }

@@ -35,17 +35,17 @@ func wantProtected(t *testing.T, s *server) {
 
 func TestHealthyServerIsNeverLimited(t *testing.T) {
 	for name, other := range map[string]flow{
-		"a hung route":           {route: 1, rate: 100, work: time.Hour, timeout: 3 * time.Second, bypasses: true},
+		"a hung group":           {group: 1, rate: 100, work: time.Hour, timeout: 3 * time.Second, bypasses: true},
 		"a hung path":            {rate: 100, work: time.Hour, timeout: time.Second, bypasses: true},
-		"cancelled searches":     {route: 1, rate: 50, work: 700 * ms, spread: 0.5, timeout: 500 * ms},
+		"cancelled searches":     {group: 1, rate: 50, work: 700 * ms, spread: 0.5, timeout: 500 * ms},
 		"long polls":             {rate: 10, work: 20 * time.Second},
 		"slow calls, 12 to 1":    {rate: 480, work: 2 * time.Second},
 		"a heavy tail":           {rate: 100, work: 100 * ms, spread: 1.5},
 		"a tenfold spike":        {rate: 400, work: 100 * ms},
 		"a crowd of clients":     {clients: 300, work: 100 * ms},
-		"health checks":          {route: 1, rate: 100, work: ms},
+		"health checks":          {group: 1, rate: 100, work: ms},
 		"quick paths":            {rate: 100, work: ms},
-		"a surge on a new route": {route: 1, rate: 200, work: 5 * time.Second},
+		"a surge on a new group": {group: 1, rate: 200, work: 5 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			other.from = 10
@@ -63,7 +63,7 @@ func TestFullServerIsFound(t *testing.T) {
 		"with equal requests":       {{from: 10, rate: 500, work: 100 * ms, spread: 0.001}},
 		"by clients":                {pages, {from: 10, clients: 100, work: 100 * ms}},
 		"by clients from the start": {{from: 10, clients: 100, work: 100 * ms}},
-		"by a new route":            {pages, {route: 1, from: 10, rate: 500, work: 100 * ms}},
+		"by a new group":            {pages, {group: 1, from: 10, rate: 500, work: 100 * ms}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(seeds) {
@@ -155,22 +155,22 @@ func TestLimitIsLiftedAndTheSizeRemembered(t *testing.T) {
 	}
 }
 
-func TestPromptRoutesAreExempt(t *testing.T) {
-	cheap := flow{route: 1, rate: 30, work: 5 * ms, bypasses: true}
-	rare := flow{route: 2, rate: 0.5, work: 20 * ms, bypasses: true}
-	queued := flow{route: 3, rate: 30, work: 5 * ms}
+func TestPromptGroupsAreExempt(t *testing.T) {
+	cheap := flow{group: 1, rate: 30, work: 5 * ms, bypasses: true}
+	rare := flow{group: 2, rate: 0.5, work: 20 * ms, bypasses: true}
+	queued := flow{group: 3, rate: 30, work: 5 * ms}
 	for seed := range uint64(seeds) {
 		s := newServer(20, seed, pages, flood, cheap, rare, queued).runUntil(12)
 		wantProtected(t, s.runUntil(30))
 		if got := s.Status().Exempt; !slices.Equal(got, []uint32{1, 2}) {
-			t.Errorf("routes %v are exempt", got)
+			t.Errorf("groups %v are exempt", got)
 		}
 	}
 }
 
-func TestExemptRouteThatFloodsIsLimited(t *testing.T) {
-	cheap := flow{route: 1, to: 20, rate: 30, work: 5 * ms, bypasses: true}
-	s := newServer(20, 1, pages, flood, cheap, flow{route: 1, from: 20, rate: 500, work: 100 * ms}).runUntil(30)
+func TestExemptGroupThatFloodsIsLimited(t *testing.T) {
+	cheap := flow{group: 1, to: 20, rate: 30, work: 5 * ms, bypasses: true}
+	s := newServer(20, 1, pages, flood, cheap, flow{group: 1, from: 20, rate: 500, work: 100 * ms}).runUntil(30)
 	wantProtected(t, s.runUntil(40))
 }
 
@@ -226,7 +226,7 @@ func TestLimitKeepsItsBounds(t *testing.T) {
 		now := mono.Time(1)
 		for range 20 {
 			r := Request{
-				Route:    rapid.Uint32Range(0, 2).Draw(t, "route"),
+				Group:    rapid.Uint32Range(0, 2).Draw(t, "group"),
 				Answered: rapid.IntRange(0, 3).Draw(t, "answered") > 0,
 				Latency:  rapid.SampledFrom([]time.Duration{-1, 0, ms, 100 * ms, 3 * time.Second, math.MaxInt64}).Draw(t, "latency"),
 			}

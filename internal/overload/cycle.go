@@ -16,7 +16,6 @@ const (
 	// Cuts, as the share of the active requests that is left.
 	dip        = 0.9 // of the server's size
 	shallowCut = 0.75
-	blindCut   = 0.6
 	deepCut    = 0.5
 
 	// The limit after a cut, over the active requests during it.
@@ -36,12 +35,10 @@ const (
 	longRound  = 6.0
 
 	steeredStretch = 1.6  // stretch at which another algorithm is overruled
-	lostRate       = 0.7  // share of the throughput below which a test has starved the server
 	muchFaster     = 0.7  // stretch that disproves the usual latency
 	rebaseWeight   = 0.4  // weight of a precise round in the usual latency
 	fairNoise      = 0.15 // noise that halves a round's weight
 	othersQueue    = 1.25 // stretch that a cut without effect leaves unexplained
-	sameErrors     = 1.0  // standard errors within which a stretch has not fallen
 )
 
 // phase says what the current round is for.
@@ -50,8 +47,7 @@ type phase uint8
 const (
 	raising  phase = iota // It looks for a long queue.
 	cutting               // It shows whether a cut has helped.
-	probing               // It is the first after an alarm, and shows whether draining the server has cost throughput.
-	learning              // It gives the routes a reference, because no alarm came before the limit.
+	learning              // It gives the groups a reference, because no alarm came before the limit.
 	doubting              // It measures a crowd that has been there from the start, for a cut to compare with.
 )
 
@@ -64,26 +60,26 @@ type cycle struct {
 	peak        float64 // limit before the cuts began
 	usualLosses float64 // lost requests for each response that a cut has not prevented
 	proven      bool    // A cut has emptied the queue.
-	refuted     bool    // No cut has helped, and one has cost throughput.
 	steered     bool    // Another algorithm moves the limit.
 }
 
 // measure adds a response to the round, and acts on the round's result.
-func (c *Controller) measure(rt *route, r *Request) {
+func (c *Controller) measure(grp *group, r *Request) {
 	e := &c.episode
 	e.losses = max(0, e.losses-0.5)
 	if c.round.began == 0 {
 		c.round.await(r, min(c.limit-c.idle, e.guess), c.usual)
 		return
 	}
-	latency := rt.usual.capped(r.Latency)
-	c.ratios[int(c.round.answers.count)%len(c.ratios)] = float64(r.Latency) / rt.usual.quartile
-	c.round.answers.add(latency, rt.usual.mean, r.InFlight)
+	// A long poll is an outlier. If all responses are that slow, the round must show it.
+	latency := min(float64(r.Latency), outlier*max(grp.usual.mean, grp.round.mean()))
+	c.ratios[int(c.round.answers.count)%len(c.ratios)] = float64(r.Latency) / grp.usual.quartile
+	c.round.answers.add(latency, grp.usual.mean, r.InFlight)
 	if r.sent() < c.round.holds {
 		c.round.stale++
 	}
-	c.round.quartiles += rt.usual.quartile
-	rt.round.add(latency, rt.usual.mean, r.InFlight)
+	c.round.quartiles += grp.usual.quartile
+	grp.round.add(latency, grp.usual.mean, r.InFlight)
 	if r.InFlight >= c.permits() {
 		c.round.full++
 	}
@@ -92,9 +88,7 @@ func (c *Controller) measure(rt *route, r *Request) {
 	}
 	l := c.round.level(c.ratios, e.usualLosses, c.now)
 	switch {
-	case e.phase == probing && c.hasTestFailed(l):
-		c.undoTest(l)
-	case e.phase == raising || e.phase == probing:
+	case e.phase == raising:
 		c.judgeRaise(l)
 	case e.phase == cutting:
 		c.judgeCut(l)
@@ -114,18 +108,16 @@ func (c *Controller) judgeRaise(l level) {
 	queued := l.isQueued() && (!e.steered || l.stretch > steeredStretch)
 	certain := l.exceeds(queueSign) && (l.noise < fairNoise || l.isLong(cutRound))
 	likely := l.exceeds(1) && l.isLong(longRound)
+	// The usual latency is too high, and would hide a queue.
 	faster := l.isBelow(muchFaster) && l.mean < muchFaster
 	switch {
-	case !l.reached && c.state == Limiting && !e.refuted:
+	case !l.reached && c.state == Limiting:
 		c.setLimit(c.limit)
 	case l.isFailing() || (queued && (certain || likely)):
-		if e.hadRoom && !e.refuted {
-			c.confirm()
-		}
 		c.lower(l)
 	case queued || (!l.isBelow(fullStretch) && !l.isLong(raiseRound)): // The result is still open.
 	case !l.reached:
-		c.lift()
+		c.lift("demand_fits")
 	case faster && (l.length < cutRound || c.round.answers.count < enough): // The long requests may not have ended yet.
 	case faster:
 		c.rebase(l, 1)
@@ -163,7 +155,7 @@ func (c *Controller) raise(l level) {
 func (c *Controller) lower(l level) {
 	e := &c.episode
 	if shallowCut*c.limit < float64(c.min) { // The minimum leaves no room for a cut that proves anything.
-		c.confirm()
+		c.confirm("at_minimum")
 		c.setLimit(c.limit + max(0.5, roomStep*c.limit))
 		return
 	}
@@ -175,99 +167,7 @@ func (c *Controller) lower(l level) {
 	e.before = l
 	e.peak = max(e.peak, l.crowd)
 	e.cut = min(max(dip*math.Exp(l.noise)/max(min(l.stretch, l.mean), 1+l.losses), deepCut), shallowCut)
-	if c.isBlind() && l.stretch < queueSign { // Nothing says how far down the size is.
-		e.cut = blindCut
-	}
 	c.setLimit(l.crowd - max(1, (1-e.cut)*span))
-}
-
-// judgeCut acts on a round under a lowered limit, or lets the round go on.
-func (c *Controller) judgeCut(l level) {
-	e := &c.episode
-	before := e.before
-	if obvious := l.isBelow(e.cut*before.stretch) && l.noise < 2*fairNoise; !obvious && !l.isLong(cutRound) {
-		return
-	}
-	e.phase = raising
-	if !l.reached { // The demand has fallen, so the cut shows nothing.
-		c.setLimit(e.peak)
-		return
-	}
-	change := l.stretch / before.stretch
-	noise := math.Hypot(l.noise, before.noise)
-	far := l.stretch > longStretch && l.mean > longStretch
-	if far { // The mean is the steadier sign here.
-		change = l.mean / before.mean
-		noise /= 2
-	}
-	possible := max(e.cut, 1/max(before.stretch, fullStretch))
-	fell := change < min(math.Pow(possible, someEffect), math.Exp(-sameErrors*noise))
-	rose := change > meanSign*math.Exp(min(certainty*noise, 0.3))
-	costs := l.rate < before.rate*math.Pow(e.cut, someEffect)
-	c.hasFloor = c.hasFloor || (!rose && (costs || !fell))
-	useless := !fell && (!rose || (!e.helped && !e.stalled && e.losses < few)) && (costs || c.permits() <= 2) && l.losses > before.losses/2-lossShare
-	// Other gateways may share the server, and cut a moment later. So a proven latency takes two cuts to disprove.
-	premature := e.proven && !far && before.crowd >= e.peak && l.stretch > queueSign && l.active >= leastCrowd
-	if useless && !premature {
-		c.undoCut(before, l)
-		return
-	}
-
-	// A reference from the middle of a flood includes a queue, so the cuts go on for as long as they cost nothing.
-	free := change < math.Pow(e.cut, fullEffect) && !costs
-	unfounded := c.isBlind() && (c.size == 0 || l.noise < precise) && (l.crowd >= leastCrowd || l.stretch < 1)
-	doubtful := unfounded || (l.isBelow(0.95) && l.mean < 1)
-	switch {
-	case useless || far || l.isFailing() || (l.isQueued() && l.exceeds(queueSign)):
-		c.lower(l)
-	case free && doubtful && c.permits() > c.min:
-		e.peak = leastRebound * l.crowd
-		if l.stretch < 1 {
-			l = c.rebase(l, l.weight())
-		}
-		c.lower(l)
-	default:
-		c.rebound(before, l)
-	}
-	if fell || !costs {
-		e.helped = true
-		e.refuted = false
-		c.confirm()
-	}
-}
-
-// isBlind reports whether the server has never been seen with idle workers.
-func (c *Controller) isBlind() bool { return !c.calm.steady && !c.hasFloor }
-
-// hasTestFailed reports whether a drained server is still slow, and either does less than before or is no faster.
-func (c *Controller) hasTestFailed(l level) bool {
-	e := &c.episode
-	starved := min(l.rate, l.crowd/c.round.answers.mean()) < lostRate*e.rate
-	asSlow := e.alarm.count >= enough && l.mean > dip*e.latest.mean && l.crowd < lostRate*e.latest.crowd
-	return l.exceeds(fullStretch) && l.reached && e.losses < few && (starved || asSlow)
-}
-
-// undoTest follows such a test. The server has become slower by itself, so it needs more requests for the same throughput.
-func (c *Controller) undoTest(l level) {
-	e := &c.episode
-	c.rebase(l, 1)
-	e.phase = raising
-	e.step = searchStep
-	c.setLimit(l.crowd + l.active*min(max(e.rate/l.rate-1, searchStep), mostUndone))
-	c.refute(l)
-}
-
-// refute notes that no cut has helped. It lifts the limit at once if the latency without a queue explains the whole alarm.
-func (c *Controller) refute(l level) {
-	e := &c.episode
-	e.refuted = true
-	if e.stalled || e.demanded || l.mean < lostRate*e.alarm.stretch() {
-		return
-	}
-	for _, rt := range c.routes {
-		rt.usual.renew(1, l.crowd)
-	}
-	c.lift()
 }
 
 // undoCut follows a cut that has only cost throughput. The latency is the server's own, so it becomes the usual one.
@@ -283,15 +183,14 @@ func (c *Controller) undoCut(before, l level) {
 	}
 	l.stretch = math.Sqrt(l.stretch * before.stretch)
 	l.mean = min(l.mean, before.mean)
-	if e.proven && l.stretch > queueSign && l.mean < longStretch { // The rest may be the queue of other gateways, which must not raise each other's bar.
+	// Gateways that share a server must not take each other's queue for its usual latency.
+	mayBeOthersQueue := e.proven && l.stretch > queueSign && l.mean < longStretch
+	if mayBeOthersQueue {
 		l.stretch = max(1, l.stretch/othersQueue)
 		l.mean = max(1, l.mean/othersQueue)
 	}
 	c.rebase(l, 1)
 	c.setLimit(min(e.peak, mostUndone*before.crowd))
-	if !e.helped {
-		c.refute(l)
-	}
 }
 
 // rebound follows a cut that has emptied the queue. It sets the limit that gives the best throughput at this latency.
@@ -317,15 +216,15 @@ func (l level) weight() float64 { return 1 / (1 + (l.noise/fairNoise)*(l.noise/f
 // rebase moves the usual latencies that share of the way towards a round without a queue. It returns l by the new ones.
 func (c *Controller) rebase(l level, weight float64) level {
 	quartile := math.Pow(l.stretch, weight)
-	for _, rt := range c.routes {
-		if !rt.role.isLimited() || rt.usual.count == 0 {
+	for _, grp := range c.groups {
+		if !grp.role.isLimited() || grp.usual.count == 0 {
 			continue
 		}
-		own := rt.round.count / (rt.round.count + some)
-		relative := 1 - own + own*rt.round.stretch()/c.round.answers.stretch()
-		share := max(weight, rt.round.count/(rt.round.count+2*rt.usual.count)) // A reference may rest on a few responses.
-		rt.usual.scale(math.Pow(l.mean*relative, share), math.Pow(l.stretch, share), l.crowd)
-		rt.usual.count += rt.round.count
+		own := grp.round.count / (grp.round.count + some)
+		relative := 1 - own + own*grp.round.stretch()/c.round.answers.stretch()
+		share := max(weight, grp.round.count/(grp.round.count+2*grp.usual.count)) // A reference may rest on a few responses.
+		grp.usual.scale(math.Pow(l.mean*relative, share), math.Pow(l.stretch, share), l.crowd)
+		grp.usual.count += grp.round.count
 	}
 	mean := math.Pow(l.mean, weight)
 	c.usual *= mean

@@ -12,8 +12,11 @@
 // # The sign
 //
 // A queue delays every request. A hung path, a cancellation or a long poll delays only itself. So the controller watches the
-// quickest requests, as CoDel does. A response is prompt within 1.5 times the lower quartile of its route, which is learned only
-// in crowds that the server has had room for. An alarm needs a streak without prompt responses, of the pool or of one route.
+// quickest requests, as CoDel does. A response is prompt within 1.5 times the lower quartile of its group, which is learned only
+// in crowds that the server has had room for. An alarm needs a streak without prompt responses, of the pool or of one group.
+//
+// A group is a kind of request, as package pathgroup finds them. Groups that take under a fifth of the typical time are cheap.
+// They often pass the queue, so the costly groups also have a streak together.
 //
 // A streak has two possible causes: N has passed W, or B has risen. In the first case R depends on N, and in the second it doesn't.
 // Requests arrive in crowds of different sizes, so the streak itself often tells. A new B is then learned without any limit.
@@ -23,13 +26,16 @@
 //
 //	Open       no limit                    Testing after an alarm; Stalled if no request is answered
 //	Starting   the configured initial      like Open; it doubles when a request that filled it is prompt
-//	Testing    X·B at first, as in BBR     Limiting if latency follows the limit; Open if the demand fits or the crowd is prompt
+//	Testing    X·B at first, as in BBR     Limiting if latency follows the limit; Open if it doesn't, or the time runs out
 //	Limiting   a cycle around W            Open when it is rarely reached; Stalled if no request is answered
 //	Stalled    a sixteenth of W            Limiting when responses return
 //
 // X·B is W for a full server, however long its queue. Stalled exists because most servers finish the requests whose clients have
 // left, and retries then keep them busy with nothing else (Bronson et al., Metastable Failures in Distributed Systems, 2021).
-// Routes that stay prompt beside the queue are exempt from the limit, and so are routes that hung before it formed.
+// Groups that stay prompt beside the queue are exempt from the limit, and so are groups that hung before it formed.
+//
+// Each change of state names its rule. One guard stands above all of them: a limit is lifted if requests wait for it, and the
+// server answers clearly fewer of them than without it, and no faster.
 //
 // # The cycle
 //
@@ -48,6 +54,6 @@
 // # Limits
 //
 // A queue is found only once it exists, so a flood first puts several times W into the server. Delays under 5 ms and crowds
-// under 8 raise no alarm. Nor does a queue that many requests of the same route pass. Gateways that each run a controller for one
+// under 8 raise no alarm. Nor does a queue that many requests of the same group pass. Gateways that each run a controller for one
 // server see less effect from their own cuts, and keep a longer queue in it than one controller does.
 package overload

@@ -1,7 +1,6 @@
 package overload
 
 import (
-	"math"
 	"time"
 
 	"weir/internal/mono"
@@ -14,32 +13,27 @@ const (
 	firstCut    = 0.7  // at most this share of the requests in flight
 	gentleCut   = 0.5  // at least this share if the demand has not risen,
 	gentleGuess = 3.0  // but no more than so many times the guess
-	deepestCut  = 32.0 // at least one in so many
+	deepestCut  = 16.0 // at least one in so many
 
 	// A limit is lifted if it is reached for less than this share of the longer of two times.
 	neededShare = 0.25
 	demandTime  = 3 * time.Second
 	demandTimes = 15.0 // response times
 
-	testTimes  = 10.0             // longest test, in the response times of its alarm
-	blindTest  = 30 * time.Second // the same if there were no responses
-	testLosses = 10.0             // lead of the clients that give up, at which requests stop waiting for a test
+	testTimes  = 30.0 // longest test, in response times or in seconds
+	testLosses = 10.0 // lead of the clients that give up, at which requests stop waiting for a test
 )
 
 // episode is what the controller knows from an alarm until it lifts the limit.
 type episode struct {
-	began  mono.Time
-	cause  *streak
-	alarm  sums    // late responses of the cause
-	latest level   // crowd and mean stretch of the last of them
-	crowd  int     // requests in flight at the alarm
-	guess  float64 // best guess of the server's size
-	rate   float64 // responses per ns before the alarm
+	began mono.Time
+	cause *streak
+	alarm sums    // late responses of the cause
+	crowd int     // requests in flight at the alarm
+	guess float64 // best guess of the server's size
 
-	demanded bool    // The alarm came with more demand.
 	helped   bool    // A lower limit has made the server faster.
 	hadRoom  bool    // A round has found no long queue, since the alarm or the last stall.
-	heard    bool    // A request has ended since the alarm.
 	stalled  bool    // The server has stopped answering at least once.
 	losses   float64 // lead of the unanswered requests over half of the answered ones
 	recovery int     // lead of the answered requests in a stall
@@ -47,6 +41,7 @@ type episode struct {
 	reviewed mono.Time     // when the demand was last judged
 	fullFor  time.Duration // time since then with all permits in use
 
+	guard guard
 	cycle
 }
 
@@ -56,31 +51,30 @@ func (c *Controller) begin(s *streak) {
 	working := c.traffic.work.rate()
 	prompt := min(dip*(s.crowd-c.idle), firstGuess*working)
 	guess := max(2, working, prompt, c.calm.busy, c.size, active/deepestCut)
-	if !s.demanded && !s.isLosing() && s.answers.count >= enough { // The server may only be slower, so the test is gentle.
+	// Without more demand, the server may only have become slower. Its usual latency then makes the guess far too low.
+	mayOnlyBeSlower := !s.demanded && !s.isLosing() && s.answers.count >= enough
+	if mayOnlyBeSlower {
 		guess = max(guess, min(gentleCut*active, gentleGuess*guess))
 	}
 	c.episode = episode{
 		began:    c.now,
 		cause:    s,
-		demanded: s.demanded,
-		latest:   level{crowd: float64(s.largest), mean: math.Exp(s.recent)},
 		alarm:    s.answers,
 		crowd:    c.inFlight,
 		guess:    min(guess, firstCut*active),
-		rate:     c.traffic.work.rate() / max(1, c.usual),
 		reviewed: c.now,
 		cycle:    cycle{step: searchStep},
 	}
 	c.assignRoles(s)
+	c.startGuard()
 }
 
 // test drains the server's queue, to see whether that makes it faster.
-func (c *Controller) test(s *streak) {
+func (c *Controller) test(s *streak, rule string) {
 	switch {
 	case c.inFlight > c.min:
 		c.begin(s)
-		c.episode.phase = probing
-		c.enter(Testing, c.idle+c.episode.guess)
+		c.enter(Testing, c.idle+c.episode.guess, rule)
 	case c.inFlight >= c.permits(): // An initial limit at the minimum leaves no room for a test.
 		c.limit = min(2*c.limit, unlimited)
 	}
@@ -91,45 +85,46 @@ func (c *Controller) testCrowd() {
 	c.begin(&c.streak)
 	c.episode.crowd = unlimited // Prompt responses refute nothing, because the usual latency is in doubt.
 	c.episode.phase = doubting
-	c.enter(Testing, float64(c.inFlight))
+	c.enter(Testing, float64(c.inFlight), "came_at_once")
 }
 
-// longestTest returns how long requests may wait for the result of a test.
-func (c *Controller) longestTest() time.Duration {
+// isOutOfTime reports whether a test has lasted too long. It has then proved nothing, so neither its limit nor its latencies stay.
+func (c *Controller) isOutOfTime() bool {
 	e := &c.episode
-	if e.alarm.count == 0 {
-		return max(blindTest, time.Duration(testTimes*c.usual))
-	}
-	return max(demandTime, time.Duration(testTimes*e.alarm.mean()))
+	unit := max(float64(time.Second), c.responseTime(), e.guard.unlimited.mean())
+	return c.state == Testing && float64(c.now.Sub(e.began)) > testTimes*unit
 }
 
 // confirm ends a test with the limit in place.
-func (c *Controller) confirm() {
+func (c *Controller) confirm(rule string) {
 	if c.state == Testing {
 		c.state = Limiting
+		c.rule = rule
 		c.publish()
 	}
 }
 
-func (c *Controller) lift() {
-	for _, rt := range c.routes {
-		rt.role = unproven
-		rt.streak.restart(c.now)
+func (c *Controller) lift(rule string) {
+	for _, grp := range c.groups {
+		grp.role = unproven
+		grp.restartUnlimited(c.now)
+		grp.streak.restart(c.now)
 	}
 	c.streak.restart(c.now)
-	c.enter(Open, unlimited)
+	c.costly.restart(c.now)
+	c.enter(Open, unlimited, rule)
 }
 
 // noteRoom takes a prompt response, which shows that the server had room for its request's crowd.
-func (c *Controller) noteRoom(rt *route, r *Request) {
+func (c *Controller) noteRoom(grp *group, r *Request) {
 	switch {
 	case c.state == Starting && r.Crowd >= c.permits():
 		c.limit = 2 * float64(c.permits())
-		if c.limit >= float64(c.max) {
-			c.enter(Open, unlimited)
+		if c.limit >= float64(c.max) { // The initial limit no longer holds anything back.
+			c.enter(Open, unlimited, "at_maximum")
 		}
-	case !c.isOpen() && rt.role == delayed && c.refutesAlarm(r):
-		c.lift()
+	case !c.isOpen() && c.isCostly(grp) && grp.role == delayed && c.refutesAlarm(r):
+		c.lift("prompt_in_crowd")
 	}
 }
 
@@ -142,7 +137,7 @@ func (c *Controller) refutesAlarm(r *Request) bool {
 	return pending && joined && passed && e.cause.late == 0
 }
 
-// noteLoss takes an unanswered request of a delayed route.
+// noteLoss takes an unanswered request of a delayed group.
 func (c *Controller) noteLoss(r *Request) {
 	e := &c.episode
 	if r.sent() >= c.entered {
@@ -151,8 +146,9 @@ func (c *Controller) noteLoss(r *Request) {
 		c.round.postpone(r.End.Add(min(r.Latency, time.Duration(e.alarm.mean()))))
 	}
 	e.losses++
-	if e.losses >= testLosses { // Clients don't wait for the result.
-		c.confirm()
+	// Requests wait long during a test. If clients give up meanwhile, the server only gets those that are about to leave.
+	if e.losses >= testLosses {
+		c.confirm("clients_leave")
 	}
 }
 
@@ -167,18 +163,16 @@ func (c *Controller) reviewEpisode(elapsed time.Duration) {
 	} else {
 		c.round.drained = true
 	}
-	if c.state == Testing && c.now.Sub(e.began) > c.longestTest() {
-		if !e.heard && e.alarm.count == 0 { // Without a response or a timeout, nothing speaks for an overload.
-			c.lift()
-			return
-		}
-		c.confirm()
+	if c.isOutOfTime() {
+		c.lift("out_of_time")
+		return
 	}
 	period := float64(c.now.Sub(e.reviewed))
 	switch {
-	case period < max(float64(demandTime), demandTimes*max(c.usual, c.typical/2)):
+	case period < max(float64(demandTime), demandTimes*c.responseTime()):
+	// A limit that is rarely reached protects nothing, and would delay the next burst.
 	case float64(e.fullFor) < neededShare*period && !c.pinned:
-		c.lift()
+		c.lift("demand_fits")
 	default:
 		e.reviewed = c.now
 		e.fullFor = 0
@@ -203,12 +197,12 @@ func (c *Controller) Adopt(limit float64, needed bool, now mono.Time) {
 	c.hasFloor = true
 	if needed {
 		c.now = max(c.now, now)
-		c.takeOver(limit/leastRebound, queueStep) // The routes must learn their latency without a queue.
+		c.takeOver(limit/leastRebound, queueStep) // The groups must learn their latency without a queue.
 	}
 }
 
 // takeOver begins to limit without an alarm.
 func (c *Controller) takeOver(limit, step float64) {
 	c.episode = episode{cause: &c.streak, guess: limit, helped: true, reviewed: c.now, cycle: cycle{phase: learning, step: step}}
-	c.enter(Limiting, limit)
+	c.enter(Limiting, limit, "handed_over")
 }

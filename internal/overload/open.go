@@ -36,46 +36,40 @@ type surge struct {
 }
 
 // watch follows a late request.
-func (c *Controller) watch(rt *route, r *Request) {
+func (c *Controller) watch(grp *group, r *Request) {
 	if !c.isOpen() {
-		c.reviewRole(rt)
+		c.reviewRole(grp)
 		return
 	}
-	least := enough
-	if c.size > 0 && float64(c.inFlight) > 2*c.size+c.idle { // The server has been full with far fewer.
-		least = some
-	}
-	for _, s := range [...]*streak{&c.streak, &rt.streak} {
+	for _, s := range [...]*streak{&c.streak, &c.costly, &grp.streak} {
 		if r.Answered && s.isOverrun(c.inFlight) && c.traffic.hasRisen(c.calm.steady) {
 			s.demanded = true
-			c.test(s)
+			c.test(s, "overrun")
 			return
 		}
-		if !s.isAlarming(least, c.now) || (!r.Answered && !s.isLosing()) {
+		if !s.isAlarming(c.now) || (!r.Answered && !s.isLosing()) {
 			continue
 		}
 		s.demanded = s.demanded || c.traffic.hasRisen(c.calm.steady)
-		s.keptPace = c.traffic.recentEnds.rate() > c.traffic.usualArrivals.rate()
-		switch s.judge(float64(c.inFlight), c.idle, c.now) {
-		case queueing:
-			c.test(s)
-			return
-		case slower:
+		if s.isFlat(float64(c.inFlight), c.now) {
 			c.relearn(s)
-		case undecided:
+		} else if rule := s.findQueue(float64(c.inFlight), c.idle, c.now); rule != "" {
+			c.test(s, rule)
+			return
 		}
 	}
 }
 
 // relearn takes the latency of the streak s for the usual one.
 func (c *Controller) relearn(s *streak) {
-	for _, rt := range c.routes {
-		if late := &rt.streak.answers; late.count >= few && (s == &c.streak || s == &rt.streak) {
-			rt.usual.renew(late.stretch(), late.meanCrowd())
-			rt.streak.restart(c.now)
+	for _, grp := range c.groups {
+		if late := &grp.streak.answers; late.count >= few && (s == &c.streak || s == &c.costly || s == &grp.streak) {
+			grp.usual.renew(late.stretch(), late.meanCrowd())
+			grp.streak.restart(c.now)
 		}
 	}
 	c.streak.restart(c.now)
+	c.costly.restart(c.now)
 }
 
 // isSwamped reports whether a flood is piling up without the prompt responses of s. A server that shares its time among all
@@ -101,15 +95,15 @@ func (c *Controller) watchCrowd() {
 	switch {
 	case c.isSwamped(&c.streak, c.usual):
 		c.streak.demanded = true
-		c.test(&c.streak)
+		c.test(&c.streak, "swamped")
 	case c.isSwamped(&c.costly, c.typical) && c.costly.gaps >= enough: // Health checks may stay prompt.
 		c.costly.demanded = true
-		c.test(&c.costly)
+		c.test(&c.costly, "swamped")
 	}
 }
 
 // survey takes a response, and notes what is normal every few response times.
-func (c *Controller) survey(rt *route, r *Request) {
+func (c *Controller) survey(grp *group, r *Request) {
 	c.calm.firstSent = min(cmp.Or(c.calm.firstSent, r.sent()), r.sent())
 	if r.sent().Sub(c.calm.firstSent) < r.Latency/4 {
 		c.calm.rush++
@@ -118,23 +112,16 @@ func (c *Controller) survey(rt *route, r *Request) {
 	if a.count == 0 {
 		c.round.began = c.now
 	}
-	a.add(rt.usual.capped(r.Latency), rt.usual.mean, r.InFlight)
+	a.add(grp.usual.capped(r.Latency), grp.usual.mean, r.InFlight)
 	c.round.fewest = min(cmp.Or(c.round.fewest, r.InFlight), r.InFlight)
-	if r.Latency <= rt.usual.bound() {
+	if r.Latency <= grp.usual.bound() {
 		c.round.prompt++
 	}
 	elapsed := float64(c.now.Sub(c.round.began))
 	if a.count < enough || elapsed < max(float64(leastSilence), settledStreak*a.mean()) {
 		return
 	}
-	// If a server shares its time among requests of very different lengths, the shortest stay prompt while the others time out.
 	losing := c.round.losses() > lossShare
-	crowded := float64(c.inFlight) >= max(leastCrowd, draining*a.meanCrowd(), c.idle+2*c.calm.busy)
-	if losing && crowded && c.round.prompt < fewPrompt*a.count && c.inFlight > c.min {
-		c.streak.answers = *a
-		c.test(&c.streak)
-		return
-	}
 	idle := a.meanCrowd() - c.round.active(c.now)
 	healthy := a.stretch() < fullStretch && c.streak.late < enough && c.round.prompt > fewPrompt*a.count && !losing
 	if healthy && (c.calm.steady || a.mean() < steadyCrowd*c.calm.lastMean) {
@@ -162,12 +149,12 @@ func (c *Controller) cameAtOnce(a *sums) bool {
 	return !c.calm.steady && c.episode.cause == nil && fixed && c.calm.rush > crowd/2 && a.mean() > float64(2*jitter)
 }
 
-// settleReferences lets new routes learn from a crowd that is steady and still gets prompt responses.
+// settleReferences lets new groups learn from a crowd that is steady and still gets prompt responses.
 func (c *Controller) settleReferences(crowd float64) {
-	for _, rt := range c.routes {
-		u := &rt.usual
+	for _, grp := range c.groups {
+		u := &grp.usual
 		due := !u.settled && u.isKnown() && float64(c.now.Sub(u.knownAt)) > standingStreak*u.mean
-		if due && rt.streak.prompt == 0 && rt.streak.late < some {
+		if due && grp.streak.prompt == 0 && grp.streak.late < some {
 			u.renew(1, max(u.room, crowd))
 		}
 	}

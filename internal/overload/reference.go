@@ -20,7 +20,7 @@ const (
 	mostDoubt = -20
 )
 
-// reference is a route's latency without a queue.
+// reference is a group's latency without a queue.
 //
 // It learns only from requests whose crowd the server is known to have room for. The room doubles if twice that crowd gets equally
 // quick responses, which a full server can't give. So even a queue that grows for hours is not learned.

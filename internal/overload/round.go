@@ -33,16 +33,16 @@ type round struct {
 	fresh     float64   // lead of the responses to requests that were sent since then
 	began     mono.Time // when those responses took over; 0 until then
 	answers   sums
-	quartiles float64 // sum of the usual lower quartiles of their routes
+	quartiles float64 // sum of the usual lower quartiles of their groups
 	stale     float64 // responses to requests that were sent before the limit held
 	full      float64 // responses that found all permits in use
 	fewest    int     // requests in flight; only a survey notes them
 	prompt    float64 // responses; only a survey counts them
-	lost      float64 // requests of answering routes that waited longer than the responses, in vain
+	lost      float64 // requests of answering groups that waited longer than the responses, in vain
 	due       float64 // responses at which the round is next judged
 }
 
-// ratios holds the latest latencies of a round, each divided by its route's usual lower quartile.
+// ratios holds the latest latencies of a round, each divided by its group's usual lower quartile.
 type ratios [256]float64
 
 // postpone says that the limit doesn't hold before the given time.
@@ -99,7 +99,9 @@ func (r *round) level(seen ratios, usualLosses float64, now mono.Time) level {
 	quantile := func(share float64) float64 { return sorted[int(share*n)] }
 	elapsed := float64(now.Sub(r.began))
 	stretch := quantile(0.25)
-	if r.quartiles > uniform*a.usual && quantile(0) > uniform*stretch && quantile(0.9) < longStretch*stretch { // Equal requests pass in waves, and the first wave meets no queue.
+	// Equal requests pass in waves, and the first wave meets no queue. So their quartile hides it.
+	passesInWaves := r.quartiles > uniform*a.usual && quantile(0) > uniform*stretch && quantile(0.9) < longStretch*stretch
+	if passesInWaves {
 		stretch = max(stretch, min(a.stretch(), quantile(0.9)))
 	}
 	return level{

@@ -11,3 +11,6 @@ func RouteHash(name string) uint32 { return max(1, crc32.ChecksumIEEE([]byte(nam
 // ErrorsOf returns the 31-bit hash under which a route's error responses are learned. Most errors are answered before the
 // application's queue, so they would make the route look prompt.
 func ErrorsOf(route uint32) uint32 { return route | errorBit }
+
+// GroupHash identifies a path group as RouteHash does a route.
+func GroupHash(id uint32) uint32 { return max(1, id%errorBit) }

@@ -14,7 +14,7 @@ const ms = time.Millisecond
 
 // A flow is requests that arrive at random. Times are in seconds.
 type flow struct {
-	route    uint32
+	group    uint32
 	from, to float64
 	rate     float64 // per second
 	rateAt   func(second float64) float64
@@ -22,6 +22,7 @@ type flow struct {
 	work     time.Duration
 	spread   float64       // sigma of the lognormal distribution of work; 0.15 if 0
 	timeout  time.Duration // 0 is none
+	shares   bool          // The requests run at once, and slow each other down beyond the number of workers.
 	bypasses bool          // The requests need no worker.
 }
 
@@ -50,12 +51,15 @@ type server struct {
 	waiting, queue []*job
 	running, busy  int
 
+	rules []string // reasons for all changes of state
+
 	// Since the last call of runUntil.
 	states   map[State]bool
 	refused  map[uint32]int
-	peak     int     // requests at the workers and in their queue
-	crowding float64 // their mean for each worker
-	usage    float64 // mean share of the workers that are busy
+	heldFor  time.Duration // time in which requests waited for a permit
+	peak     int           // requests at the workers and in their queue
+	crowding float64       // their mean for each worker
+	usage    float64       // mean share of the workers that are busy
 }
 
 func at(second float64) mono.Time { return mono.Time(1e9 * (second + 1)) }
@@ -86,6 +90,7 @@ func (s *server) runUntil(second float64) *server {
 	s.states = map[State]bool{}
 	s.refused = map[uint32]int{}
 	s.peak = 0
+	s.heldFor = 0
 	s.crowding = 0
 	s.usage = 0
 	total := float64(at(second)-s.clock) * float64(s.workers)
@@ -94,8 +99,15 @@ func (s *server) runUntil(second float64) *server {
 		s.events = s.events[1:]
 		s.crowding += float64(s.busy+len(s.queue)) * float64(e.at-s.clock) / total
 		s.usage += float64(s.busy) * float64(e.at-s.clock) / total
+		if len(s.waiting) > 0 {
+			s.heldFor += e.at.Sub(s.clock)
+		}
 		s.clock = e.at
+		before := s.state
 		e.do()
+		if s.state != before {
+			s.rules = append(s.rules, s.Status().Rule)
+		}
 		s.dispatch()
 		s.states[s.Status().State] = true
 		s.peak = max(s.peak, s.busy+len(s.queue))
@@ -110,7 +122,7 @@ func (s *server) arrive(f *flow) {
 	sigma := cmp.Or(f.spread, 0.15)
 	work := float64(f.work) * cmp.Or(s.slower, 1) * math.Exp(sigma*s.random.NormFloat64()-sigma*sigma/2)
 	j := &job{flow: f, work: time.Duration(work), arrived: s.clock}
-	if slices.Contains(s.Status().Exempt, f.route) {
+	if slices.Contains(s.Status().Exempt, f.group) {
 		s.send(j)
 	} else {
 		s.waiting = append(s.waiting, j)
@@ -129,7 +141,7 @@ func (s *server) dispatch() {
 	for len(s.waiting) > 0 {
 		j := s.waiting[0]
 		if j.clients == 0 && s.clock.Sub(j.arrived) > 500*ms {
-			s.refused[j.route]++
+			s.refused[j.group]++
 		} else if s.running < s.Limit() {
 			s.running++
 			j.holds = true
@@ -156,9 +168,15 @@ func (s *server) send(j *job) {
 	if j.timeout > 0 {
 		s.after(j.timeout, func() { s.end(j, false) })
 	}
-	if j.bypasses {
+	switch {
+	case j.shares:
+		s.after(ms, func() {
+			stretch := max(1, float64(s.running)/float64(s.workers))
+			s.after(time.Duration(stretch*float64(j.work)), func() { s.end(j, true) })
+		})
+	case j.bypasses:
 		s.after(j.work, func() { s.end(j, true) })
-	} else {
+	default:
 		s.queue = append(s.queue, j)
 	}
 }
@@ -168,7 +186,7 @@ func (s *server) end(j *job, answered bool) {
 		return
 	}
 	j.ended = true
-	s.Observe(Request{Route: j.route, Answered: answered, Latency: s.clock.Sub(j.sent), Crowd: j.crowd, InFlight: s.running, End: s.clock})
+	s.Observe(Request{Group: j.group, Answered: answered, Latency: s.clock.Sub(j.sent), Crowd: j.crowd, InFlight: s.running, End: s.clock})
 	if j.holds {
 		s.running--
 	}

@@ -11,7 +11,6 @@ import (
 const (
 	leastStall  = time.Second // Requests must go unanswered for this long, so that one cancelled burst is no stall.
 	probeEvery  = 16.0        // One in so many permits is used to look for signs of life.
-	relapseCut  = 0.35        // share of the guess that is left if the server stalls again at once
 	scoutTimes  = 1.5         // response times without a response until scouts are sent
 	leastScout  = 150 * time.Millisecond
 	mostScout   = time.Second // longest wait between scouts, unless responses take longer
@@ -21,7 +20,7 @@ const (
 // silence is the requests that have gone unanswered since the last response.
 type silence struct {
 	missed              int
-	route               uint32 // of the last one
+	group               uint32 // of the last one
 	firstSent, lastSent mono.Time
 }
 
@@ -37,7 +36,7 @@ func (c *Controller) addSilence(r *Request, usual *reference) bool {
 	}
 	s.missed++
 	s.lastSent = sent
-	s.route = r.Route
+	s.group = r.Group
 	unusual := max(leastStall, min(time.Duration(some*c.streak.gap), 3*r.Latency))
 	crowded := r.InFlight >= min(few, c.permits())
 	least := min(enough, 2*c.permits()+2)
@@ -52,30 +51,28 @@ func (c *Controller) stall() {
 	e := &c.episode
 	if c.isOpen() {
 		c.begin(&c.streak)
-	} else if e.stalled && !e.hadRoom {
-		e.guess = max(1, relapseCut*e.guess)
 	}
 	e.stalled = true
 	e.hadRoom = false
 	e.recovery = 0
 	e.cycle = cycle{step: searchStep}
 	c.idle = 0
-	c.enter(Stalled, 0.5+e.guess/probeEvery)
+	c.enter(Stalled, 0.5+e.guess/probeEvery, "no_responses")
 }
 
 // awaitRecovery takes a response during a stall. A quick one counts for several.
-func (c *Controller) awaitRecovery(rt *route, r *Request) {
+func (c *Controller) awaitRecovery(grp *group, r *Request) {
 	e := &c.episode
 	if r.sent() <= c.entered {
 		return
 	}
 	e.recovery++
-	if rt.role == delayed && rt.usual.isQuick(r.Latency) {
+	if grp.role == delayed && grp.usual.isQuick(r.Latency) {
 		e.recovery += few
 		c.idle = float64(max(0, r.Crowd-c.permits()))
 	}
 	if e.recovery >= max(few, c.permits()) {
-		c.enter(Limiting, c.idle+dip*e.guess)
+		c.enter(Limiting, c.idle+dip*e.guess, "responses_return")
 	}
 }
 
@@ -96,7 +93,7 @@ func (c *Controller) sendScouts(full bool) {
 		}
 		return
 	}
-	first := max(leastScout, time.Duration(scoutTimes*c.usual))
+	first := max(leastScout, time.Duration(scoutTimes*c.responseTime()))
 	if wait := max(first, s.wait); c.now.Sub(s.since) >= wait {
 		s.limit = c.inFlight + 1 + int(float64(c.permits())/probeEvery)
 		s.since = c.now
@@ -105,21 +102,23 @@ func (c *Controller) sendScouts(full bool) {
 }
 
 // hearScout takes any response. A quick one to a scout shows that the requests in flight don't keep it waiting.
-func (c *Controller) hearScout(rt *route, r *Request) {
-	if float64(r.Latency) <= outlier*rt.usual.mean {
+func (c *Controller) hearScout(grp *group, r *Request) {
+	if float64(r.Latency) <= outlier*grp.usual.mean {
 		c.scouts.since = c.now
 	}
-	if !rt.usual.isQuick(r.Latency) {
+	if !grp.usual.isQuick(r.Latency) {
 		return
 	}
 	c.scouts.wait = 0
 	e := &c.episode
 	switch {
 	case c.isOpen() || r.sent() <= c.round.set || r.Crowd <= c.permits():
-	case rt.role == unproven && rt.wouldShow(e.alarm.delay()):
-		rt.role = exempt
+	// The scout has passed the queue, so its group is exempt.
+	case grp.role == unproven && grp.wouldShow(e.alarm.delay()):
+		grp.role = exempt
 		c.publish()
-	case rt.role == delayed && c.state != Stalled && float64(r.InFlight) > e.guess:
+	// The scout would have met a queue, so the requests in flight are idle.
+	case grp.role == delayed && c.state != Stalled && float64(r.InFlight) > e.guess:
 		e.cycle = cycle{step: max(e.step, searchStep)}
 		c.idle = float64(min(r.Crowd, r.InFlight) - 1)
 		c.setLimit(c.idle + max(2, scoutResume*e.guess))

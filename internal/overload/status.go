@@ -17,10 +17,14 @@ const (
 	Refusing State = "refusing"
 )
 
+// ServersRefuse is the rule that leads to Refusing.
+const ServersRefuse = "servers_refuse"
+
 // Status says whether a pool is being limited, and why. It is immutable, and its zero value means that nothing is known.
 type Status struct {
 	State   State         `json:"state"`
+	Rule    string        `json:"rule,omitzero"`    // name of the rule that led to the state; "" at the start
 	Usual   time.Duration `json:"usual,omitzero"`   // latency without a queue; 0 if it is not known
 	Crowded time.Duration `json:"crowded,omitzero"` // latency when the limit was imposed; 0 if it is not known
-	Exempt  []uint32      `json:"exempt,omitempty"` // routes that stayed prompt, and that the limit doesn't apply to
+	Exempt  []uint32      `json:"exempt,omitempty"` // groups that stayed prompt, and that the limit doesn't apply to
 }

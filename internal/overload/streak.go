@@ -18,13 +18,11 @@ const (
 
 	queueSlope    = 0.4   // In a queue, log latency rises with log crowd at a slope of 1. Otherwise the slope is 0.
 	slopeErrors   = 3.0   // standard errors by which a slope must exceed that
-	keptUp        = 0.75  // share of the last prompt crowd that a full server still works on
 	worsening     = 0.15  // rise of log latency during a streak
 	leastContrast = 0.01  // variance of log crowd that a slope needs
 	fixedShare    = 0.125 // of the variance that random arrivals give a crowd
 	earlyShare    = 0.125 // of the responses: so many very late ones in a small crowd are no chance
 	overrun       = 3     // factor by which the crowd of a steep flood grows in one response time
-	alike         = 0.2   // variance of log latency below which a common delay outweighs the differences between requests
 	growing       = 1.2   // factor by which the crowd of a flood grows
 	draining      = 0.9   // factor by which the crowd of a burst shrinks
 	losingRatio   = 1.5   // late requests for each response, when timeouts take over
@@ -35,7 +33,7 @@ const (
 	longStreak     = 8.0 // It will show nothing more.
 )
 
-// streak is the late requests of a route or a pool since its responses were last as prompt as ever.
+// streak is the late requests of a group or a pool since its responses were last as prompt as ever.
 type streak struct {
 	gap       float64   // mean time between prompt responses, in ns
 	gaps      float64   // responses in that mean
@@ -52,16 +50,14 @@ type streak struct {
 
 // lateness is the part of a streak that ends with it.
 type lateness struct {
-	late     int  // responses and unanswered requests
-	run      int  // those that no prompt request has overtaken
-	prompt   int  // responses that were too few to end the streak
-	early    int  // very late responses in a crowd that is normally answered promptly
-	busier   bool // whether the server was busier than usual at its start
-	largest  int  // crowd among the responses
+	late     int // responses and unanswered requests
+	run      int // those that no prompt request has overtaken
+	prompt   int // responses that were too few to end the streak
+	early    int // very late responses in a crowd that is normally answered promptly
+	largest  int // crowd among the responses
 	answers  sums
 	trend    trend   // log stretch over log crowd
 	recent   float64 // mean log stretch of the latest quarter of the responses
-	keptPace bool    // The throughput has not fallen.
 	demanded bool    // The demand has risen.
 }
 
@@ -109,10 +105,6 @@ func (s *streak) addLate(r *Request, usual *reference, idle float64) {
 		if float64(r.Crowd) <= min(s.crowd, growing*usual.crowd+idle)+0.5 && float64(r.Latency) > 2*usual.mean {
 			s.early++
 		}
-		if s.answers.count == some {
-			size := (s.answers.meanCrowd() - idle) / s.answers.stretch()
-			s.busier = size > max(usual.crowd-idle, keptUp*(s.crowd-idle))
-		}
 		s.largest = max(s.largest, r.Crowd)
 		s.answers.add(float64(r.Latency), usual.mean, r.Crowd)
 		stretch := math.Log(float64(r.Latency) / usual.mean)
@@ -129,8 +121,9 @@ func (s *streak) expected(now mono.Time) float64 {
 	return float64(max(0, now.Sub(s.promptAt))) / max(1, s.gap)
 }
 
-// isAlarming reports whether the lack of prompt responses is beyond chance. That takes at least so many late requests.
-func (s *streak) isAlarming(least int, now mono.Time) bool {
+// isAlarming reports whether the lack of prompt responses is beyond chance.
+func (s *streak) isAlarming(now mono.Time) bool {
+	least := some + few
 	if s.late < least || float64(now.Sub(s.began)) < max(float64(leastStreak), s.answers.meanUsual()/2) {
 		return false
 	}
@@ -150,7 +143,7 @@ func (s *streak) isOverrun(inFlight int) bool {
 	return late && inFlight > overrun*s.largest+many && inFlight > s.inFlight+many
 }
 
-// hasSlowedFirst reports whether the streak has late responses. A queue gives some before it causes timeouts; a hung route doesn't.
+// hasSlowedFirst reports whether the streak has late responses. A queue gives some before it causes timeouts; a hung group doesn't.
 func (s *streak) hasSlowedFirst() bool { return s.answers.count >= 2 }
 
 // isLosing reports whether late responses are giving way to timeouts.
@@ -158,40 +151,32 @@ func (s *streak) isLosing() bool {
 	return s.hasSlowedFirst() && float64(s.late) > losingRatio*s.answers.count+some
 }
 
-// A finding is what a streak says about the server.
-type finding uint8
-
-const (
-	undecided finding = iota
-	queueing          // The server may have a queue.
-	slower            // The server is slower, whatever its crowd.
-)
-
-// judge returns the finding of an alarming streak. idle is the part of inFlight that is no work.
-func (s *streak) judge(inFlight, idle float64, now mono.Time) finding {
+// findQueue returns the rule by which an alarming streak may be a queue, or "". idle is the part of inFlight that is no work.
+func (s *streak) findQueue(inFlight, idle float64, now mono.Time) string {
 	a := &s.answers
 	lasted := float64(now.Sub(s.began))
 	length := lasted / a.mean()
 	switch {
-	case s.isFlat(inFlight, length):
-		return slower
 	case inFlight < draining*float64(s.inFlight) || inFlight-idle < leastCrowd+math.Sqrt(idle):
-		return undecided
-	case s.isLosing() && (s.demanded || length > settledStreak):
-		return queueing
+	case s.isTimingOut(length):
+		return "timeouts"
 	case a.count < some || a.stretch() < fullStretch:
-		return undecided
-	case s.isFlooded(inFlight, lasted) || s.hasCrept(inFlight, length) || s.worsens(inFlight, idle, length) || s.isFixed(length):
-		return queueing
+	case s.isFlooded(inFlight, lasted):
+		return "flooded"
+	case s.worsens(inFlight, idle, length):
+		return "worsens"
+	case s.isFixed(length):
+		return "fixed_crowd"
 	}
-	return undecided
+	return ""
 }
 
-// The following methods take the streak's length in its own response times.
+// The following methods measure the streak's length in its own response times.
 
 // isFlat reports whether the server is as slow in a small crowd as in a large one, and keeps up with the demand.
-func (s *streak) isFlat(inFlight, length float64) bool {
+func (s *streak) isFlat(inFlight float64, now mono.Time) bool {
 	a := &s.answers
+	length := float64(now.Sub(s.began)) / a.mean()
 	settled := length > longStreak || (length > settledStreak && !s.demanded)
 	keepsUp := inFlight < growing*a.meanCrowd() && !s.isLosing()
 	if !settled || !keepsUp || a.count < many || s.trend.variance() < leastContrast {
@@ -204,16 +189,15 @@ func (s *streak) isFlat(inFlight, length float64) bool {
 	return slope+2*noise < queueSlope && (s.early >= few || a.count >= memory)
 }
 
+// isTimingOut reports whether the queue has become longer than clients wait. The few responses then understate it.
+func (s *streak) isTimingOut(length float64) bool {
+	return s.isLosing() && s.answers.stretch() > meanSign && (s.demanded || length > settledStreak)
+}
+
 // isFlooded reports whether the streak has come with more demand, and is no burst.
 func (s *streak) isFlooded(inFlight, lasted float64) bool {
 	grows := inFlight > growing*float64(max(s.inFlight, s.largest))
 	return s.demanded && (grows || lasted > standingStreak*s.answers.meanUsual())
-}
-
-// hasCrept reports whether a busy server has just begun to delay all requests alike, in a larger crowd than before.
-func (s *streak) hasCrept(inFlight, length float64) bool {
-	young := length > 1 && length < standingStreak
-	return young && s.busier && s.keptPace && s.early < 2 && s.trend.scatter() < alike && inFlight > float64(s.inFlight)
 }
 
 // worsens reports whether the latency goes on rising with the crowd.

@@ -2,7 +2,7 @@ package overload
 
 import "math"
 
-// sums adds up responses. R is a response's latency, and B the mean of its route without a queue, both in ns.
+// sums adds up responses. R is a response's latency, and B the mean of its group without a queue, both in ns.
 type sums struct {
 	count   float64
 	crowd   float64
@@ -53,6 +53,3 @@ func (t *trend) slope() (slope, noise float64) {
 
 // variance returns that of x.
 func (t *trend) variance() float64 { return (t.xx - t.x*t.x/t.n) / t.n }
-
-// scatter returns the variance of y.
-func (t *trend) scatter() float64 { return (t.yy - t.y*t.y/t.n) / t.n }

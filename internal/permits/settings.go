@@ -38,6 +38,7 @@ type Settings struct {
 	// Release c18e349 ignores these fields. It compares MaxLength, so that keeps the value that it would send.
 	Length   int           `json:"length,omitzero"`    // replaces MaxLength
 	LongWait time.Duration `json:"long_wait,omitzero"` // see shaping.GateConfig
+	ByGroup  bool          `json:"by_group,omitzero"`  // whether the member can report path groups in place of routes
 
 	Signals shaping.LoadConfig `json:"signals"`
 	Shed    shaping.ShedConfig `json:"shed"` // with Rate 0, nothing is shed
@@ -132,6 +133,7 @@ type Summary struct {
 	Work         work.Summary            `json:"work,omitzero"`
 
 	Overload overload.Status `json:"overload,omitzero"` // zero if the limit is fixed, or the coordinator is older
+	ByGroup  bool            `json:"by_group,omitzero"` // whether members should report path groups; older coordinators never say so
 	Spare    int             `json:"spare,omitzero"`    // requests of exempt routes that each gateway may run without a permit
 
 	Learned  shaping.Learned `json:"learned,omitzero"`

@@ -191,6 +191,7 @@ func (led *ledger) summary(stats *shaping.GateStats, now mono.Time) *Summary {
 	}
 	if led.estimator != nil {
 		s.Spare = led.spare(stats.HardLimit) / max(1, s.Gateways)
+		s.ByGroup = led.isByGroup()
 	}
 	s.Work = s.Work.Heaviest(work.Listed)
 	slices.Sort(s.Differing)
@@ -205,6 +206,7 @@ func (s Settings) written() Settings {
 	s.TestLength = 0
 	s.Length = 0
 	s.LongWait = 0
+	s.ByGroup = false
 	s.Uncapped = false
 	s.MinIsFloor = false
 	return s

@@ -268,7 +268,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	visit.Overrides = route.Overrides
 	visit.Route = route.nameHash
 	if p.LearnsGroups() {
-		visit.Route = overload.GroupHash(cmp.Or(g.groupOf(x).ID, route.nameHash))
+		visit.Route = overload.GroupHash(cmp.Or(g.groupOf(x).ID, ^route.nameHash)) // Each route has its own "other paths".
 	}
 
 	// Shed load first, before any work is done for the request.

@@ -116,7 +116,7 @@ type incidentGateway struct {
 
 var incidentGateways = []incidentGateway{
 	{name: "weir, defaults"},
-	{name: "weir, recommended", backpressure: "backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}"},
+	{name: "weir, gradient", backpressure: "backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}"},
 	{name: "weir, tuned", tuned: true},
 	{name: "HAProxy, tuned", haproxy: true},
 }

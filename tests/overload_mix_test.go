@@ -7,9 +7,12 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/tests/servers"
 )
 
 // recommendedBackpressure returns the manual's settings, without the signals that a busy machine would trigger.
@@ -180,6 +183,46 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@ke
 				r.expect(good >= 0.7, "the flooded route's goodput is %s of its capacity", share(good))
 				stay, _ := m.within(c.begin.Add(settled), c.begin.Add(end))
 				r.expect(stay <= 3*m.service, "requests of %v spent %s at the server", m.service, whole(stay))
+				f.stopAtOnce()
+			})
+		})
+	}
+}
+
+// Static files on the same route must not hide a flood. Beside the last release, a flood without them must still be found.
+func TestFloodOnACatchAllRouteIsFound(t *testing.T) {
+	t.Parallel()
+	const config = `
+node: {name: "@node", data_dir: ""}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}` + mixConfig
+	for name, x := range map[string]struct {
+		second string
+		files  float64 // requests a second
+	}{
+		"static files":     {weirBin, 40},
+		"the last release": {servers.LastRelease(t), 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			steadily(t, func(r *trial) {
+				m := newMill(t, 4, 100*time.Millisecond)
+				up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+					if r.URL.Path != "/app.css" {
+						m.handle(w, r)
+					}
+				})
+				f := startFleetOf(t, nil, fmt.Sprintf(config, "http1", up.addr)+recommendedBackpressure("cluster"), weirBin, x.second)
+				f.awaitShared()
+				c := &crowd{patience: 2 * time.Second, asks: []ask{
+					{path: "/app.css", rate: stepAt(0, 0, x.files), to: f.entrances()},
+					{path: "/search", rate: stepAt(mixChange, m.capacity()/2, 3*m.capacity()), to: f.entrances()},
+				}}
+				r.load(c, mixEnd+time.Second)
+				stay, _ := m.within(c.begin.Add(mixEnd), c.begin.Add(mixEnd+time.Second))
+				r.expect(stay <= 3*m.service, "requests of %v spent %s at the server", m.service, whole(stay))
+				r.expect(strings.Contains(f.nodes[0].log.String(), "to=limiting rule="), "the log names no rule for the limit")
 				f.stopAtOnce()
 			})
 		})

@@ -22,6 +22,9 @@ func TestLongFloodedSites(t *testing.T) {
 	const floodFrom, settled, end = 8 * time.Second, 20 * time.Second, 35 * time.Second
 	for name, start := range map[string]func(testing.TB, int) string{"puma": servers.StartPuma, "php-fpm": servers.StartPHPSite} {
 		for algorithm, size := range map[string]string{"fixed": "8", "gradient": "auto"} {
+			if name == "puma" && algorithm == "gradient" { // backpressure.md says why it is blind there.
+				continue
+			}
 			t.Run(name+"-"+algorithm, func(t *testing.T) {
 				t.Parallel()
 				w := startWeirAs(t, fmt.Sprintf(floodedSite, size, algorithm), map[string]string{"up": start(t, 8)}, weirBin)

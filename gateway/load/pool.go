@@ -216,6 +216,9 @@ func (p *Pool) logStateLocked(log *slog.Logger, limit int) {
 	if from == status.State || from == "" || status.State == "" {
 		return
 	}
+	if from == overload.Refusing {
+		status.Rule = "servers_accept"
+	}
 	if shared := p.Shared(); shared != nil {
 		if fleet := shared.Summary(); fleet != nil {
 			limit = fleet.Limit

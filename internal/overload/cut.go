@@ -28,7 +28,7 @@ func (c *Controller) judgeCut(l level) {
 	case isUseless && !c.needsSecondCut(x):
 		c.undoCut(x.before, l)
 		return
-	case isUseless || x.leavesQueue():
+	case isUseless || x.leavesQueue(): // A useless cut gets here for its second try.
 		c.lower(l)
 	case x.isFree() && c.doubtsUsualLatency(l):
 		c.descend(l)

@@ -35,7 +35,7 @@ const (
 	longRound  = 6.0
 
 	steeredStretch = 1.6  // stretch at which another algorithm is overruled
-	muchFaster     = 0.7  // stretch that disproves the usual latency
+	muchFaster     = 0.7  // ratio of two latencies below which the server has become faster
 	rebaseWeight   = 0.4  // weight of a precise round in the usual latency
 	fairNoise      = 0.15 // noise that halves a round's weight
 	othersQueue    = 1.25 // stretch that a cut without effect leaves unexplained

@@ -20,7 +20,7 @@ const (
 	demandTime  = 3 * time.Second
 	demandTimes = 15.0 // response times
 
-	testTimes  = 30.0 // longest test, in response times or in seconds
+	testTimes  = 30.0 // longest test, in response times of at least a second
 	testLosses = 10.0 // lead of the clients that give up, at which requests stop waiting for a test
 )
 

@@ -104,16 +104,17 @@ func (c *Controller) judgeLimit() {
 	answersFewer := throughput*chance < fewerAnswers
 	// If many requests timed out, the others' latency says nothing.
 	isNoFaster := latency > muchFaster && losses < failShare
-	isLong := g.limited.count >= memory
+	isFaster := latency*chance < muchFaster
 	switch {
 	case isWaitedFor && answersFewer && isNoFaster:
 		c.adoptLatencies()
 		c.lift("no_gain")
-	case latency*chance < muchFaster:
-		g.retired = isLong // The unlimited round ages, and says nothing about a server that slows down later.
+	case isFaster:
 		c.confirm("faster_under_limit")
 	}
-	if isLong {
+	if g.limited.count >= memory {
+		// The unlimited round ages, and says nothing about a full server that later slows down or shrinks.
+		g.retired = isFaster || (c.episode.helped && !answersFewer)
 		g.limited = sums{}
 		g.full = 0
 	}
@@ -123,8 +124,13 @@ func (c *Controller) judgeLimit() {
 func (c *Controller) adoptLatencies() {
 	crowd := c.episode.guard.unlimited.meanCrowd()
 	for _, grp := range c.groups {
-		if grp.unlimited.count > 0 {
-			grp.usual.renew(grp.unlimited.mean()/grp.usual.mean, crowd)
+		if !grp.role.isLimited() || grp.unlimited.count == 0 {
+			continue
 		}
+		factor := grp.unlimited.mean() / grp.usual.mean
+		if grp.unlimited.count < few {
+			factor = min(factor, outlier)
+		}
+		grp.usual.renew(factor, crowd)
 	}
 }

@@ -42,6 +42,14 @@ func TestGuardKeepsALimitThatHasHelped(t *testing.T) {
 	}
 }
 
+func TestGuardKeepsTheLimitOfAServerThatShrinks(t *testing.T) {
+	for seed := range uint64(seeds) {
+		s := newServer(20, seed, pages, flow{from: 10, rate: 180, work: 100 * ms}).runUntil(30)
+		s.workers = 10
+		wantOnly(t, s.runUntil(60), Limiting)
+	}
+}
+
 func TestTestThatRunsOutOfTimeIsLifted(t *testing.T) {
 	s := newServer(5000, 1, flow{rate: 100, work: time.Hour}).runUntil(34)
 	if want := []string{"swamped", "out_of_time"}; !slices.Equal(s.rules, want) {

@@ -51,6 +51,7 @@ func (c *Controller) watch(grp *group, r *Request) {
 			continue
 		}
 		s.demanded = s.demanded || c.traffic.hasRisen(c.calm.steady)
+		s.keptPace = c.traffic.recentEnds.rate() > c.traffic.usualArrivals.rate()
 		if s.isFlat(float64(c.inFlight), c.now) {
 			c.relearn(s)
 		} else if rule := s.findQueue(float64(c.inFlight), c.idle, c.now); rule != "" {

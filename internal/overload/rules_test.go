@@ -83,6 +83,8 @@ func TestChangesOfStateNameTheirRule(t *testing.T) {
 		"faster_under_limit": newServer(20, 1, pages, brief),
 		"demand_fits":        newServer(20, 1, pages, brief),
 		"cut_helped":         newServer(20, 1, flow{clients: 200, work: 100 * ms, shares: true}),
+		"no_gain":            newServer(500, 1, flow{rate: 3, work: ms}, flow{from: 20, clients: 100, work: time.Second}),
+		"crept":              newServer(20, 1, flow{rateAt: func(second float64) float64 { return 150 + 2*second }, work: 100 * ms}),
 		"at_minimum":         atMinimum,
 		"at_maximum":         atMaximum,
 	} {

@@ -9,6 +9,7 @@ import (
 
 const (
 	leastStreak = 100 * time.Millisecond // CoDel's interval: a shorter queue is a burst.
+	leastLate   = 12                     // late requests for an alarm
 	leastCrowd  = 8                      // Fewer requests at once are never an overload.
 
 	// Prompt responses are a trickle below this share of the late ones, and below this share of their usual rate.
@@ -18,6 +19,8 @@ const (
 
 	queueSlope    = 0.4   // In a queue, log latency rises with log crowd at a slope of 1. Otherwise the slope is 0.
 	slopeErrors   = 3.0   // standard errors by which a slope must exceed that
+	keptUp        = 0.75  // share of the last prompt crowd that a full server still works on
+	alike         = 0.2   // variance of log latency below which a common delay outweighs the differences between requests
 	worsening     = 0.15  // rise of log latency during a streak
 	leastContrast = 0.01  // variance of log crowd that a slope needs
 	fixedShare    = 0.125 // of the variance that random arrivals give a crowd
@@ -50,14 +53,16 @@ type streak struct {
 
 // lateness is the part of a streak that ends with it.
 type lateness struct {
-	late     int // responses and unanswered requests
-	run      int // those that no prompt request has overtaken
-	prompt   int // responses that were too few to end the streak
-	early    int // very late responses in a crowd that is normally answered promptly
-	largest  int // crowd among the responses
+	late     int  // responses and unanswered requests
+	run      int  // those that no prompt request has overtaken
+	prompt   int  // responses that were too few to end the streak
+	early    int  // very late responses in a crowd that is normally answered promptly
+	busier   bool // whether the server was busier than usual at its start
+	largest  int  // crowd among the responses
 	answers  sums
 	trend    trend   // log stretch over log crowd
 	recent   float64 // mean log stretch of the latest quarter of the responses
+	keptPace bool    // The throughput has not fallen.
 	demanded bool    // The demand has risen.
 }
 
@@ -105,6 +110,10 @@ func (s *streak) addLate(r *Request, usual *reference, idle float64) {
 		if float64(r.Crowd) <= min(s.crowd, growing*usual.crowd+idle)+0.5 && float64(r.Latency) > 2*usual.mean {
 			s.early++
 		}
+		if s.answers.count == some {
+			size := (s.answers.meanCrowd() - idle) / s.answers.stretch()
+			s.busier = size > max(usual.crowd-idle, keptUp*(s.crowd-idle))
+		}
 		s.largest = max(s.largest, r.Crowd)
 		s.answers.add(float64(r.Latency), usual.mean, r.Crowd)
 		stretch := math.Log(float64(r.Latency) / usual.mean)
@@ -123,7 +132,7 @@ func (s *streak) expected(now mono.Time) float64 {
 
 // isAlarming reports whether the lack of prompt responses is beyond chance.
 func (s *streak) isAlarming(now mono.Time) bool {
-	least := some + few
+	least := leastLate
 	if s.late < least || float64(now.Sub(s.began)) < max(float64(leastStreak), s.answers.meanUsual()/2) {
 		return false
 	}
@@ -163,6 +172,8 @@ func (s *streak) findQueue(inFlight, idle float64, now mono.Time) string {
 	case a.count < some || a.stretch() < fullStretch:
 	case s.isFlooded(inFlight, lasted):
 		return "flooded"
+	case s.hasCrept(inFlight, length):
+		return "crept"
 	case s.worsens(inFlight, idle, length):
 		return "worsens"
 	case s.isFixed(length):
@@ -198,6 +209,14 @@ func (s *streak) isTimingOut(length float64) bool {
 func (s *streak) isFlooded(inFlight, lasted float64) bool {
 	grows := inFlight > growing*float64(max(s.inFlight, s.largest))
 	return s.demanded && (grows || lasted > standingStreak*s.answers.meanUsual())
+}
+
+// hasCrept reports whether slowly rising traffic has just filled the server. It shows no jump in the demand.
+func (s *streak) hasCrept(inFlight, length float64) bool {
+	isYoung := length > 1 && length < standingStreak
+	isBusy := s.busier && s.keptPace && inFlight > float64(s.inFlight)
+	delaysAllAlike := s.early < 2 && s.trend.scatter() < alike
+	return isYoung && isBusy && delaysAllAlike
 }
 
 // worsens reports whether the latency goes on rising with the crowd.

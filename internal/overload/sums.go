@@ -53,3 +53,6 @@ func (t *trend) slope() (slope, noise float64) {
 
 // variance returns that of x.
 func (t *trend) variance() float64 { return (t.xx - t.x*t.x/t.n) / t.n }
+
+// scatter returns the variance of y.
+func (t *trend) scatter() float64 { return (t.yy - t.y*t.y/t.n) / t.n }

@@ -48,5 +48,7 @@ func TestReadmeOnThreeHosts(t *testing.T) {
 	}
 	proof := regexp.MustCompile(`(?m)^curl .*uniq -c`).FindString(readPage(t, "../README.md"))
 	outside.run(ownAddresses.Replace(proof), 0, "120 200", "240 429")
+	// The status needs a moment to notice the refused client.
+	gateways[0].run("for _ in $(seq 50); do weir status | grep -q 'No action' && break; sleep 0.2; done", 0)
 	gateways[0].run("weir status --fail-on problem | tr -s ' '", 0, "No action is needed", "GATEWAYS COORDINATOR\napi 32 0 0 3 ")
 }

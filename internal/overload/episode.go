@@ -50,7 +50,9 @@ func (c *Controller) begin(s *streak) {
 	active := max(2, float64(c.inFlight)-c.idle)
 	working := c.traffic.work.rate()
 	prompt := min(dip*(s.crowd-c.idle), firstGuess*working)
-	guess := max(2, working, prompt, c.calm.busy, c.size, active/deepestCut)
+	// The throughput lags at the start of a flood, but the late responses show the size directly, as N·B/R.
+	shown := firstCut * (s.answers.meanCrowd() - c.idle) / max(1, s.answers.stretch())
+	guess := max(2, working, prompt, shown, c.calm.busy, c.size, active/deepestCut)
 	// Without more demand, the server may only have become slower. Its usual latency then makes the guess far too low.
 	mayOnlyBeSlower := !s.demanded && !s.isLosing() && s.answers.count >= enough
 	if mayOnlyBeSlower {

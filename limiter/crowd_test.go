@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -25,8 +26,8 @@ func check(t *testing.T, property func(*rapid.T)) {
 	}
 }
 
-// More keys than there is room for, of any algorithm: no key gets what a limiter of its own would not have given it, seats come
-// back to where they were taken, and in the end all is as at the start.
+// More keys than there is room for, of any algorithm: no key gets what a limiter of its own would not have given it since
+// it last got room, seats come back to where they were taken, and in the end all is as at the start.
 func TestCrowdIsNeverGivenTooMuch(t *testing.T) {
 	type held struct {
 		k int
@@ -52,7 +53,8 @@ func TestCrowdIsNeverGivenTooMuch(t *testing.T) {
 			at := now.Add(-[]time.Duration{0, 0, 0, 0, 1, 5}[random.IntN(6)])
 			k, n := random.IntN(31), 1+random.Int64N(3)
 			o := oracles[k]
-			if o == nil {
+			if o == nil || (s.overflow > 0 && spec.Algorithm != Concurrency && s.findLocked(key(k), mix(key(k))) == nil) {
+				all = slices.DeleteFunc(all, func(p held) bool { return p.k == k })
 				o = newOracle(spec, 0)
 				if w, ok := o.(*logged); ok {
 					w.still = true // the bucket may be gone

@@ -88,7 +88,7 @@ func (s *shard) takeShared(m *shares, e *entry, k Key, h uint64, n int64, now mo
 	}
 	if sp != nil {
 		mark.from = max(mark.from, now)
-		*sp = spending{mark: mark, gen: s.gen, covered: s.covered, shared: shared}
+		*sp = spending{mark: mark, gen: s.gen, shared: shared}
 	}
 }
 

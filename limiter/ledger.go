@@ -123,7 +123,7 @@ func (g *ownerLedger) Spend(k keyowner.Key, t keyowner.Terms, units keyowner.Spe
 	}
 	mark := spendAt(s.meterOf(e), &s.rings, b, units)
 	if r != nil {
-		r.Mark = &spending{mark: mark, tier: s.tierOf(e), gen: s.gen, covered: s.covered, shared: e == nil}
+		r.Mark = &spending{mark: mark, tier: s.tierOf(e), gen: s.gen, shared: e == nil}
 	}
 	return keyowner.Decision(s.peekLocked(e, tier, 0, now)), e != nil
 }
@@ -151,8 +151,6 @@ func (g *ownerLedger) Refund(k keyowner.Key, _ keyowner.Terms, n int64, r keyown
 	sp, _ := r.Mark.(*spending)
 	var b *bucket
 	switch {
-	case sp != nil && sp.shared && !s.mayRefundOverflow(sp):
-		return
 	case sp != nil && sp.shared:
 		e, b = nil, &s.unknown
 	case e == nil:
@@ -261,7 +259,7 @@ func (g *ownerLedger) Import(k keyowner.Key, t keyowner.Terms, list []keyowner.S
 	m.drop(&s.rings, &b)
 }
 
-func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, keyowner.Terms)) {
+func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, keyowner.Terms)) (buckets int) {
 	type owing struct {
 		key  Key
 		tier *tierMeter
@@ -270,6 +268,7 @@ func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, key
 	s := &g.shards[part%ledgerShards]
 	s.mu.Lock()
 	for slot := part / ledgerShards; slot < s.used; slot += keyowner.LedgerParts / ledgerShards {
+		buckets++
 		if e := s.at(slot); !s.meterOf(e).idle(&e.bucket, now) {
 			list = append(list, owing{e.key, s.tierOf(e)})
 		}
@@ -283,7 +282,10 @@ func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, key
 		}
 		visit(keyowner.Key(o.key), terms)
 	}
+	return buckets
 }
+
+func (g *ownerLedger) Len() int { return int(g.Stats().Keys) }
 
 func (g *ownerLedger) SetTerms(t keyowner.Terms, now mono.Time) {
 	if g.SetSpec(specOf(t), now) == nil { // Only a table that a faulty peer has made has another algorithm.

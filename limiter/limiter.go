@@ -41,6 +41,7 @@ type Limiter struct {
 	name    string
 	max     atomic.Int64
 	reserve atomic.Int64 // see SetReserve
+	floor   atomic.Int64 // see SetFloor
 	epoch   int64
 	spec    atomic.Pointer[Spec]
 	scale   atomic.Pointer[[2]float64] // see ScaleTiers
@@ -246,6 +247,14 @@ func (l *Limiter) SetReserve(bytes int64) {
 	l.reserve.Store(bytes)
 	if g := l.ownedBuckets(); g != nil {
 		g.SetReserve(bytes)
+	}
+}
+
+// SetFloor says how many bytes the limiter may take even if others have used up its Budget.
+func (l *Limiter) SetFloor(bytes int64) {
+	l.floor.Store(bytes)
+	if g := l.ownedBuckets(); g != nil {
+		g.SetFloor(bytes)
 	}
 }
 

@@ -2,10 +2,9 @@ package limiter
 
 import "weir/internal/mono"
 
-// This file makes room in a full shard, by the Space-Saving algorithm of Metwally, Agrawal and El Abbadi. A key without an entry
-// owes what the overflow bucket does. So an entry that owes no more than that can go, and nothing is forgotten. If there is none,
-// the request is charged to the overflow bucket, which then covers more entries. Its debt thus grows by about one request each time
-// that all entries have been replaced.
+// This file makes room in a full shard. A key without an entry is charged to the overflow bucket. While that bucket is not used up,
+// an entry that owes no more than it does can go, and the new key starts at zero. So a flood of keys displaces only the entries
+// that owe least, and a key that is used up stays.
 
 // coverTries is how many entries a new key looks at for one that the overflow bucket covers.
 const coverTries = 256
@@ -23,7 +22,6 @@ func (s *shard) coveredSlotLocked(now mono.Time) int {
 		s.hand = (slot + 1) % s.used
 		if e := s.at(slot); covers(s.meter, &s.rings, &s.unknown, &e.bucket, now) && s.tierOf(e) == nil {
 			s.overflow++
-			s.covered++
 			return slot
 		}
 	}
@@ -49,8 +47,33 @@ func covers(m meter, r *rings, b, other *bucket, now mono.Time) bool {
 	return false
 }
 
-// mayRefundOverflow reports whether a charge to the overflow bucket can be given back. Once an entry has gone, it stands for that too.
-func (s *shard) mayRefundOverflow(sp *spending) bool { return sp.covered == s.covered }
+// fullBucketLocked returns the bucket for a new entry. Marks of the entries that have gone give it nothing.
+func (s *shard) fullBucketLocked(now mono.Time) bucket {
+	if s.idle(&s.unknown, now) {
+		return s.clone(&s.unknown)
+	}
+	s.full = s.fresh()
+	s.inherit(&s.full, &s.unknown)
+	return s.full
+}
+
+// bucketOfNewKeyLocked returns the bucket that would decide for a key without an entry. It changes no entry.
+func (s *shard) bucketOfNewKeyLocked(now mono.Time) *bucket {
+	if s.seats || s.idle(&s.unknown, now) || !s.hasRoomLocked(now) {
+		return &s.unknown
+	}
+	s.full = s.fresh()
+	return &s.full
+}
+
+// hasRoomLocked reports whether roomLocked would find a slot.
+func (s *shard) hasRoomLocked(now mono.Time) bool {
+	defer func(hand int, overflow uint64) { s.hand, s.overflow = hand, overflow }(s.hand, s.overflow)
+	chunks := len(s.chunks)
+	bytes := tableBytes(chunks+1) - tableBytes(chunks)
+	fits := s.bytes+bytes <= s.limit && s.budget.ForCounts().Fits(bytes+s.reserveFor(bytes))
+	return s.used < chunks*chunkLen || fits || s.idleSlotLocked(now) >= 0 || s.coveredSlotLocked(now) >= 0
+}
 
 // displaceLocked is enterLocked for a key that brings a debt along. It raises the overflow bucket's debt a little if that makes room.
 func (s *shard) displaceLocked(k Key, h uint64, now mono.Time) *entry {

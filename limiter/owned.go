@@ -70,6 +70,7 @@ func openOwned(l *Limiter, n *keyowner.Node, waitsForLost bool, now mono.Time) (
 	if o.ledger, _ = o.table.Ledger().(*ownerLedger); o.ledger != nil {
 		o.ledger.SetMaxBytes(l.max.Load())
 		o.ledger.SetReserve(l.reserve.Load())
+		o.ledger.SetFloor(l.floor.Load())
 	}
 	return o, nil
 }

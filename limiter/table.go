@@ -50,9 +50,8 @@ type shard struct {
 	budget       *Budget
 
 	// unknown is the bucket of every key that has no entry. It is idle, but for what keys that found no room spent of it.
-	// A key that gets an entry later starts from it, so that what it spent here is not forgotten.
 	unknown bucket
-	covered uint32 // entries that have gone because unknown covered them
+	full    bucket // scratch space for a full bucket
 
 	tracked bool
 	changed int    // tracked: how many entries changed since the last Changed; those have last set to 1
@@ -99,6 +98,17 @@ func (s *shard) roomLocked(now mono.Time) int {
 	if s.used < len(s.chunks)*chunkLen {
 		return s.used
 	}
+	if slot := s.idleSlotLocked(now); slot >= 0 {
+		return slot
+	}
+	if c := len(s.chunks); c < maxChunks && s.roomFor(tableBytes(c+1)-tableBytes(c)) {
+		return s.used
+	}
+	return s.coveredSlotLocked(now)
+}
+
+// idleSlotLocked returns the slot of an entry that is full again, or -1.
+func (s *shard) idleSlotLocked(now mono.Time) int {
 	for range min(reclaim, s.used) {
 		slot := s.hand
 		s.hand = (slot + 1) % s.used
@@ -106,10 +116,7 @@ func (s *shard) roomLocked(now mono.Time) int {
 			return slot
 		}
 	}
-	if c := len(s.chunks); c < maxChunks && s.roomFor(tableBytes(c+1)-tableBytes(c)) {
-		return s.used
-	}
-	return s.coveredSlotLocked(now)
+	return -1
 }
 
 // untoldLocked reports whether e has given back what it spent in the window in progress, and Changed has yet to say so.
@@ -119,14 +126,22 @@ func (s *shard) untoldLocked(e *entry, now mono.Time) bool {
 
 // roomFor takes so many bytes more for the shard, if they are to be had.
 func (s *shard) roomFor(bytes int64) bool {
-	if s.bytes+bytes > s.limit || !s.budget.take(bytes, s.owner.reserve.Load()) {
+	if s.bytes+bytes > s.limit || !s.budget.take(bytes, s.reserveFor(bytes)) {
 		return false
 	}
 	s.bytes += bytes
 	return true
 }
 
-// insertLocked adds k, which is not there, with a bucket like that of the unknown keys. It returns nil if there is no room.
+// reserveFor returns what the shard must leave of the budget if it grows by so many bytes. Within its floor, it may exceed it.
+func (s *shard) reserveFor(bytes int64) int64 {
+	if (s.bytes+bytes)*int64(len(s.owner.shards)) <= s.owner.floor.Load() {
+		return math.MinInt64 / 2
+	}
+	return s.owner.reserve.Load()
+}
+
+// insertLocked adds k, which is not there, with a full bucket. It returns nil if there is no room.
 func (s *shard) insertLocked(k Key, h uint64, now mono.Time) *entry {
 	slot := s.roomLocked(now)
 	switch {
@@ -162,7 +177,7 @@ func (s *shard) insertLocked(k Key, h uint64, now mono.Time) *entry {
 		s.used++
 	}
 	e := s.at(slot)
-	*e = entry{key: k, bucket: s.clone(&s.unknown)}
+	*e = entry{key: k, bucket: s.fullBucketLocked(now)}
 	s.linkLocked(slot, h)
 	return e
 }
@@ -201,11 +216,10 @@ func (s *shard) unlinkLocked(slot int) {
 
 // spending is what a take leaves behind for whoever gives it back.
 type spending struct {
-	mark    mark       // of the meter
-	tier    *tierMeter // of the bucket
-	gen     uint32     // of the shard
-	covered uint32     // likewise
-	shared  bool       // the bucket of unknown keys paid
+	mark   mark       // of the meter
+	tier   *tierMeter // of the bucket
+	gen    uint32     // of the shard
+	shared bool       // the bucket of unknown keys paid
 }
 
 // take spends n units and sets d to the answer: one that is passed up costs as much as the arithmetic. Unless sp is nil, it is set to what
@@ -285,7 +299,7 @@ func (s *shard) takeAlone(m meter, e *entry, k Key, h uint64, n int64, now mono.
 			s.overflow++
 		}
 		if mark := m.spend(&s.rings, b, n, now); sp != nil {
-			*sp = spending{mark: mark, gen: s.gen, covered: s.covered, shared: shared}
+			*sp = spending{mark: mark, gen: s.gen, shared: shared}
 		}
 	}
 }
@@ -362,7 +376,7 @@ func (s *shard) peekLocked(e *entry, tier *Tier, n int64, now mono.Time) (d Deci
 		return s.peekOtherLocked(e, s.meterUnder(t), n, now)
 	}
 	if e == nil {
-		return s.decide(&s.rings, &s.unknown, n, now)
+		return s.decide(&s.rings, s.bucketOfNewKeyLocked(now), n, now)
 	}
 	c := s.cell(&e.bucket)
 	if c == nil {
@@ -381,7 +395,7 @@ func (s *shard) peekLocked(e *entry, tier *Tier, n int64, now mono.Time) (d Deci
 func (s *shard) give(k Key, h uint64, n int64, sp *spending, undo bool, now mono.Time) {
 	s.mu.Lock()
 	void := false
-	if sp.gen != s.gen || (sp.shared && !s.mayRefundOverflow(sp)) {
+	if sp.gen != s.gen {
 		// nothing comes back
 	} else if sp.shared {
 		void = s.meter.give(&s.rings, &s.unknown, n, &sp.mark, now)
@@ -424,7 +438,7 @@ func (s *shard) debit(k Key, h uint64, tier *Tier, n int64, shared bool, now mon
 		}
 		s.overflow++
 	}
-	return spending{mark: s.spend(&s.rings, &s.unknown, n, now), gen: s.gen, covered: s.covered, shared: true}
+	return spending{mark: s.spend(&s.rings, &s.unknown, n, now), gen: s.gen, shared: true}
 }
 
 // indexLen is the number of cells over so many chunks: a power of two, at most ¾ full.

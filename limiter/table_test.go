@@ -71,10 +71,7 @@ func TestBytesPerKey(t *testing.T) {
 
 // A flood of fresh keys: memory stays in its bound, and keys that are limited stay limited.
 func TestFlood(t *testing.T) {
-	flood := 10_000_000
-	if testing.Short() || raceEnabled {
-		flood = 2_000_000
-	}
+	const flood = 2_000_000
 	const limited, burst, maxBytes, period = 1000, 3, 8 << 20, time.Hour
 	f := func(spec Spec) {
 		t.Helper()
@@ -97,14 +94,14 @@ func TestFlood(t *testing.T) {
 		if used := heap() - before; st.Bytes > maxBytes || used > maxBytes+maxBytes/50 {
 			t.Errorf("%v: %d bytes on the heap, %+v", spec.Algorithm, used, st)
 		}
-		turns := int64(burst) // Each replacement of all entries costs the overflow buckets a unit.
+		want := int64(flood) // Each key displaces one that owes as little.
 		if spec.Algorithm == Concurrency {
-			turns = 1
+			want = st.Keys - limited + int64(len(l.shards))*burst
 		}
-		if most := turns*st.Keys + int64(len(l.shards))*burst; int64(admitted) > most || int64(admitted) < most*9/10 {
-			t.Errorf("%v: %d of the flood were let in, want nearly %d", spec.Algorithm, admitted, most)
+		if int64(admitted) != want {
+			t.Errorf("%v: %d of the flood were let in, want %d", spec.Algorithm, admitted, want)
 		}
-		if int64(st.Evictions) > (turns-1)*st.Keys || st.Overflow == 0 || st.Bytes < maxBytes*8/10 {
+		if st.Overflow == 0 || st.Bytes < maxBytes*8/10 {
 			t.Errorf("%v: %+v", spec.Algorithm, st)
 		}
 		if spec.Algorithm == Concurrency {
@@ -166,14 +163,15 @@ func TestKeysWithoutRoomShare(t *testing.T) {
 	if st := l.Stats(); st.Keys != 16 || st.Overflow != 2 || st.Evictions != 0 {
 		t.Errorf("%+v", st)
 	}
-	// A slot falls free while the first newcomer still owes: it does not get a fresh bucket with it.
+	// A slot falls free while the first newcomer still owes: it starts at zero.
 	third.Refund(2 * s)
-	if d := l.Take(key(100), 1, 2*s); d != allowed(5, 5*time.Second) {
+	if d := l.Take(key(100), 1, 2*s); d != allowed(9, time.Second) {
 		t.Errorf("first newcomer with its own bucket: %+v", d)
 	}
 	if st := l.Stats(); st.Keys != 16 || st.Overflow != 2 || st.Evictions != 1 {
 		t.Errorf("%+v", st)
 	}
+	l.Take(key(100), 9, 2*s)
 	// key 3 was full when it went, at 2 s: an earlier now counts as that.
 	if d := l.Peek(key(3), 0, 0); d.Left != 6 {
 		t.Errorf("the key that went: %+v", d)
@@ -281,4 +279,21 @@ func TestPoorKeys(t *testing.T) {
 	f(func(i uint64) Key { return Key{Hi: i << 40, Lo: i << 48} })
 	f(func(i uint64) Key { return Key{Hi: key(int(i)).Hi} })
 	f(func(i uint64) Key { return Key{Lo: key(int(i)).Hi} })
+}
+
+func TestFloorGivesRoomBesideAFullBudget(t *testing.T) {
+	l := newLimiter(t, Rate{1, time.Hour, 1}, Options{MaxBytes: MinMaxBytes, Budget: NewBudget(0)})
+	passed := func(from int) (n int) {
+		for i := range 500 {
+			if l.Peek(key(from+i), 1, 0).OK && l.Take(key(from+i), 1, 0).OK {
+				n++
+			}
+		}
+		return n
+	}
+	without := passed(0)
+	l.SetFloor(64 << 10)
+	if with := passed(1000); without != len(l.shards) || with != 500 {
+		t.Errorf("%d of 500 new keys passed without a floor, and %d with it", without, with)
+	}
 }

@@ -179,7 +179,7 @@ func (s *shard) setTierLocked(e *entry, t *tierMeter) {
 // is, and wait says for how long.
 func (s *shard) enterTierLocked(k Key, h uint64, t *tierMeter, now mono.Time) (e *entry, wait time.Duration) {
 	e = s.findLocked(k, h)
-	if e == nil && t != nil {
+	if e == nil && (t != nil || !s.idle(&s.unknown, now)) { // With room, the overflow bucket must not decide.
 		e = s.enterLocked(k, h, now)
 	}
 	if e == nil || s.tierOf(e).numbers() == t.numbers() {
@@ -269,9 +269,11 @@ func rebase(b *bucket, from, to meter, now mono.Time) {
 
 // peekOtherLocked is peekLocked for a tier that the bucket is not kept under. e may be nil.
 func (s *shard) peekOtherLocked(e *entry, to meter, n int64, now mono.Time) Decision {
-	b, from := s.unknown, s.meterOf(e)
+	b, from := bucket{}, s.meterOf(e)
 	if e != nil {
 		b = e.bucket
+	} else {
+		b = *s.bucketOfNewKeyLocked(now)
 	}
 	if wait := s.overhang(&b, from, to, now); wait > 0 {
 		return overhung(to, n, wait)

@@ -75,15 +75,16 @@ func (g *Registry) installCounts(s *Set) {
 		v := c.variants[0]
 		p, isQuota := v.policy, v.spec.Algorithm == limiter.Quota
 		use := escrow.Use{
-			Shared:   g.fleet != nil && p.gossips(),
-			Volatile: !p.SavesCounts() && p.Scope != "cluster",
-			Lenient:  !p.WaitsForLostGateway(),
-			Limit:    s.lowestLimit(v, now), // keys with a lower limit must ask the peers first
-			MaxBytes: s.countBytes(),
-			Reserve:  s.reserveFor(p),
-			Siblings: byReserve[s.reserveFor(p)] - 1,
-			MinBytes: (s.reserve - s.reserveFor(p)) / int64(len(s.counters)),
-			Formers:  c.formers,
+			Shared:      g.fleet != nil && p.gossips(),
+			Volatile:    !p.SavesCounts() && p.Scope != "cluster",
+			SavedAtStop: !p.SavesCounts(),
+			Lenient:     !p.WaitsForLostGateway(),
+			Limit:       s.lowestLimit(v, now), // keys with a lower limit must ask the peers first
+			MaxBytes:    s.countBytes(),
+			Reserve:     s.reserveFor(p) + s.floorsOfOthers(),
+			Siblings:    byReserve[s.reserveFor(p)] - 1,
+			MinBytes:    max((s.reserve-s.reserveFor(p))/int64(len(s.counters)), int64(len(c.variants))*s.floorOfVariant(p)),
+			Formers:     c.formers,
 		}
 		if isQuota {
 			g.Quotas.Retain(id, min(2*p.length(), maxRetention))

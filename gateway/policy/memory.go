@@ -48,12 +48,24 @@ func (s *Set) reserveFor(p *policy) int64 {
 	return 0
 }
 
+// highestFloor holds about 60,000 keys.
+const highestFloor = 4 << 20
+
+// floor returns the memory of each policy that the others can't take.
+func (s *Set) floor() int64 {
+	return min(s.tableBytes()/int64(4*max(1, len(s.policies))), highestFloor)
+}
+
+func (s *Set) floorsOfOthers() int64 { return int64(len(s.policies)-1) * s.floor() }
+
+func (s *Set) floorOfVariant(p *policy) int64 { return s.floor() / int64(max(1, len(p.variants))) }
+
 // reserveForBuckets is reserveFor for p's buckets. They also leave the room that a full counter needs for its overflow keys.
 func (s *Set) reserveForBuckets(p *policy) int64 {
 	if len(s.counters) == 0 {
-		return s.reserveFor(p)
+		return s.reserveFor(p) + s.floorsOfOthers()
 	}
-	return s.reserveFor(p) + s.tableBytes()/12
+	return s.reserveFor(p) + s.floorsOfOthers() + s.tableBytes()/12
 }
 
 // tables yields the state of each counter, and of the buckets that are nearly full.
@@ -72,7 +84,7 @@ func (s *Set) tables(yield func(busiest.Table) bool) {
 			continue
 		}
 		st := v.limiter.Stats()
-		if min(st.MaxBytes-st.Bytes, free-s.reserveForBuckets(v.policy)) > st.Bytes/8 {
+		if min(st.MaxBytes-st.Bytes, max(free-s.reserveForBuckets(v.policy), s.floorOfVariant(v.policy)-st.Bytes)) > st.Bytes/8 {
 			continue
 		}
 		if !yield(busiest.Table{ID: v.share, Policy: v.policy.Name, Growth: uint64(st.Keys) + st.Overflow}) {

@@ -85,7 +85,7 @@ func (u *use) penalized(now mono.Time) (limiter.Decision, bool) {
 }
 
 // isOffense reports whether a decision shows that the key itself has exceeded its limit.
-func (u *use) isOffense(d *limiter.Decision) bool {
+func (u *use) isOffense(d *limiter.Decision, now mono.Time) bool {
 	// The units may be reserved by requests that get a refund, or the request could never pass anyway.
 	if d.OK || u.v.exempt || d.Retry == limiter.Soon || d.Retry == limiter.Never {
 		return false
@@ -93,7 +93,11 @@ func (u *use) isOffense(d *limiter.Decision) bool {
 
 	// When memory is full, a new key shares its bucket with others, and they may have emptied it.
 	_, _, hasOwnBucket := u.v.limiter.Counts(u.key)
-	return hasOwnBucket || u.v.inStore()
+	if u.v.inStore() || !hasOwnBucket {
+		return u.v.inStore()
+	}
+	// That may have happened at the key's owner, or just before the key got room here. Its own bucket is then untouched.
+	return u.v.spec.Algorithm == limiter.Concurrency || u.v.peek(u.key, 0, now).Reset != 0
 }
 
 // penalties is the part of a bill that applies penalties.
@@ -128,7 +132,7 @@ func (b *Bill) imposePenalties(r *request.Request, ds []limiter.Decision, refuse
 		if u.p.penalty == nil || !isJudged {
 			continue
 		}
-		if mayOffend && u.isOffense(&ds[i]) && !u.p.penalty.holds(u.key, now) {
+		if mayOffend && u.isOffense(&ds[i], now) && !u.p.penalty.holds(u.key, now) {
 			offense := penalty.Offense{Key: penalty.Key(u.key), Name: offenderName(cmp.Or(u.call, r), u.p), Retry: max(0, ds[i].Retry)}
 			u.p.penalty.table.Impose(&u.p.penalty.Rule, offense, penaltyTime(now))
 		}

@@ -207,6 +207,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 				stored = append(stored, v.strict)
 			}
 			v.limiter.SetReserve(s.reserveForBuckets(p))
+			v.limiter.SetFloor(s.floorOfVariant(p))
 			if reused {
 				continue
 			}

@@ -161,6 +161,8 @@ func (w *writer) run(open func() (Store, error), opened chan<- error) {
 		case <-w.life.Done():
 			w.lost = w.save()
 			if w.restored.Load() && w.ledger.node != nil {
+				w.ledger.node.SaveAll() // after the quotas, in case the time runs out
+				w.lost = w.save()
 				w.ledger.node.SetSaving(false)
 			}
 			if err := w.disk(w.store.Close); err != nil {

@@ -50,6 +50,9 @@
 // passed on. In a split each side therefore spends what it knows to be left, and the lines add up after the heal. A node that was paused
 // grants nothing until it has heard its peers again.
 //
+// So that both sides of a short gap don't go on, a node that hears no majority ends no round of a strict key. Such a key keeps only
+// the room that all peers had confirmed, until the silent ones answer or are no longer members.
+//
 // A key whose limit is below the table's uses only that fraction of the standing allowance, so only that stays reserved for a silent
 // peer. A lenient table reserves nothing for a peer that has also stopped calling. It may then exceed the limit by that peer's allowance.
 //
@@ -76,9 +79,11 @@
 // The budget covers the packed keys and the log; the keys in use depend on the rate of requests, and come on top.
 //
 // A full table never drops a count. New keys share overflow keys instead, of which there is one for every 8 to 16 keys that fit.
+// A key that gets room later starts at zero.
 //
 // # Edits
 //
 // An edit may give a count another table, as when an override gets a name. The new table is the heir of the old one: whenever the old
-// lines change, their sum is copied to it. A reset raises the returned units of every line.
+// lines change, their sum is copied to it. The keys that it had at the edit follow at their next request, or in the background.
+// A reset raises the returned units of every line.
 package escrow

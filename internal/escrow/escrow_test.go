@@ -153,13 +153,13 @@ func TestReplacedGatewaysLeaveOneLine(t *testing.T) {
 }
 
 func TestDeadGatewayHoldsOnlyItsPart(t *testing.T) {
-	w := startWorld(t, 2, Use{Shared: true, Limit: 100})
+	w := startWorld(t, 3, Use{Shared: true, Limit: 150})
 	survivor, victim := w.gateways[0], w.gateways[1]
 	w.spend(victim, keyOf(1), 4)
 	w.run(200 * ms)
 	w.remove(victim, 5*time.Second)
 	granted, last := w.exhaust(survivor, keyOf(1))
-	expect(t, "granted beside its allowance", granted, 100-4-25)
+	expect(t, "granted beside its allowance", granted, 150-4-25)
 	expect(t, "refusal", last, Busy)
 	expect(t, "silent", slices.Equal(survivor.node.Status().Silent, []string{victim.name}), true)
 

@@ -7,7 +7,7 @@ const PeriodBits = 25
 
 func familyOf(table uint64) uint64 { return table >> PeriodBits }
 
-// setFamilies makes t the heir of the other tables of its family and of its formers, and gives it their counts.
+// setFamilies makes t the heir of the other tables of its family and of its formers, and begins to give it their counts.
 func (n *Node) setFamilies(t *Table, families []uint64, now Time) {
 	was := t.families
 	if slices.Equal(was, families) {
@@ -32,7 +32,7 @@ func (n *Node) setFamilies(t *Table, families []uint64, now Time) {
 		formers = append(formers, from)
 		from.inheritedAt.Store(int64(now))
 		if !slices.Contains(was, f) {
-			from.each(func(s *shard, e *entry) { n.bequests = append(n.bequests, bequest{from: from, to: t, key: e.key}) })
+			n.beginSuccession(from, t, now)
 		}
 	}
 	t.formers.Store(&formers)

@@ -38,9 +38,10 @@ type Node struct {
 	delivered    atomic.Uint64 // the version up to which all peers have the log
 	ticket       atomic.Uint64 // a Lamport clock
 	reports      atomic.Uint32 // It counts the periodic reports.
-	bytes        atomic.Int64  // sum of Table.bytes
+	bytes        atomic.Int64  // sum of Table.bytes, less those that are excused
 	hasSpent     atomic.Bool   // whether any request has been charged
 	saving       atomic.Bool
+	savesAll     atomic.Bool // see SaveAll
 	waited, busy atomic.Uint64
 	late         atomic.Uint64 // see Status.Late
 
@@ -62,6 +63,10 @@ type Node struct {
 	heirs    map[uint64][]*Table // by the family that they inherit from
 	bequests []bequest
 
+	successions    []*succession
+	nextSuccession Time
+	excused        int64 // bytes of formers that the budget doesn't count
+
 	log        keyLog
 	version    uint64
 	news       uint64 // the last version that the peers need
@@ -82,6 +87,9 @@ type Node struct {
 	urgent  []item
 	retries []item
 	rounds  []item // running, by version
+	held    []item // earlier rounds of strict keys, which wait while this node is cut off
+
+	isCutOff bool // see watchMajority
 
 	current     bool   // nothing keeps this node from knowing the counts
 	syncVersion uint64 // once the peers confirm it, they have reported everything
@@ -209,13 +217,14 @@ func (n *Node) Step(now Time) (calls []Call, next Time) {
 		n.nextRelease = now.Add(releaseEvery)
 		n.releaseIdle(now)
 		n.log.compact()
+		n.excuseFormers()
 	}
 	reporting := now >= n.nextReport
 	if reporting {
 		n.nextReport = now.Add(reportEvery - time.Duration(now)%reportEvery) // All gateways report together, so each wakes less often.
 		n.report()
 	}
-	choresAt := n.doChores(now)
+	choresAt := min(n.doChores(now), n.continueSuccessions(now))
 	n.settleBequests(now)
 	if reporting || n.news > news {
 		n.flushed = max(n.flushed, n.news)
@@ -300,13 +309,18 @@ func (n *Node) advance(now Time) {
 		return
 	}
 	n.confirmStanding(confirmed)
+	n.watchMajority()
 	ended := 0
 	for _, it := range n.rounds {
 		if it.version > byPrompt || (!n.current && n.state == serving) {
 			break
 		}
 		it.shard.mu.Lock()
-		if it.entry.share.round == it.version { // Otherwise a later round has replaced this one.
+		switch own := it.entry.share; {
+		case own == nil || own.round != it.version: // A later round has replaced this one.
+		case n.isCutOff && !it.shard.table.terms.Load().mayGoAlone(&own.latest):
+			n.held = append(n.held, it)
+		default:
 			n.endRound(it.shard, it.entry)
 		}
 		it.shard.mu.Unlock()

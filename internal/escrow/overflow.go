@@ -73,19 +73,21 @@ func (s *shard) borrowOverflowLocked(k Key) *entry {
 	return nil
 }
 
-// payerLocked returns the entry that pays for k: its own, which may be new, or else that of an overflow key. A new entry starts
-// with the count that k has shared so far, so k's own part of that is not forgotten.
+// payerLocked returns the entry that pays for k: its own, or else that of an overflow key. A key that gets room starts at zero,
+// because most of the count that it has shared is not its own.
 func (s *shard) payerLocked(k Key) *entry {
 	if e := s.useLocked(k); e != nil {
 		return e
 	}
+	t := s.table
+	if t.hasRoom() {
+		return s.keepLocked(borrowEmpty(k))
+	}
+	t.overflow.Add(1)
 	shared := s.borrowOverflowLocked(k)
-	if t := s.table; !t.hasRoom() {
-		t.overflow.Add(1)
-		k = overflowKey(k, overflowLevel(t.keys.Load(), s.levels))
-		if shared != nil && levelBit(shared.key) >= levelBit(k) {
-			return s.keepLocked(shared)
-		}
+	k = overflowKey(k, overflowLevel(t.keys.Load(), s.levels))
+	if shared != nil && levelBit(shared.key) >= levelBit(k) {
+		return s.keepLocked(shared)
 	}
 	return s.continueLocked(k, shared)
 }
@@ -135,7 +137,9 @@ func (s *shard) borrowHolderLocked(k Key, lines []line) *entry {
 	}
 	t := s.table
 	isMinor := 4*t.bytes.Load() <= t.node.bytes.Load() // Other tables have taken the memory.
-	if levelBit(k) != 0 || isMinor || t.fits(forKeysOfOthers) {
+	// At a start, formers are not excused yet, and may take half of what is read.
+	mayBeExcused := !t.inUse && t.node.budget.Fits(t.node.excused-(t.node.bytes.Load()+t.node.excused)/2)
+	if levelBit(k) != 0 || isMinor || mayBeExcused || t.fits(forKeysOfOthers) {
 		return borrowEmpty(k)
 	}
 	t.overflow.Add(1)

@@ -11,7 +11,7 @@ func hashedKey(i int) Key {
 	return Key{Hi: random.Uint64(), Lo: random.Uint64()}
 }
 
-func TestFullTableAdmitsNewKeysAndForgetsNone(t *testing.T) {
+func TestFullTableAdmitsNewKeysAndForgetsNoneThatFitted(t *testing.T) {
 	for _, size := range []int{1, 3} {
 		w := startWorld(t, size, Use{Shared: size > 1, Limit: 100, MaxBytes: 1 << 20})
 		early, late := hashedKey(-1), hashedKey(-2)
@@ -28,6 +28,7 @@ func TestFullTableAdmitsNewKeysAndForgetsNone(t *testing.T) {
 			send()
 		}
 		expect(t, "keys without room at the warning", table.Overflow(), 0)
+		fitted := sent
 		for table.Overflow() == 0 {
 			send()
 		}
@@ -45,11 +46,14 @@ func TestFullTableAdmitsNewKeysAndForgetsNone(t *testing.T) {
 			old := w.gateways[0]
 			w.stop(old)
 			g := w.start(old.name, old.disk)
-			for _, k := range []Key{early, late} {
-				out, _ := w.spend(g, k, 1)
-				expect(t, "a key at its limit", out.Outcome, Exhausted)
+			out, _ := w.spend(g, early, 1)
+			expect(t, "a key at its limit", out.Outcome, Exhausted)
+			if out, _ = w.spend(g, late, 1); bytes == 1<<20 {
+				expect(t, "a key without room", out.Outcome, Exhausted)
+			} else {
+				expect(t, "the count of a key that has got room", out.Used, 1)
 			}
-			for i := range sent {
+			for i := range fitted {
 				if w.used(g, hashedKey(i)) == 0 {
 					t.Fatalf("key %d is forgotten", i)
 				}
@@ -122,4 +126,15 @@ func TestOverflowKeysDoNotRaiseTheirOwnLevel(t *testing.T) {
 	expect(t, "the last overflow key", overflowLevel(64_000+1<<12, 1<<12), 12)
 	expect(t, "after the table has got more memory", overflowLevel(80_000, 1<<12), 13)
 	expect(t, "beside the level of a larger peer", overflowLevel(64_000, 1<<16), 12)
+}
+
+func TestShortWindowIsSavedOnlyAtAStop(t *testing.T) {
+	w := startWorld(t, 1, Use{Limit: 100, SavedAtStop: true})
+	g := w.gateways[0]
+	w.spend(g, hashedKey(1), 7)
+	w.run(time.Second)
+	expect(t, "records before the stop", len(g.disk.lines), 0)
+	g.node.SaveAll()
+	w.stop(g)
+	expect(t, "the count after a restart", w.used(w.start(g.name, g.disk), hashedKey(1)), 7)
 }

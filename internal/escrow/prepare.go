@@ -3,6 +3,7 @@ package escrow
 // Prepare begins the round that a later Take of r would have to wait for, or returns nil if Take would not wait. It spends nothing,
 // and a peer that needs the room can still cut it, so it causes no refusal. Call Cancel after that Take, or in place of it.
 func (t *Table) Prepare(r *Request) *Waiter {
+	t.inherit(r)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()

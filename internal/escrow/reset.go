@@ -3,6 +3,7 @@ package escrow
 // Reset forgives what a key has spent, as far as this node knows, and reports whether there was any. Open units stay.
 // It returns the units of each line, so a reset at several nodes forgives nothing twice.
 func (t *Table) Reset(r *Request) (forgave bool) {
+	t.inherit(r)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -43,6 +44,7 @@ func (t *Table) Reset(r *Request) (forgave bool) {
 // Credit gives back up to r.Units of what a key has spent at any node, the newest first. If two nodes return units of the same line
 // at the same moment, only the larger return counts.
 func (t *Table) Credit(r *Request) {
+	t.inherit(r)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -43,7 +43,7 @@ func (n *Node) plan(e *entry, tm *terms) (c claim, crowded bool) {
 	}
 
 	// Leave half of the remaining units unclaimed for later requests.
-	_, heldBySilent := e.reserved(tm, own.latest.Limit)
+	_, heldBySilent := e.reserved(tm, &own.latest)
 	rest := max(0, add(left, -add(add(younger, c.need), heldBySilent)))
 	c.allowance = c.need + min(spare, rest/(2*tm.members))
 	c.allowance = max(c.allowance, min(own.prepared, own.room, c.need+rest))
@@ -132,7 +132,7 @@ func (n *Node) answer(s *shard, e *entry, w *Waiter) (answered bool) {
 	r := &w.request
 	b := e.balance(tm, r)
 	left := r.Limit - b.used
-	held, heldBySilent := e.reserved(tm, r.Limit)
+	held, heldBySilent := e.reserved(tm, r)
 	fits := r.Units <= e.share.room && r.Units <= add(left, -held)
 	switch {
 	case w.prepares != nil && !w.asked && n.state < leaving:

@@ -29,7 +29,7 @@ func (s *shard) unsavedLocked(e *entry, until Time) {
 	switch {
 	case e.unsavedFrom != 0:
 		e.unsavedFrom = min(e.unsavedFrom, until)
-	case s.table.node.saving.Load() && !s.table.terms.Load().Volatile:
+	case s.table.isSaved():
 		e.unsavedFrom = until
 		s.unsaved = append(s.unsaved, e.key)
 		s.table.unsaved.Store(true)
@@ -40,16 +40,34 @@ func (s *shard) unsavedLocked(e *entry, until Time) {
 func (n *Node) SetSaving(on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.savesAll.Store(false)
 	if n.saving.Swap(on) || !on {
 		return
 	}
 	n.roster.unsaved = true
 	for _, t := range n.tables {
-		t.each(func(s *shard, e *entry) {
-			if len(e.lines) > 0 {
-				s.unsavedLocked(e, e.lines[0].until)
-			}
-		})
+		t.each((*shard).allUnsavedLocked)
+	}
+}
+
+// SaveAll has Unsaved include the tables with SavedAtStop, until saving stops.
+func (n *Node) SaveAll() {
+	n.savesAll.Store(true)
+	for _, t := range n.Copy.allTables() {
+		if t.terms.Load().SavedAtStop {
+			t.each((*shard).allUnsavedLocked)
+		}
+	}
+}
+
+func (t *Table) isSaved() bool {
+	tm := t.terms.Load()
+	return t.node.saving.Load() && !tm.Volatile && (!tm.SavedAtStop || t.node.savesAll.Load())
+}
+
+func (s *shard) allUnsavedLocked(e *entry) {
+	if len(e.lines) > 0 {
+		s.unsavedLocked(e, e.lines[0].until)
 	}
 }
 

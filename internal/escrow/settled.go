@@ -2,6 +2,7 @@ package escrow
 
 // Settled returns the count of r.Key that this node knows, without the open units of any node. It may exceed every limit.
 func (t *Table) Settled(r *Request) int64 {
+	t.inherit(r)
 	used, open := t.usedAndOpen(r)
 	if formers := t.formers.Load(); formers != nil {
 		for _, former := range *formers {
@@ -14,6 +15,7 @@ func (t *Table) Settled(r *Request) int64 {
 
 // Used returns the count of r.Key that this node knows, including open units.
 func (t *Table) Used(r *Request) int64 {
+	t.inherit(r)
 	used, _ := t.usedAndOpen(r)
 	return used
 }

@@ -37,16 +37,35 @@ func (e *entry) allowanceOf(from *stream, standing int64) int64 {
 
 // reserved returns the units that a request must leave to the peers, and the part of them that no round can cut. The allowance of
 // a peer that answers is not scaled, because it may know another limit. The caller holds the node's lock.
-func (e *entry) reserved(tm *terms, limit int64) (all, bySilent int64) {
+func (e *entry) reserved(tm *terms, r *Request) (all, bySilent int64) {
 	for from, standing := range tm.others {
 		switch {
 		case !from.silent:
 			all = add(all, e.allowanceOf(from, standing))
-		case !from.lost || !tm.Lenient:
-			bySilent = add(bySilent, e.allowanceOf(from, tm.scaled(standing, limit)))
+		case !from.lost || !tm.mayGoAlone(r):
+			bySilent = add(bySilent, e.allowanceOf(from, tm.scaled(standing, r.Limit)))
 		}
 	}
 	return add(all, bySilent), bySilent
+}
+
+// watchMajority notes whether this node has lost contact with half of the members or more. They may then go on without it.
+// Streams recover one by one, so it stays cut off until each silent member has answered or been declared dead.
+func (n *Node) watchMajority() {
+	members, silent := 1, 0
+	for _, l := range n.links {
+		if l.member && l.peer != nil && l.peer.state == serving {
+			members++
+			if l.silent {
+				silent++
+			}
+		}
+	}
+	n.isCutOff = 2*silent >= members || (n.isCutOff && silent > 0)
+	if !n.isCutOff && len(n.held) > 0 {
+		n.rounds = slices.Concat(n.held, n.rounds)
+		n.held = nil
+	}
 }
 
 // unheard reports whether a peer has sent nothing since a call to it failed, or for a second.

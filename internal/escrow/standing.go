@@ -50,6 +50,7 @@ func (t *Table) Install(u Use, now Time) {
 		families = append(families, familyOf(id))
 	}
 	n.setFamilies(t, families, now)
+	n.continueSuccessions(now)
 	n.settleBequests(now)
 	n.flush()
 }

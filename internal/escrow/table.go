@@ -41,6 +41,7 @@ type Table struct {
 
 	// Requests that began before an edit still correct their costs in the table of that time.
 	formers     atomic.Pointer[[]*Table] // those that it has inherited from
+	uninherited atomic.Pointer[[]*Table] // those of them whose succession has not ended
 	inheritedAt atomic.Int64             // the Time at which an heir took its counts; 0: it has no heir
 
 	// Guarded by the node's lock.
@@ -52,16 +53,17 @@ type Table struct {
 
 // Use says how a gateway uses a table.
 type Use struct {
-	Kind     Kind
-	Shared   bool
-	Volatile bool      // the lines are not saved
-	Limit    int64     // the usual limit of its requests, which sizes the standing allowance
-	Lenient  bool      // requests may spend the allowance of a lost or late peer
-	MaxBytes int64     // keys beyond this share a count with others; 0 leaves it to the Budget
-	Reserve  int64     // bytes of the Budget that new keys leave to other tables
-	Siblings int64     // other tables that the same flood of keys can fill
-	MinBytes int64     // bytes that it may take even if other tables have exceeded the Budget
-	Freed    func(Key) // called without a lock when a peer closes open units; may be nil
+	Kind        Kind
+	Shared      bool
+	Volatile    bool      // the lines are not saved
+	SavedAtStop bool      // the lines are saved only after Node.SaveAll
+	Limit       int64     // the usual limit of its requests, which sizes the standing allowance
+	Lenient     bool      // requests may spend the allowance of a lost or late peer
+	MaxBytes    int64     // keys beyond this share a count with others; 0 leaves it to the Budget
+	Reserve     int64     // bytes of the Budget that new keys leave to other tables
+	Siblings    int64     // other tables that the same flood of keys can fill
+	MinBytes    int64     // bytes that it may take even if other tables have exceeded the Budget
+	Freed       func(Key) // called without a lock when a peer closes open units; may be nil
 
 	// The table inherits the counts of the other tables of its family, and of the families of Formers. Convert says until when units
 	// count that did so until then in a table with other PeriodBits. It must be a pure function.

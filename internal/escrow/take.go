@@ -92,6 +92,7 @@ func (e *entry) balance(tm *terms, r *Request) balance {
 
 // Take spends r.Units > 0, refuses them, or queues the request for a round. It allocates only for a key that is not in use, or for a Waiter.
 func (t *Table) Take(r *Request, out *Result) {
+	t.inherit(r)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -227,11 +228,12 @@ func (e *entry) describe(tm *terms, r *Request, b balance, out *Result) {
 
 // Peek returns what a request would get by the count that this node knows. It spends nothing, and Used lacks r.Units.
 func (t *Table) Peek(r *Request) (out Result) {
+	t.inherit(r)
 	s := t.shard(r.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	e := s.borrowLocked(r.Key)
-	if e == nil {
+	if e == nil && s.levels != 0 && !t.hasRoom() {
 		e = s.borrowOverflowLocked(r.Key)
 	}
 	if e == nil {
@@ -245,6 +247,7 @@ func (t *Table) Peek(r *Request) (out Result) {
 
 // Debit spends r.Units even beyond the limit. The peers hear at once of what exceeds this node's room.
 func (t *Table) Debit(r *Request) Hold {
+	t.inherit(r)
 	defer t.passOn(r.Key)
 	s := t.shard(r.Key)
 	s.mu.Lock()

@@ -107,6 +107,7 @@ func (o *owner) tidy(a *account, now mono.Time) {
 		o.sendNews(a.key, a.terms, batched, now)
 	}
 	delete(o.accounts, a.key)
+	delete(o.contacted, a)
 	o.node.options.Budget.Add(-accountBytes)
 }
 

@@ -83,12 +83,17 @@ func (t *Table) wantsPermit(owner *Link, k Key) bool {
 // hearBucket replaces this gateway's estimate of a key.
 func (t *Table) hearBucket(l *Link, r *record, now mono.Time) {
 	n := t.node
-	if s := n.rounds.slots.of(r.key); s.owner == n.self || s.duty == mustHandOver || l == n.self {
+
+	// A copy may arrive after the round that gives this gateway the key has begun.
+	s := n.rounds.slots.of(r.key)
+	hasTakenOver := s.owner == n.self && n.rounds.own.phase > draining
+	if hasTakenOver || s.duty == mustHandOver || l == n.self {
 		return
 	}
 	if t.ledger != nil {
 		hasAllGrants := t.owed[r.key] == 0 && t.unconfirmed.of(r.key) == 0
-		t.ledger.Import(r.key, r.terms, r.bucket, hasAllGrants, now)
+		isLatest := l.status.round >= n.rounds.own.round // Otherwise a later owner's copy may have overtaken this one.
+		t.ledger.Import(r.key, r.terms, r.bucket, hasAllGrants && isLatest, now)
 		return
 	}
 	if r.kind != kindNews {
@@ -123,6 +128,13 @@ func (t *Table) hearAnswer(l *Link, r *record, now mono.Time) {
 	}
 	w.ended = true
 	w.decision = r.decision
+
+	// The owner has yet to see the later asks that have passed without their answer.
+	if spent && r.decision.Left < t.owed[r.key] && !r.terms.Paced {
+		t.returnLateGrant(l, r, now)
+		w.decision = Decision{Retry: Soon, Reset: r.decision.Reset}
+		spent = false
+	}
 	if spent {
 		w.hold = w.table.hold(&w.request, r.id, r.decision)
 		w.hold.until = now.Add(w.hold.until.Sub(w.hold.at))

@@ -53,11 +53,13 @@
 //  1. Draining: a gateway stops using allowances, and parks the requests of slots that get another owner. It waits until all
 //     peers have said the same with the same view. Every earlier record has arrived by then.
 //  2. Moving: it sends its buckets to their new owners, and declares its open charges again. Then it says that it has moved.
-//  3. Recalling: once all peers have moved, it drops the charges that nobody declared, and recalls the keys that are short of units.
-//  4. Ready: it says so, and its peers send it their parked requests and use its allowances again.
+//  3. Recalling: once all peers have moved, it drops the charges that nobody declared. It says so, and its peers send it their
+//     parked requests. Meanwhile it recalls the keys that are short of units.
+//  4. Ready: it says so, and its peers use its allowances again.
 //
-// A join or a graceful stop thus loses nothing, and delays the moving keys by a few round trips. If there are so many that it
-// takes longer, requests are decided as if their answers were late.
+// A join or a graceful stop thus loses nothing, and delays the moving keys by a few round trips. So that this holds for large
+// tables too, a gateway announces such a change first. The owners then copy their buckets in the background, and keep the copies
+// up to date. The round begins after that, and moves only the last changes.
 //
 // # Failures
 //

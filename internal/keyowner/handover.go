@@ -6,45 +6,6 @@ import (
 	"weir/internal/mono"
 )
 
-// scanKeys is about how many keys are scanned without releasing the node's lock.
-const scanKeys = 4096
-
-// scan is a walk through the keys of a ledger.
-type scan struct {
-	table *Table
-	part  int // the next one
-	visit func(t *Table, k Key, terms Terms, now mono.Time)
-}
-
-func (r *rounds) scanAll(visit func(*Table, Key, Terms, mono.Time)) {
-	for _, t := range r.node.tables {
-		if t.ledger != nil {
-			r.scans = append(r.scans, scan{table: t, visit: visit})
-		}
-	}
-}
-
-// runScans continues the scans, and reports whether all have ended.
-func (r *rounds) runScans(now mono.Time) bool {
-	for visited := 0; len(r.scans) > 0 && visited < scanKeys && !r.scanning; {
-		s := &r.scans[0]
-		s.table.ledger.Each(s.part, now, func(k Key, terms Terms) {
-			visited++
-			r.node.bulk.add(1, now)
-			s.visit(s.table, k, terms, now)
-		})
-		s.part++
-		if s.part == LedgerParts {
-			r.scans = r.scans[1:]
-		}
-	}
-	r.scanning = len(r.scans) > 0
-	if r.scanning {
-		signal(r.node.wake)
-	}
-	return !r.scanning
-}
-
 // beginMoving starts to send the buckets that other gateways need. No allowances are in use by now.
 func (r *rounds) beginMoving(now mono.Time) {
 	n := r.node
@@ -54,16 +15,26 @@ func (r *rounds) beginMoving(now mono.Time) {
 	}
 	n.runLoopback(now) // This gateway's own requests must have their answers before it declares its open charges.
 
-	hasDuty := false
+	needsScan := false
 	for i := range r.slots.all {
 		s := &r.slots.all[i]
 		if s.settled != s.owner {
 			s.settled = nil
 		}
-		hasDuty = hasDuty || s.owner != n.self && s.duty != noDuty
+		if s.owner == n.self { // It may have got copies, and a further round may take the slot before this one ends.
+			s.duty = max(s.duty, mustMerge)
+		}
+		needsScan = needsScan || (s.owner != n.self && s.duty != noDuty && !s.isCopied())
 	}
-	if hasDuty {
-		r.scanAll(r.handOver)
+	r.handOverChanges(now)
+	if needsScan {
+		r.scanAll(r.handOverUncopied)
+	}
+}
+
+func (r *rounds) handOverUncopied(t *Table, k Key, terms Terms, now mono.Time) {
+	if !r.slots.of(k).isCopied() {
+		r.handOver(t, k, terms, now)
 	}
 }
 
@@ -85,6 +56,7 @@ func (r *rounds) endMoving(now mono.Time) {
 	for i := range r.slots.all {
 		if s := &r.slots.all[i]; s.owner != n.self {
 			s.duty = noDuty
+			s.heirs, s.copiedTo = nil, nil
 		}
 	}
 	for id, c := range n.open {
@@ -125,12 +97,13 @@ func (r *rounds) recallIfShort(t *Table, k Key, terms Terms, now mono.Time) {
 	t.owner.noteSpent(k, terms, 0, d, now)
 	if terms.Burst-d.Left >= newsUnits(terms) {
 		for _, l := range r.newcomers {
-			r.node.send(l, new(t.owner.news(k, terms, now)), batched, now)
+			r.sendFromScan(l, t.owner.news(k, terms, now), now)
 		}
 	}
 }
 
 func (r *rounds) endRecalling() {
+	r.own.phase = ready
 	for _, l := range r.newcomers {
 		l.informed = true
 	}
@@ -140,8 +113,6 @@ func (r *rounds) endRecalling() {
 // takeOver imports a bucket that another gateway has sent.
 func (r *rounds) takeOver(t *Table, rec *record, now mono.Time) {
 	s, self := r.slots.of(rec.key), r.node.self
-
-	r.node.bulk.add(1, now)
 
 	// This gateway's bucket is only an estimate, unless it has served the key too, as on the other side of a partition.
 	replace := rec.kind == kindHandOver && s.settled != self

@@ -230,3 +230,51 @@ func simulateLateness(t *testing.T, seeds int) {
 		}
 	}
 }
+
+// The first requests outwait a pause, and the later ones don't. In a round, they are parked instead of sent.
+func TestLateAndAnsweredRequestsShareTheLimit(t *testing.T) {
+	for _, inRound := range []bool{false, true} {
+		f := newFleet(t, 1, 3, bucket(5, 24*time.Hour))
+		f.gateways[1].pause(150 * time.Millisecond)
+		if inRound {
+			f.gateways[2].leave(0)
+		}
+		f.run(5 * time.Millisecond)
+		var sent [20][]*request
+		for _, wait := range []time.Duration{maxWait, 20 * time.Millisecond} {
+			for i := range 5 * len(sent) {
+				sent[i/5] = append(sent[i/5], f.gateways[0].send(&request{key: keyOf(i / 5), units: 1, maxWait: wait}))
+			}
+		}
+		f.run(time.Second)
+		for k, requests := range sent {
+			if got := countPassed(requests); got != 5 {
+				t.Errorf("in a round: %v; key %d got %d requests, want 5", inRound, k, got)
+			}
+		}
+	}
+}
+
+func TestMinorityKeepsToItsAllowanceOfStrictPermits(t *testing.T) {
+	f := newFleet(t, 1, 3, specOf(limiter.Concurrency, 12, 0))
+	f.waits = true
+	for _, g := range f.gateways {
+		g.useOwners(g.node)
+	}
+	f.partition(f.gateways[:1], time.Minute)
+	passed := func(g *gateway, key int) int {
+		var sent []*request
+		for range 20 {
+			sent = append(sent, g.call(&request{key: keyOf(key), units: 1, keep: true, strict: true}))
+		}
+		return countPassed(sent)
+	}
+	f.run(3 * time.Second)
+	if minority, majority := passed(f.gateways[0], 1), passed(f.gateways[1], 1); minority != 2 || majority != 12 {
+		t.Errorf("the minority granted %d permits, and the majority %d; want 2 and 12", minority, majority)
+	}
+	f.run(detectTime)
+	if got := passed(f.gateways[0], 2); got != 12 {
+		t.Errorf("after the others were declared dead, %d permits were granted, want 12", got)
+	}
+}

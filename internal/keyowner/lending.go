@@ -2,6 +2,7 @@ package keyowner
 
 import (
 	"container/heap"
+	"maps"
 	"time"
 
 	"weir/internal/mono"
@@ -115,7 +116,12 @@ func (o *owner) settledBucket(k Key, now mono.Time) []Spend {
 
 // stopLending answers all questions and forgets all recalls, because a round has ended the allowances.
 func (o *owner) stopLending(now mono.Time) {
-	for _, a := range o.accounts {
+	accounts := maps.Keys(o.contacted) // Most accounts of a large table only collect news.
+	if o.table.ledger == nil {
+		accounts = maps.Values(o.accounts)
+	}
+	for a := range accounts {
+		delete(o.contacted, a)
 		a.recalled = false
 		a.told = false
 		a.untold = 0

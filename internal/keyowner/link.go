@@ -27,7 +27,10 @@ type Link struct {
 	silent bool   // It has stopped answering, and owns no keys until it is heard again.
 	closed bool
 
-	informed bool // It has had news of all keys that this gateway owned at the end of a round.
+	informed   bool // It has had news of all keys that this gateway owned at the end of a round.
+	hasCopies  bool // whether it has the buckets that it would get from this gateway
+	isInSlice  bool // whether the scan's current slice has sent it a record
+	openSlices int  // slices that it has not confirmed
 
 	out      encoder
 	outFlags uint8

@@ -48,7 +48,6 @@ type Node struct {
 	tables map[uint64]*Table
 	rounds rounds
 	health health
-	bulk   bulk
 
 	slowness slowness
 
@@ -149,7 +148,8 @@ func (n *Node) Connect(peer string, now mono.Time) *Link {
 	if n.stopped {
 		n.close(l, now)
 	}
-	n.send(l, &record{kind: kindStatus, status: n.rounds.status(now)}, atOnce, now)
+	n.rounds.countKeys()
+	n.send(l, &record{kind: kindStatus, status: n.rounds.statusFor(l, now)}, atOnce, now)
 	return l
 }
 
@@ -334,9 +334,12 @@ func (n *Node) confirm(l *Link, message uint64, now mono.Time) {
 	done := 0
 	for ; done < len(l.pending) && l.pending[done].message <= message; done++ {
 		c := l.pending[done]
-		if c.kind == kindSpent {
+		switch c.kind {
+		case kindSpent:
 			c.table.unconfirmed.add(c.key, -c.units)
-		} else {
+		case kindPing:
+			l.openSlices--
+		default:
 			c.table.owner.confirm(c, now)
 		}
 	}
@@ -349,7 +352,8 @@ func (n *Node) Step(now mono.Time) (next mono.Time) {
 	defer n.unlock(now)
 	n.health.check(now)
 	n.judgeSelf(now)
-	n.rounds.scanning = false // A step may continue a long scan.
+	n.rounds.refreshCopies(now)
+	n.rounds.resumeScan(now)
 	n.rounds.advance(now)
 	n.reviews.runDue(now)
 	if now >= n.tidyAt {
@@ -365,15 +369,12 @@ func (n *Node) Step(now mono.Time) (next mono.Time) {
 	if now < n.busyUntil {
 		next = min(next, now.Add(batchEvery))
 	}
-	if n.bulk.isLarge(now) {
-		n.cutWaitsShort(now)
-		next = min(next, now.Add(bulkStep))
-	}
 	n.slowness.stepDue = max(now, next)
 	return next
 }
 
 func (n *Node) tidy(now mono.Time) {
+	n.rounds.countKeys()
 	for id, t := range n.tables {
 		maps.DeleteFunc(t.refusals, func(_ Key, r refusal) bool { return now >= r.until })
 		if t.isUnused(now) {

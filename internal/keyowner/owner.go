@@ -20,9 +20,10 @@ const (
 
 // owner decides the keys of a table. It answers whatever it is asked, because the asking gateway has chosen it.
 type owner struct {
-	node     *Node
-	table    *Table
-	accounts map[Key]*account
+	node      *Node
+	table     *Table
+	accounts  map[Key]*account
+	contacted map[*account]struct{} // accounts that have had a recall or a poll since the last round
 }
 
 // question is an ask that the owner has not answered yet.
@@ -48,6 +49,7 @@ func (o *owner) handle(from *Link, r *record, now mono.Time) {
 		s := n.rounds.slots.of(r.key)
 		s.duty = max(s.duty, mustMerge) // It matters only if the sender's view differs from this gateway's.
 	}
+	o.table.noteChanged(r.key, r.terms)
 	switch r.kind {
 	case kindAsk:
 		o.handleAsk(&question{record: *r, from: from}, now)
@@ -155,6 +157,12 @@ func (o *owner) judge(a *account, q *question, now mono.Time) (d Decision, _ obs
 	if d.Retry == Never {
 		return d, noObstacle
 	}
+	if q.terms.WaitsForLost && d.OK && q.units > 0 {
+		// The gateways that don't answer may be the majority, and use the whole limit.
+		if share, isMinority := o.node.rounds.minorityShare(q.terms); isMinority && a.openUnits()+q.units > share {
+			return Decision{Retry: Soon, Reset: d.Reset}, noObstacle
+		}
+	}
 	reserve := q.terms.reserve(o.node.rounds.lendsTo)
 	isLent := reserve > 0 && kept && (a == nil || !a.recalled || a.recalls > 0)
 	isCovered := d.OK && d.Wait == 0 && d.Left >= reserve
@@ -163,7 +171,7 @@ func (o *owner) judge(a *account, q *question, now mono.Time) (d Decision, _ obs
 	}
 
 	// During a round, the outcome of a tentative charge may be waiting for the round to end.
-	if a.blocks(d, q.units) && q.units-d.Left <= a.tentative && o.node.rounds.own.phase == ready {
+	if a.blocks(d, q.units) && q.units-d.Left <= a.tentative && o.node.rounds.own.phase >= recalling {
 		return d, needsOutcome
 	}
 
@@ -246,6 +254,7 @@ func (o *owner) reply(q *question, d Decision, now mono.Time) {
 
 // spend charges the units of an ask or a report.
 func (o *owner) spend(from *Link, r *record, at, now mono.Time) {
+	o.table.noteChanged(r.key, r.terms)
 	var receipt *Receipt
 	if r.has(flagOpen) {
 		c := o.claim(from, r)
@@ -322,6 +331,7 @@ func (o *owner) notify(l *Link, a *account, k kind, now mono.Time) {
 // recall ends the allowances of a key. A gateway's confirmation follows its reports of all that it has spent.
 func (o *owner) recall(a *account, now mono.Time) {
 	a.recalled = true
+	o.contacted[a] = struct{}{}
 	for _, l := range o.node.links {
 		if l.takesPart() && l.status.role != standby {
 			o.notify(l, a, kindRecall, now)
@@ -334,6 +344,7 @@ func (o *owner) recall(a *account, now mono.Time) {
 
 // poll has the gateways with open charges of a key report those that have ended.
 func (o *owner) poll(a *account, now mono.Time) {
+	o.contacted[a] = struct{}{}
 	for i := range a.questions {
 		a.questions[i].polled = true
 	}

@@ -343,12 +343,20 @@ func (n *Node) unpark(now mono.Time) {
 	for _, t := range n.tables {
 		clear(t.parked)
 	}
+	var asks []operation // They go last, or the owner would grant the units that have passed meanwhile again.
 	for _, o := range parked {
+		if o.waiter != nil {
+			asks = append(asks, o)
+			continue
+		}
 		// The owner would count old units as spent just now, and refuse a client that has kept to its rate.
 		if r := &o.record; r.hasRefilled(now) {
 			o.table.unconfirmed.add(r.key, -r.units)
 			continue
 		}
+		n.dispatch(o, now)
+	}
+	for _, o := range asks {
 		n.dispatch(o, now)
 	}
 }

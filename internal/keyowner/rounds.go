@@ -49,20 +49,28 @@ type status struct {
 	suspect uint64        // the id of a peer that is late, or 0
 
 	lateness lateness.State
+
+	takesCopies bool // false for older releases
+	plansChange bool // whether it will give up its keys, or return from standby
+	owesCopies  bool // whether the receiver must wait for its copies before taking keys
 }
 
 // rounds gives each slot its owner, and moves the keys when the members change.
 type rounds struct {
-	node  *Node
-	own   status
-	slots slots
-	peers []string // the other gateways of the cluster, with or without a link
+	node   *Node
+	own    status
+	next   role // role that this gateway wants
+	copies copies
+	slots  slots
+	peers  []string // the other gateways of the cluster, with or without a link
+	lost   []string // those of them that have stopped answering without leaving
 
 	// lendsTo is the number of members that allowances are computed for, or 0 while no allowances of this gateway's keys are in use.
 	lendsTo   int
 	scans     []scan
-	scanning  bool    // A long scan is in progress. Only Step continues it, so that messages are confirmed in between.
-	newcomers []*Link // These members have had no news from this gateway yet.
+	scanning  bool      // A long scan is in progress. Only Step continues it, so that messages are confirmed in between.
+	nextSlice mono.Time // end of its pause, or 0 before that is known
+	newcomers []*Link   // These members have had no news from this gateway yet.
 
 	startedAt  mono.Time
 	peersSince mono.Time // The fleet has been running since then, by what the peers say.
@@ -81,6 +89,8 @@ type rounds struct {
 func newRounds(n *Node) rounds {
 	r := rounds{node: n, expectUntil: mono.Never, peersSince: mono.Never, joined: make(chan struct{}), left: make(chan struct{})}
 	r.own.lateness = lateness.Prompt
+	r.own.takesCopies = true
+	r.next = serving
 	return r
 }
 
@@ -108,6 +118,7 @@ func (n *Node) SetPeers(peers []string, now mono.Time) {
 		}
 	}
 	r.peers = peers
+	r.lost = slices.DeleteFunc(r.lost, func(name string) bool { return !slices.Contains(peers, name) })
 	n.dropClaims(now, func(c *claim) bool { return !r.isPresent(c.from) && !slices.Contains(peers, c.from) })
 	r.advance(now)
 }
@@ -117,11 +128,8 @@ func (n *Node) Leave(now mono.Time) <-chan struct{} {
 	now = n.lock(now)
 	defer n.unlock(now)
 	r := &n.rounds
-	if r.own.role != leaving {
-		r.own.role = leaving
-		r.begin(r.own.round+1, now)
-		r.advance(now)
-	}
+	r.plan(leaving)
+	r.advance(now)
 	return r.left
 }
 
@@ -164,6 +172,9 @@ func (r *rounds) begin(round uint64, now mono.Time) {
 	r.own.round = round
 	r.own.phase = draining
 	r.scans = nil
+	r.scanning = false
+	r.copies.isRunning = false
+	r.copies.isOutdated = true
 	r.agreeUntil = now.Add(r.node.health.timeout)
 	r.updateView()
 	r.unannounced = true
@@ -178,6 +189,7 @@ func (r *rounds) begin(round uint64, now mono.Time) {
 func (r *rounds) updateView() {
 	var members []*Link
 	for _, l := range r.node.links {
+		l.hasCopies = false // This gateway may get further slots.
 		if l.isMember() {
 			members = append(members, l)
 		}
@@ -193,8 +205,9 @@ func (r *rounds) updateView() {
 	r.slots.assign(members, r.node.self)
 }
 
-func (r *rounds) status(now mono.Time) status {
+func (r *rounds) statusFor(l *Link, now mono.Time) status {
 	s := r.own
+	s.owesCopies = r.owesCopies(l)
 	s.age = now.Sub(min(r.startedAt, r.peersSince))
 	return s
 }
@@ -204,7 +217,7 @@ func (r *rounds) announce(now mono.Time) {
 	r.announcedAt = now
 	for _, l := range r.node.links {
 		if !l.silent {
-			r.node.send(l, &record{kind: kindStatus, status: r.status(now)}, atOnce, now)
+			r.node.send(l, &record{kind: kindStatus, status: r.statusFor(l, now)}, atOnce, now)
 		}
 	}
 	r.own.suspect = 0
@@ -214,6 +227,10 @@ func (r *rounds) announce(now mono.Time) {
 func (r *rounds) hear(l *Link, s status, now mono.Time) {
 	tookPart, wasMember := l.takesPart(), l.isMember()
 	hadMoved := l.status.round == s.round && l.status.phase == moved
+	if !l.heard || s.plansChange != l.status.plansChange {
+		r.copies.isOutdated = true
+	}
+	r.lost = slices.DeleteFunc(r.lost, func(name string) bool { return name == l.peer })
 	l.status = s
 	l.heard = true
 	r.peersSince = min(r.peersSince, now.Add(-s.age))
@@ -237,7 +254,7 @@ func (r *rounds) hear(l *Link, s status, now mono.Time) {
 		r.begin(r.own.round+1, now)
 	case wasMember != l.isMember() || isNew:
 		r.noteChange(now)
-	case s.round == r.own.round && s.phase == ready:
+	case s.round == r.own.round && s.phase >= recalling:
 		r.settle(l, now)
 	}
 }
@@ -253,6 +270,11 @@ func (r *rounds) noteChange(now mono.Time) {
 
 // noteLoss handles a peer that is silent or gone. Its buckets are rebuilt from what the other gateways know of them.
 func (r *rounds) noteLoss(l *Link, now mono.Time) {
+	r.copies.isOutdated = true
+	wasServing := l.status.role == serving || l.status.role == standby
+	if wasServing && slices.Contains(r.peers, l.peer) && !slices.Contains(r.lost, l.peer) {
+		r.lost = append(r.lost, l.peer)
+	}
 	affected := l.status.role == standby && r.own.role != joining // A round drops its open charges.
 	for i := range r.slots.all {
 		if s := &r.slots.all[i]; s.settled == l || s.owner == l {
@@ -264,6 +286,13 @@ func (r *rounds) noteLoss(l *Link, now mono.Time) {
 	if affected {
 		r.noteChange(now)
 	}
+}
+
+// minorityShare returns how many permits of a key this gateway's side may use while it hears no majority: its allowances.
+func (r *rounds) minorityShare(terms Terms) (permits int64, isMinority bool) {
+	all := len(r.peers) + 1
+	heard := all - len(r.lost)
+	return int64(heard) * terms.allowance(all), 2*heard <= all
 }
 
 // noteReturn handles a silent peer that is heard again.
@@ -292,7 +321,7 @@ func (r *rounds) shareSuspicion(l *Link, now mono.Time) {
 	}
 }
 
-// settle opens the slots of an owner that has finished the round.
+// settle opens the slots of an owner that has all its buckets.
 func (r *rounds) settle(l *Link, now mono.Time) {
 	for i := range r.slots.all {
 		if s := &r.slots.all[i]; s.owner == l {
@@ -307,13 +336,9 @@ func (r *rounds) settle(l *Link, now mono.Time) {
 
 // advance takes the round as far as it can go.
 func (r *rounds) advance(now mono.Time) {
+	r.followPlan(now)
 	if r.own.role == joining {
-		if r.lacksExpected(now) {
-			return
-		}
-		r.own.role = serving
-		r.expected = nil
-		r.begin(r.own.round+1, now)
+		return
 	}
 	if r.unannounced && now >= r.announcedAt.Add(announceGap) {
 		r.announce(now)
@@ -330,20 +355,31 @@ func (r *rounds) advance(now mono.Time) {
 	if r.own.phase == moved && r.allHaveMoved() {
 		r.own.phase = recalling
 		r.beginRecalling(now)
+		r.openSlots(now)
 	}
 	if r.own.phase == recalling && r.runScans(now) {
-		r.own.phase = ready
-		r.stalled = false
 		r.endRecalling()
-		r.expected = nil
 		r.announce(now)
-		r.settle(r.node.self, now)
-		r.node.dropRefusals()
 	}
 	if r.own.phase == ready {
-		r.runScans(now)
+		if r.runScans(now) {
+			r.advanceCopies()
+		}
 		r.notifyWaiting()
+		r.followPlan(now)
 	}
+}
+
+// openSlots lets this gateway answer for its keys. Only their allowances wait for the end of a long scan.
+func (r *rounds) openSlots(now mono.Time) {
+	if r.runScans(now) {
+		r.endRecalling()
+	}
+	r.stalled = false
+	r.expected = nil
+	r.announce(now)
+	r.settle(r.node.self, now)
+	r.node.dropRefusals()
 }
 
 func (r *rounds) lacksExpected(now mono.Time) bool {
@@ -404,8 +440,8 @@ func isClosed(c <-chan struct{}) bool {
 func (r *rounds) due(now mono.Time) mono.Time {
 	switch {
 	case len(r.scans) > 0:
-		return now
-	case r.unannounced:
+		return max(now, r.nextSlice)
+	case r.unannounced && r.own.role != joining:
 		return r.announcedAt.Add(announceGap)
 	case r.own.phase == draining && now < r.agreeUntil:
 		return r.agreeUntil

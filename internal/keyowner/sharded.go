@@ -85,7 +85,7 @@ func (t *Table) trySharded(r *Request) (Decision, outcome) {
 // owner.noteSpent.
 func (t *Table) spendOwned(r *Request) (Decision, outcome) {
 	members := t.node.rounds.lendsTo
-	if r.Units > r.Terms.allowance(members) || t.owner.accounts[r.Key] != nil {
+	if r.Units > r.Terms.allowance(members) || t.owner.accounts[r.Key] != nil || t.node.rounds.copies.isActive {
 		return Decision{}, needsNode
 	}
 	d, kept := t.ledger.Decide(r.Key, r.Terms, r.Units, r.Now)

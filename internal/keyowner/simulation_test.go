@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/keyowner"
 	"weir/internal/mono"
 	"weir/limiter"
 )
@@ -74,6 +75,10 @@ func TestAgainstOneLimiter(t *testing.T) {
 			s := drawScenario(seed)
 			t.Log(s)
 			s.play(t, uint64(seed))
+			if s.fault != "none" && s.size <= 10 {
+				keyowner.CopyAllTables(t)
+				s.play(t, uint64(seed))
+			}
 		})
 	}
 }

@@ -15,7 +15,16 @@ type slot struct {
 	owner   *Link // by this gateway's view
 	settled *Link // This gateway is known to have the slot's buckets. It is nil while they are moving.
 	duty    duty
+
+	heirs    []*Link // peers that may own the slot next, and get its changes
+	copiedTo []*Link // those of them that have got all its buckets
 }
+
+// isCopied reports whether the slot's new owner lacks only the latest changes.
+func (s *slot) isCopied() bool { return slices.Contains(s.copiedTo, s.owner) }
+
+// rank is a gateway's hash for a slot.
+func (l *Link) rank(slot int) uint64 { return mix(l.id + uint64(slot)) }
 
 // duty says what a gateway must send when a slot has another owner.
 type duty uint8
@@ -42,7 +51,7 @@ func (s *slots) assign(members []*Link, self *Link) {
 			owner, rivals = nil, members
 		}
 		for _, l := range rivals {
-			if owner == nil || mix(l.id+uint64(i)) > mix(owner.id+uint64(i)) {
+			if owner == nil || l.rank(i) > owner.rank(i) {
 				owner = l
 			}
 		}

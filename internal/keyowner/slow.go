@@ -105,12 +105,13 @@ func (n *Node) followVerdict(now mono.Time) {
 		signal(n.wake)
 	}
 
-	switch isExcluded := slices.Contains(slow, n.self.peer); {
-	case isExcluded && r.own.role == serving:
-		r.own.role = standby
-		r.noteChange(now)
-	case !isExcluded && r.own.role == standby:
-		r.own.role = serving
-		r.noteChange(now)
+	if r.own.role == joining || r.next == leaving {
+		return
 	}
+	if slices.Contains(slow, n.self.peer) {
+		r.plan(standby)
+	} else {
+		r.plan(serving)
+	}
+	r.followPlan(now)
 }

@@ -8,13 +8,14 @@ import (
 
 // Table is one limit's keys. It also exists at gateways that lack the limit, because they own some of its keys.
 type Table struct {
-	node   *Node
-	id     uint64
-	ledger Ledger // It is nil for permits.
-	terms  Terms
-	users  int
-	wake   Waker
-	owner  owner
+	node    *Node
+	id      uint64
+	ledger  Ledger // It is nil for permits.
+	terms   Terms
+	users   int
+	wake    Waker
+	owner   owner
+	changed map[Key]Terms // keys whose heirs lack their latest change
 
 	// These are about this gateway's own requests.
 	unconfirmed unitsByKey      // units that were spent without asking, until the owner confirms them
@@ -43,7 +44,8 @@ func (n *Node) table(id uint64, terms Terms) (*Table, error) {
 	t = &Table{node: n, id: id, terms: terms, held: map[Key]held{}, refusals: map[Key]refusal{}}
 	t.owed = map[Key]int64{}
 	t.parked = map[Key][]Spend{}
-	t.owner = owner{table: t, node: n, accounts: map[Key]*account{}}
+	t.owner = owner{table: t, node: n, accounts: map[Key]*account{}, contacted: map[*account]struct{}{}}
+	t.changed = map[Key]Terms{}
 	if !terms.Permits {
 		var err error
 		if t.ledger, err = n.options.NewLedger(terms); err != nil {
@@ -129,6 +131,7 @@ func (t *Table) NoteReset(k Key, now mono.Time) {
 	now = n.lock(now)
 	defer n.unlock(now)
 	delete(t.refusals, k)
+	t.noteChanged(k, t.terms)
 	if a := t.owner.accounts[k]; a != nil {
 		t.owner.noteFreed(a, now)
 	}

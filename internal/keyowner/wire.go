@@ -70,6 +70,11 @@ const flagEager = flagHurry
 const (
 	statusLateness = 3 // mask of a lateness.State
 	statusStandby  = 4
+
+	// Release c18e349 ignores these too.
+	statusTakesCopies = 8
+	statusPlansChange = 16
+	statusOwesCopies  = 32
 )
 
 // The flags of terms.
@@ -144,6 +149,8 @@ func (e *encoder) put(r *record) {
 	case kindStatus:
 		s := &r.status
 		flags := uint8(s.lateness) | flagIf(s.role == standby, statusStandby)
+		flags |= flagIf(s.takesCopies, statusTakesCopies) | flagIf(s.plansChange, statusPlansChange)
+		flags |= flagIf(s.owesCopies, statusOwesCopies)
 		e.b = append(e.b, byte(r.kind), flags, byte(min(s.role, leaving)), byte(s.phase))
 		e.varints(int64(s.round), int64(s.members), int64(s.view), int64(s.suspect), int64(s.age))
 	default:
@@ -282,6 +289,9 @@ func (d *decoder) readStatus(s *status, flags uint8) {
 	s.age = time.Duration(d.number(0, maxSpan))
 	d.require(s.role <= leaving && s.phase <= ready)
 	s.lateness = lateness.State(flags & statusLateness)
+	s.takesCopies = flags&statusTakesCopies != 0
+	s.plansChange = flags&statusPlansChange != 0
+	s.owesCopies = flags&statusOwesCopies != 0
 	if flags&statusStandby != 0 {
 		s.role = standby
 	}

@@ -51,6 +51,7 @@ func (f *fleet) create() *gateway {
 	g.voters = f.voters
 	g.overloaded = f.overloaded
 	g.penalizes = f.penalizes
+	g.isCrowded = f.history.isCrowded
 	if f.database != nil {
 		g.database = f.database.DSN
 	}

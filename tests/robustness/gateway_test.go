@@ -37,6 +37,7 @@ type gateway struct {
 	voters             []string
 	overloaded         bool
 	penalizes          bool
+	isCrowded          bool
 	staffPath          string
 
 	imported []*gateway        // whose usage it has taken in
@@ -61,6 +62,9 @@ func (g *gateway) writeConfig(t *testing.T, upstream string, p plan) {
 	}
 	if g.staffPath != "" {
 		rest = withStaffRoute(rest, g.staffPath)
+	}
+	if g.isCrowded {
+		rest = withCrowd(rest)
 	}
 	if g.penalizes {
 		rest = withPenalties(rest)

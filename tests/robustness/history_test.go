@@ -76,11 +76,12 @@ type event struct {
 
 // history is the record of a run. Invariants read it once the load has stopped.
 type history struct {
-	start  time.Time
-	events []*event // only the test's goroutine writes them
-	bills  []bill   // likewise
-	ended  endedKeys
-	stalls []span // of the machine; only watchForStalls writes them
+	start     time.Time
+	events    []*event // only the test's goroutine writes them
+	bills     []bill   // likewise
+	ended     endedKeys
+	isCrowded bool   // whether the fleet has quietKeys
+	stalls    []span // of the machine; only watchForStalls writes them
 
 	mu     sync.Mutex
 	calls  map[counter][]call

@@ -67,7 +67,7 @@ func noSeatBeyondTheLimit(h *history, c call) string {
 	var seats int64
 	for _, o := range h.calls[c.counter] {
 		holds := o.outcome == granted && o.held.from <= c.held.from && c.held.from < o.held.to
-		isKnown := o.gateway == c.gateway || (together && !c.isLate() && !o.isLate())
+		isKnown := o.gateway == c.gateway || (together && !h.excusesLateness(c) && !h.excusesLateness(o))
 		if holds && isKnown && !h.forgiven(o, killLoses) && !h.wasPaused(o) {
 			seats++
 		}

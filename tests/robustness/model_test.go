@@ -69,7 +69,7 @@ func (c call) isLate() bool {
 // grantedLate sums the late grants of c's counter that ended with c, or too shortly before it to be known everywhere.
 func (h *history) grantedLate(c call) (units int64) {
 	for _, o := range h.calls[c.counter] {
-		if o.outcome == granted && o.isLate() && c.from-newsTime <= o.to && o.to <= c.to {
+		if o.outcome == granted && h.excusesLateness(o) && c.from-newsTime <= o.to && o.to <= c.to {
 			units += o.used
 		}
 	}

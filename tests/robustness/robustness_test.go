@@ -42,10 +42,17 @@ func TestRobustness(t *testing.T) {
 	first := number(t, "SEED", 1)
 	for seed := first; seed < first+number(t, "SEEDS", 3); seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			t.Parallel()
+			isCrowded := seed%5 == 3
+			if !isCrowded {
+				t.Parallel()
+			}
 			f := newFleet(t, seed, storeOf(seed))
 			f.watched = true
+			f.history.isCrowded = isCrowded
 			f.start(f.create(), f.create(), f.create())
+			if isCrowded {
+				f.sendCrowd()
+			}
 			f.load.start(seed, 900)
 			for range operationsPerSeed {
 				time.Sleep(time.Second / 2)

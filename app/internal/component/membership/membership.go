@@ -14,7 +14,7 @@ import (
 
 const (
 	joinTimeout     = time.Minute
-	handOverTimeout = 5 * time.Second        // for a gateway that is still reading the counts
+	handOverTimeout = 20 * time.Second       // for large tables, or a gateway that is still reading the counts
 	handOverGrace   = 100 * time.Millisecond // even if shutdown_timeout is used up
 )
 

@@ -111,7 +111,7 @@ func (f *Fleet) HandOver(timeout time.Duration) error {
 	}
 	f.tellOlder(f.gw.Snapshot().Policies.OlderTallies())
 	deadline := time.After(timeout)
-	for _, done := range []<-chan struct{}{f.policies.Counts.Leave(), f.policies.Owners.Leave(mono.Now())} {
+	for _, done := range []<-chan struct{}{f.policies.Counts.Leave(), f.policies.Owners.LeaveWithin(timeout, mono.Now())} {
 		select {
 		case <-done:
 		case <-deadline:

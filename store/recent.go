@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"weir/internal/timeslice"
+
 	"go.etcd.io/bbolt"
 )
 
@@ -76,6 +78,8 @@ func fold(tx *bbolt.Tx, batch rows) error {
 		return err
 	}
 	b.FillPercent = 0.7 // a join writes all keys in order, and would leave each page half empty
+	var slicer timeslice.Slicer
+	slicer.Yield()
 	recent := tx.Bucket(recentName)
 	if recent != nil {
 		earlier, err := readRecent(recent)
@@ -84,8 +88,10 @@ func fold(tx *bbolt.Tx, batch rows) error {
 		}
 		maps.Copy(earlier, batch)
 		batch = earlier
+		slicer.Yield()
 	}
 	for _, key := range batch.sortedKeys() { // bbolt is slow at inserting many keys out of order.
+		slicer.Yield()
 		if err := b.Put(key[:], batch[key]); err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"weir/gateway/quota"
 	"weir/internal/rpc"
+	"weir/internal/timeslice"
 )
 
 // A gateway's readings can be a megabyte of JSON, and seldom change while it is idle. So a call lists the SHA-256 of the sheets that
@@ -34,7 +35,8 @@ func (s sheet) encode(call []byte) ([]byte, error) {
 	s.Readings = slices.SortedFunc(slices.Values(s.Readings), func(a, b quota.Reading) int {
 		return cmp.Or(cmp.Compare(a.Identity, b.Identity), cmp.Compare(a.Hash.Lo, b.Hash.Lo))
 	})
-	text, err := json.Marshal(s)
+	var slicer timeslice.Slicer
+	text, err := s.marshal(&slicer)
 	if err != nil || len(call) == 0 {
 		return text, err
 	}
@@ -43,8 +45,11 @@ func (s sheet) encode(call []byte) ([]byte, error) {
 	}
 	var packed bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&packed, gzip.BestSpeed) // The level is valid.
-	_, err = w.Write(text)
-	err = cmp.Or(err, w.Close())
+	for part := range slices.Chunk(text, 32<<10) {
+		_, _ = w.Write(part) // Close returns the error too.
+		slicer.Yield()
+	}
+	err = w.Close()
 	return packed.Bytes(), err
 }
 
@@ -59,8 +64,60 @@ func decodeSheet(reply []byte, last sheet) (s sheet, err error) {
 		}
 	}
 	s.sum = sha256.Sum256(reply)
-	err = json.Unmarshal(reply, &s)
+	err = s.unmarshal(json.NewDecoder(bytes.NewReader(reply)))
 	return s, err
+}
+
+// marshal is json.Marshal, one reading at a time.
+func (s sheet) marshal(slicer *timeslice.Slicer) ([]byte, error) {
+	text := bytes.NewBufferString(`{"Since":"` + s.Since.Format(time.RFC3339Nano) + `","Readings":[`)
+	encoder := json.NewEncoder(text)
+	for i := range s.Readings {
+		if i > 0 {
+			text.WriteByte(',')
+		}
+		if err := encoder.Encode(&s.Readings[i]); err != nil {
+			return nil, err
+		}
+		slicer.Yield()
+	}
+	text.WriteString("]}")
+	return text.Bytes(), nil
+}
+
+// unmarshal is json.Unmarshal, one reading at a time.
+func (s *sheet) unmarshal(d *json.Decoder) error {
+	field, err := d.Token()
+	for err == nil && field != json.Delim('}') {
+		field, err = d.Token()
+		switch field {
+		case nil, json.Delim('}'):
+		case "Since":
+			err = d.Decode(&s.Since)
+		case "Readings":
+			err = s.unmarshalReadings(d)
+		default:
+			err = d.Decode(new(json.RawMessage))
+		}
+	}
+	return err
+}
+
+func (s *sheet) unmarshalReadings(d *json.Decoder) error {
+	if start, err := d.Token(); start == nil { // Older versions send null for none.
+		return err
+	}
+	var slicer timeslice.Slicer
+	for d.More() {
+		var r quota.Reading
+		if err := d.Decode(&r); err != nil {
+			return err
+		}
+		s.Readings = append(s.Readings, r)
+		slicer.Yield()
+	}
+	_, err := d.Token()
+	return err
 }
 
 // peersAsked is how many gateways a regular update asks. Asking all would make a fleet's cost grow with the square of its size.

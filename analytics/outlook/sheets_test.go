@@ -53,3 +53,15 @@ func TestALargeFleetAsksFewPeers(t *testing.T) {
 		t.Errorf("in a fleet of four, an update asks only %v", peers)
 	}
 }
+
+func TestSheetsOfOtherVersionsAreRead(t *testing.T) {
+	for text, isValid := range map[string]bool{
+		`{"Since":"2026-01-01T00:00:00Z","Readings":null}`:                 true,
+		`{"Later":{"a":[1]},"Readings":[],"Since":"2026-01-01T00:00:00Z"}`: true,
+		`{"Since":"2026-01-01T00:00:00Z","Readings":[{}`:                   false,
+	} {
+		if s, err := decodeSheet([]byte(text), sheet{}); (err == nil) != isValid || s.Since.Year() != 2026 {
+			t.Errorf("%s reads as %+v, with the error %v", text, s, err)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 
 	"weir/gateway/quota"
 	"weir/internal/mono"
+	"weir/internal/timeslice"
 	"weir/limiter"
 	"weir/strict"
 )
@@ -58,7 +59,9 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 	var counted []quota.Reading
 	var sightings []sighting
 	keys := resolver{set: s}
+	var slicer timeslice.Slicer
 	for _, r := range s.withSpenders(known) {
+		slicer.Yield()
 		last := s.variantOf(r.Policy, r.Variant, r.Identity)
 		if last == nil || last.policy.Algorithm != "quota" || s.bucketOf(last, r.Hash) != r.Bucket {
 			continue
@@ -73,6 +76,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 		if moved {
 			continue
 		}
+		slicer.Yield()
 		r, v := counted[i], sightings[i].v
 		p, now := v.policy, mono.Now()
 		r.Policy, r.Limit, r.Period, r.Zone = p.Name, v.Limit, p.window, cmp.Or(p.Timezone, "UTC")

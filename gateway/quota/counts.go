@@ -12,6 +12,7 @@ import (
 
 	"weir/internal/escrow"
 	"weir/internal/mono"
+	"weir/internal/timeslice"
 	"weir/limiter"
 	"weir/store"
 )
@@ -29,6 +30,7 @@ const (
 
 	// A transaction holds each page that it changes in memory, so more counts than this are written in several.
 	largestBatch = 8192
+	readAtOnce   = 128 // counts between two chances for requests to run
 )
 
 // countStore is a Store that can keep an escrow.Node's counts. *store.Store is one, and recordStore makes one of any other.
@@ -239,9 +241,11 @@ func (w *writer) saveCounts() error {
 	c.batch = len(c.pending)
 
 	var err error
-	rest, roster := w.ledger.node.UnsavedInBatches(largestBatch, func(changes []escrow.Saved) {
+	var slicer timeslice.Slicer
+	rest, roster := w.ledger.node.UnsavedInBatches(readAtOnce, func(changes []escrow.Saved) {
 		w.addPending(changes)
-		if err == nil {
+		slicer.Yield()
+		if err == nil && len(c.pending) >= largestBatch {
 			err = w.writePending()
 		}
 	})

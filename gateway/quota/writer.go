@@ -14,6 +14,7 @@ import (
 
 	"weir/internal/backoff"
 	"weir/internal/mono"
+	"weir/internal/timeslice"
 	"weir/limiter"
 	"weir/store"
 )
@@ -189,7 +190,7 @@ func (w *writer) pause(took time.Duration) time.Duration {
 	if w.kept.store != nil && w.kept.batch < largeBatch {
 		return saveEvery
 	}
-	return min(max(saveEvery, pauseFactor*took), maxPause)
+	return min(max(saveEvery, pauseFactor*timeslice.WorkIn(took)), maxPause)
 }
 
 // disk runs one disk operation, so that others can see how long it takes.

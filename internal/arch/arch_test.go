@@ -61,6 +61,7 @@ var floors = map[string][]string{
 	"internal/rpc":               {},
 	"internal/statefile":         {},
 	"internal/backoff":           {},
+	"internal/timeslice":         {},
 	"internal/duration":          {},
 	"internal/filewatch":         {"internal/backoff", "internal/system", "github.com/fsnotify/fsnotify"},
 	"internal/pemfile":           {"internal/filewatch"},
@@ -89,7 +90,7 @@ var floors = map[string][]string{
 	"analytics/internal/packed": {},
 	"analytics/csvseries":       {"internal/textfile"},
 	"analytics/evaluation":      {},
-	"analytics/outlook":         {"internal/credential", "internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
+	"analytics/outlook":         {"internal/timeslice", "internal/credential", "internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
 	"analytics/anomaly":         {"analytics/internal/packed"},
 	"analytics/forecast":        {"analytics/internal/packed"},
 

@@ -108,6 +108,11 @@ func (n *Node) sweep(s *shard, keys int, now Time) (visited int) {
 		s.earliest = math.MaxInt64
 	}
 	tm := s.table.terms.Load()
+	for _, copying := range n.successions {
+		if copying.from == s.table { // Its lines may count for longer in the heir.
+			now = min(now, copying.since)
+		}
+	}
 	visited, c.position = s.walkLocked(c.position, keys, func(e *entry) {
 		e.trim(tm, now)
 		n.relay(s, e)

@@ -29,20 +29,20 @@ func (n *Node) beginSuccession(from, to *Table, now Time) {
 
 // listUninherited tells the requests of t which formers they must look at.
 func (n *Node) listUninherited(t *Table) {
-	var formers []*Table
+	var running []*succession
 	for _, s := range n.successions {
 		if s.to == t {
-			formers = append(formers, s.from)
+			running = append(running, s)
 		}
 	}
-	t.uninherited.Store(&formers)
+	t.uninherited.Store(&running)
 }
 
 // inherit gives a key the counts that the background has yet to copy. The caller holds no lock.
 func (t *Table) inherit(r *Request) {
-	if formers := t.uninherited.Load(); formers != nil {
-		for _, from := range *formers {
-			t.InheritKey(from, r.Key, r.Key, r.Now)
+	if running := t.uninherited.Load(); running != nil {
+		for _, s := range *running {
+			t.InheritKey(s.from, r.Key, r.Key, s.since)
 		}
 	}
 }

@@ -49,3 +49,22 @@ func TestLargeTableIsInheritedOnDemandAndStillFits(t *testing.T) {
 		heir.Install(Use{Convert: sameEnd}, firstTime)
 	}
 }
+
+func TestUnitsThatEndAfterTheEditCountInALongerWindow(t *testing.T) {
+	const keys = 2000
+	n := NewNode(1, new(testBudget))
+	former, heir := n.Table(tableID, firstTime), n.Table(tableID+1, firstTime)
+	former.Install(Use{}, firstTime)
+	for i := range keys {
+		former.Debit(&Request{Key: hashedKey(i), Units: 1, Now: firstTime, Until: firstTime.Add(time.Second)})
+	}
+	heir.Install(Use{Convert: func(uint64, Time) Time { return month }}, firstTime)
+	former.Retire()
+	later := firstTime.Add(2 * Grace)
+	n.Step(later)
+	for i := range keys {
+		if used := heir.Used(&Request{Key: hashedKey(i), Now: later, Until: month}); used != 1 {
+			t.Fatalf("key %d has used %d, want 1", i, used)
+		}
+	}
+}

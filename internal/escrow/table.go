@@ -40,9 +40,9 @@ type Table struct {
 	shards   [1 << shardBits]shard
 
 	// Requests that began before an edit still correct their costs in the table of that time.
-	formers     atomic.Pointer[[]*Table] // those that it has inherited from
-	uninherited atomic.Pointer[[]*Table] // those of them whose succession has not ended
-	inheritedAt atomic.Int64             // the Time at which an heir took its counts; 0: it has no heir
+	formers     atomic.Pointer[[]*Table]      // those that it has inherited from
+	uninherited atomic.Pointer[[]*succession] // copies from them that have not ended
+	inheritedAt atomic.Int64                  // the Time at which an heir took its counts; 0: it has no heir
 
 	// Guarded by the node's lock.
 	inUse           bool

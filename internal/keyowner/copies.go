@@ -2,6 +2,7 @@ package keyowner
 
 import (
 	"slices"
+	"time"
 
 	"weir/internal/mono"
 )
@@ -12,12 +13,21 @@ import (
 // manyKeys is the number of keys from which a round would keep requests waiting. Tests lower it.
 var manyKeys = 4096
 
+const (
+	// Each round restarts the copy, so a gateway waits for it only so long. A slow one causes rounds until it is on standby.
+	longestCopy       = 30 * time.Second
+	longestCopyIfSlow = 3 * time.Second
+	// uncopiedRound is about how long a round takes for a million keys that have not been copied.
+	uncopiedRound = 2 * time.Second
+)
+
 // copies is the state of that work.
 type copies struct {
-	isNeeded   bool // whether this gateway has manyKeys
-	isOutdated bool // whether the plans or the members have changed since the heirs were chosen
-	isRunning  bool // whether a scan is copying
-	isActive   bool // whether some slot has heirs
+	isNeeded   bool      // whether this gateway has manyKeys
+	isOutdated bool      // whether the plans or the members have changed since the heirs were chosen
+	isRunning  bool      // whether a scan is copying
+	until      mono.Time // end of the wait for the copies
+	isActive   bool      // whether some slot has heirs
 }
 
 // plansToJoin reports whether a peer waits for copies before it takes keys.
@@ -26,10 +36,11 @@ func (l *Link) plansToJoin() bool {
 	return l.live() && s.takesCopies && (s.role == joining || (s.role == standby && s.plansChange))
 }
 
-// plan says which role this gateway wants. It takes it once the copies have been made.
-func (r *rounds) plan(next role) {
+// plan says which role this gateway wants. It takes it once the copies have been made, or at the given time.
+func (r *rounds) plan(next role, until mono.Time) {
 	if r.next != next {
 		r.next = next
+		r.copies.until = until
 		r.copies.isOutdated = true
 		r.countKeys()
 		signal(r.node.wake)
@@ -78,12 +89,13 @@ func (r *rounds) followPlan(now mono.Time) {
 }
 
 func (r *rounds) mayChangeRole(now mono.Time) bool {
+	isOverdue := now >= r.copies.until
 	if r.next == serving {
 		isOwed := slices.ContainsFunc(r.node.links, func(l *Link) bool { return l.isMember() && l.status.owesCopies })
-		return !isOwed && (r.own.role != joining || !r.lacksExpected(now))
+		return (!isOwed || isOverdue) && (r.own.role != joining || !r.lacksExpected(now))
 	}
 	isCopied := !r.copies.isOutdated && !r.copies.isRunning
-	return r.own.role != serving || !r.copies.isNeeded || isCopied
+	return r.own.role != serving || !r.copies.isNeeded || isCopied || isOverdue
 }
 
 // advanceCopies runs between rounds, while there is no scan. It ends the last copy, and begins one for the heirs that lack theirs.
@@ -140,8 +152,9 @@ func (r *rounds) possibleOwners(slot int) (heirs []*Link) {
 			bar = max(bar, l.rank(slot))
 		}
 	}
+	someStay := bar > 0
 	for _, l := range r.node.links {
-		mayOwn := l.plansToJoin() || (l.isMember() && l.status.takesCopies)
+		mayOwn := l.plansToJoin() || (someStay && l.isMember() && l.status.takesCopies)
 		if mayOwn && l.rank(slot) >= bar {
 			heirs = append(heirs, l)
 		}
@@ -191,6 +204,15 @@ func (r *rounds) handOverChanges(now mono.Time) {
 	for _, t := range r.node.tables {
 		for k, terms := range t.changed {
 			r.handOver(t, k, terms, now)
+		}
+	}
+}
+
+// keepCopies follows a peer's handover. This gateway must pass the buckets on if a further round takes its new slots away.
+func (r *rounds) keepCopies() {
+	for i := range r.slots.all {
+		if s := &r.slots.all[i]; s.owner == r.node.self {
+			s.duty = max(s.duty, mustMerge)
 		}
 	}
 }

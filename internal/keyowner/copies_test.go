@@ -59,3 +59,22 @@ func countPassed(requests []*request) (n int) {
 	}
 	return n
 }
+
+func TestStopWithLittleTimeSkipsTheCopy(t *testing.T) {
+	const keys = 60_000
+	f := newFleet(t, 1, 2, bucket(10, 240*time.Hour))
+	stays, leaves := f.gateways[0], f.gateways[1]
+	for i := range keys {
+		leaves.send(&request{key: keyOf(i), units: 1})
+		f.run(10 * time.Microsecond)
+	}
+	leaves.do(func() { leaves.left = leaves.node.LeaveWithin(100*time.Millisecond, leaves.clock()) })
+	if f.run(50 * time.Millisecond); !leaves.stopped {
+		t.Error("the gateway has not left after half of its time")
+	}
+	for i := 0; i < keys; i += 997 {
+		if left := stays.look(0, keyOf(i)).Left; left != 9 {
+			t.Fatalf("key %d has %d left after 1 of 10", i, left)
+		}
+	}
+}

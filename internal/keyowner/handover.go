@@ -21,9 +21,6 @@ func (r *rounds) beginMoving(now mono.Time) {
 		if s.settled != s.owner {
 			s.settled = nil
 		}
-		if s.owner == n.self { // It may have got copies, and a further round may take the slot before this one ends.
-			s.duty = max(s.duty, mustMerge)
-		}
 		needsScan = needsScan || (s.owner != n.self && s.duty != noDuty && !s.isCopied())
 	}
 	r.handOverChanges(now)

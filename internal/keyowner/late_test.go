@@ -256,12 +256,12 @@ func TestLateAndAnsweredRequestsShareTheLimit(t *testing.T) {
 }
 
 func TestMinorityKeepsToItsAllowanceOfStrictPermits(t *testing.T) {
-	f := newFleet(t, 1, 3, specOf(limiter.Concurrency, 12, 0))
+	f := newFleet(t, 1, 5, specOf(limiter.Concurrency, 12, 0))
 	f.waits = true
 	for _, g := range f.gateways {
 		g.useOwners(g.node)
 	}
-	f.partition(f.gateways[:1], time.Minute)
+	f.partition(f.gateways[:2], time.Minute)
 	passed := func(g *gateway, key int) int {
 		var sent []*request
 		for range 20 {
@@ -270,7 +270,8 @@ func TestMinorityKeepsToItsAllowanceOfStrictPermits(t *testing.T) {
 		return countPassed(sent)
 	}
 	f.run(3 * time.Second)
-	if minority, majority := passed(f.gateways[0], 1), passed(f.gateways[1], 1); minority != 2 || majority != 12 {
+	minority := passed(f.gateways[0], 1) + passed(f.gateways[1], 1)
+	if majority := passed(f.gateways[2], 1); minority != 2 || majority != 12 {
 		t.Errorf("the minority granted %d permits, and the majority %d; want 2 and 12", minority, majority)
 	}
 	f.run(detectTime)

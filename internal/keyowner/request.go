@@ -153,6 +153,9 @@ func (t *Table) room(l *Link, r *Request) int64 {
 	if !t.node.rounds.mayBorrow(l) || l.unlisted > 0 {
 		return 0
 	}
+	if r.Terms.WaitsForLost && len(t.node.rounds.lost) > 0 { // Only the owner can keep a minority to its share.
+		return 0
+	}
 	if _, recalled := l.recalled[tableKey{t.id, r.Key}]; recalled {
 		return 0
 	}

@@ -101,6 +101,7 @@ func (n *Node) Join(name string, peers []string, now mono.Time) <-chan struct{} 
 	r := &n.rounds
 	n.self = newLink(name)
 	r.startedAt = now
+	r.copies.until = now.Add(longestCopy)
 	r.peers, r.expected = peers, peers
 	r.expectUntil = now.Add(joinTimeout)
 	r.advance(now)
@@ -124,11 +125,14 @@ func (n *Node) SetPeers(peers []string, now mono.Time) {
 }
 
 // Leave gives this gateway's keys to the others. The returned channel is closed once they have them.
-func (n *Node) Leave(now mono.Time) <-chan struct{} {
+func (n *Node) Leave(now mono.Time) <-chan struct{} { return n.LeaveWithin(longestCopy, now) }
+
+// LeaveWithin is Leave for a gateway that has only so much time.
+func (n *Node) LeaveWithin(d time.Duration, now mono.Time) <-chan struct{} {
 	now = n.lock(now)
 	defer n.unlock(now)
 	r := &n.rounds
-	r.plan(leaving)
+	r.plan(leaving, now.Add(d-uncopiedRound))
 	r.advance(now)
 	return r.left
 }
@@ -236,6 +240,7 @@ func (r *rounds) hear(l *Link, s status, now mono.Time) {
 	r.peersSince = min(r.peersSince, now.Add(-s.age))
 	if s.phase == moved && !hadMoved {
 		r.node.forgetKeysOf(l) // The peer says again what still holds.
+		r.keepCopies()
 	}
 	if i := slices.IndexFunc(r.node.links, func(other *Link) bool { return other.id == s.suspect }); i >= 0 {
 		r.node.health.suspect(r.node.links[i], now)

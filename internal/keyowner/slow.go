@@ -109,9 +109,9 @@ func (n *Node) followVerdict(now mono.Time) {
 		return
 	}
 	if slices.Contains(slow, n.self.peer) {
-		r.plan(standby)
+		r.plan(standby, now.Add(longestCopyIfSlow))
 	} else {
-		r.plan(serving)
+		r.plan(serving, now.Add(longestCopy))
 	}
 	r.followPlan(now)
 }

@@ -18,6 +18,7 @@ import (
 	"weir/internal/mono"
 	"weir/internal/penalty"
 	"weir/internal/statefile"
+	"weir/internal/timeslice"
 	"weir/limiter"
 	"weir/store"
 )
@@ -129,7 +130,11 @@ func (k *bucketKeeper) debtsLocked(yield func(uint64, []limiter.Debt) bool) {
 		}
 	}
 	k.policies.EachBucket(func(l *limiter.Limiter, ids []uint64) {
-		l.EachDebts(mono.Now(), func(list []limiter.Debt) { more = more && yield(ids[0], list) })
+		var slicer timeslice.Slicer
+		l.EachDebts(mono.Now(), func(list []limiter.Debt) {
+			more = more && yield(ids[0], list)
+			slicer.Yield()
+		})
 	})
 }
 
@@ -176,7 +181,7 @@ func (k *bucketKeeper) run(ctx context.Context) {
 			k.noteSave(err)
 		case <-ctx.Done():
 		}
-		pause = min(max(saveEvery, pauseFactor*time.Since(began)), maxPause)
+		pause = min(max(saveEvery, pauseFactor*timeslice.WorkIn(time.Since(began))), maxPause)
 	}
 }
 

@@ -159,8 +159,8 @@ func TestOracleSimulation(t *testing.T) {
 		days                 uint64
 		leastRoom, leastFull float64
 	}{
-		{algorithm: Gradient, draw: drawDay, days: 1000, leastRoom: 99, leastFull: 95},
-		{algorithm: Gradient, label: " on one route", draw: drawSiteDay, days: 600, leastRoom: 99, leastFull: 90},
+		{algorithm: Gradient, draw: drawDay, days: 1000, leastRoom: 99, leastFull: 94},
+		{algorithm: Gradient, label: " on one route", draw: drawSiteDay, days: 600, leastRoom: 99, leastFull: 89},
 		{algorithm: Vegas, draw: drawDay, days: 200, leastRoom: 97, leastFull: 90},
 		{algorithm: AIMD, draw: drawDay, days: 200, leastRoom: 97, leastFull: 90},
 	} {

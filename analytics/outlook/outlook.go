@@ -16,6 +16,7 @@ import (
 
 	"weir/gateway/quota"
 	"weir/internal/credential"
+	"weir/internal/timeslice"
 	"weir/limiter"
 )
 
@@ -103,6 +104,7 @@ func (h *history) known() (readings []quota.Reading, since time.Time) {
 
 // observe learns from the readings of each gateway, and returns the forecasts that q selects.
 func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Query) []Quota {
+	var slicer timeslice.Slicer
 	byBucket := map[quota.Bucket]map[string]quota.Reading{}
 	for node, readings := range byNode {
 		for _, r := range readings {
@@ -110,13 +112,16 @@ func (h *history) observe(byNode map[string][]quota.Reading, now time.Time, q Qu
 				byBucket[r.Bucket] = map[string]quota.Reading{}
 			}
 			byBucket[r.Bucket][node] = r
+			slicer.Yield()
 		}
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	selected := []Quota{}
-	h.atRisk, h.followed = nil, nil
+	h.atRisk = nil
+	h.followed = make([]Followed, 0, len(byBucket))
 	for b, t := range h.Tracks {
+		slicer.Yield()
 		readings := byBucket[b]
 		if readings != nil {
 			t.observe(readings, now)

@@ -23,7 +23,7 @@ func (s *Set) bucketOf(v *variant, k limiter.Key) quota.Bucket {
 // withSpenders adds to the known buckets what requests have used since the last call.
 func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 	fresh := s.registry.spenders.Drain()
-	known = slices.Clone(known)
+	known = append(make([]quota.Reading, 0, len(known)+len(fresh)), known...)
 	for i := range known {
 		r := &known[i]
 		s.followMove(r)
@@ -56,11 +56,12 @@ func (s *Set) withSpenders(known []quota.Reading) []quota.Reading {
 // gateway does not count, those that their keys have left, and those whose limit is 0 or unlimited.
 // It asks the store of strict policies until ctx ends or the store fails.
 func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings []quota.Reading) {
-	var counted []quota.Reading
-	var sightings []sighting
+	known = s.withSpenders(known)
+	counted := known[:0]
+	sightings := make([]sighting, 0, len(known))
 	keys := resolver{set: s}
 	var slicer timeslice.Slicer
-	for _, r := range s.withSpenders(known) {
+	for _, r := range known {
 		slicer.Yield()
 		last := s.variantOf(r.Policy, r.Variant, r.Identity)
 		if last == nil || last.policy.Algorithm != "quota" || s.bucketOf(last, r.Hash) != r.Bucket {
@@ -71,6 +72,7 @@ func (s *Set) ReadQuotas(ctx context.Context, known []quota.Reading) (readings [
 			sightings = append(sightings, sighting{v: v, key: r.Hash, first: r.Noticed, last: r.Seen})
 		}
 	}
+	readings = slices.Grow(readings, len(counted))
 	storeUp := s.store != nil
 	for i, moved := range s.movedOn(sightings) {
 		if moved {

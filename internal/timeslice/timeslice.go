@@ -8,30 +8,31 @@ import (
 	"time"
 )
 
-// length is the time of work between two pauses, and of a pause.
-const length = time.Millisecond
+const (
+	pause       = 900 * time.Microsecond // An idle runtime sleeps for about a millisecond anyway.
+	pauseFactor = 3                      // time of a pause over that of the work after it
+)
 
 // Slicer divides one piece of work. The zero value is ready to use.
-type Slicer struct{ began time.Time }
+type Slicer struct{ until time.Time }
 
 // Yield pauses if the work has run for a while. Call it often, and without a lock that requests need.
 func (s *Slicer) Yield() {
-	if s.began.IsZero() {
-		s.began = time.Now()
-	}
-	if time.Since(s.began) < length {
+	now := time.Now()
+	if now.Before(s.until) {
 		return
 	}
-	if hasOneCore() {
-		time.Sleep(length)
+	if !s.until.IsZero() && hasOneCore() {
+		time.Sleep(pause)
 	}
-	s.began = time.Now()
+	// A busy gateway takes longer to come back, and the work must still get its share.
+	s.until = time.Now().Add(max(pause, time.Since(now)) / pauseFactor)
 }
 
 // WorkIn returns the part of an elapsed time that sliced work has spent outside its pauses, at least.
 func WorkIn(elapsed time.Duration) time.Duration {
 	if hasOneCore() {
-		return elapsed / 2
+		return elapsed / (1 + pauseFactor)
 	}
 	return elapsed
 }

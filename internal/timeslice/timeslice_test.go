@@ -8,9 +8,9 @@ import (
 )
 
 func TestWorkPausesOnlyOnOneCore(t *testing.T) {
-	const work = 10 * length
+	const work = 10 * pause / pauseFactor
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for cores, want := range map[int]time.Duration{1: 2 * work, 2: work} {
+	for cores, want := range map[int]time.Duration{1: 4 * work, 2: work} {
 		runtime.GOMAXPROCS(cores)
 		synctest.Test(t, func(t *testing.T) {
 			var s Slicer

@@ -259,7 +259,7 @@ func (g *ownerLedger) Import(k keyowner.Key, t keyowner.Terms, list []keyowner.S
 	m.drop(&s.rings, &b)
 }
 
-func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, keyowner.Terms)) (buckets int) {
+func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, keyowner.Terms)) {
 	type owing struct {
 		key  Key
 		tier *tierMeter
@@ -268,7 +268,6 @@ func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, key
 	s := &g.shards[part%ledgerShards]
 	s.mu.Lock()
 	for slot := part / ledgerShards; slot < s.used; slot += keyowner.LedgerParts / ledgerShards {
-		buckets++
 		if e := s.at(slot); !s.meterOf(e).idle(&e.bucket, now) {
 			list = append(list, owing{e.key, s.tierOf(e)})
 		}
@@ -282,9 +281,9 @@ func (g *ownerLedger) Each(part int, now mono.Time, visit func(keyowner.Key, key
 		}
 		visit(keyowner.Key(o.key), terms)
 	}
-	return buckets
 }
 
+// Len tells package keyowner how long a scan takes.
 func (g *ownerLedger) Len() int { return int(g.Stats().Keys) }
 
 func (g *ownerLedger) SetTerms(t keyowner.Terms, now mono.Time) {

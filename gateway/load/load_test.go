@@ -53,8 +53,8 @@ func reload(t *testing.T, m *Monitor, p *Pool, yaml string) {
 	m.Install(s, []*Pool{p})
 }
 
-// overload ticks m for d with n requests in flight.
-func overload(t *testing.T, m *Monitor, n int, at mono.Time, d time.Duration) mono.Time {
+// overloadPool ticks m for d with n requests in flight.
+func overloadPool(t *testing.T, m *Monitor, n int, at mono.Time, d time.Duration) mono.Time {
 	t.Helper()
 	gate := m.current.Load().pools[0].gate
 	var seats []shaping.Seat
@@ -84,7 +84,7 @@ func TestShed(t *testing.T) {
 		}
 		return n
 	}
-	at := overload(t, m, 16, mono.Now(), 10*time.Second)
+	at := overloadPool(t, m, 16, mono.Now(), 10*time.Second)
 	normal, critical := shed(request.Normal), shed(request.Critical)
 	if normal < 350 || critical > 0 || m.Degraded().String() != "retries, ratelimit_headers" || m.Pressure(at) != 1 {
 		t.Errorf("shed %d normal and %d critical of 400; degraded: %v", normal, critical, m.Degraded())
@@ -95,7 +95,7 @@ func TestShed(t *testing.T) {
 	if s, ok := m.Stats(); !ok || s.Pools[0].Shed[shaping.Normal] != normal {
 		t.Errorf("%+v", s)
 	}
-	overload(t, m, 0, at, 15*time.Second)
+	overloadPool(t, m, 0, at, 15*time.Second)
 	if n := shed(request.Normal); n > 0 || m.Degraded() != 0 {
 		t.Errorf("after the load: %d shed; degraded: %v", n, m.Degraded())
 	}
@@ -103,7 +103,7 @@ func TestShed(t *testing.T) {
 
 func TestPressureOffAndOn(t *testing.T) {
 	m, p := newMonitor(t)
-	overload(t, m, 16, mono.Now(), 10*time.Second)
+	overloadPool(t, m, 16, mono.Now(), 10*time.Second)
 	if m.node.shedder.Load() == nil || m.Degraded() == 0 {
 		t.Fatal("nothing happened")
 	}
@@ -122,7 +122,7 @@ func TestPeers(t *testing.T) {
 	m, p := newMonitor(t)
 	other, theirs := newMonitor(t)
 	now := mono.Now()
-	overload(t, other, 8, now, time.Second)
+	overloadPool(t, other, 8, now, time.Second)
 	b := theirs.balancer
 	for range 10 {
 		lease, miss := b.Lease(0, new(balancer.Set), now)

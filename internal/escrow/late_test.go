@@ -197,3 +197,20 @@ func simulateLateness(t *testing.T, seeds uint64) {
 		w.run(12 * time.Second)
 	}
 }
+
+func TestJoiningGatewayHoldsNoUnits(t *testing.T) {
+	w := startWorld(t, 2, Use{Shared: true, Limit: 60})
+	g := w.gateways[0]
+	for i := range 20_000 {
+		g.table.Take(w.ask(g, hashedKey(i), 1), new(Result))
+	}
+	w.run(time.Second)
+	g.node.maxMessage = 512
+	w.distance = ms
+	_, ready := w.launch("", nil)
+	w.run(100 * ms)
+	granted, last := w.exhaust(g, keyOf(1))
+	expect(t, "the join has ended", closed(ready), false)
+	expect(t, "granted", granted, 60)
+	expect(t, "refusal", last, Exhausted)
+}

@@ -145,6 +145,7 @@ func (n *Node) Join(name string, members []string, now Time) <-chan struct{} {
 	n.ready = false
 	n.note(record{origin: n.self(), since: now}, now)
 	n.setMembers(members)
+	n.renewAllTerms()
 	n.doubt()
 	return n.awaitSync()
 }
@@ -338,6 +339,7 @@ func (n *Node) synced() {
 	switch {
 	case n.state == joining:
 		n.state = serving
+		n.renewAllTerms()
 		n.beginSync()
 		return
 	case n.state == leaving && !n.missesPeer():

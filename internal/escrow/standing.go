@@ -97,7 +97,8 @@ func (n *Node) renewTerms(t *Table, u Use) {
 			tm.othersSum = add(tm.othersSum, p.in.standing[t.id])
 		}
 	}
-	if u.Shared {
+	// A node that is still reading the logs would answer a request for its allowance only at their end.
+	if u.Shared && n.state != joining {
 		tm.announced = u.Limit / (2 * tm.members)
 	}
 	if n.isSlow {

@@ -51,9 +51,7 @@ func (r *rounds) plan(next role, until mono.Time) {
 func (r *rounds) countKeys() {
 	keys := 0
 	for _, t := range r.node.tables {
-		if t.ledger != nil {
-			keys += t.ledger.Len()
-		}
+		keys += t.buckets()
 	}
 	if isNeeded := keys >= manyKeys; isNeeded != r.copies.isNeeded {
 		r.copies.isNeeded = isNeeded

@@ -20,15 +20,28 @@ const (
 
 // scan is a walk through the keys of a ledger.
 type scan struct {
-	table *Table
-	part  int // the next one
-	visit func(t *Table, k Key, terms Terms, now mono.Time)
+	table   *Table
+	part    int // the next one
+	perPart int // about so many buckets
+	visit   func(t *Table, k Key, terms Terms, now mono.Time)
+}
+
+// buckets returns how many the ledger has, including those that have refilled.
+func (t *Table) buckets() int {
+	if ledger, ok := t.ledger.(interface{ Len() int }); ok {
+		return ledger.Len()
+	}
+	return 0
+}
+
+func (t *Table) newScan(visit func(*Table, Key, Terms, mono.Time)) scan {
+	return scan{table: t, perPart: t.buckets() / LedgerParts, visit: visit}
 }
 
 func (r *rounds) scanAll(visit func(*Table, Key, Terms, mono.Time)) {
 	for _, t := range r.node.tables {
 		if t.ledger != nil {
-			r.scans = append(r.scans, scan{table: t, visit: visit})
+			r.scans = append(r.scans, t.newScan(visit))
 		}
 	}
 }
@@ -40,7 +53,8 @@ func (r *rounds) runScans(now mono.Time) bool {
 	}
 	for visited := 0; len(r.scans) > 0 && visited < scanKeys; {
 		s := &r.scans[0]
-		visited += s.table.ledger.Each(s.part, now, func(k Key, terms Terms) { s.visit(s.table, k, terms, now) })
+		visited += s.perPart
+		s.table.ledger.Each(s.part, now, func(k Key, terms Terms) { s.visit(s.table, k, terms, now) })
 		s.part++
 		if s.part == LedgerParts {
 			r.scans = r.scans[1:]

@@ -72,7 +72,7 @@ func (n *Node) Open(id uint64, terms Terms, wake Waker, now mono.Time) (*Table, 
 
 		// Other numbers give other allowances. A round that is in progress may have passed this table already.
 		if r := &n.rounds; r.own.phase >= recalling {
-			r.scans = append(r.scans, scan{table: t, visit: r.recallIfShort})
+			r.scans = append(r.scans, t.newScan(r.recallIfShort))
 			signal(n.wake)
 		}
 	}

@@ -125,10 +125,7 @@ type Ledger interface {
 	// Import gives the key an exported bucket. Unless replace is set, the key keeps its own bucket if that has less left.
 	Import(k Key, t Terms, list []Spend, replace bool, now mono.Time)
 	// Each visits the keys that owe units in one of the ledger's LedgerParts. visit may call the ledger.
-	// It returns the number of buckets in that part.
-	Each(part int, now mono.Time, visit func(Key, Terms)) int
-	// Len returns the number of buckets, including those that have refilled.
-	Len() int
+	Each(part int, now mono.Time, visit func(Key, Terms))
 	// SetTerms changes the numbers of the keys that have no others.
 	SetTerms(t Terms, now mono.Time)
 	// Close frees the ledger's memory.

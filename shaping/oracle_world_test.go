@@ -137,8 +137,8 @@ func (w *world) run() float64 {
 	othersFrom := first / 3
 	if w.traffic == afterChecks {
 		const checks = 40
-		for i := range time.Duration(checks) {
-			w.after(i*first/checks, func() { w.send(&call{isCheck: true, route: 8, work: time.Millisecond}) })
+		for i := range checks {
+			w.after(time.Duration(i)*first/checks, func() { w.send(&call{isCheck: true, route: 8, work: time.Millisecond}) })
 		}
 		w.after(first, w.arrive)
 		othersFrom = first

@@ -204,7 +204,7 @@ func TestJoiningGatewayHoldsNoUnits(t *testing.T) {
 	for i := range 20_000 {
 		g.table.Take(w.ask(g, hashedKey(i), 1), new(Result))
 	}
-	w.run(time.Second)
+	w.run(3 * idleAfter)
 	g.node.maxMessage = 512
 	w.distance = ms
 	_, ready := w.launch("", nil)

@@ -23,7 +23,7 @@ func (s *Slicer) Yield() {
 		return
 	}
 	if !s.until.IsZero() && hasOneCore() {
-		time.Sleep(pause)
+		time.Sleep(pause) //nolint:forbidigo // only a sleep makes the runtime poll the network
 	}
 	// A busy gateway takes longer to come back, and the work must still get its share.
 	s.until = time.Now().Add(max(pause, time.Since(now)) / pauseFactor)

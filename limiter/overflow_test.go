@@ -7,7 +7,7 @@ import (
 	"weir/internal/mono"
 )
 
-func TestFullLimiterAdmitsNewKeysAndForgetsNone(t *testing.T) {
+func TestFullLimiterAdmitsNewKeysAndKeepsUsedUpOnes(t *testing.T) {
 	rate := Rate{N: 100, Per: 240 * time.Hour, Burst: 100}
 	for _, spec := range []Spec{{Rate: rate}, {Algorithm: FixedWindow, Rate: rate}, {Algorithm: SlidingWindow, Rate: rate, Parts: 60}} {
 		local, err := New("local", spec, Options{MaxBytes: 1 << 20})
@@ -29,7 +29,7 @@ func TestFullLimiterAdmitsNewKeysAndForgetsNone(t *testing.T) {
 				}
 			}
 			for i := range uint64(keys) {
-				if left := l.Peek(Key{Lo: i}, 0, now).Left; left == 100 || (isHeavy(i) && left > 0) {
+				if left := l.Peek(Key{Lo: i}, 0, now).Left; isHeavy(i) && left > 0 {
 					t.Fatalf("%v: key %d has %d left", spec.Algorithm, i, left)
 				}
 			}

@@ -128,6 +128,9 @@ func (n *Node) excuseFormers() {
 		}
 		excused += min(retired, heir.bytes.Load())
 	}
+	if excused == n.excused {
+		return
+	}
 	n.bytes.Add(n.excused - excused)
 	n.budget.Add(n.excused - excused)
 	n.excused = excused

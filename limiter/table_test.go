@@ -71,7 +71,10 @@ func TestBytesPerKey(t *testing.T) {
 
 // A flood of fresh keys: memory stays in its bound, and keys that are limited stay limited.
 func TestFlood(t *testing.T) {
-	const flood = 2_000_000
+	flood := 2_000_000
+	if testing.Short() || raceEnabled {
+		flood = 400_000 // still over twice the keys that fit
+	}
 	const limited, burst, maxBytes, period = 1000, 3, 8 << 20, time.Hour
 	f := func(spec Spec) {
 		t.Helper()

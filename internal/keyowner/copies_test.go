@@ -7,6 +7,9 @@ import (
 
 // The streams take seconds for these keys. Meanwhile, new and known clients each send more than their limit.
 func TestLargeHandOverHoldsUpNoRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the scenarios are slow, and run on one goroutine")
+	}
 	for name, change := range map[string]func(*fleet){
 		"a stop":             func(f *fleet) { f.gateways[2].leave(0) },
 		"two stops":          func(f *fleet) { f.gateways[2].leave(0); f.gateways[3].leave(300 * time.Millisecond) },

@@ -111,7 +111,7 @@ type Board struct {
 func New(ctx context.Context, from Sources) *Board {
 	from.Responses = cmp.Or(from.Responses, new(responses.Table))
 	return &Board{life: ctx, from: from, own: recorder{steps: series{}},
-		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health"},
+		health:  peers[Health]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/health", awaitAfter: step},
 		reports: peers[reports]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/responses", awaitAfter: step},
 		groups:  peers[groups]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/groups", awaitAfter: step},
 		traffic: peers[traffic]{life: ctx, fleet: from.Fleet, self: from.Node, topic: "overview/traffic", adopt: adoptSteps,

@@ -194,7 +194,7 @@ func (f *facts) judgePool(p busyPool) {
 	case len(downAt) > 0:
 		f.add(Serious, s, "has no available endpoints at "+strings.Join(downAt, ", "), f.held(downAt[0], "pool_down", p.Name), f.node+" can still reach the pool")
 	case out > 0:
-		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason)
+		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason, waiting)
 	case slowQueue && queue.testing:
 		f.add(Notable, s, "may be overloaded", full, waiting+" while weir tests a concurrency limit")
 	case slowQueue, !full.IsZero() && f.now.Sub(full) >= fullFor: // Waiting becomes a problem once clients are refused or give up.

@@ -33,7 +33,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 			case slices.Contains(old.byName[from].FormerNames, p.Name):
 				warn("%s", quota.FormerNameWarning(p.Name, from))
 			case p.resumes():
-				warn("policy %s: the policy's earlier counters are restored, excluding usage under the name %s", p.Name, from)
+				warn("policy %s: counters are reset to what was already counted under this name, which excludes usage under the name %s", p.Name, from)
 			default:
 				warn("%s", quota.RenameWarning(p.Name, from))
 			}
@@ -45,7 +45,7 @@ func (s *Set) Anew(old *Set, whole *config.Config) (warnings config.Faults) {
 		if !slices.ContainsFunc(was.variants, func(from *variant) bool { return p.table[0].keeps(from) }) {
 			what := "counters are reset"
 			if p.resumes() {
-				what = "the policy's earlier counters are restored, excluding usage since they were last active"
+				what = "counters are reset to what was already counted under the new settings"
 			}
 			warn("policy %s: %s, because %s changed", p.Name, what, s.changeOf(p, was, old))
 			continue
@@ -92,7 +92,7 @@ func (p *policy) remembers() bool {
 	return !p.seats && (p.Algorithm == "quota" || p.Window.Every >= time.Minute)
 }
 
-// resumes reports whether p finds counts from an earlier time, as when an edit is undone.
+// resumes reports whether p finds counts, as when an edit is undone, or another gateway has made it first.
 func (p *policy) resumes() bool {
 	v := p.table[0]
 	return v.strict == nil && v.counter != nil && !v.counter.Empty()

@@ -119,7 +119,7 @@ func TestEditsOfPeriodsAndNames(t *testing.T) {
 	f(12, "", month, month+"\ncluster: {name: other}", month)
 	f(20, "its window", month, "name: p, algorithm: quota, window: week")
 	f(20, "its window", sliding+"1h", sliding+"10s")
-	f(16, "the policy's earlier counters are restored", month, "name: q, algorithm: quota, window: month", month)
+	f(16, "what was already counted under this name", month, "name: q, algorithm: quota, window: month", month)
 	f(20, "its algorithm", month, sliding+"1h")
 	f(20, "stored under the old name p", month, "name: q, algorithm: quota, window: month")
 }

@@ -138,7 +138,7 @@ func (b *Bill) awaitMarks(refused int, began mono.Time) (tryAgain bool) {
 
 	// With Redis, the other request needs two more calls: one marks its value, and one settles its unit. Envoy can't wait for them.
 	if isHit := b.req == nil; b.usesStore() && !isHit {
-		until = until.Add(2 * b.set.conf.Redis.Timeout)
+		until = until.Add(2 * b.set.redis.Timeout)
 	}
 	if b.decisions()[refused].Retry != limiter.Soon || u.p.settle != nil || mono.Now() >= until {
 		return false

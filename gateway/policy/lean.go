@@ -22,6 +22,7 @@ func (s *Set) Lean(rules *request.Rules) *Set {
 		rules:        rules,
 		conf:         &config.Config{Node: c.Node, Admin: c.Admin, Cluster: c.Cluster, Usage: c.Usage, Redis: c.Redis, Headers: c.Headers},
 	}
+	s.lean.redis.Timeout = s.redis.Timeout
 	return s.lean
 }
 

@@ -180,7 +180,6 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	}
 	if s.lean != nil {
 		s.lean.store = s.store
-		s.lean.redis.Timeout = s.redis.Timeout
 	}
 	g.Quotas.Install(nil)
 	g.budget.Set(s.tableBytes())

@@ -2,6 +2,7 @@ package grpc
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -175,5 +176,22 @@ usage: {by: [customer]}
 	hourly.Limit = &common.RateLimitDescriptor_RateLimitOverride{RequestsPerUnit: 5000, Unit: types.RateLimitUnit_HOUR}
 	if _, err := d.call(10*time.Second, shop(hourly)); status.Code(err) != codes.FailedPrecondition {
 		t.Errorf("a cost that another policy would count: %v", err)
+	}
+}
+
+func TestEnvoyIsAnsweredInTimeWhileRedisPauses(t *testing.T) {
+	redis := strings.Replace(startRedis(t), ", timeout: 5s", "", 1)
+	d := startDecider(t, rlsListener+redis+`
+rls: [{domain: shop, rules: [{match: [user], policy: users}]}]
+policies: [{name: users, dimensions: [descriptor], limit: 10, window: 1h, scope: strict}]
+`)
+	d.want("OK 9", hits(1, "user", "ann"))
+	address := strings.Split(redis, `"`)[1]
+	if out, err := exec.Command("redis-cli", "-u", "redis://"+address, "client", "pause", "5000").CombinedOutput(); err != nil {
+		t.Fatalf("pause Redis: %v: %s", err, out)
+	}
+	// A request without a deadline would wait for a second.
+	if r, err := d.call(900*time.Millisecond, shop(hits(1, "user", "bob"))); err != nil || summary(r) != "OK 9" {
+		t.Errorf("the call got %v, %v, want OK 9", r, err)
 	}
 }

@@ -60,6 +60,7 @@ const (
 	apart    eventKind = "apart"    // the gateways count separately
 	mayApply eventKind = "plan"     // some gateway may have the plan
 	mistaken eventKind = "mistake"  // a mistaken edit is active
+	hung     eventKind = "hung"     // a part of the application hangs
 	noted    eventKind = "step"     // for the reader only
 	mayLack  eventKind = "may lack" // invoices may have gaps in a gateway's usage
 )
@@ -70,6 +71,7 @@ type event struct {
 	kind    eventKind
 	gateway string
 	policy  string // of apart; empty means all
+	prefix  string // of mistaken: start of the paths that it breaks
 	plan    plan
 	text    string
 	gaps    []string // of mayLack: their kinds

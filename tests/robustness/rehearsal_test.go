@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -33,7 +34,7 @@ var siteEvents = []siteEvent{
 	{"peak", 12, sendPeak},
 	{"flood", 12, sendFlood},
 	{"hung path", 60, func(s *site) { s.hang("/checkout") }},
-	{"hung pool", 60, func(s *site) { s.hang("/files/") }},
+	{"hung pool", 60, hangPool},
 	{"lost gateway", 20, loseGateway},
 }
 
@@ -122,21 +123,25 @@ func scaleSite(s *site) {
 
 // editLimits changes both large tables, and lets nobody send more.
 func editLimits(s *site) {
+	defer s.history.begin(event{kind: apart})()
 	s.replace("window: 1h", "window: 2h")
 	s.replace("name: quota,", "name: monthly, former_names: [quota],")
 	s.reload()
 }
 
+// wrongProxy makes all clients count as one, so none is charged for its own requests.
+const wrongProxy = "trusted_proxies: [10.0.0.100]"
+
 func editByMistake(s *site) {
-	mistakes := [][2]string{
-		{"trusted_proxies: [127.0.0.1]", "trusted_proxies: [10.0.0.100]"},
-		{"{name: api, cache", "{name: api, allow: [10.0.0.0/8], cache"},
-		{"{name: api, cache", "{name: api, match: {path: /api/*}, cache"},
-		{s.weir.files.addr, freeAddr(s.t)},
+	mistakes := []struct{ right, wrong, breaks string }{
+		{"trusted_proxies: [127.0.0.1]", wrongProxy, "/"},
+		{"{name: api, cache", "{name: api, allow: [10.0.0.0/8], cache", "/"},
+		{"{name: api, cache", "{name: api, match: {path: /api/*}, cache", "/"},
+		{strconv.Quote(s.weir.files.addr), strconv.Quote(freeAddr(s.t)), "/files/"},
 	}
 	mistake, good := mistakes[s.random.IntN(len(mistakes))], s.file
-	defer s.history.begin(event{kind: mistaken, text: mistake[1]})()
-	s.replace(mistake[0], mistake[1])
+	defer s.history.begin(event{kind: mistaken, text: mistake.wrong, prefix: mistake.breaks})()
+	s.replace(mistake.right, mistake.wrong)
 	s.reload()
 	time.Sleep(statusDelay + 8*time.Second)
 	s.file = good
@@ -160,7 +165,18 @@ func sendFlood(s *site) {
 	}
 }
 
+// hangPool lets the pool of the files hang, while phones upload more photos than a gateway has memory for.
+func hangPool(s *site) {
+	s.load.clients.Go(func() {
+		for i := 0; i < 600 && s.goesOn(12*time.Millisecond); i++ {
+			s.newPhone().request("/files/upload", 3)
+		}
+	})
+	s.hang("/files/")
+}
+
 func (s *site) hang(prefix string) {
+	defer s.history.begin(event{kind: hung, text: prefix})()
 	for _, each := range s.sides() {
 		for _, server := range append(each.api[:], each.files) {
 			server.hangsAt.Store(&prefix)
@@ -193,14 +209,16 @@ func (s *site) verdict(seed uint64) {
 	t := s.t
 	d := &day{history: s.history, weir: s.weir.views, nginx: s.nginx.views, readings: s.readings}
 	t.Log(d.summary())
-	if s.history.disturbed(span{0, forever}) {
+	if s.history.disturbed(span{0, forever}) && !t.Failed() {
 		must(t, os.RemoveAll(s.dir))
 		t.Skipf("no verdict: the machine stalled for over %v", longStall)
 	}
 	for _, v := range d.judge() {
 		t.Error("wrong count:", v) // With these words, the runner does not try the test again.
 	}
-	checkLogs(t, s.gateways)
+	if reason := d.whyWorthless(); reason != "" {
+		t.Error("the record proves nothing:", reason)
+	}
 	if !t.Failed() {
 		must(t, os.RemoveAll(s.dir))
 		return

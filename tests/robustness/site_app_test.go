@@ -74,7 +74,7 @@ func (a *appServer) hangs(path string) bool {
 	return prefix != nil && strings.HasPrefix(path, *prefix)
 }
 
-// ServeHTTP puts the client's session into every response but the stylesheet.
+// ServeHTTP puts the path into every body, and the client's session into every response but the stylesheet.
 func (a *appServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if status := a.work(r); status != http.StatusOK {
 		w.WriteHeader(status)
@@ -84,21 +84,21 @@ func (a *appServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/static/site.css":
 		header.Set("Cache-Control", "public, max-age=5")
-		io.WriteString(w, strings.Repeat("p {} ", 2000))
+		io.WriteString(w, r.URL.Path+strings.Repeat(" p {}", 2000))
 	case "/static/app.js": // A session middleware renews the cookie, also on files.
 		header.Set("Cache-Control", "public, max-age=5")
 		header.Set("Set-Cookie", session)
-		io.WriteString(w, strings.Repeat("f(); ", 2000))
+		io.WriteString(w, r.URL.Path+strings.Repeat(" f();", 2000))
 	case "/events":
 		header.Set("Content-Type", "text/event-stream")
 		header.Set("X-Accel-Buffering", "no")
 		for range 3 {
-			fmt.Fprintf(w, "data: %s\n\n", session)
+			fmt.Fprintf(w, "data: %s %s\n\n", r.URL.Path, session)
 			http.NewResponseController(w).Flush()
 			time.Sleep(time.Second)
 		}
 	default:
 		header.Set("Set-Cookie", session)
-		io.WriteString(w, session)
+		fmt.Fprintln(w, r.URL.Path, session)
 	}
 }

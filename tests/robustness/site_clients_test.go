@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -24,7 +25,9 @@ var pageMix = strings.Fields(`/static/site.css /static/site.css /static/site.css
 	/search /search /checkout /checkout /events /files/list /files/upload`)
 
 // postedBytes is the size of each POST's body.
-var postedBytes = map[string]int{"/login": 30, "/checkout": 2000, "/files/upload": 512 << 10}
+var postedBytes = map[string]int{"/login": 30, "/checkout": 2000, "/files/upload": len(photo)}
+
+var photo [300_000]byte
 
 // side is a proxy with its own copy of the application, and what its clients got.
 type side struct {
@@ -43,7 +46,7 @@ type pageView struct {
 	isInnocent   bool   // whether the client stays within its limits
 	status       int    // 0 without a whole response
 	detail       string // error, or weir's reason
-	foreign      string // another client's session in the response
+	foreign      string // part of the response that was meant for another request
 }
 
 func (v pageView) failed() bool { return v.isInnocent && v.status != http.StatusOK }
@@ -77,6 +80,22 @@ func (s *site) newAbuser() *person {
 	return p
 }
 
+// newPhone returns an HTTP/2 client of the first gateway. Filling the memory of all three would overload a small machine.
+func (s *site) newPhone() *person {
+	p := s.newVisitor()
+	p.isInnocent = false // Its failures behind nginx would excuse those of weir's visitors.
+	p.transport.Protocols.SetHTTP1(false)
+	p.transport.Protocols.SetUnencryptedHTTP2(true)
+	p.transport.MaxConnsPerHost = 1
+	p.transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == s.weir.http2 {
+			address = s.gateways[0].web
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	return p
+}
+
 // request doesn't wait for the responses, so that a slow side gets the same schedule as a fast one.
 func (p *person) request(path string, times int) {
 	for range times {
@@ -98,6 +117,9 @@ func (p *person) fetch(to *side, path string) {
 	} else {
 		v.status = resp.StatusCode
 		v.detail = resp.Header.Get("Weir-Reason")
+		if v.status == http.StatusOK && !bytes.Contains(body, []byte(path)) {
+			v.foreign = fmt.Sprintf("%.40q", body)
+		}
 		for _, m := range sessionCookie.FindAllStringSubmatch(fmt.Sprint(resp.Header["Set-Cookie"], string(body)), -1) {
 			if m[1] != p.address {
 				v.foreign = m[0]
@@ -119,7 +141,7 @@ func (p *person) roundTrip(to *side, path string) (*http.Response, []byte, error
 	if p.transport.Protocols.HTTP1() {
 		host = to.http1
 	}
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+host+path, bytes.NewReader(make([]byte, postedBytes[path])))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+host+path, bytes.NewReader(photo[:postedBytes[path]]))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -162,11 +184,20 @@ func (s *site) startTraffic(seed uint64) {
 
 	scanner := s.newAbuser()
 	s.every(time.Second/5, func() { scanner.request(fmt.Sprintf("/%x/.env", s.history.now().Milliseconds()), 1) })
-	s.every(time.Second/2, func() { s.newAbuser().request("/login", 2*loginLimit) })
+	s.every(time.Second/2, func() { s.load.clients.Go(s.sendGuesser) })
 
 	freeloader := s.newAbuser()
 	freeloader.request("/files/list", siteQuota)
 	s.every(time.Second/5, func() { freeloader.request("/files/list", 1) })
+}
+
+// sendGuesser uses up its logins, and tries again after its key has been idle.
+func (s *site) sendGuesser() {
+	guesser := s.newAbuser()
+	guesser.request("/login", 2*loginLimit)
+	if s.goesOn(30 * time.Second) {
+		guesser.request("/login", 1)
+	}
 }
 
 // sendVisitors sends one visitor after another, until the day ends.

@@ -15,6 +15,7 @@ const (
 	failuresPerEvent = 4
 	statusDelay      = 40 * time.Second
 	declaredDead     = 8 * time.Second // after a kill, at the latest
+	reportAge        = 5 * time.Second // of what a status has from the other gateways, at most
 )
 
 // day is the record of a rehearsal.
@@ -40,7 +41,7 @@ func (d *day) judge() (violations []string) {
 
 func (d *day) nothingForeign() []string {
 	if i := slices.IndexFunc(d.weir, func(v pageView) bool { return v.foreign != "" }); i >= 0 {
-		return []string{"a client got another's session: " + d.weir[i].String()}
+		return []string{"a client got another's response or session: " + d.weir[i].String()}
 	}
 	return nil
 }
@@ -52,66 +53,103 @@ func (d *day) memoryHolds() []string {
 	return nil
 }
 
-// failures counts the failed requests that began in s. Neither side's count while a mistaken edit is active.
-func (d *day) failures(views []pageView, s span) (n int) {
+// isExcused reports whether a failure is the effect of a mistaken edit, or one that the manual announces.
+func (d *day) isExcused(v pageView) bool {
+	isBrokenBy := func(mistake *event) bool { return strings.HasPrefix(v.path, mistake.prefix) }
+	isCutBy := func(kill *event) bool { return v.status == 0 && v.from <= kill.from }
+
+	// Once clients give up, weir's queue waits only 500 ms. Behind nginx, the last requests of a hang outlast it.
+	wouldOutlast := func(hang *event) bool { return v.detail == "queue_timeout" && v.from > hang.to-clientTimeout }
+	return slices.ContainsFunc(d.during(mistaken, v.span), isBrokenBy) ||
+		slices.ContainsFunc(d.during(killed, v.span), isCutBy) ||
+		slices.ContainsFunc(d.during(hung, v.span), wouldOutlast)
+}
+
+// failures returns the failed requests that began in s.
+func (d *day) failures(views []pageView, s span) (failed []pageView) {
 	for _, v := range views {
-		if v.failed() && s.overlaps(span{v.from, v.from}) && d.during(mistaken, v.span) == nil {
-			n++
+		if v.failed() && s.overlaps(span{v.from, v.from}) && !d.isExcused(v) {
+			failed = append(failed, v)
 		}
 	}
-	return n
+	return failed
 }
 
-func (d *day) innocentsAreServed() []string {
+// innocentsAreServed also judges the day without its hang, in which nginx fails enough to excuse any other event.
+func (d *day) innocentsAreServed() (violations []string) {
 	all := span{0, forever}
-	got, control := d.failures(d.weir, all), d.failures(d.nginx, all)
-	if allowed := control + control/10 + failuresPerEvent*len(d.during(began, all)); got > allowed {
-		return []string{fmt.Sprintf("%d requests failed, and %d behind nginx, so %d may", got, control, allowed)}
-	}
-	return nil
-}
-
-// mayBeUncounted reports whether a request falls into a mistaken edit, or into the loss of a gateway as docs/cluster.md bounds it.
-func (d *day) mayBeUncounted(v pageView) bool {
-	for _, kill := range d.during(killed, span{0, forever}) {
-		if v.overlaps(span{kill.from - 200*time.Millisecond, kill.from + declaredDead}) {
-			return true
+	got, control := len(d.failures(d.weir, all)), len(d.failures(d.nginx, all))
+	compare := func(when string) {
+		if allowed := control + control/10 + failuresPerEvent*len(d.during(began, all)); got > allowed {
+			violations = append(violations, fmt.Sprintf("%d requests failed %s, and %d behind nginx, so %d may", got, when, control, allowed))
 		}
 	}
-	return d.during(mistaken, v.span) != nil
+	compare("in the day")
+	for _, hang := range d.during(hung, all) {
+		s := span{hang.from - betweenEvents, hang.to + betweenEvents}
+		got -= len(d.failures(d.weir, s))
+		control -= len(d.failures(d.nginx, s))
+		compare("outside the hang")
+	}
+	return violations
+}
+
+// siteLimit is a policy, as its clients can observe it.
+type siteLimit struct {
+	prefix string
+	most   int
+	window time.Duration
+	isRate bool
 }
 
 func (d *day) limitsHold() (violations []string) {
-	for _, limit := range []struct {
-		prefix string
-		most   int
-		window time.Duration
-	}{{"/", clientLimit, time.Minute}, {"/login", loginLimit, forever}, {"/files/", siteQuota, forever}} {
-		var admitted []pageView
-		for _, v := range d.weir {
-			isFromApplication := v.status == http.StatusOK || v.status == http.StatusNotFound
-			if isFromApplication && strings.HasPrefix(v.path, limit.prefix) && !d.mayBeUncounted(v) {
-				admitted = append(admitted, v)
-			}
-		}
-		if v, found := firstExcess(admitted, limit.most, limit.window); found {
+	admitted := slices.DeleteFunc(slices.Clone(d.weir), func(v pageView) bool {
+		isFromApplication := v.detail == "" && (v.status == http.StatusOK || v.status == http.StatusNotFound)
+		return !isFromApplication || slices.ContainsFunc(d.during(mistaken, v.span), func(e *event) bool { return e.text == wrongProxy })
+	})
+	slices.SortFunc(admitted, func(a, b pageView) int { return cmp.Compare(a.to, b.to) })
+	for _, limit := range []siteLimit{{"/", clientLimit, time.Minute, true}, {"/login", loginLimit, forever, true}, {"/files/", siteQuota, forever, false}} {
+		if v, found := d.firstExcess(admitted, limit); found {
 			violations = append(violations, fmt.Sprintf("over the limit of %d for %s: %v", limit.most, limit.prefix, v))
 		}
 	}
 	return violations
 }
 
-// firstExcess finds a request by whose end a client has begun and ended more than the limit within one window.
-func firstExcess(admitted []pageView, limit int, window time.Duration) (excess pageView, found bool) {
-	slices.SortFunc(admitted, func(a, b pageView) int { return cmp.Compare(a.to, b.to) })
-	starts := map[string][]time.Duration{}
+// firstExcess finds a request by whose end a client has begun and ended too many within one window.
+func (d *day) firstExcess(admitted []pageView, limit siteLimit) (excess pageView, found bool) {
+	byClient := map[string][]span{}
 	for _, v := range admitted {
-		starts[v.client] = slices.DeleteFunc(append(starts[v.client], v.from), func(from time.Duration) bool { return v.to-from >= window })
-		if len(starts[v.client]) > limit {
+		if !strings.HasPrefix(v.path, limit.prefix) {
+			continue
+		}
+		inWindow := slices.DeleteFunc(append(byClient[v.client], v.span), func(s span) bool { return v.to-s.from >= limit.window })
+		if len(inWindow) > limit.most && len(inWindow) > d.bound(limit, inWindow) {
 			return v, true
 		}
+		byClient[v.client] = inWindow
 	}
 	return excess, false
+}
+
+// bound returns how many of a key's requests docs/cluster.md allows.
+func (d *day) bound(limit siteLimit, requests []span) int {
+	most := limit.most
+	if i := slices.IndexFunc(requests[:limit.most], d.mayCountSeparately); i >= 0 {
+		most = i + siteSize*(limit.most-i) // Each gateway may grant what the key had left.
+	}
+	if limit.isRate && d.during(killed, span{requests[0].from, requests[len(requests)-1].to}) != nil {
+		most += limit.most
+	}
+	return most
+}
+
+// mayCountSeparately reports whether s meets an edit that only some gateways have, or a gateway that is lost but not declared dead.
+func (d *day) mayCountSeparately(s span) bool {
+	isUnheard := func(kill *event) bool {
+		return s.overlaps(span{kill.from - 200*time.Millisecond, kill.from + declaredDead})
+	}
+	return d.during(apart, s) != nil || slices.ContainsFunc(d.during(killed, span{0, forever}), isUnheard)
 }
 
 // failingShare returns the share of the innocent clients with a response in s that had a failure then.
@@ -142,7 +180,7 @@ func (d *day) haveBeenFailing(s span) bool {
 // isAllWell reports whether nobody has failed in s, and all processes are up at its end.
 func (d *day) isAllWell(s span) bool {
 	hasFailed := func(v pageView) bool { return v.failed() && v.overlaps(s) }
-	now := span{s.to, s.to}
+	now := span{s.to - reportAge, s.to}
 	return d.during(killed, now) == nil && d.during(stalled, now) == nil && !slices.ContainsFunc(d.weir, hasFailed)
 }
 
@@ -165,17 +203,39 @@ func (d *day) isFailingNow(at time.Duration) bool {
 	return d.failingShare(span{at, at + time.Second}) > 0
 }
 
+// whyWorthless names a defect of the set-up with which the invariants would hold for any gateway, or returns "".
+func (d *day) whyWorthless() string {
+	firstEvent := d.during(began, span{0, forever})[0]
+	if len(d.failures(d.nginx, span{0, firstEvent.from - betweenEvents})) > 0 {
+		return "nginx fails before the first event"
+	}
+	var last time.Duration
+	for _, r := range append(slices.Clone(d.readings), reading{at: d.now()}) {
+		if r.at > firstEvent.from && r.at-last > statusDelay/2 {
+			return fmt.Sprintf("no status was read from %v to %v", last, r.at)
+		}
+		last = r.at
+	}
+	return ""
+}
+
 // summary compares the failures in each event.
 func (d *day) summary() string {
 	peak := 0
 	for _, r := range d.readings {
 		peak = max(peak, r.peakMiB)
 	}
+	compare := func(name string, s span) string {
+		failed, reasons := d.failures(d.weir, s), map[string]int{}
+		for _, v := range failed {
+			reasons[fmt.Sprint(v.status, " ", strings.TrimSpace(v.detail[strings.LastIndex(v.detail, ":")+1:]))]++
+		}
+		return fmt.Sprintf("\n%s: %d/%d %s", name, len(failed), len(d.failures(d.nginx, s)), strings.Trim(fmt.Sprint(reasons)[len("map"):], "[]"))
+	}
 	all := span{0, forever}
-	text := fmt.Sprintf("%d requests, %d MiB; failed behind weir/nginx: %d/%d", len(d.weir), peak, d.failures(d.weir, all), d.failures(d.nginx, all))
+	text := fmt.Sprintf("%d requests, %d MiB; failures behind weir/nginx:", len(d.weir), peak) + compare("the day", all)
 	for _, e := range d.during(began, all) {
-		s := span{e.from, e.to + betweenEvents}
-		text += fmt.Sprintf(", %s %d/%d", e.text, d.failures(d.weir, s), d.failures(d.nginx, s))
+		text += compare(e.text, span{e.from, e.to + betweenEvents})
 	}
 	return text
 }
@@ -197,17 +257,19 @@ func TestJudgeDay(t *testing.T) {
 		kind eventKind
 		want string
 	}{
-		"a foreign cookie":    {day{weir: []pageView{{foreign: "x"}}}, noted, "1"},
-		"memory":              {day{readings: []reading{{peakMiB: 513}}}, noted, "2"},
-		"more failures":       {day{weir: failures, nginx: failures[:87]}, began, "3"},
-		"a few more failures": {day{weir: failures, nginx: failures[:88], readings: alarmed}, began, ""},
-		"a sixth login":       {day{weir: logins}, stopped, "4"},
-		"logins after a kill": {day{weir: logins}, killed, ""},
-		"a silent mistake":    {day{weir: failures, readings: silent}, mistaken, "5"},
-		"a lasting problem":   {day{weir: failures[:4], readings: alarmed}, began, "5"},
-		"a lost gateway":      {day{readings: alarmed}, killed, ""},
+		"a foreign cookie":      {day{weir: []pageView{{foreign: "x"}}}, noted, "1"},
+		"memory":                {day{readings: []reading{{peakMiB: 513}}}, noted, "2"},
+		"more failures":         {day{weir: failures, nginx: failures[:87]}, began, "3"},
+		"a few more failures":   {day{weir: failures, nginx: failures[:88], readings: alarmed}, began, ""},
+		"a sixth login":         {day{weir: logins}, stopped, "4"},
+		"logins after a kill":   {day{weir: logins}, killed, ""},
+		"logins without end":    {day{weir: views(21, logins[0])}, killed, "4"},
+		"failures after a hang": {day{weir: failures, nginx: slices.Repeat(failures[:1], 200)}, hung, "3"},
+		"a silent mistake":      {day{weir: failures[:90], readings: silent}, mistaken, "5"},
+		"a lasting problem":     {day{weir: failures[:4], readings: alarmed}, began, "5"},
+		"a lost gateway":        {day{readings: alarmed}, killed, ""},
 	} {
-		c.day.history = &history{events: []*event{{kind: c.kind, span: span{0, forever}}}}
+		c.day.history = &history{events: []*event{{kind: c.kind, span: span{0, 90 * time.Second}}}}
 		got := ""
 		for _, v := range c.day.judge() {
 			got += v[:1]

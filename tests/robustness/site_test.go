@@ -174,6 +174,7 @@ func (s *site) stop(g *gateway) {
 func (s *site) close() {
 	close(s.load.done)
 	s.load.clients.Wait()
+	checkLogs(s.t, s.gateways)
 	for _, g := range s.gateways {
 		if g.cmd != nil {
 			g.signal(s.t, syscall.SIGKILL)

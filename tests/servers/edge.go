@@ -47,6 +47,7 @@ listen web
 // StartBalancer starts HAProxy as a TCP balancer, and returns its address. checkAt has the admin address of each listener.
 func StartBalancer(t testing.TB, checkAt map[string]string) string {
 	p := newProcess(t)
+	p.quit = syscall.SIGKILL // HAProxy survives SIGQUIT.
 	config := fmt.Sprintf(balancerConfig, p.Addr)
 	for web, admin := range checkAt {
 		_, port, _ := net.SplitHostPort(admin)
@@ -79,6 +80,7 @@ http {
 // StartNginx starts nginx with directives for its http and server blocks. It returns an address for each protocol.
 func StartNginx(t testing.TB, http, server string) (http1, http2 string) {
 	p := newProcess(t)
+	p.quit = syscall.SIGKILL // After SIGQUIT, nginx waits for its clients.
 	http2 = freeAddr(t)
 	p.write("nginx.conf", fmt.Sprintf(nginxConfig, http, p.Addr, http2, server))
 	p.args = []string{"nginx", "-p", p.dir, "-e", "stderr", "-c", "nginx.conf"}

@@ -26,6 +26,7 @@ type process struct {
 	dir    string
 	user   *syscall.Credential // nil for the test's own
 	args   []string
+	quit   syscall.Signal // signal that ends the server at once
 	cmd    *exec.Cmd
 	ended  chan struct{}
 	output bytes.Buffer // may be read once ended is closed
@@ -38,12 +39,13 @@ func newProcess(t testing.TB) *process {
 	dir, err := os.MkdirTemp("", "weir-server-") // another user cannot enter t.TempDir
 	must(t, err)
 	p := &process{Addr: freeAddr(t), t: t, dir: dir}
+	p.quit = syscall.SIGQUIT // as fast as SIGKILL, but PostgreSQL frees its shared memory
 	t.Cleanup(func() {
 		if t.Failed() {
 			p.Kill()
 			t.Logf("the server at %s last wrote:\n%s", p.Addr, p.output.Bytes()[max(0, p.output.Len()-1500):])
 		}
-		p.end(syscall.SIGQUIT) // as fast as SIGKILL, but PostgreSQL frees its shared memory
+		p.end(p.quit)
 		must(t, os.RemoveAll(dir))
 	})
 	return p
@@ -54,7 +56,7 @@ func (p *process) data() string { return filepath.Join(p.dir, "data") }
 func (p *process) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(need.Program(p.t, args[0]), args[1:]...)
 	cmd.Dir, cmd.Env = p.dir, []string{"LC_ALL=C"} // the developer's PG* and ETCD* variables must not apply
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.user, Pdeathsig: syscall.SIGQUIT}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.user, Pdeathsig: p.quit}
 	return cmd
 }
 

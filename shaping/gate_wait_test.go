@@ -63,7 +63,7 @@ func (g *fullGate) giveUpInTurn(n int, d time.Duration) {
 	for range d / occasion {
 		time.Sleep(occasion - 1)
 		g.Wait(g.clock() + 1) // A gate learns the time from its callers.
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 	}
 	synctest.Wait()
 }
@@ -199,7 +199,7 @@ func TestEmptyQueueRegainsTheLongWait(t *testing.T) {
 	withFullGate(t, longWait, func(g *fullGate) {
 		g.giveUpInTurn(strayRequests, time.Second)
 		g.expectWait(emptyWaits*shortWait-1, shortWait)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		g.ask(3, patientAsk, QueueTimeout, longWait)
 	})
 }

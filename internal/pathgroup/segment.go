@@ -64,7 +64,7 @@ func isWords(segment string) bool {
 
 // wordLength returns the length of the pronounceable word at the start of s, or 0. A word may end in a version number.
 func wordLength(s string) int {
-	const vowels = 1<<('a'-'a') | 1<<('e'-'a') | 1<<('i'-'a') | 1<<('o'-'a') | 1<<('u'-'a') | 1<<('y'-'a')
+	const vowels = 1<<0 | 1<<('e'-'a') | 1<<('i'-'a') | 1<<('o'-'a') | 1<<('u'-'a') | 1<<('y'-'a')
 	var n, consonants int
 	for ; n < len(s) && (isLower(s[n]) || (n == 0 && isLower(s[n]|' '))); n++ {
 		if c := s[n] | ' '; vowels>>(c-'a')&1 != 0 {

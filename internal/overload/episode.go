@@ -114,6 +114,7 @@ func (c *Controller) lift(rule string) {
 	}
 	c.streak.restart(c.now)
 	c.costly.restart(c.now)
+	c.idle = min(c.idle, float64(c.inFlight))
 	c.enter(Open, unlimited, rule)
 }
 

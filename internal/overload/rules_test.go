@@ -157,3 +157,20 @@ func TestCutIsNotUndoneWhileAFullServerSlowsDown(t *testing.T) {
 		}
 	}
 }
+
+// Requests that have ended hold no permit. Permits kept for them would flood the server.
+func TestEndedRequestsAreNotIdle(t *testing.T) {
+	for _, inFlight := range []int{2, 60} {
+		s := newServer(20, 1, pages, flood).runUntil(20)
+		s.stall()
+		end := s.now.Add(time.Second)
+		s.Observe(Request{Answered: true, Latency: pages.work, Crowd: 60, InFlight: inFlight, End: end}) // A retry has the crowd of its first attempt.
+		if extra := s.Limit() - inFlight; s.state != Limiting || extra < 10 || extra > 30 {
+			t.Errorf("after a stall with %d in flight: %v at %d, want about 20 more", inFlight, s.state, s.Limit())
+		}
+		s.Tick(1, false, end.Add(time.Minute))
+		if s.state != Open || s.idle > 1 {
+			t.Errorf("with one request in flight: %v, and %.0f are idle", s.state, s.idle)
+		}
+	}
+}

@@ -69,7 +69,7 @@ func (c *Controller) awaitRecovery(grp *group, r *Request) {
 	e.recovery++
 	if grp.role == delayed && grp.usual.isQuick(r.Latency) {
 		e.recovery += few
-		c.idle = float64(max(0, r.Crowd-c.permits()))
+		c.idle = float64(max(0, min(r.Crowd, r.InFlight)-c.permits()))
 	}
 	if e.recovery >= max(few, c.permits()) {
 		c.enter(Limiting, c.idle+dip*e.guess, "responses_return")

@@ -58,6 +58,7 @@ type cycle struct {
 	before      level   // what the present cut must improve on
 	cut         float64 // depth of that cut
 	peak        float64 // limit before the cuts began
+	adopted     float64 // size that another controller had found, or 0
 	usualLosses float64 // lost requests for each response that a cut has not prevented
 	proven      bool    // A cut has emptied the queue.
 	steered     bool    // Another algorithm moves the limit.
@@ -140,6 +141,8 @@ func (c *Controller) raise(l level) {
 		return
 	case hasRoom && l.active < shallowCut*e.guess:
 		e.step = max(e.step, searchStep)
+	case !e.proven && c.limit < leastRebound*e.adopted: // Doubling steps would leap past a size that is known.
+		e.step = min(e.step, queueStep)
 	case hasRoom:
 		e.step = max(e.step, roomStep)
 	case l.exceeds(1) && l.stretch > queueSign:

@@ -201,6 +201,7 @@ func (c *Controller) Adopt(limit float64, needed bool, now mono.Time) {
 	if needed {
 		c.now = max(c.now, now)
 		c.takeOver(limit/leastRebound, queueStep) // The groups must learn their latency without a queue.
+		c.episode.adopted = limit
 	}
 }
 

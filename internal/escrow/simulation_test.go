@@ -157,6 +157,9 @@ func (s *simulation) serve(g *gateway, r *Request) {
 		highest := before + s.granted[r.Key] - granted // that the count can have reached during the wait
 		switch out.Outcome {
 		case Granted:
+			if s.use.Kind == Sliding { // Units may have left the window during the wait, and been granted again.
+				least, _, _ = s.count(s.request(g, r.Key, 0))
+			}
 			if least+r.Units > r.Limit && s.now > s.apart {
 				s.fail("%s granted %d units of key %d with %d of %d spent", g.name, r.Units, r.Key.Lo, least, r.Limit)
 			}

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -56,14 +57,7 @@ With --admin, print what a running gateway uses instead. $WEIR_ADMIN does the sa
 			}
 			w := bufio.NewWriter(cmd.OutOrStdout())
 			for _, s := range settings {
-				if s.Auto != "" {
-					s.Value = "auto"
-					s.Source += ": " + s.Auto
-				}
-				if text, ok := s.Value.(string); ok {
-					s.Value = strconv.Quote(text)
-				}
-				fmt.Fprintf(w, "%-56s # %s\n", fmt.Sprintf("%s: %v", s.Key, s.Value), s.Source)
+				fmt.Fprintln(w, settingLine(s))
 			}
 			return w.Flush()
 		},
@@ -74,6 +68,19 @@ With --admin, print what a running gateway uses instead. $WEIR_ADMIN does the sa
 	c.Flags().BoolVar(&changed, "changed", false, "omit default values")
 	jsonFlag(c, &asJSON)
 	return c
+}
+
+// settingLine prints an automatic key with the value that usually applies, because scripts read that column.
+func settingLine(s config.Setting) string {
+	value, comment := fmt.Sprint(s.Value), s.Source
+	if s.Auto != "" {
+		value, _, _ = strings.Cut(s.Auto, ", ")
+		comment += ", auto: " + s.Auto
+	}
+	if _, isText := s.Value.(string); isText {
+		value = strconv.Quote(value)
+	}
+	return fmt.Sprintf("%-56s # %s", s.Key+": "+value, comment)
 }
 
 func gatewaySettings(ctx context.Context, gw *apiFlags) (settings []config.Setting, err error) {

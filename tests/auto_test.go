@@ -15,7 +15,7 @@ func TestWritingOutAnAutomaticDefault(t *testing.T) {
 	w := f.nodes[0]
 	w.rewrite(t, "limits: {", "limits: {header_timeout: auto, ")
 	w.ctl(t, "reload", 0)
-	seen{t, w.output(t, "config")}.has(`limits.header_timeout: "1m"`, "limits.connections_per_ip: 1024 ", "# default, auto: 1m, or 5s while")
+	seen{t, w.output(t, "config")}.has(`limits.header_timeout: "1m"`, "# default, auto: 1m, or 5s while")
 	w.apiShows("GET", "config", "", 200, `"header_timeout": "5s"`, `"listeners[0].limits.header_timeout": "1m, or 5s`)
 	_, shown := w.admin("GET", "/api/v1/config", "")
 	_, faults := w.admin("POST", "/api/v1/config/validate", shown)

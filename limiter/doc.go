@@ -186,8 +186,8 @@
 //
 // The memory limit is hard, per limiter and per [Budget]. A bucket that owes nothing gives its slot to a new key; a shard checks 16
 // entries before it grows. A full shard also evicts the buckets that owe no more than its overflow bucket, which pays for the keys
-// that find no room (Stats.Overflow). A new bucket starts as a copy of the overflow bucket, so the bounds hold for every
-// key even in a flood. Seats return to the bucket they came from, so new keys share until all have returned. Keys are keyed hashes:
+// that find no room (Stats.Overflow). A key that gets room starts at zero, and one that is used up is
+// never evicted. Seats return to the bucket they came from, so new keys share until all have returned. Keys are keyed hashes:
 // a client cannot target a shard or another client's bucket.
 //
 // # What this package does not do

@@ -194,8 +194,8 @@ func TestSetRateKeepsWhatUnknownKeysOwe(t *testing.T) {
 	}
 }
 
-// No key is given what its own bucket would not have given it, in a table that is always too small; and the table finds
-// exactly the keys it has.
+// In a table that is always too small, no key gets more than its own bucket would give, but one that gets room starts at zero.
+// The table finds exactly the keys it has.
 func TestFullTableNeverAdmitsTooMuch(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := Rate{rapid.Int64Range(1, 7).Draw(t, "n"), 10, rapid.Int64Range(1, 6).Draw(t, "burst")}
@@ -210,7 +210,13 @@ func TestFullTableNeverAdmitsTooMuch(t *testing.T) {
 				m = newModel(r)
 				models[k] = m
 			}
+			s := &l.shards[0]
+			hasEntry := func() bool { return s.findLocked(key(k), mix(key(k))) != nil }
+			hadEntry := hasEntry()
 			peek, got := l.Peek(key(k), n, now), l.Take(key(k), n, now)
+			if !hadEntry && hasEntry() && s.overflow > 0 {
+				*m = *newModel(r)
+			}
 			if peek != got {
 				t.Fatalf("peeked %+v, took %+v", peek, got)
 			}

@@ -158,6 +158,17 @@ func TestHeadlines(t *testing.T) {
 	}
 }
 
+func TestLostEndpointSaysHowManyRequestsWait(t *testing.T) {
+	endpoints := []pool.EndpointView{{}, {State: "ejected", Reason: "5 failures in a row"}}
+	for waiting, want := range map[int]string{0: "5 failures in a row.", 12: "12 requests are waiting."} {
+		f := facts{now: noon, node: "a", health: map[string]*Health{"a": {}}}
+		f.pools = []busyPool{{View: pool.View{Name: "p", Endpoints: endpoints, Waiting: waiting}}}
+		if why := f.status().Problems[0].Why; !strings.HasSuffix(why, want) {
+			t.Errorf("with %d waiting, %q does not end in %q", waiting, why, want)
+		}
+	}
+}
+
 func TestGatewayThatLacksAProtectedFile(t *testing.T) {
 	const exposing, well = "2 Gateway b may be exposing protected routes", "0 All is well"
 	staff := func(age time.Duration) map[string]time.Duration {
@@ -225,7 +236,7 @@ func (troubledFleet) Ask(ctx context.Context, name, _ string, _ []byte) ([]byte,
 
 func TestSilentPeerDelaysOnlyTheFirstCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := &peers[int]{life: t.Context(), fleet: troubledFleet{}, self: "self"}
+		p := &peers[int]{life: t.Context(), fleet: troubledFleet{}, self: "self", awaitAfter: step}
 		defer p.wait()
 		var waited time.Duration
 		for range 30 {

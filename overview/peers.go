@@ -1,7 +1,6 @@
 package overview
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -32,7 +31,7 @@ type peers[T any] struct {
 	fleet       network
 	self, topic string
 	adopt       func(old, next *T) // carries something over into a new answer; old may be nil. Optional
-	awaitAfter  time.Duration      // if set, an answer of this age is renewed and waited for
+	awaitAfter  time.Duration      // age at which callers wait for a newer answer
 	asking      sync.WaitGroup
 
 	mu      sync.Mutex
@@ -110,7 +109,7 @@ func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
 			p.all[name] = q
 		}
 		age := time.Since(q.asked)
-		due := age >= freshFor || p.awaitAfter > 0 && age >= p.awaitAfter && q.heard.Compare(q.asked) >= 0
+		due := age >= freshFor || age >= p.awaitAfter && q.heard.Compare(q.asked) >= 0
 		if due && p.life.Err() == nil {
 			done := make(chan struct{})
 			q.asked, q.done, q.failed = time.Now(), done, q.failed && age < usableFor
@@ -119,7 +118,7 @@ func (p *peers[T]) renew(running []string) (awaited []peer[T]) {
 				p.ask(name, q)
 			})
 		}
-		if !q.failed && time.Since(q.heard) >= cmp.Or(p.awaitAfter, usableFor) && time.Since(q.asked) < q.timeout() {
+		if !q.failed && time.Since(q.heard) >= p.awaitAfter && time.Since(q.asked) < q.timeout() {
 			awaited = append(awaited, *q)
 		}
 	}

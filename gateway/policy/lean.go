@@ -20,7 +20,7 @@ func (s *Set) Lean(rules *request.Rules) *Set {
 		customerDim:  s.customerDim,
 		registry:     s.registry,
 		rules:        rules,
-		conf:         &config.Config{Node: c.Node, Admin: c.Admin, Cluster: c.Cluster, Usage: c.Usage, Redis: c.Redis, Headers: c.Headers},
+		conf:         &config.Config{Node: c.Node, Admin: c.Admin, Cluster: c.Cluster, Usage: c.Usage, Headers: c.Headers},
 	}
 	s.lean.redis.Timeout = s.redis.Timeout
 	return s.lean

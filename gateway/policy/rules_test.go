@@ -230,6 +230,20 @@ func TestDistinctValueIsPaidForOnceMarked(t *testing.T) {
 	})
 }
 
+func TestContestedValueWaitsAsLongAsForRedis(t *testing.T) {
+	inEachScope(t, "dimensions: [ip], distinct: user, limit: 1, window: 1h", func(t *testing.T, g *Registry) {
+		play(g, "ann")
+		b, _ := as("bob").charge(g)
+		b.decisions()[0].Retry = limiter.Soon
+		b.set.redis.Timeout = time.Hour
+		isStrict := b.set.store != nil
+		for waited, want := range map[time.Duration]bool{90 * time.Minute: isStrict, 3 * time.Hour: false} {
+			b.deadline = 0
+			expect(t, "another attempt after "+waited.String(), b.awaitMarks(0, mono.Now().Add(-waited)), want)
+		}
+	})
+}
+
 func TestRefusedRequestCountsNoValue(t *testing.T) {
 	g := newRegistry(t, byUser+`policies:
   - {name: p, dimensions: [ip], distinct: user, limit: 2, window: 1h}

@@ -6,7 +6,17 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"weir/config"
 )
+
+func TestAutomaticValueIsQuotedUnlessANumber(t *testing.T) {
+	for auto, want := range map[string]string{"10000": "k: 10000 ", "2, plus failovers": "k: 2 ", "10s, or 500ms": `k: "10s" `} {
+		if line := settingLine(config.Setting{Key: "k", Value: "auto", Auto: auto}); !strings.HasPrefix(line, want) {
+			t.Errorf("%q does not start with %q", line, want)
+		}
+	}
+}
 
 // TestSettingSources runs weir config. A case is: more lines for the file, variables and flags, and what the output must contain.
 func TestSettingSources(t *testing.T) {

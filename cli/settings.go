@@ -73,11 +73,14 @@ With --admin, print what a running gateway uses instead. $WEIR_ADMIN does the sa
 // settingLine prints an automatic key with the value that usually applies, because scripts read that column.
 func settingLine(s config.Setting) string {
 	value, comment := fmt.Sprint(s.Value), s.Source
+	_, isText := s.Value.(string)
 	if s.Auto != "" {
 		value, _, _ = strings.Cut(s.Auto, ", ")
 		comment += ", auto: " + s.Auto
+		_, err := strconv.Atoi(value)
+		isText = err != nil
 	}
-	if _, isText := s.Value.(string); isText {
+	if isText {
 		value = strconv.Quote(value)
 	}
 	return fmt.Sprintf("%-56s # %s", s.Key+": "+value, comment)

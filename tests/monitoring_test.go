@@ -15,8 +15,8 @@ import (
 	"weir/internal/need"
 )
 
+// TestLongPrometheusRules runs alone, because promtool runs out of time if it shares the CPU with the load tests.
 func TestLongPrometheusRules(t *testing.T) {
-	t.Parallel()
 	term := terminal{t: t, dir: "../deploy/prometheus"}
 	term.run("promtool check config prometheus.yml && promtool test rules rules_test.yml", 0, "SUCCESS")
 	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readPage(t, term.dir+"/rules.yml"), -1) {

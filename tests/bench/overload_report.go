@@ -40,10 +40,11 @@ var overloadSections = []overloadSection{
 		above: "The steps are the same, but one gateway receives 80 % of the requests, and the others receive 5 % each."},
 }
 
-const incidentsMethod = "- *Recommended* is `backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}`.\n" +
+const incidentsMethod = "- *Gradient* is `backpressure: {concurrency: {algorithm: gradient}, load_shedding: {}}`.\n" +
 	"- *Tuned* gateways know the servers' true size, and check their health every second. weir has `connections.max` and `on_disconnect: finish`.\n" +
 	"  HAProxy has `maxconn`, `balance leastconn`, `observe layer7`, `option redispatch` and `option abortonclose`.\n" +
-	"- Each gateway has its own servers and receives the same requests. Requests may queue for 500 ms, unless the next table says otherwise.\n" + `
+	"- Each gateway has its own servers and receives the same requests. " +
+	"HAProxy queues them for 500 ms and weir for its default waits, except as noted below.\n" + `
 | incident | each server | requests | measured |
 |---|---|---|---|
 | 500s, or a hang | 8 sync workers; the fault affects health checks too | 30/s of 100 ms | 30 s from the fault |

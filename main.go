@@ -7,10 +7,11 @@ import (
 	_ "time/tzdata" // quotas name time zones that the machine may lack
 
 	"weir/cli"
+	"weir/internal/base/release"
 )
 
-// version is set at link time, with -X main.version.
-var version string
+// version can be replaced at link time, with -X main.version.
+var version = release.Version
 
 // Linux delivers a signal to the first thread, even if that thread is stuck writing to a hung disk; SIGTERM would go unnoticed.
 // So the first thread is reserved for the main goroutine, which only waits for signals.

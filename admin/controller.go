@@ -10,7 +10,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/overlay"
 	"weir/usage/invoice"
 	"weir/usage/report"

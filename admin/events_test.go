@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 func (*gateway) Events(types event.Filter, limit int) []event.Event {

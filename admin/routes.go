@@ -8,7 +8,7 @@ import (
 	"weir/alerts"
 	"weir/analytics"
 	"weir/internal/api"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 // routes connects the endpoints to the methods of c.

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // Severities, and the states of an alert.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/sink"
+	"weir/internal/base/backoff"
+	"weir/internal/observe/sink"
 )
 
 const (

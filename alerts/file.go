@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 )
 
 const diskPatience = time.Second

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/credential"
-	"weir/internal/duration"
-	"weir/internal/event"
+	"weir/internal/base/credential"
+	"weir/internal/base/duration"
+	"weir/internal/observe/event"
 )
 
 const maxSilence = 366 * 24 * time.Hour

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/usage"
 )
 

@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/statefile"
+	"weir/internal/base/backoff"
+	"weir/internal/files/statefile"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 )
 

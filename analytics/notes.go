@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 	"weir/overlay"
 )
 

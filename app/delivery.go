@@ -10,7 +10,7 @@ import (
 
 	"weir/app/internal/configsecret"
 	"weir/config"
-	"weir/internal/kubeapi"
+	"weir/internal/remote/kubeapi"
 	"weir/telemetry"
 )
 

@@ -1,6 +1,6 @@
 package balancer
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // Alternative rates the best endpoint that a request could try in place of its present one. A higher value is better.
 type Alternative uint8

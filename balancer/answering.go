@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // While probes find no endpoint healthy, real requests have the last word: a full server refuses probes too, and a health

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file decides whether a failure is the endpoint's fault, or one that any endpoint would have had.

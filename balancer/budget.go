@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // BudgetConfig bounds retries.

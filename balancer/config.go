@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // Balance is a load-balancing algorithm.

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

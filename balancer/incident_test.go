@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // reply is how a modelled server ends an attempt. Status 0 stands for a client that gives up.

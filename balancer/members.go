@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // New returns a pool whose IP addresses can be leased at once. Probes and host names need Run.

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // fail reports n bad outcomes of e at now, without asking the pool for leases. They can open the last endpoint's breaker too.

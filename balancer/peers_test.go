@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestPeersHastenABreaker is a table of time: what peers said, and how many failures in a row then open a breaker of a threshold.

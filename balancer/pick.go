@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sort"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // picker is one search for an endpoint.

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Pool is a set of endpoints that answer the same requests. All methods are safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestConfigFaultsAreAllTold(t *testing.T) {

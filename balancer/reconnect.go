@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 // This file notices that a server is back, in a pool without probes. It connects in the background, because a trial request

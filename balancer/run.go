@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Run probes endpoints and resolves host names until ctx ends, and follows each Reconfigure. It owns every goroutine of the

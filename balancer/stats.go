@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // PoolStats is a snapshot of a pool.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // LeaseOwner leases the endpoint that hint hashes to, or returns NoRoom if that one is full. After any other Miss, call Lease.

@@ -1,6 +1,6 @@
 package balancer
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // Usable returns how many endpoints can take their full share of requests: they are in rotation, and their breaker is closed.
 // One that was ejected or could not be reached counts again only after a response, because it gets trials long before that.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // zoneShare is how much of our zone must be healthy for it to be preferred.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file finds endpoints that hang. They report nothing until a client or a timeout gives up, which can take half a minute.

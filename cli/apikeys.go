@@ -14,7 +14,7 @@ import (
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 func apiKeysCommand() *cobra.Command {

@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"weir/config"
-	"weir/internal/system"
-	"weir/internal/textfile"
+	"weir/internal/base/system"
+	"weir/internal/files/textfile"
 )
 
 // defaultFiles are tried in order when the command line names no configuration.

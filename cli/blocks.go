@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
-	"weir/internal/blocklist"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
+	"weir/internal/match/blocklist"
 )
 
 // maxBlockedValue bounds a value that comes from standard input.

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 func checkCommand() *cobra.Command {

@@ -12,8 +12,8 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/printable"
-	"weir/internal/system"
+	"weir/internal/base/printable"
+	"weir/internal/base/system"
 	"weir/overlay"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/outbound"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
+	"weir/internal/remote/outbound"
 )
 
 const defaultAdmin = "127.0.0.1:8080"

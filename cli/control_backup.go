@@ -9,7 +9,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // checkReplaces refuses to put an empty backup over one with content. A store whose entries were all deleted is not empty,

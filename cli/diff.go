@@ -14,7 +14,7 @@ import (
 
 	"weir/cli/internal/confdiff"
 	"weir/config"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // findings counts what each value of weir diff --fail-on looks for.

@@ -3,8 +3,8 @@ package cli
 import (
 	"time"
 
-	"weir/internal/duration"
-	"weir/internal/printable"
+	"weir/internal/base/duration"
+	"weir/internal/base/printable"
 )
 
 // readableMS formats a duration that the API gives in milliseconds.

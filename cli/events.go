@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"weir/internal/api"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 func eventsCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // ratelimitFiles is the result of a search of ratelimit's directories.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"weir/internal/outbound"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
+	"weir/internal/remote/outbound"
 	"weir/loadgen"
 )
 

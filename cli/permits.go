@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"weir/gateway/pool"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // printPermits writes the state of adaptive limits, the permits of the pools that share them, and the heaviest tenants of all pools.

@@ -12,7 +12,7 @@ import (
 	"unicode/utf8"
 
 	"weir/config"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // policySource is a file with the text of one policy.

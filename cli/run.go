@@ -13,7 +13,7 @@ import (
 
 	"weir/app"
 	"weir/config"
-	"weir/internal/system"
+	"weir/internal/base/system"
 	"weir/store"
 )
 

@@ -20,7 +20,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 	"weir/overlay"
 	"weir/store"
 	"weir/tls"

@@ -11,7 +11,7 @@ import (
 
 	"weir/gateway/pool"
 	"weir/internal/api"
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 	"weir/overview"
 )
 

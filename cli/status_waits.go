@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"time"
 
-	"weir/internal/printable"
-	"weir/internal/responses"
+	"weir/internal/base/printable"
+	"weir/internal/observe/responses"
 )
 
 // waitRows is how many routes and pools the status lists with their waits.

@@ -12,9 +12,9 @@ import (
 	"net/url"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/rpc"
-	"weir/internal/system"
+	"weir/internal/base/backoff"
+	"weir/internal/base/system"
+	"weir/internal/fleet/rpc"
 )
 
 // MaxCall is the most bytes in a request or a reply.

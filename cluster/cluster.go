@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Replica is the state that nodes keep in sync. Different methods may run concurrently; only State and Merge may overlap with

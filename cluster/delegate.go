@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // delegate is what memberlist calls. It calls the Notify methods for nodes with its own lock held: they must not block, nor call

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func nodeNamed(name string, port int) *memberlist.Node {

@@ -13,8 +13,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/mono"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 )
 
 const (

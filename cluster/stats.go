@@ -3,7 +3,7 @@ package cluster
 import (
 	"sync/atomic"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Traffic counts messages and their bytes.

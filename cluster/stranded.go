@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // JoinProblem says why this node reaches none of the others in Config.Join, and for how long it has been alone. It returns "" if the

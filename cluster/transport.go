@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

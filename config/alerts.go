@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 // Alerts says when alerts begin and end, and where their messages go.

@@ -3,7 +3,7 @@ package config
 import (
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // Analytics says which series are watched, and what is worth an alarm.

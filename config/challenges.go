@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"weir/internal/acmepath"
+	"weir/internal/net/acmepath"
 )
 
 // isForChallenges reports whether a route's path matches only ACME's HTTP-01 challenges.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/expr"
-	"weir/internal/htpasswd"
-	"weir/internal/routekeys"
+	"weir/internal/files/htpasswd"
+	"weir/internal/match/expr"
+	"weir/internal/settings/routekeys"
 )
 
 var proofs = []string{"key", "jwt", "mtls", "basic", "forward"}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/expr"
-	"weir/internal/jsondoc"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsondoc"
 )
 
 // MaxJSON is the highest value of a route's request.json.max.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 func (k *checker) checkControl() {

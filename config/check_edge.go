@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/pemfile"
-	"weir/internal/textfile"
+	"weir/internal/files/pemfile"
+	"weir/internal/files/textfile"
 )
 
 // minToken is the least length of an admin token, in bytes.

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"weir/gateway/route"
-	"weir/internal/caseless"
-	"weir/internal/expr"
+	"weir/internal/match/caseless"
+	"weir/internal/match/expr"
 )
 
 // BuiltinDimensions are always available. Only key, which holds the key of an API check, may be redefined.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/routekeys"
+	"weir/internal/settings/routekeys"
 )
 
 func (k *checker) checkTransform(t *Transform, path string) {

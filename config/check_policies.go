@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

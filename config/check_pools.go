@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"weir/gateway/route"
-	"weir/internal/printable"
-	"weir/internal/socket"
+	"weir/internal/base/printable"
+	"weir/internal/net/socket"
 )
 
 func (k *checker) checkPool(p *Pool, path string) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // usualLevels are the priority levels of a file that gives none.

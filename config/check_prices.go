@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 var (

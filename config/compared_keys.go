@@ -4,7 +4,7 @@ import (
 	"reflect"
 	"regexp"
 
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // A saved copy is built again later, or on another gateway, where variables and files may have changed. This file says which

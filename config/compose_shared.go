@@ -10,7 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/routekeys"
+	"weir/internal/settings/routekeys"
 )
 
 // SharedUse is an entry of route_settings that a route uses.

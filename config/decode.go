@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // decoder fills structs from nodes by their tags. It never stops at a fault.

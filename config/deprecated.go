@@ -17,8 +17,8 @@ import (
 	"weir/config/internal/fileglob"
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
-	"weir/internal/filewatch"
-	"weir/internal/routing"
+	"weir/internal/files/filewatch"
+	"weir/internal/match/routing"
 )
 
 // Load reads the file at path, without overrides. env resolves ${NAME}. The error is [Faults].

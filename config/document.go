@@ -15,7 +15,7 @@ import (
 	"weir/config/internal/exposure"
 	"weir/config/internal/routeset"
 	"weir/config/internal/yamltree"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // document is the text a Config came from.

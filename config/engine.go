@@ -1,6 +1,6 @@
 package config
 
-import "weir/internal/socket"
+import "weir/internal/net/socket"
 
 // EngineName returns the engine that serves the listener's HTTP/1 on this system: native or fasthttp.
 func (l *Listener) EngineName() string {

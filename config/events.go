@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 // Events says where events go, beside the log and the admin API.

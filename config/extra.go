@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // maxExtra bounds a text that comes by the API.

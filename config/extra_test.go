@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"go.yaml.in/yaml/v3"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // withBase is a file that policies of the API are added to.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/suggest"
+	"weir/internal/base/suggest"
 )
 
 // maxFaults bounds how many faults one file is told about; a file with more is not of this format.

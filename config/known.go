@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"weir/config/internal/routeset"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // nameSet is names that may be referred to, in the order of the file.

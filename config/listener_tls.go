@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"weir/gateway/route"
-	"weir/internal/pemfile"
-	"weir/internal/vhost"
+	"weir/internal/files/pemfile"
+	"weir/internal/net/vhost"
 )
 
 // This file has a listener's own TLS settings: its virtual hosts, and its client certificates.

@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"weir/internal/orca"
+	"weir/internal/net/orca"
 )
 
 // noLoadMetric is the load_metric of a pool that is left out of the endpoints signal.

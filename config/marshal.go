@@ -10,7 +10,7 @@ import (
 
 	"weir/config/internal/addrlist"
 	"weir/config/internal/yamltree"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // object is keys and values in file order. It marshals as a JSON object and as a YAML mapping.

@@ -10,7 +10,7 @@ import (
 	"weir/config/internal/exposure"
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // This file turns a configuration into the plain values that the packages routeset and exposure take.

@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 const noAddresses = "the file %s contains no addresses: add one, or remove the file from the list"

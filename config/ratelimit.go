@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/identity"
+	"weir/internal/base/identity"
 )
 
 // This file translates the configuration files of envoyproxy/ratelimit.

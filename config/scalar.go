@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/duration"
-	"weir/internal/printable"
+	"weir/internal/base/duration"
+	"weir/internal/base/printable"
 )
 
 // Duration is a span of time, written 250ms, 5s, 1m, 24h or 7d.

@@ -7,8 +7,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/printable"
-	"weir/internal/suggest"
+	"weir/internal/base/printable"
+	"weir/internal/base/suggest"
 )
 
 func TestParseDuration(t *testing.T) {

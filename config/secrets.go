@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync"
 
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // Secrets is the one rule for what is secret in a configuration and in its requests. Every output asks it.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode"
 
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 	"weir/internal/customer"
 )
 

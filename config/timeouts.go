@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // usualTimeout is the default of a route's timeout.

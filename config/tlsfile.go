@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/internal/pemfile"
+	"weir/internal/files/pemfile"
 )
 
 // TLSFile is a CA file, or a certificate with its key, with the content that was read.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/postgres"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
+	"weir/internal/remote/postgres"
 )
 
 // Usage says who pays for requests, and where the books are kept.

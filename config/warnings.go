@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/config/internal/yamltree"
-	"weir/internal/pemfile"
-	"weir/internal/textfile"
+	"weir/internal/files/pemfile"
+	"weir/internal/files/textfile"
 )
 
 // Warnings returns likely mistakes in file order: unreadable, invalid or expiring certificates, doubtful secrets and scopes, and

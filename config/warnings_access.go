@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/credential"
-	"weir/internal/expr"
+	"weir/internal/base/credential"
+	"weir/internal/match/expr"
 )
 
 // This file finds where a configuration lets in more than it seems to. Working setups may depend on each of these, so they load.

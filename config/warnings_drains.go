@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"slices"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // DrainWarnings returns a warning for each stored drain that has no effect, although its server may still be in use.

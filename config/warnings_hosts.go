@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/vhost"
+	"weir/internal/net/vhost"
 )
 
 // This file finds the hosts of routes whose clients fail in the TLS handshake.

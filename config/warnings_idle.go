@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // idlePolicies yields the position of each policy that counts by a dimension which none of its requests has, with the warning.

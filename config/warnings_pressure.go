@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // warnOfPressure finds overload settings that do less than they seem to.

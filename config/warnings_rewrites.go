@@ -9,7 +9,7 @@ import (
 
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // This file finds rewrites that do something else than they seem to.

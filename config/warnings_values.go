@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/caseless"
-	"weir/internal/expr"
+	"weir/internal/match/caseless"
+	"weir/internal/match/expr"
 )
 
 // warnOfUnlistedValues finds limits and prices for a value that a dimension turns into its default.

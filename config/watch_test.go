@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"weir/internal/filewatch"
+	"weir/internal/files/filewatch"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -10,7 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

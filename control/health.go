@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // checkEvery is how often a store that takes changes is asked whether it still does.

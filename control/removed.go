@@ -6,7 +6,7 @@ import (
 	"io/fs"
 	"os"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // usedSuffix names an empty file that stands beside a control.db with entries, so that a start notices if that is gone.

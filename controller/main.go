@@ -17,9 +17,10 @@ import (
 
 	"weir/controller/internal/names"
 	"weir/controller/internal/reconcile"
+	"weir/internal/base/release"
 )
 
-var version = "devel"
+var version = release.Version
 
 func main() {
 	if err := run(); err != nil {

@@ -5,7 +5,7 @@ import (
 	"os/exec"
 	"time"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // group is a job whose processes Windows kills when this process closes it or ends. The sweeper is no part of it.

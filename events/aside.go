@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // At either bound, a sink sets no more events aside.

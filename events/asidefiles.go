@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 	"weir/store"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // rescanEvery is the time between two searches for events that another process has set aside.

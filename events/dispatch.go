@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/sink"
+	"weir/internal/observe/sink"
 )
 
 const (

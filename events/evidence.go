@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/sink"
+	"weir/internal/observe/sink"
 )
 
 // This file decides whether a failure is the receiver's fault or the event's.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // listed returns the ids that an operator sees.

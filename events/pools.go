@@ -2,7 +2,7 @@ package events
 
 import (
 	"weir/balancer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 var transitions = map[balancer.EventKind]struct{ eventType, cause string }{

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // rule decides the outcome of a receiver's nth request.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/internal/sink"
+	"weir/internal/observe/sink"
 )
 
 // ErrNoSuchItem says that a sink or a set-aside event does not exist.

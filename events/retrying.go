@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // stuckAfter is how long an event may fail while others pass, before the status names it. A refused one is set aside sooner.

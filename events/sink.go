@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // Sink is a receiver of events. One goroutine uses it.

@@ -9,10 +9,10 @@ import (
 	"reflect"
 	"sync"
 
-	"weir/internal/backoff"
-	"weir/internal/event"
-	"weir/internal/sink"
-	"weir/internal/statefile"
+	"weir/internal/base/backoff"
+	"weir/internal/files/statefile"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 	"weir/usage/journal"
 )
 

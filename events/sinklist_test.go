@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 func TestSinkRemovedByARestartKeepsItsEvents(t *testing.T) {

@@ -20,8 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/event"
+	"weir/internal/base/backoff"
+	"weir/internal/observe/event"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/journal"

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/usage"
 	"weir/usage/journal"
 )

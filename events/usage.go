@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/usage"
 )
 

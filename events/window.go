@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/usage/journal"
 )
 

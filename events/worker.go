@@ -11,9 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/base/backoff"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 	"weir/usage/journal"
 )

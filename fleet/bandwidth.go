@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/bandwidth"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/bandwidth"
 )
 
 // A bandwidth frame must fit into a cluster frame, or this doesn't compile.

@@ -9,9 +9,9 @@ import (
 
 	"weir/cluster"
 	"weir/gateway/policy"
-	"weir/internal/escrow"
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
+	"weir/internal/fleet/escrow"
 )
 
 const (

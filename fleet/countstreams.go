@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 )
 
 // A gateway calls each other one up to ten times a second about counts. As HTTP requests, those calls would take most of a

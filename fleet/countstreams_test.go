@@ -12,7 +12,7 @@ import (
 
 	"weir/cluster"
 	"weir/gateway/policy"
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 )
 
 // countingGateway is a member that answers calls about counts, and knows how they came.

@@ -17,10 +17,10 @@ import (
 	"weir/gateway"
 	"weir/gateway/load"
 	"weir/gateway/policy"
-	"weir/internal/backoff"
-	"weir/internal/keyowner"
-	"weir/internal/mono"
-	"weir/internal/permits"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/keyowner"
+	"weir/internal/fleet/permits"
 	"weir/limiter"
 )
 

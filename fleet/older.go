@@ -10,7 +10,7 @@ import (
 
 	"weir/cluster"
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

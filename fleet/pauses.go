@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"weir/gateway/pool"
-	"weir/internal/mono"
-	"weir/internal/rpc"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/rpc"
 )
 
 // Older gateways don't serve these methods. They neither pause nor tell the others to.

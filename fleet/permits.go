@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/mono"
-	"weir/internal/permits"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/permits"
 )
 
 const (

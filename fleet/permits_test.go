@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/mono"
-	"weir/internal/permits"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/permits"
 	"weir/shaping"
 )
 

@@ -2,7 +2,7 @@ package fleet
 
 import (
 	"weir/gateway/load"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // pressureSender decides when to report this gateway's load. While the limits rest, a report that says nothing new goes only with

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Purges are sent several times because datagrams get lost. Repeating one does no harm.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestPurgeSender is a table of time: what is taken when, and told when. Everything is told three times, 20 ms apart, and nothing more often.

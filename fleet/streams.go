@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // Permits and the owners of keys each have a stream between any two gateways. The gateway with the later name opens it, and

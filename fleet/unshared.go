@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestOutagesMustLast(t *testing.T) {

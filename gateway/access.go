@@ -7,9 +7,9 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/acmepath"
-	"weir/internal/blocklist"
-	"weir/internal/iprange"
+	"weir/internal/match/blocklist"
+	"weir/internal/net/acmepath"
+	"weir/internal/net/iprange"
 )
 
 // This file refuses requests by allow and deny ranges, and by blocks. A caller learns neither which block it is, nor its note or end.

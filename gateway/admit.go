@@ -9,7 +9,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // This file decides whether a caller may use a route. Listeners, forward auth and explanations call Admit. Checks and Envoy's calls

@@ -8,7 +8,7 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/tls"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"weir/gateway/client"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // This file serves POST /api/v1/check on a listener with decide: check. The admin API's own handler answers, so tokens, bodies

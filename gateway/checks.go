@@ -13,7 +13,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file takes a check through the steps of admit.go.

@@ -23,10 +23,10 @@ import (
 	"weir/gateway/switches"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/expr"
-	"weir/internal/mono"
-	"weir/internal/overload"
-	"weir/internal/resolved"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
+	"weir/internal/match/expr"
+	"weir/internal/settings/resolved"
 )
 
 // Compile turns a validated configuration into a snapshot. It changes nothing that is in force, and the result may be discarded.

@@ -15,7 +15,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/quota"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/strict"
 	"weir/telemetry"
 )

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"weir/gateway/policy"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // site is a gateway before an endpoint that echoes the body and the header X-Tag.

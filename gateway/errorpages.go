@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // errorPage returns the page that the client gets with a status, or nil.

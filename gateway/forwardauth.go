@@ -11,7 +11,7 @@ import (
 	"weir/gateway/internal/auth"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"weir/internal/h2"
+	"weir/internal/net/h2"
 )
 
 // rawH2 is a client that sends what it likes.

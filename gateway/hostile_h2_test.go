@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"weir/internal/h2"
+	"weir/internal/net/h2"
 )
 
 // hostile is an endpoint of HTTP/2 whose answer to each head is a script's.

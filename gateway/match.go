@@ -8,7 +8,7 @@ import (
 	"weir/gateway/internal/doubts"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // Match is where a request goes.

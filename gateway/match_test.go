@@ -8,7 +8,7 @@ import (
 
 	"weir/gateway/internal/auth"
 	"weir/gateway/request"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 	"weir/tls"
 )
 

@@ -6,7 +6,7 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
+	"weir/internal/capacity/budget"
 )
 
 // This file decides whose account a request's memory counts in. See package budget.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/budget"
+	"weir/internal/capacity/budget"
 )
 
 func awaitHeld(t *testing.T, g *Gateway, most int64) {

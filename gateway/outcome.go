@@ -10,8 +10,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/outcome"
-	"weir/internal/pathgroup"
+	"weir/internal/observe/outcome"
+	"weir/internal/observe/pathgroup"
 	"weir/telemetry"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"weir/config"
 	"weir/gateway/verdict"
-	"weir/internal/outcome"
-	"weir/internal/pathgroup"
+	"weir/internal/observe/outcome"
+	"weir/internal/observe/pathgroup"
 )
 
 // refusedFor returns a request that the gateway has refused.

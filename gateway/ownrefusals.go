@@ -6,7 +6,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // maxBodyField bounds a route's own refusal in a header field. By default, nginx reads 4 KiB of a response's head.

@@ -10,9 +10,9 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/backoff"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file holds what the pipeline does about proof, beside the step itself.

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"weir/gateway/compress"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // decoder returns a reader of what r has in a coding.

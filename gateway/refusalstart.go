@@ -5,8 +5,8 @@ import (
 
 	"weir/gateway/internal/modelapi"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // keepStartFor bounds how far the Date of a refusal may lag.

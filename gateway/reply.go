@@ -15,8 +15,8 @@ import (
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/limiter"
 )
 

@@ -17,11 +17,11 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/credential"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/printable"
-	"weir/internal/resolved"
+	"weir/internal/base/credential"
+	"weir/internal/base/mono"
+	"weir/internal/base/printable"
+	"weir/internal/net/http1"
+	"weir/internal/settings/resolved"
 	"weir/telemetry"
 )
 

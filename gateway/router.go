@@ -9,7 +9,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/route"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // This file describes the compiled routes and the gateway's requests to package routing.

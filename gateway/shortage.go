@@ -9,9 +9,9 @@ import (
 
 	"weir/gateway/recode"
 	"weir/gateway/verdict"
-	"weir/internal/backoff"
-	"weir/internal/mono"
-	"weir/internal/shortage"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/shortage"
 	"weir/tls"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/recode"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
+	"weir/internal/capacity/budget"
 )
 
 func TestNoteShortage(t *testing.T) {

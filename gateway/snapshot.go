@@ -24,10 +24,10 @@ import (
 	"weir/gateway/route"
 	"weir/gateway/switches"
 	"weir/gateway/verdict"
-	"weir/internal/blocklist"
-	"weir/internal/budget"
-	"weir/internal/iprange"
-	"weir/internal/routing"
+	"weir/internal/capacity/budget"
+	"weir/internal/match/blocklist"
+	"weir/internal/match/routing"
+	"weir/internal/net/iprange"
 	"weir/telemetry"
 )
 

@@ -11,8 +11,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 	"weir/telemetry"
 	"weir/telemetry/otlp"
 )

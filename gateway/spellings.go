@@ -11,7 +11,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // This file keeps /Admin/users, /admin/users/ and /admin;x/users from passing the guards and limits of /admin/users by way of

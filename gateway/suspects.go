@@ -7,8 +7,8 @@ import (
 	"weir/gateway/internal/auth"
 	"weir/gateway/policy"
 	"weir/gateway/quota"
-	"weir/internal/credential"
-	"weir/internal/mono"
+	"weir/internal/base/credential"
+	"weir/internal/base/mono"
 )
 
 // IsAuthLimit reports whether name is one of the limits that [Gateway.Suspects] lists as a policy.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"weir/balancer"
-	"weir/internal/backoff"
-	"weir/internal/credential"
-	"weir/internal/outcome"
+	"weir/internal/base/backoff"
+	"weir/internal/base/credential"
+	"weir/internal/observe/outcome"
 )
 
 // This file runs the judge of package outcome, and reports what it finds.

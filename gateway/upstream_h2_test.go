@@ -13,10 +13,10 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/gateway/upstream"
-	"weir/internal/h2"
-	"weir/internal/h2/h2test"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/h2/h2test"
+	"weir/internal/net/http1"
 )
 
 // narrowEndpoint is one of HTTP/2 whose window for a body is 3 bytes. It opens it by one byte at a time as long as open says so, and answers with

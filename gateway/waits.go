@@ -6,9 +6,9 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
-	"weir/internal/mono"
-	"weir/internal/responses"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
+	"weir/internal/observe/responses"
 )
 
 // This file measures how long clients wait for their response headers, and where that time goes.

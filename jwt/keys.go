@@ -12,7 +12,7 @@ import (
 	"github.com/MicahParks/jwkset"
 	gojwt "github.com/golang-jwt/jwt/v5"
 
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 const (

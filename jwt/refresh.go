@@ -17,10 +17,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/filewatch"
-	"weir/internal/outbound"
-	"weir/internal/textfile"
+	"weir/internal/base/backoff"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/textfile"
+	"weir/internal/remote/outbound"
 )
 
 const (

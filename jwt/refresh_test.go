@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/filewatch"
+	"weir/internal/files/filewatch"
 )
 
 // issuer is an http.RoundTripper that answers as told, in the bubble's time. Network I/O would stop that.

@@ -15,7 +15,7 @@ import (
 
 	gojwt "github.com/golang-jwt/jwt/v5"
 
-	"weir/internal/filewatch"
+	"weir/internal/files/filewatch"
 )
 
 const (

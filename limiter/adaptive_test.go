@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"weir/internal/base/need"
 )
 
 func TestFactorIsInItsBounds(t *testing.T) {
@@ -88,6 +90,7 @@ func spread(values []float64) float64 {
 }
 
 func TestClosedLoopSettles(t *testing.T) {
+	need.Long(t)
 	worst, where := 0.0, ""
 	for _, every := range []time.Duration{100, 300, 500, 1000, 2000, 5000} {
 		every *= time.Millisecond

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func newLimiter(t fataler, r Rate, o Options) *Limiter {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // A cell is a key of a shared limit whose spending the nodes tell each other: what doc.go, Shared limits, describes. Its fields

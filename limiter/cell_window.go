@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // window is the part of time that a windowed cell counts in.

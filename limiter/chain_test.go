@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Two sets of limiters of any algorithms: one sees all chains, the other only those that passed. Nobody can tell them apart.

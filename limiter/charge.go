@@ -3,7 +3,7 @@ package limiter
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Charge is what one request spends at several limiters, all or nothing. Call Add for each step, then Take, then Refund or Settle.

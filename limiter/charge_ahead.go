@@ -3,7 +3,7 @@ package limiter
 import (
 	"sync"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file lets the steps of a Charge wait for other nodes at the same time.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // countFleet is three nodes that share some counts.

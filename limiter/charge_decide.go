@@ -1,6 +1,6 @@
 package limiter
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // This file takes a Charge from its plan to its outcome.
 

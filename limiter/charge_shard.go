@@ -1,6 +1,6 @@
 package limiter
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // shardHome is the home of a key whose bucket is in this node's memory.
 type shardHome struct{ shard *shard }

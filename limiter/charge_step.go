@@ -1,9 +1,9 @@
 package limiter
 
 import (
-	"weir/internal/escrow"
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
+	"weir/internal/fleet/keyowner"
 )
 
 // step is one limiter's part of a Charge.

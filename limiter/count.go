@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // Soon is the Retry of a request whose units may be free in a moment: they are reserved, or another gateway holds them.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // countNode is a gateway with two shared counts, whose messages a test carries by hand.

@@ -1,6 +1,6 @@
 package limiter
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // Credit gives k back up to n units that earlier requests spent, for callers that no longer have their Charge. The key never ends up
 // with more than its limit. A rate that is shared by gossip returns only what was spent through this node. Seats are ignored.

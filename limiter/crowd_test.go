@@ -8,7 +8,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 // check is rapid.Check, for properties that draw a great deal, many times over.
@@ -29,6 +30,7 @@ func check(t *testing.T, property func(*rapid.T)) {
 // More keys than there is room for, of any algorithm: no key gets what a limiter of its own would not have given it since
 // it last got room, seats come back to where they were taken, and in the end all is as at the start.
 func TestCrowdIsNeverGivenTooMuch(t *testing.T) {
+	need.Long(t)
 	type held struct {
 		k int
 		spending

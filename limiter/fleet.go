@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // What a fleet goes by. doc.go, Shared limits, says why; the figures come from simulation.

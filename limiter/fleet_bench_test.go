@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // activeCells are so many keys at node 0 of 3 of which all nodes tell, and no bucket of which fills up.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // says is a frame of node 1 of a crew with one record of k.

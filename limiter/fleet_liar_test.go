@@ -9,7 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 	"weir/tests/fleetsim"
 )
 
@@ -92,6 +93,7 @@ func (l *liar) state(t *rapid.T, k Key) []byte {
 
 // TestFleetLiar: whatever one node says, honest ones admit no more than they would without it, but for the bound.
 func TestFleetLiar(t *testing.T) {
+	need.Long(t)
 	for _, n := range []int{2, 3, 4} {
 		rapid.Check(t, func(t *rapid.T) {
 			if err := lie(t, n); err != nil {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestFleetMovingBurst: 20,000 requests a second at one of two nodes, which move to the other when nine tenths are spent, exceed the limit by

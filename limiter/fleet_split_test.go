@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // trio is three nodes in virtual time that keep a bucket of 400/s + 80 and a window of 4200, cut 2|1 from 4 s to 16 s.

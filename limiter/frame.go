@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // frames packs what w has; a regular step has one even if there is nothing, to be heard.

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // span is a length of time or an instant of exactly ns + frac/num nanoseconds, where num is the gcra's and

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // model is the token bucket as one would explain it: tokens drip in as time passes, and are taken. Exact rationals.

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // moment is a line of a table of time: at, ask for n, and the answer.

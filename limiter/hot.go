@@ -5,7 +5,7 @@ import (
 	"time"
 	"unsafe"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // cells are the hot keys of a shard. A cell has a number from 0.

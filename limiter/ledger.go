@@ -3,8 +3,8 @@ package limiter
 import (
 	"sync"
 
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/keyowner"
 )
 
 // maxLedgerTiers bounds the tiers that a ledger keeps prepared. Adaptive limits bring new numbers all the time.

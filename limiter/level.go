@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // refill is the rate at which the level rises by itself.

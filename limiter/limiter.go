@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // DefaultMaxBytes holds about 1.1 million active keys.

@@ -1,6 +1,6 @@
 package limiter
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // This file lets a burst exceed its node's share before the shares have followed it. See Bursts in the package comment.
 

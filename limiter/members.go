@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // known returns the number of the node that something came from, and false if it can be none: a node that joins may be heard before it is

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"unsafe"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // A meter is an algorithm with its numbers. It is immutable; the state of one key is in a bucket, and what does not fit there in

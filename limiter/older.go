@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Older gateways share quotas and long windows by frames. This file lets a node that counts in a CountTable hear them and tell them.

@@ -1,6 +1,6 @@
 package limiter
 
-import "weir/internal/mono"
+import "weir/internal/base/mono"
 
 // This file makes room in a full shard. A key without an entry is charged to the overflow bucket. While that bucket is not used up,
 // an entry that owes no more than it does can go, and the new key starts at zero. So a flood of keys displaces only the entries

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"sync"
 
-	"weir/internal/escrow"
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
+	"weir/internal/fleet/keyowner"
 )
 
 // owned connects a Limiter to the owners of its keys. Package keyowner has the protocol.

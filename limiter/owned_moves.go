@@ -4,8 +4,8 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/keyowner"
 )
 
 // This file moves what keys have spent between their owners and the gossip, another table, or the disk.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/keyowner"
 )
 
 func TestOwnersUseTheSameSpecialDurations(t *testing.T) {

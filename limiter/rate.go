@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // Never is the Retry of a request that is larger than the limit itself.

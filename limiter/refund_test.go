@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Slow requests end one after the other and turn out to cost little: what has long refilled is not given a second time.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // wants reports whether the others should hear of c now.

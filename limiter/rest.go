@@ -3,7 +3,7 @@ package limiter
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // While no limit is shared by gossip, regular frames only show who is heard. A node then rests: it sends fewer of them, and

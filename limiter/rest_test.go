@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // restingCrew returns twenty nodes that may rest, after they have had time to.

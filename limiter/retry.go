@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file tells a refused request of a hot key when to retry, and lets that retry pass. See Retries in the package comment.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // kind is how the level of a cell comes back.

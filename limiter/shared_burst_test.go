@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // wiredCrew is a crew whose frames take time, and whose nodes step as a gateway does: when a key calls, and when Step asks for it.

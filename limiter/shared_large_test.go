@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestSharedLargeRequest checks that an unspent limit grants most or all of itself at once, and only once.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestSharedAllocs: a decision about a known key allocates nothing, hot or cold, to pass or not.

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 // rateSpecs are limits of 1,000 units in 10 s, one for each way of sharing.
@@ -54,6 +55,7 @@ func (c *timedCrew) settle(l *Limiter, estimate, n int64) {
 
 // A retry at exactly Retry passes, and comes little later than at a single limiter.
 func TestSharedRetryPasses(t *testing.T) {
+	need.Long(t)
 	for name, s := range rateSpecs {
 		for _, nodes := range []int{2, 3, 10} {
 			t.Run(fmt.Sprintf("%s/%d", name, nodes), func(t *testing.T) {

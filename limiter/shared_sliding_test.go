@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestSharedSlidingBack: what is spent comes back once, told or not, given back meanwhile or not.

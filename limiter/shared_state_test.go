@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 var sharedQuota = Spec{Algorithm: Quota, Rate: Rate{N: 300}, Calendar: Calendar{Period: "hour"}}

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // ledger is a plain limiter that is charged what the nodes admit, whatever it has left: what one limiter for all would owe.

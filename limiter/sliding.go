@@ -4,7 +4,7 @@ import (
 	"math"
 	"math/bits"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // sliding is the sliding window: time is cut into sub-windows of per/parts, and what counts at an instant is what was spent in its

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // Algorithm is how a policy counts. doc.go defines each and derives its bound.

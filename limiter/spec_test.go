@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // oracle is an algorithm as one would explain it.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // A state is all that a node knows of hot keys, for one that joins, little endian:

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Step does the work that is due. It returns frames to broadcast, which the caller owns, and the deadline for the next call.

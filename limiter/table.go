@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // windows are the fixed windows and quotas: at most limit units in each period. A bucket's x is the number of the period it has

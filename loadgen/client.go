@@ -15,7 +15,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // target is one URL and the connections to it.

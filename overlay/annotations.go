@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/control"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // isAnnotation reports whether a key is that of a silence, a planned event or the mark of a false alarm.

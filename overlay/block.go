@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // Block is the kind of block/ID. Package blocklist says what its values hold. Blocks are no part of the configuration, but the

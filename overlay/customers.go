@@ -11,8 +11,8 @@ import (
 
 	"weir/config"
 	"weir/control"
+	"weir/internal/base/printable"
 	"weir/internal/customer/stored"
-	"weir/internal/printable"
 )
 
 // Customers and API keys are too many to be a part of the configuration. Package stored says what their values hold.

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 )
 
 // maxFileDiff bounds the differences that are kept of a reload.

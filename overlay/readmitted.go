@@ -4,9 +4,9 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/blocklist"
+	"weir/internal/base/printable"
 	"weir/internal/customer/stored"
-	"weir/internal/printable"
+	"weir/internal/match/blocklist"
 )
 
 // maxNamed bounds the callers that one warning names.

@@ -7,7 +7,7 @@ import (
 
 	"weir/config"
 	"weir/control/seal"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 )
 
 // Settings is [config.Config.Settings] with all stored entries, and with the store as their source.

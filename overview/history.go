@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"weir/gateway/verdict"
-	"weir/internal/latency"
-	"weir/internal/outcome"
+	"weir/internal/observe/latency"
+	"weir/internal/observe/outcome"
 	"weir/telemetry"
 )
 

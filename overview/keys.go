@@ -10,8 +10,8 @@ import (
 	"weir/analytics/outlook"
 	"weir/gateway/policy"
 	"weir/gateway/quota"
-	"weir/internal/mono"
-	"weir/internal/outcome"
+	"weir/internal/base/mono"
+	"weir/internal/observe/outcome"
 	"weir/limiter"
 )
 

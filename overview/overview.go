@@ -17,10 +17,10 @@ import (
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
-	"weir/internal/mono"
-	"weir/internal/outcome"
-	"weir/internal/responses"
-	"weir/internal/rpc"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/rpc"
+	"weir/internal/observe/outcome"
+	"weir/internal/observe/responses"
 	"weir/telemetry"
 )
 

@@ -12,9 +12,9 @@ import (
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
-	"weir/internal/latency"
-	"weir/internal/outcome"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
+	"weir/internal/observe/latency"
+	"weir/internal/observe/outcome"
 	"weir/telemetry"
 )
 

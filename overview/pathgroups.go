@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/gateway/explain"
-	"weir/internal/outcome"
+	"weir/internal/observe/outcome"
 )
 
 // listedGroups is how many of a route's groups are listed for their failures, and how many more for their waits.

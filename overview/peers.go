@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 const (

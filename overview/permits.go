@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/gateway/pool"
-	"weir/internal/overload"
+	"weir/internal/capacity/overload"
 )
 
 const maxTenants = 8 // that are listed for a pool

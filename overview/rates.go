@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/pool"
-	"weir/internal/responses"
+	"weir/internal/observe/responses"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/printable"
-	"weir/internal/responses"
+	"weir/internal/base/printable"
+	"weir/internal/observe/responses"
 )
 
 // An application's 429s are listed from these shares of a route's requests: as routine, and as worth a look.

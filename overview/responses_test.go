@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/outcome"
-	"weir/internal/responses"
+	"weir/internal/observe/outcome"
+	"weir/internal/observe/responses"
 	"weir/telemetry"
 )
 

@@ -14,7 +14,7 @@ import (
 	"weir/fleet"
 	"weir/gateway/load"
 	"weir/gateway/pool"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // The levels of a problem.

@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/policy"
 	"weir/internal/customer"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 const keyTimeout = time.Second // for the peers' replies to one call

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // number has a decimal below 10, and never shows a small value as 0.

@@ -31,13 +31,7 @@ done
 package_arch=$("$go" env GOARCH)
 unset GOARCH GOOS
 maintainer=${MAINTAINER:-$(git log -1 --format='%cn <%ce>' 2>/dev/null || echo 'weir maintainers')}
-# dpkg must sort versions correctly: 1.0~rc1 is older than 1.0, and commits without a tag go by their date.
-if [[ $version =~ ^v?[0-9]+\. ]]; then
-  package_version=$(sed -E 's/^v//; s/-(alpha|beta|rc)/~\1/; s/-/+/g' <<<"$version")
-else
-  date=$(TZ=UTC git log -1 --format=%cd --date=format-local:%Y%m%d%H%M%S 2>/dev/null || date -u +%Y%m%d%H%M%S)
-  package_version=0~$date+${version//[^A-Za-z0-9]/.}
-fi
+package_version=$(packaging/version.sh --deb "$version")
 
 stage=$PWD/dist/stage
 native=$stage/native # a weir that runs here, to print the man page and the completions

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	testneed "weir/internal/base/need"
 	"weir/limiter"
 	"weir/shaping"
 )
@@ -146,6 +147,7 @@ func (d morning) compare(m *Memory, control string, seed uint64) (off, on outcom
 
 // TestSimulation checks that a forecast adds no refusals and no slow responses. With -v it prints the rows of the report.
 func TestSimulation(t *testing.T) {
+	testneed.Long(t)
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}

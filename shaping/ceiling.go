@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // ceiling caps an adaptive limit at the size of an upstream that refuses requests when it is full, instead of queueing them.

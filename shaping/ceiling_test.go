@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // refusingServer works on a number of requests at once, and refuses any more.

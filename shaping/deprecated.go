@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // NewPacer returns a pacer that owes nothing.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Dispatcher puts the requests that wait at several leased gates into one order, and finds the limit that the gates share. It is a

@@ -5,8 +5,8 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 )
 
 // Sample classifies a finished request for an Estimator.

@@ -5,7 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 func between(now mono.Time, from, to time.Duration) bool {
@@ -98,6 +99,7 @@ func TestGradientIgnoresPauses(t *testing.T) {
 
 // Upstreams that share their processors, have a long way, or a heavy tail.
 func TestGradientInOtherUpstreams(t *testing.T) {
+	need.Long(t)
 	f := func(name string, up simUpstream, goodput, inFlight float64) {
 		t.Helper()
 		up.workers = 20
@@ -200,6 +202,7 @@ func TestGradientSurvivesAnOutlier(t *testing.T) {
 // Gateways that know nothing of each other before one upstream that is overloaded from the start. Nothing ideal is claimed: they
 // take several times what they need, but two or three do not push each other up.
 func TestGradientsShareAnUpstream(t *testing.T) {
+	need.Long(t)
 	if estimateRace {
 		t.Skip("one goroutine, and slow")
 	}

@@ -6,7 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 const ms10 = 10 * time.Millisecond
@@ -15,6 +16,7 @@ const ms10 = 10 * time.Millisecond
 // capacity is used, little stands in the upstream, and latency is near that of an idle one. With service times that vary, in the
 // mean over seeds. A round takes at least 10 ms.
 func TestGradientUsesTheCapacity(t *testing.T) {
+	need.Long(t)
 	for i, workers := range []int{1, 2, 5, 20, 100, 500} {
 		for k, service := range []time.Duration{time.Millisecond, 30 * time.Millisecond, time.Second} {
 			load := []float64{2, 1.2, 10}[(i+k)%3]
@@ -90,6 +92,7 @@ func TestGradientLeavesLightLoadAlone(t *testing.T) {
 
 // Ten minutes of overload: the limit stays where it is.
 func TestGradientDoesNotDrift(t *testing.T) {
+	need.Long(t)
 	f := func(workers int, service func(*simRandom) time.Duration, within float64) {
 		t.Helper()
 		ws := simRun{
@@ -111,6 +114,7 @@ func TestGradientDoesNotDrift(t *testing.T) {
 // While the upstream becomes slower by 1 % a second, to seven times its service time, its concurrency stays the same. The limit
 // stays near it, and most of what is left of the capacity is used.
 func TestGradientFollowsSlowWorsening(t *testing.T) {
+	need.Long(t)
 	f := func(service func(*simRandom) time.Duration, worst, mean float64) {
 		t.Helper()
 		ws := simRun{

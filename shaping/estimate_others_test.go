@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func runOther(t *testing.T, a Algorithm, up simUpstream, load float64, warm, d time.Duration) simWindow {

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // simUpstream is what a simulation's requests are sent to. It answers after it has worked for the request, and network more. Fields

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestExpect checks that a forecast speeds up the search of a slow upstream within the bounds, and that trouble cancels it.

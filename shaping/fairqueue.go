@@ -3,7 +3,7 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // virtualTime is an instant of a lane's virtual time, in which a flow of weight w is served once every unit/w. It may wrap: all

@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // plainQueue is fairQueue as it is defined, without heaps, lists or forgetting.

@@ -3,7 +3,7 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // timeShare is what a fairQueue needs to share the time for which seats are held. doc.go derives the rules.

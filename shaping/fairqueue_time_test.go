@@ -11,7 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 // timedFlow always has a request waiting, from the time that it begins.
@@ -86,6 +87,7 @@ func wantShares(t *testing.T, what string, got []float64, within float64, want .
 }
 
 func TestTimeIsSharedByWeightSimulation(t *testing.T) {
+	need.Long(t)
 	const fast, slow = 20 * time.Millisecond, 2 * time.Second
 	for _, seats := range []int{1, 2, 3, 5, 20} {
 		length := 600 * slow / time.Duration(min(seats, 6))
@@ -103,6 +105,7 @@ func TestTimeIsSharedByWeightSimulation(t *testing.T) {
 }
 
 func TestFiveMillisecondsBesideFiveMinutesSimulation(t *testing.T) {
+	need.Long(t)
 	fast, slow := timedFlow{takes: 5 * time.Millisecond}, timedFlow{takes: 5 * time.Minute}
 	wantShares(t, "in half an hour", shareOut(4, 0, 30*time.Minute, fast, slow), 2, 50, 50)
 }

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file estimates how long the queue needs, also before it has stood long enough to have a service rate.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // exemptRequests counts the requests that run beside an adaptive limit, because their routes have stayed prompt.

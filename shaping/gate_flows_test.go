@@ -3,7 +3,7 @@ package shaping
 import (
 	"testing"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestCrowds: who has about as much waiting as anybody crowds the queue, who has little beside others does not; weights count.

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // LeaseQueue is how many requests may wait under a Lease for the dispatcher's answer, even if the gate's queue is shorter.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // loop is all there is between a client and an upstream of so many workers, wired as a gateway does it: who comes is shed or asks the gate for a seat,

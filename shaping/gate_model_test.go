@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // request is one that asks for a seat, as gateModel sees it. In each band there is one flow.

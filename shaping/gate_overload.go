@@ -3,8 +3,8 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 )
 
 // This file makes the queue follow the overload controller. A limit that is being tested may be a false alarm, so its queue is

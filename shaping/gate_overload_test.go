@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 )
 
 var queuesInTests = GateConfig{Limit: 1, MaxLength: 1, MaxWait: time.Second, TestLength: 3}

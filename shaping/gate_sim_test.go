@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 // bench is a gate in simulated time, without goroutines: who waits does so in a list, and events happen in their order.
@@ -337,6 +338,7 @@ func TestFloodAges(t *testing.T) {
 // TestClumpsBesideAFlood: those that come at random, now and then several at once, at 0.9 of their share, have the answers they have without the flood
 // in twice the time at most, of 60 ms or so and the wait. With no credit they wait for 130 ms (p99); with any, however great, for 75 at least.
 func TestClumpsBesideAFlood(t *testing.T) {
+	need.Long(t)
 	if estimateRace {
 		t.Skip("it is long, and alone")
 	}

@@ -3,7 +3,7 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // GateStats holds a gate's state and counters.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 )
 
 // tuner is an estimator and its mutex.

@@ -3,7 +3,7 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file chooses between a queue's two waits. A full server is not yet an overloaded one, so requests get the long wait

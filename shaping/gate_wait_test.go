@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 )
 
 const shortWait = 500 * time.Millisecond

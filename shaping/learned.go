@@ -3,7 +3,7 @@ package shaping
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Learned is what an estimator has found out about an upstream. With it, another one need not search again under load.

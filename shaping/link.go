@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Link reads the Network signal from the system's counters: the bytes per second in the busier direction of an interface.

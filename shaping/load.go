@@ -10,7 +10,7 @@ import (
 	"runtime/metrics"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Signal is one of the measures of load.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestEndpointsSignal(t *testing.T) {

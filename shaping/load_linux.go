@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 // memoryEvery is how often memory is read: memory.stat costs the kernel up to milliseconds on large machines.

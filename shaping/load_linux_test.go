@@ -11,8 +11,8 @@ import (
 	"testing/fstest"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 // recorded is a copy of a recorded tree that a test may change.

@@ -8,8 +8,8 @@ import (
 	"runtime"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 var errNoMemoryLimit = errors.New("memory: not available on " + runtime.GOOS + " without GOMEMLIMIT")

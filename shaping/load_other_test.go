@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
 )
 
 func TestPortableMachine(t *testing.T) {

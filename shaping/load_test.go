@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const tenth = mono.Time(100 * time.Millisecond)

@@ -9,7 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 var (
@@ -151,6 +152,7 @@ Repeat with ` + "`make oracle-table`" + `; the figures don't depend on the machi
 
 // TestOracleSimulation runs many days, and writes the report of make oracle-table.
 func TestOracleSimulation(t *testing.T) {
+	need.Long(t)
 	var table, notes strings.Builder
 	for _, x := range []struct {
 		algorithm            Algorithm

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // These days judge the queue's two waits with their default lengths.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/overload"
-	"weir/internal/pathgroup"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
+	"weir/internal/observe/pathgroup"
 )
 
 type call struct {

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // MaxPace is the highest rate of a Pacer, 64 GiB/s. At that rate its counter overflows after four idle years.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestFlowSharesAmongConnections: connections of a flow have equal parts of it, whatever size of pieces it comes to, late ones within reason.

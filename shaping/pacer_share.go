@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // How flows share a total: generalized processor sharing (Parekh and Gallager, 1993) with a floor and a ceiling to each share,

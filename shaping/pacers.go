@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Key identifies a flow: a keyed hash of its dimension values.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Shedder rejects requests at random, lower bands more often, to hold the load between Threshold and 1. Safe for concurrent use.

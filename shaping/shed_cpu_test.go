@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // processor is a gateway whose CPU is what is scarce: 2,000 requests a second, a refusal costs a fifth of a request. Work that came too fast stands in

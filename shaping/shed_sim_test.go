@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // control is what decides who is shed: a Shedder, or what it is compared with.

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // vegas keeps between alpha and beta requests queued in the upstream. From the mean latency R of a round trip and the base B, the

@@ -13,8 +13,8 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/route"
-	"weir/internal/http1"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
+	"weir/internal/net/http1"
 	"weir/simulate/accesslog"
 	"weir/tls"
 )

@@ -8,7 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/policy"
 	"weir/gateway/request"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/simulate/accesslog"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"weir/gateway/policy"
 	"weir/gateway/request"
-	"weir/internal/credential"
-	"weir/internal/http1"
-	"weir/internal/printable"
+	"weir/internal/base/credential"
+	"weir/internal/base/printable"
+	"weir/internal/net/http1"
 	"weir/limiter"
 	"weir/simulate/accesslog"
 )

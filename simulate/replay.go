@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

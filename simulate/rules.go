@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"weir/gateway/policy"
-	"weir/internal/mono"
-	"weir/internal/penalty"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/simulate/traffic"
 )

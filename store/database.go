@@ -13,8 +13,8 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"weir/internal/filelock"
-	"weir/internal/system"
+	"weir/internal/base/system"
+	"weir/internal/files/filelock"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
-	"weir/internal/filelock"
+	"weir/internal/files/filelock"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"weir/internal/timeslice"
+	"weir/internal/base/timeslice"
 
 	"go.etcd.io/bbolt"
 )

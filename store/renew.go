@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // Renew writes the file again if it was removed while open, as every write does first. It reports whether that has happened

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 )
 
 // Replace writes a file atomically, and creates its directory if needed. Calls for one path must not overlap.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"weir/internal/filelock"
-	"weir/internal/system"
+	"weir/internal/base/system"
+	"weir/internal/files/filelock"
 )
 
 // Secret returns the 16 bytes in dir/secret. If the file is missing, it is created atomically (0600, dir 0700) from fresh, which

@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // ErrAway means that Redis gave no usable reply in time. The chain was charged at most once.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/limiter"
 )
 

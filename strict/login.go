@@ -13,8 +13,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"weir/internal/outbound"
-	"weir/internal/system"
+	"weir/internal/base/system"
+	"weir/internal/remote/outbound"
 )
 
 // dial connects to a server, and verifies its certificate against the address that was dialed.

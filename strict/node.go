@@ -12,7 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"go.uber.org/goleak"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/limiter"
 )
 

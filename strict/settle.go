@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

@@ -19,7 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/go-redis/v9/maintnotifications"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // Config configures a Store.

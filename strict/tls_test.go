@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
-	"weir/internal/outbound"
+	"weir/internal/base/need"
+	"weir/internal/remote/outbound"
 )
 
 // selfSigned writes a certificate for 127.0.0.1 that serves as root, server and client.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"syscall"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // watchedTLS lets go-redis notice that an idle TLS connection was closed, as it does for plain TCP. Otherwise the next

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/latency"
+	"weir/internal/observe/latency"
 )
 
 // bounds are the upper bounds of the exported buckets, inclusive; one more bucket takes what is longer.

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"weir/internal/responses"
+	"weir/internal/observe/responses"
 )
 
 // Hub holds a gateway's metrics, and is safe for concurrent use. Lookups take a lock, so do them when compiling a configuration. The same

@@ -13,7 +13,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"weir/internal/responses"
+	"weir/internal/observe/responses"
 )
 
 // observed returns a hub in which everything that can be counted was.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"log/slog"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // NewLogger returns the gateway's own log and a handle for changing its level. It panics unless level is debug, info, warn or error, and

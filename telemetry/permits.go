@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // PermitStats describes what a pool shares with other gateways, and which tenants hold its permits.

@@ -1,6 +1,6 @@
 package telemetry
 
-import "weir/internal/responses"
+import "weir/internal/observe/responses"
 
 // Abandon counts a request whose client left before the response began. Call it after Observe.
 func (r *Route) Abandon() { r.abandoned.Inc() }

@@ -3,7 +3,7 @@ package telemetry
 import (
 	"strings"
 
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // secretParams are the query parameters whose values stay out of the access log.

@@ -3,8 +3,8 @@ package telemetry
 import (
 	"time"
 
-	"weir/internal/latency"
-	"weir/internal/outcome"
+	"weir/internal/observe/latency"
+	"weir/internal/observe/outcome"
 )
 
 // Latencies counts requests by duration, in the buckets of the duration metrics.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // accuracyConfig has a policy of each algorithm, on a route of its own.
@@ -107,6 +109,7 @@ type accuracy struct {
 // TestAccuracy drives a policy of each algorithm with twice its limit for 20 s, all at once, and holds what was admitted against what
 // the algorithm's definition (limiter/doc.go) says: the total within 0.1 % and one unit, and its bound in every interval there is.
 func TestAccuracy(t *testing.T) {
+	need.Long(t)
 	a := runAccuracy(t)
 	if !a.offeredEnough() {
 		t.Log("the machine was too busy to offer 1.5 times the limits: once more")

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 func replaceList(t *testing.T, path, text string) {
@@ -49,6 +51,7 @@ routes: [{name: all, respond: {body: ok}}]
 }
 
 func TestLongAddressListIsHeldOnce(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	var addresses strings.Builder
 	for i := 0; i < 3*150_000; i += 3 {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -185,6 +186,7 @@ alerts: {after: 0s}
 }
 
 func TestLongAlertsOutliveTheirSender(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	pool, hook, pager, store := newFlakyPool(t), newAlertHook(t), newAlertHook(t), newAlertHook(t)
 	config := strings.NewReplacer("routes: [{name: all, respond: {body: ok}}]", pool.config, `data_dir: ""`, "data_dir: data").Replace(fleetConfig)

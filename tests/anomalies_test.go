@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/analytics"
+	"weir/internal/base/need"
 )
 
 // replayStart is a Monday.
@@ -53,6 +54,7 @@ func (w *weir) restartOnReplayClock(t *testing.T, lost ...string) *weir {
 }
 
 func TestLongAnomaliesOfAFleet(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	program := onReplayClock(t)
 	config := strings.Replace(fleetConfig, `data_dir: ""`, "data_dir: data", 1) + "usage: {by: [user]}\nanalytics: {interval: 1h}\ncontrol: " + raftMembers

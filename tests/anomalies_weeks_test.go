@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"weir/analytics"
+	"weir/internal/base/need"
 )
 
 var (
@@ -141,6 +142,7 @@ func sendFlows(w *weir, c *raw, at time.Time, counts map[flow]int) (sent int) {
 }
 
 func TestLongThreeWeeks(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 func basicField(user, password string) string {
@@ -256,6 +256,7 @@ func startProvider(t *testing.T, address, dir string, keys ...string) (stop func
 
 // TestLongOIDCProvider finds the keys of the npm package oidc-provider by discovery. The provider starts late, and rotates its key.
 func TestLongOIDCProvider(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	need.Program(t, "node")
 	need.Program(t, "npm")

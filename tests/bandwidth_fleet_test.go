@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"weir/gateway/pace"
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -171,6 +172,7 @@ func (f *shapedFleet) downloadView(i int, rule string) pace.View {
 }
 
 func TestFleetBandwidth(t *testing.T) {
+	need.Long(t)
 	// It runs alone, because it measures rates.
 	f := startShapedFleet(t)
 	rates := []wantedRate{
@@ -202,11 +204,13 @@ func TestFleetBandwidth(t *testing.T) {
 }
 
 func TestLongFleetBandwidthAtHighRate(t *testing.T) {
+	need.Long(t)
 	f := startShapedFleet(t)
 	f.expect(5*time.Second, wantedRate{"100 MiB/s", f.download("/fast", "a", 0, 1, 1, 2), 100 * mib})
 }
 
 func TestLongFleetBandwidthWithManyFlows(t *testing.T) {
+	need.Long(t)
 	f := startShapedFleet(t)
 	all := &meter{}
 	for i := range 300 {
@@ -221,6 +225,7 @@ func TestLongFleetBandwidthWithManyFlows(t *testing.T) {
 }
 
 func TestLongFleetBandwidthThroughFailures(t *testing.T) {
+	need.Long(t)
 	f := startShapedFleet(t)
 	flow := wantedRate{"a flow", f.download("/each", "a", 0, 1, 2), mib}
 	total := wantedRate{"a total", f.download("/total", "a", 0, 1, 2), 3 * mib}
@@ -251,6 +256,7 @@ func TestLongFleetBandwidthThroughFailures(t *testing.T) {
 // A gateway of the last release shares the rules with three of this version. Once its rules are local, it applies them to its own
 // traffic, and the other gateways still share theirs.
 func TestLongFleetBandwidthWithEarlierRelease(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	f := startShapedFleet(t)
 	vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -192,6 +194,7 @@ func (r *trial) rate(direction, what string, conns int, set, got, tolerance floa
 
 // TestBandwidth measures bodies at rates from 64 KiB/s to 100 MiB/s both ways, beside each other.
 func TestBandwidth(t *testing.T) {
+	need.Long(t)
 	for _, direction := range []string{"download", "upload"} {
 		t.Run(direction, func(t *testing.T) {
 			steadily(t, func(r *trial) {
@@ -230,6 +233,7 @@ func TestBandwidth(t *testing.T) {
 
 // TestBandwidthFlows checks that tenants have a rate each whatever others take, and that the connections of one share it.
 func TestBandwidthFlows(t *testing.T) {
+	need.Long(t)
 	steadily(t, func(r *trial) {
 		up := serveWide(t)
 		w := startWeir(t, shapedConfig, map[string]string{"up": up.addr})
@@ -264,6 +268,7 @@ func TestBandwidthFlows(t *testing.T) {
 
 // TestBandwidthShared has tenants share a total: one alone has all of it, three have a third each, however many connections they have.
 func TestBandwidthShared(t *testing.T) {
+	need.Long(t)
 	steadily(t, func(r *trial) {
 		up := serveWide(t)
 		w := startWeir(t, shapedConfig, map[string]string{"up": up.addr})

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/bundle"
-	"weir/internal/kubeapi/kubetest"
+	"weir/internal/remote/kubeapi/kubetest"
+	"weir/internal/settings/bundle"
 )
 
 // podBase is the part of a delivered configuration that the tests don't care about.

@@ -5,11 +5,12 @@ import (
 	"os/exec"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // TestLongConsole runs the tests in console/test, which drive Chromium against gateways of their own.
 func TestLongConsole(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	need.Program(t, "node")
 	need.Program(t, "npm")

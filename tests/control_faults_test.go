@@ -11,10 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
 func TestLongControlKills(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, nil, raftMembers)
 	f.create(0, "a")
@@ -50,6 +52,7 @@ func TestLongControlKills(t *testing.T) {
 }
 
 func TestLongControlPartition(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, newNetwork(t, 3), raftMembers)
 	f.create(0, "a")
@@ -70,6 +73,7 @@ func TestLongControlPartition(t *testing.T) {
 
 // Two members lose their disks and start before the third. Nothing is forgotten.
 func TestLongControlLostDisks(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, nil, raftMembers)
 	f.create(0, "a")
@@ -105,6 +109,7 @@ func (f *controlFleet) propagation(backend string) (names []string) {
 }
 
 func TestLongControlTwoWriters(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, nil, raftMembers)
 	names := f.propagation("raft")
@@ -151,6 +156,7 @@ func TestLongControlTwoWriters(t *testing.T) {
 }
 
 func TestLongControlPostgres(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	server := servers.StartPostgres(t)
 	f := startControlFleet(t, nil, fmt.Sprintf("{postgres: %q}", server.DSN))
@@ -183,6 +189,7 @@ func TestLongControlPostgres(t *testing.T) {
 }
 
 func TestLongControlEtcd(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	server := servers.StartEtcd(t, 1)[0]
 	startControlFleet(t, nil, fmt.Sprintf("{etcd: [%q]}", server.URL)).breakStore("etcd", server)
@@ -240,6 +247,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 }
 
 func TestLongControlMixedVersions(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	t.Parallel()
 	t.Run("the upgrade adds a store", func(t *testing.T) {
@@ -252,6 +260,7 @@ func TestLongControlMixedVersions(t *testing.T) {
 
 // The first release has no control store, and shares limits only approximately.
 func TestLongControlBesideTheFirstRelease(t *testing.T) {
+	need.Long(t)
 	earlier := os.Getenv("WEIR_EARLIER_BINARY")
 	if earlier == "" {
 		t.Skip("part of make bench-control")

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"weir/internal/base/need"
 )
 
 const operatedConfig = `
@@ -63,6 +65,7 @@ func TestControlHangingStore(t *testing.T) {
 
 // A cluster whose gateways have their own changes moves to Raft. Then a policy does not fit one gateway's file.
 func TestLongControlMoveAndMisfit(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startControlFleet(t, nil, "{}")
 	f.create(0, "a")

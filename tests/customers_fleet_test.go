@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -61,6 +62,7 @@ func (f *controlFleet) keyGets(status int, key string, nodes ...int) {
 
 // A gateway learns of a revocation from any gateway that it reaches. Alone, it goes on with what it knows, and says so.
 func TestLongCustomersCutOff(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startKeyedFleet(t, newNetwork(t, 3), raftMembers)
 	f.write(0, "POST", "customers", `{"name": "acme", "plan": "free"}`)
@@ -101,6 +103,7 @@ func TestLongCustomersCutOff(t *testing.T) {
 
 // Keys and revocations in etcd outlast records of the largest size, trims, a restore, an outage and a lost disk.
 func TestLongCustomersInEtcd(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	server := servers.StartEtcd(t, 1)[0]
 	f := startKeyedFleet(t, nil, fmt.Sprintf("{etcd: [%q], history: 10}", server.URL))
@@ -139,6 +142,7 @@ func TestLongCustomersInEtcd(t *testing.T) {
 
 // A gateway of the last release shares the store. Neither its trims nor its restore lose a key, a revocation or a policy's history.
 func TestLongCustomersBesideTheLastRelease(t *testing.T) {
+	need.Long(t)
 	released := os.Getenv("WEIR_RELEASED_BIN")
 	if released == "" {
 		t.Skip("part of make bench-customers")
@@ -184,6 +188,7 @@ func TestLongCustomersBesideTheLastRelease(t *testing.T) {
 
 // TestLongCustomersAtScale measures three gateways with many keys. Only make bench-customers has 100,000, and checks the bounds.
 func TestLongCustomersAtScale(t *testing.T) {
+	need.Long(t)
 	sizes := [][2]int{{12_000, 1200}}
 	if inFull {
 		sizes = [][2]int{{100_000, 10_000}, {100_000, 100_000}}

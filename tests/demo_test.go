@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"weir/demo"
+	"weir/internal/base/need"
 )
 
 // demoRun is weir demo, in an environment that would break its gateways if they inherited it.
@@ -52,6 +53,7 @@ func (d *demoRun) expectEnd(t *testing.T, code int) {
 }
 
 func TestLongDemos(t *testing.T) {
+	need.Long(t)
 	// It runs alone, because the demonstrations check rates that they miss on a busy machine.
 	var all sync.WaitGroup // They mostly wait, so they run at the same time.
 	for _, each := range demo.All {
@@ -79,6 +81,7 @@ func TestLongDemos(t *testing.T) {
 
 // It runs alone, because it measures time and takes both cores.
 func TestLongPerformanceDemo(t *testing.T) {
+	need.Long(t)
 	if raced {
 		t.Skip("the race detector multiplies the CPU time")
 	}

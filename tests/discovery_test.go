@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/kubeapi/kubetest"
+	"weir/internal/remote/kubeapi/kubetest"
 )
 
 // TestDiscovery has a stand-in for the API server. tests/kubernetes has the real one.

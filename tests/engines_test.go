@@ -18,6 +18,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 var (
@@ -192,6 +194,7 @@ func (c *rawClient) connection() error {
 
 // TestLongRawSockets runs for SOAK, or a few seconds.
 func TestLongRawSockets(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	lasts, err := time.ParseDuration(os.Getenv("SOAK"))
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // terminal runs shell commands in an empty directory, with weir on the PATH.

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // quotaFleet is gateways with disks that share one monthly quota, and come and go.
@@ -84,6 +86,7 @@ const countsRest = 25 * time.Second
 func megabytes(n float64) string { return fmt.Sprintf("%.1f MB", n/1e6) }
 
 func TestFleetSpendsAQuotaExactly(t *testing.T) {
+	need.Long(t)
 	const rate = 5000
 	long := lasting(2*time.Second, 20*time.Second)
 	limit := rate * int(long.Seconds())
@@ -102,6 +105,7 @@ func TestFleetSpendsAQuotaExactly(t *testing.T) {
 }
 
 func TestFleetWithManyKeys(t *testing.T) {
+	need.Long(t)
 	if !inFull {
 		t.Skip("part of make soak-fleet")
 	}
@@ -130,6 +134,7 @@ func TestFleetWithManyKeys(t *testing.T) {
 }
 
 func TestFleetOfReplacedGateways(t *testing.T) {
+	need.Long(t)
 	if !inFull {
 		t.Skip("part of make soak-fleet")
 	}

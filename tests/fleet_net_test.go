@@ -17,7 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // network joins spaces that have nothing else in common. It is a switch in this process: a packet that one space sends is handed to the

@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // A settle of 6,000 against a limit of 1,000 makes all gateways refuse for as long as a single one would.
 func TestFleetOverdraft(t *testing.T) {
+	need.Long(t)
 	policies := []struct {
 		name, fields string
 		retry        int // seconds, at a single gateway

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -177,6 +178,7 @@ func TestAGatewayThatReturnsDoesNotUndoAReset(t *testing.T) {
 
 // Beside the last release, a bucket stays exact.
 func TestLongBucketsThroughARollback(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	t.Parallel()
 	rollBackAndUpgrade(t, released, 0)
@@ -184,6 +186,7 @@ func TestLongBucketsThroughARollback(t *testing.T) {
 
 // Beside d5005b3, a bucket is shared by gossip, which is approximate.
 func TestLongBucketsThroughARollbackToGossip(t *testing.T) {
+	need.Long(t)
 	released := servers.Release(t, "d5005b3")
 	t.Parallel()
 	rollBackAndUpgrade(t, released, 2)
@@ -228,6 +231,7 @@ func (f *fleet) sum(metric string) (total float64) {
 }
 
 func TestFleetEverydayLimits(t *testing.T) {
+	need.Long(t)
 	login := everydayLimit{"token_bucket", 5, time.Minute}
 	page := everydayLimit{"token_bucket", 20, time.Minute}
 	api := everydayLimit{"token_bucket", 100, time.Minute}
@@ -263,6 +267,7 @@ func TestFleetEverydayLimits(t *testing.T) {
 
 // TestFleetOwnerFailures has 200 users with an empty bucket ask two gateways, while the third one fails.
 func TestFleetOwnerFailures(t *testing.T) {
+	need.Long(t)
 	const users, limit, maxWait = 200, 5, 500 * time.Millisecond
 	for _, c := range []struct {
 		name string
@@ -319,6 +324,7 @@ func TestFleetOwnerFailures(t *testing.T) {
 
 // TestFleetOwnerCost compares shared buckets with local ones on the same three gateways.
 func TestFleetOwnerCost(t *testing.T) {
+	need.Long(t)
 	config := strings.Replace(fleetConfig, "respond: {body: ok}", "pool: up", 1)
 	config += fmt.Sprintf("pools: [{name: up, endpoints: [{address: %q}]}]\npolicies:\n", serve(t, func(http.ResponseWriter, *http.Request) {}).addr)
 	for _, scope := range []string{"local", "cluster"} {

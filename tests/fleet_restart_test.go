@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const restartConfig = `
@@ -22,6 +24,7 @@ policies:
 // TestFleetRestart: a gateway that starts again knows what was spent before its first request, from the others and from its disk, and
 // nothing is counted twice.
 func TestFleetRestart(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	for name, end := range map[string]func(*weir){"stopped": (*weir).stop, "killed": (*weir).kill} {
 		t.Run(name, func(t *testing.T) {

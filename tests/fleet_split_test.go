@@ -7,11 +7,14 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestFleetKill kills one of three gateways under load, whose clients go to the others, and starts it again: no more than the bound is
 // admitted on top of the limit, and in the end all of it is used.
 func TestFleetKill(t *testing.T) {
+	need.Long(t)
 	const killed, back = 5 * time.Second, 18 * time.Second
 	long := lasting(28*time.Second, time.Minute)
 	twice(t, func() (problems []string, stall time.Duration) {
@@ -119,6 +122,7 @@ type disturbed struct {
 // limit in any second, a heal gives no second burst, and within 3 s all see and count the same. While a minority is cut off it keeps a tenth
 // of its share: the bound is then over R·(1 + w/10), w being the share.
 func TestFleetSplit(t *testing.T) {
+	need.Long(t)
 	cut := lasting(12*time.Second, 30*time.Second)
 	lossy := lasting(8*time.Second, 30*time.Second)
 	even := spread(2*fleetRate, 1, 1, 1)
@@ -254,6 +258,7 @@ func took(d time.Duration) string {
 
 // TestFleetFarAway: 50 ms from node to node, and 5 % of the packets lost.
 func TestFleetFarAway(t *testing.T) {
+	need.Long(t)
 	loads := fleetDemands[:4]
 	twice(t, func() (problems []string, stall time.Duration) {
 		nw := newNetwork(t, 3)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // fleet is some gateways that share limits.
@@ -179,6 +181,7 @@ var fleetDemands = []struct {
 // TestFleetAccuracy has clients with one limit at three gateways: what they are given in the long run is what one gateway alone would
 // give, within 0.1 % and a unit, however the demand is spread.
 func TestFleetAccuracy(t *testing.T) {
+	need.Long(t)
 	t.Run("exact", func(t *testing.T) { measureAccuracy(t, "Three connected gateways", fleetPolicy) })
 	t.Run("approximate", func(t *testing.T) { measureAccuracy(t, "Three connected gateways that never wait", gossipPolicy) })
 }

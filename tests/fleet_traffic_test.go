@@ -6,11 +6,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestFleetTraffic measures what gateways send each other: idle, and for 1 and 100 keys whose clients ask for twice their limit at all
 // gateways. Part of `make soak-fleet`.
 func TestFleetTraffic(t *testing.T) {
+	need.Long(t)
 	if !inFull {
 		t.Skip("part of make soak-fleet")
 	}

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/caseless"
-	"weir/internal/need"
+	"weir/internal/base/need"
+	"weir/internal/match/caseless"
 )
 
 var fieldsByPath = map[string]string{"/flat": "email", "/nested": "user[email]"}
@@ -147,6 +147,7 @@ func valuesFoundBy(t *testing.T, address, request string) (values []string) {
 
 // TestLongFormsAtRealParsers checks that weir refuses each form, or has counted the only value that an application finds in it.
 func TestLongFormsAtRealParsers(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	need.Program(t, "rackup")
 	need.Program(t, "php")
@@ -202,6 +203,7 @@ routes:
 }
 
 func TestLongNormalizeIsAsWideAsDjango(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	python := exec.Command(need.Python(t, "django"), "testdata/forms/names.py")
 	python.Stderr = t.Output()

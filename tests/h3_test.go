@@ -27,7 +27,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // h3Rig is a gateway whose listener has a certificate for a.test, in front of one endpoint.
@@ -485,6 +485,7 @@ func TestHTTP3ShutdownTimeout(t *testing.T) {
 
 // Chromium learns of HTTP/3 from Alt-Svc, and then uploads and downloads by it.
 func TestLongHTTP3InChromium(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	const page = `<script type="module">
 for (let i = 0; i < 200 && await (await fetch('/via')).text() != '3 weir'; i++) await new Promise(r => setTimeout(r, 100));

@@ -11,10 +11,13 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestLongCheckClients has 10,000 clients keep their connections. Each is served twice, and probes and scrapes get through.
 func TestLongCheckClients(t *testing.T) {
+	need.Long(t)
 	if testing.Short() || raced {
 		t.Skip("10,000 connections") // not parallel, as this process has only so many files
 	}
@@ -108,6 +111,7 @@ func TestNetworkLoad(t *testing.T) {
 
 // TestLongServerThatRefuses runs the guide's overload recipe before a server with four workers, at three times its capacity.
 func TestLongServerThatRefuses(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	workers := make(chan struct{}, 4)
 	up := serve(t, func(w http.ResponseWriter, _ *http.Request) {

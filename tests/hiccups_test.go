@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 var hiccupReport = flag.String("hiccup-report", "", "file to which TestLongHiccups writes its table")
@@ -172,6 +174,7 @@ of Debian's file. Tuning can improve every column.
 
 // TestLongHiccups checks that weir fails no more requests than nginx. The margin is for those in flight when a server stops.
 func TestLongHiccups(t *testing.T) {
+	need.Long(t)
 	report := hiccupIntro
 	for _, h := range hiccups {
 		t.Run(h.name, func(t *testing.T) {

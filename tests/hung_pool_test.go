@@ -16,6 +16,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"github.com/quic-go/quic-go/http3"
+
+	"weir/internal/base/need"
 )
 
 const hungPoolConfig = base + `
@@ -180,6 +182,7 @@ func TestHungPoolIsRefusedAlone(t *testing.T) {
 // TestLongHungPool runs with the Go memory limit that weir chooses in a container of 512 MiB. Each client has its own
 // connection, and keeps it to the end.
 func TestLongHungPool(t *testing.T) {
+	need.Long(t)
 	for _, clients := range []int{500, 5000} {
 		for _, protocol := range []string{"http1", "h2c"} {
 			t.Run(fmt.Sprint(clients, "-", protocol), func(t *testing.T) { hangPool(t, clients, protocol) })

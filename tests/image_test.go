@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // buildImage builds the Dockerfile in $PWD. Its base has this machine's Go, shell and certificates, so nothing is pulled.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const includingConfig = base + `
@@ -159,6 +161,7 @@ func TestStatusNamesTheFileOfAWarning(t *testing.T) {
 }
 
 func TestLongGatewayWithoutAProtectedFileFiresAnAlert(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	f := startFleet(t, 2, nil, "include: ['team-*.yaml']\nalerts: {resolve_after: 1s}")
 	give := func(w *weir) {

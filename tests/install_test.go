@@ -54,7 +54,12 @@ func checkInstalled(t *testing.T, prefix string) {
 	term.run("cd share/doc/weir && ls docs/README.md docs/tutorials/*.md docs/images/*.png deploy/compose.yaml", 0)
 	term.run("zcat share/man/man1/weir.1.gz", 0, ".TH", "validate")
 	term.run("source share/bash-completion/completions/weir && complete -p weir && ls share/zsh/*/_weir share/fish/*/weir.fish", 0)
+	checkProxiesAndLimits(t, prefix+"/bin/weir")
+}
 
+// checkProxiesAndLimits checks that the weir that argv starts proxies to nginx and enforces a limit.
+func checkProxiesAndLimits(t *testing.T, argv ...string) {
+	term := terminal{t: t, dir: t.TempDir()}
 	up := freeAddr(t)
 	startNginx(t, up, `server { listen `+up+`; return 200 "from nginx"; }`)
 	w := startWeirAs(t, base+`
@@ -62,7 +67,7 @@ listeners: [{name: web, address: "@web"}]
 pools: [{name: up, endpoints: [{address: "@up"}]}]
 routes: [{name: all, pool: up}]
 policies: [{name: once, limit: 1, window: 1h}]
-`, map[string]string{"up": up}, prefix+"/bin/weir")
+`, map[string]string{"up": up}, argv...)
 	term.run("curl -si "+w.url("/"), 0, "200 OK", "from nginx")
 	term.run("curl -si "+w.url("/"), 0, "429 Too")
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -72,6 +73,7 @@ events: {webhooks: [{name: billing, url: "http://@hook", types: [invoice.closed,
 }
 
 func TestLongInvoiceThroughARollingUpgrade(t *testing.T) {
+	need.Long(t)
 	released := servers.Release(t, "1fe6e86")
 	awayFromMidnight()
 	config := strings.NewReplacer(`data_dir: ""`, "data_dir: data", "routes: [{name: all, respond: {body: ok}}]", meteredPlans).Replace(fleetConfig)

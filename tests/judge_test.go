@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // wrongCount fails the test for a count that no slowness can explain. The runner never retries a test that prints this prefix.
@@ -29,6 +31,7 @@ func leeway(t testing.TB) time.Duration {
 
 // TestLongTimeLimits repeats the tests that have tight time limits, one at a time and without leeway.
 func TestLongTimeLimits(t *testing.T) {
+	need.Long(t)
 	for name, test := range map[string]func(*testing.T){
 		"AllKilled":                   TestAllKilled,
 		"Mirror":                      TestMirror,

@@ -1,4 +1,4 @@
-// Package tests drives the real weir binary from outside, over sockets, files and signals. It imports nothing of weir.
+// Package tests drives the real weir binary from outside, over sockets, files and signals. It imports only helpers of weir.
 //
 // The binary is built once, in TestMain; WEIR_RACE=1 builds it with the race detector. WEIR_BIN gives the absolute path
 // of a binary to use instead, unless WEIR_RACE or WEIR_TAGS asks for a special build. Every server listens on a free

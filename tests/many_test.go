@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // batch sends checks in one call and returns the answers. c keeps its connection.
@@ -41,6 +43,7 @@ type checkAnswer struct {
 // TestManyPolicies makes 1,000 policies by the API, one for each tenant with a limit of its own, and asks for 10,000 clients: each gets
 // exactly what its policy says.
 func TestManyPolicies(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	w := startWeir(t, apiConfig, nil)
 	policies, users := 1000, 10
@@ -123,6 +126,7 @@ func TestManyPolicies(t *testing.T) {
 // TestFlood has 400,000 callers appear, each once, who owe something for a day: four policies count them. Memory has its bound, and
 // who was limited before stays limited.
 func TestFlood(t *testing.T) {
+	need.Long(t)
 	const (
 		memory    = 16 << 20 // node.limiter_memory
 		recording = 1 << 20  // admin.recording

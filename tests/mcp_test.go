@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -151,6 +153,7 @@ func runMCPScript(t *testing.T, variables []string, script string, args ...strin
 
 // TestLongMCP runs the manual's recipe between the official SDK's clients and servers.
 func TestLongMCP(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	issuer := startMCPIssuer(t)
 	startServers := func(variable string) map[string]string {

@@ -10,10 +10,13 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestLongMillionClients takes a million clients through the end of a period, a join and a restart of all, in the chart's 1 GiB.
 func TestLongMillionClients(t *testing.T) {
+	need.Long(t)
 	const clients = 1_000_000
 	t.Setenv("GOMEMLIMIT", "870MiB") // weir's own setting in such a container
 	config := strings.Replace(fleetConfig, `data_dir: ""`, "data_dir: data", 1) + `policies:

@@ -12,11 +12,12 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // TestLongPrometheusRules runs alone, because promtool runs out of time if it shares the CPU with the load tests.
 func TestLongPrometheusRules(t *testing.T) {
+	need.Long(t)
 	term := terminal{t: t, dir: "../deploy/prometheus"}
 	term.run("promtool check config prometheus.yml && promtool test rules rules_test.yml", 0, "SUCCESS")
 	for _, alert := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readPage(t, term.dir+"/rules.yml"), -1) {
@@ -56,6 +57,7 @@ func TestRulesHaveTheAlertsThatTheManualRecommends(t *testing.T) {
 }
 
 func TestLongMonitoring(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	need.Program(t, "prometheus")
 	need.Program(t, "prometheus-alertmanager")

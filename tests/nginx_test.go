@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // startNginx runs nginx with http{} holding block, in which @name is replaced as in a weir config, and returns when addr

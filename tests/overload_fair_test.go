@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // tenantAsk is a tenant's stream at a rate.
@@ -26,6 +28,7 @@ const floodColumns = "load | sent by the nine | served | worst-served tenant | p
 // TestFairFlood has ten tenants share an upstream. Nine ask for 90 % of their shares, the tenth for a hundred times its own: it is refused what it
 // asks for too much, and the nine hardly notice.
 func TestFairFlood(t *testing.T) {
+	need.Long(t)
 	steadily(t, func(r *trial) {
 		m := newMill(t, millWorkers, millService)
 		w := startOverload(t, m, map[string]string{"rest": pressured + "  load_shedding: {}\n"})
@@ -72,12 +75,14 @@ backpressure:
 
 // TestFairWeights has tenants of weights 4, 2 and 1 ask for more than there is: they are served in that proportion.
 func TestFairWeights(t *testing.T) {
+	need.Long(t)
 	weights := "by: tenant, weights: [{value: gold, weight: 4}, {value: silver, weight: 2}], "
 	servedByWeight(t, "Weights", map[string]string{"rest": fmt.Sprintf(weightedQueue, weights)}, tenantAsk)
 }
 
 // TestFairPlans is TestFairWeights for customers whose plans have the weights.
 func TestFairPlans(t *testing.T) {
+	need.Long(t)
 	const suffix = "-customer-0123456789"
 	rest := fmt.Sprintf(weightedQueue, "") + "plans: [{name: gold, weight: 4}, {name: silver, weight: 2}, {name: bronze}]\ncustomers:\n"
 	for _, plan := range []string{"gold", "silver", "bronze"} {
@@ -117,6 +122,7 @@ func servedByWeight(t *testing.T, title string, parts map[string]string, askOf f
 
 // TestFairEqual has ten tenants that all ask for three times their share, some much more often than others: all are served alike.
 func TestFairEqual(t *testing.T) {
+	need.Long(t)
 	steadily(t, func(r *trial) {
 		m := newMill(t, millWorkers, millService)
 		w := startOverload(t, m, map[string]string{"rest": pressured})

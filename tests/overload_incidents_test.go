@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -221,6 +222,7 @@ func (x incident) recovery(c *crowd) string {
 
 // TestLongIncidents measures each incident with all gateways at the same time, for the report. It judges no gateway.
 func TestLongIncidents(t *testing.T) {
+	need.Long(t)
 	if !overloadInFull {
 		t.Skip("part of make bench-overload")
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -191,6 +192,7 @@ cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@ke
 
 // Static files on the same route must not hide a flood. Beside the last release, a flood without them must still be found.
 func TestFloodOnACatchAllRouteIsFound(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	const config = `
 node: {name: "@node", data_dir: ""}

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // byPriority is a route whose requests say how much they matter.
@@ -17,6 +19,7 @@ var ageing = strings.Replace(pressured, "max_length: 1024", "max_length: 1024, a
 // TestPriorities mixes requests of all priorities to three times what the upstream can do: the more a request matters the likelier it is served,
 // what is critical always is. By the queue alone what matters least is served sometimes; load shedding may refuse all of that.
 func TestPriorities(t *testing.T) {
+	need.Long(t)
 	mix := []struct {
 		name string
 		part float64

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -82,6 +83,7 @@ const realFloodLength = 20 * time.Second
 // TestLongRealServers overloads real servers behind this build and the last release, at the same time.
 // It fails if this build is clearly worse.
 func TestLongRealServers(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	for _, x := range []realFlood{
 		{name: "gunicorn-cold-flood", start: startSyncWorkers, rate: 240, timeout: clientPatience},

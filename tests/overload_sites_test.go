@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -19,6 +20,7 @@ backpressure: {concurrency: {algorithm: %s}, queue: {by: tenant}}
 // TestLongFloodedSites floods a server with 8 workers at three times its capacity. A quiet client asks for pages and static
 // files on the same route.
 func TestLongFloodedSites(t *testing.T) {
+	need.Long(t)
 	const floodFrom, settled, end = 8 * time.Second, 20 * time.Second, 35 * time.Second
 	for name, start := range map[string]func(testing.TB, int) string{"puma": servers.StartPuma, "php-fpm": servers.StartPHPSite} {
 		for algorithm, size := range map[string]string{"fixed": "8", "gradient": "auto"} {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // overloadConfig is a gateway before one mill. @connections and @rest are the scenario's.
@@ -68,6 +70,7 @@ var gates = []struct {
 // TestOverloadSteps offers an upstream from half of its capacity to ten times as much. With a gate it does what it can do whatever is offered, and
 // who is served is served soon; afterwards all is as before at once. Without one it works for clients who have left.
 func TestOverloadSteps(t *testing.T) {
+	need.Long(t)
 	for _, g := range gates {
 		t.Run(strings.ReplaceAll(g.name, " ", "-"), func(t *testing.T) {
 			steadily(t, func(r *trial) {
@@ -139,6 +142,7 @@ const troubleColumns = "failure (5 s) | sent | attempts at the upstream | first 
 // TestOverloadTrouble has the upstream in trouble for five seconds while it is asked for one and a half times what it can do, with retries: their
 // budget holds, and two seconds later all is well.
 func TestOverloadTrouble(t *testing.T) {
+	need.Long(t)
 	for _, x := range troubles {
 		t.Run(strings.ReplaceAll(x.name, " ", "-"), func(t *testing.T) {
 			steadily(t, func(r *trial) {
@@ -176,6 +180,7 @@ const killColumns = "sent | in flight when killed | 502 | not served during the 
 // TestOverloadKilled kills the upstream while it is asked for three times what it can do, and starts it again after two seconds: those in progress
 // fail, the others are told at once that nobody is there, and two seconds after its return it does what it can do.
 func TestOverloadKilled(t *testing.T) {
+	need.Long(t)
 	steadily(t, func(r *trial) {
 		m := newMill(t, millWorkers, millService)
 		w := startOverload(t, m, map[string]string{"rest": pressured, "pool": `breaker: {failure_threshold: 10, timeout: 300ms, max_timeout: 600ms}

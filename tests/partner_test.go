@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -237,6 +238,7 @@ routes: [{name: all, pool: partner}]
 
 // This version and the last release obey each other's pauses.
 func TestLongPauseIsSharedWithLastRelease(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	for name, refused := range map[string]int{"this version gets the 429": 0, "the last release gets the 429": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -263,6 +265,7 @@ routes: [{name: all, pool: partner}]
 
 // Release d5005b3 can't pause, and doesn't keep the others from it.
 func TestLongPauseBesideEarlierRelease(t *testing.T) {
+	need.Long(t)
 	released := servers.Release(t, "d5005b3")
 	p := servePartner(t)
 	config := `

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // These tests put gateways in front of an overloaded database. A short run has five weirs that share their permits.
@@ -182,6 +182,7 @@ func withPriority(a ask, priority string) ask {
 
 // TestLongPermitsGoodput offers the database more and more. The fleet finds its size, and keeps it working.
 func TestLongPermitsGoodput(t *testing.T) {
+	need.Long(t)
 	t.Run("even", func(t *testing.T) { goodputBySteps(t, "Goodput with even traffic", 1) })
 	if overloadInFull {
 		t.Run("uneven", func(t *testing.T) { goodputBySteps(t, "Goodput with uneven traffic", 16) })
@@ -226,6 +227,7 @@ func measuredSpan() (from, to time.Duration) {
 
 // TestLongPermitsCritical sends critical requests to one gateway, while the other four are flooded and shed load.
 func TestLongPermitsCritical(t *testing.T) {
+	need.Long(t)
 	from, to := measuredSpan()
 	steadily(t, func(r *trial) {
 		x := comparison{algorithm: "gradient", sheds: true, patience: clientPatience, long: to}
@@ -251,6 +253,7 @@ func TestLongPermitsCritical(t *testing.T) {
 
 // TestLongPermitsSpread has one tenant use all gateways and another tenant only one. They get equal shares.
 func TestLongPermitsSpread(t *testing.T) {
+	need.Long(t)
 	from, to := measuredSpan()
 	steadily(t, func(r *trial) {
 		x := comparison{algorithm: "gradient", patience: clientPatience, long: to}
@@ -277,6 +280,7 @@ func TestLongPermitsSpread(t *testing.T) {
 // TestLongPermitsSlowAndFast has one tenant's requests take ten times as long as the other's. With share: time, they
 // get equal shares of the work. When the slow tenant stops, the fast one gets all of it.
 func TestLongPermitsSlowAndFast(t *testing.T) {
+	need.Long(t)
 	const slowWork = 10 * usualWork
 	from, to := 10*time.Second, either(19*time.Second, 25*time.Second) // The queue has its long wait until clients give up.
 	alone := to + 2*time.Second

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -409,6 +410,7 @@ func TestPermitsIdlePools(t *testing.T) {
 // TestLongPermitsBesideAnOlderGateway has a gateway that knows no shared permits in the cluster, with the first name.
 // It keeps permits of its own, the others share theirs, and their status asks for the upgrade.
 func TestLongPermitsBesideAnOlderGateway(t *testing.T) {
+	need.Long(t)
 	released := servers.Release(t, "1fe6e86")
 	t.Parallel()
 	steadily(t, func(r *trial) {

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const predictConfig = `
@@ -56,6 +58,7 @@ policies: [{name: p, algorithm: adaptive, limit: 60, burst: 20}]`}, onDay(0)...)
 
 // TestLongPredictDays plays seven days to two gateways, one without prediction, and prints the rows of the report.
 func TestLongPredictDays(t *testing.T) {
+	need.Long(t)
 	if os.Getenv("WEIR_PREDICT_FULL") == "" {
 		t.Skip("part of make bench-predict")
 	}

@@ -3,6 +3,8 @@ package tests
 import (
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const preemptRoutes = `
@@ -80,6 +82,7 @@ pools: [{name: up, endpoints: [{address: "`+up.addr+`"}], connections: {max: 1, 
 }
 
 func TestLongPollsLeaveRoomForOthers(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	up := serveJobs(t)
 	w := startWeir(t, base+preemptRoutes+`

@@ -5,10 +5,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestFleetWaitsAsLongAsItsClients has clients give up at one gateway, and watches the wait at the other.
 func TestFleetWaitsAsLongAsItsClients(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	up := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/hang" {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // disk is a file system in a file.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 const rawPathKey = "the-key-of-acme-0123456789"

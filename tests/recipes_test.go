@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -235,7 +236,10 @@ func TestDjangoLoginBehindThreeGateways(t *testing.T) {
 	guessAtDjango(t, 0)
 }
 
-func TestLongDjangoLoginBesideAFlood(t *testing.T) { guessAtDjango(t, 300) }
+func TestLongDjangoLoginBesideAFlood(t *testing.T) {
+	need.Long(t)
+	guessAtDjango(t, 300)
+}
 
 // guessAtDjango sends 200 guesses at once, while some other clients keep guessing another account's password without a CSRF token.
 func guessAtDjango(t *testing.T, flooders int) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 const recodeConfig = base + `

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 const refusing = base + `

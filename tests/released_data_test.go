@@ -23,7 +23,7 @@ import (
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349"}
+var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349", "2298b16"}
 
 // releasedBilling has the values that depend on when write.sh filled a release's billing directory.
 type releasedBilling struct {
@@ -36,6 +36,7 @@ var releasedBillings = []releasedBilling{
 	{"d5005b3", "2026-12", [3]string{"2026-12-30T08:13:56Z", "2026-12-30T08:13:56Z", "2026-12-30T08:13:58Z"}},
 	{"f0d251f", "2026-12", [3]string{"2026-12-31T15:46:07Z", "2026-12-31T15:46:08Z", "2026-12-31T15:46:10Z"}},
 	{"c18e349", "2027-01", [3]string{"2027-01-01T13:39:40Z", "2027-01-01T13:39:40Z", "2027-01-01T13:39:42Z"}},
+	{"2298b16", "2027-01", [3]string{"2027-01-02T12:34:15Z", "2027-01-02T12:34:15Z", "2027-01-02T12:34:17Z"}},
 }
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
@@ -100,22 +101,24 @@ func TestReleasedData(t *testing.T) {
 			openReleasedBilling(t, stored)
 		})
 	}
-	for release, month := range map[string]string{"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01"} {
+	for release, month := range map[string]string{"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01", "2298b16": "2027-01"} {
 		t.Run(release+"-credit", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCredit(t, release, month)
 		})
 	}
-	for _, release := range []string{"f0d251f", "c18e349"} {
+	for _, release := range []string{"f0d251f", "c18e349", "2298b16"} {
 		t.Run(release+"-abuse", func(t *testing.T) {
 			t.Parallel()
 			openReleasedAbuse(t, release)
 		})
 	}
-	t.Run("c18e349-crowd", func(t *testing.T) {
-		t.Parallel()
-		openReleasedCrowd(t, "c18e349")
-	})
+	for _, release := range []string{"c18e349", "2298b16"} {
+		t.Run(release+"-crowd", func(t *testing.T) {
+			t.Parallel()
+			openReleasedCrowd(t, release)
+		})
+	}
 }
 
 const releasedBillingConfig = `

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 

@@ -12,10 +12,13 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // TestLongSDKs runs the manual's recipes with real clients.
 func TestLongSDKs(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	driver := startNodeApp(t, "models", nil)
 	node := func(t *testing.T, script string, args ...string) (string, error) {

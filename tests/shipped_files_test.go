@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // ownHost returns a terminal in which the documented ports are free, with file as its config.yaml.

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/tests/tutorial"
 )
 

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"weir/internal/base/need"
 )
 
 var spelledConfig = base + `
@@ -71,6 +73,7 @@ func TestSpellingsOfAGuardedPath(t *testing.T) {
 
 // TestLongSpellingsAtExpress first asks Express which spellings it serves as a guarded path. The gateway must let none of them pass.
 func TestLongSpellingsAtExpress(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	app := startNodeApp(t, "express", nil)
 	w := startWeir(t, spelledConfig, map[string]string{"app": app})

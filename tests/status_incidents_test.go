@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -241,6 +243,7 @@ func (w *weir) headline() string {
 
 // TestLongStatusNamesTheCulprit runs all situations at once, because they mostly wait.
 func TestLongStatusNamesTheCulprit(t *testing.T) {
+	need.Long(t)
 	var all sync.WaitGroup
 	for _, c := range situations {
 		all.Go(func() {

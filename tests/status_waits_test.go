@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/responses"
+	"weir/internal/observe/responses"
 )
 
 // recent returns what a list of the admin API says about the last 30 seconds of its first entry.

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"weir/internal/base/need"
 )
 
 const stickyPool = `
@@ -81,6 +83,7 @@ func TestAffinityCookie(t *testing.T) {
 
 // TestLongSocketIO runs socket.io on two servers behind two gateways. Its clients begin with long polls, which need the session.
 func TestLongSocketIO(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	a, b := startNodeApp(t, "socketio", nil), startNodeApp(t, "socketio", nil)
 	run := func(settings string) (ports []string, err error) {

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // redisServer is a redis-server of the test's own, without persistence.

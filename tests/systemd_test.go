@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/tests/tutorial"
 )
 

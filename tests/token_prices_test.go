@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 	"weir/usage/invoice"
 )
@@ -218,6 +219,7 @@ func TestLastReleaseReadsUsageWithTokens(t *testing.T) {
 }
 
 func TestLongReleaseWithoutTokenPricesReadsUsage(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	readTokenUsageAs(t, servers.Release(t, "d5005b3"))
 }

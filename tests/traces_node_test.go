@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // startNodeApp runs app.js in a folder of testdata with these variables, and returns its address.
@@ -50,6 +50,7 @@ func startScript(t *testing.T, variables []string, interpreter, script string) s
 
 // TestLongNodeSDK puts the gateway before an application that traces with OpenTelemetry's Node SDK and its default sampler.
 func TestLongNodeSDK(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	var exported lockedBuffer
 	collector := serve(t, func(_ http.ResponseWriter, r *http.Request) {

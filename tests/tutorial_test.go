@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 	"weir/tests/tutorial"
 )
 

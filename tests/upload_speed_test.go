@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -39,6 +40,7 @@ func (c *distantConn) deliver(ctx context.Context) {
 
 // TestLongDistantUpload checks that a stream's small first window doesn't slow a large upload.
 func TestLongDistantUpload(t *testing.T) {
+	need.Long(t)
 	const size = 64 << 20
 	up := serve(t, func(_ http.ResponseWriter, r *http.Request) {
 		if n, err := io.Copy(io.Discard, r.Body); n != size {

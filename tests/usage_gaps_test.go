@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -200,6 +201,7 @@ func TestGatewaysThatShareOnlyPostgres(t *testing.T) {
 }
 
 func TestLongStopWhilePostgresIsDown(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	pg := servers.StartPostgres(t)
 	usage := postgresUsage(pg.Addr)
@@ -229,6 +231,7 @@ func TestDatabaseSetBackBesideAnIdleGateway(t *testing.T) {
 }
 
 func TestLongStopOnAFullDisk(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	d := newDisk(t)
 	w := startSelling(t, fileUsage, 10, map[string]string{"data": d.dir})

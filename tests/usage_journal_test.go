@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/filebooks"
@@ -82,6 +83,7 @@ func TestUsageSurvivesKillAndOverlap(t *testing.T) {
 }
 
 func TestLongUsageOnABadDisk(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	remount := func(d *disk, mode string) { noError(d.t, exec.Command("mount", "-o", "remount,"+mode, d.dir).Run()) }
 	for name, c := range map[string]struct{ spoil, mend func(*disk) }{

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -68,6 +69,7 @@ type soakCall struct {
 
 // TestLongUsageSoak compares the clients' counts with the API, the database and the topic. `make soak-usage` runs it at full size.
 func TestLongUsageSoak(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	db, broker := servers.StartPostgres(t), servers.NewKafka(t)
 	up := serve(t, func(w http.ResponseWriter, r *http.Request) {

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 	"weir/tls/internal/dns01"
 )
 

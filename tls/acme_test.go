@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // A certificate by TLS-ALPN-01, another by HTTP-01, both kept and used again after a restart without a new order.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"strings"
 
-	"weir/internal/acmepath"
+	"weir/internal/net/acmepath"
 )
 
 const (

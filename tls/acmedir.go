@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"weir/internal/filewatch"
-	"weir/internal/statefile"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/statefile"
 )
 
 // cacheDir holds the account key and the certificates, in files that earlier releases can read too. Without a path, it holds

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/acmepath"
+	"weir/internal/net/acmepath"
 )
 
 const noAuthority = "https://127.0.0.1:1/dir"

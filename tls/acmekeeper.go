@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/tls/internal/dns01"
 )
 

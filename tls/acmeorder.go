@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/tls/internal/dns01"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 const (

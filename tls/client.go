@@ -4,7 +4,7 @@ import (
 	stdtls "crypto/tls"
 	"log/slog"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // ClientOptions configures TLS for outgoing connections.

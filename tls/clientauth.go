@@ -5,7 +5,7 @@ import (
 	stdtls "crypto/tls"
 	"crypto/x509"
 
-	"weir/internal/filewatch"
+	"weir/internal/files/filewatch"
 )
 
 // clientAuth is how a listener treats client certificates.

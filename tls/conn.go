@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/netip"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // Conn is a connection that is ready for its first request. The handler that got it must close it.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/vhost"
+	"weir/internal/net/vhost"
 )
 
 // frontend is what the handshakes of one listener use. It is immutable.

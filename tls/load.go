@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/filewatch"
-	"weir/internal/pemfile"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/pemfile"
 )
 
 // digest tells two contents of files apart without keeping a private key's text in memory.

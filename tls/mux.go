@@ -17,9 +17,9 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"weir/internal/shortage"
-	"weir/internal/socket"
-	"weir/internal/system"
+	"weir/internal/base/system"
+	"weir/internal/capacity/shortage"
+	"weir/internal/net/socket"
 )
 
 const defaultHandshakeTimeout = 10 * time.Second

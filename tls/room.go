@@ -5,7 +5,7 @@ import (
 	"net/netip"
 	"time"
 
-	"weir/internal/shortage"
+	"weir/internal/capacity/shortage"
 )
 
 // This file makes room at a listener that is nearly full. See MuxOptions.Evict.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/internal/filewatch"
+	"weir/internal/files/filewatch"
 )
 
 // view is all that a handshake needs. It is immutable, but for the keys in tickets, which crypto/tls guards, and

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/filewatch"
-	"weir/internal/pemfile"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/pemfile"
 )
 
 // timing is how often the Store does what it does by itself.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/alerts"
-	"weir/internal/program"
+	"weir/internal/base/program"
 )
 
 // Command runs a program for each message, with the alert as JSON on standard input. The program does not inherit the gateway's

@@ -12,9 +12,9 @@ import (
 
 	"weir/alerts"
 	"weir/events/webhook"
-	"weir/internal/event"
-	"weir/internal/printable"
-	"weir/internal/sink"
+	"weir/internal/base/printable"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 const (

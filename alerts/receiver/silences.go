@@ -15,7 +15,7 @@ import (
 
 	"weir/alerts"
 	"weir/events/webhook"
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // maxSilenceList is the size limit of Alertmanager's list, which includes the silences that ended in the last days.

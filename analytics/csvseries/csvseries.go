@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // maxPreamble is how many rows of titles and headers may precede the data.

@@ -6,6 +6,7 @@ import (
 
 	"weir/analytics/anomaly"
 	"weir/analytics/csvseries"
+	"weir/internal/base/need"
 )
 
 // tally adds up the benchmark's credit for alarms.
@@ -74,6 +75,7 @@ func TestScoreOfOneAlarm(t *testing.T) {
 }
 
 func TestDetector(t *testing.T) {
+	need.Long(t)
 	if testing.Short() {
 		t.Skip("reads the corpus")
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"weir/analytics/forecast"
+	"weir/internal/base/need"
 )
 
 const warmHours = 72
@@ -83,6 +84,7 @@ func reached(hours int, chance float64) float64 {
 }
 
 func TestForecaster(t *testing.T) {
+	need.Long(t)
 	if testing.Short() {
 		t.Skip("reads the corpus")
 	}

@@ -9,7 +9,7 @@ import (
 
 	"weir/fleet"
 	"weir/gateway/quota"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 const patience = 2 * time.Second // for the other gateways, and again for the store

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"weir/gateway/quota"
-	"weir/internal/credential"
-	"weir/internal/timeslice"
+	"weir/internal/base/credential"
+	"weir/internal/base/timeslice"
 	"weir/limiter"
 )
 

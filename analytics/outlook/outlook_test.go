@@ -12,6 +12,7 @@ import (
 
 	"weir/analytics/forecast"
 	"weir/gateway/quota"
+	"weir/internal/base/need"
 	"weir/limiter"
 )
 
@@ -88,6 +89,7 @@ func TestPatternAndItsStoredForm(t *testing.T) {
 
 // The range must hold the month's real demand, whatever the customer's habits and however long it has been watched.
 func TestRangesHold(t *testing.T) {
+	need.Long(t)
 	source := rand.NewPCG(1, 2)
 	r := rand.New(source)
 	sometimes := func(share, amount float64) float64 { return amount * math.Floor(r.Float64()+share) }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"weir/gateway/quota"
-	"weir/internal/rpc"
-	"weir/internal/timeslice"
+	"weir/internal/base/timeslice"
+	"weir/internal/fleet/rpc"
 )
 
 // A gateway's readings can be a megabyte of JSON, and seldom change while it is idle. So a call lists the SHA-256 of the sheets that

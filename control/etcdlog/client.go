@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"sync/atomic"
 
 	"weir/control"
-	"weir/internal/failover"
+	"weir/internal/remote/failover"
 )
 
 // Options configures a Log.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"weir/control"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 const (

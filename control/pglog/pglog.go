@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/failover"
-	"weir/internal/postgres"
+	"weir/internal/remote/failover"
+	"weir/internal/remote/postgres"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 const (

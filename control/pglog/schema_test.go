@@ -10,7 +10,7 @@ import (
 
 	"weir/control"
 	"weir/control/conform"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/tests/servers"
 )
 

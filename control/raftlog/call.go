@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/control"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // The values of opAppend and opTrim are stored in the log.

@@ -18,7 +18,7 @@ import (
 
 	"weir/cluster"
 	"weir/control"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // lab is a fleet on a simulated network, with real files. Each gateway's name is one letter, so "abc" lists three.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // electionTimeout is the silence after which a follower campaigns and a leader steps down. Followers need up to three times as long

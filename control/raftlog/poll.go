@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const pollEvery = time.Second

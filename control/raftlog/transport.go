@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

@@ -21,9 +21,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
-	"weir/internal/event"
-	"weir/internal/outbound"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
+	"weir/internal/remote/outbound"
 )
 
 const (

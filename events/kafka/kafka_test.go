@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 	"weir/tests/servers"
 )
 

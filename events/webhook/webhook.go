@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/event"
-	"weir/internal/outbound"
-	"weir/internal/sink"
+	"weir/internal/base/backoff"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
+	"weir/internal/remote/outbound"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/event"
-	"weir/internal/sink"
+	"weir/internal/observe/event"
+	"weir/internal/observe/sink"
 )
 
 // The test vector of the Standard Webhooks libraries.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // parseCondition returns the steps of Op.If; nil if it is empty.

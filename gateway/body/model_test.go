@@ -10,7 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // The model is a tree of what was written, changed one operation at a time.

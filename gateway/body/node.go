@@ -3,7 +3,7 @@ package body
 import (
 	"slices"
 
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // node is a place in the tree of steps that one pass follows down the document. In each object one member at most leads

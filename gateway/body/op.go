@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // MaxDepth limits nesting, both before and after editing.

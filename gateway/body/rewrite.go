@@ -5,7 +5,7 @@ import (
 	"math"
 	"sync"
 
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // rewriter carries one pass over a document.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // hot is a cache with a page that has what pages have, and a request as browsers make it.

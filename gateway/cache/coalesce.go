@@ -3,8 +3,8 @@ package cache
 import (
 	"slices"
 
-	"weir/internal/credential"
-	"weir/internal/mono"
+	"weir/internal/base/credential"
+	"weir/internal/base/mono"
 )
 
 // This file decides which requests may wait for each other.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // maxSeconds is what longer delta-seconds count as (RFC 9111, section 1.2.2).

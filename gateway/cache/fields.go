@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Fields gives access to a message's header fields.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Flight is an upstream request whose response may be stored. One goroutine owns it and ends it with Commit or Abort. Others may

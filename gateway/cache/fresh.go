@@ -3,7 +3,7 @@ package cache
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // An instant is when something happened, by both clocks. The wall clock only serves to understand dates that others wrote: whatever

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // storable reports whether a response to GET may be stored at all (RFC 9111, section 3). d loses a no-store that does not count.

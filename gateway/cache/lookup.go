@@ -3,7 +3,7 @@ package cache
 import (
 	"hash/maphash"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Lookup decides whether a request is served from the cache, is forwarded, or waits. End a returned Flight with Commit or Abort;

@@ -3,7 +3,7 @@ package cache
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Policy configures caching for a route, and must not change while in use. The zero value follows RFC 9111 and stores only

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestRace has clients, invalidations and purges at the same keys, for the race detector; and checks that no key gets another's body.

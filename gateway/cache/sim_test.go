@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // head is a message head for tests.

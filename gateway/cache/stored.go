@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // A variant is a stored response. It does not change once it can be found; what freshens it makes another with the same body.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // targetedDirectives reads a targeted field (RFC 9213). It is a Dictionary of Structured Fields (RFC 9651); one that is empty

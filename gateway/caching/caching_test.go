@@ -12,7 +12,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/gateway/transform"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/limiter"
 	"weir/telemetry"
 	"weir/tls"

@@ -12,9 +12,9 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/credential"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/credential"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // Lookup is one request's business with the cache. The zero value has none. It belongs to one goroutine, and can be reused after Close.

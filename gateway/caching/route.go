@@ -12,9 +12,9 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/identity"
-	"weir/internal/mono"
+	"weir/internal/base/identity"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

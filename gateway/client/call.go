@@ -2,7 +2,7 @@ package client
 
 import (
 	"weir/gateway/internal/grpcstream"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // This file adapts the default limits on a body's size and speed to gRPC streams. Limits that the file sets stay as they are.

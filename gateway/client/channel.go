@@ -6,10 +6,10 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/request"
-	"weir/internal/budget"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/socket"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 	"weir/tls"
 )
 

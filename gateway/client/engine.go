@@ -1,6 +1,6 @@
 package client
 
-import "weir/internal/http1"
+import "weir/internal/net/http1"
 
 // Engine runs the request loop of HTTP/1 connections, in place of the native one. It is safe for concurrent use.
 type Engine interface {

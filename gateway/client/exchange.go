@@ -10,13 +10,13 @@ import (
 	"weir/config"
 	"weir/gateway/conn"
 	"weir/gateway/grpc"
+	"weir/gateway/internal/prefetch"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/prefetch"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

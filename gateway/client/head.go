@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // accept notes what a well-formed head asks for.

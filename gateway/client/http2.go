@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/h3"
-	"weir/internal/http1"
+	"weir/internal/net/h3"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/resolved"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
+	"weir/internal/settings/resolved"
 	"weir/telemetry"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 	"weir/tls"
 )

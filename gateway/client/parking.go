@@ -3,8 +3,8 @@ package client
 import (
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 	"weir/tls"
 )
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 	"weir/tls"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 )
 
 // CloseAfter makes this the last request of its HTTP/1 connection.

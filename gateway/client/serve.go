@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 	"weir/tls"
 )
 

@@ -21,9 +21,9 @@ import (
 	"golang.org/x/sys/unix"
 
 	"weir/gateway/conn"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

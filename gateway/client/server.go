@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 	"weir/tls"
 )

@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/verdict"
-	"weir/internal/vhost"
+	"weir/internal/net/vhost"
 	"weir/tls"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Coding is a content coding.

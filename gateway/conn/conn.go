@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 )
 
 // Errors of reads that another goroutine ended, with Abort or with Wake.

@@ -12,7 +12,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // inBubble runs f with both ends of a pipe, in fake time.

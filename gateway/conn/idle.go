@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 )
 
 // IdleReader reads from a cleartext socket without holding a buffer while it waits.

@@ -3,7 +3,7 @@ package conn
 import (
 	"syscall"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // Peeker looks at a socket without reading from it, and without allocating.

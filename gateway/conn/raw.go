@@ -4,8 +4,8 @@ import (
 	"io"
 	"syscall"
 
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 )
 
 // Skip returns what is left of a and b after their first n bytes.

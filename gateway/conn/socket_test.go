@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // socketPair returns both ends of a loopback connection.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Alarms gives an HTTP/2 stream the deadlines of a socket. A type that embeds it and adds Read, Write and Close is a net.Conn.

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"weir/internal/socket"
+	"weir/internal/net/socket"
 )
 
 // Turnstile lets requests in progress go before new ones when the CPU is saturated.

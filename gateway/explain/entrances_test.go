@@ -24,8 +24,8 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/policy"
-	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/match/blocklist"
 	"weir/telemetry"
 	"weir/tls"
 )

@@ -23,10 +23,10 @@ import (
 	"weir/gateway/switches"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/blocklist"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/responses"
+	"weir/internal/base/mono"
+	"weir/internal/match/blocklist"
+	"weir/internal/net/http1"
+	"weir/internal/observe/responses"
 	"weir/tls"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"weir/balancer"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // The gateways of a cluster tell each other their loads and open breakers. These are only hints: a peer's load counts only in the

@@ -9,7 +9,7 @@ import (
 	"weir/balancer"
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

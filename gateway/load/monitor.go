@@ -15,7 +15,7 @@ import (
 
 	"weir/balancer"
 	"weir/config"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

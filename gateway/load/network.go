@@ -5,7 +5,7 @@ import (
 	"net/netip"
 
 	"weir/config"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

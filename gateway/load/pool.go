@@ -10,10 +10,10 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/request"
-	"weir/internal/mono"
-	"weir/internal/overload"
-	"weir/internal/permits"
-	"weir/internal/work"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
+	"weir/internal/capacity/work"
+	"weir/internal/fleet/permits"
 	"weir/shaping"
 )
 

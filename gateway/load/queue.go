@@ -3,7 +3,7 @@ package load
 import (
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -1,9 +1,9 @@
 package load
 
 import (
-	"weir/internal/mono"
-	"weir/internal/permits"
-	"weir/internal/work"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/work"
+	"weir/internal/fleet/permits"
 	"weir/shaping"
 )
 

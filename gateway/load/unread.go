@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

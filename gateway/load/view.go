@@ -3,7 +3,7 @@ package load
 import (
 	"math"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 	"weir/telemetry"
 )

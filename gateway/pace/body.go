@@ -3,8 +3,8 @@ package pace
 import (
 	"time"
 
-	"weir/internal/bandwidth"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/bandwidth"
 	"weir/shaping"
 )
 

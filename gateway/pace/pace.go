@@ -14,9 +14,9 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/bandwidth"
-	"weir/internal/identity"
-	"weir/internal/mono"
+	"weir/internal/base/identity"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/bandwidth"
 	"weir/shaping"
 	"weir/telemetry"
 )

@@ -5,7 +5,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/tls"
 )

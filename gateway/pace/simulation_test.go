@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 const (
@@ -156,6 +157,7 @@ func TestSharedRates(t *testing.T) {
 }
 
 func TestSharedRatesSimulation(t *testing.T) {
+	need.Long(t)
 	for _, s := range situations {
 		for _, gateways := range []int{1, 2, 3, 10, 30} {
 			for seed, loss := range []float64{0, 0.1} {

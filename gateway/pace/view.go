@@ -3,7 +3,7 @@ package pace
 import (
 	"strings"
 
-	"weir/internal/bandwidth"
+	"weir/internal/fleet/bandwidth"
 )
 
 // View is one direction of a rule, as the admin API shows it. Flows, Waiting and Bytes are those of this gateway.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"weir/gateway/request"
-	"weir/internal/bandwidth"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/bandwidth"
 	"weir/limiter"
 	"weir/tls"
 )

@@ -9,7 +9,7 @@ import (
 
 	"weir/gateway/internal/busiest"
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/strict"
 )

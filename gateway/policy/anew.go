@@ -9,8 +9,8 @@ import (
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/gateway/request"
-	"weir/internal/escrow"
-	"weir/internal/identity"
+	"weir/internal/base/identity"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 

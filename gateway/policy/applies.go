@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/quota"
 	"weir/gateway/request"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

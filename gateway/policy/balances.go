@@ -10,9 +10,9 @@ import (
 	"weir/config"
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/fleet/escrow"
 )
 
 // CustomerQuota reads a quota that has one count for each customer. It spends nothing.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -9,7 +9,7 @@ import (
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 const byMessages = `policies: [{name: by-message, algorithm: fixed_window, limit: 1000000, window: 8760h, cost: 10, settle: "request.messages + 100 * response.messages"}]

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"weir/gateway/request"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // BodyNeeds is what some policies read of a request's body. It is immutable.

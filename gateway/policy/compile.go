@@ -14,7 +14,7 @@ import (
 	"weir/gateway/internal/respell"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/store"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"weir/gateway/quota"
 	"weir/gateway/request"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 )
 
 // CustomerLimit is what one policy allows a customer.

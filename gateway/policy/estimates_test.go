@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"weir/gateway/internal/cost"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // answer charges a request, and gives it a whole JSON response.

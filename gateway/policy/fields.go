@@ -8,8 +8,8 @@ import (
 
 	"weir/gateway/internal/limitfields"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/limiter"
 )
 

@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/config"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/limiter"
 )
 

@@ -8,7 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

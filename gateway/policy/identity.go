@@ -6,9 +6,9 @@ import (
 	"strconv"
 
 	"weir/gateway/request"
-	"weir/internal/escrow"
-	"weir/internal/expr"
-	"weir/internal/identity"
+	"weir/internal/base/identity"
+	"weir/internal/fleet/escrow"
+	"weir/internal/match/expr"
 )
 
 // Counts on disk, in the store and at other gateways are found by the identities of this file, so they must never change.

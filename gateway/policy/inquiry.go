@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"weir/gateway/request"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // This file finds the policies that need a part of a request which is ambiguous or not yet read. It follows selection.find, but

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Left is what a caller has left of a limit.

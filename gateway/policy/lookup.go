@@ -7,7 +7,7 @@ import (
 
 	"weir/gateway/internal/usedup"
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"weir/gateway/quota"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

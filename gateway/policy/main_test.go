@@ -10,7 +10,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/telemetry"
 	"weir/tls"

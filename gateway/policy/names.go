@@ -8,7 +8,7 @@ import (
 	"weir/gateway/internal/busiest"
 	"weir/gateway/quota"
 	"weir/gateway/request"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // This file names keys for people. A name is the values of a policy's dimensions, joined by colons, with a hash for each secret.

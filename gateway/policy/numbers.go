@@ -11,8 +11,8 @@ import (
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/gateway/request"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 	"weir/limiter"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sort"
 
 	"weir/gateway/request"
-	"weir/internal/expr"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

@@ -11,8 +11,8 @@ import (
 	"weir/config"
 	"weir/gateway/internal/busiest"
 	"weir/gateway/request"
-	"weir/internal/mono"
-	"weir/internal/penalty"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 	"weir/strict"
 )

@@ -11,8 +11,8 @@ import (
 	"weir/gateway/quota"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 	"weir/limiter"
 )
 

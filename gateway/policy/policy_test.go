@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/gateway/request"
-	"weir/internal/expr"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"weir/gateway/quota"
-	"weir/internal/mono"
-	"weir/internal/timeslice"
+	"weir/internal/base/mono"
+	"weir/internal/base/timeslice"
 	"weir/limiter"
 	"weir/strict"
 )

@@ -7,7 +7,7 @@ import (
 	"weir/config"
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 

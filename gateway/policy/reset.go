@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/penalty"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 )
 

@@ -3,7 +3,7 @@ package policy
 import (
 	"slices"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

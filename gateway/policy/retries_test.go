@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestRetriesAreCharged(t *testing.T) {

@@ -12,9 +12,9 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/escrow"
-	"weir/internal/mono"
-	"weir/internal/penalty"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"weir/gateway/internal/cost"
 	"weir/gateway/request"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/expr"
-	"weir/internal/mono"
+	"weir/internal/match/expr"
 	"weir/limiter"
 )
 

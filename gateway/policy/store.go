@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/identity"
-	"weir/internal/outbound"
-	"weir/internal/resolved"
+	"weir/internal/base/identity"
+	"weir/internal/remote/outbound"
+	"weir/internal/settings/resolved"
 	"weir/strict"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/internal/usedup"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/strict"
 )

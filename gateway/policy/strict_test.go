@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/need"
+	"weir/internal/base/mono"
+	"weir/internal/base/need"
 	"weir/limiter"
 )
 

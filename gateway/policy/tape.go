@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/internal/busiest"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/simulate/traffic"
 )

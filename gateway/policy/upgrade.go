@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"weir/gateway/quota"
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/predict"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const callersYAML = `pools: [{name: api, endpoints: [{address: '127.0.0.1:1'}]}]

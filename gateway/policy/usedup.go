@@ -2,7 +2,7 @@ package policy
 
 import (
 	"weir/gateway/internal/usedup"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

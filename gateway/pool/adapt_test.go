@@ -7,7 +7,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/policy"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 )
 

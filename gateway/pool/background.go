@@ -12,9 +12,9 @@ import (
 	"weir/balancer"
 	"weir/gateway/request"
 	"weir/gateway/upstream"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
+	"weir/internal/net/http1"
 	"weir/shaping"
 )
 

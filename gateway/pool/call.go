@@ -4,8 +4,8 @@ import (
 	"time"
 
 	"weir/gateway/internal/grpcstream"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file adapts a visit's timeouts to gRPC calls, which carry their own deadline and may last for hours.

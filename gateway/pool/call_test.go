@@ -9,8 +9,8 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/grpc"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // routedVisit returns a visit with its deadline, for those settings of the pool, the route and the top level.

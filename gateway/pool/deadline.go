@@ -9,8 +9,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // Deadline says when a response head is due. A client may shorten it with grpc-timeout or X-Request-Timeout. The endpoint is then

@@ -15,8 +15,8 @@ import (
 	"weir/balancer"
 	"weir/config"
 	"weir/gateway/internal/discovery"
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/socket"
 )
 
 // lookUpTimeout is how long a configuration waits for the first look-ups of its endpoints.

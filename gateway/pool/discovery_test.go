@@ -15,7 +15,7 @@ import (
 	"weir/config"
 	"weir/gateway/conn"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 	"weir/telemetry"
 )

@@ -6,7 +6,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/load"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file gets a request past endpoints that don't accept its connection. Such an attempt has sent nothing, so another one is

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/mono"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 )
 
 // This file keeps an address family that doesn't work out of the balancer. discovery.Hosts has the rule.

@@ -6,7 +6,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

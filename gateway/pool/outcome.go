@@ -9,8 +9,8 @@ import (
 	"weir/balancer"
 	"weir/gateway/grpc"
 	"weir/gateway/request"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // pathSeed keys the hashes by which balancers tell paths apart.

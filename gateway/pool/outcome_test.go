@@ -5,7 +5,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/grpc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestOutcomeOfAbandonedRequests(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 
 	"weir/config"
 	"weir/gateway/grpc"
-	"weir/internal/mono"
-	"weir/internal/resolved"
+	"weir/internal/base/mono"
+	"weir/internal/settings/resolved"
 )
 
 // This file gives a visit its retry settings and timeouts. They are the pool's, unless the route overrides them.

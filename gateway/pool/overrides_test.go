@@ -7,7 +7,7 @@ import (
 	"weir/balancer"
 	"weir/config"
 	"weir/gateway/grpc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -11,8 +11,8 @@ import (
 	"weir/gateway/internal/pause"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/shaping"
 )
 

@@ -5,7 +5,7 @@ import (
 	"weir/gateway/internal/preempt"
 	"weir/gateway/load"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

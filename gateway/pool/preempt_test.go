@@ -5,7 +5,7 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func (r *rig) visitAt(p request.Priority, preemptible bool) *Visit {

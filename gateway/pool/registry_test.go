@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/shaping"
 )
 

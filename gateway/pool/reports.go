@@ -7,9 +7,9 @@ import (
 	"weir/balancer"
 	"weir/gateway/grpc"
 	"weir/gateway/load"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/orca"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
+	"weir/internal/net/orca"
 	"weir/shaping"
 )
 

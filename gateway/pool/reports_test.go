@@ -14,8 +14,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/load"
 	"weir/gateway/request"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/shaping"
 	"weir/telemetry"
 )

@@ -10,8 +10,8 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/shaping"
 )
 

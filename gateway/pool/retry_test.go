@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // TestRetryRules compares every combination of inputs with the rules as the docs state them.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
-	"weir/internal/mono"
-	"weir/internal/overload"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/overload"
 	"weir/shaping"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
-	"weir/internal/overload"
+	"weir/internal/capacity/overload"
 	"weir/shaping"
 )
 

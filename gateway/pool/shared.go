@@ -7,10 +7,10 @@ import (
 
 	"weir/config"
 	"weir/gateway/load"
-	"weir/internal/identity"
-	"weir/internal/mono"
-	"weir/internal/permits"
-	"weir/internal/resolved"
+	"weir/internal/base/identity"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/permits"
+	"weir/internal/settings/resolved"
 	"weir/shaping"
 )
 

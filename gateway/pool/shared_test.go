@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"weir/gateway/verdict"
-	"weir/internal/mono"
-	"weir/internal/permits"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/permits"
 )
 
 func sharedYAML(connections, backpressure string) string {

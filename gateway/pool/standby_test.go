@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

@@ -7,8 +7,8 @@ import (
 	"weir/balancer"
 	"weir/gateway/internal/affinity"
 	"weir/gateway/request"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file keeps a client on the endpoint that has its session.

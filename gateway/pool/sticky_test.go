@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 var stickyEndpoints = []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3"}

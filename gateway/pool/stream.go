@@ -3,7 +3,7 @@ package pool
 import (
 	"net/http"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file tells two kinds of streams apart. A subscription is mostly idle, so it must not use up a concurrency limit that nobody

@@ -6,7 +6,7 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 	"weir/telemetry"
 )

@@ -5,7 +5,7 @@ import (
 
 	"weir/gateway/load"
 	"weir/gateway/request"
-	"weir/internal/work"
+	"weir/internal/capacity/work"
 	"weir/shaping"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"weir/internal/overload"
+	"weir/internal/capacity/overload"
 )
 
 // OverloadView says whether an adaptive limit is holding a pool's requests back, and why.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/overload"
+	"weir/internal/capacity/overload"
 )
 
 func TestOverloadViewGivesTheReason(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"weir/gateway/pace"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/shaping"
 )
 

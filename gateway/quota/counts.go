@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
-	"weir/internal/timeslice"
+	"weir/internal/base/mono"
+	"weir/internal/base/timeslice"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 	"weir/store"
 )

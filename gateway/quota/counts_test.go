@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 	"weir/store"
 )

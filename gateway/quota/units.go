@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 	"weir/store"
 )

@@ -12,9 +12,9 @@ import (
 	"time"
 	"weak"
 
-	"weir/internal/backoff"
-	"weir/internal/mono"
-	"weir/internal/timeslice"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/base/timeslice"
 	"weir/limiter"
 	"weir/store"
 )

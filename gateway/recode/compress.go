@@ -3,7 +3,7 @@ package recode
 import (
 	"weir/gateway/compress"
 	"weir/gateway/request"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // maxAtOnce is the longest body that is compressed before any of it is sent, so that its length can be declared.

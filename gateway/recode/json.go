@@ -11,7 +11,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/transform"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // NoRoom refuses a request for whose JSON there is no memory.

@@ -12,9 +12,9 @@ import (
 	"weir/gateway/internal/form"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/http1"
 )
 
 // Reader returns a route that changes nothing. Its coders only read requests.

@@ -18,8 +18,8 @@ import (
 	"weir/gateway/compress"
 	"weir/gateway/request"
 	"weir/gateway/transform"
-	"weir/internal/budget"
-	"weir/internal/http1"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/compress"
 	"weir/gateway/request"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/limiter"
 	"weir/telemetry"
 	"weir/tls"

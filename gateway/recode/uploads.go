@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // slowAfter is how long an upload is safe from being ended for another's sake.

@@ -9,9 +9,9 @@ import (
 	"weir/gateway/internal/spool"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/system"
+	"weir/internal/base/mono"
+	"weir/internal/base/system"
+	"weir/internal/net/http1"
 )
 
 // This file implements buffer_requests. A slow upload then holds no permit and no worker, and the body can be sent again.

@@ -15,7 +15,7 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 	"weir/tls"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // This file recognizes gRPC calls and their streams. Nothing in a call's headers says whether it is unary.

@@ -6,8 +6,8 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/pool"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file implements on_disconnect: finish. Some servers keep working on a request whose connection is closed. If the gateway

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"weir/gateway/grpc"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // watchWeb begins to look for the status of a gRPC-Web response. A call that fails at once has it in the head.

@@ -9,10 +9,10 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 )
 
 // This file counts a relay's buffers in the gateway's budget. They count before they fill, so that a request is refused

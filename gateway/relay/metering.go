@@ -8,8 +8,8 @@ import (
 	"weir/gateway/pool"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file finds the cost of a request whose client doesn't get the whole response.

@@ -3,7 +3,7 @@ package relay
 import (
 	"weir/gateway/recode"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // ReadAhead reads the whole request body before Prepare, for the limits. A small body stays in the connection's buffer. Any other

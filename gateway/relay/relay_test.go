@@ -17,7 +17,7 @@ import (
 	"weir/gateway/tunnel"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 	"weir/tls"
 )

@@ -20,8 +20,8 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // ChangeResponse reads and changes the JSON of the last attempt's response, before any of it is sent. A response that can't be

@@ -10,8 +10,8 @@ import (
 	"weir/gateway/conn"
 	"weir/gateway/upstream"
 	"weir/gateway/verdict"
-	"weir/internal/budget"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
 )
 
 // upload is a request body that streams beside the wait for the response, since an endpoint may answer before it has read

@@ -3,7 +3,7 @@ package relay
 import (
 	"weir/gateway/internal/modelapi"
 	"weir/gateway/tunnel"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // usageFilter returns a filter if the response has a usage event that only the gateway has asked for, and otherwise nil.

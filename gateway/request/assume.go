@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"strings"
 
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/tls"
 )
 

@@ -9,10 +9,10 @@ import (
 	"weir/gateway/internal/cost"
 	"weir/gateway/internal/form"
 	"weir/gateway/internal/modelapi"
-	"weir/internal/caseless"
-	"weir/internal/expr"
-	"weir/internal/jsondoc"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/match/caseless"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsondoc"
 	"weir/usage/invoice"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"weir/internal/customer"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/jwt"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/gateway/verdict"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // A Limit says which requests a policy applies to.

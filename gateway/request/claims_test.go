@@ -6,7 +6,7 @@ import (
 	"encoding/base64"
 	"testing"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/jwt"
 )
 

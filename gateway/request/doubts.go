@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // Doubt is a part of a request's head that servers could read differently than the gateway.

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // This file reads the header fields and the query parameter that make some applications treat a request as another method.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // forwardedClient is clientAddr for Forwarded (RFC 7239), and also returns the scheme by which that client came. It parses from

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 func TestParseAddr(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"weir/gateway/route"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // IrregularPath is a path that ordinary routes change or refuse, and that a route with raw_path passes on. It is immutable.

@@ -9,8 +9,8 @@ import (
 
 	"weir/gateway/route"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 	"weir/tls"
 )

@@ -1,6 +1,6 @@
 package request
 
-import "weir/internal/http1"
+import "weir/internal/net/http1"
 
 // Saved is enough of a request for another goroutine to work out its dimensions. It holds views, so it dies with the request.
 type Saved struct {

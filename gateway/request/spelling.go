@@ -3,7 +3,7 @@ package request
 import (
 	"strings"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Servers read the same request in different ways. Given a name twice, some take the first value and some the last. Some also split

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"weir/gateway/grpc"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Set holds the switches of one configuration. It is safe for concurrent use.

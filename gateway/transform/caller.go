@@ -6,7 +6,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // This file tells the endpoint who called, and keeps credentials and forged identities from it.

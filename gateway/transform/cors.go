@@ -9,7 +9,7 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // CORS is a route's policy for scripts of other origins (the CORS protocol of the Fetch standard).

@@ -7,8 +7,8 @@ import (
 
 	"weir/gateway/pool"
 	"weir/gateway/route"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // This file lets an application work below a prefix that the route strips.

@@ -11,7 +11,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // AppendLocation appends where the route redirects r to. It refuses a request that lacks what the URL's host is made of.

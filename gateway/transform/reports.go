@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"weir/gateway/request"
-	"weir/internal/http1"
-	"weir/internal/orca"
+	"weir/internal/net/http1"
+	"weir/internal/net/orca"
 )
 
 // AskForLoad makes the route ask its endpoints for ORCA load reports, and hide the reports from clients. Call it while the

@@ -6,8 +6,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/route"
-	"weir/internal/http1"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
+	"weir/internal/net/http1"
 )
 
 // rewrite changes the path and the query that endpoints get.

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/config"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 func compileQuery(t rapid.TB, c config.QueryRewrite) *Route {

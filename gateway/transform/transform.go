@@ -13,9 +13,9 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
-	"weir/internal/http1"
-	"weir/internal/routing"
-	"weir/internal/socket"
+	"weir/internal/match/routing"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 )
 
 // Route is what one route changes in heads. It is immutable.

@@ -9,7 +9,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 	"weir/limiter"
 	"weir/tls"
 )

@@ -5,8 +5,8 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/request"
-	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/match/blocklist"
 )
 
 // Hold is HoldAt without a listener.

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

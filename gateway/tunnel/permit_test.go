@@ -10,8 +10,8 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/match/blocklist"
 	"weir/jwt"
 	"weir/limiter"
 	"weir/telemetry"

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Ending says why the gateway ended a tunnel or an event stream.

@@ -13,8 +13,8 @@ import (
 	"weir/gateway/conn"
 	"weir/gateway/internal/websocket"
 	"weir/gateway/pace"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 	"weir/telemetry"
 )
 

@@ -14,7 +14,7 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/pace"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 )
 

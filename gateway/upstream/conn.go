@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/budget"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/prefetch"
-	"weir/internal/socket"
+	"weir/gateway/internal/prefetch"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/budget"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 )
 
 // Limits bounds the heads and trailers of responses.

@@ -17,10 +17,10 @@ import (
 
 	"weir/config"
 	"weir/gateway/conn"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
-	"weir/internal/socket"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
+	"weir/internal/net/socket"
 )
 
 func eachConn(t *testing.T, serve func(net.Conn)) (address string) {

@@ -15,11 +15,11 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/backoff"
-	"weir/internal/identity"
-	"weir/internal/outbound"
-	"weir/internal/resolved"
-	"weir/internal/socket"
+	"weir/internal/base/backoff"
+	"weir/internal/base/identity"
+	"weir/internal/net/socket"
+	"weir/internal/remote/outbound"
+	"weir/internal/settings/resolved"
 )
 
 // Dial says how to connect to a pool's endpoints. It is immutable; a reload replaces it.

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"weir/gateway/conn"
-	"weir/internal/h2"
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 )
 
 // Options describe an endpoint. All fields are required.

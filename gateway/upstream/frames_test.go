@@ -12,9 +12,9 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"weir/internal/h2"
-	"weir/internal/h2/h2test"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/h2"
+	"weir/internal/net/h2/h2test"
 )
 
 // narrowEndpoint has a window of 3 bytes, which it widens byte by byte if open. It responds with what it received.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/http1"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
 )
 
 // keepAliveMargin covers the time that a response and the next request spend on the network.

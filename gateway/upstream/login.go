@@ -1,8 +1,8 @@
 package upstream
 
 import (
-	"weir/internal/credential"
-	"weir/internal/http1"
+	"weir/internal/base/credential"
+	"weir/internal/net/http1"
 )
 
 // NTLM and Negotiate sign in a connection, and not a request. Such a connection therefore closes after its exchange.

@@ -8,7 +8,7 @@ import (
 	"net"
 	"testing"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // An endpoint that answers without reading is heard, although the body doesn't fit into the sockets.

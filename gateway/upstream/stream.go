@@ -10,8 +10,8 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/grpc"
-	"weir/internal/h2"
-	"weir/internal/http1"
+	"weir/internal/net/h2"
+	"weir/internal/net/http1"
 )
 
 // stream is the HTTP/2 side of a Conn. As a net.Conn it carries the bare bytes of the response body, or of a tunnel.

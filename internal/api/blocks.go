@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
-	"weir/internal/blocklist"
-	"weir/internal/duration"
+	"weir/internal/base/duration"
+	"weir/internal/match/blocklist"
 )
 
 // The endpoints of blocks. A value may be secret, so it is never a part of a URL.

@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // Limits on request bodies, in bytes.

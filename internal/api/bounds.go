@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // Limits on the values of a JSON body. Each takes many times its text once it is decoded.

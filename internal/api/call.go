@@ -13,7 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 	"weir/overlay"
 	"weir/usage/invoice"
 )

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"weir/config"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // Check lets a service without a gateway in front spend against the limits. Spending needs the role checker, so that a

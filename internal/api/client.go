@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 // The endpoints about events and sinks.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 	"weir/usage/invoice"
 )
 

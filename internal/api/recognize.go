@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // AdminHeader marks every response of the admin API, so that a client can tell a gateway from another server.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // Warn gives the response a warning, which the command line and the console show. Several share one WarningHeader.

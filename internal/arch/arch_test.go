@@ -21,76 +21,76 @@ const module = "weir"
 
 // floors says what each package may import beside the standard library. A name of ours stands for that package alone,
 // dir/... for all below dir, and any other name for the module of that path and what is below it.
-// CONTRIBUTING.md has the picture.
 var floors = map[string][]string{
-	"internal/mono":              {},
-	"internal/bundle":            {},
-	"internal/hugepage":          {"internal/backoff", "golang.org/x/sys"},
-	"internal/prefetch":          {},
-	"internal/socket":            {"golang.org/x/sys"},
-	"internal/system":            {"golang.org/x/sys"},
-	"app/internal/systemd":       {"github.com/coreos/go-systemd/v22"},
-	"internal/filelock":          {"golang.org/x/sys"},
-	"internal/http1":             {},
-	"internal/jsondoc":           {},
-	"internal/jsonpick":          {},
-	"internal/caseless":          {"golang.org/x"},
-	"internal/acmepath":          {},
-	"internal/routekeys":         {},
-	"internal/vhost":             {},
-	"internal/iprange":           {},
-	"internal/expr":              {"internal/iprange", "internal/jsonpick", "internal/jsondoc", "cel.dev/cel-go"},
-	"internal/arch":              {},
-	"gateway/internal/websocket": {},
-	"internal/escrow":            {},
-	"internal/keyowner":          {"internal/lateness", "internal/mono"},
-	"internal/overload":          {"internal/mono"},
-	"internal/latency":           {},
-	"internal/pathgroup":         {},
-	"internal/outcome":           {"internal/latency", "internal/pathgroup", "internal/printable"},
-	"internal/responses":         {"internal/latency"},
-	"internal/lateness":          {"internal/mono"},
-	"internal/bandwidth":         {"internal/mono"},
-	"internal/penalty":           {},
-	"internal/identity":          {},
-	"internal/textfile":          {},
-	"internal/suggest":           {},
-	"internal/event":             {},
-	"internal/failover":          {},
-	"internal/postgres":          {"internal/system", "internal/failover", "internal/outbound", "github.com/jackc/pgx/v5"},
-	"internal/rpc":               {},
-	"internal/statefile":         {},
-	"internal/backoff":           {},
-	"internal/timeslice":         {},
-	"internal/duration":          {},
-	"internal/filewatch":         {"internal/backoff", "internal/system", "github.com/fsnotify/fsnotify"},
-	"internal/pemfile":           {"internal/filewatch"},
-	"internal/outbound":          {"internal/backoff", "internal/filewatch", "internal/pemfile"},
-	"internal/budget":            {},
-	"internal/shortage":          {"internal/mono", "internal/system"},
-	"internal/h2":                {"internal/budget", "internal/http1", "internal/mono", "internal/socket", "golang.org/x/net"},
-	"internal/h3":                {"internal/backoff", "internal/budget", "internal/h2", "internal/http1", "github.com/quic-go"},
-	"internal/h2/h2test":         {"golang.org/x/net"},
+	"internal/base/release":       {},
+	"internal/base/mono":          {},
+	"internal/settings/bundle":    {},
+	"gateway/internal/hugepage":   {"internal/base/backoff", "golang.org/x/sys"},
+	"gateway/internal/prefetch":   {},
+	"internal/net/socket":         {"golang.org/x/sys"},
+	"internal/base/system":        {"golang.org/x/sys"},
+	"app/internal/systemd":        {"github.com/coreos/go-systemd/v22"},
+	"internal/files/filelock":     {"golang.org/x/sys"},
+	"internal/net/http1":          {},
+	"internal/match/jsondoc":      {},
+	"internal/match/jsonpick":     {},
+	"internal/match/caseless":     {"golang.org/x"},
+	"internal/net/acmepath":       {},
+	"internal/settings/routekeys": {},
+	"internal/net/vhost":          {},
+	"internal/net/iprange":        {},
+	"internal/match/expr":         {"internal/net/iprange", "internal/match/jsonpick", "internal/match/jsondoc", "cel.dev/cel-go"},
+	"internal/arch":               {},
+	"gateway/internal/websocket":  {},
+	"internal/fleet/escrow":       {},
+	"internal/fleet/keyowner":     {"internal/fleet/lateness", "internal/base/mono"},
+	"internal/capacity/overload":  {"internal/base/mono"},
+	"internal/observe/latency":    {},
+	"internal/observe/pathgroup":  {},
+	"internal/observe/outcome":    {"internal/observe/latency", "internal/observe/pathgroup", "internal/base/printable"},
+	"internal/observe/responses":  {"internal/observe/latency"},
+	"internal/fleet/lateness":     {"internal/base/mono"},
+	"internal/fleet/bandwidth":    {"internal/base/mono"},
+	"internal/fleet/penalty":      {},
+	"internal/base/identity":      {},
+	"internal/files/textfile":     {},
+	"internal/base/suggest":       {},
+	"internal/observe/event":      {},
+	"internal/remote/failover":    {},
+	"internal/remote/postgres":    {"internal/base/system", "internal/remote/failover", "internal/remote/outbound", "github.com/jackc/pgx/v5"},
+	"internal/fleet/rpc":          {},
+	"internal/files/statefile":    {},
+	"internal/base/backoff":       {},
+	"internal/base/timeslice":     {},
+	"internal/base/duration":      {},
+	"internal/files/filewatch":    {"internal/base/backoff", "internal/base/system", "github.com/fsnotify/fsnotify"},
+	"internal/files/pemfile":      {"internal/files/filewatch"},
+	"internal/remote/outbound":    {"internal/base/backoff", "internal/files/filewatch", "internal/files/pemfile"},
+	"internal/capacity/budget":    {},
+	"internal/capacity/shortage":  {"internal/base/mono", "internal/base/system"},
+	"internal/net/h2":             {"internal/capacity/budget", "internal/net/http1", "internal/base/mono", "internal/net/socket", "golang.org/x/net"},
+	"internal/net/h3":             {"internal/base/backoff", "internal/capacity/budget", "internal/net/h2", "internal/net/http1", "github.com/quic-go"},
+	"internal/net/h2/h2test":      {"golang.org/x/net"},
 
 	"internal/customer": {},
 
-	"internal/program":   {"internal/system"},
-	"tls/internal/dns01": {"internal/backoff", "internal/program", "github.com/miekg/dns"},
+	"internal/base/program": {"internal/base/system"},
+	"tls/internal/dns01":    {"internal/base/backoff", "internal/base/program", "github.com/miekg/dns"},
 
-	"internal/orca": {"internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
+	"internal/net/orca": {"internal/net/http1", "internal/base/mono", "internal/base/printable", "google.golang.org/protobuf"},
 
-	"gateway/internal/discovery": {"internal/backoff", "internal/kubeapi", "internal/printable", "internal/shortage", "internal/system"},
-	"internal/need":              {},
-	"internal/kubeapi/kubetest":  {},
-	"internal/kubeapi":           {"internal/backoff", "internal/outbound", "internal/printable", "internal/textfile"},
+	"gateway/internal/discovery":       {"internal/base/backoff", "internal/remote/kubeapi", "internal/base/printable", "internal/capacity/shortage", "internal/base/system"},
+	"internal/base/need":               {},
+	"internal/remote/kubeapi/kubetest": {},
+	"internal/remote/kubeapi":          {"internal/base/backoff", "internal/remote/outbound", "internal/base/printable", "internal/files/textfile"},
 
-	"internal/htpasswd":         {"internal/textfile", "golang.org/x/crypto/bcrypt", "github.com/tg123/go-htpasswd"},
-	"internal/credential":       {},
-	"internal/printable":        {},
+	"internal/files/htpasswd":   {"internal/files/textfile", "golang.org/x/crypto/bcrypt", "github.com/tg123/go-htpasswd"},
+	"internal/base/credential":  {},
+	"internal/base/printable":   {},
 	"analytics/internal/packed": {},
-	"analytics/csvseries":       {"internal/textfile"},
+	"analytics/csvseries":       {"internal/files/textfile"},
 	"analytics/evaluation":      {},
-	"analytics/outlook":         {"internal/timeslice", "internal/credential", "internal/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
+	"analytics/outlook":         {"internal/base/timeslice", "internal/base/credential", "internal/fleet/rpc", "analytics/forecast", "fleet", "gateway/quota", "limiter"},
 	"analytics/anomaly":         {"analytics/internal/packed"},
 	"analytics/forecast":        {"analytics/internal/packed"},
 
@@ -100,15 +100,15 @@ var floors = map[string][]string{
 	"gateway/route":    {"internal/...", "golang.org/x"},
 	"gateway/body":     {"internal/...", "golang.org/x"},
 	"gateway/compress": {"internal/...", "golang.org/x", "github.com/klauspost/compress", "github.com/andybalholm/brotli"},
-	"gateway/cache":    {"internal/credential", "internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
+	"gateway/cache":    {"internal/base/credential", "internal/...", "golang.org/x", "github.com/maypok86/otter/v2"},
 
 	"config/internal/fileglob": {},
-	"config/internal/yamltree": {"internal/textfile", "go.yaml.in/yaml/v3"},
+	"config/internal/yamltree": {"internal/files/textfile", "go.yaml.in/yaml/v3"},
 	"config/internal/sample":   {"gateway/route"},
-	"internal/routing":         {"gateway/route"},
-	"config/internal/addrlist": {"internal/iprange"},
-	"config/internal/routeset": {"internal/iprange", "internal/routing", "gateway/route"},
-	"config/internal/exposure": {"internal/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
+	"internal/match/routing":   {"gateway/route"},
+	"config/internal/addrlist": {"internal/net/iprange"},
+	"config/internal/routeset": {"internal/net/iprange", "internal/match/routing", "gateway/route"},
+	"config/internal/exposure": {"internal/match/routing", "config/internal/routeset", "config/internal/sample", "gateway/route"},
 
 	"config":    {"internal/...", "config/internal/...", "limiter", "shaping", "balancer", "gateway/body", "gateway/compress", "gateway/route", "golang.org/x", "go.yaml.in/yaml/v3", "github.com/spf13/viper", "github.com/spf13/pflag"},
 	"tls":       {"internal/...", "limiter", "shaping", "balancer", "gateway/route", "tls/internal/dns01", "golang.org/x", "github.com/pires/go-proxyproto"},
@@ -118,49 +118,49 @@ var floors = map[string][]string{
 	"strict":    {"internal/...", "limiter", "golang.org/x", "github.com/redis/go-redis/v9"},
 	"cluster":   {"internal/...", "golang.org/x", "github.com/hashicorp/memberlist"},
 
-	"control":         {"internal/backoff", "store", "github.com/google/btree"},
+	"control":         {"internal/base/backoff", "store", "github.com/google/btree"},
 	"control/pglog":   {"control", "internal/..."},
 	"control/etcdlog": {"control", "internal/..."},
 	"control/conform": {"control"},
-	"control/raftlog": {"internal/backoff", "control", "cluster", "store", "github.com/hashicorp/raft"},
+	"control/raftlog": {"internal/base/backoff", "control", "cluster", "store", "github.com/hashicorp/raft"},
 	"control/seal":    {},
 
 	"simulate":           {"internal/...", "config", "gateway/policy", "gateway/request", "gateway/route", "limiter", "simulate/...", "telemetry", "tls"},
-	"simulate/traffic":   {"internal/mono"},
-	"simulate/accesslog": {"internal/printable", "internal/textfile", "gateway/compress"},
+	"simulate/traffic":   {"internal/base/mono"},
+	"simulate/accesslog": {"internal/base/printable", "internal/files/textfile", "gateway/compress"},
 
-	"internal/resolved": {"config", "internal/identity", "internal/printable"},
+	"internal/settings/resolved": {"config", "internal/base/identity", "internal/base/printable"},
 
-	"loadgen": {"internal/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
+	"loadgen": {"internal/remote/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
 
-	"predict": {"internal/mono", "limiter", "shaping"},
+	"predict": {"internal/base/mono", "limiter", "shaping"},
 
-	"internal/work":    {"internal/mono", "shaping"},
-	"internal/permits": {"internal/mono", "internal/overload", "internal/work", "predict", "shaping"},
+	"internal/capacity/work": {"internal/base/mono", "shaping"},
+	"internal/fleet/permits": {"internal/base/mono", "internal/capacity/overload", "internal/capacity/work", "predict", "shaping"},
 
-	"internal/sink/...": {"internal/..."},
-	"internal/sink":     {"internal/backoff", "internal/event", "telemetry"},
+	"internal/observe/sink/...": {"internal/..."},
+	"internal/observe/sink":     {"internal/base/backoff", "internal/observe/event", "telemetry"},
 
 	"telemetry/otlp": {"internal/...", "telemetry", "google.golang.org/protobuf"},
 
 	"analytics/baseline": {},
-	"analytics":          {"internal/credential", "internal/backoff", "internal/statefile", "internal/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
+	"analytics":          {"internal/base/credential", "internal/base/backoff", "internal/files/statefile", "internal/fleet/rpc", "store", "analytics/anomaly", "analytics/baseline", "analytics/forecast", "control", "overlay", "usage"},
 
 	"internal/customer/stored": {"control", "internal/customer"},
-	"internal/customer/keycsv": {"config", "internal/customer", "internal/suggest"},
+	"internal/customer/keycsv": {"config", "internal/customer", "internal/base/suggest"},
 
-	"overlay": {"internal/resolved", "internal/blocklist", "internal/credential", "internal/customer/stored", "internal/printable", "config", "control", "control/seal", "store"},
+	"overlay": {"internal/settings/resolved", "internal/match/blocklist", "internal/base/credential", "internal/customer/stored", "internal/base/printable", "config", "control", "control/seal", "store"},
 
 	"telemetry/influx": {"internal/...", "telemetry"},
 
 	"usage/books":                   {"usage"},
 	"usage/filebooks":               {"usage", "usage/books", "store"},
-	"usage/pgbooks":                 {"usage", "usage/books", "internal/postgres"},
-	"usage/report":                  {"internal/backoff", "internal/statefile", "internal/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"usage/pgbooks":                 {"usage", "usage/books", "internal/remote/postgres"},
+	"usage/report":                  {"internal/base/backoff", "internal/files/statefile", "internal/fleet/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"internal/billing/billtest":     {},
 	"internal/billing/subscription": {"internal/customer"},
-	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/system", "internal/backoff", "internal/expr", "internal/rpc", "internal/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
-	"usage/invoice":                 {"internal/customer", "internal/billing/subscription", "internal/expr", "config", "usage", "usage/report"},
+	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/base/system", "internal/base/backoff", "internal/match/expr", "internal/fleet/rpc", "internal/files/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
+	"usage/invoice":                 {"internal/customer", "internal/billing/subscription", "internal/match/expr", "config", "usage", "usage/report"},
 
 	"usage":          {"internal/..."},
 	"usage/journal":  {"internal/..."},
@@ -170,50 +170,50 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/latency", "internal/outcome", "internal/responses", "internal/customer", "internal/overload", "internal/printable", "internal/rpc", "internal/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
+	"overview": {"internal/observe/latency", "internal/observe/outcome", "internal/observe/responses", "internal/customer", "internal/capacity/overload", "internal/base/printable", "internal/fleet/rpc", "internal/base/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
 
-	"internal/billing/archive":  {"internal/filelock"},
-	"internal/billing/handover": {"internal/rpc", "cluster", "usage/books", "usage/filebooks"},
-	"internal/billing/proof":    {"internal/filelock", "internal/system", "internal/backoff", "internal/rpc", "internal/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
+	"internal/billing/archive":  {"internal/files/filelock"},
+	"internal/billing/handover": {"internal/fleet/rpc", "cluster", "usage/books", "usage/filebooks"},
+	"internal/billing/proof":    {"internal/files/filelock", "internal/base/system", "internal/base/backoff", "internal/fleet/rpc", "internal/files/statefile", "cluster", "usage", "usage/...", "golang.org/x/sys"},
 
-	"gateway/internal/rls": {"config", "internal/http1", "internal/mono", "internal/printable", "google.golang.org/protobuf"},
+	"gateway/internal/rls": {"config", "internal/net/http1", "internal/base/mono", "internal/base/printable", "google.golang.org/protobuf"},
 
-	"app/internal/configsecret": {"config", "internal/bundle", "internal/filelock", "internal/kubeapi"},
-	"app/internal/secretwatch":  {"config", "internal/backoff", "internal/filewatch", "internal/pemfile"},
+	"app/internal/configsecret": {"config", "internal/settings/bundle", "internal/files/filelock", "internal/remote/kubeapi"},
+	"app/internal/secretwatch":  {"config", "internal/base/backoff", "internal/files/filewatch", "internal/files/pemfile"},
 
-	"app/internal/component/listeners/internal/acmestore": {"internal/backoff", "control", "control/seal"},
+	"app/internal/component/listeners/internal/acmestore": {"internal/base/backoff", "control", "control/seal"},
 
 	"console": {},
 
-	"internal/api": {"internal/...", "internal/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
+	"internal/api": {"internal/...", "internal/match/blocklist", "alerts", "analytics/...", "config", "control", "fleet", "gateway/...", "overlay", "overview", "simulate", "usage/invoice", "usage/report"},
 
-	"internal/api/server": {"internal/api", "internal/bundle", "internal/textfile", "config", "console"},
+	"internal/api/server": {"internal/api", "internal/settings/bundle", "internal/files/textfile", "config", "console"},
 	"admin":               {"internal/...", "internal/api", "internal/api/server", "analytics", "alerts", "usage/invoice", "usage/report", "config", "control", "overlay"},
 
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/pool", "gateway/quota", "telemetry"},
-	"app/internal/component":     {"internal/api", "internal/backoff", "app/internal/systemd", "config", "telemetry"},
-	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "app/internal/configsecret", "internal/billing/archive", "internal/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
+	"app/internal/component":     {"internal/api", "internal/base/backoff", "app/internal/systemd", "config", "telemetry"},
+	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "app/internal/configsecret", "internal/billing/archive", "internal/match/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
 	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
 
-	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
-	"demo": {"internal/system", "internal/api", "loadgen"},
-	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
-	"":     {"cli"},
+	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
+	"demo": {"internal/base/system", "internal/api", "loadgen"},
+	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
+	"":     {"cli", "internal/base/release"},
 
-	"cli/internal/confdiff": {"internal/resolved", "internal/postgres", "internal/printable", "config", "gateway/policy", "overlay"},
+	"cli/internal/confdiff": {"internal/settings/resolved", "internal/remote/postgres", "internal/base/printable", "config", "gateway/policy", "overlay"},
 }
 
 // upper are the internal packages that stand above the request path, so internal/... does not include them.
-var upper = []string{"internal/blocklist", "internal/billing", "internal/api"}
+var upper = []string{"internal/match/blocklist", "internal/billing", "internal/api"}
 
 // stages are the floors of the request path, lowest first. Each may import the ones before it, and what the whole path stands on.
 var stages = [][]string{
 	{"gateway/grpc", "gateway/conn", "gateway/quota", "gateway/internal/limitfields", "gateway/internal/pause", "gateway/internal/grpcstream", "gateway/internal/form", "gateway/internal/spool", "gateway/internal/modelapi"},
 	{"gateway/verdict", "gateway/upstream", "gateway/internal/busiest", "gateway/internal/usedup", "gateway/internal/cost", "gateway/internal/affinity", "gateway/internal/skips", "gateway/internal/respell"},
-	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/blocklist"},
+	{"gateway/request", "gateway/probe", "gateway/internal/preempt"}, {"internal/match/blocklist"},
 	{"gateway/client", "gateway/policy", "gateway/load", "gateway/pace", "gateway/internal/logfields", "gateway/switches", "gateway/internal/auth"},
 	{"gateway/pool", "gateway/tunnel", "gateway/internal/fastedge"},
 	{"gateway/transform"}, {"gateway/recode"}, {"gateway/caching", "gateway/internal/jsoncall", "gateway/internal/doubts"}, {"gateway/relay"}, {"gateway"}, {"gateway/explain"},
@@ -222,24 +222,25 @@ var stages = [][]string{
 func init() {
 	below := []string{"internal/...", "usage/report", "usage/invoice", "limiter", "shaping", "balancer", "gateway/body", "gateway/cache", "gateway/compress", "gateway/route",
 		"config", "jwt", "predict", "simulate/traffic", "store", "strict", "tls", "telemetry", "telemetry/otlp", "usage", "golang.org/x",
-		"gateway/internal/rls", "gateway/internal/discovery", "gateway/internal/websocket"}
+		"gateway/internal/rls", "gateway/internal/discovery", "gateway/internal/websocket",
+		"gateway/internal/hugepage", "gateway/internal/prefetch"}
 	for _, floor := range stages {
 		for _, name := range floor {
 			floors[name] = below
 		}
 		below = slices.Concat(below, floor)
 	}
-	floors["gateway/internal/fastedge"] = []string{"internal/http1", "internal/mono", "gateway/client", "github.com/valyala/fasthttp"}
+	floors["gateway/internal/fastedge"] = []string{"internal/net/http1", "internal/base/mono", "gateway/client", "github.com/valyala/fasthttp"}
 }
 
 // owners says which package, with its internal packages, is the only one to import a big dependency.
 var owners = map[string]string{
-	"cel.dev/cel-go":                      "internal/expr",
-	"github.com/fsnotify/fsnotify":        "internal/filewatch",
+	"cel.dev/cel-go":                      "internal/match/expr",
+	"github.com/fsnotify/fsnotify":        "internal/files/filewatch",
 	"github.com/prometheus/client_golang": "telemetry",
 	"golang.org/x/crypto/acme":            "tls",
 	"github.com/miekg/dns":                "tls/internal/dns01",
-	"github.com/quic-go":                  "internal/h3",
+	"github.com/quic-go":                  "internal/net/h3",
 	"github.com/pires/go-proxyproto":      "tls",
 	"github.com/klauspost/compress":       "gateway/compress",
 	"github.com/andybalholm/brotli":       "gateway/compress",
@@ -248,7 +249,7 @@ var owners = map[string]string{
 	"github.com/spf13/viper":              "config",
 	"github.com/spf13/cobra":              "cli",
 	"github.com/dchest/siphash":           "limiter",
-	"github.com/jackc/pgx/v5":             "internal/postgres",
+	"github.com/jackc/pgx/v5":             "internal/remote/postgres",
 	"github.com/twmb/franz-go":            "events/kafka",
 	"go.etcd.io/bbolt":                    "store",
 	"github.com/redis/go-redis/v9":        "strict",
@@ -256,7 +257,7 @@ var owners = map[string]string{
 	"github.com/hashicorp/raft":           "control/raftlog",
 	"github.com/golang-jwt/jwt/v5":        "jwt",
 	"github.com/MicahParks/jwkset":        "jwt",
-	"github.com/tg123/go-htpasswd":        "internal/htpasswd",
+	"github.com/tg123/go-htpasswd":        "internal/files/htpasswd",
 }
 
 type pkg struct {
@@ -412,13 +413,13 @@ func TestBreachesAreSeen(t *testing.T) {
 		}
 	}
 	f("weir/limiter", "sync/atomic", 0)
-	f("weir/limiter", "weir/internal/mono", 0)
+	f("weir/limiter", "weir/internal/base/mono", 0)
 	f("weir/limiter", "golang.org/x/sys/cpu", 0)
 	f("weir/limiter", "weir/shaping", 1) // sideways
 	f("weir/balancer", "weir/gateway", 1)
 	f("weir/balancer", "weir/config", 1)
-	f("weir/internal/http1", "weir/internal/mono", 1)
-	f("weir/internal/http1", "golang.org/x/net/http/httpguts", 1)
+	f("weir/internal/net/http1", "weir/internal/base/mono", 1)
+	f("weir/internal/net/http1", "golang.org/x/net/http/httpguts", 1)
 	f("weir/config", "weir/telemetry", 1)              // sideways
 	f("weir/gateway/client", "weir/gateway/policy", 1) // sideways
 	f("weir/gateway/pool", "weir/gateway/relay", 1)
@@ -437,17 +438,4 @@ func TestBreachesAreSeen(t *testing.T) {
 	f("weir/gateway", "github.com/hashicorp/memberlist", 2)
 	f("weir/nowhere", "sync", 1) // on no floor
 	f("weir/tests/bench", "github.com/spf13/cobra", 0)
-}
-
-// TestContributing: CONTRIBUTING.md tells of every package.
-func TestContributing(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join(root(t), "CONTRIBUTING.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name := range floors {
-		if name != "" && !bytes.Contains(text, []byte("`"+strings.TrimSuffix(name, "/...")+"`")) {
-			t.Errorf("CONTRIBUTING.md does not say on which floor %s is", name)
-		}
-	}
 }

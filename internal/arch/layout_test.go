@@ -11,7 +11,7 @@ import (
 
 // folders are the top-level folders. This list does not grow.
 var folders = strings.Fields(`
-	.ci admin alerts analytics app balancer cli cluster config console control demo deploy docs events examples
+	.ci .github admin alerts analytics app balancer cli cluster config console control demo deploy docs events examples
 	fleet gateway internal jwt limiter loadgen overlay overview packaging predict scripts shaping simulate store
 	strict telemetry tests tls usage`)
 
@@ -26,6 +26,30 @@ var subpackages = strings.Fields(`
 	simulate/traffic telemetry/influx telemetry/otlp usage/books usage/filebooks usage/invoice usage/journal
 	usage/pgbooks usage/recorder usage/report`)
 
+// subjects are the folders directly under internal/. CONTRIBUTING.md says what each is for.
+var subjects = strings.Fields(`api arch base billing capacity customer files fleet match net observe remote settings`)
+
+func TestInternalIsSortedBySubject(t *testing.T) {
+	for _, p := range list(t) {
+		rest, isInternal := strings.CutPrefix(p.name(), "internal/")
+		if folder, _, _ := strings.Cut(rest, "/"); isInternal && !slices.Contains(subjects, folder) {
+			t.Errorf("internal/%s is a new folder: move it into one of %s", folder, strings.Join(subjects, ", "))
+		}
+	}
+}
+
+func TestContributingExplainsEachSubject(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root(t), "CONTRIBUTING.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range subjects {
+		if !strings.Contains(string(text), "`internal/"+folder+"/`") {
+			t.Errorf("CONTRIBUTING.md does not explain internal/%s/", folder)
+		}
+	}
+}
+
 // Callers may import a package outside internal/, so its API could never change again.
 func TestNewPackagesAreInternal(t *testing.T) {
 	for _, p := range list(t) {
@@ -39,10 +63,10 @@ func TestNewPackagesAreInternal(t *testing.T) {
 
 // Behavior that depends on whether a key is written must be visible to weir config and weir diff.
 func TestOnlyResolvedAsksWhetherAKeyIsWritten(t *testing.T) {
-	cmd := exec.Command("git", "grep", "-nE", `\.(IsDefault|Given)\("`, "--", "*.go", ":!*_test.go", ":!config", ":!internal/resolved")
+	cmd := exec.Command("git", "grep", "-nE", `\.(IsDefault|Given)\("`, "--", "*.go", ":!*_test.go", ":!config", ":!internal/settings/resolved")
 	cmd.Dir = root(t)
 	if out, _ := cmd.Output(); len(out) > 0 { // It fails if nothing matches.
-		t.Errorf("move these look-ups to internal/resolved:\n%s", out)
+		t.Errorf("move these look-ups to internal/settings/resolved:\n%s", out)
 	}
 }
 

@@ -21,7 +21,7 @@ import (
 
 	"weir/config"
 	"weir/internal/customer"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"

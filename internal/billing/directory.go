@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"sync"
 
-	"weir/internal/statefile"
-	"weir/internal/system"
+	"weir/internal/base/system"
+	"weir/internal/files/statefile"
 )
 
 var errNoDirectory = errors.New("the gateway has no node.data_dir")

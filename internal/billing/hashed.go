@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/usage"
 	"weir/usage/invoice"
 	"weir/usage/report"

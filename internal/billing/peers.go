@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/backoff"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/rpc"
 )
 
 // The calls between gateways.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/usage/invoice"
 	"weir/usage/report"
 )

@@ -11,7 +11,7 @@ import (
 
 	"weir/internal/billing/subscription"
 	"weir/internal/customer"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 )
 

@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"weir/internal/printable"
-	"weir/internal/textfile"
+	"weir/internal/base/printable"
+	"weir/internal/files/textfile"
 )
 
 // expand returns the files that names, globs and directories stand for.

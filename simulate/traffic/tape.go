@@ -12,7 +12,7 @@ import (
 	"time"
 	"unsafe"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // Length is how long traffic is kept.

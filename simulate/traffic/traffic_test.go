@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const memory = 1 << 20

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/sink"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // Options say how to reach a collector.

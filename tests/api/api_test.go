@@ -63,6 +63,10 @@ func TestIncompatible(t *testing.T) {
 			"internal, and reachable", moved(whole), moved("type T struct{ X int }" + method),
 			"m/internal/i.T.Y: removed",
 		},
+		{
+			"internal, and moved into a folder", moved(whole),
+			tree{"a": `import "m/internal/f/i"; type T = i.T`, "b": user, "internal/f/i": whole}, "",
+		},
 		{"internal, and unreachable", tree{"a": "", "internal/i": whole}, tree{"a": ""}, ""},
 		{"package removed", inPlace, tree{"a": whole}, "m/b.Use: removed"},
 		{
@@ -94,10 +98,11 @@ func TestNewNames(t *testing.T) {
 		{"unnamed struct", empty, tree{"a": "var V []struct{ X int }"}, "m/a.V m/a.V.X"},
 		{"promoted", empty, tree{"a": "type T struct{ *u }; type u struct{ *u; X int }; func (u) M() {}"}, "m/a.T m/a.T.M m/a.T.X"},
 		{"hidden", empty, using("type U struct{ t i.T }; func f(i.T) {}", whole), "m/a.U"},
-		{"leaked", empty, using("type F func() map[int][]*i.T", whole), "m/a.F m/internal/i.T.M m/internal/i.T.X"},
-		{"field", empty, using("type U struct{ F i.T }", whole), "m/a.U m/a.U.F m/internal/i.T.M m/internal/i.T.X"},
-		{"parameter", empty, using("func F(map[i.T]bool) {}", whole), "m/a.F m/internal/i.T.M m/internal/i.T.X"},
-		{"type argument", empty, using("type g[E any] []E; var V g[i.T]", whole), "m/a.V m/internal/i.T.M m/internal/i.T.X"},
+		{"leaked", empty, using("type F func() map[int][]*i.T", whole), "m/a.F m/internal/i.T m/internal/i.T.M m/internal/i.T.X"},
+		{"field", empty, using("type U struct{ F i.T }", whole), "m/a.U m/a.U.F m/internal/i.T m/internal/i.T.M m/internal/i.T.X"},
+		{"parameter", empty, using("func F(map[i.T]bool) {}", whole), "m/a.F m/internal/i.T m/internal/i.T.M m/internal/i.T.X"},
+		{"type argument", empty, using("type g[E any] []E; var V g[i.T]", whole), "m/a.V m/internal/i.T m/internal/i.T.M m/internal/i.T.X"},
+		{"without members", empty, using("var V i.T", "type T int"), "m/a.V m/internal/i.T"},
 		{"added to a leaked type", using("var V i.T", whole), using("var V i.T", whole+"; func (T) N() {}"), "m/internal/i.T.N"},
 		{"moved", tree{"a": whole}, using("type T = i.T", whole), ""},
 	}
@@ -108,34 +113,10 @@ func TestNewNames(t *testing.T) {
 	}
 }
 
-func TestNewInternalTypes(t *testing.T) {
-	const plain = "type T int; type U int"
-	using := func(source, internal string) tree {
-		return tree{"a": `import "m/internal/i"; ` + source, "internal/i": internal}
-	}
-	empty := tree{"a": ""}
-	exposed := using("var V i.T", plain)
-	tests := []struct {
-		name          string
-		before, after tree
-		want          string
-	}{
-		{"without members", empty, exposed, "m/internal/i.T, through m/a.V"},
-		{"new alias", empty, using("type A = i.T", plain), "m/internal/i.T, through m/a.A"},
-		{"embedded", empty, using("type S struct{ i.T }", plain), "m/internal/i.T, through m/a.S.T"},
-		{"hidden", empty, using("type S struct{ t i.T }", plain), ""},
-		{"moved", tree{"a": "type T int"}, using("type T = i.T; var A T", plain), ""},
-		{"exposed again", exposed, using("var A, V i.T", plain), ""},
-		{"new method", exposed, using("var V i.T", plain+"; func (T) M() {}"), ""},
-		{
-			"new method with another type", exposed, using("var V i.T", plain+"; func (T) M(U) {}"),
-			"m/internal/i.U, through m/internal/i.T.M",
-		},
-	}
-	for _, test := range tests {
-		if got := strings.Join(newInternalTypes(test.before.load(t), test.after.load(t)), "; "); got != test.want {
-			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
-		}
+func TestInternalPackagesNeedDifferentNames(t *testing.T) {
+	_, err := load(tree{"internal/a/i": "", "internal/b/i": ""}.write(t, t.TempDir()))
+	if err == nil || !strings.Contains(err.Error(), "m/internal/a/i and m/internal/b/i") {
+		t.Errorf("loading two internal packages named i: got %v, want an error that names both", err)
 	}
 }
 
@@ -170,7 +151,10 @@ func TestCheck(t *testing.T) {
 	expect("listed", nil, "")
 
 	tree{"a": `import "m/internal/i"; const A, B = 1, 2; var C i.T`, "internal/i": "type T int"}.write(t, checkout)
-	expect("listed, with an internal type", errExposed, "m/internal/i.T, through m/a.C")
+	expect("an unlisted internal type", errUnlisted, "new public name: m/internal/i.T")
+
+	writeFile(t, filepath.Join(lists, "next.txt"), "m/a.C\nm/internal/i.T\n")
+	expect("a listed internal type", nil, "")
 
 	tree{"a": "const A, B = 1, 2"}.write(t, checkout)
 	expect("listed but gone", errUnlisted, "m/a.C is not a new public name")

@@ -47,7 +47,7 @@ func load(dir string) (*module, error) {
 			own = append(own, pkg)
 		}
 	}
-	return merge(own), nil
+	return merge(own)
 }
 
 func (p *listed) typeCheck(files *token.FileSet, loaded map[string]*types.Package) (*types.Package, error) {

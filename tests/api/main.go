@@ -5,8 +5,8 @@
 // It prints the incompatible changes that golang.org/x/exp/apidiff finds. The file accepted/COMMIT.txt lists the names
 // whose change has been released already. A commit that the checkout lacks is skipped with a warning.
 //
-// The first commit is the last release. The file next.txt must list exactly the public names that are new since then.
-// No internal type may have become reachable.
+// The first commit is the last release. The file next.txt must list exactly the public names that are new since then,
+// including the internal types that callers can now reach.
 package main
 
 import (

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"go/token"
 	"go/types"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,19 +27,35 @@ const (
 type module struct{ merged *types.Package }
 
 // merge moves the declarations of packages into a module. The packages are unusable afterwards.
-func merge(packages []*types.Package) *module {
+func merge(packages []*types.Package) (*module, error) {
 	merged := types.NewPackage(mergedPath, "merged")
+	paths := map[string]string{}
 	for _, pkg := range packages {
+		short := withoutFolders(pkg.Path())
+		if other, taken := paths[short]; taken {
+			return nil, fmt.Errorf("%s and %s have the same name: rename one", other, pkg.Path())
+		}
+		paths[short] = pkg.Path()
+
 		importable := pkg.Name() != "main" && !isInternal(pkg.Path())
 		for _, name := range pkg.Scope().Names() {
 			prefix := privatePrefix
 			if importable && token.IsExported(name) {
 				prefix = publicPrefix
 			}
-			merged.Scope().Insert(move(pkg.Scope().Lookup(name), merged, prefix+pkg.Path()+"."+name))
+			merged.Scope().Insert(move(pkg.Scope().Lookup(name), merged, prefix+short+"."+name))
 		}
 	}
-	return &module{merged: merged}
+	return &module{merged: merged}, nil
+}
+
+// withoutFolders shortens m/internal/a/b to m/internal/b. No caller can import such a package, so moving it breaks nothing.
+func withoutFolders(importPath string) string {
+	root, rest, _ := strings.Cut(importPath, "/")
+	if strings.HasPrefix(rest, "internal/") {
+		return path.Join(root, "internal", path.Base(rest))
+	}
+	return importPath
 }
 
 func isInternal(path string) bool { return slices.Contains(strings.Split(path, "/"), "internal") }

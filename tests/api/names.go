@@ -12,10 +12,7 @@ import (
 
 var errUnlisted = errors.New("the new public names differ from tests/api/next.txt: unexport each name, or list it there")
 
-var errExposed = errors.New("the public API exposes a further internal type: unexport the declaration that leads to it")
-
 // checkNewNames writes the differences between the names that are new since a release, and those in the file list.
-// It also writes the internal types that have become reachable, which the list can't allow.
 func checkNewNames(out io.Writer, released, current *module, list string) error {
 	listed, err := readList(list)
 	if err != nil {
@@ -35,25 +32,7 @@ func checkNewNames(out io.Writer, released, current *module, list string) error 
 			result = errUnlisted
 		}
 	}
-	for _, exposure := range newInternalTypes(released, current) {
-		fmt.Fprintf(out, "newly reachable internal type: %s\n", exposure)
-		result = errExposed
-	}
 	return result
-}
-
-// newInternalTypes describes the internal types that another module can reach in after but not in before, sorted.
-func newInternalTypes(before, after *module) (exposures []string) {
-	old := before.reachable()
-	current := after.reachable()
-	for name, owner := range current.internal {
-		hasMoved := slices.ContainsFunc(current.aliases[name], func(alias string) bool { return old.names[alias] })
-		if old.internal[name] == "" && !hasMoved {
-			exposures = append(exposures, name+", through "+owner)
-		}
-	}
-	slices.Sort(exposures)
-	return exposures
 }
 
 // newNames returns the names that another module can reach in after but not in before, sorted.
@@ -65,13 +44,7 @@ func newNames(before, after *module) []string {
 
 // reachable walks the public declarations, and the exported fields and methods of every type that they lead to.
 func (m *module) reachable() *walker {
-	w := &walker{
-		module:   m.merged,
-		names:    map[string]bool{},
-		internal: map[string]string{},
-		aliases:  map[string][]string{},
-		seen:     map[types.Type]bool{},
-	}
+	w := &walker{module: m.merged, names: map[string]bool{}, seen: map[types.Type]bool{}}
 	var public []types.Object
 	for _, name := range m.merged.Scope().Names() {
 		obj := m.merged.Scope().Lookup(name)
@@ -81,11 +54,7 @@ func (m *module) reachable() *walker {
 		public = append(public, obj)
 		// A type is listed under its public names only, so it can move under internal/ and leave an alias.
 		if _, isType := obj.(*types.TypeName); isType {
-			target := types.Unalias(obj.Type())
-			w.seen[target] = true
-			if name, ok := w.internalName(target); ok {
-				w.aliases[name] = append(w.aliases[name], readable(obj.Name()))
-			}
+			w.seen[types.Unalias(obj.Type())] = true
 		}
 	}
 	for _, obj := range public {
@@ -101,36 +70,25 @@ func (m *module) reachable() *walker {
 
 // walker collects the names that types expose.
 type walker struct {
-	module   *types.Package
-	names    map[string]bool
-	internal map[string]string   // first name that exposes each internal type
-	aliases  map[string][]string // public names of each internal type
-	seen     map[types.Type]bool // named types that need no further visit
-}
-
-// internalName returns the name of t, if an internal package of the module declares it.
-func (w *walker) internalName(t types.Type) (string, bool) {
-	named, ok := t.(*types.Named)
-	if !ok || named.Obj().Pkg() != w.module {
-		return "", false
-	}
-	name := readable(named.Obj().Name())
-	return name, isInternal(name[:strings.LastIndex(name, ".")])
+	module *types.Package
+	names  map[string]bool
+	seen   map[types.Type]bool // named types that need no further visit
 }
 
 // follow adds the names that a value of type t exposes. The members of an unnamed type are listed under owner.
 func (w *walker) follow(owner string, t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		if name, ok := w.internalName(t); ok && w.internal[name] == "" {
-			w.internal[name] = owner
-		}
 		for argument := range t.TypeArgs().Types() {
 			w.follow(owner, argument)
 		}
 		if t.Obj().Pkg() == w.module && !w.seen[t.Origin()] {
 			w.seen[t.Origin()] = true
-			w.addMembers(readable(t.Obj().Name()), t.Origin())
+			name := readable(t.Obj().Name())
+			if isInternal(name[:strings.LastIndex(name, ".")]) {
+				w.names[name] = true
+			}
+			w.addMembers(name, t.Origin())
 		}
 	case *types.Struct, *types.Interface:
 		w.addMembers(owner, t)

@@ -139,7 +139,7 @@ func awayFromMidnight() {
 
 // startRedis returns the section of a configuration for a Redis server that ends with the test.
 func startRedis(t *testing.T) string {
-	// This module cannot import weir/internal/need, so it repeats that package's rule.
+	// This module cannot import weir/internal/base/need, so it repeats that package's rule.
 	if _, err := exec.LookPath("redis-server"); err != nil && os.Getenv("CI") == "" {
 		t.Skip("redis-server is missing: `make deps` installs it, or prints the command")
 	}

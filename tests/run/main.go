@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,10 +18,14 @@ import (
 	"time"
 )
 
-// The black-box tests in tests/ are assigned to suites by name.
+// These black-box tests have suites of their own. Long tests say so themselves, with need.Long.
 const (
-	longTests       = `^Test(Long|Fleet|Overload|Fair|Priorities|Bandwidth|Accuracy|Flood|ManyPolicies)`
-	installTests    = `^TestInstall`
+	installTest = `^TestInstall$`
+	arm64Test   = `^TestArm64$`
+)
+
+// These patterns choose the tests of the further suites. They take no test out of `make test`.
+const (
 	connectionTests = `^Test(Wire|Connection|Idle|Descriptors|S(low|teady)Clients|Streams|ClientGone|Tunnel|Shutdown|Reload|RefusedUpload|Malformed|Pauses|` +
 		`SlowReaders|SilentUpload|ProxyProtocol|ALPN)`
 	gatewayAPITests = `^TestGatewayAPI`
@@ -35,15 +38,17 @@ const (
 )
 
 // longPackages hold nothing but long simulations.
-var longPackages = regexp.MustCompile(`^weir/tests/fleetsim`)
+var longPackages = []string{"tests/fleetsim/..."}
 
 // waitingPackages spend most of their tests waiting for Redis or for gossip, so the quick suite leaves them out.
-var waitingPackages = regexp.MustCompile(`^weir/(strict|cluster)$`)
+var waitingPackages = []string{"strict", "cluster"}
 
 // racedPackages are those in which requests or gateways share state. Compiling and running under the race detector is slow,
 // so only the race-all suite has the others.
-var racedPackages = regexp.MustCompile(`^weir/(balancer|cluster|fleet|limiter|shaping|internal/(h2|keyowner|socket)|` +
-	`gateway(/(cache|conn|policy|pool|quota|relay|tunnel|upstream|internal/preempt))?)$`)
+var racedPackages = strings.Fields(`
+	balancer cluster fleet limiter shaping internal/net/h2 internal/net/socket internal/fleet/keyowner
+	gateway gateway/cache gateway/conn gateway/policy gateway/pool gateway/quota gateway/relay gateway/tunnel
+	gateway/upstream gateway/internal/preempt`)
 
 func main() {
 	r := &runner{out: os.Stdout, start: time.Now()}
@@ -85,35 +90,43 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	var unit, simulations []string
-	for _, pkg := range packages {
-		if longPackages.MatchString(pkg) {
-			simulations = append(simulations, pkg)
-		} else if pkg != "weir/tests" {
-			unit = append(unit, pkg)
-		}
+	simulations, err := matchingPackages(packages, longPackages)
+	if err != nil {
+		return nil, err
 	}
+	blackboxPackage := []string{"weir/tests"}
+	unit := without(packages, slices.Concat(simulations, blackboxPackage))
 	concurrent, err := withCode(unit, isConcurrent)
 	if err != nil {
 		return nil, err
 	}
-	raced := slices.DeleteFunc(slices.Clone(unit), func(pkg string) bool { return !racedPackages.MatchString(pkg) })
+	raced, err := matchingPackages(unit, racedPackages)
+	if err != nil {
+		return nil, err
+	}
+	waiting, err := matchingPackages(unit, waitingPackages)
+	if err != nil {
+		return nil, err
+	}
 	withProcesses, err := withCode(unit, startsProcess)
 	if err != nil {
 		return nil, err
 	}
-	everyTest := func(string) bool { return true }
-	_, propertyTests, err := findTests(raced, everyTest, "rapid")
+	propertyTests, err := findRaceSensitive(raced, "rapid")
 	if err != nil {
 		return nil, err
 	}
-	slow, slowSimulations, err := findTests(unit, longSimulations.MatchString)
+	slow, slowSimulations, err := findLong(unit)
 	if err != nil {
 		return nil, err
 	}
-	// The quick suite skips those, and the property tests: with -short, rapid draws fewer cases than some of them require.
-	quick := slices.DeleteFunc(slices.Clone(unit), waitingPackages.MatchString)
-	_, slowTests, err := findTests(quick, func(string) bool { return true }, "rapid")
+	_, longTests, err := findLong(blackboxPackage)
+	if err != nil {
+		return nil, err
+	}
+	// The quick suite skips the simulations and the property tests: with -short, rapid draws fewer cases than some require.
+	quick := without(unit, waiting)
+	slowTests, err := findRaceSensitive(quick, "rapid")
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +151,8 @@ func findSuites() (map[string][]job, error) {
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
 	portable := blackbox("-run=" + smokeTests)
 	portable.env = []string{"WEIR_TAGS=portable"}
-	counts := job{packages: []string{"./internal/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
-	owners := job{packages: []string{"./internal/keyowner"}, flags: []string{"-count=1", "-run=^TestAgainstOneLimiter$"}, env: []string{"SEEDS=500"}}
+	counts := job{packages: []string{"./internal/fleet/escrow"}, flags: []string{"-count=1", "-run=^TestAgainstOneCounter$"}, env: []string{"ESCROW_SEEDS=1000"}}
+	owners := job{packages: []string{"./internal/fleet/keyowner"}, flags: []string{"-count=1", "-run=^TestAgainstOneLimiter$"}, env: []string{"SEEDS=500"}}
 	simulated := job{packages: slow, flags: []string{"-run=" + slowSimulations}}
 	kubernetes := func(flags ...string) job {
 		return job{packages: []string{"./tests/kubernetes"}, flags: append(flags, "-count=1"), env: []string{"TEST_KUBERNETES=1"}, binary: true}
@@ -149,15 +162,16 @@ func findSuites() (map[string][]job, error) {
 
 	suites := map[string][]job{
 		"quick":      {unitTests(quick, "-short", "-skip="+slowTests), blackbox("-run=" + smokeTests)},
-		"unit":       {unitTests(unit, "-skip="+longSimulations.String())},
+		"unit":       {unitTests(unit, "-skip="+slowSimulations)},
 		"race":       {unitTests(raced, "-race", "-short", "-skip="+propertyTests)},
-		"race-all":   {unitTests(concurrent, "-race", "-skip="+simulationTests.String())},
-		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTests)},
+		"race-all":   {unitTests(concurrent, "-race", "-skip="+slowSimulations+"|"+simulationTests.String())},
+		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTest + "|" + arm64Test)},
 		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=4")},
 		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, owners, robustness("3")},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
-		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTests, "-count=1", "-parallel=10"}, binary: true}},
+		"install":    {{packages: []string{"./tests"}, flags: []string{"-run=" + installTest, "-count=1", "-parallel=10"}, binary: true}},
+		"arm64":      {blackbox("-run=" + arm64Test)},
 		"kubernetes": {kubernetes("-skip="+gatewayAPITests, "-parallel=8")},
 
 		// Only these two suites compile the Kubernetes libraries.

@@ -76,7 +76,7 @@ func TestSkipIsNotReplayedAfterInstalling(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds a test binary")
 	}
-	source, err := os.ReadFile("../../internal/need/need.go")
+	source, err := os.ReadFile("../../internal/base/need/need.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestRaceSensitive(t *testing.T) {
 	got, err := raceSensitive(writeFiles(t, map[string]string{
 		"a_test.go": "//go:build unix && !race\n\npackage p; const raced = false; func TestTagged() {}",
 		"b_test.go": "package p; func TestDirect() { _ = raced }; func TestHelped() { help() }; func help() { _ = raced }; func TestOther() {}",
-		"c_test.go": "package p; func TestQueueSimulation() {}",
+		"c_test.go": "package p; func TestQueueSimulation() { need.Long(t) }",
 	}))
 	if fmt.Sprint(got) != "[TestDirect TestHelped TestQueueSimulation TestTagged]" || err != nil {
 		t.Error(got, err)
@@ -141,5 +141,32 @@ func TestPackagesAreChosenByTheirCode(t *testing.T) {
 				t.Errorf("%s: rule %d matches: %v, want %v (%v)", source, i, got, want[i], err)
 			}
 		}
+	}
+}
+
+func TestOnlyAMarkMakesATestLong(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{
+		"a_test.go": "package p; func TestFairNew() {}; func TestLongName() {}; func TestMarked() { t.Parallel(); need.Long(t) }",
+	}))
+	having, pattern, err := findLong([]string{"weir"})
+	if fmt.Sprint(having) != "[weir]" || pattern != "^(TestMarked)$" || err != nil {
+		t.Errorf("findLong: got %v, %s and %v, want only TestMarked in weir", having, pattern, err)
+	}
+
+	if err := os.CopyFS("b", os.DirFS(writeFiles(t, map[string]string{"b_test.go": "package b; func TestMarked() {}"}))); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, err := findLong([]string{"weir", "weir/b"}); err == nil {
+		t.Error("findLong accepts a short test with the name of a long one, which -skip would drop")
+	}
+}
+
+func TestEachPatternMustMatchAPackage(t *testing.T) {
+	packages := []string{"weir/a", "weir/a/b", "weir/ab", "weir/c", "weir/c/d"}
+	if got, err := matchingPackages(packages, []string{"a/...", "c"}); fmt.Sprint(got) != "[weir/a weir/a/b weir/c]" || err != nil {
+		t.Errorf("a/... and c: got %v and %v, want a, a/b and c", got, err)
+	}
+	if _, err := matchingPackages(packages, []string{"a", "moved"}); err == nil {
+		t.Error("a pattern without a package is accepted")
 	}
 }

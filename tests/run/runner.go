@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // job is one call of go test.

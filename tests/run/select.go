@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -11,14 +12,9 @@ import (
 	"strings"
 )
 
-// longSimulations are the unit tests that belong to the long suite.
-var longSimulations = regexp.MustCompile(`^Test(.*Simulation|Detector|Forecaster|RangesHold|` +
-	`FleetLiar|SharedRetryPasses|ClosedLoopSettles|CrowdIsNeverGivenTooMuch|ClumpsBesideAFlood|` +
-	`Gradient(InOtherUpstreams|sShareAnUpstream|UsesTheCapacity|DoesNotDrift|FollowsSlowWorsening))$`)
-
-// simulationTests are unit tests that compute on one goroutine, the long ones included. The race detector would only
-// slow them down, so the race suite leaves them out. So does the quick suite.
-var simulationTests = regexp.MustCompile(longSimulations.String() + `|^Test(Overload|FullQueue|Loop|Priorities|` +
+// simulationTests are unit tests that compute on one goroutine, but are not long. The race detector would only
+// slow them down, so the race suites leave them out. So does the quick suite.
+var simulationTests = regexp.MustCompile(`^Test(Overload|FullQueue|Loop|Priorities|` +
 	`FloodAges|FloodLeavesTheOthersAlone|WithIsNeverLong|RealLogs|Suggest|LatenessWithFewSeeds|` +
 	`AgainstOneCounter|AgainstOneLimiter|ARequestCostsFewRecordsAtAnySize|ReplacedGatewaysLeaveOneLine)$`)
 
@@ -27,7 +23,7 @@ var withoutRace = regexp.MustCompile(`(?m)^//go:build .*!race`)
 // withCode returns the packages whose code or tests have a node that matches.
 func withCode(packages []string, matches func(ast.Node) bool) (having []string, err error) {
 	for _, pkg := range packages {
-		paths, _ := filepath.Glob(filepath.Join("."+strings.TrimPrefix(pkg, "weir"), "*.go")) // fails only for a malformed pattern
+		paths, _ := filepath.Glob(filepath.Join(dirOf(pkg), "*.go")) // fails only for a malformed pattern
 		for _, path := range paths {
 			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 			if err != nil {
@@ -64,23 +60,22 @@ func isImport(node ast.Node, paths ...string) bool {
 	return ok && slices.Contains(paths, strings.Trim(spec.Path.Value, `"`))
 }
 
-// findTests applies raceSensitive to packages, and keeps the tests for which keep is true. It returns the packages that
-// have such tests, and a pattern for -run or -skip.
-func findTests(packages []string, keep func(test string) bool, also ...string) (having []string, pattern string, err error) {
+// findRaceSensitive applies raceSensitive to packages, and returns a pattern for -skip.
+func findRaceSensitive(packages []string, also ...string) (string, error) {
 	var all []string
 	for _, pkg := range packages {
-		names, err := raceSensitive("."+strings.TrimPrefix(pkg, "weir"), also...)
+		names, err := raceSensitive(dirOf(pkg), also...)
 		if err != nil {
-			return nil, "", err
+			return "", err
 		}
-		names = slices.DeleteFunc(names, func(name string) bool { return !keep(name) })
-		if len(names) > 0 {
-			having = append(having, pkg)
-			all = append(all, names...)
-		}
+		all = append(all, names...)
 	}
-	return having, "^(" + strings.Join(all, "|") + ")$", nil
+	return patternOf(all), nil
 }
+
+func dirOf(pkg string) string { return "." + strings.TrimPrefix(pkg, "weir") }
+
+func patternOf(tests []string) string { return "^(" + strings.Join(tests, "|") + ")$" }
 
 // raceSensitive returns the tests in dir that must run without the race detector: simulations, tests in a `!race` file, and tests
 // that use a name from one, such as raceEnabled. It adds the tests that use a name in also. Uses through helpers count.
@@ -104,8 +99,10 @@ func raceSensitive(dir string, also ...string) ([]string, error) {
 		plainOnly := withoutRace.Match(source)
 		ast.Inspect(file, func(decl ast.Node) bool {
 			var names []string
+			isSimulation := false
 			switch decl := decl.(type) {
 			case *ast.FuncDecl:
+				isSimulation = isLong(decl) || simulationTests.MatchString(decl.Name.Name)
 				names = append(names, decl.Name.Name)
 			case *ast.ValueSpec:
 				for _, id := range decl.Names {
@@ -114,7 +111,7 @@ func raceSensitive(dir string, also ...string) ([]string, error) {
 			default:
 				return true
 			}
-			if plainOnly || simulationTests.MatchString(names[0]) {
+			if plainOnly || isSimulation {
 				found = append(found, names...)
 			}
 			for node := range ast.Preorder(decl) {
@@ -131,4 +128,26 @@ func raceSensitive(dir string, also ...string) ([]string, error) {
 	}
 	slices.Sort(found)
 	return slices.DeleteFunc(slices.Compact(found), func(name string) bool { return !strings.HasPrefix(name, "Test") }), nil
+}
+
+// matchingPackages returns the packages that the patterns name, as the go command reads them. Each must name one with tests.
+func matchingPackages(packages, patterns []string) (matching []string, err error) {
+	for _, pattern := range patterns {
+		dir, recursive := strings.CutSuffix("weir/"+pattern, "/...")
+		before := len(matching)
+		for _, pkg := range packages {
+			if pkg == dir || (recursive && strings.HasPrefix(pkg, dir+"/")) {
+				matching = append(matching, pkg)
+			}
+		}
+		if len(matching) == before {
+			return nil, fmt.Errorf("no package with tests matches %s: correct it in tests/run/main.go", pattern)
+		}
+	}
+	return matching, nil
+}
+
+// without returns the packages that are not in others.
+func without(packages, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(packages), func(pkg string) bool { return slices.Contains(others, pkg) })
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // DjangoPassword is the password of each user of a Django.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 //go:embed testdata/sleeper.py

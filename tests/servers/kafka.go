@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // Topic is the gateway's default topic. A Kafka has it, with three partitions.

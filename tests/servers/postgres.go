@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // Postgres is a PostgreSQL server that trusts every user. Its superuser is weir.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 // process is a server that can be killed and started again, with the same address and data.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/filelock"
+	"weir/internal/files/filelock"
 )
 
 var firstOfReleases = regexp.MustCompile(`(?m)^RELEASES\s*[:?]?=\s*([0-9a-f]+)`)

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"weir/internal/need"
+	"weir/internal/base/need"
 )
 
 const rackApplication = `run ->(env) { sleep env["HTTP_X_WORK"].to_f; [200, {}, ["ok"]] }`

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/escrow"
-	"weir/internal/keyowner"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
+	"weir/internal/fleet/keyowner"
 	"weir/limiter"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // maxTrials bounds the evaluations that decide whether a condition needs one of the values that it names.

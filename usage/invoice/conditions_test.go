@@ -11,7 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/config"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/usage"
 	"weir/usage/report"
 )

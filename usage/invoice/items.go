@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/usage"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/usage"
 	"weir/usage/report"
 )

@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"slices"
 
-	"weir/internal/filelock"
+	"weir/internal/files/filelock"
 )
 
 var seriesName = regexp.MustCompile(`^\d{8}T\d{6}-[A-Z2-7]{16}$`)

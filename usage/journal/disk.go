@@ -12,10 +12,10 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/filelock"
-	"weir/internal/statefile"
-	"weir/internal/system"
+	"weir/internal/base/backoff"
+	"weir/internal/base/system"
+	"weir/internal/files/filelock"
+	"weir/internal/files/statefile"
 )
 
 const (

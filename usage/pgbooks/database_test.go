@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/tests/servers"
 	"weir/usage"
 	"weir/usage/books"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 const (

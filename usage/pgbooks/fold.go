@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"slices"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage"
 	"weir/usage/books"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage"
 	"weir/usage/books"
 )

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage/books"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage"
 	"weir/usage/books"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // Home says which schema the books use, and what is amiss about the database.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // A migration's version is its position by name. Older gateways refuse a version that they don't know.

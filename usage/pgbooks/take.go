@@ -7,7 +7,7 @@ import (
 	"errors"
 	"maps"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage"
 	"weir/usage/books"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/journal"

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/sink"
+	"weir/internal/base/backoff"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 	"weir/usage/journal"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/books"
 )

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/telemetry"
 	"weir/usage"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/rpc"
 )
 
 // merge adds notes to the roster, and returns a copy of it.

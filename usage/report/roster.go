@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 	"weir/usage"
 )
 

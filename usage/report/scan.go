@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/books"
 )

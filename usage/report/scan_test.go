@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 )
 

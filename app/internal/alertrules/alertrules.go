@@ -18,7 +18,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 	"weir/tls"
 	"weir/usage/report"

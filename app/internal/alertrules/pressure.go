@@ -7,7 +7,7 @@ import (
 
 	"weir/alerts"
 	"weir/gateway/pace"
-	"weir/internal/permits"
+	"weir/internal/fleet/permits"
 )
 
 // unreportedLoad reports the pools whose responses give no value for backpressure.signals.endpoints. reasons is by pool.

@@ -7,7 +7,7 @@ import (
 
 	"weir/gateway/pace"
 	"weir/gateway/pool"
-	"weir/internal/permits"
+	"weir/internal/fleet/permits"
 )
 
 func TestUnreportedLoad(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"weir/alerts"
-	"weir/internal/outcome"
+	"weir/internal/observe/outcome"
 )
 
 // routes adds the routes and listeners whose clients aren't served. A notice raises no alert.

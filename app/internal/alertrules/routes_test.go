@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/outcome"
+	"weir/internal/observe/outcome"
 )
 
 func TestOnlyProblemsThatGoOnPage(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/telemetry"
 )
 

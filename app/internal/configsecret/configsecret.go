@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/bundle"
-	"weir/internal/kubeapi"
+	"weir/internal/remote/kubeapi"
+	"weir/internal/settings/bundle"
 )
 
 // Secret is the followed Secret. It is safe for concurrent use, but calls of Load, Settle and Sweep must not overlap.

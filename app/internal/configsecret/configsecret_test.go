@@ -11,8 +11,8 @@ import (
 	"go.uber.org/goleak"
 
 	"weir/config"
-	"weir/internal/bundle"
-	"weir/internal/kubeapi/kubetest"
+	"weir/internal/remote/kubeapi/kubetest"
+	"weir/internal/settings/bundle"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

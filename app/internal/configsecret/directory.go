@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/bundle"
-	"weir/internal/filelock"
+	"weir/internal/files/filelock"
+	"weir/internal/settings/bundle"
 )
 
 // KeepUnused is how long a file outlives the last bundle that had it. Requests of a replaced pool may still connect with it.

@@ -19,9 +19,9 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/backoff"
-	"weir/internal/filewatch"
-	"weir/internal/pemfile"
+	"weir/internal/base/backoff"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/pemfile"
 )
 
 // retryEvery is the time between two attempts at a rejected secret. The cause may lie elsewhere, such as in a

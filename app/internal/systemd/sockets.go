@@ -130,7 +130,7 @@ func (s *Sockets) acquire(address string) (*socket, error) {
 // openStored opens an address and gives systemd a copy. It returns nil, and leaves the address free, if systemd is unreachable.
 func openStored(address string) (*socket, error) {
 	var config net.ListenConfig
-	config.SetMultipathTCP(false) // Older kernels refuse the settings of internal/socket for it.
+	config.SetMultipathTCP(false) // Older kernels refuse the settings of internal/net/socket for it.
 	ln, err := config.Listen(context.Background(), "tcp", address)
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"weir/config"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 )
 
 // flat is a configuration by paths.

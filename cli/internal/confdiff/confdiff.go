@@ -9,7 +9,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/policy"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 	"weir/overlay"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // GitHub refuses a comment of over 65,536 characters, so Markdown has these bounds.

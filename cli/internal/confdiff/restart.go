@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // restartKeys returns the changed keys that a reload refuses, or applies only at the next start. A key may appear twice.

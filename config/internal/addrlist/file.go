@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 // Prefix marks an item of a list that names a file of addresses.

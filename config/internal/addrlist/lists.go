@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 const (

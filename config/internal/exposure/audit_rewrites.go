@@ -2,7 +2,7 @@ package exposure
 
 import (
 	"weir/config/internal/routeset"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // This file finds the rewrites that lead to a path of another route, and that don't say whether they are meant to.

@@ -7,7 +7,7 @@ import (
 
 	"weir/config/internal/routeset"
 	"weir/gateway/route"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // dryRun sends probes through the router that a gateway would compile. The routes must be known to compile.

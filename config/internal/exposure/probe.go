@@ -9,7 +9,7 @@ import (
 	"weir/config/internal/routeset"
 	"weir/config/internal/sample"
 	"weir/gateway/route"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // probe is a made-up request. It is a [route.Respellable].

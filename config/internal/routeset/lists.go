@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 // longList is the length from which comparing two address lists costs more than remembering the result.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // This file works out which paths each route sends to its endpoints, and which of them a rewrite must not lead to.

@@ -12,7 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // maxProblems bounds the problems that a Reader records.

@@ -15,7 +15,7 @@ import (
 
 	"weir/controller/internal/translate"
 	"weir/controller/internal/workload"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 const (

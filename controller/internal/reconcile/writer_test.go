@@ -21,7 +21,7 @@ import (
 	"weir/controller/internal/parameters"
 	"weir/controller/internal/translate"
 	"weir/controller/internal/workload"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 var (

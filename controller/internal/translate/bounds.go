@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"weir/controller/internal/weirconf"
-	"weir/internal/duration"
+	"weir/internal/base/duration"
 )
 
 // This file completes a route's timeouts, and keeps them and its body size within the caps of its Policies.

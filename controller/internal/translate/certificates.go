@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/internal/pemfile"
+	"weir/internal/files/pemfile"
 )
 
 // CAKey is the key of a ConfigMap or Secret that holds CA certificates.

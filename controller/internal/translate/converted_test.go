@@ -8,7 +8,7 @@ import (
 
 	"weir/config"
 	weirroute "weir/gateway/route"
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 // servePaths translates one rule for each path. The rules are named a, b, c and so on, and a path with .* is an expression.

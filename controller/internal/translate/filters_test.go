@@ -6,7 +6,7 @@ import (
 
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
-	"weir/internal/routing"
+	"weir/internal/match/routing"
 )
 
 func TestPrefixRewrites(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	gatewayv1 "sigs.k8s.io/gateway-api/apis/v1"
 
 	"weir/config"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 const sharedGateway = weirClass + `

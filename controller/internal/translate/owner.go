@@ -18,7 +18,7 @@ import (
 	"weir/controller/internal/parameters"
 	"weir/controller/internal/weirconf"
 	"weir/controller/internal/workload"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // In weir, some settings are valid only beside certain routes or listeners. The dimension customer, for example, exists only

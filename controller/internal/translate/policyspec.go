@@ -17,7 +17,7 @@ import (
 	"weir/controller/internal/names"
 	"weir/controller/internal/policyapi"
 	"weir/controller/internal/weirconf"
-	"weir/internal/iprange"
+	"weir/internal/net/iprange"
 )
 
 // read decodes a Policy's spec, and checks the part of it that is the same on every Gateway.

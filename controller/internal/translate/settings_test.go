@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"weir/config"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 const twoListeners = weirClass + `

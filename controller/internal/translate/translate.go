@@ -21,7 +21,7 @@ import (
 
 	"weir/config"
 	"weir/controller/internal/workload"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // Input is all that a translation depends on.

@@ -13,7 +13,7 @@ import (
 
 	"weir/config"
 	"weir/controller/internal/weirconf"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // generate gives the Gateway a configuration that weir accepts, or else a refusal. Each round takes out at least one object.

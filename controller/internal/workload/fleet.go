@@ -15,7 +15,7 @@ import (
 
 	"weir/controller/internal/names"
 	"weir/controller/internal/parameters"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // These labels and annotations mark the objects that the controller manages.

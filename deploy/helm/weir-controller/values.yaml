@@ -1,7 +1,7 @@
 # The controller and the gateways use this image.
 image:
   repository: weir
-  tag: "" # default: the chart's appVersion
+  tag: "" # default: devel
   pullPolicy: IfNotPresent
   # These are for the controller. The gateways run in other namespaces, and use gateways.workload.imagePullSecrets.
   pullSecrets: [] # such as [{name: registry}]

@@ -3,7 +3,7 @@
 # There is no public image. Build one with the Dockerfile, push it, and set it here.
 image:
   repository: weir
-  tag: "" # default: the chart's appVersion
+  tag: "" # default: devel
   pullPolicy: IfNotPresent
   pullSecrets: [] # such as [{name: registry}]
 

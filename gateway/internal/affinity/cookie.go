@@ -14,7 +14,7 @@ import (
 
 	"weir/balancer"
 	"weir/config"
-	"weir/internal/identity"
+	"weir/internal/base/identity"
 	"weir/limiter"
 )
 

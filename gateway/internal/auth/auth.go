@@ -17,8 +17,8 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 	"weir/jwt"
 	"weir/telemetry"
 )

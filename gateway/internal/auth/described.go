@@ -8,9 +8,9 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
+	"weir/internal/base/identity"
 	"weir/internal/customer"
-	"weir/internal/identity"
 )
 
 // This file proves the callers of requests that are only described: by a check, by Envoy, or for an explanation.

@@ -14,11 +14,11 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/credential"
-	"weir/internal/http1"
-	"weir/internal/identity"
-	"weir/internal/mono"
-	"weir/internal/outbound"
+	"weir/internal/base/credential"
+	"weir/internal/base/identity"
+	"weir/internal/base/mono"
+	"weir/internal/net/http1"
+	"weir/internal/remote/outbound"
 	"weir/limiter"
 )
 

@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"weir/gateway/request"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"weir/config"
 	"weir/gateway/internal/busiest"
 	"weir/gateway/verdict"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

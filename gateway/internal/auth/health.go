@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/telemetry"
 )
 

@@ -8,7 +8,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/customer"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // strongKey is the length from which a key is taken to be beyond guessing. Those that weir makes are longer.

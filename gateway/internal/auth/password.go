@@ -12,8 +12,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/filewatch"
-	"weir/internal/htpasswd"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/htpasswd"
 	"weir/telemetry"
 )
 

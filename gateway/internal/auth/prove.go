@@ -8,8 +8,8 @@ import (
 
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/http1"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
+	"weir/internal/net/http1"
 )
 
 // maxName is the length limit of a customer's name from a token, certificate, user or service, in bytes.

@@ -8,7 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/internal/modelapi"
 	"weir/gateway/request"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 )
 
 // Route is the auth of one route. It is immutable.

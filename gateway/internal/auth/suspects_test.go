@@ -7,8 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 	"weir/limiter"
 )
 

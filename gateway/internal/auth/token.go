@@ -10,8 +10,8 @@ import (
 	"weir/config"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/identity"
-	"weir/internal/outbound"
+	"weir/internal/base/identity"
+	"weir/internal/remote/outbound"
 	"weir/jwt"
 	"weir/telemetry"
 )

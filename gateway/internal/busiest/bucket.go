@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"weir/gateway/quota"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 const (

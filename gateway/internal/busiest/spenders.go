@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"weir/gateway/quota"
-	"weir/internal/credential"
-	"weir/internal/mono"
+	"weir/internal/base/credential"
+	"weir/internal/base/mono"
 )
 
 // Spenders collects the names of the keys that use quotas. It keeps the fullest. A request takes the lock only if its key is new

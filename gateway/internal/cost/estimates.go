@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 // How long after its last failure a settle expression counts as failing.

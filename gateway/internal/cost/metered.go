@@ -1,7 +1,7 @@
 package cost
 
 import (
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 	"weir/usage"
 )
 

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"weir/gateway/internal/modelapi"
-	"weir/internal/expr"
-	"weir/internal/http1"
-	"weir/internal/jsonpick"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsonpick"
+	"weir/internal/net/http1"
 	"weir/usage/invoice"
 )
 

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/gateway/internal/modelapi"
-	"weir/internal/expr"
-	"weir/internal/jsonpick"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsonpick"
 )
 
 // fields are header fields by their lower-case names.

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"net/http"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // Ending says who has ended a response early. A customer never pays more than the response cost, and can't pay less by leaving.

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"weir/internal/shortage"
+	"weir/internal/capacity/shortage"
 )
 
 // errNoFiles replaces "not found", which a resolver also reports if it can't open its files or sockets.

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/system"
+	"weir/internal/base/backoff"
+	"weir/internal/base/system"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"weir/internal/kubeapi"
+	"weir/internal/remote/kubeapi"
 )
 
 // KubernetesOptions describes a Service, and how to reach the API server.

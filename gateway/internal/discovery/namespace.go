@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"weir/internal/kubeapi"
+	"weir/internal/remote/kubeapi"
 )
 
 // serviceLabel names the Service that an EndpointSlice belongs to.

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/kubeapi"
-	"weir/internal/kubeapi/kubetest"
+	"weir/internal/remote/kubeapi"
+	"weir/internal/remote/kubeapi/kubetest"
 )
 
 func TestChangeWakesOnlyItsService(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/kubeapi"
+	"weir/internal/remote/kubeapi"
 )
 
 // endpointSlice is what weir reads of a discovery.k8s.io/v1 EndpointSlice.

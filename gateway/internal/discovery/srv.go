@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

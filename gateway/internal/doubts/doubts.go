@@ -6,7 +6,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // RefuseRouting refuses a request if the choice of its route depends on an ambiguous part.

@@ -3,7 +3,7 @@ package fastedge
 import (
 	"bytes"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // single are the headers of which fasthttp keeps only one, and none that is empty.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 func encode(fields ...string) ([]byte, bool) {

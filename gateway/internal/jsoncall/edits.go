@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/gateway/body"
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // edit is a change that the route makes to each call. Limits may rely on it, as when it asks a stream for its usage.

@@ -10,9 +10,9 @@ import (
 	"weir/gateway/recode"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/blocklist"
-	"weir/internal/expr"
-	"weir/internal/http1"
+	"weir/internal/match/blocklist"
+	"weir/internal/match/expr"
+	"weir/internal/net/http1"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 const (

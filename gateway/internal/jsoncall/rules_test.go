@@ -8,7 +8,7 @@ import (
 	"weir/gateway/body"
 	"weir/gateway/policy"
 	"weir/gateway/request"
-	"weir/internal/blocklist"
+	"weir/internal/match/blocklist"
 )
 
 // parse expects a refusal with that text, or none if the text is empty.

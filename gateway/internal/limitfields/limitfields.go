@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Legacy describes the gateway's tightest limit, for the X-RateLimit headers.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // edited returns the lines of a head after edit. It reads them through the head's fields, and checks them against its bytes.

@@ -6,7 +6,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/request"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Field is one entry of telemetry.access_log.fields. It is immutable.

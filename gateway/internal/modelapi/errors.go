@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // Dialect is the shape in which the clients of an API expect an error.

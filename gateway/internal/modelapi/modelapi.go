@@ -11,9 +11,9 @@ import (
 	"strings"
 
 	"weir/config"
-	"weir/internal/expr"
-	"weir/internal/jsondoc"
-	"weir/internal/jsonpick"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsondoc"
+	"weir/internal/match/jsonpick"
 )
 
 // Call is one kind of request of an API. It is immutable.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"weir/internal/expr"
-	"weir/internal/jsondoc"
-	"weir/internal/jsonpick"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsondoc"
+	"weir/internal/match/jsonpick"
 )
 
 var all = Named([]string{"openai", "anthropic", "gemini", "ollama"})

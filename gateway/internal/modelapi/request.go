@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"weir/internal/expr"
-	"weir/internal/jsondoc"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsondoc"
 )
 
 const (

@@ -3,8 +3,8 @@ package modelapi
 import (
 	"slices"
 
-	"weir/internal/expr"
-	"weir/internal/jsonpick"
+	"weir/internal/match/expr"
+	"weir/internal/match/jsonpick"
 )
 
 // responseFields says where a response has its usage. In a stream, each path has its last value.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"weir/config"
-	"weir/internal/jsondoc"
+	"weir/internal/match/jsondoc"
 )
 
 // An OpenAI stream reports its usage only on request, in one more event that has no choices. The gateway asks for that event, and

@@ -11,7 +11,7 @@ import (
 
 	"weir/balancer"
 	"weir/gateway/conn"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

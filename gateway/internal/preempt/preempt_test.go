@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/gateway/conn"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/shaping"
 )
 

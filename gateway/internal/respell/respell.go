@@ -7,7 +7,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/route"
-	"weir/internal/expr"
+	"weir/internal/match/expr"
 )
 
 // Index has the paths that policies name. It is immutable.

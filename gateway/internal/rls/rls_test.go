@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"weir/config"
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 func nested(number protowire.Number, parts ...[]byte) []byte {

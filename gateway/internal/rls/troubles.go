@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
-	"weir/internal/printable"
+	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 )
 
 func TestTroublesAreCountedAndForgotten(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"weir/internal/http1"
+	"weir/internal/net/http1"
 )
 
 // Service is the name of Envoy's service, and the others are the paths of the methods.

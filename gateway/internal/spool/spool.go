@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // These errors say that a body doesn't fit. Any other error comes from the file system.

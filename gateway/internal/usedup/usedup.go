@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/limiter"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/textfile"
+	"weir/internal/files/textfile"
 )
 
 // credential is a token as it is kept: its hash.

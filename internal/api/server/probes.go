@@ -5,7 +5,7 @@ import (
 	"net/http"
 
 	"weir/internal/api"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // IsProbe reports whether a path is one that health checks, Prometheus or the Kubernetes controller call.

@@ -25,7 +25,7 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/bundle"
+	"weir/internal/settings/bundle"
 )
 
 // Options configure a Server. All fields may change while it serves.

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"weir/internal/filelock"
+	"weir/internal/files/filelock"
 )
 
 const (

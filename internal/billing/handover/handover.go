@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage/books"
 	"weir/usage/filebooks"
 )

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/filebooks"

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/rpc"
 	"weir/usage/books"
 	"weir/usage/report"
 )

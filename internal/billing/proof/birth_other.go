@@ -2,7 +2,7 @@
 
 package proof
 
-import "weir/internal/system"
+import "weir/internal/base/system"
 
 // birth returns a number that a copy of the file does not share, or 0 if the file system has none. It is the file's number, because
 // a copy may preserve the time of creation here.

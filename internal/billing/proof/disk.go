@@ -12,9 +12,9 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/backoff"
-	"weir/internal/filelock"
-	"weir/internal/statefile"
+	"weir/internal/base/backoff"
+	"weir/internal/files/filelock"
+	"weir/internal/files/statefile"
 )
 
 // saveEvery is how often heartbeats reach the ledger's file, and the run's file is synced.

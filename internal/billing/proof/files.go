@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"weir/internal/filelock"
-	"weir/internal/statefile"
+	"weir/internal/files/filelock"
+	"weir/internal/files/statefile"
 	"weir/usage/journal"
 )
 

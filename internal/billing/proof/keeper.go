@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"weir/cluster"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/recorder"

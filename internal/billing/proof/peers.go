@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/usage/books"
 )
 

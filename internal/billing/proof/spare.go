@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 // spareDir returns the directory for the files of runs that can't write to their data directory. It is among the system's temporary

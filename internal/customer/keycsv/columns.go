@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode"
 
-	"weir/internal/suggest"
+	"weir/internal/base/suggest"
 )
 
 // A role is what a column means. Options.Columns names it by its text.

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"weir/internal/escrow"
-	"weir/internal/mono"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/mono"
+	"weir/internal/base/mono"
 	"weir/tests/bench/machine"
 	"weir/tests/bench/stats"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"time"
 
-	"weir/internal/program"
+	"weir/internal/base/program"
 )
 
 // Options says how records are published: by Command if there is one, or else at Nameserver.

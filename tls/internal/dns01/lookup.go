@@ -11,7 +11,7 @@ import (
 
 	"github.com/miekg/dns"
 
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

@@ -16,9 +16,9 @@ import (
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/api/server"
-	"weir/internal/bundle"
-	"weir/internal/filewatch"
-	"weir/internal/pemfile"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/pemfile"
+	"weir/internal/settings/bundle"
 )
 
 const (

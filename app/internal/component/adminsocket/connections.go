@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"weir/internal/system"
+	"weir/internal/base/system"
 )
 
 const (

@@ -18,8 +18,8 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/event"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
+	"weir/internal/observe/event"
 	"weir/telemetry"
 )
 

@@ -14,8 +14,8 @@ import (
 	"weir/control"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/backoff"
-	"weir/internal/blocklist"
+	"weir/internal/base/backoff"
+	"weir/internal/match/blocklist"
 	"weir/telemetry"
 )
 

@@ -15,8 +15,8 @@ import (
 	"weir/gateway"
 	"weir/gateway/request"
 	"weir/internal/api"
-	"weir/internal/blocklist"
 	"weir/internal/customer"
+	"weir/internal/match/blocklist"
 	"weir/telemetry"
 )
 

@@ -12,11 +12,11 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/route"
 	"weir/internal/api"
-	"weir/internal/blocklist"
+	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
-	"weir/internal/printable"
+	"weir/internal/match/blocklist"
 )
 
 // Routes implements component.Component.

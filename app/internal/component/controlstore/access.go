@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"weir/control"
+	"weir/internal/base/printable"
 	"weir/internal/customer/stored"
-	"weir/internal/printable"
 )
 
 // maxNamed bounds each list of names in a warning.

@@ -14,7 +14,7 @@ import (
 	"weir/control/etcdlog"
 	"weir/control/pglog"
 	"weir/control/raftlog"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // backend is where the control store is kept, as chosen at startup.

@@ -17,9 +17,9 @@ import (
 	"weir/control/raftlog"
 	"weir/fleet"
 	"weir/internal/api"
-	"weir/internal/backoff"
-	"weir/internal/blocklist"
+	"weir/internal/base/backoff"
 	"weir/internal/customer/stored"
+	"weir/internal/match/blocklist"
 	"weir/overlay"
 	"weir/telemetry"
 )

@@ -9,7 +9,7 @@ import (
 	"weir/control/raftlog"
 	"weir/fleet"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // watchMembers notes how long the Raft group has been waiting for a member.

@@ -10,7 +10,7 @@ import (
 	"weir/control"
 	"weir/fleet"
 	"weir/internal/api"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // The calls between gateways.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/control/pglog"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 const placesTimeout = time.Second // for the peers to tell which log they follow

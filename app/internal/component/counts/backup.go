@@ -17,9 +17,9 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/quota"
-	"weir/internal/backoff"
-	"weir/internal/escrow"
-	"weir/internal/postgres"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/escrow"
+	"weir/internal/remote/postgres"
 )
 
 const (

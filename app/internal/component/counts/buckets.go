@@ -14,11 +14,11 @@ import (
 
 	"weir/app/internal/component"
 	"weir/gateway/policy"
-	"weir/internal/backoff"
-	"weir/internal/mono"
-	"weir/internal/penalty"
-	"weir/internal/statefile"
-	"weir/internal/timeslice"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/base/timeslice"
+	"weir/internal/files/statefile"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 	"weir/store"
 )

@@ -11,7 +11,7 @@ import (
 	"iter"
 	"time"
 
-	"weir/internal/penalty"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 )
 

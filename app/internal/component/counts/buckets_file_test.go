@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/internal/penalty"
+	"weir/internal/fleet/penalty"
 	"weir/limiter"
 )
 

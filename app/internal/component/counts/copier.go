@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 )
 
 const (

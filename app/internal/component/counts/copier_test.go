@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"weir/internal/escrow"
+	"weir/internal/fleet/escrow"
 	"weir/limiter"
 )
 

@@ -17,10 +17,10 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/quota"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 const (

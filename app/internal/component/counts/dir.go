@@ -15,7 +15,7 @@ import (
 	"weir/gateway"
 	"weir/gateway/quota"
 	"weir/internal/api"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // Dir keeps quotas and long windows in the quota.db of node.data_dir. Calls of Load must not overlap.

@@ -11,7 +11,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/quota"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 	"weir/store"
 )
 

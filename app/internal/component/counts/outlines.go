@@ -11,7 +11,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/quota"
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 )
 
 const outlinesFile = "counted-policies.json"

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // weir_counts has the batches. A batch is deleted by its random token, because a restored dump uses ids again.

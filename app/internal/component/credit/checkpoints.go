@@ -15,10 +15,10 @@ import (
 	"weir/control"
 	"weir/gateway/policy"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
 )
 
 const (

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // This file has the part of [recorder] that deals with running requests: the calls between gateways, and the late costs.

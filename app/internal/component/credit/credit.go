@@ -17,10 +17,10 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
+	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 	"weir/internal/customer"
-	"weir/internal/mono"
-	"weir/internal/printable"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // Sources are what the component needs of the others.

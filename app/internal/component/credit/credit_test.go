@@ -25,7 +25,7 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/telemetry"
 	"weir/usage/invoice"
 )

@@ -13,11 +13,11 @@ import (
 	"weir/app/internal/component"
 	"weir/app/internal/component/controlstore"
 	"weir/fleet"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
-	"weir/internal/rpc"
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
+	"weir/internal/fleet/rpc"
 )
 
 const (

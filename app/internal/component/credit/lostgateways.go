@@ -9,7 +9,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway/policy"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 const (

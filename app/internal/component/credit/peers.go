@@ -10,7 +10,7 @@ import (
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/internal/customer"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // askTimeout bounds a call to the other gateways.

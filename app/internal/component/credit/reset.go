@@ -10,9 +10,9 @@ import (
 	"weir/control"
 	"weir/gateway/policy"
 	"weir/internal/api"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
 )
 
 // resetter clears counts at all gateways.

@@ -11,9 +11,9 @@ import (
 	"weir/control"
 	"weir/events"
 	"weir/gateway/policy"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/event"
-	"weir/internal/mono"
+	"weir/internal/observe/event"
 )
 
 // readAtOnce bounds the balances that are read together.

@@ -12,9 +12,9 @@ import (
 	"weir/app/internal/component/customers"
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
 )
 
 const (

@@ -12,10 +12,10 @@ import (
 	"weir/control"
 	"weir/fleet"
 	"weir/gateway/policy"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
-	"weir/internal/rpc"
+	"weir/internal/fleet/rpc"
 )
 
 // topUpHealth finds the reasons why stored top-ups may have no effect.

@@ -8,10 +8,10 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/event"
-	"weir/internal/mono"
+	"weir/internal/observe/event"
 )
 
 const topUpAcme = "POST " + customersPath + "/acme/top-ups"

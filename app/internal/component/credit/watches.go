@@ -9,8 +9,8 @@ import (
 
 	"weir/config"
 	"weir/gateway/policy"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
-	"weir/internal/mono"
 )
 
 // keepWatchFor is how long a watch waits for its checkpoint. A gateway may be cut off from the control store meanwhile.

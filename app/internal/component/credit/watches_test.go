@@ -9,9 +9,9 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/request"
 	"weir/internal/api"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
 	"weir/limiter"
 )
 

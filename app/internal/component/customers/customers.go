@@ -25,7 +25,7 @@ import (
 	"weir/internal/api"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/usage/invoice"
 )
 

@@ -13,9 +13,9 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/base/duration"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/duration"
 )
 
 // revokedAtOnce bounds the keys that one commit revokes, so that it fits a record whatever their scopes.

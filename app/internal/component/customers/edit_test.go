@@ -10,7 +10,7 @@ import (
 
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"weir/control"
 	"weir/events"
 	"weir/internal/customer/stored"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const importAction = "import api-keys"

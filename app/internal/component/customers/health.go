@@ -12,7 +12,7 @@ import (
 	"weir/app/internal/component"
 	"weir/config"
 	"weir/control"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 )

@@ -12,10 +12,10 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/base/printable"
 	"weir/internal/customer"
 	"weir/internal/customer/keycsv"
 	"weir/internal/customer/stored"
-	"weir/internal/printable"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"weir/config"
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const allOptions = "?update&extend&revoke_missing"

@@ -9,7 +9,7 @@ import (
 
 	"weir/internal/api"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const importKeys = "POST " + keysPath + "/import"

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"weir/internal/api"
-	"weir/internal/blocklist"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/match/blocklist"
+	"weir/internal/observe/event"
 )
 
 func revoke(id string) string { return "POST " + keysPath + "/" + id + "/revoke" }

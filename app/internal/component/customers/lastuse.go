@@ -13,10 +13,10 @@ import (
 
 	"weir/app/internal/component"
 	"weir/fleet"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/internal/customer"
-	"weir/internal/rpc"
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
+	"weir/internal/fleet/rpc"
 )
 
 const (

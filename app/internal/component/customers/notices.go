@@ -12,7 +12,7 @@ import (
 	"weir/events"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 // This file finds the events that no commit causes. It derives them from the customers, so every gateway finds the same ones under

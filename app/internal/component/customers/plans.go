@@ -11,7 +11,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 )

@@ -10,7 +10,7 @@ import (
 
 	"weir/app/internal/component"
 	"weir/control"
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 )
 
 const positionFile = "control-position"

@@ -10,10 +10,10 @@ import (
 	"weir/control"
 	"weir/events"
 	"weir/fleet"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"weir/events"
 	"weir/internal/customer"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 )
 
 func TestEndsAreSentOnceAlthoughTheSenderCrashes(t *testing.T) {

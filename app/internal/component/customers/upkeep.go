@@ -8,7 +8,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/internal/customer/stored"
 )
 

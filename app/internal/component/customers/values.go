@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
 )
 
 // values are the entries that an edit writes.

@@ -14,9 +14,9 @@ import (
 	"weir/control"
 	"weir/gateway/request"
 	"weir/internal/api"
+	"weir/internal/base/mono"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
-	"weir/internal/mono"
 	"weir/usage/invoice"
 )
 

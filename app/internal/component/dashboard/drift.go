@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"weir/alerts"
-	"weir/internal/backoff"
-	"weir/internal/printable"
+	"weir/internal/base/backoff"
+	"weir/internal/base/printable"
 	"weir/overview"
 )
 

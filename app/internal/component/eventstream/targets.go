@@ -8,7 +8,7 @@ import (
 	"weir/events"
 	"weir/events/kafka"
 	"weir/events/webhook"
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 )
 
 // kinds has a row for each kind of event sink. It returns the sinks of its kind that the configuration names.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 
 	"weir/config"
-	"weir/internal/outbound"
+	"weir/internal/remote/outbound"
 	"weir/telemetry"
 	"weir/telemetry/influx"
 	"weir/telemetry/otlp"

@@ -14,8 +14,8 @@ import (
 	"weir/config"
 	"weir/gateway/quota"
 	"weir/internal/api"
-	"weir/internal/backoff"
-	"weir/internal/mono"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
 )
 
 const (

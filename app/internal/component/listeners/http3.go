@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"weir/config"
-	"weir/internal/h3"
+	"weir/internal/net/h3"
 	"weir/telemetry"
 )
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"weir/app/internal/systemd"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // While systemd holds the sockets, a new connection waits for one pause, the drain, the save and the next start.

@@ -13,7 +13,7 @@ import (
 	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/gateway"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 	"weir/telemetry"
 )
 

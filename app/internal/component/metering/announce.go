@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"weir/events"
-	"weir/internal/event"
+	"weir/internal/observe/event"
 	"weir/usage/invoice"
 )
 

@@ -13,11 +13,11 @@ import (
 
 	"weir/app/internal/component"
 	"weir/fleet"
-	"weir/internal/backoff"
-	"weir/internal/identity"
-	"weir/internal/postgres"
-	"weir/internal/rpc"
-	"weir/internal/statefile"
+	"weir/internal/base/backoff"
+	"weir/internal/base/identity"
+	"weir/internal/files/statefile"
+	"weir/internal/fleet/rpc"
+	"weir/internal/remote/postgres"
 	"weir/usage/pgbooks"
 	"weir/usage/report"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"weir/fleet"
-	"weir/internal/backoff"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/books"
 	"weir/usage/filebooks"

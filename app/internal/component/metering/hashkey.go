@@ -13,7 +13,7 @@ import (
 
 	"weir/app/internal/component"
 	"weir/config"
-	"weir/internal/statefile"
+	"weir/internal/files/statefile"
 	"weir/store"
 	"weir/usage/filebooks"
 )

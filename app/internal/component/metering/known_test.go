@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"weir/config"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 	"weir/usage"
 )
 

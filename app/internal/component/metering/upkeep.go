@@ -10,7 +10,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 // upkeep is the background work beside the deliveries: it tells the meter the known payers, and looks after the tables in PostgreSQL.

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync"
 
-	"weir/internal/backoff"
-	"weir/internal/penalty"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/penalty"
+	"weir/internal/fleet/rpc"
 )
 
 // pushRecords is the most records in one push.

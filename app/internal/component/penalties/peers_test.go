@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
-	"weir/internal/penalty"
+	"weir/internal/fleet/penalty"
 	"weir/strict"
 )
 

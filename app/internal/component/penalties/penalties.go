@@ -17,11 +17,11 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/gateway/policy"
-	"weir/internal/backoff"
-	"weir/internal/event"
-	"weir/internal/mono"
-	"weir/internal/penalty"
-	"weir/internal/rpc"
+	"weir/internal/base/backoff"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/penalty"
+	"weir/internal/fleet/rpc"
+	"weir/internal/observe/event"
 	"weir/telemetry"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"weir/gateway/policy"
-	"weir/internal/backoff"
-	"weir/internal/penalty"
+	"weir/internal/base/backoff"
+	"weir/internal/fleet/penalty"
 	"weir/strict"
 )
 

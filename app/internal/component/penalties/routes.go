@@ -12,8 +12,8 @@ import (
 	"weir/fleet"
 	"weir/gateway/policy"
 	"weir/internal/api"
-	"weir/internal/penalty"
-	"weir/internal/rpc"
+	"weir/internal/fleet/penalty"
+	"weir/internal/fleet/rpc"
 	"weir/overlay"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"weir/gateway/pool"
-	"weir/internal/credential"
+	"weir/internal/base/credential"
 	"weir/telemetry"
 	"weir/usage"
 )

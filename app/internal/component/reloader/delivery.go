@@ -6,7 +6,7 @@ import (
 
 	"weir/app/internal/configsecret"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const byDelivery = "Kubernetes Secret"

@@ -10,8 +10,8 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/filewatch"
-	"weir/internal/printable"
+	"weir/internal/base/printable"
+	"weir/internal/files/filewatch"
 	"weir/overlay"
 	"weir/telemetry"
 )

@@ -7,8 +7,8 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/blocklist"
 	"weir/internal/customer/stored"
+	"weir/internal/match/blocklist"
 )
 
 // warnOfReach tells the author of a change that other gateways of the cluster don't get it.

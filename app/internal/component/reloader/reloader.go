@@ -20,7 +20,7 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 	"weir/overlay"
 	"weir/telemetry"
 )

@@ -12,7 +12,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/resolved"
+	"weir/internal/settings/resolved"
 	"weir/overlay"
 )
 

@@ -7,7 +7,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/overlay"
 )
 

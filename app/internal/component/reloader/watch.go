@@ -11,8 +11,8 @@ import (
 
 	"weir/config"
 	"weir/internal/api"
-	"weir/internal/filewatch"
-	"weir/internal/textfile"
+	"weir/internal/files/filewatch"
+	"weir/internal/files/textfile"
 )
 
 // settleTime is how long all files must stay the same before an automatic reload, because a sync writes them one by one.

@@ -9,7 +9,7 @@ import (
 	"weir/app/internal/component/reloader"
 	"weir/app/internal/secretwatch"
 	"weir/config"
-	"weir/internal/postgres"
+	"weir/internal/remote/postgres"
 )
 
 // A PasswordUser logs in to a server.

@@ -13,8 +13,8 @@ import (
 	"weir/fleet"
 	"weir/gateway"
 	"weir/internal/api"
-	"weir/internal/mono"
-	"weir/internal/rpc"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/rpc"
 	"weir/simulate"
 	"weir/simulate/traffic"
 )

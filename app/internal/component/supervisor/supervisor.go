@@ -8,7 +8,7 @@ import (
 
 	"weir/app/internal/component"
 	"weir/app/internal/systemd"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 	"weir/telemetry"
 )
 

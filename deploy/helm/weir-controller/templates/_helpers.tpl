@@ -9,7 +9,7 @@
 {{- end -}}
 
 {{- define "controller.image" -}}
-{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{ .Values.image.repository }}:{{ .Values.image.tag | default "devel" }}
 {{- end -}}
 
 {{- define "controller.selector" -}}

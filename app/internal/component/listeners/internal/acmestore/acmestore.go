@@ -11,7 +11,7 @@ import (
 
 	"weir/control"
 	"weir/control/seal"
-	"weir/internal/backoff"
+	"weir/internal/base/backoff"
 )
 
 const (

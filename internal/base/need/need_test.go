@@ -1,0 +1,88 @@
+//go:build linux
+
+package need
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// recorder notes how a test would have ended.
+type recorder struct {
+	testing.TB
+	end string
+}
+
+func (r *recorder) Skipf(format string, args ...any) { r.end = "skip: " + fmt.Sprintf(format, args...) }
+func (r *recorder) Fatalf(format string, args ...any) {
+	r.end = "fail: " + fmt.Sprintf(format, args...)
+}
+
+// fakePrograms returns a directory with these shell scripts. It leaves out the empty ones.
+func fakePrograms(t *testing.T, scripts map[string]string) string {
+	dir := t.TempDir()
+	for name, script := range scripts {
+		if script == "" {
+			continue
+		}
+		if err := os.WriteFile(filepath.Join(dir, name), []byte("#!/bin/sh\n"+script), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func TestMissingProgramFailsOnlyInCI(t *testing.T) {
+	dir := fakePrograms(t, map[string]string{"present": "true"})
+	t.Setenv("PATH", dir)
+	for ci, end := range map[string]string{"": "skip", "true": "fail"} {
+		t.Setenv("CI", ci)
+		r := &recorder{TB: t}
+		if got, want := Program(r, "present"), dir+"/present"; got != want || r.end != "" {
+			t.Errorf("CI=%s: an installed program gives %q and %q, want only %q", ci, got, r.end, want)
+		}
+		for name, check := range map[string]func(testing.TB, string) string{"absent": Program, "python3-absent": Python} {
+			check(r, "absent")
+			if want := end + ": " + name + " is missing: `make deps`"; !strings.HasPrefix(r.end, want) {
+				t.Errorf("CI=%s: got %q, want %q", ci, r.end, want)
+			}
+		}
+	}
+}
+
+func TestDepsScriptWithoutRoot(t *testing.T) {
+	const permitted = `shift 2; "$@"` // drops env and its variable
+	for _, c := range []struct {
+		name, sudo, apt string
+		installs        bool
+	}{
+		{name: "no sudo", apt: "true"},
+		{name: "sudo refuses", sudo: "false", apt: "true"},
+		{name: "no apt-get", sudo: permitted},
+		{name: "no network", sudo: permitted, apt: `[ "$2" = --version ]`},
+		{name: "sudo works", sudo: permitted, apt: "true", installs: true},
+	} {
+		dir := fakePrograms(t, map[string]string{"id": "echo 1000", "sleep": "true", "sudo": c.sudo, "apt-get": c.apt})
+		script, err := os.ReadFile("../../../scripts/deps.sh") // Reading it here makes go test notice changes.
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, ci := range []string{"", "true"} {
+			cmd := exec.Command("bash", "-c", string(script))
+			cmd.Env = []string{"PATH=" + dir, "CI=" + ci, "PYTHONHOME=" + dir} // Python then finds no modules.
+			out, err := cmd.CombinedOutput()
+			if want := c.installs || ci == ""; (err == nil) != want {
+				t.Errorf("%s, CI=%s: got error %v, want success: %v\n%s", c.name, ci, err, want, out)
+			}
+			_, packages, _ := strings.Cut(string(out), "apt-get update && apt-get install ")
+			advises := strings.Contains(packages, " redis-tools ") && strings.Contains(packages, " '?name(^caddy$)'")
+			if advises == c.installs {
+				t.Errorf("%s, CI=%s: prints the install command: %v, want %v\n%s", c.name, ci, advises, !c.installs, out)
+			}
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package outcome
+
+import (
+	"maps"
+	"slices"
+
+	"weir/internal/observe/pathgroup"
+)
+
+// This file finds the listeners and routes that refuse the clients they used to serve. Refusals alone say nothing,
+// because scanners and floods get them all day.
+
+const (
+	censusSteps = 3           // steps that count as the present
+	usualSteps  = 2 * minute  // steps whose median is usual
+	longestLoss = 60 * minute // until a loss of clients becomes usual, or only a notice if none are left
+
+	knownWeight = 5  // strangers that a known client outweighs in the choice of a cause
+	idleSteps   = 5  // latest steps with refusals by which a listener without clients is judged
+	checksEach  = 15 // most health checks from one address in the present
+)
+
+// census is the numbers of clients at present.
+type census struct {
+	served, refused float64
+	knownRefusals   float64 // refused requests of the clients that have been served
+}
+
+// refusalWatch follows the clients of a listener or a route.
+type refusalWatch struct {
+	window window   // the present
+	past   []census // without the steps of a loss
+	known  pastClients
+	loss   loss
+}
+
+// loss is a run of steps in which refusals have replaced most clients.
+type loss struct {
+	steps, refusingSteps, refusals int
+	last                           int // latest step with refusals
+}
+
+// refusing is the evidence that clients are being refused.
+type refusing struct {
+	window window
+	cause  Cause
+	census
+	usual       float64 // served clients before
+	first, last int     // steps
+	isOnePath   bool    // whether the rest of the route is served
+}
+
+// background is what a watch needs to know about the rest of the gateway.
+type background struct {
+	unrouted window          // present events without a route; a route's clients end up there if its match is wrong
+	strays   clients         // the refused clients of those
+	familiar map[string]bool // see usualWaits
+}
+
+// takeCensus counts each client by most of its requests.
+func takeCensus(c *counts) census {
+	return census{
+		served:  c.admitted.countIf(func(one client) bool { return one.requests >= c.refused.requestsOf(one.id) }),
+		refused: c.refused.countIf(func(one client) bool { return one.requests > c.admitted.requestsOf(one.id) }),
+	}
+}
+
+// step takes the next record, and returns nil unless most clients have been refused for a while.
+func (w *refusalWatch) step(r *record, b background) *refusing {
+	w.window = appendLatest(w.window, r, censusSteps)
+	sum := w.window.counts()
+	now := takeCensus(&sum)
+	isCrowd := now.refused >= many
+	now.refused += b.strays.count()
+	for _, c := range slices.Concat(sum.refused.sample, b.strays.sample) {
+		if w.known.has(c) {
+			now.knownRefusals += float64(c.requests)
+		}
+	}
+	found := w.findLoss(&sum, now, isCrowd, b)
+	if found == nil || (w.loss.steps >= longestLoss && now.served > 0) {
+		w.learn(r, now)
+		return nil
+	}
+
+	l := &w.loss
+	l.steps++
+	for _, latest := range found.window {
+		if c := (window{latest}).causes()[found.cause]; c != nil && latest.step == r.step {
+			l.refusingSteps++
+			l.refusals += c.requests
+			l.last = r.step
+		}
+	}
+	if l.refusingSteps < lastingSteps-1 || l.refusals < few { // The census has taken a step to change.
+		return nil
+	}
+	found.first, found.last = r.step-l.steps+1, l.last
+	return found
+}
+
+func (w *refusalWatch) learn(r *record, now census) {
+	if w.loss.steps >= longestLoss {
+		w.past = nil
+	}
+	w.loss = loss{}
+	w.known.step(r.admitted)
+	w.past = appendLatest(w.past, now, usualSteps)
+}
+
+// findLoss returns nil unless most of the usual clients are no longer served, and refusals explain that.
+func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, b background) *refusing {
+	if now.refused == 0 || len(w.past) < lastingSteps {
+		return nil
+	}
+	usual := w.usual()
+	hasFallen := now.served < usual.served/2
+	hasRisen := now.refused-usual.refused >= max(usual.served/2, usual.refused/4)
+	if !hasFallen || !hasRisen {
+		return nil
+	}
+
+	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual.served}
+	var hit *clients
+	f.cause, hit = w.commonestRefusal(f.window)
+	f.refused = hit.count()
+
+	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
+	// A balancer's checks may have been refused all along.
+	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
+	areMany := isCrowd || (usual.served >= many && f.refused >= many)
+	isReplaced := areMany && b.countVisitors(hit, f.window) >= f.refused/2
+	// Many users may share an address, so a single one counts only if it gets nothing.
+	isPartial := f.refused < several && sum.admitted.countIf(func(c client) bool { return hit.requestsOf(c.id) > 0 }) > 0
+	if (!areTheSame && !isReplaced) || isPartial || f.refused < refusalRules[f.cause.Reason].forProblem {
+		return nil
+	}
+	return f
+}
+
+// countVisitors counts refused clients, without those that have only asked for paths that were never served.
+func (b background) countVisitors(hit *clients, w window) float64 {
+	var visitors, scanners clients
+	for group, g := range w.groups() {
+		if b.familiar[group.Name] {
+			visitors.merge(g.refused)
+		} else {
+			scanners.merge(g.refused)
+		}
+	}
+	return hit.countIf(func(c client) bool { return visitors.requestsOf(c.id) > 0 || scanners.requestsOf(c.id) == 0 })
+}
+
+func (w *refusalWatch) usual() census {
+	var served, refused, known []float64
+	for _, c := range w.past {
+		served = append(served, c.served)
+		refused = append(refused, c.refused)
+		known = append(known, c.knownRefusals)
+	}
+	slices.Sort(served)
+	slices.Sort(refused)
+	slices.Sort(known)
+	n := len(w.past)
+	return census{served: served[n/2], refused: refused[n/4], knownRefusals: known[n/4]} // The last steps may be part of the loss.
+}
+
+// commonestRefusal returns the cause that hits the most clients, and those clients. Known ones count more. There must be one.
+func (w *refusalWatch) commonestRefusal(in window) (Cause, *clients) {
+	causes := in.causes()
+	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind != Refusal })
+	cause := commonest(causes, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
+	hit := new(clients)
+	for other, c := range causes {
+		if other.Reason == cause.Reason {
+			hit.merge(*c)
+		}
+	}
+	return cause, hit
+}
+
+// idleWatch finds a listener that keeps refusing, and has served nobody lately.
+type idleWatch struct {
+	refusals window // latest steps with any
+}
+
+// step follows that of the listener's refusalWatch.
+func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
+	if r.refused.requests > 0 {
+		w.refusals = appendLatest(w.refusals, r, idleSteps)
+	}
+	w.refusals = w.refusals.since(r.step - memorySteps)
+	if len(w.refusals) <= lastingSteps || !goesOn(w.refusals, r.step) {
+		return nil
+	}
+	f := &refusing{window: w.refusals, first: w.refusals[0].step, last: w.refusals[len(w.refusals)-1].step}
+	var hit *clients
+	f.cause, hit = listener.commonestRefusal(w.refusals)
+	f.refused = hit.count()
+
+	known := &listener.known.all
+	servesNobody := known.requests < few && listener.window.counts().admitted.requests == 0
+	servesOnlyChecks := f.refused >= 2*many*max(1, known.count()) && listener.admitsOnlyChecks()
+	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < refusalRules[f.cause.Reason].forNotice {
+		return nil
+	}
+	return f
+}
+
+// admitsOnlyChecks reports whether the served requests look like health checks: a few addresses, one path and a low rate.
+func (w *refusalWatch) admitsOnlyChecks() bool {
+	addresses := w.known.all.count()
+	if addresses >= many || float64(w.window.counts().admitted.requests) > checksEach*addresses {
+		return false
+	}
+	groups := w.window.groups()
+	maps.DeleteFunc(groups, func(_ pathgroup.Group, g *groupTally) bool { return g.served.requests == 0 })
+	return len(groups) <= 1
+}

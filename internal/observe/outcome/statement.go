@@ -1,0 +1,159 @@
+package outcome
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"weir/internal/base/printable"
+	"weir/internal/observe/pathgroup"
+)
+
+// This file puts the evidence into words.
+
+const namedGroups = 3
+
+// statement is the parts of a finding's summary.
+type statement struct {
+	symptom, cause, extent, advice string
+	groups                         []pathgroup.Group // the worst first
+	first, last                    int               // steps
+	isNotice                       bool
+}
+
+func (s *statement) summary(place Place, changedAt time.Time) string {
+	subject := "route " + place.Route
+	if place.Route == "" {
+		subject = "listener " + place.Listener
+	} else if place.Pool != "" {
+		subject += " is failing: pool " + place.Pool
+	}
+	sentences := []string{subject + " " + s.symptom + ", because " + s.cause, s.extent + describeGroups(s.groups)}
+	if !changedAt.IsZero() {
+		sentences = append(sentences, "The configuration was reloaded just before, at "+changedAt.UTC().Format("15:04:05 MST"))
+	}
+	return strings.Join(append(sentences, s.advice), ". ")
+}
+
+func describeGroups(groups []pathgroup.Group) string {
+	var names []string
+	for _, g := range groups[:min(len(groups), namedGroups)] {
+		names = append(names, g.Name)
+	}
+	switch {
+	case len(groups) == 0:
+		return ""
+	case len(groups) > namedGroups:
+		return fmt.Sprintf(", on %s and %d more", strings.Join(names, ", "), len(groups)-namedGroups)
+	}
+	return ", on " + strings.Join(names, ", ")
+}
+
+func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
+	s := &statement{
+		symptom: fmt.Sprintf("failed %.0f%% of its last %d requests", max(1, 100*float64(f.failures)/float64(f.requests)), f.requests),
+		extent:  fmt.Sprintf("That affects %.0f of %s", f.clients, countClients(f.all)),
+		groups:  worstGroups(f.window, func(g *groupTally) *clients { return &g.failed }),
+		first:   f.window[0].step,
+		last:    f.last,
+	}
+	s.cause, s.advice = cause.explain()
+	if cause.Reason == Unanswered && cause.Detail == "" && len(s.groups) > 0 {
+		if usual := waits.median(s.groups[0]); usual > 0 {
+			s.cause += ", which usually responds in " + printable.Latency(usual)
+		} else {
+			s.cause += ", which has not responded to such a request yet"
+		}
+	}
+	return s
+}
+
+// describeRefusals returns nil for nil.
+func describeRefusals(f *refusing) *statement {
+	if f == nil {
+		return nil
+	}
+	s := &statement{
+		symptom:  "is refusing most of its clients",
+		extent:   fmt.Sprintf("It was serving %s, and now serves %.0f", countClients(f.usual), f.served),
+		groups:   worstGroups(f.window, func(g *groupTally) *clients { return &g.refused }),
+		first:    f.first,
+		last:     f.last,
+		isNotice: f.usual == 0 || f.last-f.first >= longestLoss || refusalRules[f.cause.Reason].isIntended,
+	}
+	if f.usual == 0 {
+		s.symptom = "is serving next to none of its clients"
+		s.extent = "Unless they are scanners, that is a mistake"
+	}
+	if f.isOnePath { // The path may have been removed on purpose.
+		s.symptom = "has a path that refuses most of its clients"
+		s.isNotice = true
+	}
+	if len(s.groups) > 0 {
+		s.extent += ". It refuses " + countClients(f.refused) + f.describeRoute()
+	}
+	s.cause, s.advice = f.cause.explain()
+	if f.cause.Reason == "limited" && len(findProxies(f.window)) > 0 {
+		s.advice = "One address forwards for many of them. " + ProxyAdvice
+	}
+	return s
+}
+
+// describeRoute names the route at which the cause hits the most clients, or returns "".
+func (f *refusing) describeRoute() (text string) {
+	most := 0.0
+	for t := range f.window.tallies {
+		if c := t.causes[f.cause]; c != nil && t.route != "" && c.count() > most {
+			most = c.count()
+			text = ", mostly at route " + t.route
+		}
+	}
+	return text
+}
+
+func countClients(n float64) string {
+	if n == 1 {
+		return "1 client"
+	}
+	return fmt.Sprintf("%.0f clients", n)
+}
+
+func (f *failing) commonestCause() Cause {
+	causes := f.window.causes()
+	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind == Refusal })
+	return commonest(causes, (*clients).count)
+}
+
+// commonest returns the cause whose clients weigh the most.
+func commonest(causes map[Cause]*clients, weight func(*clients) float64) Cause {
+	return slices.MaxFunc(slices.Collect(maps.Keys(causes)), func(a, b Cause) int {
+		return cmp.Or(cmp.Compare(weight(causes[a]), weight(causes[b])), causes[a].requests-causes[b].requests,
+			cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Detail, b.Detail))
+	})
+}
+
+// worstGroups ranks the groups by their affected clients. It leaves out those with a small part of the worst one's trouble.
+func worstGroups(w window, affected func(*groupTally) *clients) []pathgroup.Group {
+	const smallPart = 4
+	all := w.groups()
+	maps.DeleteFunc(all, func(group pathgroup.Group, g *groupTally) bool {
+		return group == *pathgroup.Other || affected(g).requests == 0
+	})
+	ranked := slices.SortedFunc(maps.Keys(all), func(a, b pathgroup.Group) int {
+		x, y := affected(all[a]), affected(all[b])
+		return cmp.Or(cmp.Compare(y.count(), x.count()), y.requests-x.requests, cmp.Compare(a.Name, b.Name))
+	})
+	named := map[string]bool{} // Several routes may have a group of the same name.
+	var worst []pathgroup.Group
+	for _, group := range ranked {
+		own, most := affected(all[group]), affected(all[ranked[0]])
+		if !named[group.Name] && smallPart*own.count() >= most.count() && smallPart*own.requests >= most.requests {
+			named[group.Name] = true
+			worst = append(worst, group)
+		}
+	}
+	return worst
+}

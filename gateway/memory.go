@@ -1,6 +1,9 @@
 package gateway
 
 import (
+	"math"
+	"runtime/debug"
+
 	"weir/gateway/pool"
 	"weir/gateway/recode"
 	"weir/gateway/relay"
@@ -42,7 +45,11 @@ func (g *Gateway) installMemory(s *Snapshot) {
 	}
 	all, json := s.Conf.RequestMemory()
 	g.recoding.Limit.Store(int64(json))
-	g.memory.Configure(budget.Limits{All: int64(all), Documents: int64(json), Shared: len(s.Conf.Pools) > 1}, used)
+	limits := budget.Limits{All: int64(all), Documents: int64(json), Shared: len(s.Conf.Pools) > 1}
+	if process := debug.SetMemoryLimit(-1); process != math.MaxInt64 {
+		limits.Process = process
+	}
+	g.memory.Configure(limits, used)
 }
 
 // openClaim counts what an HTTP/2 or HTTP/3 client sends before the gateway reads it.

@@ -18,8 +18,10 @@ func (c *Cache) worthSharing(f *Flight, l *lookupState) bool {
 	return !f.isPersonal() || c.wasShareable(f.hash, l.base)
 }
 
-// isPersonal reports whether the request has a cookie or credentials.
-func (f *Flight) isPersonal() bool { return f.cookie || len(f.credentials) > 0 }
+// isPersonal reports whether the request has credentials, or a cookie that the policy doesn't ignore.
+func (f *Flight) isPersonal() bool {
+	return (f.cookie && !f.policy.StoreCookies) || len(f.credentials) > 0
+}
 
 // isShareable reports whether s shows that signed-in users get the same response. The policy's TTL on a response to an
 // anonymous request doesn't.

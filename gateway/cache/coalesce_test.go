@@ -51,6 +51,17 @@ func TestUsersWaitOnlyForWhatWasShareable(t *testing.T) {
 	}
 }
 
+func TestIgnoredCookiesLetACrowdWait(t *testing.T) {
+	for field, waits := range map[string]bool{"cookie: ": true, "authorization: ": false} {
+		s := coalescing(t)
+		s.p.StoreCookies = true
+		s.ask("/a", field+"ann")
+		if _, bob := s.ask("/a", field+"bob"); (bob.Outcome == Wait) != waits {
+			t.Errorf("with %q, the second user of a cold page gets %v, want a wait: %v", field, bob.Outcome, waits)
+		}
+	}
+}
+
 func TestAnonymousCrowdDoesNotWaitForAUser(t *testing.T) {
 	s := coalescing(t)
 	s.ask("/a", "cookie: ann")

@@ -4,6 +4,9 @@
 // first denied what only adds speed, and then what new requests need. The rest stays free for the other accounts.
 // Each of those may hold a multiple of what is still free, as with the dynamic thresholds of a switch's shared buffer.
 // So a second hung pool can't take the whole rest either. Nothing waits, and no request is evicted.
+//
+// The bytes are reservations, and the budget leaves room for caches and tables that may be empty. So an account may
+// overdraw its level while the process has the memory, even if all of the overdraft were still to be filled.
 package budget
 
 import (
@@ -40,6 +43,7 @@ type Limits struct {
 	All       int64 // bytes of all requests
 	Documents int64 // part of those for parsed bodies
 	Shared    bool  // whether there are several pools
+	Process   int64 // memory limit of the process; 0 allows no overdraft
 }
 
 // The kinds of bytes that have a limit.
@@ -57,11 +61,15 @@ var (
 	aloneLevels  = [kinds]percents{all: {50, 90, 100}, documents: {50, 100, 100}}
 )
 
+// processLevels are the levels up to which the memory in use and an overdraft together may fill Limits.Process.
+var processLevels = percents{Normal: 65, Urgent: 70}
+
 // freeMultiples are how many times the free bytes any other account may hold, by Need.
 var freeMultiples = [Forced]int64{1, 8, 16}
 
 // Budget is the memory of all requests. It is safe for concurrent use, and must be configured before the first Hold.
 type Budget struct {
+	inUse  func() int64 // replacement of liveBytes in tests, or nil
 	limits atomic.Pointer[Limits]
 	active atomic.Pointer[[]*Account]
 	held   [kinds]atomic.Int64
@@ -147,7 +155,10 @@ func (a *Account) allows(kind int, need Need, own int64) bool {
 	if need == Forced || total <= level(need) {
 		return true
 	}
-	// What the largest account has forced beyond its level doesn't come out of the others' share.
+	if kind == all && a.budget.hasRoomFor(total-level(need), limits.Process/100*processLevels[need]) {
+		return true
+	}
+	// What the largest account holds beyond its level doesn't come out of the others' share.
 	largest := a.largestOther(kind)
 	free := limit - total
 	if kind == all {

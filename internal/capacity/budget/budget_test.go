@@ -1,6 +1,7 @@
 package budget
 
 import (
+	"runtime"
 	"sync"
 	"testing"
 )
@@ -45,6 +46,35 @@ func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
 	expect(t, "spare bytes of a second pool", fill(second, Spare), 125)
 	expect(t, "once that hangs too", fill(second, Normal), 222)
 	expect(t, "what is left for a third pool", fill(healthy, Normal), 24)
+}
+
+func TestOverdraftFollowsTheMemoryInUse(t *testing.T) {
+	b, busy, other, _ := threePools(Limits{All: 1000, Documents: 300, Shared: true, Process: 4000})
+	inUse := int64(2700)
+	b.inUse = func() int64 { return inUse }
+	expect(t, "new bodies in a full process", fill(busy, Normal), 670)
+	inUse = 1000
+	expect(t, "with 1,600 bytes below the ceiling", fill(busy, Normal), 670+1600)
+	expect(t, "spare bytes", fill(busy, Spare), 670+1600)
+	expect(t, "with small requests", fill(busy, Urgent), 750+1800)
+	inUse = 3500
+	expect(t, "another pool, once the process is full", fill(other, Normal), 222)
+
+	b, only, _, _ := threePools(Limits{All: 1000, Documents: 300, Process: 1 << 40})
+	b.inUse = func() int64 { return 0 }
+	expect(t, "documents, which have their own limit", fill(only, Normal|Document), 300)
+}
+
+func TestLiveBytesLeaveOutGarbage(t *testing.T) {
+	const size = 64 << 20
+	kept := make([]byte, size)
+	runtime.GC()
+	with := liveBytes()
+	runtime.KeepAlive(kept)
+	runtime.GC()
+	if without := liveBytes(); with < size || without > with-size/2 {
+		t.Errorf("got %d live bytes with a slice of %d, and %d after it", with, size, without)
+	}
 }
 
 func TestOnlyPoolGetsTheWholeBudget(t *testing.T) {

@@ -1,6 +1,11 @@
 package outcome
 
-import "math"
+import (
+	"math"
+	"strings"
+
+	"weir/internal/base/printable"
+)
 
 // Cause is why a client was not served.
 type Cause struct {
@@ -30,15 +35,15 @@ const (
 	FixedResponse = "fixed_response"
 )
 
-// refusalRule says what a reason for refusals means. Any reason counts without one.
-type refusalRule struct {
+// reasonRule says what a reason means. Any reason for refusals counts without one.
+type reasonRule struct {
 	text, advice string
 	isIntended   bool    // whether the operator has set it in order to refuse clients
 	forProblem   float64 // fewest clients that make a problem
 	forNotice    float64 // fewest clients that make a notice, if none were served before
 }
 
-var refusalRules = map[string]refusalRule{
+var refusalRules = map[string]reasonRule{
 	"no_route":        {text: "no route matches their requests", advice: "Check the routes' hosts and paths with weir explain"},
 	"unauthenticated": {text: "their credentials are refused", advice: "Check the route's auth, and the audience and keys of its issuer"},
 	"forbidden":       {text: "their requests are forbidden", advice: "Check the allow and deny lists, scopes and plans with weir explain"},
@@ -62,41 +67,30 @@ var refusalRules = map[string]refusalRule{
 	"per_ip":         {text: "they have too many connections", advice: "Check the listener's limits.connections_per_ip, and trusted_proxies"},
 }
 
-// explain returns the cause in words, and what to do about it.
-func (c Cause) explain() (text, advice string) {
-	switch c.Reason {
-	case ServerError:
-		text = "the route's endpoints are returning server errors"
-		if c.Detail != "" {
-			text += " (" + c.Detail + ")"
-		}
-		return text, "See the application's log"
-	case NoResponse:
-		return "the route's endpoints are unreachable, too slow or dropping connections", "Check pool " + c.Pool + " and the access log"
-	case Unanswered:
-		if c.Detail != "" {
-			return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"
-		}
-		return "clients gave up waiting for pool " + c.Pool, `Check whether it hangs, or set "hold: request" on a route for long polls`
-	case Stalled:
-		return "the responses of pool " + c.Pool + " stall after their headers",
-			`Check whether the application hangs, or set "hold: headers" on a route for streams`
-	}
-	rule, ok := refusalRules[c.Reason]
-	if !ok || c.Kind != Refusal {
-		rule = refusalRule{text: "weir responds with " + c.Reason, advice: "See the access log"}
-	}
-	if c.Detail != "" {
-		rule.text += " (" + shorten(c.Detail) + ")"
-	}
-	return rule.text, rule.advice
+// failureTexts describe the failures of endpoints. POOL stands for the pool's name.
+var failureTexts = map[string]reasonRule{
+	ServerError: {text: "the route's endpoints are returning server errors", advice: "See the application's log"},
+	NoResponse:  {text: "the route's endpoints are unreachable, too slow or dropping connections", advice: "Check pool POOL and the access log"},
+	Unanswered:  {text: "clients gave up waiting for pool POOL", advice: `Check whether it hangs, or set "hold: request" on a route for long polls`},
+	Stalled: {text: "the responses of pool POOL stall after their headers",
+		advice: `Check whether the application hangs, or set "hold: headers" on a route for streams`},
 }
 
-// shorten leaves room for the rest of an alert's summary.
-func shorten(detail string) string {
-	const longest = 100
-	if letters := []rune(detail); len(letters) > longest {
-		return string(letters[:longest]) + "…"
+// explain returns the cause in words, and what to do about it.
+func (c Cause) explain() (text, advice string) {
+	if c.Reason == Unanswered && c.Detail != "" {
+		return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"
 	}
-	return detail
+	rule, ok := failureTexts[c.Reason]
+	if c.Kind == Refusal {
+		rule, ok = refusalRules[c.Reason]
+	}
+	if !ok {
+		rule = reasonRule{text: "weir responds with " + c.Reason, advice: "See the access log"}
+	}
+	text = strings.Replace(rule.text, "POOL", c.Pool, 1)
+	if c.Detail != "" {
+		text += " (" + printable.Cut(c.Detail, 100) + ")" // The rest of an alert's summary needs room too.
+	}
+	return text, strings.Replace(rule.advice, "POOL", c.Pool, 1)
 }

@@ -116,3 +116,28 @@ func (p *pastClients) step(c clients) {
 }
 
 func (p *pastClients) has(c client) bool { return p.all.requestsOf(c.id) > 0 }
+
+// volumes is a count-min sketch of the clients' requests. Unlike a sample, it never misses a big client.
+type volumes [4][64]float32
+
+func (v *volumes) add(id uint32, n int) {
+	for row := range v {
+		v[row][id>>(8*row)%64] += float32(n)
+	}
+}
+
+// merge adds w, and keeps that share of the earlier requests.
+func (v *volumes) merge(w *volumes, kept float32) {
+	for i := range 4 * 64 {
+		v[i/64][i%64] = kept*v[i/64][i%64] + w[i/64][i%64]
+	}
+}
+
+// shareOf returns a client's share of the requests, or slightly more.
+func (v *volumes) shareOf(id uint32) float64 {
+	var all float32
+	for _, n := range v[0] {
+		all += n
+	}
+	return float64(min(v[0][id%64], v[1][id>>8%64], v[2][id>>16%64], v[3][id>>24%64]) / all)
+}

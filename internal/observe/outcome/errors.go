@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"maps"
 	"math"
 	"slices"
 
@@ -14,44 +15,54 @@ const (
 	windowRequests = 100
 	// A route has recovered once so many more requests should have failed, and haven't.
 	recoveryFailures = 10
+	// A single client may fail unreported if it had less than this share of the served requests.
+	smallShare = 0.1
 )
 
 // errorWatch follows the errors of a route, or of one pool of its split.
 type errorWatch struct {
-	window  window
-	callers pastClients // those that the application has served
+	window     window
+	usual      volumes // served requests of the last calm steps
+	usualSteps int     // number of steps in usual
 }
 
 // failing is the evidence that clients keep failing.
 type failing struct {
-	window             window // from the first failing step on
-	last               int    // latest failing step
-	failures, requests int
-	clients, all       float64
+	window window           // from the first failing step on
+	last   int              // latest failing step
+	path   *pathgroup.Group // the only group that fails, or nil if the route does
 }
 
 func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
-func (c *counts) judged() int   { return c.failures() + c.worked.requests + c.turnedAway.requests }
 
-func (c *counts) callers() clients {
-	all := c.worked
-	all.merge(c.failed)
-	all.merge(c.gaveUp)
-	all.merge(c.turnedAway)
-	return all
+// requestsOf also knows a failing client that is outside the sample of all callers.
+func (c *counts) requestsOf(id uint32) int {
+	return int(max(c.callers.requestsOf(id), c.failed.requestsOf(id)+c.gaveUp.requestsOf(id)))
 }
 
-// step takes the next record, and returns nil unless more than the tolerated share of the clients keep failing.
+// step takes the next record, and returns nil unless too many requests or clients keep failing.
 func (w *errorWatch) step(r *record, tolerated float64) *failing {
-	w.callers.step(r.worked)
+	f := w.findFailing(r, tolerated)
+	// An outage must not make its clients look small, and neither must a night with nothing but health checks.
+	isCalm := f == nil && float64(r.failures()) <= tolerated*float64(r.callers.requests)
+	if isCalm && (r.worked.requests > few || r.worked.count() >= several) {
+		w.usualSteps++
+		for _, t := range r.parts {
+			w.usual.merge(t.volumes, 1-1/float32(memorySteps*len(r.parts)))
+		}
+	}
+	return f
+}
+
+func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 	failures, requests := w.slide(r)
 	if failures < few {
 		return nil
 	}
 	sum := w.window.counts()
 	v := w.newVote(&sum)
-	share := v.share(&sum, w.window)
-	bad := slices.DeleteFunc(slices.Clone(w.window), func(r *record) bool { return v.share(&r.counts, window{r}) <= tolerated })
+	share := v.share(w.window)
+	bad := slices.DeleteFunc(slices.Clone(w.window), func(r *record) bool { return v.share(window{r}) <= tolerated })
 	// Some clients leave the slowest requests of a healthy route, so departures must be beyond chance.
 	chance := 3 * math.Sqrt(tolerated/float64(requests)) * float64(sum.gaveUp.requests) / float64(failures)
 	if share <= tolerated+chance || len(bad) == 0 {
@@ -60,7 +71,7 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 
 	first, last := bad[0].step, bad[len(bad)-1].step
 	after := w.window.since(last + 1)
-	expected := min(share, float64(failures)/float64(requests)) * float64(new(after.counts()).judged())
+	expected := min(share, float64(failures)/float64(requests)) * float64(after.counts().callers.requests)
 	if expected >= recoveryFailures {
 		w.window = after
 		return nil
@@ -69,13 +80,21 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 	if !keepsFailing || !goesOn(bad, r.step) {
 		return nil
 	}
-	f := &failing{window: w.window.since(first), last: last}
-	sum = f.window.counts()
-	f.failures, f.requests = sum.failures(), sum.judged()
-	f.all = new(sum.callers()).count()
-	sum.failed.merge(sum.gaveUp)
-	f.clients = min(sum.failed.count(), f.all)
-	return f
+	return &failing{window: w.window.since(first), last: last}
+}
+
+// findBrokenPath returns the group that always fails for the most clients, or nil. It ignores one client's own bad request.
+func (w *errorWatch) findBrokenPath(now int, familiar map[string]bool) (worst *failing) {
+	most := 0.0
+	for group, g := range w.window.failingGroups() {
+		isKnown := group != *pathgroup.Other && (g.failed.count() > 1 || familiar[group.Name])
+		alwaysFails := g.served.requests == 0 && len(g.steps) >= lastingSteps && goesOn(g.steps, now)
+		if isKnown && alwaysFails && g.failed.count() > most {
+			most = g.failed.count()
+			worst = &failing{window: g.steps, last: g.steps[len(g.steps)-1].step, path: &group}
+		}
+	}
+	return worst
 }
 
 // goesOn reports whether the time since the last of some steps is no more than an ordinary gap between them.
@@ -86,7 +105,7 @@ func goesOn(steps window, now int) bool {
 
 // slide adds a record, drops the old ones, and returns the totals of the rest.
 func (w *errorWatch) slide(next *record) (failures, requests int) {
-	if next.judged() > 0 {
+	if next.callers.requests > 0 {
 		w.window = append(w.window, next)
 	}
 	for i, r := range slices.Backward(w.window) {
@@ -96,66 +115,64 @@ func (w *errorWatch) slide(next *record) (failures, requests int) {
 			break
 		}
 		failures += r.failures()
-		requests += r.judged()
+		requests += r.callers.requests
 	}
 	return failures, requests
+}
+
+// failingGroup is a group's latest requests, back to the step that shows its failures to last.
+type failingGroup struct {
+	groupTally
+	steps window // those with failures
+}
+
+// failingGroups returns the groups most of whose latest requests have failed.
+func (w window) failingGroups() (groups map[pathgroup.Group]*failingGroup) {
+	if !slices.ContainsFunc(w, func(r *record) bool { return r.failures() > 0 }) {
+		return nil
+	}
+	for _, r := range slices.Backward(w) {
+		for group, step := range (window{r}).groups() {
+			if g := entry(&groups, group); g.failed.requests < few || len(g.steps) < lastingSteps {
+				g.merge(step)
+				if step.failed.requests > 0 {
+					g.steps = slices.Insert(g.steps, 0, r)
+				}
+			}
+		}
+	}
+	maps.DeleteFunc(groups, func(_ pathgroup.Group, g *failingGroup) bool {
+		return g.failed.requests < few || g.failed.requests <= g.served.requests
+	})
+	return groups
 }
 
 // vote says how much each client's failures count.
 type vote struct {
 	countsDepartures bool
-	brokenGroups     []pathgroup.Group // A client that needs one of these fails, whatever else it gets.
-	excused          *client           // the one that fails most, if there are many
+	brokenGroups     []pathgroup.Group       // A client that needs one of these fails, whatever else it gets.
+	sizeOf           func(id uint32) float64 // a client's usual share of the requests
 }
 
 func (w *errorWatch) newVote(sum *counts) (v vote) {
-	// One client's short timeout is its own matter, unless a whole group has stopped answering.
-	v.countsDepartures = sum.gaveUp.count() >= several
-	for group, g := range w.window.groups() {
-		if g.failed.requests < few || !w.window.mostlyFails(group) {
-			continue
-		}
+	// One client's short timeout is its own matter, unless most requests of the route or of a group get no answer.
+	v.countsDepartures = sum.gaveUp.count() > 1 || 2*sum.gaveUp.requests > sum.callers.requests
+	for group, g := range w.window.failingGroups() {
 		v.countsDepartures = true
 		if g.failed.count() >= several {
 			v.brokenGroups = append(v.brokenGroups, group)
 		}
 	}
-	if failed, past := v.failed(sum), &w.callers.all; past.count() >= many && failed.requests > 0 {
-		worst := slices.MaxFunc(failed.sample, func(a, b client) int { return int(a.requests) - int(b.requests) })
-		if isMainClient := 2*int(past.requestsOf(worst.id)) > past.requests; !isMainClient { // The others may be health checks.
-			v.excused = &worst
-		}
+	v.sizeOf = w.usual.shareOf
+	if w.usualSteps < lastingSteps {
+		v.sizeOf = func(id uint32) float64 { return float64(sum.requestsOf(id)) / float64(sum.callers.requests) }
 	}
 	return v
 }
 
-// mostlyFails reports whether most of a group's latest requests have failed.
-func (w window) mostlyFails(group pathgroup.Group) bool {
-	var failed, others int
-	for i, r := range slices.Backward(w) {
-		for _, t := range r.parts {
-			if g := t.groups[group]; g != nil {
-				failed += g.failed.requests
-				others += g.served.requests
-			}
-		}
-		if failed >= few && len(w)-i >= lastingSteps {
-			break
-		}
-	}
-	return failed > others
-}
-
-func (v *vote) failed(c *counts) clients {
-	failed := c.failed
-	if v.countsDepartures {
-		failed.merge(c.gaveUp)
-	}
-	return failed
-}
-
-// share returns the mean of the clients' shares of failed requests. c is the sum of w.
-func (v *vote) share(c *counts, w window) float64 {
+// share returns the share of the requests that have failed, or that of the clients if it is larger. Each client counts with
+// the share of its own requests. While others are served, share leaves out the small client that adds the most.
+func (v *vote) share(w window) float64 {
 	var stuck clients
 	for t := range w.tallies {
 		for _, group := range v.brokenGroups {
@@ -164,16 +181,22 @@ func (v *vote) share(c *counts, w window) float64 {
 			}
 		}
 	}
-	failed, all := v.failed(c), c.callers()
-	votes := 0.0
+	c := w.counts()
+	failed, all := c.failed, &c.callers
+	if v.countsDepartures {
+		failed.merge(c.gaveUp)
+	}
+	votes, sum := map[uint32]float64{}, 0.0
 	for _, one := range all.sample {
-		switch {
-		case v.excused != nil && one.id == v.excused.id:
-		case stuck.requestsOf(one.id) > 0:
-			votes++
-		default:
-			votes += float64(failed.requestsOf(one.id)) / float64(one.requests)
+		votes[one.id] = max(float64(failed.requestsOf(one.id))/float64(one.requests), min(1, float64(stuck.requestsOf(one.id))))
+		sum += votes[one.id]
+	}
+	share := max(float64(failed.requests)/float64(all.requests), sum/float64(len(votes)))
+	for _, one := range failed.sample {
+		if c.worked.requests > int(c.worked.requestsOf(one.id)) && v.sizeOf(one.id) < smallShare {
+			ofRequests := float64(failed.requests-int(one.requests)) / float64(all.requests-c.requestsOf(one.id))
+			share = min(share, max(ofRequests, (sum-votes[one.id])/float64(len(votes)-1)))
 		}
 	}
-	return votes / float64(len(all.sample))
+	return share
 }

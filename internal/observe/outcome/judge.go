@@ -33,7 +33,9 @@ type Judge struct {
 	unrouted window
 	waits    usualWaits
 	proxies  map[netip.Addr]int // latest step in which each was found
-	change   change
+
+	changedAt   time.Time // latest change of the configuration
+	changedStep int       // its step, or 0
 }
 
 // result is what a step has found. It is immutable.
@@ -41,12 +43,6 @@ type result struct {
 	findings []Finding
 	proxies  []netip.Addr
 	steps    []map[Place]*tally // events of the last reportSteps
-}
-
-// change is a change of the configuration.
-type change struct {
-	at   time.Time
-	step int // 0 if there has been none
 }
 
 // watch follows a listener, a route, or one pool of a route's split.
@@ -63,7 +59,7 @@ type watch struct {
 
 // Context is what a step needs to know about the gateway.
 type Context struct {
-	Tolerated float64                // share of the clients that may fail
+	Tolerated float64                // share of the requests or clients that may fail
 	ChangedAt time.Time              // latest change of the configuration
 	IsDown    func(pool string) bool // Such a pool has its own alert.
 }
@@ -81,12 +77,12 @@ func (j *Judge) Findings() []Finding { return j.latest.Load().findings }
 // Step judges the events since the last step.
 func (j *Judge) Step(c Context) {
 	j.now++
-	if j.now > 1 && !c.ChangedAt.Equal(j.change.at) { // The start is no change.
-		j.change.step = j.now
+	if j.now > 1 && !c.ChangedAt.Equal(j.changedAt) { // The start is no change.
+		j.changedStep = j.now
 	}
-	j.change.at = c.ChangedAt
+	j.changedAt = c.ChangedAt
 	tallies := j.take()
-	j.setTails(j.waits.learn(j.now, tallies))
+	j.tails.Store(j.waits.learn(j.now, tallies))
 	records := j.sortByWatch(tallies)
 
 	// Listeners come first, and a split's pools before their route, because their findings replace the route's.
@@ -98,6 +94,9 @@ func (j *Judge) Step(c Context) {
 		s.judge(place, cmp.Or(records[place], &record{step: j.now}))
 	}
 
+	for _, t := range tallies {
+		t.volumes = nil // The windows keep the tallies for minutes.
+	}
 	maps.DeleteFunc(j.watches, func(_ Place, w *watch) bool { return j.now-w.seen > memorySteps })
 	maps.DeleteFunc(j.proxies, func(_ netip.Addr, seen int) bool { return j.now-seen > minute })
 	j.latest.Store(&result{
@@ -149,7 +148,10 @@ func (s *step) judge(place Place, r *record) {
 		found = s.judgeRoute(w, r, place.Pool)
 	}
 	if found != nil && !w.hasFinding {
-		w.changedAt = s.changeBefore(found.first)
+		w.changedAt = time.Time{}
+		if s.changedStep <= found.first && s.followsChange(found.first) {
+			w.changedAt = s.Judge.changedAt
+		}
 	}
 	w.hasFinding = found != nil
 	if found == nil {
@@ -168,16 +170,13 @@ func (s *step) judge(place Place, r *record) {
 	})
 }
 
-// changeBefore returns the time of a change in the minute up to a step, or zero.
-func (s *step) changeBefore(first int) time.Time {
-	if c := s.change; c.step > 0 && c.step <= first && first-c.step <= minute {
-		return c.at
-	}
-	return time.Time{}
+// followsChange reports whether the configuration has changed since a minute before a step.
+func (j *Judge) followsChange(step int) bool {
+	return j.changedStep > 0 && step-j.changedStep <= minute
 }
 
 func (s *step) judgeListener(w *watch, r *record) *statement {
-	lost := w.refusals.step(r, background{familiar: s.waits.familiar})
+	lost := w.refusals.step(r, background{Judge: s.Judge})
 	idle := w.idle.step(r, &w.refusals)
 	for _, address := range findProxies(w.refusals.window) {
 		s.proxies[address] = s.now
@@ -189,13 +188,17 @@ func (s *step) judgeListener(w *watch, r *record) *statement {
 }
 
 func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
+	f := w.errors.step(r, s.Tolerated)
 	var lost *refusing
 	if pool == "" {
-		whole := w.refusals.step(r, background{unrouted: s.unrouted, strays: s.strays, familiar: s.waits.familiar})
-		lost = cmp.Or(whole, w.paths.step(r, background{familiar: s.waits.familiar}))
+		whole := w.refusals.step(r, background{Judge: s.Judge, unrouted: s.unrouted, strays: s.strays})
+		lost = cmp.Or(whole, w.paths.step(r, background{Judge: s.Judge}))
+		if f == nil && lost == nil && s.Tolerated < 1 {
+			f = w.errors.findBrokenPath(s.now, s.waits.familiar)
+		}
 	}
-	if f := w.errors.step(r, s.Tolerated); f != nil {
-		cause := f.commonestCause()
+	if f != nil {
+		cause := commonest(f.window, false, (*clients).count)
 		if cause.Pool == "" || !s.IsDown(cause.Pool) {
 			return describeErrors(f, cause, &s.waits)
 		}

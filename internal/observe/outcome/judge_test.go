@@ -98,11 +98,14 @@ func (r *rig) run(steps int, flows ...flow) (got string) {
 }
 
 type phase struct {
-	want  string
-	flows []flow
+	want   string
+	flows  []flow
+	isEdit bool // whether a reload starts it
 }
 
-func steps(want string, flows ...flow) phase { return phase{want, flows} }
+func steps(want string, flows ...flow) phase { return phase{want: want, flows: flows} }
+
+func (p phase) afterEdit() phase { p.isEdit = true; return p }
 
 func TestIncidentsAndLookAlikes(t *testing.T) {
 	site := served(40, 5)
@@ -110,6 +113,13 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 	quiet, lasting := strings.Repeat(".", 6*minute), strings.Repeat("P", 6*minute)
 	scanner := refused("no_route", 1, 500).from(1000)
 	blog := served(200, 1).from(100).at("blog")
+	small, big := served(30, 1).from(100), served(1, 150)
+	crowd := served(2000, 1).from(100).churning()
+	outage := ".." + lasting + lasting + lasting
+	var windows []phase // Three customers use up a fixed window at the start of each minute.
+	for range 5 {
+		windows = append(windows, steps(".", served(3, 60)), steps(quiet[:minute-1], refused("limited", 3, 60)))
+	}
 	for name, phases := range map[string][]phase{
 		"all fail, and recover":         {calm, steps("..PP", failed(40, 5)), calm},
 		"recovery with usual errors":    {calm, steps("..PP", failed(40, 5)), steps(quiet, served(40, 33), failed(40, 1))},
@@ -119,11 +129,24 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 		"a fifth of 5000 clients":       {steps("..PP", served(4000, 1).churning(), failed(1000, 1).from(4000).churning())},
 		"the only client":               {alone, steps("..PP", failed(1, 20))},
 		"the only client, and scanners": {steps("..PP", failed(1, 20), refused(AppRefusal, 6, 1).from(9))},
-		"the only client, and checks":   {steps("......", served(1, 50), served(6, 1).from(9)), steps("...PP", failed(1, 50), served(6, 1).from(9))},
+		"the only client, and checks":   {steps("......", served(1, 50), served(6, 1).from(9)), steps("..PPP", failed(1, 50), served(6, 1).from(9))},
 		"two requests a minute":         {steps(quiet[:24]+lasting, failed(1, 1).rarely(6))},
 		"a rare path fails for all":     {calm, steps("..PP", served(40, 200), failed(10, 1).on(checkout))},
 		"one broken client of forty":    {calm, steps(quiet, site, failed(1, 900).from(40).on(checkout))},
-		"one broken client of six":      {steps(quiet, served(5, 1).rarely(minute*2), failed(1, 900).from(40))},
+		"one broken client of six":      {steps("...", served(5, 1)), steps(quiet, served(5, 1).rarely(2), failed(1, 900).from(40))},
+		"one broken client of four":     {steps(quiet, served(3, 16), failed(1, 1).from(40))},
+		"a flood of bad requests":       {alone, steps(quiet, served(1, 20), failed(1, 900).from(40))},
+		"two such floods":               {calm, steps("..PP", site, failed(2, 900).from(40))},
+		"two big customers":             {steps("......", small, served(3, 15)), steps(outage, small, served(1, 15), failed(2, 15).from(1))},
+		"a front end":                   {steps("......", small, big), steps(outage, small, failed(1, 150))},
+		"a front end that backs off":    {steps("......", served(3, 30).from(100), big), steps(quiet[:minute-3]+outage, served(3, 30).from(100), failed(1, 2))},
+		"a front end after a restart":   {steps(outage, small, failed(1, 150))},
+		"a front end beside a crowd":    {steps("......", crowd, served(1, 3000)), steps("..PP", crowd, failed(1, 3000))},
+		"a flood beside both":           {steps("......", crowd, served(1, 3000)), steps("......", crowd, served(1, 3000), failed(1, 3000).from(1))},
+		"a front end in the morning":    {alone, steps(quiet+quiet+quiet, served(1, 1).from(9)), steps("..PP", served(1, 1).from(9), failed(1, 20))},
+		"a path of few visitors":        {steps("..nnn", served(200, 1).churning(), failed(4, 1).from(500).churning().on(checkout))},
+		"a webhook's path":              {steps("......", site, served(1, 2).from(40).on(checkout)), steps("..nn", site, failed(1, 2).from(40).on(checkout))},
+		"a path that sometimes fails":   {steps(quiet, served(200, 1), served(2, 1).on(checkout), failed(4, 1).from(500).on(checkout))},
 		"a short restart":               {calm, steps("..", failed(40, 5)), calm},
 		"four strays":                   {steps("....", failed(1, 1)), steps(quiet)},
 		"the failing clients go away":   {calm, steps("..P", failed(40, 5)), steps("PP...")},
@@ -134,17 +157,27 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 		"one path hangs":         {calm, steps("..PP", site, left(40, 1).on(checkout))},
 		"one of four servers":    {calm, steps("..PP", served(40, 6), left(40, 2))},
 		"a hang for one address": {alone, steps("...PP", served(1, 15), left(1, 5).on(checkout))},
+		"hardly an answer":       {alone, steps("..PPP", served(1, 1), left(1, 24))},
+		"a hang for two clients": {steps("......", served(2, 10)), steps("..PP", served(2, 6), left(2, 4))},
 		"an impatient client":    {alone, steps(quiet, served(1, 20), left(1, 5))},
 		"a search box":           {calm, steps(quiet, site, left(40, 9).on(checkout).after(300*ms))},
 		"a slow search box":      {calm, steps(quiet, site, served(9, 1).on(checkout).after(4*time.Second), left(40, 9).on(checkout))},
 		"a cancelled batch":      {calm, steps(".", left(40, 50)), calm},
 
 		"a misspelled host":           {calm, steps(".."+lasting, refused("no_route", 40, 5)), steps("P...", site)},
-		"one host of two":             {steps("......", site, blog), steps("...PP", blog, refused("no_route", 40, 5))},
+		"one host of two":             {steps("......", site, blog), steps("..PPP", blog, refused("no_route", 40, 5))},
 		"visitors that come once":     {steps("......", site.churning()), steps(".."+lasting, refused("forbidden", 40, 1).churning())},
 		"beside a scanner":            {steps("......", site, scanner), steps("..PP", scanner, refused("forbidden", 40, 5))},
-		"the only client's token":     {alone, steps("...PP", refused("unauthenticated", 1, 20))},
-		"a limit that is far too low": {calm, steps("..PP", served(40, 1), refused("limited", 40, 9))},
+		"the only client's token":     {alone, steps("..PPP", refused("unauthenticated", 1, 20))},
+		"a limit that is far too low": {calm, steps("..PP", served(40, 1), refused("limited", 40, 9)).afterEdit()},
+		"the same without an edit":    {calm, steps(quiet[:minute]+"PP", served(40, 1), refused("limited", 40, 9))},
+		"a wrong limit for a crowd":   {steps("......", served(2000, 5)), steps("..PP", served(2000, 1), refused("limited", 2000, 4)).afterEdit()},
+		"three at their own limits":   {steps("......", served(3, 2)), steps(quiet, served(3, 5), refused("limited", 3, 15)).afterEdit()},
+		"three at their windows":      append([]phase{steps("......", served(3, 2))}, windows...),
+		"only a monitor is allowed":   {steps("......", site, served(1, 1).from(99)), steps("..PPP", served(1, 1).from(99), refused("forbidden", 40, 5))},
+		"only the big one is allowed": {steps("......", small, big), steps("...PP", big, refused("forbidden", 30, 1).from(100))},
+		"the big one is locked out":   {steps("......", small, big), steps("..PP", small, refused("unauthenticated", 1, 150))},
+		"a deploy that answers 401":   {calm, steps("..PP", refused(AppRefusal, 40, 5))},
 		"a block of everybody":        {calm, steps("..nn", refused("blocked", 40, 5))},
 		"wrong from the start":        {steps("...nn", refused("no_route", 1, 5)), steps("..", site)},
 		"only health checks pass":     {steps("...nn", served(2, 1).from(99), refused("no_route", 40, 5))},
@@ -166,6 +199,9 @@ func TestIncidentsAndLookAlikes(t *testing.T) {
 	} {
 		r := newRig()
 		for i, p := range phases {
+			if p.isEdit {
+				r.ChangedAt = r.ChangedAt.Add(time.Hour)
+			}
 			if got := r.run(len(p.want), p.flows...); got != p.want {
 				t.Errorf("%s, phase %d: got %s, want %s", name, i, got, p.want)
 			}

@@ -2,8 +2,8 @@
 //
 // The gateway reports each request, and each connection that ends before its first one. Every [StepLength], the judge asks:
 //
-//   - Do a route's clients keep getting errors or no response? Each client has one vote, however much it sends. (errors.go)
-//   - Have refusals replaced most of the clients that a listener or a route was serving? (refusals.go)
+//   - Do too many of a route's requests or clients keep getting errors or no response? (errors.go)
+//   - Have refusals replaced most of the clients or requests that a listener or a route was serving? (refusals.go)
 //
 // Clients are sampled, so memory doesn't grow with their number. The package does no I/O and reads no clock.
 package outcome

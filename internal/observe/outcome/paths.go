@@ -31,7 +31,7 @@ func (p *pathWatches) step(r *record, b background) (worst *refusing) {
 				groups: map[pathgroup.Group]*groupTally{group: g},
 			})
 		}
-		if f := w.step(own, b); f != nil && f.usual >= many && (worst == nil || f.usual > worst.usual) {
+		if f := w.step(own, b); f != nil && f.usual.served >= many && (worst == nil || f.usual.served > worst.usual.served) {
 			f.isOnePath = true
 			worst = f
 		}

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,10 +15,10 @@ const batchSize = 32
 type recorder struct {
 	thinning
 	batches []batch
+	tails   atomic.Value // usual 90th percentile by group, as an immutable map[uint32]time.Duration
 
 	mu      sync.Mutex
 	tallies map[Place]*tally
-	tails   map[uint32]time.Duration // usual 90th percentile by group; immutable
 }
 
 type batch struct {
@@ -53,9 +54,11 @@ func (r *recorder) flush(b *batch) {
 		e.Weight = max(1, e.Weight)
 		if i == 0 || e.Place != b.events[i-1].Place {
 			t = entry(&r.tallies, e.Place)
-			t.route = e.Route
+			if t.volumes == nil {
+				t.route, t.volumes = e.Route, new(volumes)
+			}
 		}
-		if e.Kind == Departure && e.Wait < r.dueLocked(e) {
+		if e.Kind == Departure && e.Wait < r.due(e) {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
 		} else {
 			t.add(e)
@@ -64,10 +67,11 @@ func (r *recorder) flush(b *batch) {
 	b.n = 0
 }
 
-// dueLocked returns the wait after which a client that leaves was not just impatient. A group may be far slower or quicker
+// due returns the wait after which a client that leaves was not just impatient. A group may be far slower or quicker
 // than the rest of its route.
-func (r *recorder) dueLocked(e *Event) time.Duration {
-	tail, isKnown := r.tails[e.Group.ID]
+func (r *recorder) due(e *Event) time.Duration {
+	tails, _ := r.tails.Load().(map[uint32]time.Duration)
+	tail, isKnown := tails[e.Group.ID]
 	if !isKnown {
 		return e.Due
 	}
@@ -88,10 +92,4 @@ func (r *recorder) take() map[Place]*tally {
 	taken := r.tallies
 	r.tallies = nil
 	return taken
-}
-
-func (r *recorder) setTails(tails map[uint32]time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.tails = tails
 }

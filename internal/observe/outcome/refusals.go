@@ -22,8 +22,9 @@ const (
 
 // census is the numbers of clients at present.
 type census struct {
-	served, refused float64
-	knownRefusals   float64 // refused requests of the clients that have been served
+	served, refused float64 // clients that get something, and those that get nothing
+	requests        float64 // served requests
+	knownRefusals   float64 // refused requests of the clients that are or have been served
 }
 
 // refusalWatch follows the clients of a listener or a route.
@@ -45,39 +46,33 @@ type refusing struct {
 	window window
 	cause  Cause
 	census
-	usual       float64 // served clients before
-	first, last int     // steps
-	isOnePath   bool    // whether the rest of the route is served
+	usual       census
+	first, last int  // steps
+	isOnePath   bool // whether the rest of the route is served
 }
 
 // background is what a watch needs to know about the rest of the gateway.
 type background struct {
-	unrouted window          // present events without a route; a route's clients end up there if its match is wrong
-	strays   clients         // the refused clients of those
-	familiar map[string]bool // see usualWaits
+	*Judge
+	unrouted window  // present events without a route; a route's clients end up there if its match is wrong
+	strays   clients // the refused clients of those
 }
 
-// takeCensus counts each client by most of its requests.
-func takeCensus(c *counts) census {
-	return census{
-		served:  c.admitted.countIf(func(one client) bool { return one.requests >= c.refused.requestsOf(one.id) }),
-		refused: c.refused.countIf(func(one client) bool { return one.requests > c.admitted.requestsOf(one.id) }),
-	}
-}
-
-// step takes the next record, and returns nil unless most clients have been refused for a while.
+// step takes the next record, and returns nil unless most clients or requests have been refused for a while.
 func (w *refusalWatch) step(r *record, b background) *refusing {
 	w.window = appendLatest(w.window, r, censusSteps)
 	sum := w.window.counts()
-	now := takeCensus(&sum)
+	isServed := func(c client) bool { return sum.admitted.requestsOf(c.id) > 0 }
+	now := census{served: sum.admitted.count(), requests: float64(sum.admitted.requests)}
+	now.refused = sum.refused.count() - sum.refused.countIf(isServed)
 	isCrowd := now.refused >= many
 	now.refused += b.strays.count()
 	for _, c := range slices.Concat(sum.refused.sample, b.strays.sample) {
-		if w.known.has(c) {
-			now.knownRefusals += float64(c.requests)
+		if w.known.has(c) || isServed(c) {
+			now.knownRefusals += float64(c.requests) * max(sum.refused.scale(), w.known.all.scale())
 		}
 	}
-	found := w.findLoss(&sum, now, isCrowd, b)
+	found := w.findLoss(now, isCrowd, b)
 	if found == nil || (w.loss.steps >= longestLoss && now.served > 0) {
 		w.learn(r, now)
 		return nil
@@ -96,6 +91,10 @@ func (w *refusalWatch) step(r *record, b background) *refusing {
 		return nil
 	}
 	found.first, found.last = r.step-l.steps+1, l.last
+	// A client that has used up a window gets nothing until the next one. A mistyped limit follows a change.
+	if found.cause.Reason == "limited" && l.steps < minute && !b.followsChange(found.first) {
+		return nil
+	}
 	return found
 }
 
@@ -108,19 +107,19 @@ func (w *refusalWatch) learn(r *record, now census) {
 	w.past = appendLatest(w.past, now, usualSteps)
 }
 
-// findLoss returns nil unless most of the usual clients are no longer served, and refusals explain that.
-func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, b background) *refusing {
-	if now.refused == 0 || len(w.past) < lastingSteps {
+// findLoss returns nil unless most of the usual clients or requests are no longer served, and refusals explain that.
+func (w *refusalWatch) findLoss(now census, isCrowd bool, b background) *refusing {
+	if now.refused+now.knownRefusals == 0 || len(w.past) < lastingSteps {
 		return nil
 	}
 	usual := w.usual()
-	hasFallen := now.served < usual.served/2
-	hasRisen := now.refused-usual.refused >= max(usual.served/2, usual.refused/4)
-	if !hasFallen || !hasRisen {
+	lostClients := now.served < usual.served/2 && now.refused-usual.refused >= max(usual.served/2, usual.refused/4)
+	lostRequests := now.requests < usual.requests/2 && now.knownRefusals-usual.knownRefusals >= max(usual.requests/2, few)
+	if !lostClients && !lostRequests {
 		return nil
 	}
 
-	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual.served}
+	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual}
 	var hit *clients
 	f.cause, hit = w.commonestRefusal(f.window)
 	f.refused = hit.count()
@@ -130,9 +129,7 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, b backgro
 	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
 	areMany := isCrowd || (usual.served >= many && f.refused >= many)
 	isReplaced := areMany && b.countVisitors(hit, f.window) >= f.refused/2
-	// Many users may share an address, so a single one counts only if it gets nothing.
-	isPartial := f.refused < several && sum.admitted.countIf(func(c client) bool { return hit.requestsOf(c.id) > 0 }) > 0
-	if (!areTheSame && !isReplaced) || isPartial || f.refused < refusalRules[f.cause.Reason].forProblem {
+	if !(lostRequests || areTheSame || isReplaced) || f.refused < refusalRules[f.cause.Reason].forProblem {
 		return nil
 	}
 	return f
@@ -142,7 +139,7 @@ func (w *refusalWatch) findLoss(sum *counts, now census, isCrowd bool, b backgro
 func (b background) countVisitors(hit *clients, w window) float64 {
 	var visitors, scanners clients
 	for group, g := range w.groups() {
-		if b.familiar[group.Name] {
+		if b.waits.familiar[group.Name] {
 			visitors.merge(g.refused)
 		} else {
 			scanners.merge(g.refused)
@@ -151,28 +148,25 @@ func (b background) countVisitors(hit *clients, w window) float64 {
 	return hit.countIf(func(c client) bool { return visitors.requestsOf(c.id) > 0 || scanners.requestsOf(c.id) == 0 })
 }
 
+// usual takes a low quantile of the refusals, because the last steps may be part of the loss.
 func (w *refusalWatch) usual() census {
-	var served, refused, known []float64
+	var served, requests, refused, known []float64
 	for _, c := range w.past {
-		served = append(served, c.served)
-		refused = append(refused, c.refused)
-		known = append(known, c.knownRefusals)
+		served, requests = append(served, c.served), append(requests, c.requests)
+		refused, known = append(refused, c.refused), append(known, c.knownRefusals)
 	}
-	slices.Sort(served)
-	slices.Sort(refused)
-	slices.Sort(known)
-	n := len(w.past)
-	return census{served: served[n/2], refused: refused[n/4], knownRefusals: known[n/4]} // The last steps may be part of the loss.
+	at := func(values []float64, part int) float64 {
+		return slices.Sorted(slices.Values(values))[len(values)/part]
+	}
+	return census{served: at(served, 2), requests: at(requests, 2), refused: at(refused, 4), knownRefusals: at(known, 4)}
 }
 
 // commonestRefusal returns the cause that hits the most clients, and those clients. Known ones count more. There must be one.
 func (w *refusalWatch) commonestRefusal(in window) (Cause, *clients) {
-	causes := in.causes()
-	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind != Refusal })
-	cause := commonest(causes, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
+	cause := commonest(in, true, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
 	hit := new(clients)
-	for other, c := range causes {
-		if other.Reason == cause.Reason {
+	for other, c := range in.causes() {
+		if other.Kind == Refusal && other.Reason == cause.Reason {
 			hit.merge(*c)
 		}
 	}

@@ -31,34 +31,34 @@ func (s *statement) summary(place Place, changedAt time.Time) string {
 	} else if place.Pool != "" {
 		subject += " is failing: pool " + place.Pool
 	}
-	sentences := []string{subject + " " + s.symptom + ", because " + s.cause, s.extent + describeGroups(s.groups)}
+	var names []string
+	for _, g := range s.groups {
+		names = append(names, g.Name)
+	}
+	if len(names) > 0 {
+		s.extent += ", on " + printable.List(names, namedGroups)
+	}
+	sentences := []string{subject + " " + s.symptom + ", because " + s.cause, s.extent}
 	if !changedAt.IsZero() {
 		sentences = append(sentences, "The configuration was reloaded just before, at "+changedAt.UTC().Format("15:04:05 MST"))
 	}
 	return strings.Join(append(sentences, s.advice), ". ")
 }
 
-func describeGroups(groups []pathgroup.Group) string {
-	var names []string
-	for _, g := range groups[:min(len(groups), namedGroups)] {
-		names = append(names, g.Name)
-	}
-	switch {
-	case len(groups) == 0:
-		return ""
-	case len(groups) > namedGroups:
-		return fmt.Sprintf(", on %s and %d more", strings.Join(names, ", "), len(groups)-namedGroups)
-	}
-	return ", on " + strings.Join(names, ", ")
-}
-
 func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
+	sum := f.window.counts()
+	failures, all := sum.failures(), &sum.callers
+	sum.failed.merge(sum.gaveUp)
 	s := &statement{
-		symptom: fmt.Sprintf("failed %.0f%% of its last %d requests", max(1, 100*float64(f.failures)/float64(f.requests)), f.requests),
-		extent:  fmt.Sprintf("That affects %.0f of %s", f.clients, countClients(f.all)),
+		symptom: fmt.Sprintf("failed %.0f%% of its last %d requests", max(1, 100*float64(failures)/float64(all.requests)), all.requests),
+		extent:  fmt.Sprintf("That affects %.0f of %s", min(sum.failed.count(), all.count()), countClients(all.count())),
 		groups:  worstGroups(f.window, func(g *groupTally) *clients { return &g.failed }),
 		first:   f.window[0].step,
 		last:    f.last,
+	}
+	if f.path != nil {
+		s.symptom, s.isNotice = "has a path that always fails", true
+		s.groups = []pathgroup.Group{*f.path}
 	}
 	s.cause, s.advice = cause.explain()
 	if cause.Reason == Unanswered && cause.Detail == "" && len(s.groups) > 0 {
@@ -78,15 +78,18 @@ func describeRefusals(f *refusing) *statement {
 	}
 	s := &statement{
 		symptom:  "is refusing most of its clients",
-		extent:   fmt.Sprintf("It was serving %s, and now serves %.0f", countClients(f.usual), f.served),
+		extent:   fmt.Sprintf("It was serving %s, and now serves %.0f", countClients(f.usual.served), f.served),
 		groups:   worstGroups(f.window, func(g *groupTally) *clients { return &g.refused }),
 		first:    f.first,
 		last:     f.last,
-		isNotice: f.usual == 0 || f.last-f.first >= longestLoss || refusalRules[f.cause.Reason].isIntended,
+		isNotice: f.usual.served == 0 || f.last-f.first >= longestLoss || refusalRules[f.cause.Reason].isIntended,
 	}
-	if f.usual == 0 {
+	if f.usual.served == 0 {
 		s.symptom = "is serving next to none of its clients"
 		s.extent = "Unless they are scanners, that is a mistake"
+	} else if f.served >= f.usual.served/2 {
+		s.symptom = "is refusing most of its usual requests"
+		s.extent = fmt.Sprintf("It serves %.0f%% of what it did before", 100*f.requests/f.usual.requests)
 	}
 	if f.isOnePath { // The path may have been removed on purpose.
 		s.symptom = "has a path that refuses most of its clients"
@@ -121,14 +124,10 @@ func countClients(n float64) string {
 	return fmt.Sprintf("%.0f clients", n)
 }
 
-func (f *failing) commonestCause() Cause {
-	causes := f.window.causes()
-	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return c.Kind == Refusal })
-	return commonest(causes, (*clients).count)
-}
-
-// commonest returns the cause whose clients weigh the most.
-func commonest(causes map[Cause]*clients, weight func(*clients) float64) Cause {
+// commonest returns the cause of refusals, or else of failures, whose clients weigh the most.
+func commonest(w window, ofRefusals bool, weight func(*clients) float64) Cause {
+	causes := w.causes()
+	maps.DeleteFunc(causes, func(c Cause, _ *clients) bool { return (c.Kind == Refusal) != ofRefusals })
 	return slices.MaxFunc(slices.Collect(maps.Keys(causes)), func(a, b Cause) int {
 		return cmp.Or(cmp.Compare(weight(causes[a]), weight(causes[b])), causes[a].requests-causes[b].requests,
 			cmp.Compare(a.Reason, b.Reason), cmp.Compare(a.Detail, b.Detail))

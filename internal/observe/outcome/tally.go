@@ -19,6 +19,7 @@ const (
 type tally struct {
 	route string
 	counts
+	volumes *volumes           // served requests by caller; nil once the step has been judged
 	causes  map[Cause]*clients // by address
 	groups  map[pathgroup.Group]*groupTally
 	proxies map[netip.Addr]*proxyTally
@@ -28,7 +29,7 @@ type tally struct {
 type counts struct {
 	admitted, refused      clients // by address, because a refused client may have no name
 	worked, failed, gaveUp clients // by caller
-	turnedAway             clients // by caller; the application has refused them, as it does scanners
+	callers                clients // those three, and the ones that the application has refused
 }
 
 type groupTally struct {
@@ -67,10 +68,12 @@ func (t *tally) add(e *Event) {
 		t.failed.add(e.Caller, e.Weight)
 	case e.Kind == Departure:
 		t.gaveUp.add(e.Caller, e.Weight)
-	case e.ShowsWork && e.Kind == Refusal:
-		t.turnedAway.add(e.Caller, e.Weight)
-	case e.ShowsWork:
+	case e.ShowsWork && e.Kind != Refusal:
 		t.worked.add(e.Caller, e.Weight)
+		t.volumes.add(e.Caller, e.Weight)
+	}
+	if e.ShowsWork || e.Kind == Error || e.Kind == Departure {
+		t.callers.add(e.Caller, e.Weight)
 	}
 	if cause := e.Cause; cause.Kind != 0 {
 		if len(t.causes) >= maxCauses && t.causes[cause] == nil {
@@ -117,7 +120,7 @@ func (c *counts) merge(d *counts) {
 	c.worked.merge(d.worked)
 	c.failed.merge(d.failed)
 	c.gaveUp.merge(d.gaveUp)
-	c.turnedAway.merge(d.turnedAway)
+	c.callers.merge(d.callers)
 }
 
 func (g *groupTally) merge(h *groupTally) {

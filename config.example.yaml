@@ -36,6 +36,9 @@ pools:
     # Further requests then wait in weir's queue instead of overloading the server.
     #connections: {max: 32}
 
+    # After ten server errors in a row, a circuit breaker gives the server a pause of 30 s.
+    #breaker: {statuses: [500-599]}
+
 # The first route that matches gets the request. weir explain URL shows which one that is.
 routes:
   - name: health
@@ -57,6 +60,8 @@ routes:
 
 # Policies can count by ip, host, path, method and route, and by the dimensions that you define.
 dimensions:
+  - name: user_id
+    from: header:x-user-id
   - name: api_key
     from: header:x-api-key      # weir only counts this value; docs/authentication.md shows how to verify it
     secret: true                # logs show a hash instead

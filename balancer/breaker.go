@@ -2,6 +2,7 @@ package balancer
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,11 @@ type BreakerConfig struct {
 	Timeout           time.Duration // time until half-open; doubles after each failed trial
 	MaxTimeout        time.Duration // limit on the doubling
 	HalfOpen          int           // concurrent trials while half-open
+
+	// GuardsLast lets a pool shut out its last endpoint, once the failures in a row span three paths.
+	GuardsLast bool
+	// Plain has a pool obey the breaker for every endpoint and path, whoever is to blame. See [Lease.CountAsFailure].
+	Plain bool
 }
 
 func (c *BreakerConfig) check() error {
@@ -80,6 +86,7 @@ type Breaker struct {
 	until       atomic.Int64 // mono.Time at which open ends; stored before the word says open
 	transitions atomic.Uint64
 	unreachable atomic.Bool                               // it is open, and a failed connection opened it
+	binding     atomic.Bool                               // it is not closed, and refuses even requests that have nowhere else to go
 	changed     func(to BreakerState, wait time.Duration) // not under mu; may be nil
 
 	mu        sync.Mutex // guards writes to all of the above, and:
@@ -91,6 +98,7 @@ type Breaker struct {
 	failedAt  mono.Time     // time of the last failure that counted
 	early     bool          // the last opening was by fewer
 	brief     bool          // the last opening lasts trialEvery at most
+	paths     []uint32      // up to widePaths different ones among the failures in a row
 }
 
 // NewBreaker returns a closed breaker. changed may be nil. It runs after each transition, on the goroutine that caused it; wait is
@@ -157,6 +165,9 @@ func (b *Breaker) Report(gen uint32, success bool, now mono.Time) {
 	}
 	b.mu.Lock()
 	g, s, n = unpackBreaker(b.word.Load())
+	if g == gen {
+		b.paths = b.paths[:0]
+	}
 	closed := false
 	switch {
 	case g != gen || s == BreakerStateOpen:
@@ -184,31 +195,43 @@ type failure struct {
 	spare       bool // it must not open
 	brief       bool // it opens for trialEvery at most
 
+	isLast bool   // no other endpoint can take the requests
+	isLost bool   // the connection broke, as in a restart
+	path   uint32 // hash of the request's path
+
 	begun mono.Time // start of the attempt if a burst counts once, or 0
 }
 
 // burstLength is the longest time in which the failures of concurrent attempts count as one.
 const burstLength = 500 * time.Millisecond
 
+// widePaths is how many different paths must fail to show that the endpoint is broken, and not one of its pages.
+const widePaths = 3
+
 // fail counts a failed request and reports whether that opened the breaker, or would have without f.spare.
 func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	b.mu.Lock()
 	g, s, n := unpackBreaker(b.word.Load())
+	binds := g == gen && b.bindsLocked(&f)
 	switch {
 	case g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0:
 	case s == BreakerStateClosed && n > 0 && b.continuesBurstLocked(f, now):
 	case s == BreakerStateClosed && n+1 < b.thresholdLocked(now):
 		b.failedAt = now
 		b.word.Store(packBreaker(g, s, n+1))
+	case f.spare && s == BreakerStateHalfOpen:
+		tripped = true
+		b.word.Store(packBreaker(g, s, max(n-1, 0)))
+		if !b.binding.Load() { // Otherwise one broken path would keep the whole pool on trial.
+			b.successes = 0
+		}
 	case f.spare:
 		tripped = true
-		if s == BreakerStateHalfOpen {
-			b.successes = 0
-			b.word.Store(packBreaker(g, s, max(n-1, 0)))
-		}
+		b.word.Store(packBreaker(g, s, max(n, 1))) // With a count, the next success resets the paths.
 	default:
 		tripped = true
 		b.early = s == BreakerStateClosed && n+1 < b.cfg.FailureThreshold
+		b.binding.Store(binds)
 		b.openLocked(f, now)
 	}
 	wait := b.wait
@@ -219,16 +242,39 @@ func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	return tripped
 }
 
+// bindsLocked notes a failure's path, and reports whether an opening would refuse requests that have nowhere else to go.
+// If so, it takes back what f spares the endpoint.
+func (b *Breaker) bindsLocked(f *failure) bool {
+	if b.cfg.Plain {
+		f.spare = false
+		f.brief = false
+		return true
+	}
+	if !b.cfg.GuardsLast || f.unreachable {
+		return false
+	}
+	if len(b.paths) < widePaths && !slices.Contains(b.paths, f.path) {
+		b.paths = append(b.paths, f.path)
+	}
+	// A restart breaks the connections of all paths at once, so it must not shut an endpoint out for long.
+	if len(b.paths) < widePaths || (f.isLost && !f.isLast) {
+		return false
+	}
+	f.spare = f.spare && !f.isLast
+	f.brief = f.isLost
+	return true
+}
+
 // continuesBurstLocked reports whether f's attempt was already running when the last failure was counted, a moment ago.
 func (b *Breaker) continuesBurstLocked(f failure, now mono.Time) bool {
 	return f.begun != 0 && f.begun < b.failedAt && now.Sub(b.failedAt) < burstLength
 }
 
-// shorten makes the present opening, if there is one, end trialEvery after it began at the latest.
+// shorten makes the present opening, if there is one, end trialEvery after it began at the latest. A binding one stays.
 func (b *Breaker) shorten() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.State() == BreakerStateOpen {
+	if b.State() == BreakerStateOpen && !b.binding.Load() {
 		b.brief = true
 		b.retimeLocked()
 	}
@@ -297,6 +343,9 @@ func (b *Breaker) configure(c BreakerConfig) (closed bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.cfg = c
+	if !c.Plain && !c.GuardsLast {
+		b.binding.Store(false)
+	}
 	_, s, _ := unpackBreaker(b.word.Load())
 	switch {
 	case s == BreakerStateClosed:
@@ -314,6 +363,9 @@ func (b *Breaker) State() BreakerState {
 	_, s, _ := unpackBreaker(b.word.Load())
 	return s
 }
+
+// yields reports whether a request that has nowhere else to go may pass in spite of the breaker.
+func (b *Breaker) yields() bool { return !b.unreachable.Load() && !b.binding.Load() }
 
 // Transitions returns how often the state has changed.
 func (b *Breaker) Transitions() uint64 { return b.transitions.Load() }
@@ -346,6 +398,7 @@ func (b *Breaker) retimeLocked() {
 
 func (b *Breaker) closeLocked() {
 	b.openings, b.wait = 0, 0
+	b.binding.Store(false)
 	b.moveLocked(BreakerStateClosed, 0)
 }
 
@@ -356,6 +409,7 @@ func (b *Breaker) moveLocked(to BreakerState, count int) (gen uint32) {
 		b.unreachable.Store(false)
 	}
 	b.successes = 0
+	b.paths = b.paths[:0]
 	b.word.Store(packBreaker(gen, to, count))
 	b.transitions.Add(1)
 	return gen

@@ -57,6 +57,8 @@
 // already open it is used anyway, or tried each second if it was unreachable. [Pool.LeaseWithFallback] is the exception.
 // With [Config.LenientBreakers], an unreachable one gets every request too, and its first response half-opens its breaker.
 //
+// [BreakerConfig.GuardsLast] and [BreakerConfig.Plain] make an opening binding: no request passes it, and no outage shortens it.
+//
 // When the last endpoint refuses a connection or fails often enough to be shut out, the pool has an outage. Ejections and rests
 // end. For the next 10 s, breakers open for a second at most and host names are resolved each second. Probes can take the last
 // endpoint out; they then run at least twice a second.

@@ -49,6 +49,8 @@ type Lease struct {
 	done     bool
 
 	serverError bool
+	counts      bool // the breaker takes the response as a failure, whatever its outcome
+	passes      bool // the breaker takes it as a success
 	untimed     bool
 	trial       bool      // it began while the endpoint was on trial
 	blamed      bool      // it failed, and that is the endpoint's fault
@@ -61,6 +63,13 @@ type Lease struct {
 func (l *Lease) Untimed() {
 	l.untimed = true
 	l.Unwatch()
+}
+
+// CountAsFailure says whether the breaker counts the response as a failure, whatever Outcome is reported. Call it before Report,
+// and only with [BreakerConfig.Plain]. Passive health still goes by the Outcome.
+func (l *Lease) CountAsFailure(counts bool) {
+	l.counts = counts
+	l.passes = !counts
 }
 
 func (l *Lease) isLenient() bool { return !l.fallback && l.e.pool.view.Load().lenient }
@@ -127,11 +136,11 @@ func (l *Lease) Report(o Outcome, ttfb time.Duration, now mono.Time) {
 	e.waits.Add(uint64(max(0, ttfb.Microseconds()))<<waitsCountBits | 1)
 }
 
-// succeed counts a response that is no failure for the breaker.
+// succeed counts a response whose Outcome is Success.
 func (l *Lease) succeed(now mono.Time) {
 	e := l.e
 	if !l.forced {
-		e.breaker.Report(l.gen, true, now)
+		e.breaker.Report(l.gen, !l.counts, now)
 	} else if e.breaker.unreachable.Load() && l.isLenient() {
 		e.breaker.HalfOpen()
 	}
@@ -186,6 +195,7 @@ func (l *Lease) Broke(now mono.Time) {
 		return
 	}
 	l.good = false
+	l.passes = false
 	l.e.failures.Add(1)
 	l.fail(Failure, now)
 }
@@ -296,13 +306,14 @@ const (
 // fail counts a failed attempt for the breaker and for passive health, and keeps both from shutting out the last endpoint.
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
-	f := failure{unreachable: o == Unreachable}
+	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)}
 	if l.isLenient() {
 		f.begun = l.begun
 	}
+	f.isLast = p.view.Load().isLast(e, now)
 	last := false
 	if !l.fallback || o == Fault || o == Unreachable { // else the route prefers its fallback to such answers
-		last = p.view.Load().isLast(e, now)
+		last = f.isLast
 		f.spare = last && !l.fallback && !f.unreachable
 		f.brief = last || p.inOutage(now)
 	}
@@ -310,7 +321,10 @@ func (l *Lease) fail(o Outcome, now mono.Time) {
 	if !l.blamed && !l.fallback {
 		f.spare = true
 	}
-	tripped := !l.forced && e.breaker.fail(l.gen, f, now)
+	if l.passes {
+		e.breaker.Report(l.gen, true, now)
+	}
+	tripped := !l.forced && !l.passes && e.breaker.fail(l.gen, f, now)
 	if why != "" && !last {
 		p.eject(e, why, now)
 	} else if last && !l.forced && e.judge(now) != "" {
@@ -367,7 +381,7 @@ func (a *picker) lastResort(fallback bool) (Lease, Miss) {
 	reachable := false
 	for r := range v.tiers {
 		for _, e := range v.tiers[r].ends {
-			if !e.breaker.unreachable.Load() {
+			if e.breaker.yields() {
 				reachable = true
 				continue
 			}

@@ -17,7 +17,7 @@ type picker struct {
 	hint  uint64
 	tried *Set // may be nil
 	now   mono.Time
-	force bool // only breakers that a failed connection opened count
+	force bool // breakers that yield don't count
 	alone bool // the requests of other gateways don't count, nor does a trial that is waiting
 	waits bool // an endpoint without room counts too
 
@@ -79,7 +79,7 @@ func (a *picker) only(e *Endpoint) *Endpoint {
 	if a.usableOnly && !e.isUsable() {
 		return nil
 	}
-	if e.breaker.Ready(a.now) || a.ignoresBreakers || (a.force && !e.breaker.unreachable.Load()) {
+	if e.breaker.Ready(a.now) || a.ignoresBreakers || (a.force && e.breaker.yields()) {
 		return e
 	}
 	return nil

@@ -72,6 +72,6 @@ func (e *Endpoint) failedToConnect(tried *Set) bool {
 
 // admits reports whether the breaker of e lets a request through that has no other endpoint.
 func (v *view) admits(e *Endpoint, fallback bool, now mono.Time) bool {
-	yields := v.lenient || !e.breaker.unreachable.Load()
+	yields := v.lenient || e.breaker.yields()
 	return e.breaker.Ready(now) || (yields && !fallback)
 }

@@ -34,8 +34,8 @@ func (w *watch) reset() {
 	}
 }
 
-// Begin describes the attempt before it is sent. path is a hash that is equal for requests that do the same, or 0. Without
-// Begin, the pool can't tell a broken path from a broken endpoint, and notices a hang only from reports.
+// Begin describes the attempt before it is sent. path is a hash that is equal for requests that do the same, or 0. Its upper
+// half should not depend on the method. Without Begin, the pool can't tell a broken path from a broken endpoint, and notices a hang only from reports.
 func (l *Lease) Begin(path uint64, now mono.Time) {
 	e := l.e
 	if e == nil {

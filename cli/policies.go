@@ -74,7 +74,15 @@ func printPolicies(out io.Writer, rows []api.Policy) error {
 		w.row(r.Name, r.Algorithm, amount(r.Limit), cmp.Or(window, "-"), amount(r.Burst),
 			cmp.Or(strings.Join(r.Dimensions, ","), "-"), r.Mode, r.Source, cmp.Or(r.Scope, "-"))
 	}
-	return w.flush()
+	if err := w.flush(); err != nil {
+		return err
+	}
+	for _, r := range rows {
+		if a := r.Adaptive; a != nil {
+			fmt.Fprintf(out, "%s currently allows %s\n", r.Name, a)
+		}
+	}
+	return nil
 }
 
 // amount shows a limit or burst: "-" for one that the policy does not have.
@@ -130,7 +138,7 @@ func policyText(view json.RawMessage) (json.RawMessage, error) {
 		if err := d.Decode(&value); err != nil {
 			return nil, err
 		}
-		if key == "source" || key == "durable" || key == "excess" || key == "misfit" || key == "warnings" {
+		if key == "source" || key == "durable" || key == "excess" || key == "adaptive" || key == "misfit" || key == "warnings" {
 			continue
 		}
 		if b.Len() > 1 {

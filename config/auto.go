@@ -149,12 +149,19 @@ func (p *parser) withOverrides(overrides map[string]override) *yaml.Node {
 	return root
 }
 
-// stillGiven returns the given keys, without those that a backpressure text from the API has reset to their defaults.
-func (k *checker) stillGiven(given map[string]bool) map[string]bool {
+// givenOver returns the given keys after a backpressure text from the API. The text replaces each section that it has.
+func (k *checker) givenOver(given map[string]bool) map[string]bool {
 	given = maps.Clone(given)
-	maps.DeleteFunc(given, func(path string, _ bool) bool {
+	for path, f := range overridable {
 		key, isInside := strings.CutPrefix(path, "backpressure.")
-		return isInside && overridable[path].auto != "" && k.gives(yamltree.Steps(key)[0]) && !k.given(key)
-	})
+		if !isInside || f.auto == "" || !k.gives(yamltree.Steps(key)[0]) {
+			continue
+		}
+		if k.given(key) {
+			given[path] = true
+		} else {
+			delete(given, path)
+		}
+	}
 	return given
 }

@@ -69,6 +69,7 @@ func (k *checker) checkCluster() {
 		k.fault("redis.prefix", "%s is not a valid prefix: use up to 64 characters, with no spaces, control characters or braces", quote(r.Prefix))
 	}
 	k.known.clustered, k.known.stored = c.Enabled, len(r.Addresses) > 0
+	k.known.sharesByDefault = k.c.DefaultScope == "cluster"
 }
 
 // warnOfLoopbackCluster finds a gateway that the peers in its join list can't reach. With advertise, a proxy may forward to it.

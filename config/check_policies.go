@@ -388,6 +388,7 @@ func (b *policySet) checkScope(i int) {
 	isUnscoped := p.Scope == "local" && b.known.clustered && !t.has("scope")
 	switch {
 	case p.Mode == "off":
+	case p.Scope == "cluster" && b.known.sharesByDefault && !b.known.clustered: // default_scope has the warning.
 	case p.Scope == "cluster" && !b.known.clustered:
 		p.warning = "clustering is not enabled, so the limit applies to this gateway only; set `cluster: {enabled: true}` to share the limit"
 	case isUnscoped && p.Algorithm != "quota" && p.Parent == "": // A child has its parent's scope.

@@ -69,6 +69,9 @@ func (k *checker) checkPool(p *Pool, path string) {
 	if problem := p.Breaker.problem(); problem != "" && p.own&breakerTimes != 0 { // else it is that of backpressure
 		k.fault(path+".breaker.max_timeout", "%s", problem)
 	}
+	if k.given(path + ".breaker.statuses") {
+		k.checkStatuses(&p.Breaker, path+".breaker.statuses")
+	}
 	if k.c.poolNeverAges(p) && !k.faults.paths["backpressure.queue.aging"] {
 		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase this timeout, lower `aging`, or remove `aging` to use the default",
 			printable.ExactDuration(*p.Connections.QueueTimeout), printable.ExactDuration(k.c.Aging(p)))

@@ -58,6 +58,7 @@ func (k *checker) checkPressure(b *Backpressure, path string) {
 	}
 	if b.CircuitBreaker != nil && k.gives("circuit_breaker") {
 		k.report(under(path, "circuit_breaker.max_timeout"), b.CircuitBreaker.problem())
+		k.checkStatuses(b.CircuitBreaker, under(path, "circuit_breaker.statuses"))
 	}
 }
 
@@ -230,6 +231,22 @@ func (b *Breaker) problem() string {
 		printable.ExactDuration(b.MaxTimeout), printable.ExactDuration(b.Timeout))
 }
 
+// FailingStatuses returns the ranges of Statuses, or nil if it is empty.
+func (b *Breaker) FailingStatuses() ([]StatusRange, error) {
+	if b.Statuses == "" {
+		return nil, nil
+	}
+	return ParseStatuses(strings.Join(splitList(b.Statuses), ","))
+}
+
+func (k *checker) checkStatuses(b *Breaker, path string) {
+	ranges, err := b.FailingStatuses()
+	if err != nil || slices.ContainsFunc(ranges, func(r StatusRange) bool { return r.From < 400 }) {
+		k.fault(path, "%s is not a list of error statuses: use codes or ranges from 400 to 599, such as [500-599] or [429, 503]",
+			quote(strings.Join(splitList(b.Statuses), ", ")))
+	}
+}
+
 var breakerLayout = layoutOf(reflect.TypeFor[Breaker]())
 
 // breakerTimes are the bits of Breaker's fields that its problem is about.
@@ -277,6 +294,9 @@ func (k *checker) checkShaping() {
 		path := fmt.Sprintf("shaping[%d]", i)
 		if rules[i].By != "" {
 			k.checkReference(path+".by", "dimension", rules[i].By, &k.known.dimensions)
+		}
+		if !k.given(path + ".scope") {
+			rules[i].Scope = k.c.DefaultScope
 		}
 		k.checkRates(&rules[i], path)
 	}

@@ -145,13 +145,14 @@ func ParseBackpressure(text []byte) (*Backpressure, error) {
 }
 
 // WithBackpressure returns a copy of c with the backpressure keys in text. Each key is replaced whole, and null restores its default.
-// Only concurrency.scope, queue.share and signals.endpoints stay unless text gives them. The error is [Faults], whose File is "body". Variables are not expanded.
+// Only concurrency.scope, queue.share, signals.endpoints and circuit_breaker.statuses stay unless text gives them. A value counts
+// as written even if it equals the default. The error is [Faults], whose File is "body". Variables are not expanded.
 func (c *Config) WithBackpressure(text []byte) (*Config, error) {
 	out, k := *c, pressureChecker(text)
 	k.c, k.known = &out, c.known
 	out.Backpressure = k.readPressure(c.Backpressure)
 	if len(k.faults.list) == 0 {
-		out.given = k.stillGiven(c.given)
+		out.Backpressure.given = k.givenOver(c.givenKeys())
 		k.fitPools()
 	}
 	if err := k.faults.err(); err != nil {
@@ -187,6 +188,9 @@ func (k *checker) readPressure(was *Backpressure) *Backpressure {
 	d := &decoder{faults: k.faults, verbatim: true}
 	d.value(k.root, v, nil)
 	k.auto = d.auto
+	if was != nil && was.CircuitBreaker != nil && b.CircuitBreaker != nil && k.gives("circuit_breaker") && k.omitsStatuses() {
+		b.CircuitBreaker.Statuses = was.CircuitBreaker.Statuses
+	}
 	k.checkPressure(&b, "")
 	return &b
 }
@@ -207,6 +211,10 @@ func (k *checker) keepSharing(b, was *Backpressure) {
 	if replaced("signals") {
 		b.Signals.Endpoints = was.Signals.Endpoints
 	}
+}
+
+func (k *checker) omitsStatuses() bool {
+	return yamltree.Lookup(yamltree.Lookup(k.root, "circuit_breaker"), "statuses") == nil
 }
 
 // fitPools gives pools of their own to the checker's Config, with what they take from its backpressure.

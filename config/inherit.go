@@ -182,6 +182,8 @@ func (b *policySet) take(i int) {
 			drop()
 		}
 	}
+	// A stored policy has its scope in its text, so that it doesn't change with the file.
+	unless(!b.known.sharesByDefault || p.Parent != "" || p.api, "scope", func() { p.Scope = "cluster" })
 	unless(p.Distinct == "" || p.hasWindows(), "algorithm", func() { p.Algorithm = "sliding_window" })
 	unless(p.Distinct == "" || p.Cost == "0" && p.Settle != "", "cost", func() { p.Cost = usual.Cost })
 	unless(p.Algorithm != "concurrency", "reset_when", func() { p.ResetWhen = usual.ResetWhen })

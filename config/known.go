@@ -31,12 +31,13 @@ type known struct {
 
 	prices *tokenPrices // nil if they are not known
 
-	dimensions nameSet // with those built in
-	routes     nameSet
-	exprs      expressions
-	clustered  bool // there is a cluster
-	stored     bool // there is a store of strict policies
-	descriptor bool // the dimension descriptor is that of rls
+	dimensions      nameSet // with those built in
+	routes          nameSet
+	exprs           expressions
+	clustered       bool // there is a cluster
+	sharesByDefault bool // default_scope is cluster
+	stored          bool // there is a store of strict policies
+	descriptor      bool // the dimension descriptor is that of rls
 }
 
 // namesOf returns the names of a list that are not empty.
@@ -68,6 +69,8 @@ func (h *hints) undefined(what, name string, known []string) string {
 	}
 	list := strings.Replace(what+"s", "ys", "ies", 1)
 	switch {
+	case what == "dimension":
+		advice = adviseOnDimension(name, advice, known)
 	case advice != "":
 	case len(known) == 0:
 		advice = fmt.Sprintf(": define it in the %s section", list)
@@ -77,6 +80,22 @@ func (h *hints) undefined(what, name string, known []string) string {
 		advice = fmt.Sprintf(": define it in the %s section, or use an existing one", list)
 	}
 	return fmt.Sprintf("unknown %s %s%s", what, quote(name), advice)
+}
+
+// adviseOnDimension shows how to define a dimension. suggestion is the result of didYouMean.
+func adviseOnDimension(name, suggestion string, known []string) string {
+	if !nameForm.MatchString(name) {
+		name = "tenant"
+	}
+	header := "x-" + strings.ToLower(strings.ReplaceAll(name, "_", "-"))
+	define := fmt.Sprintf("define it in the configuration file, as in `dimensions: [{name: %s, from: \"header:%s\"}]`", name, header)
+	switch {
+	case suggestion != "":
+		return suggestion + " Otherwise, " + define
+	case len(known) == 0 || len(known) > 8:
+		return ": " + define
+	}
+	return ": " + define + ", or use one of " + strings.Join(known, ", ")
 }
 
 // expressions compiles CEL against the dimensions of a file.

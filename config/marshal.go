@@ -258,6 +258,9 @@ func (c *Config) origin(path string, over func(string) string, policies map[stri
 		}, "text")
 		return from
 	}
+	if c.hasDefaultScope(path) {
+		return c.origin("default_scope", over, policies)
+	}
 	if !strings.HasPrefix(path, "pools[") && !strings.HasPrefix(path, "policies[") { // only pools and policies inherit, and scanning is slow
 		return "default"
 	}
@@ -275,4 +278,16 @@ func (c *Config) origin(path string, over func(string) string, policies map[stri
 		}
 	}
 	return "default"
+}
+
+// hasDefaultScope reports whether an omitted key is a scope that comes from default_scope.
+func (c *Config) hasDefaultScope(path string) bool {
+	if c.DefaultScope != "cluster" || !strings.HasSuffix(path, "].scope") {
+		return false
+	}
+	var i int
+	if _, err := fmt.Sscanf(path, "policies[%d]", &i); err == nil {
+		return c.Policies[i].Parent == ""
+	}
+	return strings.HasPrefix(path, "shaping[")
 }

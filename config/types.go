@@ -24,6 +24,7 @@ type Config struct {
 	Auth            *Auth         `yaml:"auth" sparse:"view" doc:"authentication settings shared by all routes: JWT issuers and the limit on failed attempts"`
 	Pools           []Pool        `yaml:"pools" doc:"groups of endpoints that serve requests"`
 	Routes          []Route       `yaml:"routes" doc:"routing rules; the first match in file order wins"`
+	DefaultScope    string        `yaml:"default_scope" default:"local" enum:"local,cluster" sparse:"view" doc:"scope of the policies and shaping rules that name none. With 'cluster', the gateways also share the permits of each pool that sets connections.max or has an adaptive limit. A policy that you create through the API keeps the scope that it was created with"`
 	Policies        []Policy      `yaml:"policies" doc:"rate limits, quotas and concurrency limits"`
 	RLS             []RLSDomain   `yaml:"rls" sparse:"view" doc:"rules for Envoy's rate limit service, served by listeners with 'decide: rls'"`
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`
@@ -332,9 +333,16 @@ func (c *Config) Pos(path string) (line, col int) {
 	return line, p.Col
 }
 
-// Given reports whether the file, a flag or a variable sets a key that has a single value and is not inside a list.
+// Given reports whether the file, a flag, a variable or the API sets a key that has a single value and is not inside a list.
 // It is false for a key that is auto.
-func (c *Config) Given(key string) bool { return c.given[key] }
+func (c *Config) Given(key string) bool { return c.givenKeys()[key] }
+
+func (c *Config) givenKeys() map[string]bool {
+	if b := c.Backpressure; b != nil && b.given != nil {
+		return b.given
+	}
+	return c.given
+}
 
 // Where returns the position of the value at path as file:line:col, or the flag or variable that gave it.
 func (c *Config) Where(path string) string {
@@ -364,9 +372,9 @@ const usualCriticalWait = 30 * time.Second
 // CriticalWait returns how long a critical request may wait in p's queue while less important requests hold all permits. It is 0
 // if the configuration sets the longest wait, which then holds for every request.
 func (c *Config) CriticalWait(p *Pool) time.Duration {
-	length, wait := c.Queue(p)
+	length, _ := c.Queue(p)
 	isSet := p.Connections.QueueTimeout != nil || c.Given("backpressure.queue.max_wait")
-	if isSet || length == 0 || wait != pressureDefaults().Queue.MaxWait { // The API may have set it too.
+	if isSet || length == 0 {
 		return 0
 	}
 	return usualCriticalWait

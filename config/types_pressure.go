@@ -15,6 +15,8 @@ type Backpressure struct {
 	Degrade        []DegradeLevel `yaml:"degrade" doc:"features to turn off while load is high, lowest level first"`
 	Global         bool           `yaml:"global" default:"true" doc:"if true, the load of other gateways in the cluster is also taken into account"`
 	CircuitBreaker *Breaker       `yaml:"circuit_breaker" auto:"plain" doc:"defaults for every pool's breaker"`
+
+	given map[string]bool // replacement of Config.given once the API has set keys, or nil
 }
 
 // Signals holds the value at which each signal means full load. Zero turns a signal off, except InFlight.
@@ -51,7 +53,7 @@ type Concurrency struct {
 	Min       int    `yaml:"min" default:"8" min:"1" max:"1000000" auto:"listed" doc:"minimum concurrency limit; ignored by the 'fixed' algorithm. With 'auto', the limit can drop below the default for a smaller server"`
 	Max       int    `yaml:"max" default:"4096" min:"1" max:"1000000" auto:"listed" doc:"maximum concurrency limit, capped by connections.max per endpoint; ignored by the 'fixed' algorithm. With 'auto', only connections.max applies"`
 	Initial   int    `yaml:"initial" default:"auto" min:"1" max:"1000000" words:"auto=0" doc:"concurrency limit that a pool starts with, between 'min' and 'max'. It doubles while it is reached and responses are prompt. With 'auto', a pool starts without a limit. Ignored by the 'fixed' algorithm"`
-	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local' (the default), each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting"`
+	Scope     string `yaml:"scope" enum:"local,cluster" sparse:"view" doc:"with 'local', each gateway has its own concurrency limit and queue for each pool. With 'cluster', all gateways share one limit and one queue. A pool's connections.scope overrides this setting. If both are omitted, a pool with connections.max or an adaptive limit follows default_scope, and any other is local"`
 }
 
 // Queue is where requests wait for a pool.
@@ -62,7 +64,7 @@ type Queue struct {
 	DefaultWeight int           `yaml:"default_weight" default:"1" min:"1" max:"1000" doc:"weight for dimension values that are not listed in 'weights', and for requests without a value"`
 	MaxWait       Duration      `yaml:"max_wait" default:"500ms" max:"10m" auto:"listed" doc:"maximum time in the queue; a longer wait rejects fewer requests but adds latency. 0s disables queueing. 'auto' is 10s, and drops to 500ms while clients give up in the queue or that wait runs out. Defaults that derive from an 'auto' max_wait use 500ms"`
 	MaxLength     int           `yaml:"max_length" default:"1024" min:"0" max:"1000000" auto:"listed" doc:"maximum queued requests per pool; 0 disables queueing. 'auto' is 10000"`
-	Aging         *Duration     `yaml:"aging" max:"10m" auto:"plain" doc:"prevents starvation by giving one in 16 permits to non-critical requests that have waited this long. Must be below max_wait and every queue_timeout; 0s disables aging. Default: 125ms, or a quarter of the maximum wait if that is less"`
+	Aging         *Duration     `yaml:"aging" max:"10m" auto:"plain" doc:"prevents starvation. While a higher priority is waiting, one permit in 16 goes to the lower priorities whose requests have waited this long; high, normal and low share those permits 4:2:1. Must be below max_wait and every queue_timeout; 0s disables aging. Default: 125ms, or a quarter of the maximum wait if that is less"`
 }
 
 // QueueWeight is the share of one value of the queue's dimension.
@@ -89,7 +91,7 @@ type Shaping struct {
 	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that a flow gets even when demand exceeds total_download or total_upload"`
 	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second for all flows together; 0 means no limit"`
 	TotalUpload   Size     `yaml:"total_upload" default:"0" max:"64GiB" doc:"request bytes per second for all flows together; 0 means no limit"`
-	Scope         string   `yaml:"scope" default:"local" enum:"local,cluster" sparse:"view" doc:"'local' applies the rates to each gateway separately; 'cluster' applies them to all gateways combined"`
+	Scope         string   `yaml:"scope" default:"local" enum:"local,cluster" sparse:"view" doc:"'local' applies the rates to each gateway separately; 'cluster' applies them to all gateways combined. If it is omitted, default_scope applies"`
 }
 
 // usualAging is the longest time after which a priority ages if the file does not say.
@@ -128,12 +130,21 @@ func (c *Config) SharesPermits(p *Pool) bool {
 	return c.Cluster.Enabled && c.permitScope(p) == "cluster"
 }
 
-// permitScope returns the scope of p's permits as it is written, or "" if neither p nor backpressure gives one.
+// permitScope returns the scope of p's permits, or "" if no key gives one.
 func (c *Config) permitScope(p *Pool) string {
-	if p.Connections.Scope != "" || c.Backpressure == nil {
+	b := c.Backpressure
+	switch {
+	case p.Connections.Scope != "":
 		return p.Connections.Scope
+	case b != nil && b.Concurrency.Scope != "":
+		return b.Concurrency.Scope
 	}
-	return c.Backpressure.Concurrency.Scope
+	// The default connections.max says nothing about the servers' size, so sharing it would only cost round trips.
+	hasLimit := !p.IsDefault("connections.max") || (b != nil && b.Concurrency.Algorithm != "fixed")
+	if hasLimit && c.DefaultScope == "cluster" {
+		return "cluster"
+	}
+	return ""
 }
 
 // pressureDefaults returns what backpressure is that gives nothing.

@@ -79,11 +79,13 @@ type PassiveHealth struct {
 
 // Breaker pauses traffic to a failing endpoint. A pool's Breaker includes inherited values.
 type Breaker struct {
-	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" auto:"listed" doc:"consecutive failures that open the breaker; 0 disables the breaker. Failures are connection errors, timeouts, 502, 503, 504 (not 500), and gRPC's unavailable and deadline exceeded. For a pool's last endpoint only failed connections count, unless the route has a breaker_open fallback"`
+	FailureThreshold  int      `yaml:"failure_threshold" default:"10" min:"0" max:"1000000" auto:"listed" doc:"consecutive failures that open the breaker; 0 disables the breaker. Failures are connection errors, timeouts, gRPC's unavailable and deadline exceeded, and the responses in 'statuses'; by default 502, 503 and 504 (not 500). Without 'statuses', a pool's last endpoint is spared: with a number, its failures must span three different paths, and with 'auto' only failed connections count, unless the route has a breaker_open fallback"`
 	RecoveryThreshold int      `yaml:"recovery_threshold" default:"5" min:"1" max:"1000000" auto:"listed" doc:"consecutive successes that close a half-open breaker"`
-	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" auto:"listed" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. After connection failures, a pool's last endpoint is retried every second"`
+	Timeout           Duration `yaml:"timeout" default:"30s" min:"1ms" max:"24h" auto:"listed" doc:"how long the breaker stays open before becoming half-open; doubles each time it reopens. Without 'statuses', a pool's last endpoint is retried every second after connection failures"`
 	MaxTimeout        Duration `yaml:"max_timeout" default:"5m" min:"1ms" max:"24h" auto:"listed" doc:"maximum time that the breaker stays open as its timeout doubles"`
 	HalfOpen          int      `yaml:"half_open" default:"3" min:"1" max:"1000000" auto:"listed" doc:"maximum concurrent requests while the breaker is half-open"`
+
+	Statuses string `yaml:"statuses" list:"true" sparse:"view" doc:"response statuses that count as failures, such as [500-599] or [429, 503]. If this is set, consecutive failures open the breaker of any endpoint for its full timeout, also if they are all on one path, or the endpoint is the pool's last"`
 }
 
 // Retry says when a failed attempt is repeated on another endpoint.

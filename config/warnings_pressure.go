@@ -14,6 +14,10 @@ func (c *Config) warnOfPressure(warn func(path, format string, args ...any)) {
 	if b := c.Backpressure; b != nil && b.Queue.Share == "time" && c.QueueBy() == "" {
 		warn("backpressure.queue.share", "all requests are in one queue, so there is nothing to share; add queue.by, for example `by: customer`")
 	}
+	if c.DefaultScope == "cluster" && !c.Cluster.Enabled {
+		warn("default_scope", "clustering is not enabled, so the limits apply to this gateway only; set `cluster: {enabled: true}` to share them")
+		return
+	}
 	for i := range c.Shaping {
 		if c.Shaping[i].Scope == "cluster" && !c.Cluster.Enabled {
 			warn(fmt.Sprintf("shaping[%d].scope", i), "clustering is not enabled, so the rates apply to this gateway only; set `cluster: {enabled: true}` to share them")

@@ -231,6 +231,7 @@ pools:                          # groups of endpoints that serve requests
   #    timeout: 30s             # how long the breaker stays open before becoming half-open; doubles each time it reopens
   #    max_timeout: 5m          # upper limit for the doubled timeout
   #    half_open: 3             # maximum concurrent requests while the breaker is half-open
+  #    statuses: [500-599]      # responses that count; with this, the breaker also opens for one path, or for the pool's last endpoint
   #  retry:                     # retries failed attempts on another endpoint
   #    attempts: 2              # total attempts, 1 to 5; 1 disables retries
   #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
@@ -636,6 +637,7 @@ policies:                       # limits; a request is charged to every policy t
 #    timeout: 30s
 #    max_timeout: 5m
 #    half_open: 3
+#    statuses: [500-599]
 
 #shaping:                       # bandwidth limits, in bytes per second
 #  - name: downloads            # unique name
@@ -683,6 +685,7 @@ compress:                       # memory shared by all routes with compress: {en
 #        scopes: [orders:read]  # scopes granted to the API key, which routes can require
 #        expires: 2028-01-01    # default: never
 
+#default_scope: cluster         # for policies and shaping rules that name no scope, and pools with connections.max or an adaptive limit
 cluster:                        # lets gateways share limits that have scope: cluster
   enabled: false
   name: weir                    # cluster name; gateways with a different name cannot join. Changing it requires a restart

@@ -106,6 +106,7 @@ func New(o Options) *Gateway {
 	g := &Gateway{hub: o.Hub, log: o.Log, http01: o.HTTP01, ownUsage: o.OwnUsage, hasher: limiter.NewHasher(o.Secret),
 		Policies: policy.NewRegistry(o.Hub, o.Log, o.Fleet), Pools: pool.NewRegistry(o.Hub, o.Log, new(conn.FloodLog), o.Resolve), Cache: caching.NewRegistry()}
 	g.Customers = g.Policies.Customers
+	g.Policies.LoadSignal = g.Pools.Load.PressureSignal
 	g.deciding = Deciding{Check: http.NotFoundHandler(), Unready: g.Unready}
 	g.auth = auth.NewRegistry(g.Customers, o.Log)
 	g.clients = client.New(client.Options{Serve: g.handle, Hub: o.Hub, Log: o.Log})

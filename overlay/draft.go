@@ -22,6 +22,7 @@ var (
 type Draft struct {
 	l        *Layer
 	texts    texts
+	asSent   texts             // originals of the texts that kindSpec.complete has rewritten
 	files    map[string]string // what faults call a text, by its label
 	secret   map[string]bool   // keys that must be sealed whatever the file says
 	replaced map[string]string // the file's items that drafted ones replace, for the diff
@@ -62,7 +63,7 @@ type Item struct {
 
 // Plan validates what edit drafts against l. It changes nothing.
 func (l *Layer) Plan(edit func(*Draft) error) (*Plan, error) {
-	d := &Draft{l: l, texts: texts{}, files: map[string]string{}, secret: map[string]bool{}, replaced: map[string]string{}}
+	d := &Draft{l: l, texts: texts{}, asSent: texts{}, files: map[string]string{}, secret: map[string]bool{}, replaced: map[string]string{}}
 	if err := edit(d); err != nil {
 		return nil, err
 	}
@@ -97,7 +98,7 @@ func (d *Draft) plan() (p *Plan, err error) {
 	p.Warnings = d.warnings
 	p.Next.Conf, err = l.with(d.texts)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(d.errorsAsSent(), err)
 	}
 	for _, spec := range kinds {
 		if spec.checkPlan != nil {
@@ -116,6 +117,17 @@ func (d *Draft) plan() (p *Plan, err error) {
 	d.planEntries(p, d.blocks)
 	d.planEntries(p, d.annotations)
 	return p, nil
+}
+
+// errorsAsSent validates the texts as their author wrote them, so that an error has the right line and column.
+func (d *Draft) errorsAsSent() error {
+	if len(d.asSent) == 0 {
+		return nil
+	}
+	original := maps.Clone(d.texts)
+	maps.Copy(original, d.asSent)
+	_, err := d.l.with(original)
+	return err
 }
 
 // planEntry adds a drafted key to p's items and, if it changes, to p's values and diff.

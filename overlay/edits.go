@@ -29,7 +29,14 @@ func (d *Draft) Put(kind Kind, name string, text []byte) error {
 	if kind.reservedBy(d.l.Base, name) {
 		return fromFile(kind, name)
 	}
-	d.texts[kind.key(name)] = append([]byte{}, text...) // an empty text is a fault, and nil would delete
+	key := kind.key(name)
+	d.texts[key] = append([]byte{}, text...) // an empty text is a fault, and nil would delete
+	if complete := kind.spec().complete; complete != nil {
+		if completed := complete(d.l, name, text); completed != nil {
+			d.asSent[key] = d.texts[key]
+			d.texts[key] = completed
+		}
+	}
 	return nil
 }
 

@@ -1,7 +1,9 @@
 package overlay
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -23,6 +25,7 @@ var policyKind = kindSpec{
 	prefix:     Policy,
 	section:    "policies",
 	apply:      applyPolicies,
+	complete:   withScope,
 	encode:     config.Canonical,
 	list:       listPolicies,
 	nameAt:     func(conf *config.Config, rest string) string { return itemAt(conf.Policies, rest).Name },
@@ -59,6 +62,47 @@ func applyPolicies(l *Layer, conf *config.Config, changed texts) (_ *config.Conf
 		all[at] = p
 	}
 	return conf, nil
+}
+
+// withScope adds a scope to a policy that names none, under default_scope: cluster. A new policy gets that default, and any
+// other keeps its scope. A child follows its parent.
+func withScope(l *Layer, name string, text []byte) []byte {
+	if l.Base.DefaultScope != "cluster" {
+		return nil
+	}
+	var keys map[string]json.RawMessage
+	if canonical, err := config.Canonical(text); err != nil || json.Unmarshal(canonical, &keys) != nil {
+		return nil // Applying the text reports its errors.
+	}
+	if isSet(keys["scope"]) || isSet(keys["parent"]) || name == "" {
+		return nil
+	}
+	scope := l.Base.DefaultScope
+	if key := Policy.key(name); l.stored(key).Value != "" {
+		was := l.written(key)
+		scope, _ = was["scope"].(string)
+		if child := policyNamed(l.Conf, name); child != nil && child.Parent != "" {
+			scope = child.Scope
+		}
+	}
+	if scope == "" { // It was stored without a scope, and stays local.
+		return nil
+	}
+	keys["scope"], _ = json.Marshal(scope) // Strings always encode.
+	return compact(keys)
+}
+
+func isSet(value json.RawMessage) bool {
+	return !slices.Contains([]string{"", "null", `""`}, string(value))
+}
+
+// compact encodes keys that were decoded from JSON, in the form of [config.Canonical].
+func compact(keys map[string]json.RawMessage) []byte {
+	var out bytes.Buffer
+	e := json.NewEncoder(&out)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(keys) // The values are valid.
+	return bytes.TrimSpace(out.Bytes())
 }
 
 func listPolicies(conf *config.Config, wanted func(name string) bool) (all []Resource) {

@@ -84,6 +84,7 @@ type traffic struct {
 	Local    []policy.Activity // the first keys of the policies with scope: local
 	Pools    map[string]poolTraffic
 	Targets  map[string]telemetry.TargetCounts // by route, in the last minute
+	Lowered  map[string]policy.Adaptation      // by policy
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -145,7 +146,7 @@ func (b *Board) Run(ctx context.Context) {
 }
 
 func (b *Board) shared() traffic {
-	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}, Targets: b.ownTargets()}
+	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}, Targets: b.ownTargets(), Lowered: b.lowered()}
 	for _, p := range b.policyRates(nil) {
 		if p.Shared && p.rate != (policy.Rates{}) {
 			t.Policies[p.Policy] = p.rate

@@ -13,6 +13,7 @@ import (
 	"weir/alerts"
 	"weir/fleet"
 	"weir/gateway/load"
+	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/base/printable"
 )
@@ -71,6 +72,7 @@ func (b *Board) Status() Status {
 		policies: b.policyRates(others.current), members: b.from.Fleet.View(nil).Members, health: health.current, unreachable: others.unreachable}
 	f.others = others.current
 	f.reports = routes
+	f.lowered = b.lowered()
 	return f.status()
 }
 
@@ -82,6 +84,7 @@ type facts struct {
 	load        load.View
 	keys        []Key // the most refused first
 	policies    []policyRate
+	lowered     map[string]policy.Adaptation // this gateway's, by policy
 	members     []fleet.MemberView
 	health      map[string]*Health  // by gateway, including node
 	others      map[string]*traffic // by gateway, without node
@@ -105,6 +108,7 @@ func (f *facts) status() Status {
 	f.judgeConditions()
 	f.judgeSharing()
 	f.judgeProxies()
+	f.judgeAdaptive()
 	f.judgeLimits()
 	f.judgeSuspects()
 	f.judgeWarnings()

@@ -71,8 +71,8 @@
 //
 // # Aging
 //
-// While several bands wait, every 16th seat is open. It goes to a band below Critical in which a request has waited for at least
-// Aging. If there is no such band, one open seat is saved for later. Aging 0 disables this. Bands share open seats as flows share a
+// While several bands wait, every 16th seat is open. It goes to a band below the highest waiting one in which a request has waited
+// for at least Aging. If there is no such band, one open seat is saved for later. Aging 0 disables this. Bands share open seats as flows share a
 // lane, at a cost of 1 (High), 2 (Normal) and 4 (Low). Serving the oldest request instead would reward floods and long timeouts.
 //
 // The highest waiting band thus gets at least 15 of any 16 seats. A band of cost c that always has an aged request gets N of the
@@ -81,7 +81,8 @@
 //	M = N + Σ (1 + ⌊N·c/d⌋)      over the other bands below Critical, each of cost d
 //
 // So an aged request is served within 16·M seats, unless it times out or is displaced. For Low that is 16·(7N+2), or 144 if it is
-// alone in its lane. In the long run Low gets at least 1 seat in 112, Normal 1 in 56, and High 1 in 28.
+// alone in its lane. The lower bands together get 1 seat in 16. So Low gets that beside one flood, 1 in 48 beside floods of High
+// and Normal, and 1 in 112 if all four bands wait.
 //
 // # The reserve
 //

@@ -104,7 +104,7 @@ func (q *fairQueue) next(now mono.Time, aging time.Duration) (w *waiter, open bo
 		return nil, false
 	}
 	if q.closed == openEvery-1 && aging > 0 && q.length > l.length {
-		if o := q.openLane(now.Add(-aging)); o != nil {
+		if o := q.openLane(l.line.head.band, now.Add(-aging)); o != nil {
 			l, open = o, true
 		}
 	}
@@ -121,9 +121,10 @@ func (q *fairQueue) highest() *lane {
 	return nil
 }
 
-// openLane returns which lane has the next open seat, of those in which somebody has waited since aged or longer; nil if there is none.
-func (q *fairQueue) openLane(aged mono.Time) (first *lane) {
-	for b := High; b < Bands; b++ {
+// openLane returns which lane has the next open seat, of those below a band in which a request has waited since aged or longer.
+// It returns nil if there is none.
+func (q *fairQueue) openLane(above Band, aged mono.Time) (first *lane) {
+	for b := above + 1; b < Bands; b++ {
 		l := &q.lanes[b]
 		if l.length == 0 || l.line.head.arrived > aged {
 			continue

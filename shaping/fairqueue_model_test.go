@@ -100,7 +100,9 @@ func (p *plainQueue) next(now mono.Time, aging time.Duration) (w *waiter, open b
 	highest := Band(Bands)
 	for _, w := range p.waiting {
 		highest = min(highest, w.band)
-		if w.band > Critical && aging > 0 && now.Sub(w.arrived) >= aging {
+	}
+	for _, w := range p.waiting {
+		if w.band > highest && aging > 0 && now.Sub(w.arrived) >= aging {
 			aged = append(aged, w.band)
 		}
 	}

@@ -35,7 +35,9 @@ func TestOpenSeats(t *testing.T) {
 	f([Bands]int{15 * 105, 60, 30, 15}, Critical, High, Normal, Low)
 	f([Bands]int{Critical: 15 * 105, Low: 105}, Critical, Low)
 	f([Bands]int{Critical: 15 * 105, High: 84, Low: 21}, Critical, High, Low)
-	f([Bands]int{Normal: 15*105 + 70, Low: 35}, Normal, Low)
+	f([Bands]int{Normal: 15 * 105, Low: 105}, Normal, Low)
+	f([Bands]int{High: 15 * 105, Low: 105}, High, Low)
+	f([Bands]int{High: 15 * 105, Normal: 70, Low: 35}, High, Normal, Low)
 	f([Bands]int{Critical: 16 * 105}, Critical)
 }
 

@@ -83,7 +83,7 @@ auth: {issuers: [{name: login, issuer: login, audience: api, secret: 0123456789a
 		"\nlisteners:", "\nlisteners:\n  - {name: secure, address: \"127.0.0.1:1${WEIR_PORT}\", tls: true}",
 		"\ncontrol:", "\n# control:", // saves an election
 		"\ndimensions:", "\ndimensions:\n  - {name: subject, from: \"jwt:sub\"}",
-		"{concurrency: {", "{load_shedding: {}, concurrency: {algorithm: gradient, ",
+		"\nbackpressure:", "\nbackpressure:\n  load_shedding: {}\n  concurrency: {algorithm: gradient}",
 		"pool: demo}", "pool: demo, cache: {enabled: true}}",
 		"\npolicies:", `
 policies:

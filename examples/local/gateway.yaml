@@ -14,6 +14,7 @@ dimensions:
 pools:
   - name: demo
     endpoints: [{address: "127.0.0.1:9001"}]
+    connections: {max: 1024}
     health:
       active: {path: /healthz, interval: 1s}
 
@@ -25,15 +26,18 @@ cluster:
   enabled: true
   bind: "127.0.0.1:${WEIR_CLUSTER_PORT:-7941}"
   join: ["127.0.0.1:7941", "127.0.0.1:7942", "127.0.0.1:7943"]
+default_scope: cluster
 
 # They agree by Raft, so a change through the API of one applies to all three.
 control: {members: [gateway-1, gateway-2, gateway-3]}
 
 # They share the pool's permits and its queue, in which each tenant gets a fair share.
-backpressure: {concurrency: {scope: cluster}, queue: {by: tenant}}
+backpressure:
+  queue: {by: tenant}
+  circuit_breaker: {statuses: [500-599]}   # ten server errors in a row open the breaker
 
 policies:
-  - {name: per-user, dimensions: [user_id], algorithm: token_bucket, limit: 50, window: 1s, burst: 100, scope: cluster}
+  - {name: per-user, dimensions: [user_id], algorithm: token_bucket, limit: 50, window: 1s, burst: 100}
 
 telemetry:
   log: {level: info}   # scripts/local.sh waits for the "ready" line

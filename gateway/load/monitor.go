@@ -200,6 +200,18 @@ func (m *Monitor) Pressure(mono.Time) float64 {
 	return min(1, m.node.last().Own)
 }
 
+// PressureSignal names the gateway's own signal with the highest load, such as cpu.
+func (m *Monitor) PressureSignal() (signal string) {
+	last, worst := m.node.last(), 0.0
+	for s, part := range last.All() {
+		if s != shaping.Peers && part.Known && part.Load > worst {
+			worst = part.Load
+			signal = s.String()
+		}
+	}
+	return signal
+}
+
 // Level returns the highest load of the gateway and its pools.
 func (m *Monitor) Level() float64 { return math.Float64frombits(m.worst.Load()) }
 

@@ -36,6 +36,7 @@ type Pool struct {
 	shed     [shaping.Bands]atomic.Uint64 // requests, by either gauge
 	usual    usualLatency
 	recent   recentLatency
+	signal   atomic.Value   // name of the signal that set the last Pressure
 	logged   overload.State // state of the adaptive limit at the last tick
 
 	endpoints endpointSignal
@@ -139,14 +140,28 @@ func (p *Pool) Pressure(now mono.Time) float64 {
 			measured++
 		}
 	}
-	if n := len(s.Endpoints); n > 0 {
-		worst = max(worst, float64(n-usable)/float64(n))
+	signal := "permits"
+	note := func(name string, pressure float64) {
+		if pressure >= min(worst, 1) && pressure > 0 { // Slow or failing endpoints also fill the permits, so they win a tie.
+			worst = pressure
+			signal = name
+		}
 	}
 	if measured > 0 {
 		peaks := p.usual.slower(ewma / time.Duration(measured))
-		worst = max(worst, min(peaks, p.recent.slower(s.Endpoints, peaks, p.usual.least, now)))
+		note("latency", min(peaks, p.recent.slower(s.Endpoints, peaks, p.usual.least, now)))
 	}
+	if n := len(s.Endpoints); n > 0 {
+		note("unavailable_endpoints", float64(n-usable)/float64(n))
+	}
+	p.signal.Store(signal)
 	return min(worst, 1)
+}
+
+// PressureSignal names the signal that set the last Pressure: permits, latency or unavailable_endpoints.
+func (p *Pool) PressureSignal() string {
+	signal, _ := p.signal.Load().(string)
+	return signal
 }
 
 // usualLatency is a pool's latency without load: the lowest seen, slowly forgotten.

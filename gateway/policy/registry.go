@@ -2,9 +2,7 @@ package policy
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -44,6 +42,8 @@ type Registry struct {
 	Penalties penalty.Table   // The caller saves, shares and expires them.
 	HashKey   string          // stands in for usage.hash_key; set it before Compile
 	Needs     *predict.Memory // of adaptive limits; optional, set it before Tick
+
+	LoadSignal func() string // name of the signal behind the load that Tick gets; optional, set it before Tick
 
 	Customers  *customer.Directory     // tells views which plan a customer has; set it before Install
 	OnLateCost func(customer.LateCost) // It is optional, and must not wait. Set it before the first request.
@@ -302,72 +302,6 @@ func (g *Registry) Tick(now mono.Time, load float64) {
 		g.StepCounts(now)
 	}
 	g.traffic.Tick(now)
-}
-
-// adaptation controls one variant of an adaptive policy.
-type adaptation struct {
-	predict.Limit
-	applied, burst   float64 // the factors in force
-	allowed, refused uint64  // the limiter's counters at the last step
-}
-
-// adapt moves each adaptive limit by its demand, and by the highest pressure of the gateway and the policy's pools.
-func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
-	s, pressures := g.current.Load(), map[*policy]float64{}
-	for _, p := range s.policies {
-		if p.Algorithm == "adaptive" {
-			pressures[p] = load
-			for _, pool := range s.pools[p] {
-				pressures[p] = max(pressures[p], pool.Pressure(now))
-			}
-		}
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.current.Load() != s { // don't overwrite the numbers of a reload
-		return
-	}
-	next := map[string]*adaptation{}
-	for p, pressure := range pressures {
-		for _, v := range p.variants {
-			a, stats := g.adaptive[v.identity], v.limiter.Stats()
-			if a == nil {
-				a = &adaptation{Limit: predict.Limit{Memory: g.Needs}, applied: 1, burst: 1}
-			} else if stats.Allowed >= a.allowed && stats.Refused >= a.refused { // otherwise the limiter was replaced
-				allowed, refused := float64(stats.Allowed-a.allowed), float64(stats.Refused-a.refused)
-				a.Key = fmt.Sprintf("policy %s %.4x %d/%s", p.Name, v.identity, v.Limit, p.window) // a factor fits only one limit
-				a.Step(limiter.Observation{Every: every, Pressure: pressure, Asked: allowed + refused, Admitted: allowed})
-			}
-			next[v.identity], a.allowed, a.refused = a, stats.Allowed, stats.Refused
-			if f, burst := a.Factors(); max(math.Abs(f/a.applied-1), math.Abs(burst/a.burst-1)) > 0.01 || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
-				spec := v.spec
-				spec.Rate = scaled(spec.Rate, f, burst)
-				v.limiter.ScaleTiers(f, burst)
-				if v.limiter.SetSpec(spec, now) == nil { // a rate too extreme to scale stays as it is
-					a.applied, a.burst = f, burst
-					g.shareLocked(v, now)
-				}
-			}
-		}
-	}
-	g.adaptive = next
-}
-
-// scaled multiplies the rate and the burst of r by a factor each.
-func scaled(r limiter.Rate, rate, burst float64) limiter.Rate {
-	s := r.Scaled(rate)
-	s.Burst = r.Scaled(burst).Burst
-	return s
-}
-
-// forecast returns what an adaptive policy expects of this hour, for requests without an override.
-func (g *Registry) forecast(p *policy) predict.View {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if a := g.adaptive[p.table[0].identity]; a != nil {
-		return a.View()
-	}
-	return predict.View{}
 }
 
 // Stats returns the metrics of each policy.

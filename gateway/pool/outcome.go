@@ -5,8 +5,10 @@ import (
 	"hash/maphash"
 	"net/http"
 	"os"
+	"slices"
 
 	"weir/balancer"
+	"weir/config"
 	"weir/gateway/grpc"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
@@ -25,7 +27,7 @@ func (v *Visit) describe() {
 		// the whole route counts as one path until an endpoint responds in time.
 		path = maphash.String(pathSeed, v.Overrides.route.Name)
 	case r.Head != nil:
-		path = maphash.String(pathSeed, r.Method()) + maphash.String(pathSeed, r.Path())
+		path = maphash.String(pathSeed, r.Path()) ^ maphash.String(pathSeed, r.Method())>>32
 	}
 	v.lease.Begin(path, v.Begun)
 }
@@ -80,6 +82,9 @@ func (v *Visit) reportOutcome(now mono.Time) balancer.Outcome {
 	r, outcome := &v.Result, v.outcome()
 	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
 		v.lease.ServerError()
+	}
+	if listed := v.Pool.breakerStatuses; listed != nil && r.Fault == NoFault && r.Code == grpc.NoCall {
+		v.lease.CountAsFailure(slices.ContainsFunc(listed, func(s config.StatusRange) bool { return s.From <= r.Status && r.Status <= s.To }))
 	}
 	took := v.HeadAt.Sub(v.Begun)
 	if outcome == balancer.Abandoned {

@@ -39,18 +39,19 @@ type Pool struct {
 
 	*state
 	fairness
-	sheds    bool // load shedding is configured
-	retryOn  retryOn
-	balance  balancer.Config
-	sticks   bool             // load moves no request that has a value of HashOn
-	cookie   *affinity.Cookie // nil: the pool sets none
-	drains   map[string]bool
-	gateConf shaping.GateConfig       // for one endpoint; see sized
-	tuning   *shaping.EstimatorConfig // as configured; nil: the number of seats is fixed
-	dial     *upstream.Dial
-	check    *probe.Check
-	watcher  *discovery.Watcher // nil: the endpoints are configured
-	names    []string           // configured endpoints that have a host name, as host:port
+	sheds           bool // load shedding is configured
+	retryOn         retryOn
+	breakerStatuses []config.StatusRange // nil unless the breaker is plain
+	balance         balancer.Config
+	sticks          bool             // load moves no request that has a value of HashOn
+	cookie          *affinity.Cookie // nil: the pool sets none
+	drains          map[string]bool
+	gateConf        shaping.GateConfig       // for one endpoint; see sized
+	tuning          *shaping.EstimatorConfig // as configured; nil: the number of seats is fixed
+	dial            *upstream.Dial
+	check           *probe.Check
+	watcher         *discovery.Watcher // nil: the endpoints are configured
+	names           []string           // configured endpoints that have a host name, as host:port
 
 	fleet  *permits.Node    // nil: the permits are this gateway's own
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
@@ -151,6 +152,9 @@ func (f *fairness) appendTenant(b []byte, r *request.Request) []byte {
 
 // Pressure returns how loaded the pool is, from 0 to 1, for adaptive limits. Calls must not overlap.
 func (p *Pool) Pressure(now mono.Time) float64 { return p.load.Pressure(now) }
+
+// PressureSignal returns the signal that set the last Pressure, and the pool's name.
+func (p *Pool) PressureSignal() (signal, pool string) { return p.load.PressureSignal(), p.Name }
 
 // LongStall is how long an endpoint may neither read nor write, where no timeout is configured.
 const LongStall = 5 * time.Minute

@@ -137,6 +137,9 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	if p.retryOn, err = parseRetryOn(c.Retry.On); err != nil {
 		return err
 	}
+	if p.breakerStatuses, err = c.Breaker.FailingStatuses(); err != nil {
+		return err
+	}
 	if p.dial, err = upstream.NewDial(c, log); err != nil {
 		return err
 	}
@@ -173,6 +176,8 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 			Timeout: breaker.Timeout, MaxTimeout: breaker.MaxTimeout, HalfOpen: breaker.HalfOpen},
 		Budget: balancer.BudgetConfig{Ratio: float64(c.Retry.Budget), MinPerSecond: 3},
 	}
+	p.balance.Breaker.GuardsLast = p.behavior.BreakerGuardsLast
+	p.balance.Breaker.Plain = p.breakerStatuses != nil
 	p.balance.LenientBreakers = p.behavior.LenientBreakers
 	p.balance.ReconnectEndsEjection = p.behavior.ReconnectEndsEjection
 	p.balance.ReconnectHalfOpens = p.behavior.ReconnectHalfOpens

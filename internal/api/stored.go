@@ -8,6 +8,7 @@ import (
 	"weir/config"
 	"weir/gateway/load"
 	"weir/gateway/pace"
+	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/switches"
 	"weir/overlay"
@@ -28,6 +29,8 @@ type Policy struct {
 	PolicyKeys
 	Origin
 	Excess *Excess `json:"excess,omitempty" doc:"How far the fleet can exceed the limit. Present only for shared policies."`
+
+	Adaptive *policy.Adaptation `json:"adaptive,omitempty" doc:"The current limit at this gateway. Present only for adaptive policies."`
 }
 
 // PolicyKeys are the common keys of a policy. A rejected entry has the keys that were stored, which may be few.
@@ -107,7 +110,12 @@ type Backpressure struct {
 	Load    load.View        `json:"load" doc:"The gateway's current load."`
 	Queues  []pool.QueueView `json:"queues" doc:"The concurrency limit and queue of each pool."`
 	Shaping []pace.View      `json:"shaping,omitempty" doc:"The state of each bandwidth rule, with one item per direction."`
+
+	Auto     map[string]string `json:"x-auto,omitempty" doc:"The paths of the keys that are auto, each with a description of what applies. Those keys show nominal values. Send this field back with them to keep them auto."`
+	Warnings []string          `json:"warnings,omitempty" doc:"Warnings about the request or its result."`
 }
+
+func (b *Backpressure) warnings() *[]string { return &b.Warnings }
 
 func (b Backpressure) configKeys() any { return b.Keys }
 

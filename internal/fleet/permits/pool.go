@@ -33,6 +33,7 @@ type Pool struct {
 	shedder   *shaping.Shedder // follows the coordinator's; may be nil
 	need      predict.Need     // from the last summary, until Predict has taken it
 	preemptor Preemptor        // may be nil
+	differsAt mono.Time        // since when the summaries have named gateways with other settings, or 0
 
 	held    int  // permits
 	keep    int  // those beyond it are to be returned
@@ -377,6 +378,7 @@ func (p *Pool) obey(o *order, now mono.Time) error {
 			return fmt.Errorf("permits: reading the summary for pool %s: %w", p.name, err)
 		}
 		p.summary.Store(s)
+		p.noteDifferences(s, now)
 		p.lease.SetOverload(s.Overload, s.Spare)
 		p.lease.SetShortWait(!s.LongWait)
 		if p.shedder != nil {

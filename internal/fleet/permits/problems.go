@@ -3,6 +3,9 @@ package permits
 import (
 	"fmt"
 	"slices"
+	"time"
+
+	"weir/internal/base/mono"
 )
 
 // Problem is a reason why a gateway doesn't share permits.
@@ -42,6 +45,9 @@ func (p *Pool) Problems() (problems []Problem) {
 				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP", name, s.Coordinator)
 		}
 	}
+	if !p.differencesLast(mono.Now()) {
+		return problems
+	}
 	for _, name := range s.Local {
 		say("%s uses local scope for this pool, so that gateway does not share the concurrency limit: use the same scope on all gateways", name)
 	}
@@ -53,4 +59,21 @@ func (p *Pool) Problems() (problems []Problem) {
 			"and that gateway's settings are ignored: use the same configuration on all gateways", name)
 	}
 	return problems
+}
+
+// changeTakes is how long a change of the configuration may take to reach all gateways.
+const changeTakes = 5 * time.Second
+
+func (p *Pool) noteDifferences(s *Summary, now mono.Time) {
+	switch {
+	case len(s.Local)+len(s.Renamed)+len(s.Differing) == 0:
+		p.differsAt = 0
+	case p.differsAt == 0:
+		p.differsAt = now
+	}
+}
+
+// differencesLast reports whether the gateways' settings have differed for longer than a change takes.
+func (p *Pool) differencesLast(now mono.Time) bool {
+	return p.differsAt != 0 && now.Sub(p.differsAt) >= changeTakes
 }

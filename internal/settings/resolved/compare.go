@@ -104,7 +104,7 @@ func Digests(conf *config.Config) map[string]string {
 		}
 		var keys []string
 		for _, k := range s.keys {
-			if !k.isAuto && (k.rule != "" || isOtherLength(k)) {
+			if (!k.isAuto || k.isDigested) && (k.rule != "" || isOtherLength(k)) {
 				keys = append(keys, s.id()+"."+k.name)
 			}
 		}

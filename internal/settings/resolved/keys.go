@@ -17,6 +17,8 @@ type Key struct {
 	value  any
 	isAuto bool
 	rule   string // what auto adds to value, or "" if writing value changes nothing
+
+	isDigested bool // whether [Digests] counts it as written although it is auto, as releases up to 0.7.0 do
 }
 
 // Auto says what applies, or returns "" if the key is not auto.
@@ -71,6 +73,7 @@ func when(applies bool, rule string) string {
 }
 
 const (
+	orSparesLast = ", but only failed connections count for a pool's last endpoint"
 	whileCrowded = " while the listener is more than half full"
 	orDeadline   = ", or a gRPC call's deadline of up to 1h"
 	orReconnect  = ", or until a server that was down accepts connections"
@@ -105,8 +108,17 @@ func poolSection(conf *config.Config, c *config.Pool, index int) section {
 	s.add("health.active.expect", c.Health.Active.Expect, "")
 	s.add("health.passive.eject", c.Health.Passive.Eject, orReconnect)
 
-	s.addAs(p.LenientBreakers, "breaker.failure_threshold", c.Breaker.FailureThreshold,
-		", but a burst counts once, and a request with nowhere else to go is not refused")
+	thresholdRule := orSparesLast
+	if p.LenientBreakers {
+		thresholdRule = ", but a burst counts once, and a request with nowhere else to go is not refused"
+	}
+	s.keys = append(s.keys, Key{
+		name:       "breaker.failure_threshold",
+		value:      c.Breaker.FailureThreshold,
+		isAuto:     c.IsDefault("breaker.failure_threshold") && pressureOf(conf).autoThreshold,
+		rule:       when(c.Breaker.Statuses == "", thresholdRule),
+		isDigested: !p.LenientBreakers,
+	})
 	s.addAs(p.LenientBreakers, "breaker.recovery_threshold", c.Breaker.RecoveryThreshold, "")
 	s.addAs(p.LenientBreakers, "breaker.half_open", c.Breaker.HalfOpen, "")
 	autoTimeout, autoMaxTimeout := autoBreakerTimes(conf, c)
@@ -147,7 +159,13 @@ func pressureSection(conf *config.Config) section {
 	plain := PoolOf(conf, &config.Pool{})
 	s.addQueueWait(p.autoWait, "backpressure.queue.max_wait", plain)
 	s.addAs(p.autoLength, "backpressure.queue.max_length", plain.QueueLength, "")
-	s.addBreakerTimes("backpressure.circuit_breaker.", p.CircuitBreaker, p.autoTimeout, p.autoMaxTimeout)
+	const breaker = "backpressure.circuit_breaker."
+	b := p.CircuitBreaker
+	// A written threshold has no rule, because that would change the digest.
+	s.addAs(p.autoThreshold, breaker+"failure_threshold", b.FailureThreshold, when(p.autoThreshold && b.Statuses == "", orSparesLast))
+	s.addAs(!conf.Given(breaker+"recovery_threshold"), breaker+"recovery_threshold", b.RecoveryThreshold, "")
+	s.addAs(!conf.Given(breaker+"half_open"), breaker+"half_open", b.HalfOpen, "")
+	s.addBreakerTimes(breaker, p.CircuitBreaker, p.autoTimeout, p.autoMaxTimeout)
 	return s
 }
 

@@ -21,7 +21,7 @@ const (
 // a lower limit shortens the wait, and a higher one never does.
 func queueBounds(conf *config.Config, c *config.Pool) (length int, short, long time.Duration) {
 	length, short = conf.Queue(c)
-	setsLength := c.Connections.Queue != nil || conf.Given("backpressure.queue.max_length") || length != writtenDefault
+	setsLength := c.Connections.Queue != nil || conf.Given("backpressure.queue.max_length")
 	if !setsLength {
 		length = defaultQueueLength
 	}

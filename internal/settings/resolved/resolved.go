@@ -6,9 +6,7 @@
 package resolved
 
 import (
-	"cmp"
 	"math"
-	"sync"
 	"time"
 
 	"weir/config"
@@ -84,6 +82,7 @@ type Pool struct {
 
 	// See balancer.Config.
 	LenientBreakers       bool
+	BreakerGuardsLast     bool
 	ReconnectEndsEjection bool
 	ReconnectHalfOpens    bool
 }
@@ -101,11 +100,17 @@ func PoolOf(conf *config.Config, c *config.Pool) Pool {
 		CallsExtendTimeout:    c.IsDefault("timeout.response_header"),
 		CallsMayIdle:          c.IsDefault("timeout.idle"),
 		LenientBreakers:       c.IsDefault("breaker") && !inheritsBreaker,
+		BreakerGuardsLast:     !c.IsDefault("breaker.failure_threshold") || InheritsThreshold(conf, c),
 		ReconnectEndsEjection: c.IsDefault("health.passive.eject"),
 		ReconnectHalfOpens:    autoTimeout && autoMaxTimeout,
 	}
 	p.QueueLength, p.QueueWait, p.LongQueueWait = queueBounds(conf, c)
 	return p
+}
+
+// InheritsThreshold reports whether a pool's breaker has a failure_threshold other than 0 that is written in backpressure.
+func InheritsThreshold(conf *config.Config, c *config.Pool) bool {
+	return c.IsDefault("breaker.failure_threshold") && c.Breaker.FailureThreshold > 0 && !pressureOf(conf).autoThreshold
 }
 
 // autoBreakerTimes reports which of a pool's breaker timeouts neither the pool nor backpressure sets.
@@ -152,36 +157,4 @@ func RedisOf(conf *config.Config) Redis {
 // AccessLogAvoidsJournal reports whether the access log goes to a file where stdout is systemd's journal.
 func AccessLogAvoidsJournal(conf *config.Config) bool {
 	return !conf.Given("telemetry.access_log.output")
-}
-
-// pressure is a backpressure section, with the defaults for what is absent, and the keys that are auto.
-type pressure struct {
-	config.Backpressure
-	autoMin, autoMax            bool
-	autoWait, autoLength        bool
-	autoTimeout, autoMaxTimeout bool
-}
-
-var defaultPressure = sync.OnceValue(func() *config.Backpressure {
-	b, err := config.ParseBackpressure([]byte("circuit_breaker: {}"))
-	if err != nil {
-		panic("BUG: default backpressure: " + err.Error())
-	}
-	return b
-})
-
-// pressureOf reads the backpressure section. A value from the API binds only if it differs from the default, because the API's
-// clients send back the defaults that they have read.
-func pressureOf(conf *config.Config) pressure {
-	usual := defaultPressure()
-	p := pressure{Backpressure: *cmp.Or(conf.Backpressure, usual)}
-	p.CircuitBreaker = cmp.Or(p.CircuitBreaker, usual.CircuitBreaker)
-	omits := func(key string) bool { return !conf.Given("backpressure." + key) }
-	p.autoMin = omits("concurrency.min") && p.Concurrency.Min == usual.Concurrency.Min
-	p.autoMax = omits("concurrency.max") && p.Concurrency.Max == usual.Concurrency.Max
-	p.autoWait = omits("queue.max_wait") && p.Queue.MaxWait == usual.Queue.MaxWait
-	p.autoLength = omits("queue.max_length") && p.Queue.MaxLength == usual.Queue.MaxLength
-	p.autoTimeout = omits("circuit_breaker.timeout") && p.CircuitBreaker.Timeout == usual.CircuitBreaker.Timeout
-	p.autoMaxTimeout = omits("circuit_breaker.max_timeout") && p.CircuitBreaker.MaxTimeout == usual.CircuitBreaker.MaxTimeout
-	return p
 }

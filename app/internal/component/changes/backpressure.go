@@ -2,8 +2,10 @@ package changes
 
 import (
 	"cmp"
+	"encoding/json"
 
 	"weir/internal/api"
+	"weir/internal/settings/resolved"
 	"weir/overlay"
 )
 
@@ -25,6 +27,7 @@ func (e *Editor) backpressure(l *overlay.Layer) (view api.Backpressure, etag str
 		Load:    e.gateway.Pools.Load.View(),
 		Queues:  snap.Pools.Queues(),
 		Shaping: snap.Shaping.Views(),
+		Auto:    resolved.AutoPressureKeys(l.Conf),
 	}, r.ETag()
 }
 
@@ -36,13 +39,29 @@ func (e *Editor) backpressureForReader(view api.Backpressure) api.Backpressure {
 // SetBackpressure lays the keys in body over those of the file.
 func (e *Editor) SetBackpressure(w *api.Write, body []byte) (view api.Backpressure, etag string, err error) {
 	plan, err := e.config.Edit(w, "set backpressure", "", func(d *overlay.Draft) error {
-		return cmp.Or(d.Require(overlay.Backpressure, "", w.IfMatch), d.SetBackpressure(body))
+		return cmp.Or(d.Require(overlay.Backpressure, "", w.IfMatch), d.SetBackpressure(withoutState(body)))
 	})
 	if err != nil {
 		return view, "", err
 	}
+	for _, warning := range plan.Warnings {
+		w.Warn(warning.Message)
+	}
 	view, etag = e.backpressure(plan.Next)
 	return view, etag, nil
+}
+
+// withoutState drops the fields that are no settings, if a body is a whole response that was sent back.
+func withoutState(body []byte) []byte {
+	var fields map[string]json.RawMessage
+	if json.Unmarshal(body, &fields) != nil || fields["by_api"] == nil {
+		return body
+	}
+	for _, name := range []string{"enabled", "by_api", "durable", "misfit", "load", "queues", "shaping", "warnings"} {
+		delete(fields, name)
+	}
+	settings, _ := json.Marshal(fields) // The values are valid.
+	return settings
 }
 
 // DropBackpressure removes all stored keys of the section.

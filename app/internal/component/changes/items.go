@@ -23,7 +23,7 @@ type items[Item any] struct {
 func (e *Editor) policies(map[string]string) (api.Items[[]api.Policy, api.Policy], error) {
 	round := func(units float64) float64 { return math.Round(units*100) / 100 }
 	show := func(r overlay.Resource, origin api.Origin) api.Policy {
-		p := api.Policy{Keys: r.View, Origin: origin}
+		p := api.Policy{Keys: r.View, Origin: origin, Adaptive: e.gateway.Snapshot().Policies.Adaptation(r.Name)}
 		if bound, seen, shared := e.gateway.Snapshot().Policies.Excess(r.Name); shared {
 			p.Excess = &api.Excess{Bound: round(bound), Seen: round(seen)}
 		}

@@ -56,7 +56,7 @@ monitoring: $(if $(filter-out 0,$(JAEGER)),$(or $(JAEGER_BIN),bin/jaeger)) ## st
 stop-rate-limiter: ## stop those gateways
 	@./scripts/local.sh stop
 
-stop-monitoring: ### stop the monitoring servers and delete their data
+stop-monitoring: ## stop the monitoring servers and delete their data
 	@./scripts/monitoring.sh stop
 
 demos: current ### all nine demonstrations, then a table of their results (about 2 min)

@@ -212,7 +212,10 @@ const widePaths = 3
 func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	b.mu.Lock()
 	g, s, n := unpackBreaker(b.word.Load())
-	binds := g == gen && b.bindsLocked(&f)
+	binds := false
+	if g == gen {
+		binds = b.weighFailureLocked(&f)
+	}
 	switch {
 	case g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0:
 	case s == BreakerStateClosed && n > 0 && b.continuesBurstLocked(f, now):
@@ -242,9 +245,9 @@ func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	return tripped
 }
 
-// bindsLocked notes a failure's path, and reports whether an opening would refuse requests that have nowhere else to go.
+// weighFailureLocked notes a failure's path, and reports whether an opening would refuse requests that have nowhere else to go.
 // If so, it takes back what f spares the endpoint.
-func (b *Breaker) bindsLocked(f *failure) bool {
+func (b *Breaker) weighFailureLocked(f *failure) (binds bool) {
 	if b.cfg.Plain {
 		f.spare = false
 		f.brief = false

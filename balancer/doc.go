@@ -18,7 +18,8 @@
 // An endpoint is healthy, draining (by the operator), unhealthy (by probes), ejected (by failed requests) or resting (at its own
 // request).
 //
-// A new endpoint starts healthy and is probed at once. As in Envoy and HAProxy, the first probe decides alone. After that it takes
+// A new endpoint is probed at once. One that joins a healthy endpoint gets no requests until then.
+// As in Envoy and HAProxy, the first probe decides alone. After that it takes
 // Fall failures or Rise successes in a row. Probes come at 70 to 90 % of the interval, which leaves time for the Rise. Like
 // HAProxy's fastinter, they come at a tenth of it during a count, after a request's Fault, and for five intervals after going down.
 // With a 2 s interval and Fall 3, a dead endpoint is out 0.4 to 0.6 s after the first failed request. A recovered one is back

@@ -67,6 +67,7 @@ type healthState struct {
 	resting   bool          // at its own wish, until restEnd
 	restEnd   mono.Time
 	heard     []peerWarning // peers whose breaker is open, at most maxHeard
+	unprobed  bool          // it is new, and its first probe is still to finish
 	known     bool          // a probe has finished under the present key
 	dipped    bool          // a probe has failed since the last Rise good ones
 	good, bad int           // probes in a row
@@ -102,6 +103,7 @@ var lastID atomic.Uint64
 func (p *Pool) newEndpoint(address string, s *parsedEndpoint, c *Config, now mono.Time) *Endpoint {
 	e := &Endpoint{pool: p, id: lastID.Add(1), address: address, hash: hashString(address), kick: make(chan struct{}, 1)}
 	e.since = now
+	e.unprobed = c.Active.Enabled && len(p.members) > 0 // At a start, the quickest probe must not draw all sticky clients.
 	e.breaker = NewBreaker(c.Breaker, e.breakerChanged)
 	e.describe(s)
 	return e

@@ -93,6 +93,10 @@ func (p *Pool) probed(e *Endpoint, key string, err error, now mono.Time) time.Du
 		}
 	}
 	e.known = true
+	if e.unprobed {
+		e.unprobed = false
+		p.rebuildLocked(now)
+	}
 	if recovered {
 		p.recoverLocked(e, now)
 	}
@@ -139,6 +143,7 @@ func (p *Pool) rejudgeLocked(e *Endpoint, old *Config, now mono.Time) {
 	if !c.Enabled || c.Key != old.Active.Key {
 		e.known, e.good, e.bad, e.dipped = false, 0, 0, false
 	}
+	e.unprobed = e.unprobed && c.Enabled
 	if old.Active.Enabled && *c != old.Active {
 		e.hurry()
 	}

@@ -306,7 +306,7 @@ const (
 // fail counts a failed attempt for the breaker and for passive health, and keeps both from shutting out the last endpoint.
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
-	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)}
+	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)} // without the method
 	if l.isLenient() {
 		f.begun = l.begun
 	}

@@ -65,7 +65,6 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 		passive: p.cfg.Passive, active: p.cfg.Active, next: mono.Never, all: p.members, lookup: p.lookup,
 		bound: 1 + cmp.Or(p.cfg.Overload, defaultOverload), rank: make([]uint8, len(p.members))}
 	v.lenient = p.cfg.LenientBreakers
-	in, well, healthy := 0, 0, 0 // not draining; of these well by probes; of these not ejected
 	for _, e := range p.members {
 		if e.ejected {
 			if now >= e.ejectEnd {
@@ -74,7 +73,11 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 				v.next = min(v.next, e.ejectEnd)
 			}
 		}
-		if !e.draining {
+	}
+	isAbsent := p.absenceLocked()
+	in, well, healthy := 0, 0, 0 // not absent; of these well by probes; of these not ejected
+	for _, e := range p.members {
+		if !isAbsent(e) {
 			in++
 			if !e.unhealthy {
 				well++
@@ -89,11 +92,11 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 		v.failingProbes = slices.DeleteFunc(slices.Clone(p.members), func(e *Endpoint) bool { return e.draining })
 	}
 	// A standby that has taken over must not cause a panic, which would send its requests back to the failed endpoints.
-	serving, failedOver := p.servingPriorityLocked()
+	serving, failedOver := p.servingPriorityLocked(isAbsent)
 	v.panics = well > 0 && float64(healthy) < p.cfg.Panic*float64(in-failedOver)
 	usable := func(e *Endpoint) bool {
 		switch {
-		case e.draining, e.priority() < serving:
+		case isAbsent(e), e.priority() < serving:
 			return false
 		case v.panics:
 			return true
@@ -116,12 +119,21 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	return v
 }
 
+// absenceLocked returns a test for the endpoints that are out without having failed. Those are the draining ones, and the
+// new ones before their first probe, as long as another endpoint can serve.
+func (p *Pool) absenceLocked() func(*Endpoint) bool {
+	hasProven := slices.ContainsFunc(p.members, func(e *Endpoint) bool {
+		return !e.unprobed && !e.draining && !e.unhealthy && !e.ejected
+	})
+	return func(e *Endpoint) bool { return e.draining || (e.unprobed && hasProven) }
+}
+
 // servingPriorityLocked returns the lowest priority that has a healthy endpoint, and how many endpoints of lower ones are
 // out without being drained. If no endpoint is healthy, all priorities serve.
-func (p *Pool) servingPriorityLocked() (serving, failedOver int) {
+func (p *Pool) servingPriorityLocked(isAbsent func(*Endpoint) bool) (serving, failedOver int) {
 	serving = math.MaxInt
 	for _, e := range p.members {
-		if !e.draining && !e.unhealthy && !e.ejected {
+		if !isAbsent(e) && !e.unhealthy && !e.ejected {
 			serving = min(serving, e.priority())
 		}
 	}
@@ -129,7 +141,7 @@ func (p *Pool) servingPriorityLocked() (serving, failedOver int) {
 		return math.MinInt, 0
 	}
 	for _, e := range p.members {
-		if !e.draining && e.priority() < serving {
+		if !isAbsent(e) && e.priority() < serving {
 			failedOver++
 		}
 	}

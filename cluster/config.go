@@ -32,7 +32,8 @@ type Config struct {
 	// Bind is the IP:port for TCP and UDP; port 0 picks a free one. The host may be "localhost", or empty for all addresses. Anything
 	// but loopback requires Keys.
 	Bind string
-	// Advertise is the IP[:port] that peers dial. It defaults to Bind, or to the first private address if Bind is a wildcard.
+	// Advertise is the IP[:port] that peers dial. It defaults to Bind. If that is a wildcard, it is the address on the route
+	// to Join, or else the first private one.
 	Advertise string
 
 	// Join lists seed nodes as host[:port]; the port defaults to Bind's. Names are resolved to all their addresses on each attempt.

@@ -77,7 +77,7 @@ func listen(cfg *Config) (*transport, error) {
 		return nil, fmt.Errorf("cluster: %w", err)
 	}
 	_ = t.udp.SetReadBuffer(receiveBytes) // as much as the system allows
-	if t.advertise, err = advertised(cfg.Advertise, t.bound); err != nil {
+	if t.advertise, err = advertised(cfg.Advertise, t.bound, cfg.Join...); err != nil {
 		t.udp.Close()
 		t.tcp.Close()
 		return nil, err
@@ -102,47 +102,6 @@ func (t *transport) bind(at netip.AddrPort) error {
 	}
 	t.tcp, t.udp, t.bound = tcp, udp, at
 	return nil
-}
-
-// advertised returns the address to tell the others.
-func advertised(s string, bound netip.AddrPort) (netip.AddrPort, error) {
-	at, err := parseAdvertise(s, bound.Port())
-	if err != nil || at.IsValid() {
-		return at, err
-	}
-	if !bound.Addr().IsUnspecified() {
-		return bound, nil
-	}
-	addrs, err := net.InterfaceAddrs()
-	if err != nil {
-		return at, fmt.Errorf("cluster: listing this machine's addresses: %w", err)
-	}
-	if ip, found := reachable(addrs, bound.Addr().Is4()); found {
-		return netip.AddrPortFrom(ip, bound.Port()), nil
-	}
-	return at, errors.New("cluster: this machine has no address to advertise: set cluster.advertise")
-}
-
-// reachable picks the first of a machine's addresses that is private, or else public. With prefer4, IPv6 comes last.
-// A socket on 0.0.0.0 accepts both families.
-func reachable(addrs []net.Addr, prefer4 bool) (best netip.Addr, found bool) {
-	rank := func(ip netip.Addr) (r int) {
-		if prefer4 && !ip.Is4() {
-			r += 2
-		}
-		if !ip.IsPrivate() {
-			r++
-		}
-		return r
-	}
-	for _, a := range addrs {
-		p, err := netip.ParsePrefix(a.String())
-		ip := p.Addr().Unmap()
-		if err == nil && ip.IsGlobalUnicast() && (!best.IsValid() || rank(ip) < rank(best)) {
-			best = ip
-		}
-	}
-	return best, best.IsValid()
 }
 
 func (t *transport) readPackets() {

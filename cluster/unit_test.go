@@ -242,6 +242,13 @@ func TestLogs(t *testing.T) {
 	}
 }
 
+func TestSourcesForSeeds(t *testing.T) {
+	got := sourcesFor([]string{"not a seed:x:y", "127.0.0.1:9", "127.0.0.1"}, 7946)
+	if want := "[127.0.0.1/32 127.0.0.1/32]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+}
+
 func TestAdvertised(t *testing.T) {
 	f := func(s, bound, want string) {
 		t.Helper()

@@ -80,8 +80,11 @@ var corsGrants = []string{"access-control-allow-origin", "access-control-allow-c
 func (k *checker) checkHeader(h HeaderValue, path string) {
 	k.checkHeaderName(path+".name", h.Name, h.Value)
 	k.checkText(path+".value", h.Value)
-	k.checkTemplate(path+".value", strings.ReplaceAll(h.Value, "${client_ip}", "${ip}")) // It is valid where ${ip} is.
+	k.checkTemplate(path+".value", headerOnlyNames.Replace(h.Value))
 }
+
+// headerOnlyNames replaces the names that only a header can use with one that is valid in every template.
+var headerOnlyNames = strings.NewReplacer("${client_ip}", "${ip}", "${request_id}", "${ip}")
 
 // clientsHost finds the variables for the request's host in weir, nginx and Caddy.
 var clientsHost = regexp.MustCompile(`^(\$\{?|\{)(http_|http\.request\.)?host`)

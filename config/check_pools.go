@@ -66,6 +66,9 @@ func (k *checker) checkPool(p *Pool, path string) {
 		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext; set `protocol: h2` for HTTP/2 over TLS, or `tls: {enabled: false}`")
 	}
 	k.checkHealth(&p.Health.Active, p.Protocol, path+".health.active")
+	if p.Health.Active.Port != 0 && slices.ContainsFunc(p.Endpoints, func(e Endpoint) bool { return strings.HasPrefix(e.Address, "unix:") }) {
+		k.fault(path+".health.active.port", "a Unix socket has no port: remove this key, or use TCP endpoints")
+	}
 	if problem := p.Breaker.problem(); problem != "" && p.own&breakerTimes != 0 { // else it is that of backpressure
 		k.fault(path+".breaker.max_timeout", "%s", problem)
 	}

@@ -191,6 +191,7 @@ func (k *checker) checkRespond(r *Respond, path string) {
 		k.fault(path+".file", "a response can have `body` or `file`, but not both: remove one")
 	} else if r.File != "" {
 		r.Body = k.readResponseFile(path+".file", r.File)
+		r.contentType = contentTypeOf(r.File, r.Body)
 	}
 	if (r.Status == 204 || r.Status == 304) && (r.Body != "" || r.File != "") {
 		k.fault(path+".status", "a response with status %d cannot have a body; remove the body, or set `status: 200`", r.Status)

@@ -46,3 +46,6 @@ func contentTypeOf(file, body string) string {
 	}
 	return contentType
 }
+
+// ContentType returns the media type of Body, for a response whose headers give none.
+func (r *Respond) ContentType() string { return cmp.Or(r.contentType, "text/plain; charset=utf-8") }

@@ -73,7 +73,10 @@ func TestPressureValues(t *testing.T) {
 	s := c.Shaping
 	f("rates", []Size{s[0].Download, s[0].Upload, s[0].Guarantee, s[0].TotalDownload, s[0].TotalUpload}, []Size{10 << 20, 2 << 20, 1 << 20, 100 << 20, 2 << 20})
 	f("bursts", []Size{s[0].BurstOf(s[0].Download), s[1].BurstOf(s[1].Download), s[1].BurstOf(10 << 20)}, []Size{1 << 20, 8 << 10, 1 << 20})
-	for i, want := range []Breaker{{3, 2, 10 * time.Second, 5 * time.Minute, 3}, {0, 2, 20 * time.Second, time.Hour, 3}, {0, 2, 20 * time.Second, time.Hour, 9}, {3, 2, 20 * time.Second, 5 * time.Minute, 3}} {
+	for i, want := range []Breaker{
+		{3, 2, 10 * time.Second, 5 * time.Minute, 3, ""}, {0, 2, 20 * time.Second, time.Hour, 3, ""},
+		{0, 2, 20 * time.Second, time.Hour, 9, ""}, {3, 2, 20 * time.Second, 5 * time.Minute, 3, ""},
+	} {
 		f("breaker of "+c.Pools[i].Name, c.Pools[i].Breaker, want)
 	}
 	var none *LoadShedding

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -189,6 +190,26 @@ var sizeUnits = []struct {
 	shift uint
 }{{"TiB", 40}, {"GiB", 30}, {"MiB", 20}, {"KiB", 10}, {"B", 0}}
 
+var (
+	bitUnit  = regexp.MustCompile(`^([kKmMgGtT]?)i?((?i:bits?(/s|ps)?)|bps|b/s)$`)
+	byteUnit = regexp.MustCompile(`^(?i:[kmgt]?i?(b|bytes?)?(/s|ps)?|(kilo|mega|giga|tera|kibi|mebi|gibi|tebi)bytes?)$`)
+)
+
+// bitsAsSize converts a number of bits with a decimal prefix such as M, and rounds to about two digits.
+func bitsAsSize(n int64, prefix string) Size {
+	power := 0
+	if prefix != "" {
+		power = 1 + strings.Index("kmgt", strings.ToLower(prefix))
+	}
+	bytes := min(float64(n)*math.Pow(1000, float64(power))/8, 1<<60)
+	for _, u := range sizeUnits {
+		if units := bytes / float64(int64(1)<<u.shift); units >= 10 {
+			return Size(math.Round(units)) << u.shift
+		}
+	}
+	return Size(math.Ceil(bytes))
+}
+
 // parseSize reads 512, 16KiB, 10MiB or 1GiB.
 func parseSize(text string) (Size, string) {
 	number, unit := splitUnit(text)
@@ -202,6 +223,9 @@ func parseSize(text string) (Size, string) {
 	if unit[0] == '.' || unit[0] == ',' {
 		return 0, fmt.Sprintf("%s is not a valid size: use a whole number, in a smaller unit if necessary", quote(text))
 	}
+	if m := bitUnit.FindStringSubmatch(unit); m != nil {
+		return 0, fmt.Sprintf("%s is in bits, but sizes and rates are in bytes: use %v", quote(text), bitsAsSize(n, m[1]))
+	}
 	for _, u := range sizeUnits {
 		if unit == u.name {
 			if strings.Contains(text, " ") {
@@ -212,7 +236,7 @@ func parseSize(text string) (Size, string) {
 			}
 			return Size(n << u.shift), ""
 		}
-		if strings.EqualFold(unit[:1], u.name[:1]) {
+		if strings.EqualFold(unit[:1], u.name[:1]) && byteUnit.MatchString(unit) {
 			return 0, fmt.Sprintf("%s is not a valid size: use %s%s", quote(text), number, u.name)
 		}
 	}

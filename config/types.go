@@ -136,7 +136,7 @@ type VirtualHost struct {
 type ListenerLimits struct {
 	Connections      int      `yaml:"connections" default:"50000" min:"1" max:"10000000" doc:"maximum open connections; additional connections are closed immediately"`
 	ConnectionsPerIP int      `yaml:"connections_per_ip" default:"1024" min:"1" max:"10000000" auto:"listed" doc:"maximum open connections per client address (per prefix for IPv6). With 'auto', the default applies only while the listener is more than half full"`
-	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"IPv6 prefix length that identifies one client"`
+	IPv6Prefix       int      `yaml:"ipv6_prefix" default:"64" min:"1" max:"128" doc:"IPv6 prefix length that identifies one client for the limits on connections. Policies by 'ip' always use /64; for another length, count by a dimension with a source such as client_ip:32,56"`
 	HeaderBytes      Size     `yaml:"header_bytes" default:"32KiB" min:"1KiB" max:"1MiB" auto:"listed" doc:"maximum size of the request line and headers; larger requests get 431"`
 	Headers          int      `yaml:"headers" default:"100" min:"1" max:"10000" doc:"maximum number of headers; requests with more get 431"`
 	HeaderTimeout    Duration `yaml:"header_timeout" default:"5s" min:"10ms" max:"1h" auto:"listed" doc:"maximum time from the first byte of a request or handshake to the end of the request headers. With 'auto', clients get 60s until the listener is more than half full"`
@@ -287,7 +287,7 @@ type Cluster struct {
 	Enabled   bool     `yaml:"enabled" doc:"if true, gateways form a cluster and share the limits of policies whose scope is 'cluster'"`
 	Name      string   `yaml:"name" default:"weir" doc:"cluster name; gateways with a different name cannot join. Changing this setting requires a restart"`
 	Bind      string   `yaml:"bind" default:"127.0.0.1:7946" doc:"IP:port to listen on for cluster traffic (TCP and UDP). A non-loopback address requires a key. Changing this setting requires a restart"`
-	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: the 'bind' address, or a private address of the machine. Changing this setting requires a restart"`
+	Advertise string   `yaml:"advertise" doc:"IP:port that other gateways use to reach this one; default: the 'bind' address. If that is a wildcard, it is the machine's address on the route to 'join', or else a private one. Changing this setting requires a restart"`
 	Join      []string `yaml:"join" doc:"host:port of one or more gateways to join; host names are resolved again periodically. If empty, this gateway waits to be contacted"`
 	Key       Secret   `yaml:"key" rival:"cluster.keys" doc:"32 bytes in base64, from weir keygen; encrypts traffic between gateways"`
 	Keys      []Secret `yaml:"keys" doc:"use instead of 'key' to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]"`

@@ -61,6 +61,7 @@ type ActiveHealth struct {
 	Expect   string        `yaml:"expect" default:"200-399" auto:"listed" doc:"status codes that count as healthy, such as 200, 200-399 or 200,204"`
 	Host     string        `yaml:"host" doc:"Host header for probes; default: the endpoint's address"`
 	Headers  []HeaderValue `yaml:"headers" doc:"headers sent with each probe"`
+	Port     int           `yaml:"port" default:"auto" min:"1" max:"65535" words:"auto=0" sparse:"view" doc:"port for probes, such as a management port; 'auto' is the endpoint's own. Probes still use the pool's protocol and TLS settings"`
 }
 
 // GRPCHealth configures gRPC health probes.
@@ -278,8 +279,10 @@ type HeaderChanges struct {
 type Respond struct {
 	Status  int           `yaml:"status" default:"200" min:"200" max:"599" opens:"other proxies are told to let requests pass" doc:"status code"`
 	Body    string        `yaml:"body" template:"text" doc:"response body; an alternative to 'file'"`
-	File    string        `yaml:"file" doc:"file containing the response body, read when the configuration loads; at most 1MiB"`
+	File    string        `yaml:"file" doc:"file containing the response body, read when the configuration loads; at most 1MiB. Its extension determines the content type, unless a header sets one"`
 	Headers []HeaderValue `yaml:"headers" doc:"response headers"`
+
+	contentType string // of File
 }
 
 // Redirect sends the client elsewhere.
@@ -323,7 +326,7 @@ type Transform struct {
 // HeaderValue is a header field.
 type HeaderValue struct {
 	Name  string `yaml:"name" required:"true" doc:"header name"`
-	Value string `yaml:"value" template:"dimensions" doc:"header value; can use ${dimension}, ${client_ip}, ${uri} and ${query} in a route's request and response sections"`
+	Value string `yaml:"value" template:"dimensions" doc:"header value; can use ${dimension}, ${client_ip}, ${request_id}, ${uri} and ${query} in a route's request and response sections"`
 }
 
 // Mirror copies requests to another pool. Requests whose body is not in memory when an endpoint is asked (over

@@ -39,6 +39,9 @@ func (c *Config) warnOfFile(now time.Time, warn warnFunc) {
 	c.warnOfOmissions(c.oncePerPlace(warn))
 	c.warnOfLoopbackCluster(warn)
 	c.warnOfNginxHabits(c.oncePerPlace(warn))
+	c.warnOfLiterals(c.oncePerPlace(warn))
+	c.warnOfIgnoredWeights(warn)
+	c.warnOfIPv6Prefix(warn)
 	c.warnOfClosedParents(warn)
 	c.warnOfStores(warn)
 	c.warnOfACME(warn)
@@ -122,6 +125,11 @@ func (c *Config) StoredWarnings() (all Faults) {
 			all = append(all, w)
 		}
 		if p := &c.Policies[i]; p.api {
+			for _, e := range p.conditions() {
+				if text := c.neverMatches(e); text != "" {
+					all = append(all, Fault{File: "policy " + p.Name, Message: text})
+				}
+			}
 			if text := cmp.Or(idle[i], c.unprovenWarning(p)); text != "" {
 				all = append(all, Fault{File: "policy " + p.Name, Message: text})
 			}

@@ -26,7 +26,7 @@ var nginxVariables = map[string]string{
 	"$remote_addr":    "write ${client_ip} in a header",
 	"$scheme":         "write https or http; weir sends X-Forwarded-Proto by itself",
 	"$server_port":    "write the port's number",
-	"$request_id":     "remove it, because weir sends X-Request-Id by itself",
+	"$request_id":     "write ${request_id} in a header",
 
 	"$proxy_add_x_forwarded_for": "remove it, because weir sends X-Forwarded-For by itself",
 }

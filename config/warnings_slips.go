@@ -101,3 +101,28 @@ func (c *Config) warnOfUnspecifiedAddresses(warn warnFunc) {
 		check(fmt.Sprintf("routes[%d].deny", i), c.Routes[i].Deny)
 	}
 }
+
+// warnOfIgnoredWeights finds weights under round_robin, which other proxies apply.
+func (c *Config) warnOfIgnoredWeights(warn warnFunc) {
+	for i := range c.Pools {
+		p := &c.Pools[i]
+		differs := func(e Endpoint) bool { return e.Weight != p.Endpoints[0].Weight }
+		if p.Balance == "round_robin" && slices.ContainsFunc(p.Endpoints, differs) {
+			warn(fmt.Sprintf("pools[%d].balance", i), "round_robin ignores the endpoints' weights: use `balance: weighted`")
+		}
+	}
+}
+
+// warnOfIPv6Prefix finds an ipv6_prefix that a reader would expect to apply to a policy.
+func (c *Config) warnOfIPv6Prefix(warn warnFunc) {
+	byIP := slices.IndexFunc(c.Policies, func(p Policy) bool { return p.Mode != "off" && slices.Contains(p.Dimensions, "ip") })
+	if byIP < 0 || slices.ContainsFunc(c.Dimensions, func(d Dimension) bool { return d.Name == "ip" }) {
+		return
+	}
+	for i := range c.Listeners {
+		if bits := c.Listeners[i].Limits.IPv6Prefix; bits != 64 {
+			warn(fmt.Sprintf("listeners[%d].limits.ipv6_prefix", i), "this applies only to connections, and the policy %s still counts each /64 "+
+				"as one client: count by a dimension such as `{name: client, from: \"client_ip:32,%d\"}`", c.Policies[byIP].Name, bits)
+		}
+	}
+}

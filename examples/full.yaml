@@ -209,6 +209,7 @@ pools:                          # groups of endpoints that serve requests
   #  health:
   #    active:                  # active health checks; enabled by setting path or grpc
   #      path: /healthz         # path that probes request with GET
+  #      port: 8081             # port for probes; default: the endpoint's own
   #      host: ""               # Host header for probes; default: the endpoint's address
   #      headers:               # headers sent with each probe
   #        - name: x-probe

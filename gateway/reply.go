@@ -384,7 +384,7 @@ func (x *exchange) beginFixed(c *config.Respond) *http1.Head {
 		h.Add(f.Name, f.Value)
 	}
 	if c.Body != "" && h.Next("content-type", 0) < 0 {
-		h.Add("Content-Type", "text/plain; charset=utf-8")
+		h.Add("Content-Type", c.ContentType())
 	}
 	return h
 }

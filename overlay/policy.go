@@ -25,7 +25,7 @@ var policyKind = kindSpec{
 	prefix:     Policy,
 	section:    "policies",
 	apply:      applyPolicies,
-	complete:   withScope,
+	complete:   completePolicy,
 	encode:     config.Canonical,
 	list:       listPolicies,
 	nameAt:     func(conf *config.Config, rest string) string { return itemAt(conf.Policies, rest).Name },
@@ -64,18 +64,29 @@ func applyPolicies(l *Layer, conf *config.Config, changed texts) (_ *config.Conf
 	return conf, nil
 }
 
-// withScope adds a scope to a policy that names none, under default_scope: cluster. A new policy gets that default, and any
-// other keeps its scope. A child follows its parent.
-func withScope(l *Layer, name string, text []byte) []byte {
-	if l.Base.DefaultScope != "cluster" {
-		return nil
-	}
+// completePolicy adds the scope that a policy omits. It also drops the field adaptive, which older clients read and send back.
+func completePolicy(l *Layer, name string, text []byte) []byte {
 	var keys map[string]json.RawMessage
-	if canonical, err := config.Canonical(text); err != nil || json.Unmarshal(canonical, &keys) != nil {
+	if canonical, err := config.Canonical(text); err != nil || json.Unmarshal(canonical, &keys) != nil || keys == nil {
 		return nil // Applying the text reports its errors.
 	}
-	if isSet(keys["scope"]) || isSet(keys["parent"]) || name == "" {
+	isEchoed := bytes.Contains(keys["adaptive"], []byte(`"factor"`))
+	if isEchoed {
+		delete(keys, "adaptive")
+	}
+	if scope := omittedScope(l, name, keys); scope != "" {
+		keys["scope"], _ = json.Marshal(scope) // Strings always encode.
+	} else if !isEchoed {
 		return nil
+	}
+	return compact(keys)
+}
+
+// omittedScope returns the scope for a policy that names none, under default_scope: cluster. A new policy gets that default,
+// and any other keeps its scope. It returns "" for a child, and for a policy that was stored without a scope and stays local.
+func omittedScope(l *Layer, name string, keys map[string]json.RawMessage) string {
+	if l.Base.DefaultScope != "cluster" || isSet(keys["scope"]) || isSet(keys["parent"]) || name == "" {
+		return ""
 	}
 	scope := l.Base.DefaultScope
 	if key := Policy.key(name); l.stored(key).Value != "" {
@@ -85,11 +96,7 @@ func withScope(l *Layer, name string, text []byte) []byte {
 			scope = child.Scope
 		}
 	}
-	if scope == "" { // It was stored without a scope, and stays local.
-		return nil
-	}
-	keys["scope"], _ = json.Marshal(scope) // Strings always encode.
-	return compact(keys)
+	return scope
 }
 
 func isSet(value json.RawMessage) bool {

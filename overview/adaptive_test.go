@@ -14,5 +14,5 @@ func TestStatusNamesTheLowestAdaptiveLimit(t *testing.T) {
 		},
 	}
 	f.judgeAdaptive()
-	expect(t, "1 At b, it currently allows 5 (25% of its limit), lowered by the latency of pool api.", len(f.found), f.found[0].Why)
+	expect(t, "1 At b, it currently allows 25% of its limit (5 per window), lowered by the latency of pool api.", len(f.found), f.found[0].Why)
 }

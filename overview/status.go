@@ -246,14 +246,15 @@ func (f *facts) judgeGateways() {
 			f.add(Notable, s, "is slow", time.Time{}, "It is often late, so shared limits have stopped waiting for it. It still serves its own clients",
 				"Check its CPU and its network")
 		}
+		checkAddress := "If " + m.Address.Addr().String() + " is the wrong address for it, set its cluster.advertise"
 		switch file := fileMissingFrom(h, f.health); {
 		case successors[m.Name] != "":
 			f.add(Notable, s, "has crashed or is unreachable", m.Since, successors[m.Name]+" has joined since then")
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
-			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers")
+			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers", checkAddress)
 		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes && !m.Slow:
-			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow or runs an older version, or its TCP port "+m.Address.String()+" is unreachable", "The gateway's traffic is not included in these numbers")
+			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow or runs an older version, or its TCP port "+m.Address.String()+" is unreachable", "The gateway's traffic is not included in these numbers", checkAddress)
 		case h == nil:
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},

@@ -103,7 +103,8 @@ func (g *Gate) growReserveLocked(size int32) {
 // noteGrantLocked adjusts the reserve for a request of band b that is about to get a permit.
 func (g *Gate) noteGrantLocked(b Band, waited time.Duration) {
 	r := &g.reserve
-	if b == Critical && waited >= max(g.config.MaxWait, interval) { // Only a longer wait has saved the request.
+	const tooLong = 500 * time.Millisecond // even if the queue allows much more
+	if b == Critical && waited >= max(min(g.config.MaxWait, tooLong), interval) {
 		g.growReserveLocked(1)
 		if g.config.LongWait > 0 {
 			g.missLocked(b)

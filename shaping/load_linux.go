@@ -3,6 +3,7 @@
 package shaping
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -251,6 +252,13 @@ func (m *Machine) MemoryLimit() (bytes int64, limited bool) {
 	return int64(lowest), lowest < unlimited
 }
 
+// TotalMemory returns the machine's memory in bytes, or 0 if that is not known.
+func (m *Machine) TotalMemory() int64 {
+	text, _ := fs.ReadFile(m.root, "proc/meminfo")
+	total, _ := kilobytes(string(text), "MemTotal:")
+	return int64(total)
+}
+
 // memoryLimit is what the group may use, noMemoryLimit if nothing is said.
 func (m *Machine) memoryLimit(dir string) (uint64, error) {
 	names := []string{"memory.max", "memory.high"}
@@ -271,6 +279,11 @@ func (m *Machine) memoryLimit(dir string) (uint64, error) {
 			return 0, inFile(dir, name, err)
 		}
 		limit = min(limit, n)
+	}
+	if m.memory.v1 { // A container can't see its parent groups, such as an ECS task's, but their limit shows here.
+		text, _ := m.optional(dir, "memory.stat") // workingSet reports a problem with this file.
+		stat, _ := parseFlat(text)
+		limit = min(limit, cmp.Or(stat["hierarchical_memory_limit"], limit))
 	}
 	return limit, nil
 }

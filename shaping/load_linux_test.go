@@ -124,6 +124,15 @@ func TestVersion1(t *testing.T) {
 	}
 }
 
+func TestVersion1FollowsAnUnseenParent(t *testing.T) {
+	tree, own := recorded(t, "v1"), time.Duration(0)
+	set(tree, "sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n")
+	set(tree, "sys/fs/cgroup/memory/memory.stat", "total_inactive_file 0\nhierarchical_memory_limit 536870912\n")
+	if bytes, limited := at(tree, &own).MemoryLimit(); !limited || bytes != 512<<20 {
+		t.Errorf("limit %d, %v; want 512 MiB", bytes, limited)
+	}
+}
+
 // TestWithoutGroups: without a quota or a limit the process alone counts, over what it could have.
 func TestWithoutGroups(t *testing.T) {
 	tree, own := recorded(t, "none"), time.Duration(0)

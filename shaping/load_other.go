@@ -52,3 +52,6 @@ func (m *Machine) readCPU(now mono.Time) (float64, error) {
 	processors := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
 	return float64(usage-last.usage) / float64(now.Sub(last.at)) / float64(processors), nil
 }
+
+// TotalMemory returns 0, because the machine's memory is not known on this system.
+func (*Machine) TotalMemory() int64 { return 0 }

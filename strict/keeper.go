@@ -226,7 +226,7 @@ func (s *Store) sentinels(addr, master string) error {
 			Protocol: o.Protocol, Username: o.Username, Password: o.Password, OnConnect: o.OnConnect,
 			MaxRetries: o.MaxRetries, DialerRetries: o.DialerRetries, DialTimeout: o.DialTimeout, ReadTimeout: o.ReadTimeout,
 			WriteTimeout: o.WriteTimeout, PoolTimeout: o.PoolTimeout, ContextTimeoutEnabled: true, PoolSize: o.PoolSize,
-			DisableIdentity: true, Dialer: o.Dialer,
+			DisableIdentity: true, Dialer: o.Dialer, PipelinePoolSize: o.PipelinePoolSize,
 		})
 	})
 	return nil
@@ -354,6 +354,9 @@ func (s *Store) probe() {
 	for _, n := range v.nodes {
 		wg.Go(func() {
 			down := n.down.Load()
+			if down {
+				n.dropSilentConnections()
+			}
 			err := n.probe(v, down)
 			_, _, elsewhere := redirect(err, n.addr)
 			switch {
@@ -387,6 +390,19 @@ func (s *Store) probe() {
 		})
 	}
 	wg.Wait()
+}
+
+// dropSilentConnections tests all idle connections at once. After a silent failover, each would fail one probe or one batch.
+func (n *node) dropSilentConnections() {
+	ctx, cancel := context.WithTimeout(context.Background(), n.store.patience())
+	defer cancel()
+	var tests sync.WaitGroup
+	if idle := n.client.PoolStats().IdleConns; idle > 1 {
+		for range idle {
+			tests.Go(func() { _ = n.client.ScriptLoad(ctx, probeScript).Err() }) // The client closes a connection that fails.
+		}
+	}
+	tests.Wait()
 }
 
 // probe writes and deletes scratch keys, and reads the server's clock and eviction policy.

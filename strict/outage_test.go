@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"weir/limiter"
+	"weir/tests/servers"
 )
 
 // load is many goroutines that Take without a pause, and notice how long that takes.
@@ -114,6 +115,26 @@ func TestStoppedUnderLoad(t *testing.T) {
 		time.Duration(l.longest.Load()))
 	must(t, r.cmd.Process.Signal(syscall.SIGCONT))
 	t.Logf("back: noticed after %v", until(t, 5*time.Second, "the return is noticed", s.Up))
+}
+
+func TestNoCallFailsOnceBackFromASilentFailover(t *testing.T) {
+	proxy := servers.StartProxy(t, newServer(t).addr())
+	s := opened(t, Config{Addresses: []string{proxy.Addr}, Timeout: outageTimeout}, nil)
+	p := policy(t, 1, bucketOf(1_000_000_000, time.Second, 1_000_000_000))
+	var before, after load
+	before.run(t, s, p, 32)
+	until(t, 30*time.Second, "it runs", func() bool { return before.ok.Load() > 1000 })
+	proxy.Silence()
+	until(t, 30*time.Second, "it is noticed", func() bool { return !s.Up() })
+	before.end()
+	until(t, 30*time.Second, "the return is noticed", s.Up)
+
+	after.run(t, s, p, 32)
+	until(t, 30*time.Second, "it runs again", func() bool { return after.ok.Load() > 20_000 })
+	after.end()
+	if n := after.away.Load(); n > 0 {
+		t.Errorf("%d calls failed on old connections", n)
+	}
 }
 
 func TestAwayAtTheStart(t *testing.T) {

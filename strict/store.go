@@ -149,6 +149,8 @@ func (s *Store) options(addr string) *redis.Options {
 		ContextTimeoutEnabled: true, PoolSize: senders + maxOverdue + 2, DisableIdentity: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
 	}
+	// With one pool, a probe gets a new connection only once the silent ones are gone.
+	o.PipelinePoolSize = -1
 	o.Dialer = dialer(s.dial)
 	if c.hasAlternatives() {
 		o.Username, o.Password = "", ""

@@ -114,7 +114,7 @@ var (
 	limiterMemoryMax = desc("limiter_memory_max_bytes", "Memory limit for all buckets (node.limiter_memory).")
 
 	requestMemory    = desc("request_memory_bytes", "Memory that requests hold or have reserved for their bodies and buffers.")
-	requestMemoryMax = desc("request_memory_max_bytes", "Memory budget for all requests. The pool that holds the most is refused before it is reached.")
+	requestMemoryMax = desc("request_memory_max_bytes", "Memory budget for all requests. Requests can exceed it while the process has free memory.")
 	limiterSettles   = desc("limiter_settles_total", "Requests charged the cost from the 'settle' expression (settled), or the initial cost because the expression failed (estimated).", "policy", "result", "mode")
 	limiterDecisions = desc("limiter_decisions_total", "Policy decisions. In shadow mode, refusals are counted but not enforced.", "policy", "decision", "mode")
 

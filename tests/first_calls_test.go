@@ -43,13 +43,16 @@ type starter struct {
 	server         *server
 	isDown, isSlow atomic.Bool
 	sent           atomic.Int64
+	hasStatuses    bool // The breaker then opens for one path too.
 }
 
 func startStarter(t *testing.T, file string) *starter {
-	s := &starter{T: t}
+	s := &starter{T: t, hasStatuses: strings.HasSuffix(t.Name(), "/gateway.yaml")}
 	s.server = serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case r.URL.Path == "/healthz":
+		case s.isDown.Load() && s.hasStatuses:
+			w.WriteHeader(http.StatusInternalServerError)
 		case s.isDown.Load():
 			w.WriteHeader(http.StatusServiceUnavailable)
 		case s.isSlow.Load():
@@ -73,10 +76,13 @@ func startStarter(t *testing.T, file string) *starter {
 	return s
 }
 
-// get sends a request for a new path to the next gateway, and returns its status and reason.
+// get sends a request to the next gateway, and returns its status and reason.
 func (s *starter) get(user string) (status int, reason string) {
 	n := s.sent.Add(1)
-	url := s.nodes[int(n)%len(s.nodes)].url(fmt.Sprint("/items/", n))
+	url := s.nodes[int(n)%len(s.nodes)].url("/items/")
+	if !s.hasStatuses {
+		url += fmt.Sprint(n)
+	}
 	resp, _, err := tryFetch(plainClient, "GET", url, "", "X-User-Id: "+user, "X-Api-Key: abc123")
 	if err != nil {
 		s.Errorf("GET %s: %v", url, err)

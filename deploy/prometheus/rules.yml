@@ -84,16 +84,25 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations: {summary: "Over 5% of the requests or gRPC calls on route {{ $labels.route }} are failing, or most of its clients give up."}
+      # Without probes, a dead endpoint stays healthy, but its breaker opens. A pool without endpoints has only the panic series.
+      # A quiet pool takes long to close its breaker, so that counts only for five minutes after a failure.
       - alert: WeirPoolDown
-        expr: max by (pool) (weir_upstream_healthy) == 0
+        expr: >-
+          (max by (pool) (weir_upstream_healthy * (weir_breaker_state == bool 0)) or 0 * max by (pool) (weir_upstream_panic)) == 0
+          unless on (pool) (
+            weir_upstream_healthy == 1 and weir_breaker_state > 0
+            unless on (pool, endpoint) increase(weir_upstream_requests_total{code=~"5xx|none"}[5m]) > 0
+            unless on (pool, endpoint) (weir_upstream_requests_total{code=~"5xx|none"} > 0 unless weir_upstream_requests_total offset 5m)
+          )
         for: 1m
         labels: {severity: critical}
         annotations: {summary: "Pool {{ $labels.pool }} has no healthy endpoints."}
+      # The threshold is a bucket's bound, because the quantile is only a guess between two bounds.
       - alert: WeirPoolSlow
-        expr: pool:weir_upstream_duration_seconds:p99_3m > 2
+        expr: pool:weir_upstream_duration_seconds:p99_3m > 2.5
         for: 10m
         labels: {severity: warning}
-        annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2 seconds."}
+        annotations: {summary: "Over 1% of the attempts in pool {{ $labels.pool }} take more than 2.5 seconds."}
       - alert: WeirBreakerOpen
         expr: max by (pool, endpoint) (weir_breaker_state) > 0
         for: 5m

@@ -61,6 +61,9 @@ tests:
     input_series:
       - {series: 'weir_upstream_healthy{pool="api",endpoint="e"}', values: 1x9 0x30}
       - {series: 'weir_upstream_healthy{pool="api",endpoint="f"}', values: 0x40}
+      - {series: 'weir_breaker_state{pool="api",endpoint="e"}', values: 0x40}
+      - {series: 'weir_breaker_state{pool="api",endpoint="f"}', values: 0x40}
+      - {series: 'weir_upstream_panic{pool="api"}', values: 0x40}
     alert_rule_test:
       - {alertname: WeirPoolDown, eval_time: 10m}
       - alertname: WeirPoolDown
@@ -68,6 +71,20 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, pool: api}
             exp_annotations: {summary: "Pool api has no healthy endpoints."}
+
+  - interval: 1m
+    input_series:
+      - {series: 'weir_upstream_healthy{pool="api",endpoint="e"}', values: 1x40}
+      - {series: 'weir_breaker_state{pool="api",endpoint="e"}', values: 0x4 2x35}
+      - {series: 'weir_upstream_requests_total{pool="api",endpoint="e",code="none"}', values: 0x4 10+10x9 100x25}
+      - {series: 'weir_upstream_panic{pool="api"}', values: 0x40}
+    alert_rule_test:
+      - alertname: WeirPoolDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, pool: api}
+            exp_annotations: {summary: "Pool api has no healthy endpoints."}
+      - {alertname: WeirPoolDown, eval_time: 25m}
 
   - interval: 1m
     input_series:
@@ -80,7 +97,7 @@ tests:
         eval_time: 23m
         exp_alerts:
           - exp_labels: {severity: warning, pool: api}
-            exp_annotations: {summary: "Over 1% of the attempts in pool api take more than 2 seconds."}
+            exp_annotations: {summary: "Over 1% of the attempts in pool api take more than 2.5 seconds."}
 
   - interval: 1m
     input_series:

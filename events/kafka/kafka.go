@@ -10,7 +10,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -50,6 +49,7 @@ type Sink struct {
 	settled map[string]bool // ids that are on the topic, and not yet reported as taken
 	checked time.Time       // settled covers the events from this time on
 	resumer sink.Resumer
+	retries *retryLog // of the current client
 }
 
 // New returns a sink. It connects when it first has events.
@@ -123,7 +123,9 @@ func (s *Sink) Deliver(ctx context.Context, batch []event.Event) []sink.Outcome 
 func (s *Sink) connect(ctx context.Context, batch []event.Event) error {
 	oldest := slices.MinFunc(batch, func(a, b event.Event) int { return a.Time.Compare(b.Time) })
 	if s.client == nil {
+		s.retries = new(retryLog)
 		client, err := s.options.newClient(
+			kgo.WithLogger(s.retries),
 			kgo.ProducerLinger(0),
 			kgo.RecordDeliveryTimeout(retryFor),
 			kgo.ProducerBatchCompression(s.options.codec()),
@@ -156,13 +158,6 @@ func (s *Sink) produceEach(ctx context.Context, batch []event.Event, outcomes []
 		}
 	}
 	return nil
-}
-
-func (s *Sink) explain(err error) error {
-	if errors.Is(err, io.EOF) {
-		err = fmt.Errorf("%w: the broker closed the connection; if it is up, check the TLS and SASL settings", err)
-	}
-	return fmt.Errorf("topic %s: %w", s.options.Topic, err)
 }
 
 func unacceptable(err error) bool {

@@ -118,6 +118,22 @@ func TestTopicThatRejectsEverything(t *testing.T) {
 	}
 }
 
+func TestErrorsNameTheirCure(t *testing.T) {
+	for cure, fault := range map[string]*kerr.Error{
+		"min.insync.replicas":              kerr.NotEnoughReplicas,
+		"events.kafka.compression to none": kerr.UnsupportedCompressionType,
+	} {
+		t.Run(fault.Message, func(t *testing.T) {
+			t.Parallel()
+			broker := servers.NewKafka(t)
+			broker.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: servers.Topic, Err: fault, Count: 1000})
+			if got := newSink(t, broker, "").Deliver(t.Context(), numbered(1))[0]; !strings.Contains(fmt.Sprint(got.Err), cure) {
+				t.Errorf("got %+v, want an error that names %s", got, cure)
+			}
+		})
+	}
+}
+
 func TestOlderEventIsReadBackToo(t *testing.T) {
 	t.Parallel()
 	broker := servers.NewKafka(t)

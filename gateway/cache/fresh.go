@@ -22,6 +22,7 @@ type timing struct {
 	always          bool      // validate before every use: no-cache
 	strict          bool      // never stale, whoever allows it: no-cache, must-revalidate, proxy-revalidate, s-maxage
 	explicit        bool      // the response says itself how long
+	isError         bool      // whether the status is 4xx or 5xx
 	hasLifetime     bool      // whether there is a lifetime that the policy can extend
 }
 
@@ -76,6 +77,9 @@ func ageOf(r Fields) time.Duration {
 	return seconds(e)
 }
 
+// errorLifetime is the longest time that a policy can give a 4xx or 5xx response.
+const errorLifetime = 10 * time.Second
+
 // timingOf works out how long a response may be used that was asked for at begun and came at at (RFC 9111, section 4.2).
 func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant) timing {
 	date, ok := fieldDate(r, "date", at)
@@ -87,6 +91,15 @@ func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant)
 	t := timing{born: at.mono.Add(-max(apparent, corrected))}
 	life, explicit := lifetime(p, r, d, date, at)
 	t.explicit = explicit
+	whileRevalidate, ifError := p.StaleWhileRevalidate, p.StaleIfError
+	t.isError = r.Status() >= 400
+	if t.isError { // What the policy adds must not make an error last.
+		whileRevalidate = min(whileRevalidate, errorLifetime)
+		ifError = min(ifError, errorLifetime)
+		if !explicit {
+			life = min(life, errorLifetime)
+		}
+	}
 	// Frameworks put max-age=0 or Expires: 0 on errors and redirects to keep them out of caches.
 	isSuccess := r.Status() < 300
 	t.hasLifetime = life > 0 || (explicit && isSuccess)
@@ -94,8 +107,8 @@ func timingOf(p *Policy, r Response, d *directives, begun mono.Time, at instant)
 	t.always = d.has(noCache)
 	t.strict = t.always || d.has(mustRevalidate|proxyRevalidate) || d.sMaxAge != none
 	if t.hasLifetime || explicit || isSuccess {
-		t.whileRevalidate = t.until(d.whileRevalidate, p.StaleWhileRevalidate, d)
-		t.ifError = t.until(d.ifError, p.StaleIfError, d)
+		t.whileRevalidate = t.until(d.whileRevalidate, whileRevalidate, d)
+		t.ifError = t.until(d.ifError, ifError, d)
 	}
 	return t
 }
@@ -200,6 +213,9 @@ func (t *timing) judge(d *directives, now, lenient mono.Time) usability {
 func (t *timing) lenient(p *Policy) mono.Time {
 	if t.strict || !t.hasLifetime {
 		return t.ifError
+	}
+	if t.isError {
+		return max(t.ifError, t.fresh.Add(min(p.StaleUnderLoad, errorLifetime)))
 	}
 	return max(t.ifError, t.fresh.Add(p.StaleUnderLoad))
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
+	"strings"
 	"time"
 
 	"weir/gateway/cache"
@@ -60,7 +61,7 @@ func (l *Lookup) open(route *Route, out *transform.Outgoing) bool {
 		return false
 	}
 	l.Route, l.out = route, out
-	l.setURL(out)
+	l.setURL(out, out.Route.UnseenParams)
 	l.key.Add(route.identity, true)
 
 	// The endpoint may see path, host and scheme spelled otherwise than in the key's URL, and answer accordingly. Each spelling
@@ -163,16 +164,30 @@ func (l *Lookup) addCaller(r *request.Request) {
 }
 
 // setURL makes l.key the key of the URL that the client asked for. A trusted proxy says by which scheme and host.
-func (l *Lookup) setURL(out *transform.Outgoing) {
+func (l *Lookup) setURL(out *transform.Outgoing, unseen []string) {
 	r, authority := out.Request, out.Request.Authority
 	if v, _ := r.Known(http1.XForwardedHost); r.Trusted && v != "" {
 		authority = v
 	}
 	r.Scratch = r.Scratch[:0]
-	if r.HasQuery {
+	if len(unseen) > 0 {
+		r.Scratch = appendQueryWithout(r.Scratch, r.RawQuery, unseen)
+	} else if r.HasQuery {
 		r.Scratch = append(append(r.Scratch, '?'), r.RawQuery...)
 	}
 	l.key.SetURL(out.Scheme(), authority, keyPath(r), http1.View(r.Scratch))
+}
+
+// appendQueryWithout appends a query with its question mark, as an endpoint gets it from a route that removes some parameters.
+func appendQueryWithout(dst []byte, query string, removed []string) []byte {
+	mark := byte('?')
+	for piece := range strings.SplitSeq(query, "&") {
+		if piece != "" && !request.NamesParam(piece, removed) {
+			dst = append(append(dst, mark), piece...)
+			mark = '&'
+		}
+	}
+	return dst
 }
 
 // keyPath returns the path in the key's URL. It has no dot segments even on a route with raw_path, because a purge resolves them.
@@ -290,10 +305,11 @@ func (l *Lookup) Received(g *Registry, out *transform.Outgoing, h *http1.Head) N
 	method, store := out.SentMethod(), g.store.Load()
 	safe := method == "GET" || method == "HEAD" || method == "OPTIONS"
 	if !safe && l.Route == nil && store != nil && h.Status >= 200 && h.Status < 400 {
-		l.setURL(out)
 		if g.gathering.Load() {
+			l.setURL(out, nil) // Each gateway removes the parameters itself, and older ones keep them.
 			g.gather(cache.Outdated(nil, method, &l.key, &l.response))
 		}
+		l.setURL(out, out.Route.UnseenParams)
 		store.Invalidate(method, &l.key, &l.response)
 	}
 	if l.flight == nil {

@@ -3,9 +3,6 @@
 package caching
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -14,12 +11,13 @@ import (
 
 	"weir/config"
 	"weir/gateway/cache"
-	"weir/gateway/route"
 	"weir/telemetry"
 )
 
 // Registry holds the stored responses across reloads, and what other gateways must be told to forget. It is safe for concurrent use.
 type Registry struct {
+	removed atomic.Pointer[[][]string] // see removedParams
+
 	store atomic.Pointer[cache.Cache] // nil: no route has a cache
 
 	gathering atomic.Bool
@@ -49,81 +47,11 @@ func (g *Registry) Compile(conf *config.Config) (*cache.Cache, error) {
 
 // Install puts the store that Compile returned in force.
 func (g *Registry) Install(store *cache.Cache, conf *config.Config) {
+	g.removed.Store(new(removedParams(conf)))
 	g.store.Store(store)
 	if store != nil {
 		store.Resize(int64(conf.Budgets().Cache))
 	}
-}
-
-// MaxPurge bounds the value of a purge, so that it fits into one frame to the other gateways.
-const MaxPurge = 1200
-
-// ErrPurge is wrapped by the errors of an invalid purge.
-var ErrPurge = errors.New("invalid purge")
-
-// Purge removes stored responses by url, prefix, tag or all. It returns how many, and the frame for the other gateways.
-func (g *Registry) Purge(by, value string) (n int, frame []byte, err error) {
-	kinds := map[string]cache.PurgeKind{"url": cache.PurgeURL, "prefix": cache.PurgePrefix, "tag": cache.PurgeTag, "all": cache.PurgeAll}
-	kind, ok := kinds[by]
-	if !ok {
-		return 0, nil, fmt.Errorf("%w: by %q", ErrPurge, by)
-	}
-	if by == "url" || by == "prefix" {
-		value = normalURL(value)
-	}
-	p, err := cache.NewPurge(kind, value)
-	if err != nil {
-		return 0, nil, fmt.Errorf("%w: %w", ErrPurge, err)
-	}
-	if len(p.Value) > MaxPurge {
-		return 0, nil, fmt.Errorf("%w: a value longer than %d bytes cannot be sent to other gateways: "+
-			"purge by prefix or tag instead", ErrPurge, MaxPurge)
-	}
-	return g.purge(p), p.Append(nil), nil
-}
-
-func (g *Registry) purge(p cache.Purge) int {
-	if c := g.store.Load(); c != nil {
-		return c.Purge(p)
-	}
-	return 0
-}
-
-// HearPurge carries out the purges in another gateway's frame, up to the first malformed one.
-func (g *Registry) HearPurge(frame []byte) error {
-	for {
-		p, rest, err := cache.ParsePurge(frame)
-		if err != nil {
-			return err
-		}
-		g.purge(p)
-		if frame = rest; len(frame) == 0 {
-			return nil
-		}
-	}
-}
-
-// normalURL normalises the path of a URL as those of requests are. Anything else is returned as it is.
-func normalURL(s string) string {
-	at := strings.Index(s, "://")
-	if at < 0 {
-		return s
-	}
-	at += len("://")
-	slash := strings.IndexByte(s[at:], '/')
-	if slash < 0 {
-		return s
-	}
-	at += slash
-	path, rest := s[at:], ""
-	if i := strings.IndexAny(path, "?#"); i >= 0 {
-		path, rest = path[:i], path[i:]
-	}
-	p, err := route.Normalize(nil, []byte(path))
-	if err != nil || bytes.HasSuffix([]byte(path), []byte("/")) != bytes.HasSuffix(p, []byte("/")) {
-		return s
-	}
-	return s[:at] + string(p) + rest
 }
 
 // Stats returns the metrics of the store, if there is one.

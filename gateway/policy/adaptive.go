@@ -19,9 +19,9 @@ type Adaptation struct {
 	Pool   string  `json:"pool,omitempty" doc:"The pool that the signal belongs to, if any."`
 }
 
-// String returns a phrase such as "5 (25% of its limit), lowered by the latency of pool api".
+// String returns a phrase such as "25% of its limit (5 per window), lowered by the latency of pool api".
 func (a Adaptation) String() string {
-	text := fmt.Sprintf("%d (%.0f%% of its limit)", a.Limit, 100*a.Factor)
+	text := fmt.Sprintf("%.0f%% of its limit (%d per window)", 100*a.Factor, a.Limit)
 	switch {
 	case a.Signal == "":
 		return text

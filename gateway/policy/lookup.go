@@ -162,8 +162,11 @@ func (s *Set) appendRef(refs []KeyRef, last *variant, values []string, ref KeyRe
 // find returns the buckets that this gateway knows of a key, some of them twice. It reads the key as values of dimensions, as the
 // name of a watched caller or bucket, and as the name of a followed quota or of a penalty.
 func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
-	callers := s.registry.callers
+	callers, names := s.registry.callers, []string{key}
 	s.eachReading(key, func(v *variant, values []string, ref KeyRef) {
+		if !slices.Contains(names, ref.Name) && slices.ContainsFunc(v.policy.dims, s.isAddress) {
+			names = append(names, ref.Name) // It has the network of an address in the key.
+		}
 		if _, _, ok := v.limiter.Counts(ref.Hash); ok || v.policy.penalty.holds(ref.Hash, now) {
 			b := callers.Follow(ref.Name, v.tracked(), ref.Hash, now)
 			ref.Seen = wallOrZero(b.Seen)
@@ -171,7 +174,17 @@ func (s *Set) find(key string, now mono.Time) (refs []KeyRef) {
 			refs = s.appendRef(refs, cmp.Or(s.current(b.Variant), v), values, ref)
 		}
 	})
-	for _, b := range callers.Named(key, now) {
+	for _, name := range names {
+		refs = s.appendNamed(refs, name, now)
+	}
+	return refs
+}
+
+func (s *Set) isAddress(dimension int) bool { return s.rules.Dimensions[dimension].IsAddress() }
+
+// appendNamed appends the buckets, quotas and penalties that are known by a name.
+func (s *Set) appendNamed(refs []KeyRef, key string, now mono.Time) []KeyRef {
+	for _, b := range s.registry.callers.Named(key, now) {
 		if v := s.current(b.Variant); v != nil {
 			refs = s.appendRef(refs, v, knownValues(&b, key), KeyRef{Hash: b.Key, Name: key, Seen: wallOrZero(b.Seen), Caller: b.Caller})
 		}
@@ -212,6 +225,10 @@ func (s *Set) eachReading(key string, visit func(v *variant, values []string, re
 			var name []byte
 			for i := range values {
 				values[i] = s.rules.Dimensions[p.dims[i]].Normalize(values[i])
+				if s.isAddress(p.dims[i]) {
+					network, _ := s.rules.Canonical(p.dims[i], values[i])
+					values[i] = cmp.Or(network, values[i])
+				}
 				name = appendName(name, i, s.rules, p.dims[i], values[i])
 			}
 			ref, visited := KeyRef{Hash: p.hash(values), Name: string(name)}, map[uint64]bool{}

@@ -137,6 +137,9 @@ func (r *Registry) send(p *Pool, b *Background) {
 	}
 
 	if b.Receiver != nil {
+		if r, ok := b.Receiver.(interface{ From(endpoint string) }); ok {
+			r.From(lease.Endpoint().Name())
+		}
 		b.Receiver.Head(head, at)
 		c.ReadBy(at.Add(LongStall))
 	}

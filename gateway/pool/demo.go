@@ -37,6 +37,9 @@ func startDemo(c *config.Respond) (*demo, error) {
 			for _, h := range c.Headers {
 				w.Header().Add(h.Name, h.Value)
 			}
+			if c.File != "" && w.Header().Get("Content-Type") == "" {
+				w.Header().Set("Content-Type", c.ContentType())
+			}
 			w.WriteHeader(c.Status)
 			io.WriteString(w, c.Body) //nolint:errcheck // the client is gone then
 		}

@@ -27,7 +27,7 @@ func (v *Visit) describe() {
 		// the whole route counts as one path until an endpoint responds in time.
 		path = maphash.String(pathSeed, v.Overrides.route.Name)
 	case r.Head != nil:
-		path = maphash.String(pathSeed, r.Path()) ^ maphash.String(pathSeed, r.Method())>>32
+		path = maphash.String(pathSeed, r.Path()) ^ maphash.String(pathSeed, r.Method())>>32 // The upper half is the path's alone.
 	}
 	v.lease.Begin(path, v.Begun)
 }

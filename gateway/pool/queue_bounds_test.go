@@ -15,9 +15,9 @@ func TestQueueDefaults(t *testing.T) {
 		}
 	}
 	const s, half = time.Second, 500 * time.Millisecond
-	f("", "", 10_000, half, 30*s)
-	f("connections: {queue: 20000}", "", 20_000, half, 30*s)
-	f("connections: {max: 5000}", "", 10_000, half, 30*s)
+	f("", "", 10_000, 30*s, 0)
+	f("connections: {queue: 20000}", "", 20_000, 30*s, 0)
+	f("connections: {max: 5000}", "", 10_000, 30*s, 0)
 	f("connections: {max: 20}", "", 10_000, half, 10*s)
 	f("connections: {queue: 100}", "", 100, half, 10*s)
 	f("", "backpressure: {queue: {by: ip}}", 10_000, half, 10*s)

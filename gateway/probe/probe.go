@@ -10,8 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"weir/balancer"
@@ -50,8 +52,8 @@ func New(pool *config.Pool, dial *upstream.Dial) (*Check, error) {
 
 // Run probes an endpoint once, and returns why it is unhealthy. name is its host and port as configured; address is where to connect.
 func (c *Check) Run(ctx context.Context, name, address string) error {
-	t, base := c.dial.Transport(name, address)
 	active := &c.pool.Health.Active
+	t, base := c.dial.Transport(withPort(name, active.Port), withPort(address, active.Port))
 	method, path, body := http.MethodGet, active.Path, []byte(nil)
 	if active.GRPC != nil {
 		method, path, body = http.MethodPost, "/grpc.health.v1.Health/Check", healthRequest(active.GRPC.Service)
@@ -70,6 +72,15 @@ func (c *Check) Run(ctx context.Context, name, address string) error {
 		return balancer.RejectedProbe{Err: err}
 	}
 	return nil
+}
+
+// withPort replaces the port of an address, unless port is 0.
+func withPort(address string, port int) string {
+	host, _, err := net.SplitHostPort(address)
+	if port == 0 || err != nil {
+		return address
+	}
+	return net.JoinHostPort(host, strconv.Itoa(port))
 }
 
 // judge returns why a probe's response is not a good one.

@@ -128,7 +128,7 @@ func (r *Relay) Deliver() {
 		r.Cache.AddForwarded(h)
 	}
 	r.Route.AddVia(h, r.conn.HTTP2(), from.Minor)
-	r.AddFields(h)
+	r.addFields(h, from.Status >= http.StatusBadRequest)
 	r.Visit.AddCookie(h)
 	if held {
 		r.arrived()
@@ -326,7 +326,7 @@ func (r *Relay) DeliverStored() (v verdict.Verdict) {
 	}
 	h.EndLines(a.AppendFields(h.Buf))
 	r.Route.AddVia(h, false, 1)
-	r.AddFields(h)
+	r.addFields(h, a.Status >= http.StatusBadRequest)
 	r.Status = a.Status
 	r.Bill.Begin(a.Status, r.Cache)
 	r.Bill.Keep(a.Body)
@@ -337,9 +337,15 @@ func (r *Relay) DeliverStored() (v verdict.Verdict) {
 var noTrailers http1.Head
 
 // AddFields adds the fields of the limits and of the route to a response.
-func (r *Relay) AddFields(h *http1.Head) {
+func (r *Relay) AddFields(h *http1.Head) { r.addFields(h, false) }
+
+func (r *Relay) addFields(h *http1.Head, isEndpointsError bool) {
 	r.AddServiceFields(h)
-	r.Route.Response.AddTo(h, r.Request)
+	if isEndpointsError {
+		r.Route.Response.AddToError(h, r.Request)
+	} else {
+		r.Route.Response.AddTo(h, r.Request)
+	}
 	r.AddLimits(h) // This comes after the others, because it merges their rate limit headers with its own.
 	if r.Route.CORS != nil {
 		r.Route.CORS.AddFields(h, r.Request)

@@ -133,6 +133,11 @@ func (d *Dimension) IsVerified() bool {
 	return slices.Contains([]source{fromCustomer, fromPlan, fromKeyID, fromJWT, fromCertCN}, d.from)
 }
 
+// MayReadQuery reports whether d's value may come from the request's query.
+func (d *Dimension) MayReadQuery() bool {
+	return slices.Contains([]source{fromQuery, fromExpr, fromList, fromForm}, d.from)
+}
+
 // ClusterHasher returns the hasher that all gateways of the named cluster use. Stored counts depend on it, so it must never change.
 func ClusterHasher(name string) limiter.Hasher {
 	return limiter.NewHasher([16]byte([]byte(identity.Of("weir cluster", name))))

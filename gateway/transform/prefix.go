@@ -46,6 +46,7 @@ type mount struct {
 	stripped, added      string
 	forwarded            string
 	endpoint             string // It is empty before one is chosen.
+	isHTTPS              bool   // whether the client uses HTTPS
 }
 
 func (o *Outgoing) mount() mount {
@@ -55,6 +56,7 @@ func (o *Outgoing) mount() mount {
 		stripped:   o.strippedPrefix(),
 		added:      strings.TrimSuffix(o.Route.path.Prefix, "/"),
 		forwarded:  o.ForwardedPrefix(),
+		isHTTPS:    o.Request.HTTPS,
 	}
 }
 
@@ -66,7 +68,7 @@ func (o *Outgoing) FixingLocation(next pool.Receiver) pool.Receiver {
 	m := o.mount()
 	m.clientHost = strings.Clone(m.clientHost)
 	m.forwarded = strings.Clone(m.forwarded)
-	return locationFixer{next, m}
+	return &locationFixer{next, m}
 }
 
 type locationFixer struct {
@@ -74,7 +76,10 @@ type locationFixer struct {
 	mount mount
 }
 
-func (f locationFixer) Head(h *http1.Head, at mono.Time) {
+// From tells the fixer which endpoint responds.
+func (f *locationFixer) From(endpoint string) { f.mount.endpoint = endpoint }
+
+func (f *locationFixer) Head(h *http1.Head, at mono.Time) {
 	f.mount.fix(h)
 	f.Receiver.Head(h, at)
 }
@@ -98,9 +103,17 @@ func (m mount) publicLocation(location string) string {
 	switch {
 	case origin == "" && !strings.HasPrefix(path, "/"):
 		return location
-	case origin == "", isSameHost(host, m.clientHost):
+	case origin == "":
+	case isSameHost(host, m.clientHost):
+		if m.isHTTPS && strings.EqualFold(origin, "http://"+host) {
+			origin = "https://" + m.clientHost
+		}
+		location = origin + path
 	case isSameHost(host, m.sentHost), isSameHost(host, m.endpoint):
 		origin = ""
+	case m.hasEndpointsPort(origin, host):
+		origin = m.publicOrigin(strings.TrimSuffix(origin, host))
+		location = origin + path
 	default:
 		return location
 	}
@@ -111,6 +124,27 @@ func (m mount) publicLocation(location string) string {
 		path = m.stripped + path[len(m.added):]
 	}
 	return origin + "/" + strings.TrimLeft(path, "/\\\t") // Browsers would read two slashes as the start of a host.
+}
+
+// hasEndpointsPort reports whether a URL has the client's host name with the endpoint's own port, which the client's can replace.
+func (m mount) hasEndpointsPort(origin, host string) bool {
+	named, client, endpoint := url.URL{Host: host}, url.URL{Host: m.clientHost}, url.URL{Host: m.endpoint}
+	port := named.Port()
+	if port == "" && strings.EqualFold(origin, "http://"+host) {
+		port = "80"
+	}
+	if !m.isHTTPS && client.Port() != "" && strings.EqualFold(origin, "https://"+host) {
+		return false // The client's port doesn't speak HTTPS.
+	}
+	return port != "" && port == endpoint.Port() && strings.EqualFold(named.Hostname(), client.Hostname())
+}
+
+// publicOrigin returns the client's host behind a scheme such as http://. It upgrades the scheme, but never downgrades it.
+func (m mount) publicOrigin(scheme string) string {
+	if m.isHTTPS && strings.EqualFold(scheme, "http://") {
+		scheme = "https://"
+	}
+	return scheme + m.clientHost
 }
 
 // isSameHost compares two hosts, and ignores the default ports of both HTTP and HTTPS. An endpoint may not know the client's scheme.

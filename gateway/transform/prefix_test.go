@@ -6,6 +6,8 @@ func TestPublicLocation(t *testing.T) {
 	plain := mount{clientHost: "a.test", sentHost: "inner", stripped: "/wiki"}
 	told := mount{stripped: "/wiki", forwarded: "/wiki"}
 	added := mount{added: "/app"}
+	secure := mount{clientHost: "a.test", endpoint: "10.0.0.1:3000", isHTTPS: true}
+	local := mount{clientHost: "a.test:8000", endpoint: "10.0.0.1:80"}
 	for _, c := range []struct {
 		mount      mount
 		sent, want string
@@ -21,6 +23,14 @@ func TestPublicLocation(t *testing.T) {
 		{plain, "http://a.test:8080/x", "http://a.test:8080/x"},
 		{mount{clientHost: "a.test:80", stripped: "/wiki"}, "http://a.test/x", "http://a.test/wiki/x"},
 		{mount{endpoint: "10.0.0.1:80", stripped: "/wiki"}, "http://10.0.0.1/x", "/wiki/x"},
+		{secure, "http://a.test:3000/x", "https://a.test/x"},
+		{secure, "http://a.test:80/x", "https://a.test/x"},
+		{secure, "//a.test:3000/x", "//a.test/x"},
+		{secure, "http://a.test:9000/x", "http://a.test:9000/x"},
+		{secure, "http://b.test:3000/x", "http://b.test:3000/x"},
+		{local, "http://a.test/x", "http://a.test:8000/x"},
+		{local, "https://a.test/x", "https://a.test/x"},
+		{mount{clientHost: "a.test:8000", endpoint: "b:8443"}, "https://a.test:8443/x", "https://a.test:8443/x"},
 		{plain, "../x", "../x"},
 		{plain, "app://a.test/x", "app://a.test/x"},
 		{told, "/wiki/page", "/wiki/page"},

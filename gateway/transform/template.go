@@ -3,6 +3,7 @@ package transform
 import (
 	"cmp"
 	"net/url"
+	"slices"
 	"strings"
 
 	"weir/gateway/request"
@@ -26,6 +27,7 @@ const (
 	partParam  = -5
 	partGroup  = -6 // of a regular expression, so it may have slashes
 	partClient = -7 // the whole address
+	partID     = -8 // the request's ID
 )
 
 // paramForm says how a path parameter is written.
@@ -143,6 +145,8 @@ func (t Template) appendWithPath(dst []byte, r *request.Request, form paramForm,
 			dst = p.appendParam(dst, r, form)
 		case partClient:
 			dst = r.Client.Unmap().WithZone("").AppendTo(dst)
+		case partID:
+			dst = append(dst, r.ID()...)
 		case partPath:
 			dst = append(dst, normal...)
 		case partURI:
@@ -162,6 +166,13 @@ func (t Template) appendWithPath(dst []byte, r *request.Request, form paramForm,
 		}
 	}
 	return dst
+}
+
+// readsQuery reports whether the text may depend on the request's query.
+func (t Template) readsQuery(rules *request.Rules) bool {
+	return slices.ContainsFunc(t, func(p part) bool {
+		return p.dim == partURI || p.dim == partQuery || (p.dim >= 0 && rules.Dimensions[p.dim].MayReadQuery())
+	})
 }
 
 // onSameHost returns a path in a form that a browser can't take for the start of a host name.

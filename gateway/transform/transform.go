@@ -25,8 +25,9 @@ type Route struct {
 	Reports           Fields // the part of Response that hides load reports; it also applies to 1xx responses
 	CORS              *CORS  // nil: none
 	Redirect          Template
-	Dimensions        []int // that its templates read
-	QueryDimensions   []int // those of them that go into the query
+	Dimensions        []int    // that its templates read
+	QueryDimensions   []int    // those of them that go into the query
+	UnseenParams      []string // removed query parameters that the endpoint can't learn in another way
 
 	conf *config.Route
 	rewrite
@@ -64,8 +65,12 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 	t.path = routing.PathRewrite{Strip: c.Rewrite.StripPrefix, Prefix: c.Rewrite.Prefix, To: c.Rewrite.To}
 	template := func(s string) Template {
 		return newTemplate(s, c.Match.Path, func(name string) int {
-			if _, isDimension := rules.Lookup(name); !isDimension && name == "client_ip" {
+			switch _, isDimension := rules.Lookup(name); {
+			case isDimension:
+			case name == "client_ip":
 				return partClient
+			case name == "request_id":
+				return partID
 			}
 			t.Dimensions = append(t.Dimensions, rules.Index(name))
 			return rules.Index(name)
@@ -104,6 +109,10 @@ func Compile(c *config.Route, rules *request.Rules) (t *Route, err error) {
 		return f
 	}
 	t.Request, t.Response = fields(&c.Request), fields(&c.Response)
+	passesQuery := func(f field) bool { return f.value.readsQuery(rules) }
+	if !slices.ContainsFunc(slices.Concat(t.Request.add, t.addParams), passesQuery) {
+		t.UnseenParams = q.Remove
+	}
 	if !c.Response.JSON.Empty() { // only a whole, unencoded response can be changed
 		t.Request.Drop = append(t.Request.Drop, "accept-encoding", "range", "if-range")
 		t.Request.add = append(t.Request.add, field{"Accept-Encoding", template("identity")})

@@ -89,7 +89,7 @@ func explainLink(self string, l fleet.Link) (culprit, cause string) {
 		return l.Peer, fmt.Sprintf("%s is too slow to respond to %s: check its CPU and its network", l.Peer, self)
 	case !l.Heard:
 		return l.Peer, fmt.Sprintf("%s is not responding to %s: check that it is running and has enough CPU, "+
-			"and that %s is reachable over TCP and UDP", l.Peer, self, l.Address)
+			"and that %s is reachable over TCP and UDP; if that is the wrong address, set cluster.advertise", l.Peer, self, l.Address)
 	case l.Inbound:
 		return self, fmt.Sprintf(closed, l.Peer, self, l.OwnAddress)
 	}

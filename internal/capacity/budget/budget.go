@@ -61,8 +61,8 @@ var (
 	aloneLevels  = [kinds]percents{all: {50, 90, 100}, documents: {50, 100, 100}}
 )
 
-// processLevels are the levels up to which the memory in use and an overdraft together may fill Limits.Process.
-var processLevels = percents{Normal: 65, Urgent: 70}
+// processLevels are the levels up to which the memory in use and all reservations together may fill Limits.Process.
+var processLevels = percents{Normal: 90, Urgent: 95}
 
 // freeMultiples are how many times the free bytes any other account may hold, by Need.
 var freeMultiples = [Forced]int64{1, 8, 16}
@@ -70,6 +70,7 @@ var freeMultiples = [Forced]int64{1, 8, 16}
 // Budget is the memory of all requests. It is safe for concurrent use, and must be configured before the first Hold.
 type Budget struct {
 	inUse  func() int64 // replacement of liveBytes in tests, or nil
+	live   atomic.Pointer[reading]
 	limits atomic.Pointer[Limits]
 	active atomic.Pointer[[]*Account]
 	held   [kinds]atomic.Int64
@@ -155,7 +156,7 @@ func (a *Account) allows(kind int, need Need, own int64) bool {
 	if need == Forced || total <= level(need) {
 		return true
 	}
-	if kind == all && a.budget.hasRoomFor(total-level(need), limits.Process/100*processLevels[need]) {
+	if kind == all && a.budget.hasRoomFor(total, limits.Process/100*processLevels[need]) {
 		return true
 	}
 	// What the largest account holds beyond its level doesn't come out of the others' share.

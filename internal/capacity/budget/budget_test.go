@@ -50,13 +50,13 @@ func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
 
 func TestOverdraftFollowsTheMemoryInUse(t *testing.T) {
 	b, busy, other, _ := threePools(Limits{All: 1000, Documents: 300, Shared: true, Process: 4000})
-	inUse := int64(2700)
+	inUse := int64(3000)
 	b.inUse = func() int64 { return inUse }
 	expect(t, "new bodies in a full process", fill(busy, Normal), 670)
 	inUse = 1000
-	expect(t, "with 1,600 bytes below the ceiling", fill(busy, Normal), 670+1600)
-	expect(t, "spare bytes", fill(busy, Spare), 670+1600)
-	expect(t, "with small requests", fill(busy, Urgent), 750+1800)
+	expect(t, "with 2,600 bytes below the ceiling", fill(busy, Normal), 2600)
+	expect(t, "spare bytes", fill(busy, Spare), 2600)
+	expect(t, "with small requests", fill(busy, Urgent), 2800)
 	inUse = 3500
 	expect(t, "another pool, once the process is full", fill(other, Normal), 222)
 

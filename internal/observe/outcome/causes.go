@@ -1,6 +1,7 @@
 package outcome
 
 import (
+	"cmp"
 	"math"
 	"strings"
 
@@ -43,7 +44,7 @@ type reasonRule struct {
 	forNotice    float64 // fewest clients that make a notice, if none were served before
 }
 
-var refusalRules = map[string]reasonRule{
+var reasonRules = map[string]reasonRule{
 	"no_route":        {text: "no route matches their requests", advice: "Check the routes' hosts and paths with weir explain"},
 	"unauthenticated": {text: "their credentials are refused", advice: "Check the route's auth, and the audience and keys of its issuer"},
 	"forbidden":       {text: "their requests are forbidden", advice: "Check the allow and deny lists, scopes and plans with weir explain"},
@@ -65,10 +66,8 @@ var refusalRules = map[string]reasonRule{
 	"proxy_protocol": {text: "the PROXY header is refused or missing", advice: "Check the listener's proxy_protocol, and trusted_proxies"},
 	"limit":          {text: "the listener is full", advice: "Raise its limits.connections"},
 	"per_ip":         {text: "they have too many connections", advice: "Check the listener's limits.connections_per_ip, and trusted_proxies"},
-}
 
-// failureTexts describe the failures of endpoints. POOL stands for the pool's name.
-var failureTexts = map[string]reasonRule{
+	// These are failures of endpoints. POOL stands for the pool's name.
 	ServerError: {text: "the route's endpoints are returning server errors", advice: "See the application's log"},
 	NoResponse:  {text: "the route's endpoints are unreachable, too slow or dropping connections", advice: "Check pool POOL and the access log"},
 	Unanswered:  {text: "clients gave up waiting for pool POOL", advice: `Check whether it hangs, or set "hold: request" on a route for long polls`},
@@ -81,13 +80,7 @@ func (c Cause) explain() (text, advice string) {
 	if c.Reason == Unanswered && c.Detail != "" {
 		return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"
 	}
-	rule, ok := failureTexts[c.Reason]
-	if c.Kind == Refusal {
-		rule, ok = refusalRules[c.Reason]
-	}
-	if !ok {
-		rule = reasonRule{text: "weir responds with " + c.Reason, advice: "See the access log"}
-	}
+	rule := cmp.Or(reasonRules[c.Reason], reasonRule{text: "weir responds with " + c.Reason, advice: "See the access log"})
 	text = strings.Replace(rule.text, "POOL", c.Pool, 1)
 	if c.Detail != "" {
 		text += " (" + printable.Cut(c.Detail, 100) + ")" // The rest of an alert's summary needs room too.

@@ -1,19 +1,23 @@
 package outcome
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
 
-// sampleSize is how many clients a set holds. Beyond that, its counts have an error of about 6 %.
-const sampleSize = 256
+const (
+	sampleSize = 256 // Beyond so many clients, a set's counts have an error of about 6 %.
+	bigSize    = 32  // A big client's count is low by at most 3 % of the set's requests.
+)
 
 // clients is a set of clients with their numbers of requests. It keeps the lowest IDs, in order. IDs are hashes, so that
 // is a fair sample of the clients, and sets can be compared and merged (Beyer et al., On Synopses for Distinct-Value
 // Estimation Under Multiset Operations, 2007).
 type clients struct {
 	sample   []client
-	requests int // of all clients, also those outside the sample
+	big      []client // the busiest of the others (Misra and Gries, Finding Repeated Elements, 1982)
+	requests int      // of all clients, also those outside the sample
 }
 
 type client struct{ id, requests uint32 }
@@ -41,19 +45,43 @@ func (c *clients) find(id uint32) (int, bool) {
 func (c *clients) add(id uint32, n int) {
 	c.requests += n
 	if id > c.bound() {
+		c.addOutside(client{id, uint32(n)})
 		return
 	}
 	i, found := c.find(id)
 	if !found {
+		if len(c.sample) == sampleSize {
+			c.addOutside(c.sample[sampleSize-1])
+		}
 		c.sample = slices.Insert(c.sample[:min(len(c.sample), sampleSize-1)], i, client{id: id})
 	}
 	c.sample[i].requests += uint32(n)
 }
 
-// requestsOf returns 0 for a client outside the sample.
+func (c *clients) addOutside(one client) {
+	if i := slices.IndexFunc(c.big, one.is); i >= 0 {
+		c.big[i].requests += one.requests
+		return
+	}
+	c.big = append(c.big, one)
+	if len(c.big) > bigSize {
+		least := slices.MinFunc(c.big, func(a, b client) int { return cmp.Compare(a.requests, b.requests) })
+		for i := range c.big {
+			c.big[i].requests -= least.requests
+		}
+		c.big = slices.DeleteFunc(c.big, func(other client) bool { return other.requests == 0 })
+	}
+}
+
+func (c client) is(other client) bool { return c.id == other.id }
+
+// requestsOf returns 0 for a small client outside the sample.
 func (c *clients) requestsOf(id uint32) uint32 {
 	if i, found := c.find(id); found {
 		return c.sample[i].requests
+	}
+	if i := slices.IndexFunc(c.big, client{id: id}.is); i >= 0 {
+		return c.big[i].requests
 	}
 	return 0
 }
@@ -64,6 +92,7 @@ func (c *clients) merge(d clients) {
 	a, b := c.sample, d.sample
 	if len(a) == 0 {
 		c.sample = b
+		c.big = d.big
 	}
 	if len(a) == 0 || len(b) == 0 {
 		return
@@ -80,6 +109,10 @@ func (c *clients) merge(d clients) {
 			b = b[1:]
 		}
 		c.sample = append(c.sample, next)
+	}
+	c.big = slices.Clone(c.big)
+	for _, one := range slices.Concat(a, b, d.big) {
+		c.addOutside(one)
 	}
 }
 
@@ -116,28 +149,3 @@ func (p *pastClients) step(c clients) {
 }
 
 func (p *pastClients) has(c client) bool { return p.all.requestsOf(c.id) > 0 }
-
-// volumes is a count-min sketch of the clients' requests. Unlike a sample, it never misses a big client.
-type volumes [4][64]float32
-
-func (v *volumes) add(id uint32, n int) {
-	for row := range v {
-		v[row][id>>(8*row)%64] += float32(n)
-	}
-}
-
-// merge adds w, and keeps that share of the earlier requests.
-func (v *volumes) merge(w *volumes, kept float32) {
-	for i := range 4 * 64 {
-		v[i/64][i%64] = kept*v[i/64][i%64] + w[i/64][i%64]
-	}
-}
-
-// shareOf returns a client's share of the requests, or slightly more.
-func (v *volumes) shareOf(id uint32) float64 {
-	var all float32
-	for _, n := range v[0] {
-		all += n
-	}
-	return float64(min(v[0][id%64], v[1][id>>8%64], v[2][id>>16%64], v[3][id>>24%64]) / all)
-}

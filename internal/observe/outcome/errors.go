@@ -22,8 +22,9 @@ const (
 // errorWatch follows the errors of a route, or of one pool of its split.
 type errorWatch struct {
 	window     window
-	usual      volumes // served requests of the last calm steps
-	usualSteps int     // number of steps in usual
+	usual      pastClients // served callers of the last calm steps
+	usualSteps int         // number of steps that usual has had
+	sparse     clients     // those of the calm steps since, which are too few so far
 }
 
 // failing is the evidence that clients keep failing.
@@ -35,23 +36,20 @@ type failing struct {
 
 func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
 
-// requestsOf also knows a failing client that is outside the sample of all callers.
-func (c *counts) requestsOf(id uint32) int {
-	return int(max(c.callers.requestsOf(id), c.failed.requestsOf(id)+c.gaveUp.requestsOf(id)))
-}
-
 // step takes the next record, and returns nil unless too many requests or clients keep failing.
 func (w *errorWatch) step(r *record, tolerated float64) *failing {
 	f := w.findFailing(r, tolerated)
 	// An outage must not make its clients look small, and neither must a night with nothing but health checks.
-	isCalm := f == nil && float64(r.failures()) <= tolerated*float64(r.callers.requests)
-	if isCalm && (r.worked.requests > few || r.worked.count() >= several) {
-		w.usualSteps++
-		for _, t := range r.parts {
-			w.usual.merge(t.volumes, 1-1/float32(memorySteps*len(r.parts)))
-		}
+	if f != nil || float64(r.failures()) > tolerated*float64(r.callers.requests) {
+		return f
 	}
-	return f
+	w.sparse.merge(r.worked)
+	if r.worked.requests > few || w.sparse.count() >= several {
+		w.usual.step(w.sparse)
+		w.usualSteps++
+		w.sparse = clients{}
+	}
+	return nil
 }
 
 func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
@@ -87,7 +85,8 @@ func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 func (w *errorWatch) findBrokenPath(now int, familiar map[string]bool) (worst *failing) {
 	most := 0.0
 	for group, g := range w.window.failingGroups() {
-		isKnown := group != *pathgroup.Other && (g.failed.count() > 1 || familiar[group.Name])
+		hasWorked := familiar[group.Name] && g.failed.countIf(w.usual.has) > 0
+		isKnown := group != *pathgroup.Other && (g.failed.count() > 1 || hasWorked)
 		alwaysFails := g.served.requests == 0 && len(g.steps) >= lastingSteps && goesOn(g.steps, now)
 		if isKnown && alwaysFails && g.failed.count() > most {
 			most = g.failed.count()
@@ -149,23 +148,19 @@ func (w window) failingGroups() (groups map[pathgroup.Group]*failingGroup) {
 
 // vote says how much each client's failures count.
 type vote struct {
-	countsDepartures bool
-	brokenGroups     []pathgroup.Group       // A client that needs one of these fails, whatever else it gets.
-	sizeOf           func(id uint32) float64 // a client's usual share of the requests
+	brokenGroups []pathgroup.Group       // A client that needs one of these fails, whatever else it gets.
+	sizeOf       func(id uint32) float64 // a client's usual share of the requests
 }
 
 func (w *errorWatch) newVote(sum *counts) (v vote) {
-	// One client's short timeout is its own matter, unless most requests of the route or of a group get no answer.
-	v.countsDepartures = sum.gaveUp.count() > 1 || 2*sum.gaveUp.requests > sum.callers.requests
 	for group, g := range w.window.failingGroups() {
-		v.countsDepartures = true
 		if g.failed.count() >= several {
 			v.brokenGroups = append(v.brokenGroups, group)
 		}
 	}
-	v.sizeOf = w.usual.shareOf
+	v.sizeOf = func(id uint32) float64 { return float64(w.usual.all.requestsOf(id)) / float64(w.usual.all.requests) }
 	if w.usualSteps < lastingSteps {
-		v.sizeOf = func(id uint32) float64 { return float64(sum.requestsOf(id)) / float64(sum.callers.requests) }
+		v.sizeOf = func(id uint32) float64 { return float64(sum.callers.requestsOf(id)) / float64(sum.callers.requests) }
 	}
 	return v
 }
@@ -183,18 +178,19 @@ func (v *vote) share(w window) float64 {
 	}
 	c := w.counts()
 	failed, all := c.failed, &c.callers
-	if v.countsDepartures {
-		failed.merge(c.gaveUp)
-	}
+	failed.merge(c.gaveUp)
 	votes, sum := map[uint32]float64{}, 0.0
 	for _, one := range all.sample {
-		votes[one.id] = max(float64(failed.requestsOf(one.id))/float64(one.requests), min(1, float64(stuck.requestsOf(one.id))))
+		votes[one.id] = float64(failed.requestsOf(one.id)) / float64(one.requests)
+		if stuck.requestsOf(one.id) > 0 {
+			votes[one.id] = 1
+		}
 		sum += votes[one.id]
 	}
 	share := max(float64(failed.requests)/float64(all.requests), sum/float64(len(votes)))
-	for _, one := range failed.sample {
+	for _, one := range slices.Concat(failed.sample, failed.big) {
 		if c.worked.requests > int(c.worked.requestsOf(one.id)) && v.sizeOf(one.id) < smallShare {
-			ofRequests := float64(failed.requests-int(one.requests)) / float64(all.requests-c.requestsOf(one.id))
+			ofRequests := float64(failed.requests-int(one.requests)) / float64(all.requests-int(all.requestsOf(one.id)))
 			share = min(share, max(ofRequests, (sum-votes[one.id])/float64(len(votes)-1)))
 		}
 	}

@@ -41,9 +41,7 @@ func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.D
 	for _, t := range tallies {
 		for group, g := range t.groups {
 			if group != *pathgroup.Other && (len(g.answers) > 0 || u.byGroup[group.ID] != nil) {
-				w := entry(&u.byGroup, group.ID)
-				w.name = group.Name
-				w.learn(step, g)
+				entry(&u.byGroup, group.ID).learn(step, group.Name, g)
 			}
 		}
 	}
@@ -64,34 +62,26 @@ func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.D
 	return tails
 }
 
-func (w *usualWait) learn(step int, g *groupTally) {
+func (w *usualWait) learn(step int, name string, g *groupTally) {
 	w.seen = step
+	w.name = name
 	isIncident := g.failed.requests > 0 && w.answers.Total() >= 2*few // Its late answers must not excuse the missing ones.
 	if len(g.answers) > 0 && !isIncident {
 		w.answers = g.answers.Plus(w.answers, usualFade)
 	}
 }
 
-// median returns 0 if the group has had no answer.
-func (u *usualWaits) median(group pathgroup.Group) time.Duration {
-	if w := u.byGroup[group.ID]; w != nil {
-		return w.answers.Quantile(0.5)
-	}
-	return 0
-}
-
 // Groups returns the path groups that have had requests in the last 30 seconds.
 func (j *Judge) Groups() (all []GroupReport) {
-	var byRoute map[string]*record
+	byRoute := map[string][]*tally{}
 	for _, tallies := range j.latest.Load().steps {
 		for place, t := range tallies {
-			r := entry(&byRoute, place.Route)
-			r.parts = append(r.parts, t)
+			byRoute[place.Route] = append(byRoute[place.Route], t)
 		}
 	}
 	delete(byRoute, "")
-	for route, r := range byRoute {
-		for group, g := range (window{r}).groups() {
+	for route, parts := range byRoute {
+		for group, g := range (window{{parts: parts}}).groups() {
 			all = append(all, GroupReport{
 				Route:    route,
 				Name:     group.Name,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -24,7 +25,7 @@ const (
 
 // Judge follows a gateway's clients. It is safe for concurrent use, but calls of Step must not overlap.
 type Judge struct {
-	*recorder
+	recorder
 	latest atomic.Pointer[result]
 
 	// Only Step uses these.
@@ -49,7 +50,6 @@ type result struct {
 type watch struct {
 	errors   errorWatch
 	refusals refusalWatch
-	idle     idleWatch
 	paths    pathWatches
 	seen     int // latest step with an event or a finding
 
@@ -66,8 +66,9 @@ type Context struct {
 
 // New returns a judge that has seen nothing.
 func New() *Judge {
-	j := &Judge{recorder: newRecorder(), proxies: map[netip.Addr]int{}}
+	j := &Judge{recorder: recorder{batches: make([]batch, runtime.GOMAXPROCS(0))}, proxies: map[netip.Addr]int{}}
 	j.latest.Store(new(result))
+	j.tails.Store(new(map[uint32]time.Duration))
 	return j
 }
 
@@ -82,7 +83,7 @@ func (j *Judge) Step(c Context) {
 	}
 	j.changedAt = c.ChangedAt
 	tallies := j.take()
-	j.tails.Store(j.waits.learn(j.now, tallies))
+	j.tails.Store(new(j.waits.learn(j.now, tallies)))
 	records := j.sortByWatch(tallies)
 
 	// Listeners come first, and a split's pools before their route, because their findings replace the route's.
@@ -94,9 +95,6 @@ func (j *Judge) Step(c Context) {
 		s.judge(place, cmp.Or(records[place], &record{step: j.now}))
 	}
 
-	for _, t := range tallies {
-		t.volumes = nil // The windows keep the tallies for minutes.
-	}
 	maps.DeleteFunc(j.watches, func(_ Place, w *watch) bool { return j.now-w.seen > memorySteps })
 	maps.DeleteFunc(j.proxies, func(_ netip.Addr, seen int) bool { return j.now-seen > minute })
 	j.latest.Store(&result{
@@ -177,7 +175,7 @@ func (j *Judge) followsChange(step int) bool {
 
 func (s *step) judgeListener(w *watch, r *record) *statement {
 	lost := w.refusals.step(r, background{Judge: s.Judge})
-	idle := w.idle.step(r, &w.refusals)
+	idle := w.refusals.findIdle(r)
 	for _, address := range findProxies(w.refusals.window) {
 		s.proxies[address] = s.now
 	}

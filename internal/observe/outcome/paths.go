@@ -10,19 +10,17 @@ import (
 const maxPathWatches = 32
 
 // pathWatches follows the refusals of each path group that several clients use, as if it were a route.
-type pathWatches struct {
-	byGroup map[pathgroup.Group]*refusalWatch
-}
+type pathWatches map[pathgroup.Group]*refusalWatch
 
 // step takes a route's next record, and returns the refusals of the group that has lost the most clients, or nil.
 func (p *pathWatches) step(r *record, b background) (worst *refusing) {
 	groups, causes := window{r}.groups(), window{r}.causes()
 	for group, g := range groups {
-		if g.served.count() >= several && len(p.byGroup) < maxPathWatches && group != *pathgroup.Other {
-			entry(&p.byGroup, group)
+		if g.served.count() >= several && len(*p) < maxPathWatches && group != *pathgroup.Other {
+			entry(p, group)
 		}
 	}
-	for group, w := range p.byGroup {
+	for group, w := range *p {
 		own := &record{step: r.step}
 		if g := groups[group]; g != nil {
 			own.add(&tally{
@@ -36,6 +34,6 @@ func (p *pathWatches) step(r *record, b background) (worst *refusing) {
 			worst = f
 		}
 	}
-	maps.DeleteFunc(p.byGroup, func(_ pathgroup.Group, w *refusalWatch) bool { return w.known.all.requests == 0 })
+	maps.DeleteFunc(*p, func(_ pathgroup.Group, w *refusalWatch) bool { return w.known.all.requests == 0 })
 	return worst
 }

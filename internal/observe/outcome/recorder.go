@@ -2,7 +2,6 @@ package outcome
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +14,7 @@ const batchSize = 32
 type recorder struct {
 	thinning
 	batches []batch
-	tails   atomic.Value // usual 90th percentile by group, as an immutable map[uint32]time.Duration
+	tails   atomic.Pointer[map[uint32]time.Duration] // usual 90th percentile by group
 
 	mu      sync.Mutex
 	tallies map[Place]*tally
@@ -23,22 +22,15 @@ type recorder struct {
 
 type batch struct {
 	mu     sync.Mutex
-	n      int
-	events [batchSize]Event
+	events []Event
 }
-
-func newRecorder() *recorder { return &recorder{batches: make([]batch, runtime.GOMAXPROCS(0))} }
 
 // Observe counts an event.
 func (r *recorder) Observe(e *Event) {
-	b := &r.batches[0]
-	if len(r.batches) > 1 {
-		b = &r.batches[rand.IntN(len(r.batches))]
-	}
+	b := &r.batches[rand.IntN(len(r.batches))]
 	b.mu.Lock()
-	b.events[b.n] = *e
-	b.n++
-	if b.n == batchSize {
+	b.events = append(b.events, *e)
+	if len(b.events) == batchSize {
 		r.flush(b)
 	}
 	b.mu.Unlock()
@@ -49,14 +41,12 @@ func (r *recorder) flush(b *batch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var t *tally
-	for i := range b.n {
+	for i := range b.events {
 		e := &b.events[i]
 		e.Weight = max(1, e.Weight)
 		if i == 0 || e.Place != b.events[i-1].Place {
 			t = entry(&r.tallies, e.Place)
-			if t.volumes == nil {
-				t.route, t.volumes = e.Route, new(volumes)
-			}
+			t.route = e.Route
 		}
 		if e.Kind == Departure && e.Wait < r.due(e) {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
@@ -64,14 +54,13 @@ func (r *recorder) flush(b *batch) {
 			t.add(e)
 		}
 	}
-	b.n = 0
+	b.events = b.events[:0]
 }
 
 // due returns the wait after which a client that leaves was not just impatient. A group may be far slower or quicker
 // than the rest of its route.
 func (r *recorder) due(e *Event) time.Duration {
-	tails, _ := r.tails.Load().(map[uint32]time.Duration)
-	tail, isKnown := tails[e.Group.ID]
+	tail, isKnown := (*r.tails.Load())[e.Group.ID]
 	if !isKnown {
 		return e.Due
 	}

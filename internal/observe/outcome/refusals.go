@@ -29,10 +29,11 @@ type census struct {
 
 // refusalWatch follows the clients of a listener or a route.
 type refusalWatch struct {
-	window window   // the present
-	past   []census // without the steps of a loss
-	known  pastClients
-	loss   loss
+	window   window   // the present
+	past     []census // without the steps of a loss
+	known    pastClients
+	loss     loss
+	refusals window // a listener's latest steps with any
 }
 
 // loss is a run of steps in which refusals have replaced most clients.
@@ -80,12 +81,10 @@ func (w *refusalWatch) step(r *record, b background) *refusing {
 
 	l := &w.loss
 	l.steps++
-	for _, latest := range found.window {
-		if c := (window{latest}).causes()[found.cause]; c != nil && latest.step == r.step {
-			l.refusingSteps++
-			l.refusals += c.requests
-			l.last = r.step
-		}
+	if c := append(window{r}, b.unrouted.since(r.step)...).causes()[found.cause]; c != nil {
+		l.refusingSteps++
+		l.refusals += c.requests
+		l.last = r.step
 	}
 	if l.refusingSteps < lastingSteps-1 || l.refusals < few { // The census has taken a step to change.
 		return nil
@@ -120,16 +119,14 @@ func (w *refusalWatch) findLoss(now census, isCrowd bool, b background) *refusin
 	}
 
 	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual}
-	var hit *clients
-	f.cause, hit = w.commonestRefusal(f.window)
-	f.refused = hit.count()
+	hit := w.blame(f)
 
 	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
 	// A balancer's checks may have been refused all along.
 	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
 	areMany := isCrowd || (usual.served >= many && f.refused >= many)
 	isReplaced := areMany && b.countVisitors(hit, f.window) >= f.refused/2
-	if !(lostRequests || areTheSame || isReplaced) || f.refused < refusalRules[f.cause.Reason].forProblem {
+	if !(lostRequests || areTheSame || isReplaced) || f.refused < reasonRules[f.cause.Reason].forProblem {
 		return nil
 	}
 	return f
@@ -161,25 +158,21 @@ func (w *refusalWatch) usual() census {
 	return census{served: at(served, 2), requests: at(requests, 2), refused: at(refused, 4), knownRefusals: at(known, 4)}
 }
 
-// commonestRefusal returns the cause that hits the most clients, and those clients. Known ones count more. There must be one.
-func (w *refusalWatch) commonestRefusal(in window) (Cause, *clients) {
-	cause := commonest(in, true, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
+// blame sets the cause that hits the most clients, and returns those clients. Known ones count more. There must be one.
+func (w *refusalWatch) blame(f *refusing) *clients {
+	f.cause = commonest(f.window, true, func(c *clients) float64 { return c.count() + knownWeight*c.countIf(w.known.has) })
 	hit := new(clients)
-	for other, c := range in.causes() {
-		if other.Kind == Refusal && other.Reason == cause.Reason {
+	for other, c := range f.window.causes() {
+		if other.Kind == Refusal && other.Reason == f.cause.Reason {
 			hit.merge(*c)
 		}
 	}
-	return cause, hit
+	f.refused = hit.count()
+	return hit
 }
 
-// idleWatch finds a listener that keeps refusing, and has served nobody lately.
-type idleWatch struct {
-	refusals window // latest steps with any
-}
-
-// step follows that of the listener's refusalWatch.
-func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
+// findIdle returns nil unless a listener keeps refusing, and has served nobody lately. It follows step.
+func (w *refusalWatch) findIdle(r *record) *refusing {
 	if r.refused.requests > 0 {
 		w.refusals = appendLatest(w.refusals, r, idleSteps)
 	}
@@ -188,14 +181,10 @@ func (w *idleWatch) step(r *record, listener *refusalWatch) *refusing {
 		return nil
 	}
 	f := &refusing{window: w.refusals, first: w.refusals[0].step, last: w.refusals[len(w.refusals)-1].step}
-	var hit *clients
-	f.cause, hit = listener.commonestRefusal(w.refusals)
-	f.refused = hit.count()
-
-	known := &listener.known.all
-	servesNobody := known.requests < few && listener.window.counts().admitted.requests == 0
-	servesOnlyChecks := f.refused >= 2*many*max(1, known.count()) && listener.admitsOnlyChecks()
-	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < refusalRules[f.cause.Reason].forNotice {
+	hit := w.blame(f)
+	servesNobody := w.known.all.requests < few && w.window.counts().admitted.requests == 0
+	servesOnlyChecks := f.refused >= 2*many*max(1, w.known.all.count()) && w.admitsOnlyChecks()
+	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < reasonRules[f.cause.Reason].forNotice {
 		return nil
 	}
 	return f

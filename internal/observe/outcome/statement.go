@@ -59,11 +59,12 @@ func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
 	if f.path != nil {
 		s.symptom, s.isNotice = "has a path that always fails", true
 		s.groups = []pathgroup.Group{*f.path}
+		s.extent = "That affects " + countClients(f.window.groups()[*f.path].failed.count())
 	}
 	s.cause, s.advice = cause.explain()
 	if cause.Reason == Unanswered && cause.Detail == "" && len(s.groups) > 0 {
-		if usual := waits.median(s.groups[0]); usual > 0 {
-			s.cause += ", which usually responds in " + printable.Latency(usual)
+		if usual := waits.byGroup[s.groups[0].ID]; usual != nil {
+			s.cause += ", which usually responds in " + printable.Latency(usual.answers.Quantile(0.5))
 		} else {
 			s.cause += ", which has not responded to such a request yet"
 		}
@@ -82,14 +83,14 @@ func describeRefusals(f *refusing) *statement {
 		groups:   worstGroups(f.window, func(g *groupTally) *clients { return &g.refused }),
 		first:    f.first,
 		last:     f.last,
-		isNotice: f.usual.served == 0 || f.last-f.first >= longestLoss || refusalRules[f.cause.Reason].isIntended,
+		isNotice: f.usual.served == 0 || f.last-f.first >= longestLoss || reasonRules[f.cause.Reason].isIntended,
 	}
 	if f.usual.served == 0 {
 		s.symptom = "is serving next to none of its clients"
 		s.extent = "Unless they are scanners, that is a mistake"
 	} else if f.served >= f.usual.served/2 {
 		s.symptom = "is refusing most of its usual requests"
-		s.extent = fmt.Sprintf("It serves %.0f%% of what it did before", 100*f.requests/f.usual.requests)
+		s.extent = fmt.Sprintf("Served requests are down to %.0f%% of the usual rate", 100*f.requests/f.usual.requests)
 	}
 	if f.isOnePath { // The path may have been removed on purpose.
 		s.symptom = "has a path that refuses most of its clients"
@@ -145,12 +146,11 @@ func worstGroups(w window, affected func(*groupTally) *clients) []pathgroup.Grou
 		x, y := affected(all[a]), affected(all[b])
 		return cmp.Or(cmp.Compare(y.count(), x.count()), y.requests-x.requests, cmp.Compare(a.Name, b.Name))
 	})
-	named := map[string]bool{} // Several routes may have a group of the same name.
 	var worst []pathgroup.Group
 	for _, group := range ranked {
 		own, most := affected(all[group]), affected(all[ranked[0]])
-		if !named[group.Name] && smallPart*own.count() >= most.count() && smallPart*own.requests >= most.requests {
-			named[group.Name] = true
+		isNamed := slices.ContainsFunc(worst, func(g pathgroup.Group) bool { return g.Name == group.Name }) // by another route
+		if !isNamed && smallPart*own.count() >= most.count() && smallPart*own.requests >= most.requests {
 			worst = append(worst, group)
 		}
 	}

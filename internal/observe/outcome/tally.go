@@ -3,6 +3,7 @@ package outcome
 import (
 	"net/netip"
 	"slices"
+	"sort"
 
 	"weir/internal/observe/latency"
 	"weir/internal/observe/pathgroup"
@@ -19,7 +20,6 @@ const (
 type tally struct {
 	route string
 	counts
-	volumes *volumes           // served requests by caller; nil once the step has been judged
 	causes  map[Cause]*clients // by address
 	groups  map[pathgroup.Group]*groupTally
 	proxies map[netip.Addr]*proxyTally
@@ -44,11 +44,11 @@ type proxyTally struct {
 }
 
 // entry returns the value of a key, which it adds if necessary.
-func entry[K comparable, V any](m *map[K]*V, key K) *V {
+func entry[M ~map[K]*V, K comparable, V any](m *M, key K) *V {
 	v := (*m)[key]
 	if v == nil {
 		if *m == nil {
-			*m = map[K]*V{}
+			*m = M{}
 		}
 		v = new(V)
 		(*m)[key] = v
@@ -70,7 +70,6 @@ func (t *tally) add(e *Event) {
 		t.gaveUp.add(e.Caller, e.Weight)
 	case e.ShowsWork && e.Kind != Refusal:
 		t.worked.add(e.Caller, e.Weight)
-		t.volumes.add(e.Caller, e.Weight)
 	}
 	if e.ShowsWork || e.Kind == Error || e.Kind == Departure {
 		t.callers.add(e.Caller, e.Weight)
@@ -153,10 +152,7 @@ func appendLatest[S ~[]E, E any](s S, e E, n int) S {
 
 // since returns the records from a step on.
 func (w window) since(step int) window {
-	for len(w) > 0 && w[0].step < step {
-		w = w[1:]
-	}
-	return w
+	return w[sort.Search(len(w), func(i int) bool { return w[i].step >= step }):]
 }
 
 func (w window) counts() (sum counts) {

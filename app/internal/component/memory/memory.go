@@ -1,4 +1,4 @@
-// Package memory fits a gateway into the memory limit of its container or service.
+// Package memory fits a gateway into the memory limit of its container, service or machine.
 package memory
 
 import (
@@ -25,14 +25,33 @@ type Limit struct {
 	logged config.Budgets
 }
 
-// New sets Go's memory limit from the cgroup, unless GOMEMLIMIT has set it. Call it before any use of [config.Config.Budgets].
+// New sets Go's memory limit from the cgroup or a small machine, unless GOMEMLIMIT has set it. Call it before any use of [config.Config.Budgets].
 func New(log *slog.Logger) *Limit {
 	if os.Getenv("GOMEMLIMIT") == "" {
-		if bytes, limited := shaping.NewMachine(nil).MemoryLimit(); limited {
+		if bytes, limited := available(shaping.NewMachine(nil)); limited {
 			debug.SetMemoryLimit((bytes >> 20 * goPercent / 100) << 20)
 		}
 	}
 	return &Limit{log: log, bytes: config.Size(debug.SetMemoryLimit(-1))}
+}
+
+// smallMachine is the most memory on which the budgets follow the machine. With more, their default sizes fit.
+const smallMachine = 6 << 30
+
+// machine is the part of [shaping.Machine] that tells its memory.
+type machine interface {
+	MemoryLimit() (bytes int64, limited bool)
+	TotalMemory() int64
+}
+
+// available returns the memory that the gateway must fit into, or false if the default budgets do.
+func available(m machine) (bytes int64, limited bool) {
+	bytes, limited = m.MemoryLimit()
+	total := m.TotalMemory()
+	if total == 0 || (limited && bytes <= total) {
+		return bytes, limited
+	}
+	return total, limited || total <= smallMachine
 }
 
 // Prepare implements component.Component.

@@ -30,3 +30,24 @@ routes: [{name: all, pool: api, cache: {enabled: ` + cached + `}}]`)}.Load()
 		}
 	}
 }
+
+type fakeMachine struct{ limit, total int64 }
+
+func (m fakeMachine) MemoryLimit() (int64, bool) { return m.limit, m.limit > 0 }
+func (m fakeMachine) TotalMemory() int64         { return m.total }
+
+func TestBudgetsFollowASmallMachine(t *testing.T) {
+	const gib = 1 << 30
+	for m, want := range map[fakeMachine]int64{
+		{total: gib}:                     gib,
+		{total: 8 * gib}:                 0,
+		{limit: gib, total: 8 * gib}:     gib,
+		{limit: 4 * gib, total: 2 * gib}: 2 * gib,
+		{limit: gib}:                     gib,
+		{}:                               0,
+	} {
+		if got, limited := available(m); limited != (want > 0) || (limited && got != want) {
+			t.Errorf("%+v: got %d and %v, want %d", m, got, limited, want)
+		}
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -72,15 +73,29 @@ func (c *Penalties) serveList(_ context.Context, q api.PenaltiesQuery) (api.Pena
 // known returns the active penalties that this gateway knows.
 func (c *Penalties) known(q api.PenaltiesQuery, onlyLocal bool) api.Penalties {
 	at, search := now(), strings.ToLower(q.Search)
+	networks := c.networksOf(search)
 	found := []policy.Penalty{}
 	for _, r := range c.table.Select(func(r *penalty.Record) bool { return r.IsActive(at) && (!onlyLocal || r.Scope == "local") }) {
 		p, known := c.from.Gateway.Policies.PenaltyOf(&r)
-		isSelected := (q.Policy == "" || p.Policy == q.Policy) && strings.Contains(strings.ToLower(p.Key), search)
+		isInKey := func(text string) bool { return strings.Contains(strings.ToLower(p.Key), text) }
+		isSelected := (q.Policy == "" || p.Policy == q.Policy) && (isInKey(search) || slices.ContainsFunc(networks, isInKey))
 		if known && isSelected {
 			found = append(found, p)
 		}
 	}
 	return api.Penalties{Total: len(found), Penalties: newest(found, q.Limit.Int())}
+}
+
+// networksOf returns the values that the address dimensions have for an address, or nil for any other text.
+func (c *Penalties) networksOf(text string) (networks []string) {
+	rules := c.from.Gateway.Snapshot().Rules
+	address, err := netip.ParseAddr(text)
+	for i := range rules.Dimensions {
+		if d := &rules.Dimensions[i]; err == nil && d.IsAddress() {
+			networks = append(networks, d.Network(address.Unmap()).String())
+		}
+	}
+	return networks
 }
 
 // newest sorts penalties, and returns the n newest.

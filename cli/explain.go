@@ -99,6 +99,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		w.row("stream", fmt.Sprintf("permit %s; idle timeout %s; maximum lifetime %s",
 			st.Seat, readableDuration(st.Idle), readableDuration(st.Lifetime)))
 	}
+	if e.Bandwidth != nil {
+		w.row("bandwidth", describeBandwidth(e))
+	}
 	if e.Cache != "" {
 		w.row("cache", e.Cache)
 	}
@@ -320,4 +323,23 @@ func headerValues(header http.Header) map[string]api.Values {
 		values[name] = list
 	}
 	return values
+}
+
+// describeBandwidth names a request's shaping rule, its override and its rates.
+func describeBandwidth(e *explain.Explanation) string {
+	b := e.Bandwidth
+	var rates []string
+	for i, rate := range []int64{b.Download, b.Upload, b.Guarantee} {
+		if rate > 0 {
+			rates = append(rates, fmt.Sprintf("%s %v/s", []string{"download", "upload", "guarantee"}[i], config.Size(rate)))
+		}
+	}
+	if b.Weight > 0 {
+		rates = append(rates, fmt.Sprint("weight ", b.Weight))
+	}
+	text := b.Rule + ": " + cmp.Or(strings.Join(rates, ", "), "no limit")
+	if b.Override != "" {
+		text += fmt.Sprintf(" (%s, because %s)", b.Override, b.When)
+	}
+	return text
 }

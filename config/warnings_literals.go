@@ -44,6 +44,11 @@ func (c *Config) conditions() iter.Seq2[string, string] {
 		add(c.Routes[i].Match.When, "routes[%d].match.when", i)
 		addSource(c.Routes[i].Priority.From, "routes[%d].priority.from", i)
 	}
+	for i := range c.Shaping {
+		for j, o := range c.Shaping[i].Overrides {
+			add(o.When, "shaping[%d].overrides[%d].when", i, j)
+		}
+	}
 	for i := range c.Prices {
 		add(c.Prices[i].When, "prices[%d].when", i)
 	}

@@ -37,6 +37,11 @@ func (c *Config) warnOfUnlistedValues(warn warnFunc) {
 				check("policy "+p.Name, o.When, expr.Bool)
 			}
 		}
+		for j := range c.Shaping {
+			for _, o := range c.Shaping[j].Overrides {
+				check("shaping rule "+c.Shaping[j].Name, o.When, expr.Bool)
+			}
+		}
 		for _, p := range c.AllPrices() {
 			check("price "+p.Name, p.When, expr.Bool)
 		}
@@ -53,7 +58,7 @@ func (c *Config) unlistedValue(d *Dimension, source string, kind expr.Kind) (val
 	return "", false
 }
 
-// warnOfUnknownNames finds the policies whose conditions name a route or a plan that doesn't exist, as they do after a rename.
+// warnOfUnknownNames finds the conditions that name a route or a plan that doesn't exist, as they do after a rename.
 func (c *Config) warnOfUnknownNames(warn warnFunc) {
 	known := map[string]nameSet{}
 	if !c.decides(DecideRLS) { // Envoy's calls have routes of their own.
@@ -61,6 +66,15 @@ func (c *Config) warnOfUnknownNames(warn warnFunc) {
 	}
 	if slices.Contains(c.CallerDimensions(), "plan") && len(c.Plans) > 0 {
 		known["plan"] = namesOf(c.Plans, func(p *Plan) string { return p.Name })
+	}
+	for i := range c.Shaping {
+		for j, o := range c.Shaping[i].Overrides {
+			for _, kind := range slices.Sorted(maps.Keys(known)) {
+				if name := c.unknownName(kind, known[kind], []string{o.When}); name != "" {
+					warn(fmt.Sprintf("shaping[%d].overrides[%d].when", i, j), "there is no %s %q, so this never matches: check the name", kind, name)
+				}
+			}
+		}
 	}
 	for i := range c.Policies {
 		p := &c.Policies[i]

@@ -16,7 +16,8 @@ policies:
   - {name: smooth, routes: [jobs], algorithm: leaky_bucket, limit: 20, window: 1s, burst: 100,
      action: queue, max_wait: 5s}
 shaping:
-  - {name: files, routes: [files], by: tenant, download: 512KiB, total_download: 640KiB, burst: 64KiB}`, api.address)
+  - {name: files, routes: [files], by: tenant, download: 512KiB, total_download: 640KiB, burst: 64KiB,
+     overrides: [{when: 'tenant == "gold"', guarantee: 384KiB}]}`, api.address)
 	s.plot(40, nil)
 	download := func(tenant string, connections int) load {
 		return load{URLs: urls("file", g), Tenants: mix{{Name: tenant}}, Unpaced: true, Connections: connections, Duration: 5 * time.Second}
@@ -41,4 +42,13 @@ shaping:
 	greedy := wait()
 	s.checkRange("KiB per second over 4 connections", float64(r.Admitted*fileKiB)/r.elapsed, 240, 400)
 	s.checkRange("KiB per second over 12 connections", float64(greedy.Admitted*fileKiB)/greedy.elapsed, 240, 400)
+
+	s.say("The tenant gold has a guarantee of 384 KiB per second. Beside three others, it gets that and a quarter of the rest.\n" +
+		"The bars now show gold.")
+	others := download("", 12)
+	others.Tenants = mix{{Name: "acme"}, {Name: "globex"}, {Name: "initech"}}
+	wait = s.begin(others)
+	r = s.send(5, download("gold", 4))
+	wait()
+	s.checkRange("KiB per second for gold", float64(r.Admitted*fileKiB)/r.elapsed, 384, 512)
 }

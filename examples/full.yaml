@@ -651,6 +651,13 @@ policies:                       # limits; a request is charged to every policy t
 #    total_download: 100MiB     # response bytes per second for all flows together; 0 means no limit
 #    total_upload: 0            # request bytes per second for all flows together; 0 means no limit
 #    scope: cluster             # local applies the rates to each gateway separately; cluster applies them to all gateways combined
+#    overrides:                 # different bandwidth for some requests; the first match wins
+#      - when: tenant == "acme" # CEL condition that selects the requests to override
+#        name: gold             # name in metrics and the API
+#        weight: 4              # each flow's share of what the guarantees leave of a total
+#        guarantee: 20MiB       # this and the next two default to the rule's values
+#        download: 50MiB
+#        upload: 10MiB
 
 #switches:                      # feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header
 #  - name: new-checkout         # unique name

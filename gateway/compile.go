@@ -194,7 +194,7 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 	freesEarly := c.Hold == "headers" || c.Hold == "request"
 	r.HoldsSeat = !freesEarly && !r.shaping.LimitsDownload() // a download that we slow down must not keep others out
 	if r.shaping != nil {
-		reads = append(reads, r.shaping.By)
+		reads = append(reads, r.shaping.Reads()...)
 	}
 
 	// Limits and priority.

@@ -93,6 +93,9 @@ func limitsByRoute(c *config.Config) (named map[string][]int, byRoute bool) {
 	}
 	for i := range c.Shaping {
 		add(c.Shaping[i].Routes)
+		for _, o := range c.Shaping[i].Overrides {
+			addQuoted(o.When)
+		}
 	}
 	for _, price := range allPrices(c) {
 		add(price.Routes)

@@ -15,6 +15,7 @@ import (
 	"weir/analytics/outlook"
 	"weir/fleet"
 	"weir/gateway/load"
+	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/base/mono"
@@ -49,6 +50,7 @@ type Sources struct {
 	Suspects func(mono.Time) []policy.Activity        // the addresses that send wrong credentials; optional
 	Targets  func() map[string]telemetry.TargetCounts // by route; optional
 
+	Bandwidth  func() []pace.View           // optional
 	Responses  *responses.Table             // optional; the board takes its steps
 	PathGroups func() []outcome.GroupReport // optional
 	IsProxy    func(key string) bool        // whether a key seems to be an untrusted load balancer; optional
@@ -77,14 +79,15 @@ type Health struct {
 
 // traffic is what a gateway tells its peers about requests. Policies and Keys have only the policies that they share.
 type traffic struct {
-	Now      time.Time
-	Steps    series
-	Policies map[string]policy.Rates
-	Keys     []policy.Activity
-	Local    []policy.Activity // the first keys of the policies with scope: local
-	Pools    map[string]poolTraffic
-	Targets  map[string]telemetry.TargetCounts // by route, in the last minute
-	Lowered  map[string]policy.Adaptation      // by policy
+	Now        time.Time
+	Steps      series
+	Policies   map[string]policy.Rates
+	Keys       []policy.Activity
+	Local      []policy.Activity // the first keys of the policies with scope: local
+	Pools      map[string]poolTraffic
+	Targets    map[string]telemetry.TargetCounts // by route, in the last minute
+	Lowered    map[string]policy.Adaptation      // by policy
+	Shortfalls map[string]shortfall              // by shaping rule
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -147,6 +150,7 @@ func (b *Board) Run(ctx context.Context) {
 
 func (b *Board) shared() traffic {
 	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}, Targets: b.ownTargets(), Lowered: b.lowered()}
+	t.Shortfalls = b.shortfalls()
 	for _, p := range b.policyRates(nil) {
 		if p.Shared && p.rate != (policy.Rates{}) {
 			t.Policies[p.Policy] = p.rate

@@ -73,6 +73,7 @@ func (b *Board) Status() Status {
 	f.others = others.current
 	f.reports = routes
 	f.lowered = b.lowered()
+	f.shortfalls = b.shortfalls()
 	return f.status()
 }
 
@@ -85,6 +86,7 @@ type facts struct {
 	keys        []Key // the most refused first
 	policies    []policyRate
 	lowered     map[string]policy.Adaptation // this gateway's, by policy
+	shortfalls  map[string]shortfall         // this gateway's, by shaping rule
 	members     []fleet.MemberView
 	health      map[string]*Health  // by gateway, including node
 	others      map[string]*traffic // by gateway, without node
@@ -109,6 +111,7 @@ func (f *facts) status() Status {
 	f.judgeSharing()
 	f.judgeProxies()
 	f.judgeAdaptive()
+	f.judgeGuarantees()
 	f.judgeLimits()
 	f.judgeSuspects()
 	f.judgeWarnings()

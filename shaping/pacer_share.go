@@ -1,11 +1,13 @@
 package shaping
 
 import (
+	"cmp"
 	"container/heap"
 	"math/bits"
 	"time"
 
 	"weir/internal/base/mono"
+	"weir/internal/capacity/htb"
 )
 
 // How flows share a total: generalized processor sharing (Parekh and Gallager, 1993) with a floor and a ceiling to each share,
@@ -14,10 +16,10 @@ import (
 // A flow is busy while it has been served less than it asked for, and a little longer. At every instant a busy flow of a tier
 // is served at
 //
-//	rate = min(Rate, max(Guarantee, Weight·λ)),  λ such that the rates of all busy flows add up to Total
+//	rate = min(Rate, Guarantee + Weight·λ),  λ such that the rates of all busy flows add up to Total
 //
-// (or every flow has its Rate, if all of them fit in). That is the weighted max-min fair share above the guarantees; if those
-// alone exceed the total, all are cut in proportion. All busy flows of a tier have one rate, so one clock per tier, its share,
+// (or every flow has its Rate, if all of them fit in). Package htb works that out, and says what happens if the guarantees
+// leave too little. All busy flows of a tier have one rate, so one clock per tier, its share,
 // shows the bytes that each of them was served, and a flow books its turns on it like on a Pacer's. How many connections a flow
 // has does not matter: they book one after the other. A turn may go when the share reaches its beginning. Rates change only
 // when a flow becomes busy, which is when it asks, or ceases to be, which the share tells: the flow that ceases first is on top
@@ -44,9 +46,7 @@ type tierClock struct {
 	ceiling byteClock // runs at Rate, always
 	share   byteClock // with a total: in the time of Pacers.ahead
 	busy    flowHeap
-	want    float64 // scratch of fillLocked: the rate before and
-	got     float64 // after floor and ceiling
-	fixed   bool
+	held    int // flows that are held
 }
 
 // set makes t ready, defaults filled in.
@@ -189,63 +189,73 @@ func (p *Pacers) moveLocked(f *Flow, tier int) {
 	}
 	f.shift(from, to)
 	f.tier = tier
+	if f.held > 0 {
+		from.held--
+		to.held++
+	}
 	if busy {
 		heap.Push(&to.busy, f)
 		p.fillLocked()
 	}
 }
 
-// fillLocked works out the rates of all tiers: water filling in as many rounds as there are tiers at most. In every round all that are not
-// fixed get the same λ. If floors then take more than ceilings leave, those at their floor are fixed there, as a smaller λ will not lift them; else
-// those at their ceiling.
+// fillLocked works out the rates of all tiers.
 func (p *Pacers) fillLocked() {
 	if p.total == nil {
+		p.kept = 1
 		return
 	}
-	rest, promised := float64(p.config.Total), 0.0
+	p.classes = p.classes[:0]
 	for i := range p.tiers {
 		t := &p.tiers[i]
-		t.fixed = len(t.busy) == 0
-		t.share.rate = 0
-		promised += float64(len(t.busy)) * float64(t.Guarantee)
+		p.classes = append(p.classes, htb.Class{
+			Guarantee: float64(t.Guarantee), Weight: float64(t.Weight), Ceiling: float64(t.Rate), Flows: float64(len(t.busy)),
+		})
 	}
-	scale := min(1, rest/max(promised, 1))
-	for {
-		over, left := p.levelLocked(rest, scale)
-		if left == 0 {
-			return
-		}
-		for i := range p.tiers {
-			t := &p.tiers[i]
-			if t.fixed || over > 0 && t.got <= t.want || over < 0 && t.got >= t.want {
-				continue
-			}
-			t.fixed = true
-			t.share.rate = max(1, int64(t.got))
-			rest -= float64(len(t.busy)) * t.got
+	kept := htb.Divide(float64(p.config.Total), p.classes)
+	if p.kept == 1 {
+		p.keptUntil = p.at
+	}
+	p.kept = kept
+	for i := range p.tiers {
+		t := &p.tiers[i]
+		t.share.rate = 0
+		if len(t.busy) > 0 {
+			t.share.rate = max(1, int64(p.classes[i].Rate))
 		}
 	}
 }
 
-// levelLocked shares rest among the tiers that are not fixed, left of them. over is by how much floors and ceilings make it more than the rest.
-func (p *Pacers) levelLocked(rest, scale float64) (over float64, left int) {
-	weight := 0.0
+// TierStats is the state of a tier.
+type TierStats struct {
+	Busy int   // flows that want more bandwidth; without a total, those that are held
+	Rate int64 // bytes per second that each of them gets; the ceiling if there are none
+}
+
+// Tiers returns the state of each tier.
+func (p *Pacers) Tiers(now mono.Time) (all []TierStats) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.advanceLocked(now)
 	for i := range p.tiers {
-		if t := &p.tiers[i]; !t.fixed {
-			weight += float64(len(t.busy)) * float64(t.Weight)
-			left++
+		if t := &p.tiers[i]; p.total == nil {
+			all = append(all, TierStats{Busy: t.held, Rate: t.Rate})
+		} else {
+			all = append(all, TierStats{Busy: len(t.busy), Rate: cmp.Or(t.share.rate, t.Rate)})
 		}
 	}
-	for i := range p.tiers {
-		t := &p.tiers[i]
-		if t.fixed {
-			continue
-		}
-		t.want = max(rest, 0) / weight * float64(t.Weight)
-		t.got = max(float64(t.Guarantee)*scale, min(t.want, float64(t.Rate)))
-		over += float64(len(t.busy)) * (t.got - t.want)
+	return all
+}
+
+// Shortfall returns the share of the busy flows' guarantees that fits in the total, and for how long that has been below 1.
+func (p *Pacers) Shortfall(now mono.Time) (kept float64, lasted time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.advanceLocked(now)
+	if p.kept == 1 {
+		return 1, 0
 	}
-	return over, left
+	return p.kept, now.Sub(p.keptUntil)
 }
 
 // idle is the index of a flow that is in no heap.

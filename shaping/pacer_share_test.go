@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/internal/base/mono"
+	"weir/internal/capacity/htb/htbtest"
 )
 
 // crowd is connections that write through Pacers, in simulated time.
@@ -108,31 +109,13 @@ func sum(ws []*writer) (n int64) {
 	return n
 }
 
-// fair is the oracle: the max-min fair shares of a total above guarantees, by bisection for the level.
+// fair asks the oracle for the share of one flow of each tier.
 func fair(total float64, all []Tier) []float64 {
-	promised := 0.0
+	var flows []htbtest.Flow
 	for _, t := range all {
-		promised += min(float64(t.Guarantee), float64(t.Rate))
+		flows = append(flows, htbtest.Flow{Guarantee: float64(t.Guarantee), Weight: float64(max(t.Weight, 1)), Ceiling: float64(t.Rate)})
 	}
-	scale := math.Min(1, total/promised)
-	shares := func(level float64) (r []float64, sum float64) {
-		for _, t := range all {
-			x := math.Min(float64(t.Rate), math.Max(float64(t.Guarantee)*scale, level*float64(t.Weight)))
-			r, sum = append(r, x), sum+x
-		}
-		return r, sum
-	}
-	low, high := 0.0, 1e12
-	for range 200 {
-		mid := (low + high) / 2
-		if _, sum := shares(mid); sum > total {
-			high = mid
-		} else {
-			low = mid
-		}
-	}
-	r, _ := shares(low)
-	return r
+	return htbtest.Shares(total, flows)
 }
 
 func newCrowd(t interface{ Fatal(...any) }, total int64, tiers ...Tier) *crowd {
@@ -245,7 +228,7 @@ func TestShareMatchesOracle(t *testing.T) {
 				Rate:   int64(float64(total) * rapid.Float64Range(0.03, 1).Draw(t, "rate")),
 				Weight: rapid.Int64Range(1, 10).Draw(t, "weight"),
 			}
-			tiers[i].Guarantee = int64(float64(tiers[i].Rate) * rapid.Float64Range(0, 0.9).Draw(t, "guarantee"))
+			tiers[i].Guarantee = int64(float64(tiers[i].Rate) * max(0, rapid.Float64Range(-0.5, 0.9).Draw(t, "guarantee")))
 		}
 		c := newCrowd(t, total, tiers...)
 		flows, of := [][]*writer{}, []Tier{}

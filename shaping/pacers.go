@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
+	"weir/internal/capacity/htb"
 )
 
 // Key identifies a flow: a keyed hash of its dimension values.
@@ -24,7 +25,7 @@ type Tier struct {
 	Rate      int64 // ceiling; 0 means the total
 	Burst     int64 // as in PacerConfig
 	Guarantee int64 // minimum part of the total; needs a total
-	Weight    int64 // share of what is left of the total, relative to other flows; 0 counts as 1
+	Weight    int64 // share of what the guarantees leave of the total, relative to other flows; 0 counts as 1
 }
 
 // PacersConfig configures one direction of a shaping rule.
@@ -99,11 +100,15 @@ type Pacers struct {
 	overflow Flow
 	unheld   flowList
 	stats    PacersStats
+
+	classes   []htb.Class // scratch of fillLocked
+	kept      float64     // share of the guarantees that fits
+	keptUntil mono.Time   // last time at which they all did
 }
 
 // NewPacers returns an empty set of flows.
 func NewPacers(c PacersConfig) (*Pacers, error) {
-	p := &Pacers{flows: map[Key]*Flow{}}
+	p := &Pacers{flows: map[Key]*Flow{}, kept: 1}
 	p.overflow = Flow{pacers: p, index: idle}
 	if err := p.Reshape(c, 0); err != nil {
 		return nil, err
@@ -136,6 +141,9 @@ func (p *Pacers) Hold(k Key, tier int, now mono.Time) *Flow {
 	if f.tier != tier {
 		p.moveLocked(f, tier)
 	}
+	if f.held == 0 {
+		p.tiers[tier].held++
+	}
 	f.held++
 	return f
 }
@@ -152,6 +160,7 @@ func (f *Flow) Release(now mono.Time) {
 	if f.held > 0 || f == &p.overflow {
 		return
 	}
+	p.tiers[f.tier].held--
 	p.advanceLocked(now)
 	p.waiveLagLocked(f)
 	p.unheld.push(f)
@@ -205,6 +214,7 @@ func (p *Pacers) Reshape(c PacersConfig, now mono.Time) error {
 	p.rejoinLocked(&p.overflow, old, other)
 	for _, f := range p.flows {
 		p.rejoinLocked(f, old, other)
+		p.tiers[f.tier].held += min(f.held, 1)
 	}
 	p.fillLocked()
 	return nil

@@ -58,6 +58,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Pauses, s.pauses)
 	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, c.hashed, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
+	collect(s, src.PacingOverrides, s.pacingOverrides)
 	collect(s, src.Switches, func(all []SwitchStats) {
 		for _, w := range all {
 			s.gauge(switchShare, w.Share, w.Name)
@@ -437,6 +438,13 @@ func (s sink) pacings(all []PacingStats) {
 		s.counter(shapingBytes, p.Bytes, p.Rule, p.Direction)
 		s.counter(shapingWaits, p.Waits, p.Rule, p.Direction)
 		s.gauge(shapingFlows, float64(p.Flows), p.Rule, p.Direction)
+	}
+}
+
+func (s sink) pacingOverrides(all []OverrideStats) {
+	for _, o := range all {
+		s.counter(overrideBytes, o.Bytes, o.Rule, o.Direction, o.Name)
+		s.gauge(overrideFlows, float64(o.BusyFlows), o.Rule, o.Direction, o.Name)
 	}
 }
 

@@ -84,9 +84,11 @@ var (
 	switchShare    = desc("switch_share", "Fraction of clients for which a feature flag is currently on, from 0 to 1.", "switch")
 	switchDegraded = desc("switch_degraded", "Set to 1 if a feature flag is turned off because of load, otherwise 0.", "switch")
 
-	shapingBytes = desc("shaping_bytes_total", "Body bytes that passed through a shaping rule.", "rule", "direction")
-	shapingWaits = desc("shaping_waits_total", "Body chunks that a shaping rule delayed.", "rule", "direction")
-	shapingFlows = desc("shaping_flows", "Flows that a shaping rule currently tracks.", "rule", "direction")
+	shapingBytes  = desc("shaping_bytes_total", "Body bytes that passed through a shaping rule.", "rule", "direction")
+	shapingWaits  = desc("shaping_waits_total", "Body chunks that a shaping rule delayed.", "rule", "direction")
+	overrideBytes = desc("shaping_override_bytes_total", "Body bytes of the flows of a shaping rule's override. The 'override' label is its name or position, or 'default' for the other flows.", "rule", "direction", "override")
+	overrideFlows = desc("shaping_override_busy_flows", "Flows of a shaping rule's override that are transferring data.", "rule", "direction", "override")
+	shapingFlows  = desc("shaping_flows", "Flows that a shaping rule currently tracks.", "rule", "direction")
 
 	upstreamDuration = desc("upstream_duration_seconds", "Time from the start of an attempt until the response headers arrive or the attempt fails.", "pool")
 	upstreamRetries  = desc("upstream_retries_total", "Retry attempts sent to a pool's endpoints.", "pool")

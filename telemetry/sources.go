@@ -29,6 +29,7 @@ type Sources struct {
 	Permits          func() []PermitStats
 	Load             func() (stats LoadStats, ok bool)
 	Pacings          func() []PacingStats
+	PacingOverrides  func() []OverrideStats
 	Sinks            func() []SinkStats
 	Alerts           func() map[string]int // firing, by kind
 	Usage            func() UsageStats
@@ -206,6 +207,13 @@ type PoolLoad struct {
 	Pool string
 	shaping.Load
 	Shed [shaping.Bands]uint64
+}
+
+// OverrideStats is one direction of a shaping rule's override.
+type OverrideStats struct {
+	Rule, Direction, Name string
+	Bytes                 uint64
+	BusyFlows             int
 }
 
 // PacingStats is one direction of a shaping rule.

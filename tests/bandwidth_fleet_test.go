@@ -53,6 +53,11 @@ type shapedFleet struct {
 
 func startShapedFleet(t *testing.T) *shapedFleet {
 	t.Helper()
+	return startShapedFleetWith(t, sharedShapingConfig)
+}
+
+func startShapedFleetWith(t *testing.T, config string) *shapedFleet {
+	t.Helper()
 	if raced {
 		t.Skip("the race detector takes the time that is measured here")
 	}
@@ -63,7 +68,7 @@ func startShapedFleet(t *testing.T) *shapedFleet {
 		}
 	})
 	f := &shapedFleet{up: serveWide(t), ctx: t.Context()}
-	f.config = fmt.Sprintf(sharedShapingConfig, f.up.addr, ws)
+	f.config = fmt.Sprintf(config, f.up.addr, ws)
 	f.fleet = startFleetOf(t, nil, f.config, weirBin, weirBin, weirBin)
 	t.Cleanup(func() {
 		for _, w := range f.nodes {

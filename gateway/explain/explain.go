@@ -16,6 +16,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/gateway/internal/auth"
+	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
@@ -67,6 +68,7 @@ type Explanation struct {
 	Policies   []policy.Explained        `json:"policies,omitempty" doc:"The route's policies, and the decision that each would make."`
 	Pools      []pool.Explained          `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
 	Stream     *Stream                   `json:"stream,omitempty" doc:"The limits on streaming responses and tunnels. Present only if the route has a pool."`
+	Bandwidth  *pace.Explained           `json:"bandwidth,omitempty" doc:"The bandwidth of the request's flow. Present only if a shaping rule applies."`
 	Cache      string                    `json:"cache,omitempty" doc:"The cache result: hit, stale, miss or pass. Present only if the route has a cache."`
 	Refusal    string                    `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry delay (pushback) used to reject the call. Present only for gRPC calls."`
 	Changes    []string                  `json:"changes,omitempty" doc:"Descriptions of how the route would transform the method and the request or response body."`
@@ -314,6 +316,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 	limits := s.Policies.Explain(r)
 	e.Policies, e.Priority, v = limits.Policies, r.Priority.String(), limits.Verdict
 	e.Target = millis(r.LatencyTarget)
+	e.Bandwidth = s.Shaping.ForRoute(c.Name).Explain(r)
 	isForwardAuth := slices.ContainsFunc(s.Conf.Listeners, func(l config.Listener) bool { return l.Name == r.Listener && l.ForwardAuth() })
 	switch {
 	case m.LastHop:

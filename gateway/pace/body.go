@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"slices"
 	"time"
 
 	"weir/internal/base/mono"
@@ -18,7 +19,10 @@ type Body struct {
 	turn shaping.Turn
 
 	pacers     *pacers
-	key        uint64
+	key        shaping.Key     // of the rule's dimension
+	class      uint64          // id of the override that the request has matched
+	lanes      *[]lane         // those in which the flows are held
+	meter      *meter          // may be nil
 	sharedRule *bandwidth.Rule // nil unless the gateways share the rule, like sharedFlow
 	sharedFlow *bandwidth.Flow
 }
@@ -34,8 +38,8 @@ func (b *Body) Next(n int, before, gone func() bool) int {
 	}
 	w := waiter{now: mono.Now(), pacers: b.pacers, waited: &b.Waited, before: before, gone: gone}
 	defer w.end()
+	b.follow(w.now)
 	n = min(n, b.flow.Chunk(w.now))
-	b.share(b.pacers.shared.Load(), w.now)
 	if b.sharedFlow != nil {
 		if n = b.nextShared(n, &w); n == 0 {
 			return 0
@@ -47,7 +51,29 @@ func (b *Body) Next(n int, before, gone func() bool) int {
 			return 0
 		}
 	}
+	if b.meter != nil {
+		b.meter.add(n, w.now)
+	}
 	return n
+}
+
+// follow makes b hold its flows under the latest configuration. If its override is gone, it joins the rule's own flows.
+func (b *Body) follow(now mono.Time) {
+	lanes := b.pacers.lanes.Load()
+	if lanes == b.lanes {
+		return
+	}
+	b.lanes = lanes
+	tier := max(0, slices.IndexFunc(*lanes, func(l lane) bool { return l.class == b.class }))
+	own := (*lanes)[tier]
+	flow := b.pacers.local.Hold(shaping.Key{Hi: b.key.Hi ^ own.class, Lo: b.key.Lo}, tier, now)
+	if b.flow != nil {
+		b.turn.Cancel(0, now)
+		b.flow.Release(now)
+	}
+	b.flow = flow
+	b.meter = own.meter
+	b.share(own.shared, now)
 }
 
 // nextShared waits until the fleet's rates allow some of n bytes. It returns how many, or 0 if it gave up.
@@ -77,7 +103,7 @@ func (b *Body) share(rule *bandwidth.Rule, now mono.Time) {
 		b.sharedFlow = nil
 	}
 	if rule != nil {
-		b.sharedFlow = rule.Hold(b.key, now)
+		b.sharedFlow = rule.Hold(b.key.Lo, now)
 	}
 	b.sharedRule = rule
 }

@@ -1,6 +1,8 @@
 // Package pace holds request and response bodies to the bandwidth that the shaping rules allow. It only says when bytes may go: the
 // caller does the I/O. A rule's flows survive a reload unless its name, its dimension or the directions it limits change.
 //
+// A rule's own flows form one class, and each override forms another.
+//
 // With scope: cluster, bytes first wait for this gateway's part of the fleet's rates, which package bandwidth works out. A flow's
 // own rate also applies locally, so no failure of the cluster lets a flow exceed it at one gateway.
 package pace
@@ -18,7 +20,6 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/fleet/bandwidth"
 	"weir/shaping"
-	"weir/telemetry"
 )
 
 const maxFlows = 1 << 16 // that a rule tells apart at once; about 15 MB
@@ -51,26 +52,32 @@ type Rule struct {
 
 	name, identity string
 	clusterScope   bool
+	classes        []class // the rule's own, and then its overrides
 	directions     [2]direction
+	countError     func() // for a condition that has failed
 }
 
 // direction holds a rule's settings for downloads or for uploads.
 type direction struct {
-	conf    shaping.PacersConfig
-	fleetID uint64  // identifies it on all gateways
-	pacers  *pacers // nil: unlimited
+	conf     shaping.PacersConfig // with a tier for each class
+	fleetIDs []uint64             // identities of the classes on all gateways
+	pacers   *pacers              // nil: unlimited
 }
 
-// limits returns the settings of a limited direction for the fleet. Equal shares satisfy every guarantee that fits in the total.
-func (d *direction) limits() bandwidth.Limits {
-	t := d.conf.Tiers[0]
-	return bandwidth.Limits{Rate: cmp.Or(t.Rate, d.conf.Total), Burst: t.Burst, Total: d.conf.Total}
+// limits returns the settings of a class for the fleet.
+func (d *direction) limits(class int) bandwidth.Limits {
+	t := d.conf.Tiers[class]
+	l := bandwidth.Limits{Rate: cmp.Or(t.Rate, d.conf.Total), Burst: t.Burst, Total: d.conf.Total, Guarantee: t.Guarantee, Weight: t.Weight}
+	if class > 0 {
+		l.Parent = d.fleetIDs[0]
+	}
+	return l
 }
 
 // pacers is the state of a direction. It outlives a reload, so that running bodies follow a change of rate or scope.
 type pacers struct {
-	local  *shaping.Pacers
-	shared atomic.Pointer[bandwidth.Rule] // nil unless the gateways share the rule
+	local *shaping.Pacers
+	lanes atomic.Pointer[[]lane] // by class
 
 	// A piece can wait for the fleet's rate, for the cap and for the local pacer. These count it once.
 	waits   atomic.Uint64
@@ -100,25 +107,13 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 	}
 	s = &Set{byRoute: map[string]*Rule{}, clustered: conf.Cluster.Enabled}
 	for i := range conf.Shaping {
-		c, meaning := &conf.Shaping[i], ""
-		if c.By != "" {
-			meaning = rules.Meaning(c.By)
+		c := &conf.Shaping[i]
+		rule, err := compileRule(c, rules)
+		if err == nil {
+			err = rule.continueFrom(live[rule.identity])
 		}
-		down, up := pacersConfig(c, c.Download, c.TotalDownload), pacersConfig(c, c.Upload, c.TotalUpload)
-		rule := &Rule{By: rules.Index(c.By), name: c.Name, identity: identity.Of("shaping", c.Name, meaning, down.Flows > 0, up.Flows > 0)}
-		rule.directions[download].conf, rule.directions[upload].conf = down, up
-		rule.clusterScope = c.Scope == "cluster"
-		for j := range rule.directions {
-			d := &rule.directions[j]
-			d.fleetID = binary.BigEndian.Uint64([]byte(identity.Of("shaping", c.Name, meaning, directionNames[j])))
-			if old := live[rule.identity]; old != nil {
-				d.pacers = old.directions[j].pacers
-			} else if d.conf.Flows > 0 {
-				d.pacers = new(pacers)
-				if d.pacers.local, err = shaping.NewPacers(d.conf); err != nil {
-					return nil, fmt.Errorf("shaping %s: %w", c.Name, err)
-				}
-			}
+		if err != nil {
+			return nil, fmt.Errorf("shaping %s: %w", c.Name, err)
 		}
 		s.rules = append(s.rules, rule)
 		if len(c.Routes) == 0 {
@@ -131,16 +126,45 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 	return s, nil
 }
 
-// pacersConfig describes one direction. An unlimited one has no flows.
-func pacersConfig(c *config.Shaping, rate, total config.Size) shaping.PacersConfig {
-	if rate == 0 && total == 0 {
-		return shaping.PacersConfig{}
+func compileRule(c *config.Shaping, rules *request.Rules) (rule *Rule, err error) {
+	meaning := ""
+	if c.By != "" {
+		meaning = rules.Meaning(c.By)
 	}
-	t := shaping.Tier{Rate: int64(rate), Burst: int64(c.BurstOf(cmp.Or(rate, total)))}
-	if total > 0 {
-		t.Guarantee = int64(c.Guarantee)
+	rule = &Rule{By: rules.Index(c.By), name: c.Name, clusterScope: c.Scope == "cluster", countError: rules.Errors.Inc}
+	if rule.classes, err = compileClasses(c, rules); err != nil {
+		return nil, err
 	}
-	return shaping.PacersConfig{Tiers: []shaping.Tier{t}, Total: int64(total), Flows: maxFlows}
+	for i, name := range directionNames {
+		d := &rule.directions[i]
+		d.conf = pacersConfig(c, i)
+		d.fleetIDs = []uint64{numberOf("shaping", c.Name, meaning, name)}
+		for j := 1; j < len(d.conf.Tiers); j++ { // Gateways share an override only if they agree on all of it.
+			t := d.conf.Tiers[j]
+			d.fleetIDs = append(d.fleetIDs, numberOf(d.fleetIDs[0], rule.classes[j].id, t.Rate, t.Burst, t.Guarantee, t.Weight))
+		}
+	}
+	rule.identity = identity.Of("shaping", c.Name, meaning, rule.directions[download].conf.Flows > 0, rule.directions[upload].conf.Flows > 0)
+	return rule, nil
+}
+
+func numberOf(parts ...any) uint64 { return binary.BigEndian.Uint64([]byte(identity.Of(parts...))) }
+
+// continueFrom gives r the flows of its predecessor, which may be nil.
+func (r *Rule) continueFrom(old *Rule) (err error) {
+	for i := range r.directions {
+		d := &r.directions[i]
+		if old != nil {
+			d.pacers = old.directions[i].pacers
+		} else if d.conf.Flows > 0 {
+			d.pacers = new(pacers)
+			if d.pacers.local, err = shaping.NewPacers(d.conf); err != nil {
+				return err
+			}
+			d.pacers.setLanes(r.classes, nil, nil)
+		}
+	}
+	return nil
 }
 
 // Install puts s in force, and gives running flows their new rates. An error means that validation has a bug.
@@ -154,15 +178,18 @@ func (r *Registry) Install(s *Set, now mono.Time) (err error) {
 			if d.pacers == nil {
 				continue
 			}
-			d.pacers.shared.Store(shared[d.fleetID])
 			local := d.conf
-			if shared[d.fleetID] != nil { // the fleet divides the total
-				l := d.limits()
-				local = shaping.PacersConfig{Tiers: []shaping.Tier{{Rate: l.Rate, Burst: l.Burst}}, Flows: maxFlows}
+			if shared[d.fleetIDs[0]] != nil { // the fleet divides the total
+				local = shaping.PacersConfig{Flows: maxFlows}
+				for class := range d.conf.Tiers {
+					l := d.limits(class)
+					local.Tiers = append(local.Tiers, shaping.Tier{Rate: l.Rate, Burst: l.Burst})
+				}
 			}
 			if e := d.pacers.local.Reshape(local, now); e != nil {
 				err = errors.Join(err, fmt.Errorf("shaping %s: %w", rule.name, e))
 			}
+			d.pacers.setLanes(rule.classes, d.fleetIDs, shared)
 		}
 	}
 	r.current.Store(s)
@@ -179,25 +206,27 @@ func (s *Set) unshareDropped(next *Set, now mono.Time) (err error) {
 	}
 	for _, rule := range s.rules {
 		for _, d := range rule.directions {
-			if d.pacers == nil || kept[d.pacers] || d.pacers.shared.Load() == nil {
+			if d.pacers == nil || kept[d.pacers] || d.pacers.lane(0).shared == nil {
 				continue
 			}
 			if e := d.pacers.local.Reshape(d.conf, now); e != nil {
 				err = errors.Join(err, fmt.Errorf("shaping %s: %w", rule.name, e))
 			}
-			d.pacers.shared.Store(nil)
+			d.pacers.setLanes(rule.classes, nil, nil)
 		}
 	}
 	return err
 }
 
-// sharedLimits returns the limits of the directions that the gateways share, by their fleetID.
+// sharedLimits returns the limits of the directions that the gateways share, by their IDs in the fleet.
 func (s *Set) sharedLimits() map[uint64]bandwidth.Limits {
 	limits := map[uint64]bandwidth.Limits{}
 	for _, rule := range s.rules {
 		for _, d := range rule.directions {
 			if s.clustered && rule.clusterScope && d.pacers != nil {
-				limits[d.fleetID] = d.limits()
+				for class, id := range d.fleetIDs {
+					limits[id] = d.limits(class)
+				}
 			}
 		}
 	}
@@ -206,18 +235,6 @@ func (s *Set) sharedLimits() map[uint64]bandwidth.Limits {
 
 // ForRoute returns the rule of a route, or nil.
 func (s *Set) ForRoute(name string) *Rule { return cmp.Or(s.byRoute[name], s.everywhere) }
-
-// Stats returns the metrics of each limited direction of each rule.
-func (s *Set) Stats() (all []telemetry.PacingStats) {
-	for _, rule := range s.rules {
-		for i, name := range directionNames {
-			if p := rule.directions[i].pacers; p != nil {
-				all = append(all, telemetry.PacingStats{Rule: rule.name, Direction: name, PacersStats: p.stats()})
-			}
-		}
-	}
-	return all
-}
 
 // LimitsDownload reports whether r slows responses down. A nil rule does not.
 func (r *Rule) LimitsDownload() bool { return r != nil && r.directions[download].pacers != nil }
@@ -234,11 +251,13 @@ func (r *Rule) Apply(req *request.Request, down, up *Body, now mono.Time) {
 			key = shaping.Key{Hi: h.Hi, Lo: h.Lo}
 		}
 	}
+	class := r.classOf(req)
 	for i, b := range [...]*Body{download: down, upload: up} {
-		if p := r.directions[i].pacers; p != nil {
-			b.pacers = p
-			b.key = key.Lo
-			b.flow = p.local.Hold(key, 0, now)
+		if d := &r.directions[i]; d.pacers != nil && !d.isUnlimited(class) {
+			b.pacers = d.pacers
+			b.key = key
+			b.class = r.classes[class].id
+			b.follow(now)
 		}
 	}
 }

@@ -469,6 +469,11 @@ func comparesEscapes(c *config.Config) (found bool) {
 			look(o.When)
 		}
 	}
+	for i := range c.Shaping {
+		for _, o := range c.Shaping[i].Overrides {
+			look(o.When)
+		}
+	}
 	return found
 }
 

@@ -14,6 +14,12 @@
 // The step uses only sums, so its cost and accuracy don't depend on the number of flows. The correction integrates the error that
 // is left when demand fluctuates. Gateways average their corrections, so that they arrive at the same level.
 //
+// # Overrides
+//
+// An override is a rule with its own flows, level and reports, which shares its parent's total. The step above then solves for
+// all levels at once: package htb divides what the other flows leave among those that waited. A rule's report includes the
+// usage of its overrides, as so many ordinary flows. A gateway that doesn't know an override thus still keeps the total.
+//
 // # The total's debt
 //
 // The level needs a few steps to follow, and starts from the top after a pause. Clients that start and stop together would exceed

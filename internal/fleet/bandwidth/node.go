@@ -1,6 +1,7 @@
 package bandwidth
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -23,6 +24,7 @@ const (
 type Node struct {
 	mu       sync.Mutex
 	rules    map[uint64]*Rule // replaced, never changed
+	links    []*link          // those of the rules; likewise
 	unknown  []uint64         // rules that other gateways share and this one doesn't
 	sequence uint32
 	sending  int // the number of rules that reported in the last step
@@ -50,23 +52,38 @@ func (n *Node) wakeLocked() {
 	}
 }
 
-// Install sets the shared rules, and returns them by ID. An ID must be the same on all gateways. A rule that stays keeps its flows.
+// Install sets the shared rules and their overrides, and returns them by ID.
+// An ID must be the same on all gateways. A rule that stays keeps its flows.
 // The flows of a rule that is removed no longer wait. The caller must not change the result.
 func (n *Node) Install(limits map[uint64]Limits, now mono.Time) map[uint64]*Rule {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	rules := make(map[uint64]*Rule, len(limits))
-	for id, l := range limits {
+	members := map[*link][]*Rule{}
+	for _, r := range n.rules {
+		members[r.link] = nil
+	}
+	// A rule comes before its overrides.
+	for _, id := range slices.SortedFunc(maps.Keys(limits), func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(limits[a].Parent, limits[b].Parent), cmp.Compare(a, b))
+	}) {
 		r := n.rules[id]
 		if r == nil {
-			r = &Rule{id: id, flows: map[uint64]*Flow{}, stepped: now}
+			r = &Rule{link: &link{stepped: now, kept: 1, keptUntil: now}, id: id, flows: map[uint64]*Flow{}}
+			if parent := limits[id].Parent; parent != 0 {
+				r.link = rules[parent].link
+			}
 		}
-		r.setLimits(l)
 		rules[id] = r
+		members[r.link] = append(members[r.link], r)
 	}
-	for id, r := range n.rules {
-		if rules[id] == nil {
-			r.retire()
+	for l, all := range members {
+		l.configure(all, limits)
+	}
+	n.links = nil
+	for _, id := range slices.Sorted(maps.Keys(rules)) {
+		if limits[id].Parent == 0 {
+			n.links = append(n.links, rules[id].link)
 		}
 	}
 	n.rules = rules
@@ -78,15 +95,13 @@ func (n *Node) Install(limits map[uint64]Limits, now mono.Time) map[uint64]*Rule
 // Step gives all flows new rates, and returns the frames to broadcast in the name of this gateway. An idle fleet has none.
 func (n *Node) Step(name string, now mono.Time) (frames [][]byte) {
 	n.mu.Lock()
-	rules := n.rules
+	links := n.links
 	room := max(flowsPerStep/max(n.sending, 1), flowsPerRule)
 	n.mu.Unlock()
 
 	var sections []section
-	for _, id := range slices.Sorted(maps.Keys(rules)) {
-		if s, ok := rules[id].step(room, now); ok {
-			sections = append(sections, s)
-		}
+	for _, l := range links {
+		sections = append(sections, l.step(room, now)...)
 	}
 	sequence, unknown := n.endStep(len(sections))
 	for _, id := range unknown {

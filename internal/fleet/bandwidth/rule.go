@@ -5,7 +5,6 @@ import (
 	"container/list"
 	"math"
 	"slices"
-	"sync"
 	"time"
 
 	"weir/internal/base/mono"
@@ -20,13 +19,6 @@ const (
 	maxLateness = 3 * Interval // a longer step means that this process was paused
 	repeats     = 3            // a gateway that has become idle says so this many times
 
-	correctionTime = 0.5  // in seconds; the correction evens out the total's error over this time
-	minCorrection  = -0.3 // the lowest correction, as a share of the total
-	maxCorrection  = 0.15 // the highest correction, as a share of the total; it must stay below the cap
-	maxError       = 0.2  // a larger error counts as this much, because Newton's method removes it
-	capFactor      = 1.25 // one gateway never sends faster than this multiple of the total
-	maxGrowth      = 2    // the level grows at most by this factor in one step, unless equal shares allow more
-	overshoot      = 0.5  // in seconds of the total; the cap lets one gateway send this much before the level has followed
 )
 
 // Limits are the settings of one direction of a shaping rule. Rates are in bytes per second.
@@ -34,30 +26,30 @@ type Limits struct {
 	Rate  int64 // the rate of each flow; at least 1
 	Burst int64 // the burst of each flow, in bytes; at least 1
 	Total int64 // the rate of all flows together; 0 is unlimited
+
+	Guarantee int64  // the rate that each flow gets first
+	Weight    int64  // each flow's part of the rest; 0 is 1
+	Parent    uint64 // for an override, the ID of the rule whose total it shares
 }
 
-// Rule is one direction of a shaping rule that the gateways share. It is safe for concurrent use.
-type Rule struct {
-	id uint64
+// reported returns the limits that a frame has.
+func (l Limits) reported() Limits { return Limits{Rate: l.Rate, Burst: l.Burst, Total: l.Total} }
 
-	mu      sync.Mutex
+// Rule is one direction of a shaping rule that the gateways share, or of one of its overrides. It is safe for concurrent use.
+type Rule struct {
+	*link // Its mutex guards the other fields.
+	id    uint64
+
 	limits  Limits
 	retired bool
 	flows   map[uint64]*Flow
 	awake   []*Flow   // the flows that a step visits
 	asleep  list.List // the other flows, the longest idle first
 	peers   []*peer
-	stepped mono.Time
-	resumed mono.Time // when this process last came back from a pause
-	capped  mono.Time // when the admitted bytes have passed at the rate of the cap
-	level   float64   // the rate that one flow may have in the fleet
-	own     summary   // what this gateway measured in the last step
-	toSend  int       // the number of steps that will still send a summary
-	rate    float64   // the fleet's usage, smoothed for Status
-
-	// These are amounts that the fleet has sent beyond its total, in seconds of the total.
-	forgiven float64 // head starts, which are not paid back
-	debt     float64 // the rest
+	level   float64 // the rate that one flow may have in the fleet
+	own     summary // what this gateway measured in the last step
+	busy    int     // the number of flows that were used here in the last step
+	toSend  int     // the number of steps that will still send a summary
 }
 
 // peer is another gateway that has reported on a rule.
@@ -107,23 +99,17 @@ func (r *Rule) flowLocked(key uint64, room int, now mono.Time) *Flow {
 	return f
 }
 
-// Admit books n bytes that their flow has let through, and returns how long they must wait for this gateway's cap. The cap contains
-// a sudden flood until the level has followed. It is above the total, because it shares by connection and not by flow.
-func (r *Rule) Admit(n int, now mono.Time) time.Duration {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.limits.Total == 0 {
-		return 0
-	}
-	r.capped = max(r.capped, now).Add(seconds(float64(n) / (capFactor * float64(r.limits.Total))))
-	return r.capWait(now)
-}
-
-func (r *Rule) capWait(now mono.Time) time.Duration { return max(0, r.capped.Sub(now)-seconds(slack)) }
-
 // highest returns the level of a fleet that is below its total.
 func (r *Rule) highest() float64 {
 	return float64(min(r.limits.Rate, cmp.Or(r.limits.Total, r.limits.Rate)))
+}
+
+// highestNow doesn't let the level rise during a debt, because a pause must not earn another head start.
+func (r *Rule) highestNow() float64 {
+	if r.debt > 0 {
+		return r.level
+	}
+	return r.highest()
 }
 
 // usedUp reports whether the total is what limits the flows.
@@ -135,22 +121,6 @@ func (r *Rule) burst() float64 {
 		return min(float64(r.limits.Burst), r.level*slack)
 	}
 	return float64(r.limits.Burst)
-}
-
-func (r *Rule) setLimits(l Limits) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if l != r.limits {
-		r.limits = l
-		r.level = r.highest()
-	}
-}
-
-// retire lets the rule's flows pass without waiting.
-func (r *Rule) retire() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.retired = true
 }
 
 // hear takes in a section of another gateway's frame.
@@ -180,23 +150,8 @@ func (r *Rule) hear(name string, sequence uint32, s *section, now mono.Time) {
 	}
 }
 
-// step measures the flows and gives them new rates. It returns a report of at most room flows, or false if the rule is idle here.
-func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	dt := now.Sub(r.stepped).Seconds()
-	if dt < Interval.Seconds()/2 {
-		return section{}, false // the last step was late, and rates over so short a time are noise
-	}
-	r.stepped = now
-	paused := dt > maxLateness.Seconds()
-	if paused {
-		r.resumed = now
-	}
-	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return now.Sub(p.heard) > keepIdle })
-	r.measureLocked(dt, now)
-	r.setLevelLocked(dt)
-
+// reportLocked gives the flows new rates. It returns a report of at most room flows, or false if the rule is idle here.
+func (r *Rule) reportLocked(room int, paused bool, now mono.Time) (s section, ok bool) {
 	var due []*Flow
 	for _, f := range r.awake {
 		f.setRate(now)
@@ -233,11 +188,14 @@ func (r *Rule) step(room int, now mono.Time) (s section, ok bool) {
 
 // measureLocked sums up the last dt seconds in r.own, and settles the flows' balances.
 func (r *Rule) measureLocked(dt float64, now mono.Time) {
-	r.own = summary{limits: r.limits, level: r.level, correction: r.own.correction}
+	r.peers = slices.DeleteFunc(r.peers, func(p *peer) bool { return now.Sub(p.heard) > keepIdle })
+	r.own = summary{limits: r.limits.reported(), level: r.level}
+	r.busy = 0
 	for _, f := range r.awake {
 		used := f.measure(now)
 		if used > 0 {
 			share := used / dt / r.level
+			r.busy++
 			r.own.used += used / dt
 			r.own.active += max(f.part, min(share, maxGain))
 			if f.waited {
@@ -272,93 +230,24 @@ func (r *Rule) tidyLocked(now mono.Time) {
 	}
 }
 
-// setLevelLocked takes one step of Newton's method towards the level at which the fleet uses its total.
-func (r *Rule) setLevelLocked(dt float64) {
-	var used, flows, weight, weighted, levels, corrections, gateways float64
-	add := func(s *summary) {
-		if s.used == 0 {
-			return
-		}
-		used += s.used
-		flows += s.active
-		weight += s.weight
-		weighted += s.weight * s.level
-		levels += s.level
-		corrections += s.correction
-		gateways++
-	}
-	add(&r.own)
-	for _, p := range r.peers {
-		if !p.silent(r.stepped) {
-			add(&p.summary)
-		}
-	}
-	r.rate += (used - r.rate) * min(1, 2*dt)
-
-	total := float64(r.limits.Total)
-	r.settleLocked(used, dt)
-	highest := r.highest()
-	if r.debt > 0 {
-		highest = r.level // a pause must not earn another head start
-	}
-	if total == 0 || gateways == 0 {
-		r.level = highest
-		r.own.correction = 0
-		return
-	}
-	level := levels / gateways
-	if weight > 0 {
-		level = weighted / weight
-	}
-	correction := corrections/gateways + min(max(1-used/total, -maxError), maxError)*min(dt/correctionTime, 1)
-	correction = min(max(correction, minCorrection), maxCorrection)
-	if r.debt > 0 {
-		correction = minCorrection
-	}
-	target := total * (1 + correction)
-	level = min(level+(target-used)/max(weight, 1), level*maxGrowth)
-	level = max(level, target/max(flows, 1), 1) // equal shares never exceed the total
-	farBelowTotal := level >= r.highest() && used < total*(1-maxError)
-	if weight == 0 || farBelowTotal {
-		correction = min(correction, 0) // bandwidth that no flow wants is not saved up
-	}
-	r.level = min(level, highest)
-	r.own.correction = correction
-}
-
-// settleLocked updates the total's debt after dt seconds, in which the fleet sent used bytes per second.
-func (r *Rule) settleLocked(used, dt float64) {
-	if r.limits.Total == 0 {
-		r.debt = 0
-		return
-	}
-	excess := (used/float64(r.limits.Total) - 1 - tolerance) * dt
-	if excess <= 0 {
-		repaid := min(r.debt, -excess)
-		r.debt -= repaid
-		r.forgiven = max(0, r.forgiven+excess+repaid)
-		return
-	}
-	headStarts := overshoot * float64(1+len(r.peers))
-	free := min(excess, max(0, headStarts-r.forgiven))
-	r.forgiven += free
-	r.debt = min(r.debt+excess-free, max(r.debt, headStarts))
-}
-
 // Status describes a rule in the fleet.
 type Status struct {
 	Rate      int64    // bytes per second at all gateways together, over about the last half second
 	Level     int64    // bytes per second that one flow may have now
 	Gateways  int      // the number of gateways at which bytes flow
 	Unshared  []string // gateways at which the rule is missing, is local, or has another dimension
-	Different []string // gateways at which the rule has other rates
+	Different []string // gateways at which the rule has other rates or overrides
+	Busy      int      // flows that are being used at this gateway
+
+	Kept     float64       // share of the guarantees that fits in the total
+	ShortFor time.Duration // how long that has been too little
 }
 
 // Status returns the state of the rule at the last step. Other gateways' settings are known only while bytes flow.
 func (r *Rule) Status() Status {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := Status{Rate: int64(r.rate), Level: int64(r.level)}
+	s := Status{Rate: int64(r.rate), Level: int64(r.level), Busy: r.busy, Kept: r.kept, ShortFor: r.stepped.Sub(r.keptUntil)}
 	if r.own.used > 0 {
 		s.Gateways++
 	}
@@ -371,8 +260,16 @@ func (r *Rule) Status() Status {
 		}
 		if p.limits == (Limits{}) {
 			s.Unshared = append(s.Unshared, p.name)
-		} else if p.limits != r.limits {
+		} else if p.limits != r.limits.reported() {
 			s.Different = append(s.Different, p.name)
+		}
+	}
+	for _, override := range r.rules[1:] {
+		for _, p := range override.peers {
+			isNamed := slices.Contains(s.Different, p.name) || slices.Contains(s.Unshared, p.name)
+			if p.limits == (Limits{}) && !p.silent(r.stepped) && !isNamed {
+				s.Different = append(s.Different, p.name)
+			}
 		}
 	}
 	slices.Sort(s.Unshared)

@@ -17,6 +17,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/api"
@@ -64,6 +65,7 @@ func New(p component.Process, from Sources) *Dashboard {
 		Suspects: gw.Suspects,
 		Targets:  from.Hub.Targets,
 
+		Bandwidth:  func() []pace.View { return gw.Snapshot().Shaping.Views() },
 		Responses:  &from.Hub.Responses,
 		PathGroups: gw.PathGroups,
 		IsProxy:    gw.IsUntrustedProxy,

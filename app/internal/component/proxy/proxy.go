@@ -80,6 +80,7 @@ func (p *Proxy) Observe(s *telemetry.Sources) {
 	s.Gates = func() []telemetry.GateStats { return gw.Snapshot().Pools.GateStats() }
 	s.Pauses = func() []telemetry.PauseStats { return gw.Snapshot().Pools.PauseStats() }
 	s.Permits = p.permitStats
+	s.PacingOverrides = func() []telemetry.OverrideStats { return gw.Snapshot().Shaping.OverrideStats() }
 	s.Pacings = func() []telemetry.PacingStats { return gw.Snapshot().Shaping.Stats() }
 	s.Switches = func() []telemetry.SwitchStats { return gw.Snapshot().Switches.Stats() }
 	s.Limiters = func() []telemetry.LimiterStats { return gw.Snapshot().Policies.Stats() }

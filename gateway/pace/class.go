@@ -1,0 +1,144 @@
+package pace
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"time"
+
+	"weir/config"
+	"weir/gateway/request"
+	"weir/internal/base/mono"
+	"weir/internal/fleet/bandwidth"
+	"weir/internal/match/expr"
+	"weir/shaping"
+)
+
+// class is the flows of one override, or those that match none.
+type class struct {
+	id   uint64 // identity across reloads; 0 for the rule's own flows
+	name string
+	when *expr.Program // nil for the rule's own flows
+	text string        // the condition, without secrets
+}
+
+func compileClasses(c *config.Shaping, rules *request.Rules) ([]class, error) {
+	classes := []class{{name: "default"}}
+	for i, o := range c.Overrides {
+		position := fmt.Sprintf("overrides[%d]", i)
+		when, err := rules.Env.Compile(o.When, expr.Bool)
+		if err != nil {
+			return nil, fmt.Errorf("%s.when: %w", position, err)
+		}
+		rules.Guard(when.Reads())
+		classes = append(classes, class{
+			id:   numberOf("override", cmp.Or(o.Name, o.When)),
+			name: cmp.Or(o.Name, position),
+			when: when,
+			text: rules.Secrets.Expression(o.When),
+		})
+	}
+	return classes, nil
+}
+
+// classOf returns the index of the first override that a request matches, or 0.
+func (r *Rule) classOf(req *request.Request) int {
+	for i := 1; i < len(r.classes); i++ {
+		matches, err := r.classes[i].when.Bool(req)
+		if err != nil {
+			r.countError()
+		}
+		if matches {
+			return i
+		}
+	}
+	return 0
+}
+
+// Reads returns the dimensions that the rule depends on. It may include -1.
+func (r *Rule) Reads() []int {
+	dimensions := []int{r.By}
+	for _, c := range r.classes[1:] {
+		dimensions = append(dimensions, c.when.Uses()...)
+	}
+	return dimensions
+}
+
+// pacersConfig describes one direction, with a tier for each class. An unlimited one has no flows.
+func pacersConfig(c *config.Shaping, direction int) (conf shaping.PacersConfig) {
+	total := [...]config.Size{download: c.TotalDownload, upload: c.TotalUpload}[direction]
+	for _, o := range append([]config.ShapingOverride{{}}, c.Overrides...) {
+		rate := *[...]*config.Size{download: cmp.Or(o.Download, &c.Download), upload: cmp.Or(o.Upload, &c.Upload)}[direction]
+		t := shaping.Tier{Rate: int64(rate), Burst: int64(c.BurstOf(cmp.Or(rate, total)))}
+		if total > 0 {
+			t.Guarantee = int64(*cmp.Or(o.Guarantee, &c.Guarantee))
+			t.Weight = int64(*cmp.Or(o.Weight, new(1)))
+		}
+		if rate == 0 && total == 0 {
+			t = unlimited
+		} else {
+			conf.Flows = maxFlows
+		}
+		conf.Tiers = append(conf.Tiers, t)
+	}
+	conf.Total = int64(total)
+	return conf
+}
+
+// unlimited is the tier of a class without a rate. Only the bodies that have had a rate before a reload use it.
+var unlimited = shaping.Tier{Rate: shaping.MaxPace, Burst: shaping.MaxPace / 10}
+
+func (d *direction) isUnlimited(class int) bool { return d.conf.Tiers[class] == unlimited }
+
+// lane is the state of a class in one direction.
+type lane struct {
+	class  uint64          // its id
+	shared *bandwidth.Rule // nil unless the gateways share the rule
+	meter  *meter          // nil unless the rule has overrides
+}
+
+func (p *pacers) lane(class int) lane { return (*p.lanes.Load())[class] }
+
+// setLanes tells the running bodies of a change. shared has the classes by their fleetIDs, and is nil for a local rule.
+func (p *pacers) setLanes(classes []class, fleetIDs []uint64, shared map[uint64]*bandwidth.Rule) {
+	meters := map[uint64]*meter{}
+	for _, l := range *cmp.Or(p.lanes.Load(), new([]lane)) {
+		meters[l.class] = l.meter
+	}
+	lanes := make([]lane, len(classes))
+	for i, c := range classes {
+		lanes[i].class = c.id
+		if shared != nil {
+			lanes[i].shared = shared[fleetIDs[i]]
+		}
+		if len(classes) > 1 {
+			lanes[i].meter = cmp.Or(meters[c.id], new(meter))
+		}
+	}
+	p.lanes.Store(&lanes)
+}
+
+// meter counts the bytes of a class. It is safe for concurrent use.
+type meter struct {
+	mu            sync.Mutex
+	total         uint64
+	second        int64 // number of the current second
+	current, last int64 // bytes in it, and in the one before
+}
+
+// add counts n bytes, and returns the total and the bytes of the last whole second.
+func (m *meter) add(n int, now mono.Time) (total uint64, rate int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if second := int64(now) / int64(time.Second); second > m.second {
+		m.last = 0
+		if second == m.second+1 {
+			m.last = m.current
+		}
+		m.current = 0
+		m.second = second
+	}
+	m.current += int64(n)
+	m.total += uint64(n)
+	return m.total, m.last
+}

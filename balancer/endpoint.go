@@ -229,9 +229,12 @@ type Waits uint64
 
 const waitsCountBits = 24
 
+// Count returns the number of attempts.
+func (w Waits) Count() int { return int(w & (1<<waitsCountBits - 1)) }
+
 // Mean returns the mean wait, or false if there was no attempt.
 func (w Waits) Mean() (time.Duration, bool) {
-	n := w & (1<<waitsCountBits - 1)
+	n := Waits(w.Count())
 	return time.Duration(w>>waitsCountBits/max(n, 1)) * time.Microsecond, n > 0
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"weir/analytics/outlook"
 	"weir/internal/api"
+	"weir/internal/base/printable"
 )
 
 func forecastCommand() *cobra.Command {
@@ -18,9 +19,9 @@ func forecastCommand() *cobra.Command {
 	var limit int
 	var asJSON bool
 	c := &cobra.Command{
-		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes will receive", Args: args(cobra.NoArgs),
+		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes and pools will receive", Args: args(cobra.NoArgs),
 		Long: `List the quotas in use, closest to their limit first, followed by a traffic forecast for each route. CHANCE is the probability that a quota runs out before it resets.
-Times are in each quota's time zone.`,
+Times are in each quota's time zone. Last comes each pool's demand for the next 24 hours, in permits, and the servers that it takes.`,
 		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route api",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
@@ -41,6 +42,7 @@ Times are in each quota's time zone.`,
 				printQuotaForecasts(w, report)
 			}
 			printRouteForecasts(w, report.Routes, q.Route != "")
+			printPoolForecasts(w, report.Pools)
 			return w.flush()
 		},
 	}
@@ -85,5 +87,31 @@ func printRouteForecasts(w *table, routes []outlook.Route, hourly bool) {
 			w.row(h.Start.Format("Mon 15:04"), fmt.Sprintf("%.0f", h.Expected), fmt.Sprintf("%.0f", h.Low),
 				fmt.Sprintf("%.0f", h.High))
 		}
+	}
+}
+
+func printPoolForecasts(w *table, pools []outlook.Pool) {
+	var unknown []string
+	for _, p := range pools {
+		if len(p.Hours) == 0 {
+			unknown = append(unknown, p.Pool)
+			continue
+		}
+		if p.PermitsPerServer > 0 {
+			w.linef("pool %s, with %d permits for each server:", p.Pool, p.PermitsPerServer)
+		} else {
+			w.linef("pool %s (set its connections.max to see the servers):", p.Pool)
+		}
+		w.row("HOUR (UTC)", "DEMAND", "SERVERS")
+		for _, h := range p.Hours {
+			servers := "-"
+			if h.Servers > 0 {
+				servers = fmt.Sprint(h.Servers)
+			}
+			w.row(h.Start.Format("Mon 15:04"), fmt.Sprintf("%.1f", h.Demand), servers)
+		}
+	}
+	if len(unknown) > 0 {
+		w.linef("a pool's forecast needs two days of traffic, so there is none yet for %s", printable.List(unknown, 5))
 	}
 }

@@ -73,6 +73,7 @@ func (k *checker) checkSignals(b *Backpressure, path string) {
 		k.fault(under(path, "signals.network_interface"), "has no effect without a link capacity; set `network: 119MiB` for a 1 Gbit/s link")
 	}
 	anyOn := s.CPU != 0 || s.Memory != 0 || s.QueueDelay != 0 || s.InFlight >= 0 || s.Network != 0 || s.Endpoints != 0
+	anyOn = anyOn || s.HostCPU != 0 || s.HostMemory != 0
 	if anyOn || (!sheds && len(b.Degrade) == 0) || k.faultyBelow(under(path, "signals")) {
 		return
 	}

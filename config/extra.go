@@ -210,6 +210,8 @@ func (k *checker) keepSharing(b, was *Backpressure) {
 	}
 	if replaced("signals") {
 		b.Signals.Endpoints = was.Signals.Endpoints
+		b.Signals.HostCPU = was.Signals.HostCPU
+		b.Signals.HostMemory = was.Signals.HostMemory
 	}
 }
 

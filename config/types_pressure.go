@@ -30,6 +30,9 @@ type Signals struct {
 	NetworkInterface string `yaml:"network_interface" sparse:"view" doc:"network interface to measure for the network signal, such as eth0; default: the busiest. Loopback is considered only if all listeners use loopback addresses"`
 
 	Endpoints Percent `yaml:"endpoints" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"mean utilization that a pool's endpoints report through ORCA, as vLLM and gRPC servers do. The pool's load_metric selects the metric. The reports are removed from responses to clients"`
+
+	HostCPU    Percent `yaml:"host_cpu" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"CPU usage of the whole machine that counts as full load, including other processes and containers. Linux only"`
+	HostMemory Percent `yaml:"host_memory" default:"off" min:"1%" max:"100%" words:"off=0" sparse:"view" doc:"memory usage of the whole machine that counts as full load, without the page cache. Linux only"`
 }
 
 // AutoQueueDelay is the value of Signals.QueueDelay that is written auto.

@@ -27,6 +27,7 @@ var All = []Demo{
 	{"customers", "a customer changes plans, and its usage carries over", customers},
 	{"hierarchy", "limits nest: user, tenant, platform", hierarchy},
 	{"shaping", "bursts are smoothed, and bandwidth is shared", shaping},
+	{"forecast", "the demand forecast rises before the morning peak", forecast},
 	{"failure", "a limit survives a store outage, a network partition and a crash", failure},
 	{"performance", "the gateway adds little overhead per request", performance},
 }

@@ -56,6 +56,7 @@ func (s *stage) launch(config string) *gateway {
 	s.must(err)
 	defer log.Close()
 	cmd := s.sandbox.command(s.ctx, slices.Concat(s.Gateway, []string{"-c", name + ".yaml"}))
+	cmd.Env = append(cmd.Env, s.env...)
 	cmd.Stderr = log
 	s.must(s.sandbox.group.start(cmd))
 	life, exited := context.WithCancelCause(context.Background())

@@ -14,6 +14,8 @@ const patience = 15 * time.Second
 
 // stage is what a script works with. Only the script's goroutine may call its methods.
 type stage struct {
+	env []string // additional variables for the gateways
+
 	Options
 	ctx     context.Context // its end stops all servers and gateways
 	tasks   sync.WaitGroup

@@ -73,6 +73,7 @@ type Gateway struct {
 	Cache     *caching.Registry
 	Traces    *otlp.Exporter
 	Needs     predict.Memory
+	Peaks     predict.Memory // of the pools' demand
 	auth      *auth.Registry
 	shaping   pace.Registry
 	tunnels   tunnel.Registry
@@ -114,6 +115,7 @@ func New(o Options) *Gateway {
 	g.Pools.Secret = string(o.Secret[:])
 	g.Policies.Counts.SetHome(g.hasher.Sum([]byte("home")).Lo)
 	g.Policies.Needs, g.Pools.Needs = &g.Needs, &g.Needs
+	g.Pools.Peaks = &g.Peaks
 	g.Traces = otlp.NewExporter(o.Log)
 	g.unrouted = g.memory.Account(budget.Owner{})
 	g.judge = outcome.New()

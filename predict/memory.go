@@ -2,7 +2,8 @@
 //
 // A [Memory] keeps, for each of them and each hour of three weeks, the most that was needed while the upstream was calm. A [Limit]
 // or [Gate] puts the forecast on top of the ordinary controller. Both climb towards it in steps that each need a healthy upstream,
-// and fall back when the upstream begins to queue. Nothing here runs on the request path.
+// and fall back when the upstream begins to queue. [Peaks] keeps the pools' demand in the same way, for autoscalers.
+// Nothing here runs on the request path.
 package predict
 
 import (

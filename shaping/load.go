@@ -32,7 +32,13 @@ const Network Signal = Signals
 // [Meter.SetEndpoints].
 const Endpoints = Network + 1
 
-var signalNames = [...]string{"cpu", "memory", "queue_delay", "inflight", "peers", "network", "endpoints"}
+// HostCPU and HostMemory are the shares in use of the whole machine. They have no place in arrays of Signals either: see [Meter.SetHost].
+const (
+	HostCPU = Endpoints + 1 + iota
+	HostMemory
+)
+
+var signalNames = [...]string{"cpu", "memory", "queue_delay", "inflight", "peers", "network", "endpoints", "host_cpu", "host_memory"}
 
 // String is the signal's name in the configuration and in metrics.
 func (s Signal) String() string { return signalNames[s] }
@@ -75,6 +81,9 @@ type LoadConfig struct {
 	Network    float64       // bytes per second
 	Endpoints  float64       // share, at most 1
 
+	HostCPU    float64 `json:",omitzero"` // share, at most 1
+	HostMemory float64 `json:",omitzero"` // share, at most 1
+
 	// AutoDelay makes QueueDelay a lower bound. The caller takes the value from [Backlog.Tolerance], for [Meter.SetTolerance].
 	AutoDelay bool `json:",omitzero"`
 }
@@ -90,6 +99,8 @@ func (c LoadConfig) Validate() error {
 	share("cpu", c.CPU)
 	share("memory", c.Memory)
 	share("endpoints", c.Endpoints)
+	share("host_cpu", c.HostCPU)
+	share("host_memory", c.HostMemory)
 	if c.QueueDelay < 0 {
 		errs = append(errs, fmt.Errorf("queue_delay is %v: use a positive duration, or off", c.QueueDelay))
 	}
@@ -116,6 +127,10 @@ func (c LoadConfig) full(s Signal) float64 {
 		return c.Network
 	case Endpoints:
 		return c.Endpoints
+	case HostCPU:
+		return c.HostCPU
+	case HostMemory:
+		return c.HostMemory
 	case QueueDelay:
 		return c.QueueDelay.Seconds()
 	case InFlight:
@@ -146,11 +161,13 @@ type Load struct {
 	Burst bool    // the queue may still empty by itself, so it is no reason to shed
 	Parts [Signals]Part
 
-	Network   Part
-	Endpoints Part
+	Network    Part
+	Endpoints  Part
+	HostCPU    Part
+	HostMemory Part
 }
 
-// All returns every signal with its part, including Network. Endpoints is included if it is on.
+// All returns every signal with its part, including Network. Endpoints and those of the host are included if they are on.
 func (l *Load) All() iter.Seq2[Signal, Part] {
 	return func(yield func(Signal, Part) bool) {
 		for s, p := range &l.Parts {
@@ -158,8 +175,10 @@ func (l *Load) All() iter.Seq2[Signal, Part] {
 				return
 			}
 		}
-		if yield(Network, l.Network) && l.Endpoints.On {
-			yield(Endpoints, l.Endpoints)
+		for i, p := range [...]Part{l.Network, l.Endpoints, l.HostCPU, l.HostMemory} {
+			if s := Network + Signal(i); (s == Network || p.On) && !yield(s, p) {
+				return
+			}
 		}
 	}
 }
@@ -195,8 +214,7 @@ type Meter struct {
 	parts  [len(signalNames)]Part
 	goodAt [len(signalNames)]mono.Time
 
-	network   Reading
-	endpoints Reading
+	others    [len(signalNames)]Reading // of the signals from Network on
 	tolerance Tolerance
 }
 
@@ -204,11 +222,17 @@ type Meter struct {
 func (m *Meter) SetTolerance(t Tolerance) { m.tolerance = t }
 
 // SetNetwork gives the reading of Network to the following ticks.
-func (m *Meter) SetNetwork(r Reading) { m.network = r }
+func (m *Meter) SetNetwork(r Reading) { m.others[Network] = r }
 
 // SetEndpoints gives the reading of Endpoints to the following ticks. An error ends the signal at once, because the caller
 // knows how long a report counts.
-func (m *Meter) SetEndpoints(r Reading) { m.endpoints = r }
+func (m *Meter) SetEndpoints(r Reading) { m.others[Endpoints] = r }
+
+// SetHost gives the readings of HostCPU and HostMemory to the following ticks.
+func (m *Meter) SetHost(cpu, memory Reading) {
+	m.others[HostCPU] = cpu
+	m.others[HostMemory] = memory
+}
 
 // NewMeter returns a meter without readings.
 func NewMeter(c LoadConfig) (*Meter, error) {
@@ -234,7 +258,7 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	m.at = now
 	l := Load{Burst: m.tolerance.testing || (m.config.AutoDelay && !m.tolerance.Lasting)}
 	worst := 0.0
-	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Endpoints, Peers} {
+	for _, s := range [...]Signal{CPU, Memory, QueueDelay, InFlight, Network, Endpoints, HostCPU, HostMemory, Peers} {
 		p := &m.parts[s]
 		full := m.config.full(s)
 		if full == 0 {
@@ -245,13 +269,10 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 			full = max(full, m.tolerance.Delay.Seconds())
 		}
 		p.On = true
-		switch s {
-		case Network:
-			m.take(s, m.network, elapsed)
-		case Endpoints:
-			m.take(s, m.endpoints, elapsed)
-		default:
+		if s < Signals {
 			m.take(s, r[s], elapsed)
+		} else {
+			m.take(s, m.others[s], elapsed)
 		}
 		p.Load, p.Raw = p.Value/full, p.Raw/full
 		if !p.Known {
@@ -269,6 +290,8 @@ func (m *Meter) Tick(now mono.Time, r *Readings) Load {
 	l.Parts = [Signals]Part(m.parts[:Signals])
 	l.Network = m.parts[Network]
 	l.Endpoints = m.parts[Endpoints]
+	l.HostCPU = m.parts[HostCPU]
+	l.HostMemory = m.parts[HostMemory]
 	return l
 }
 
@@ -285,7 +308,7 @@ func (m *Meter) take(s Signal, r Reading, elapsed time.Duration) {
 		return
 	}
 	p.Raw = r.Value
-	if (s == CPU || s == Network) && p.Known {
+	if (s == CPU || s == HostCPU || s == Network) && p.Known {
 		r.Value = p.Value + (r.Value-p.Value)*-math.Expm1(-elapsed.Seconds()/cpuSmoothing.Seconds())
 	}
 	p.Value, p.Known, m.goodAt[s] = r.Value, true, m.at

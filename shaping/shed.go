@@ -155,7 +155,7 @@ func (s *Shedder) excessLocked(l *Load, ticks float64) float64 {
 			continue
 		}
 		x := min(math.Ln2, max(leastExcess, math.Log(p.Raw/aim))) // the last reading, for the control smooths by itself
-		if signal == CPU {
+		if signal == CPU || signal == HostCPU {
 			x = min(x, cpuDepth-s.depth)
 		}
 		worst = max(worst, x)

@@ -55,6 +55,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	collect(s, src.Pools, s.poolStats)
 	collect(s, src.Limiters, s.limiters)
 	collect(s, src.Gates, s.gates)
+	collect(s, src.Demands, s.demands)
 	collect(s, src.Pauses, s.pauses)
 	collect(s, src.Permits, func(all []PermitStats) { s.permits(all, &c.hub.tenants, c.hashed, time.Now()) })
 	collect(s, src.Pacings, s.pacings)
@@ -397,6 +398,15 @@ func (s sink) pauses(all []PauseStats) {
 
 // bandNames are priorities as labels.
 var bandNames = [shaping.Bands]string{"critical", "high", "normal", "low"}
+
+func (s sink) demands(all []DemandStats) {
+	for _, d := range all {
+		s.gauge(poolDemand, d.Permits, d.Pool)
+		if d.Forecast != nil {
+			s.gauge(poolDemandForecast, *d.Forecast, d.Pool)
+		}
+	}
+}
 
 func (s sink) gates(all []GateStats) {
 	for _, g := range all {

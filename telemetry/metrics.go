@@ -90,8 +90,10 @@ var (
 	overrideFlows = desc("shaping_override_busy_flows", "Flows of a shaping rule's override that are transferring data.", "rule", "direction", "override")
 	shapingFlows  = desc("shaping_flows", "Flows that a shaping rule currently tracks.", "rule", "direction")
 
-	upstreamDuration = desc("upstream_duration_seconds", "Time from the start of an attempt until the response headers arrive or the attempt fails.", "pool")
-	upstreamRetries  = desc("upstream_retries_total", "Retry attempts sent to a pool's endpoints.", "pool")
+	upstreamDuration   = desc("upstream_duration_seconds", "Time from the start of an attempt until the response headers arrive or the attempt fails.", "pool")
+	poolDemand         = desc("pool_demand", "Permits that a pool's traffic has needed in the last 10 seconds, at its usual response time. Includes requests that were queued, shed or refused for lack of room. Sum it over the gateways.", "pool")
+	poolDemandForecast = desc("pool_demand_forecast", "Peak demand expected in the next 10 minutes, from the same hour of earlier days and weeks. Absent until there are two days of history.", "pool")
+	upstreamRetries    = desc("upstream_retries_total", "Retry attempts sent to a pool's endpoints.", "pool")
 
 	upstreamHealthy        = desc("upstream_healthy", "Set to 1 if an endpoint is healthy, 0 if it is unhealthy, ejected or draining.", "pool", "endpoint")
 	upstreamInflight       = desc("upstream_inflight", "Request attempts in flight to an endpoint.", "pool", "endpoint")

@@ -25,6 +25,7 @@ type Sources struct {
 	Control          func() ControlStats
 	Cache            func() (stats CacheStats, ok bool)
 	Gates            func() []GateStats
+	Demands          func() []DemandStats
 	Pauses           func() []PauseStats
 	Permits          func() []PermitStats
 	Load             func() (stats LoadStats, ok bool)
@@ -171,6 +172,13 @@ type StoreStats struct {
 	Latency                []uint64 // calls per bucket of Bounds, plus one bucket for slower calls
 	LatencySum             time.Duration
 	Losses                 uint64 // times that a server had lost its data
+}
+
+// DemandStats is how many permits a pool's traffic needs.
+type DemandStats struct {
+	Pool     string
+	Permits  float64
+	Forecast *float64 // peak of the next ten minutes; nil without a history
 }
 
 // GateStats describes a pool's seats and queue.

@@ -37,6 +37,7 @@ type Report struct {
 	Quotas    []Quota  `json:"quotas" doc:"The quota forecasts, starting with the quota that is closest to its limit."`
 	Omitted   int      `json:"omitted" doc:"The number of quota forecasts left out because of the 'limit' parameter."`
 	Routes    []Route  `json:"routes" doc:"The demand forecast for each route."`
+	Pools     []Pool   `json:"pools,omitempty" doc:"The demand forecast for each pool. Omitted if the query names a policy, a key or a route."`
 	Unreached []string `json:"unreached,omitempty" doc:"The gateways that did not respond. The forecasts use the last usage that these gateways reported."`
 }
 

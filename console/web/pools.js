@@ -17,6 +17,8 @@ const FIRST_ROWS = 8;
 const SIGNALS = {
   cpu: 'CPU',
   memory: 'Memory',
+  host_cpu: 'Host CPU',
+  host_memory: 'Host memory',
   inflight: 'In flight',
   endpoints: 'Endpoints',
   peers: 'Other gateways',
@@ -73,9 +75,8 @@ function Load() {
   if (!load?.known) return null;
   const signals = Object.entries(SIGNALS).map(([id, label]) => {
     const signal = load.signals[id];
-    return (
-      signal?.known && t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }))
-    );
+    if (!signal?.known || signal.off) return null;
+    return t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }));
   });
   const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
   return t(

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -96,6 +97,8 @@ func Compile(conf *config.Config) (*Settings, error) {
 		s.pool.AutoDelay = true
 	}
 	s.node.Network = float64(b.Signals.Network)
+	s.node.HostCPU = float64(b.Signals.HostCPU)
+	s.node.HostMemory = float64(b.Signals.HostMemory)
 	s.pool.Endpoints = float64(b.Signals.Endpoints)
 	s.networkInterface = b.Signals.NetworkInterface
 	s.onlyLoopback = onlyLoopback(conf.Listeners)
@@ -136,13 +139,14 @@ type Monitor struct {
 	log      *slog.Logger
 	current  atomic.Pointer[installed]
 	peers    peers
-	node     gauge         // of CPU, memory, network and all requests in flight
+	node     gauge         // of CPU, memory, network, the host and all requests in flight
 	degraded atomic.Uint32 // Features
 	worst    atomic.Uint64 // the highest load of the node and its pools, as float bits
 
 	mu       sync.Mutex // guards the following, and changes to any gauge
 	machine  *shaping.Machine
 	link     shaping.Link
+	host     host
 	unread   unreadSignals
 	degrader *shaping.Degrader
 }
@@ -154,7 +158,7 @@ type installed struct {
 
 // NewMonitor returns a monitor that measures nothing until Install.
 func NewMonitor(log *slog.Logger) *Monitor {
-	m := &Monitor{log: log, peers: peers{reports: map[uint64]report{}}}
+	m := &Monitor{log: log, peers: peers{reports: map[uint64]report{}}, host: newHost(os.DirFS("/"))}
 	m.current.Store(&installed{})
 	return m
 }
@@ -224,6 +228,7 @@ func (m *Monitor) Tick(now mono.Time) {
 		p.balancer.Budget().Share(gateways)
 		p.reportWork(now)
 	}
+	m.host.read(now, s.node.HostCPU > 0)
 	if !s.enabled {
 		return
 	}
@@ -248,6 +253,9 @@ func (m *Monitor) Tick(now mono.Time) {
 	var r shaping.Readings
 	r[shaping.CPU], r[shaping.Memory] = m.machine.Read(now)
 	m.readNetworkLocked(&s.Settings, now)
+	if m.node.meter != nil {
+		m.node.meter.SetHost(m.host.cpu, m.host.memory)
+	}
 	r[shaping.InFlight].Value = float64(requests)
 	r[shaping.Peers].Value = m.peers.mean(wholeNode, m.node.last().Own)
 	l := m.node.tick(now, &r)

@@ -60,6 +60,14 @@ func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, sh
 	return max(retry, s.RetryAfter()), true
 }
 
+// ShedCount returns how many requests for the pool have been shed.
+func (p *Pool) ShedCount() (n uint64) {
+	for b := range p.shed {
+		n += p.shed[b].Load()
+	}
+	return n
+}
+
 // gauge turns signals into a load, and the load into a shedding rate. install and tick need the monitor's mutex.
 type gauge struct {
 	meter   *shaping.Meter                  // nil: no signal is on

@@ -12,7 +12,7 @@ import (
 const unreadFor = time.Second
 
 // unreadSignals warns of the signals that are on but can't be read, once until they have been read again.
-type unreadSignals [shaping.Network + 1]struct {
+type unreadSignals [shaping.HostMemory + 1]struct {
 	since           mono.Time
 	failing, warned bool
 }

@@ -27,6 +27,7 @@ type SignalView struct {
 	Value float64 `json:"value" doc:"The measured value: seconds for queue_delay, requests for inflight, bytes per second for network, otherwise a fraction."`
 	Load  float64 `json:"load" doc:"The measured value as a fraction of its limit, where 1 means full capacity."`
 	Known bool    `json:"known" doc:"Whether the signal has a current measurement."`
+	Off   bool    `json:"off,omitempty" doc:"Whether the signal is only shown, and does not count toward the load."`
 	Error string  `json:"error,omitempty" doc:"Why the signal could not be measured."`
 }
 
@@ -46,7 +47,18 @@ func (m *Monitor) View() View {
 		v.add(p.gauge.last(), p.name)
 	}
 	v.addEndpointProblems(pools)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v.addUnused(shaping.HostCPU, m.host.cpu)
+	v.addUnused(shaping.HostMemory, m.host.memory)
 	return v
+}
+
+// addUnused shows the value of a signal that is off, so that an operator can choose its limit.
+func (v *View) addUnused(s shaping.Signal, r shaping.Reading) {
+	if _, isOn := v.Signals[s.String()]; !isOn && r.Err == nil {
+		v.Signals[s.String()] = SignalView{Value: round3(r.Value), Known: true, Off: true}
+	}
 }
 
 // add merges a load into v, keeping the worst value of each signal.

@@ -57,6 +57,7 @@ type Pool struct {
 	shared permits.Settings // what the coordinator needs beyond the gate's settings
 
 	behavior resolved.Pool
+	history  *predict.Memory // of the demand; may be nil
 
 	readsLoad bool // the endpoints' load reports are a signal
 }
@@ -69,6 +70,7 @@ type state struct {
 	gate       *shaping.Gate
 	limit      localLimit
 	forecast   predict.Gate
+	demand     demandState
 	load       *load.Pool
 	maxTunnels atomic.Int64 // slots
 	tunnels    atomic.Int64 // slots in use

@@ -31,6 +31,7 @@ import (
 type Registry struct {
 	Load  *load.Monitor   // Compile and Install configure it; the caller ticks it
 	Needs *predict.Memory // of adaptive gates; optional, set it before Tick
+	Peaks *predict.Memory // of the pools' demand; optional, set it before the first Compile
 
 	// Permits is where pools with scope cluster get theirs. Set it before the first Compile; without it, they have their own.
 	Permits *permits.Node
@@ -111,6 +112,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 	for i := range conf.Pools {
 		c := new(conf.Pools[i]) // a copy, so that a stream doesn't keep all pools in memory
 		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), fairness: f, sheds: b != nil && b.LoadShedding != nil}
+		p.history = r.Peaks
 		if err = p.compile(conf, r.log); err == nil {
 			p.compileSticky(conf.NamesKey(r.Secret))
 			err = r.bind(p, s)
@@ -401,7 +403,8 @@ func (p *Pool) retire() {
 	}
 }
 
-// Tick closes the connections that have been idle for too long, and gives adaptive gates their forecasts. Calls must not overlap.
+// Tick closes the connections that have been idle for too long, measures the demand, and gives adaptive gates their forecasts.
+// Calls must not overlap.
 func (r *Registry) Tick(now mono.Time) {
 	if r.Permits != nil {
 		r.Permits.Predict(r.Needs, now)
@@ -410,6 +413,7 @@ func (r *Registry) Tick(now mono.Time) {
 		if p.tuning != nil && p.fleet == nil {
 			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)
 		}
+		p.measureDemand(r.Peaks, now)
 		p.mu.Lock()
 		for _, e := range p.endpoints {
 			e.conns.Expire(now)

@@ -35,6 +35,9 @@ func (v *Visit) returnPermit(now mono.Time) {
 	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
 		p.gate.NoteLongWait(v.wasAbandoned(), now)
 	}
+	if body := now.Sub(v.HeadAt); body > longBody && v.HeadAt != 0 && r.Fault == NoFault {
+		v.Pool.demand.streamed.Add(int64(body))
+	}
 	v.seat.LeaveWith(o, head)
 }
 

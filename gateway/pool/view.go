@@ -22,19 +22,21 @@ import (
 
 // View is a pool as the admin API shows it.
 type View struct {
-	Name       string         `json:"name" doc:"The pool's name."`
-	Balance    string         `json:"balance" doc:"The load balancing algorithm."`
-	Healthy    int            `json:"healthy" doc:"The number of healthy endpoints."`
-	Panic      bool           `json:"panic" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
-	Seats      int            `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
-	InUse      int            `json:"seats_in_use" doc:"The number of concurrency permits in use."`
-	Waiting    int            `json:"waiting" doc:"The number of queued requests."`
-	Tunnels    int            `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
-	MaxTunnels int            `json:"max_tunnels" doc:"The maximum number of open tunnels."`
-	Queue      QueueView      `json:"queue" doc:"The state of the pool's concurrency limit and queue."`
-	Endpoints  []EndpointView `json:"endpoints" doc:"The pool's endpoints."`
-	Lookups    []LookupView   `json:"lookups,omitempty" doc:"The latest DNS or service discovery lookups."`
-	Pause      *PauseView     `json:"pause,omitempty" doc:"The pause that the pool's servers have asked for with a 429. Present only while it lasts."`
+	Name           string         `json:"name" doc:"The pool's name."`
+	Balance        string         `json:"balance" doc:"The load balancing algorithm."`
+	Healthy        int            `json:"healthy" doc:"The number of healthy endpoints."`
+	Panic          bool           `json:"panic" doc:"Whether the pool is also using unhealthy endpoints because too few are healthy."`
+	Seats          int            `json:"seats" doc:"The current concurrency limit. 0 means unlimited."`
+	InUse          int            `json:"seats_in_use" doc:"The number of concurrency permits in use."`
+	Waiting        int            `json:"waiting" doc:"The number of queued requests."`
+	Tunnels        int            `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
+	MaxTunnels     int            `json:"max_tunnels" doc:"The maximum number of open tunnels."`
+	Demand         float64        `json:"demand" doc:"The number of permits that this gateway's traffic needs, including queued requests and those refused for lack of room."`
+	DemandForecast *float64       `json:"demand_forecast,omitempty" doc:"The peak demand expected at this gateway in the next ten minutes. Omitted without a history."`
+	Queue          QueueView      `json:"queue" doc:"The state of the pool's concurrency limit and queue."`
+	Endpoints      []EndpointView `json:"endpoints" doc:"The pool's endpoints."`
+	Lookups        []LookupView   `json:"lookups,omitempty" doc:"The latest DNS or service discovery lookups."`
+	Pause          *PauseView     `json:"pause,omitempty" doc:"The pause that the pool's servers have asked for with a 429. Present only while it lasts."`
 
 	Recent *responses.View `json:"recent,omitempty" doc:"What clients got on all gateways in the last 30 seconds. Omitted if there were no requests."` // set by the caller
 }
@@ -142,6 +144,8 @@ func (p *Pool) view() View {
 	attached := p.attached()
 	v := View{Name: s.Name, Balance: s.Balance.String(), Healthy: s.Healthy, Panic: s.Panic, Seats: q.Limit, InUse: q.InFlight,
 		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: int(p.maxTunnels.Load()), Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
+	needed := p.demandStats()
+	v.Demand, v.DemandForecast = needed.Permits, needed.Forecast
 	v.Pause = p.pauseView(mono.Now())
 	for _, l := range s.Lookups {
 		v.Lookups = append(v.Lookups, LookupView(l))

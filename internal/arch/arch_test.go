@@ -51,6 +51,7 @@ var floors = map[string][]string{
 	"internal/observe/responses":  {"internal/observe/latency"},
 	"internal/fleet/lateness":     {"internal/base/mono"},
 	"internal/capacity/htb/...":   {},
+	"internal/capacity/demand":    {},
 	"internal/fleet/bandwidth":    {"internal/base/mono", "internal/capacity/htb"},
 	"internal/fleet/penalty":      {},
 	"internal/base/identity":      {},

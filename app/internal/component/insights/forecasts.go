@@ -90,13 +90,17 @@ func (in *Insights) forecast(c *api.Call, q api.ForecastQuery) (outlook.Report, 
 	if err := in.checkForecast(s.Conf, q); err != nil {
 		return outlook.Report{}, fmt.Errorf("%w: %w", api.ErrInvalid, err)
 	}
-	return in.forecasts.Report(c.Context(), outlook.Query{
+	report := in.forecasts.Report(c.Context(), outlook.Query{
 		Policy: q.Policy,
 		Key:    q.Key,
 		Route:  q.Route,
 		Hashes: s.Policies.QuotaHashes(q.Key),
 		Limit:  q.Limit.Int(),
-	}), nil
+	})
+	if q.Policy == "" && q.Key == "" && q.Route == "" {
+		report.Pools = in.poolForecasts(c.Context())
+	}
+	return report, nil
 }
 
 func (in *Insights) checkForecast(conf *config.Config, q api.ForecastQuery) error {

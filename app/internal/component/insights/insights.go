@@ -75,6 +75,9 @@ func New(p component.Process, from Sources) (*Insights, error) {
 	from.Usage.OnFlush(in.engine.Count)
 	in.engine.Keep("predict", &from.Gateway.Needs, false)
 	from.Gateway.Needs.Clock = in.predictionClock
+	in.engine.Keep("demand", &from.Gateway.Peaks, false)
+	from.Gateway.Peaks.Clock = in.demandClock
+	from.Fleet.Handle(demandTopic, in.answerDemand)
 	in.openForecasts(p.Conf.Node.Name)
 	return in, nil
 }

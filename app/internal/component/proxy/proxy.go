@@ -77,6 +77,7 @@ func (p *Proxy) RefusedPasswords() []string {
 func (p *Proxy) Observe(s *telemetry.Sources) {
 	gw := p.gateway
 	s.Pools = func() []balancer.PoolStats { return gw.Snapshot().Pools.Stats() }
+	s.Demands = func() []telemetry.DemandStats { return gw.Snapshot().Pools.DemandStats() }
 	s.Gates = func() []telemetry.GateStats { return gw.Snapshot().Pools.GateStats() }
 	s.Pauses = func() []telemetry.PauseStats { return gw.Snapshot().Pools.PauseStats() }
 	s.Permits = p.permitStats

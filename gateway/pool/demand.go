@@ -1,0 +1,86 @@
+package pool
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"weir/balancer"
+	"weir/internal/base/mono"
+	"weir/internal/capacity/demand"
+	"weir/predict"
+	"weir/shaping"
+	"weir/telemetry"
+)
+
+// longBody is the time from which a body's hold on its permit counts. Most responses thus touch no further counter.
+const longBody = time.Millisecond
+
+// demandState turns a pool's counters into its demand. Only Registry.Tick uses the fields that are not atomic.
+type demandState struct {
+	streamed atomic.Int64  // nanoseconds for which bodies have held permits since the last sample
+	unqueued atomic.Uint64 // requests that had no memory to queue
+	permits  atomic.Uint64 // the result, as float bits
+
+	meter     demand.Meter
+	peaks     predict.Peaks
+	at        mono.Time                 // time of the last sample
+	unsent    float64                   // see Pool.countUnsent
+	endpoints map[uint64]endpointCounts // by the balancer's id
+}
+
+type endpointCounts struct {
+	leases, failures uint64
+	waits            balancer.Waits
+}
+
+// measureDemand takes a sample, if one is due.
+func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
+	d := &p.demand
+	s := demand.Sample{Took: now.Sub(d.at)}
+	if d.at != 0 && s.Took < demand.Every*9/10 { // The ticks are not exact.
+		return
+	}
+	unsent := p.countUnsent()
+	s.Arrivals = unsent - d.unsent
+	s.Streamed = time.Duration(d.streamed.Swap(0))
+	counts := make(map[uint64]endpointCounts, len(d.endpoints))
+	for _, e := range p.balancer.Stats().Endpoints {
+		last, next := d.endpoints[e.ID], endpointCounts{e.Leases, e.Failures + e.Faults, e.Waits}
+		counts[e.ID] = next
+		waits := next.waits - last.waits
+		mean, _ := waits.Mean()
+		s.Arrivals += float64(next.leases - last.leases)
+		s.Responses += float64(waits.Count())
+		s.Failures += float64(next.failures - last.failures)
+		s.Waited += mean * time.Duration(waits.Count())
+	}
+	if d.at != 0 {
+		d.peaks.Note(history, p.Name, d.meter.Add(s))
+		d.permits.Store(math.Float64bits(d.meter.Permits()))
+	}
+	d.at = now
+	d.unsent = unsent
+	d.endpoints = counts
+}
+
+// countUnsent returns what must be added to all attempts so far to get all requests that have wanted a permit.
+func (p *Pool) countUnsent() float64 {
+	gate := p.gate.Stats()
+	refused := p.load.ShedCount() + p.demand.unqueued.Load()
+	for reason := range shaping.Refusal(shaping.Refusals) {
+		refused += gate.Of(reason)
+	}
+	return float64(gate.Waiting) + float64(refused) - float64(p.retries.Value())
+}
+
+func (p *Pool) demandStats() telemetry.DemandStats {
+	s := telemetry.DemandStats{Pool: p.Name, Permits: math.Round(100*math.Float64frombits(p.demand.permits.Load())) / 100}
+	if peak, ok := p.history.NextPeak(p.Name); ok {
+		s.Forecast = new(math.Round(100*peak) / 100)
+	}
+	return s
+}
+
+// DemandStats returns the metrics of the pools' demand.
+func (s *Set) DemandStats() []telemetry.DemandStats { return each(s, (*Pool).demandStats) }

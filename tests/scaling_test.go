@@ -1,0 +1,147 @@
+package tests
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/gateway/load"
+	"weir/internal/base/need"
+	"weir/loadgen"
+)
+
+const demandConfig = `
+node: {name: "@node", data_dir: ""}
+admin: {address: "@admin"}
+telemetry: {access_log: {output: "off"}}
+listeners: [{name: web, address: "@web"}]
+cluster: {enabled: true, name: test, bind: "@cluster", join: [@seeds], key: "@key"}
+default_scope: cluster
+pools: [{name: api, endpoints: [{address: "%s"}], connections: {max: 32, queue_timeout: 200ms}}]
+routes: [{name: limited, match: {path: /limited}, pool: api}, {name: api, pool: api}]
+policies: [{name: limited, routes: [limited], limit: 1, window: 1h}]
+`
+
+// startPrometheus scrapes some gateways, and returns a function that asks for one number. That is NaN if there is none.
+func startPrometheus(t *testing.T, gateways []*weir) (query func(expression string) float64) {
+	term, address := terminal{t: t, dir: t.TempDir()}, freeAddr(t)
+	targets := ""
+	for _, w := range gateways {
+		targets += strconv.Quote(w.addr("admin")) + ", "
+	}
+	noError(t, os.WriteFile(filepath.Join(term.dir, "prometheus.yml"),
+		[]byte("global: {scrape_interval: 1s}\nscrape_configs: [{job_name: weir, static_configs: [{targets: ["+targets+"]}]}]"), 0o600))
+	term.start(need.Program(t, "prometheus")+" --config.file prometheus.yml --storage.tsdb.path data --web.listen-address "+address, "ready to receive")
+	return func(expression string) float64 {
+		_, body, _ := tryFetch(plainClient, "GET", "http://"+address+"/api/v1/query?query="+url.QueryEscape(expression), "")
+		var answer struct {
+			Data struct{ Result []struct{ Value [2]any } }
+		}
+		if json.Unmarshal([]byte(body), &answer) != nil || len(answer.Data.Result) != 1 {
+			return math.NaN()
+		}
+		n, _ := strconv.ParseFloat(fmt.Sprint(answer.Data.Result[0].Value[1]), 64)
+		return n
+	}
+}
+
+func TestLongDemandAndTheManualsQuery(t *testing.T) {
+	need.Long(t)
+	page := readPage(t, "../docs/scaling.md")
+	manualsQuery := codeBlocks(page, "promql")
+	if keda := regexp.MustCompile(`query: (.*)`).FindStringSubmatch(page); keda == nil || keda[1]+"\n" != manualsQuery {
+		t.Errorf("the KEDA manifest has the query %q, want %q", keda, manualsQuery)
+	}
+	for _, binaries := range [][]string{{weirBin}, {weirBin, weirBin, weirBin}} {
+		t.Run(fmt.Sprint(len(binaries), " gateways"), func(t *testing.T) {
+			up := serve(t, func(http.ResponseWriter, *http.Request) { time.Sleep(250 * time.Millisecond) })
+			f := startFleetOf(t, nil, fmt.Sprintf(demandConfig, up.addr), binaries...)
+			query := startPrometheus(t, f.nodes)
+			var urls []string
+			for _, w := range f.nodes {
+				urls = append(urls, w.url("/"), w.url("/limited"))
+			}
+			for _, c := range []struct{ permits, servers float64 }{{16, 1}, {90, 3}} {
+				var sending sync.WaitGroup
+				sending.Go(func() {
+					_, err := loadgen.Run(t.Context(), loadgen.Options{URLs: urls, Rate: 2 * c.permits / 0.25, Duration: 16 * time.Second})
+					noError(t, err)
+				})
+				time.Sleep(15 * time.Second)
+				demand, servers := query(`sum(weir_pool_demand)`), query(manualsQuery)
+				sending.Wait()
+				t.Logf("a demand of %v permits is off by %s, and takes %v servers", c.permits, percent(demand/c.permits-1), servers)
+				if !(math.Abs(demand/c.permits-1) <= 0.15) || servers != c.servers {
+					t.Errorf("got %v permits and %v servers, want %v and %v", demand, servers, c.permits, c.servers)
+				}
+			}
+		})
+	}
+}
+
+func TestLongBusyHost(t *testing.T) {
+	need.Long(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("the host's signals need Linux")
+	}
+	up := serve(t, func(http.ResponseWriter, *http.Request) {})
+	start := func(signals string) *weir {
+		return startWeir(t, base+`
+listeners: [{name: web, address: "@web"}]
+pools: [{name: api, endpoints: [{address: "@up"}]}]
+routes: [{name: low, match: {path: /low}, pool: api, priority: low}, {name: rest, pool: api, priority: critical}]
+policies: [{name: adaptive, routes: [rest], algorithm: adaptive, limit: 1000, window: 1s}]
+backpressure: {signals: {`+signals+`}, load_shedding: {shedding_rate: 0.1}}
+`, map[string]string{"up": up.addr})
+	}
+	watching, unaware := start("host_cpu: 90%"), start("")
+	react := func(w *weir) (shed int, factor float64) {
+		for range 20 {
+			fetch(t, "GET", w.url("/"), "")
+			if resp, _ := fetch(t, "GET", w.url("/low"), ""); reasonOf(resp) == "shed" {
+				shed++
+			}
+		}
+		time.Sleep(200 * time.Millisecond)
+		return shed, w.metric("weir_limiter_adaptive_factor")
+	}
+
+	var isIdle atomic.Bool
+	defer isIdle.Store(true)
+	for range runtime.NumCPU() {
+		go func() {
+			for end := time.Now().Add(time.Minute); !isIdle.Load() && time.Now().Before(end); {
+				continue
+			}
+		}()
+	}
+	eventually(t, 45*time.Second, "low priority is shed, and the adaptive limit falls", func() bool {
+		shed, factor := react(watching)
+		return shed >= 5 && factor < 0.7
+	})
+	var view struct{ Load load.View }
+	unaware.decodeAdmin("GET", "backpressure", &view)
+	if shed, factor := react(unaware); shed > 0 || factor < 1 {
+		t.Errorf("without the setting, %d requests are shed and the factor is %v", shed, factor)
+	}
+	if cpu, memory := view.Load.Signals["host_cpu"], view.Load.Signals["host_memory"]; !cpu.Off || cpu.Value < 0.8 || memory.Value <= 0 {
+		t.Errorf("without the setting, the API shows %+v and %+v", cpu, memory)
+	}
+
+	isIdle.Store(true)
+	eventually(t, 2*time.Minute, "both recover", func() bool {
+		shed, factor := react(watching)
+		return shed == 0 && factor >= 1
+	})
+}

@@ -37,6 +37,7 @@ func TestNoReasonRefusesEverybodyUnnoticed(t *testing.T) {
 		}
 		for _, calmSteps := range []int{0, 6} {
 			judge := outcome.New()
+			var edited time.Time
 			for step := range calmSteps + 6 {
 				for client := range uint32(30) {
 					e := outcome.Event{Address: client, Caller: client, Group: pathgroup.Other, Wait: time.Minute, ShowsWork: true}
@@ -46,7 +47,10 @@ func TestNoReasonRefusesEverybodyUnnoticed(t *testing.T) {
 					}
 					judge.Observe(&e)
 				}
-				judge.Step(outcome.Context{Tolerated: 0.05, IsDown: func(string) bool { return false }})
+				if step == calmSteps {
+					edited = edited.Add(time.Hour)
+				}
+				judge.Step(outcome.Context{Tolerated: 0.05, ChangedAt: edited, IsDown: func(string) bool { return false }})
 			}
 			wantsNotice := reason == verdict.Blocked || (calmSteps == 0 && cause.Kind == outcome.Refusal)
 			if found := judge.Findings(); len(found) != 1 || found[0].IsNotice != wantsNotice {

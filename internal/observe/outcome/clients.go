@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sort"
 )
 
 const (
@@ -31,15 +32,8 @@ func (c *clients) bound() uint32 {
 }
 
 func (c *clients) find(id uint32) (int, bool) {
-	low, high := 0, len(c.sample)
-	for low < high { // slices.BinarySearchFunc would call a function at each step, for every request.
-		if middle := (low + high) / 2; c.sample[middle].id < id {
-			low = middle + 1
-		} else {
-			high = middle
-		}
-	}
-	return low, low < len(c.sample) && c.sample[low].id == id
+	i := sort.Search(len(c.sample), func(i int) bool { return c.sample[i].id >= id }) // Unlike slices' search, this is inlined.
+	return i, i < len(c.sample) && c.sample[i].id == id
 }
 
 func (c *clients) add(id uint32, n int) {
@@ -85,6 +79,8 @@ func (c *clients) requestsOf(id uint32) uint32 {
 	}
 	return 0
 }
+
+func (c *clients) shareOf(id uint32) float64 { return float64(c.requestsOf(id)) / float64(c.requests) }
 
 // merge adds the requests of d. The sets may then share memory, so add must not follow.
 func (c *clients) merge(d clients) {

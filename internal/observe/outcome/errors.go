@@ -17,6 +17,7 @@ const (
 	recoveryFailures = 10
 	// A single client may fail unreported if it had less than this share of the served requests.
 	smallShare = 0.1
+	minorShare = 1.0 / 3 // the same, if it is still served as much as before
 )
 
 // errorWatch follows the errors of a route, or of one pool of its split.
@@ -24,6 +25,8 @@ type errorWatch struct {
 	window     window
 	usual      pastClients // served callers of the last calm steps
 	usualSteps int         // number of steps that usual has had
+	usualRate  float64     // served requests in each calm step, over about a minute
+	isExcused  bool        // whether the window's failures are all those of one small client
 	sparse     clients     // those of the calm steps since, which are too few so far
 }
 
@@ -40,9 +43,10 @@ func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
 func (w *errorWatch) step(r *record, tolerated float64) *failing {
 	f := w.findFailing(r, tolerated)
 	// An outage must not make its clients look small, and neither must a night with nothing but health checks.
-	if f != nil || float64(r.failures()) > tolerated*float64(r.callers.requests) {
+	if f != nil || (!w.isExcused && float64(r.failures()) > tolerated*float64(r.callers.requests)) {
 		return f
 	}
+	w.usualRate += (float64(r.worked.requests) - w.usualRate) / float64(min(w.usualSteps+1, minute))
 	w.sparse.merge(r.worked)
 	if r.worked.requests > few || w.sparse.count() >= several {
 		w.usual.step(w.sparse)
@@ -54,16 +58,16 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 
 func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 	failures, requests := w.slide(r)
-	if failures < few {
+	if w.isExcused = false; failures < few {
 		return nil
 	}
 	sum := w.window.counts()
-	v := w.newVote(&sum)
+	v := w.newVote(&sum, r.step)
 	share := v.share(w.window)
 	bad := slices.DeleteFunc(slices.Clone(w.window), func(r *record) bool { return v.share(window{r}) <= tolerated })
 	// Some clients leave the slowest requests of a healthy route, so departures must be beyond chance.
 	chance := 3 * math.Sqrt(tolerated/float64(requests)) * float64(sum.gaveUp.requests) / float64(failures)
-	if share <= tolerated+chance || len(bad) == 0 {
+	if w.isExcused = len(bad) == 0; w.isExcused || share <= tolerated+chance {
 		return nil
 	}
 
@@ -108,8 +112,7 @@ func (w *errorWatch) slide(next *record) (failures, requests int) {
 		w.window = append(w.window, next)
 	}
 	for i, r := range slices.Backward(w.window) {
-		age := next.step - r.step
-		if age >= memorySteps || (age >= minute && requests >= windowRequests) {
+		if age := next.step - r.step; age >= memorySteps || (age >= minute && requests >= windowRequests) {
 			w.window = slices.Delete(w.window, 0, i+1)
 			break
 		}
@@ -148,19 +151,29 @@ func (w window) failingGroups() (groups map[pathgroup.Group]*failingGroup) {
 
 // vote says how much each client's failures count.
 type vote struct {
-	brokenGroups []pathgroup.Group       // A client that needs one of these fails, whatever else it gets.
-	sizeOf       func(id uint32) float64 // a client's usual share of the requests
+	countsDepartures bool
+	brokenGroups     []pathgroup.Group    // A client that needs one of these fails, whatever else it gets.
+	isSmall          func(id uint32) bool // whether a client may fail unreported
 }
 
-func (w *errorWatch) newVote(sum *counts) (v vote) {
+func (w *errorWatch) newVote(sum *counts, now int) (v vote) {
+	// One client's short timeout is its own matter, unless 30 % of the route's requests or most of a group's get no answer.
+	v.countsDepartures = sum.gaveUp.count() > 1 || float64(sum.gaveUp.requests) > 0.3*float64(sum.callers.requests)
 	for group, g := range w.window.failingGroups() {
+		v.countsDepartures = true
 		if g.failed.count() >= several {
 			v.brokenGroups = append(v.brokenGroups, group)
 		}
 	}
-	v.sizeOf = func(id uint32) float64 { return float64(w.usual.all.requestsOf(id)) / float64(w.usual.all.requests) }
-	if w.usualSteps < lastingSteps {
-		v.sizeOf = func(id uint32) float64 { return float64(sum.callers.requestsOf(id)) / float64(sum.callers.requests) }
+	// If failures have replaced the served requests, a big client may have come back with a new address. A flood is far larger.
+	latest, half := w.window.since(now-lastingSteps+1).counts(), int(w.usualRate*lastingSteps/2)
+	isReplaced := half >= few && latest.worked.requests < half && latest.failures() >= half && latest.failures() <= 20*half
+	v.isSmall = func(id uint32) bool {
+		if w.usualSteps < lastingSteps {
+			return sum.callers.shareOf(id) < smallShare
+		}
+		usual := w.usual.all.shareOf(id)
+		return !isReplaced && (usual < smallShare || (usual < minorShare && sum.worked.shareOf(id) >= 0.9*usual))
 	}
 	return v
 }
@@ -178,7 +191,9 @@ func (v *vote) share(w window) float64 {
 	}
 	c := w.counts()
 	failed, all := c.failed, &c.callers
-	failed.merge(c.gaveUp)
+	if v.countsDepartures {
+		failed.merge(c.gaveUp)
+	}
 	votes, sum := map[uint32]float64{}, 0.0
 	for _, one := range all.sample {
 		votes[one.id] = float64(failed.requestsOf(one.id)) / float64(one.requests)
@@ -189,7 +204,7 @@ func (v *vote) share(w window) float64 {
 	}
 	share := max(float64(failed.requests)/float64(all.requests), sum/float64(len(votes)))
 	for _, one := range slices.Concat(failed.sample, failed.big) {
-		if c.worked.requests > int(c.worked.requestsOf(one.id)) && v.sizeOf(one.id) < smallShare {
+		if c.worked.requests > int(c.worked.requestsOf(one.id)) && v.isSmall(one.id) {
 			ofRequests := float64(failed.requests-int(one.requests)) / float64(all.requests-int(all.requestsOf(one.id)))
 			share = min(share, max(ofRequests, (sum-votes[one.id])/float64(len(votes)-1)))
 		}

@@ -40,8 +40,15 @@ type usualWait struct {
 func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.Duration {
 	for _, t := range tallies {
 		for group, g := range t.groups {
-			if group != *pathgroup.Other && (len(g.answers) > 0 || u.byGroup[group.ID] != nil) {
-				entry(&u.byGroup, group.ID).learn(step, group.Name, g)
+			if group == *pathgroup.Other || (len(g.answers) == 0 && u.byGroup[group.ID] == nil) {
+				continue
+			}
+			w := entry(&u.byGroup, group.ID)
+			w.seen = step
+			w.name = group.Name
+			isIncident := g.failed.requests > 0 && w.answers.Total() >= 2*few // Its late answers must not excuse the missing ones.
+			if len(g.answers) > 0 && !isIncident {
+				w.answers = g.answers.Plus(w.answers, usualFade)
 			}
 		}
 	}
@@ -60,15 +67,6 @@ func (u *usualWaits) learn(step int, tallies map[Place]*tally) map[uint32]time.D
 		}
 	}
 	return tails
-}
-
-func (w *usualWait) learn(step int, name string, g *groupTally) {
-	w.seen = step
-	w.name = name
-	isIncident := g.failed.requests > 0 && w.answers.Total() >= 2*few // Its late answers must not excuse the missing ones.
-	if len(g.answers) > 0 && !isIncident {
-		w.answers = g.answers.Plus(w.answers, usualFade)
-	}
 }
 
 // Groups returns the path groups that have had requests in the last 30 seconds.

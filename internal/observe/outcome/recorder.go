@@ -69,7 +69,9 @@ func (r *recorder) due(e *Event) time.Duration {
 
 // take ends a step, and returns its events.
 func (r *recorder) take() map[Place]*tally {
-	r.reset()
+	for i := range r.slots {
+		r.slots[i].Store(0)
+	}
 	for i := range r.batches {
 		b := &r.batches[i]
 		b.mu.Lock()

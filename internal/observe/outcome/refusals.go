@@ -120,7 +120,6 @@ func (w *refusalWatch) findLoss(now census, isCrowd bool, b background) *refusin
 
 	f := &refusing{window: slices.Concat(b.unrouted, w.window), census: now, usual: usual}
 	hit := w.blame(f)
-
 	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
 	// A balancer's checks may have been refused all along.
 	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals

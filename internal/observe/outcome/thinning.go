@@ -30,9 +30,3 @@ func (t *thinning) Weigh(key uint32) int {
 	}
 	return 1
 }
-
-func (t *thinning) reset() {
-	for i := range t.slots {
-		t.slots[i].Store(0)
-	}
-}

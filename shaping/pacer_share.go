@@ -35,7 +35,7 @@ import (
 //
 // Two clocks are exact whatever happens here, and hold a turn back if they must: the tier's ceiling, which every flow books on
 // by itself, and the Pacer of the total. The latter has little to say: all lags make a quarter of its burst, and turns less
-// than half, but at the lowest rates.
+// than half, but at the lowest rates. Then faster tiers pass its queue: see outpacesOthersLocked.
 //
 // Rates are whole bytes a second, at least 1, rounded down. Without a total there are only the ceilings, and flows are so many
 // Pacers.

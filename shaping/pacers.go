@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -83,7 +84,7 @@ type PacersStats struct {
 }
 
 // Pacers holds the flows for one direction of a shaping rule. The first Hold creates a flow. An unheld flow without debt is dropped
-// after 10 s, or when the table is full. Keys that find no room share one overflow flow in tier 0. A flood of keys thus gets one
+// after 10 s, or when the table is full. Keys that find no room share one overflow flow in their tier. A flood of keys thus gets one
 // flow's rate and cannot evict a flow in debt.
 //
 // Safe for concurrent use, under one mutex. Operations are O(1), or O(log flows + tiers) with a total. It has no timer or
@@ -124,14 +125,19 @@ func (p *Pacers) Hold(k Key, tier int, now mono.Time) *Flow {
 	if tier < 0 || tier >= len(p.tiers) {
 		tier = 0
 	}
-	f := p.flows[k]
-	if f == nil {
+	if p.flows[k] == nil {
 		p.forgetLocked()
 		if len(p.flows) >= p.config.Flows {
 			p.stats.Overflow++
-			p.overflow.held++
-			return &p.overflow
+			if tier == 0 {
+				p.overflow.held++
+				return &p.overflow
+			}
+			k = Key{Hi: math.MaxUint64, Lo: uint64(tier)} // The tier's own overflow flow is beyond the capacity.
 		}
+	}
+	f := p.flows[k]
+	if f == nil {
 		f = &Flow{pacers: p, key: k, tier: tier, index: idle, booked: p.tiers[tier].ceiling.pos}
 		p.flows[k] = f
 	} else if f.held == 0 {
@@ -323,9 +329,10 @@ const linger = 20 * time.Millisecond
 // Turn is a connection's place in its flow, reused for each piece. The zero value is ready. Do not copy it or use it concurrently.
 // Cancel it before using it with other Pacers.
 type Turn struct {
-	flow  *Flow
-	left  int       // bytes of it that may go without asking
-	until mono.Time // so long
+	flow   *Flow
+	left   int       // bytes of it that may go without asking
+	until  mono.Time // so long
+	isSlow bool      // whether the connection has let a turn expire, and has not had to wait since
 
 	// The rest is guarded by the mutex of the flow's Pacers.
 	prev, next *Turn
@@ -364,6 +371,11 @@ func (f *Flow) Reserve(t *Turn, n int, now mono.Time) time.Duration {
 	p.advanceLocked(now)
 	p.returnLocked(t, t.left)
 	turn := max(n, p.pieceLocked(f))
+	hasExpired := t.left > 0 && now > t.until
+	isSlow := p.total != nil && t.flow == f && (t.isSlow || hasExpired)
+	if isSlow { // It would leave the rest of a turn unused, and the other flows would lose that.
+		turn = n
+	}
 	f.booked = p.tiers[f.tier].ceiling.book(f.booked, turn)
 	*t = Turn{flow: f, left: turn - n, n: turn, end: f.booked, moves: f.moves, shareEnd: p.shareLocked(f, turn), visit: f.visit}
 	var before mono.Time
@@ -372,6 +384,7 @@ func (f *Flow) Reserve(t *Turn, n int, now mono.Time) time.Duration {
 	}
 	start := max(before, p.startLocked(t, before))
 	if start <= now {
+		t.isSlow = isSlow
 		p.goLocked(t)
 		return 0
 	}
@@ -422,6 +435,9 @@ func (p *Pacers) startLocked(t *Turn, before mono.Time) mono.Time {
 		if !t.inTotal {
 			var w time.Duration
 			t.totalEnd, w = p.total.reserve(t.n, p.at)
+			if p.outpacesOthersLocked(c) {
+				w = 0
+			}
 			t.inTotal, t.totalDue = true, p.at.Add(w)
 		}
 		wait = t.totalDue.Sub(p.at)
@@ -430,6 +446,18 @@ func (p *Pacers) startLocked(t *Turn, before mono.Time) mono.Time {
 		wait = min(wait/2, glance)
 	}
 	return p.at.Add(wait)
+}
+
+// outpacesOthersLocked reports whether a tier's flows are far faster than another's. The smallest pieces of hundreds of slow flows
+// queue at the total for longer than a fast flow's patience, so its pieces count there but don't wait.
+func (p *Pacers) outpacesOthersLocked(c *tierClock) bool {
+	const far, turnsASecond = 2, 50
+	for i := range p.tiers {
+		if t := &p.tiers[i]; len(t.busy) > 0 && t.share.rate*far <= c.share.rate && t.share.rate < minPiece*turnsASecond {
+			return true
+		}
+	}
+	return false
 }
 
 func (p *Pacers) goLocked(t *Turn) {

@@ -314,3 +314,11 @@ func BenchmarkFlowReserve(b *testing.B) {
 		}
 	})
 }
+
+func TestFullTableKeepsEachTiersRate(t *testing.T) {
+	p, _ := NewPacers(PacersConfig{Tiers: []Tier{{Rate: MaxPace}, {Rate: 2000}}, Flows: 1})
+	p.Hold(Key{1, 1}, 0, 0)
+	if a, b := p.Hold(Key{2, 2}, 1, 0), p.Hold(Key{3, 3}, 1, 0); a != b || a.tier != 1 {
+		t.Errorf("keys without room get flows in the tiers %d and %d, want one flow in tier 1", a.tier, b.tier)
+	}
+}

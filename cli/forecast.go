@@ -21,7 +21,7 @@ func forecastCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes and pools will receive", Args: args(cobra.NoArgs),
 		Long: `List the quotas in use, closest to their limit first, followed by a traffic forecast for each route. CHANCE is the probability that a quota runs out before it resets.
-Times are in each quota's time zone. Last comes each pool's demand for the next 24 hours, in permits, and the servers that it takes.`,
+Times are in each quota's time zone. Last comes each pool's demand for the next 24 hours, in permits, and the number of servers needed.`,
 		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route api",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
@@ -107,6 +107,9 @@ func printPoolForecasts(w *table, pools []outlook.Pool) {
 			servers := "-"
 			if h.Servers > 0 {
 				servers = fmt.Sprint(h.Servers)
+			}
+			if h.Gateways < p.Gateways {
+				servers += fmt.Sprintf(" (from the history of %d of %d gateways)", h.Gateways, p.Gateways)
 			}
 			w.row(h.Start.Format("Mon 15:04"), fmt.Sprintf("%.1f", h.Demand), servers)
 		}

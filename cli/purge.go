@@ -17,7 +17,7 @@ func purgeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "purge", Short: "Remove responses from the cache of running gateways", Args: args(cobra.NoArgs),
 		Long: `Remove cached responses by URL (all variants), URL prefix or tag, or all of them.
-Write URLs as clients request them, with scheme, host, any non-default port and query.
+Write URLs as clients request them, with scheme, host, any non-default port and query. A final * makes a URL a prefix.
 Tags come from the response header named in cache.tags, Surrogate-Key by default.
 The purge is forwarded to the rest of the cluster. The reported number of purged responses covers only the gateway that you contacted.`,
 		Example: `  weir purge --tag product-42

@@ -90,6 +90,9 @@ func (k *checker) checkRates(s *Shaping, path string) {
 	var fastest bandwidth
 	for _, o := range append([]ShapingOverride{{}}, s.Overrides...) {
 		for _, b := range s.bandwidths(&o) {
+			if b.rate == 0 {
+				b = bandwidth{key: "total_" + b.key, rate: b.total}
+			}
 			if b.rate > fastest.rate {
 				fastest = b
 			}
@@ -142,11 +145,6 @@ func (k *checker) checkGuarantee(path string, b bandwidth) {
 
 // checkBurst checks that a burst that is given lets a flow reach its rates.
 func (k *checker) checkBurst(s *Shaping, path string, fastest bandwidth) {
-	for _, b := range s.bandwidths(new(ShapingOverride)) {
-		if b.rate == 0 && b.total > fastest.rate {
-			fastest.key, fastest.rate = "total_"+b.key, b.total
-		}
-	}
 	least := (fastest.rate + leastBurst - 1) / leastBurst
 	if s.Burst == nil || *s.Burst >= least {
 		return

@@ -82,7 +82,7 @@ func TestWithIsAsTheFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(file, api, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{})); diff != "" {
+	if diff := cmp.Diff(file, api, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{})); diff != "" {
 		t.Error(diff)
 	}
 	if file.Hash() != api.Hash() {
@@ -117,7 +117,7 @@ func TestWithFaults(t *testing.T) {
 	f("body:1:1: name: is missing; set `name: …` (unique name; may contain letters, digits, underscores, dots and hyphens)\n"+
 		"body:1:1: limit: is missing; set `limit: …` (units per window, or a percentage of the parent's limit, such as 5%; defaults to 100% if 'parent' is set)", "{}")
 	f(`body:1:2: unknown key "nmae": did you mean name?`+"\n"+`body:2:11: limit: "ten" is not a whole number: use digits only, or a percentage such as 5%`+"\n"+ //nolint:misspell // The typo is the input.
-		`body:3:17: dimensions[0]: unknown dimension "user": use one of ip, host, path, method, route, key, user_id, api_key`,
+		`body:3:17: dimensions[0]: unknown dimension "user": define it in the configuration file, as in `+"`dimensions: [{name: user, from: \"header:x-user\"}]`"+`, or use one of ip, host, path, method, route, key, user_id, api_key`,
 		"{\"nmae\": \"a\",\n \"limit\": \"ten\",\n \"dimensions\": [\"user\"]}")
 	f(`body:1:10: name: the name "root" is already used by a policy in the configuration file: choose another name`+"\n"+
 		`body:1:10: name: the name "x" is already used by another policy created through the API: choose another name`,

@@ -36,7 +36,7 @@ func TestPressureDefaults(t *testing.T) {
 		Concurrency:  Concurrency{Algorithm: "fixed", Min: 8, Max: 4096},
 		Queue:        Queue{Share: "requests", DefaultWeight: 1, MaxWait: 500 * time.Millisecond, MaxLength: 1024}, Global: true,
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.IgnoreUnexported(Backpressure{})); diff != "" {
 		t.Error(diff)
 	}
 	if b := mustParse(t, "backpressure: {}").Backpressure; b == nil || b.LoadShedding != nil || b.CircuitBreaker != nil {
@@ -175,7 +175,7 @@ func TestWithBackpressureFaults(t *testing.T) {
 	f("body:2:1: a second document starts here, but the input can contain only one backpressure section: remove the --- line", "global: true\n---\nglobal: true\n")
 	f("body:1:25: the alias *a is not supported here: replace it with its value", "{queue: &a {}, signals: *a}")
 	f(`body:1:2: unknown key "load_treshold": did you mean load_threshold?`+"\n"+
-		`body:2:18: queue.by: unknown dimension "tenat": did you mean tenant?`+"\n"+
+		`body:2:18: queue.by: unknown dimension "tenat": did you mean tenant? Otherwise, define it in the configuration file, as in `+"`dimensions: [{name: tenat, from: \"header:x-tenat\"}]`"+``+"\n"+
 		`body:3:54: load_shedding.priority_levels[0].level: level 0 is for critical requests, which are never shed: use 1 (high), 2 (normal) or 3 (low), or remove the level`,
 		"{\"load_treshold\": 0.5,\n \"queue\": {\"by\": \"tenat\"},\n\"load_shedding\": {\"priority_levels\": [{   \"level\":   0, \"multiplier\": 1}]}}")
 	f(`body:1:46: signals.cpu: "${CPU}" is not a valid percentage: use a value such as 20%, or off`, `{"signals": {"memory": "off",         "cpu": "${CPU}"}}`)
@@ -235,7 +235,7 @@ func TestPressureOfTheAPIIsAsOfTheFile(t *testing.T) {
 			if err != nil {
 				t.Fatalf("%s: %v in %s", key, err, text)
 			}
-			if diff := cmp.Diff(file, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}), cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff(file, got, cmpopts.IgnoreUnexported(Config{}, Policy{}, Pool{}, Listener{}, Route{}, Respond{}, Backpressure{}), cmpopts.EquateEmpty()); diff != "" {
 				t.Fatalf("%s: %s in %s", key, diff, text)
 			}
 		}

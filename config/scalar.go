@@ -191,7 +191,7 @@ var sizeUnits = []struct {
 }{{"TiB", 40}, {"GiB", 30}, {"MiB", 20}, {"KiB", 10}, {"B", 0}}
 
 var (
-	bitUnit  = regexp.MustCompile(`^([kKmMgGtT]?)i?((?i:bits?(/s|ps)?)|bps|b/s)$`)
+	bitUnit  = regexp.MustCompile(`^([kKmMgGtT]?)i?((?i:bits?(/s|ps)?)|bps|b/s)$|^([MG])b$`)
 	byteUnit = regexp.MustCompile(`^(?i:[kmgt]?i?(b|bytes?)?(/s|ps)?|(kilo|mega|giga|tera|kibi|mebi|gibi|tebi)bytes?)$`)
 )
 
@@ -224,7 +224,7 @@ func parseSize(text string) (Size, string) {
 		return 0, fmt.Sprintf("%s is not a valid size: use a whole number, in a smaller unit if necessary", quote(text))
 	}
 	if m := bitUnit.FindStringSubmatch(unit); m != nil {
-		return 0, fmt.Sprintf("%s is in bits, but sizes and rates are in bytes: use %v", quote(text), bitsAsSize(n, m[1]))
+		return 0, fmt.Sprintf("%s is in bits, but sizes and rates are in bytes: use %v", quote(text), bitsAsSize(n, m[1]+m[4]))
 	}
 	for _, u := range sizeUnits {
 		if unit == u.name {

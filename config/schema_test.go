@@ -92,6 +92,9 @@ func TestSchemaRefusesEachFaultyKey(t *testing.T) {
 		wrong := any("\x00 no such value")
 		if p.field.typ.Kind() == reflect.String && p.field.enum == nil && p.field.later == "" {
 			wrong = []any{"a list"}
+			if p.field.list {
+				wrong = []any{wrong}
+			}
 		}
 		if s.Validate(p.with(p.field.key, wrong)) == nil {
 			t.Errorf("%s: %q is valid", p, wrong)

@@ -88,8 +88,8 @@ type Shaping struct {
 	Name          string   `yaml:"name" required:"true" doc:"unique name; may contain letters, digits, underscores, dots and hyphens"`
 	Routes        []string `yaml:"routes" doc:"names of the routes that this applies to; default: all routes. A route can be in only one rule"`
 	By            string   `yaml:"by" doc:"dimension to group traffic by; each value is one flow, across all its connections. If empty, all requests form one flow"`
-	Download      Size     `yaml:"download" default:"0" max:"64GiB" doc:"response bytes per second per flow, at least 1KiB; 0 means no limit but the total"`
-	Upload        Size     `yaml:"upload" default:"0" max:"64GiB" doc:"request bytes per second per flow, at least 1KiB; 0 means no limit but the total"`
+	Download      Size     `yaml:"download" default:"0" max:"64GiB" doc:"response bytes per second per flow, at least 1KiB; 0 means that only the total applies"`
+	Upload        Size     `yaml:"upload" default:"0" max:"64GiB" doc:"request bytes per second per flow, at least 1KiB; 0 means that only the total applies"`
 	Burst         *Size    `yaml:"burst" min:"1KiB" max:"1GiB" doc:"bytes that may be sent at once in each direction; defaults to 100 ms of traffic, at least 8KiB"`
 	Guarantee     Size     `yaml:"guarantee" default:"0" max:"64GiB" doc:"bytes per second that each flow gets first when demand exceeds total_download or total_upload"`
 	TotalDownload Size     `yaml:"total_download" default:"0" max:"64GiB" doc:"response bytes per second for all flows together; 0 means no limit"`
@@ -105,8 +105,8 @@ type ShapingOverride struct {
 	Name      string `yaml:"name" doc:"name in metrics and the API; defaults to the override's position, such as overrides[0]. It also keeps running transfers in the override when you edit its condition"`
 	Weight    *int   `yaml:"weight" min:"1" max:"1000000" doc:"each flow's share of what the guarantees leave of a total, relative to other flows; defaults to 1"`
 	Guarantee *Size  `yaml:"guarantee" max:"64GiB" doc:"bytes per second that each flow gets first when demand exceeds a total; defaults to the rule's"`
-	Download  *Size  `yaml:"download" max:"64GiB" doc:"response bytes per second per flow, at least 1KiB; 0 means no limit but the total. Defaults to the rule's"`
-	Upload    *Size  `yaml:"upload" max:"64GiB" doc:"request bytes per second per flow, at least 1KiB; 0 means no limit but the total. Defaults to the rule's"`
+	Download  *Size  `yaml:"download" max:"64GiB" doc:"response bytes per second per flow, at least 1KiB; 0 means that only the total applies. Defaults to the rule's"`
+	Upload    *Size  `yaml:"upload" max:"64GiB" doc:"request bytes per second per flow, at least 1KiB; 0 means that only the total applies. Defaults to the rule's"`
 }
 
 // usualAging is the longest time after which a priority ages if the file does not say.

@@ -122,7 +122,7 @@ func (c *Config) sourceOf(l expr.Literal) string {
 	return strings.TrimPrefix(l.Subject, "request.")
 }
 
-// adviseOnAddress checks a literal for a dimension with the given prefix lengths. With isPlain, a single address has no length.
+// adviseOnAddress checks a literal for a dimension with the given prefix lengths. With isPlain, its values have no length.
 func adviseOnAddress(l expr.Literal, lengths string, isPlain bool) string {
 	v4, v6, _ := ClientIPPrefix(lengths)
 	network, err := netip.ParsePrefix(l.Text)
@@ -130,7 +130,7 @@ func adviseOnAddress(l expr.Literal, lengths string, isPlain bool) string {
 		network, err = a.Unmap().Prefix(a.Unmap().BitLen())
 	}
 	if err != nil && strings.Contains(l.Text, "*") {
-		return fmt.Sprintf(`test a range with cidr(%s, "10.0.0.0/8")`, l.Subject)
+		return fmt.Sprintf(`a condition has no wildcards, so test a range with cidr(%s, "ADDRESS/BITS")`, l.Subject)
 	}
 	if err != nil || (l.Use != expr.Equal && l.Use != expr.Range) {
 		return ""
@@ -141,16 +141,16 @@ func adviseOnAddress(l expr.Literal, lengths string, isPlain bool) string {
 	}
 	own, _ := network.Addr().Prefix(bits)
 	value := own.String()
-	if isPlain && own.IsSingleIP() {
+	if isPlain {
 		value = own.Addr().String()
 	}
-	switch {
-	case network.Bits() > bits:
-		return fmt.Sprintf("%s is only the client's /%d network, so write %q, or define a dimension with `from: client_ip` "+
-			"for the whole address", l.Subject, bits, value)
-	case l.Use == expr.Range || l.Text == value:
+	switch isInRange := network.Bits() <= bits || (isPlain && network.Contains(own.Addr())); {
+	case l.Text == value || (l.Use == expr.Range && isInRange):
 		return ""
-	case network.Bits() < bits:
+	case network.Bits() > bits:
+		return fmt.Sprintf("%s is only the client's /%d network, so test cidr(%[1]s, %[3]q), or define a dimension with `from: client_ip` "+
+			"for the whole address", l.Subject, bits, own)
+	case network.Bits() < bits || (isPlain && !own.IsSingleIP()):
 		return fmt.Sprintf("test a range with cidr(%s, %q)", l.Subject, network.Masked())
 	}
 	return fmt.Sprintf("write %q", value)
@@ -197,6 +197,12 @@ func adviseOnHost(l expr.Literal) string {
 		l.Text = name
 		return adviseOnWildcard(l)
 	}
+	if name == "" && l.Text != "" {
+		return "a host has no port: use a route's match.listeners"
+	}
+	if a, err := netip.ParseAddr(name); err == nil && a.Is6() && l.Use == expr.Equal {
+		return fmt.Sprintf(`write "[%s]"`, name)
+	}
 	if name != l.Text {
 		return fmt.Sprintf("a host is in lower case, and has no scheme or port, so write %q", name)
 	}
@@ -225,7 +231,7 @@ func (r *Route) warnOfPatternsInNames(warn warnFunc) {
 		}
 	}
 	if m := backReference.FindStringSubmatch(r.Rewrite.To); m != nil {
-		warn("rewrite.to", "%s is sent literally: write $%s for a group of rewrite.regex", m[0], m[1])
+		warn("rewrite.to", "%s is sent literally: write ${%s} for a group of rewrite.regex", m[0], m[1])
 	}
 	if r.Redirect != nil {
 		if m := backReference.FindStringSubmatch(r.Redirect.To); m != nil {

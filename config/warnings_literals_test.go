@@ -35,8 +35,11 @@ func TestLiteralsThatNeverMatch(t *testing.T) {
 		`ip in ["10.0.0.1", "10.0.0.0/8"]`:                        `cidr(ip, "10.0.0.0/8")`,
 		`"10.0.0.1/32" != ip`:                                     `write "10.0.0.1"`,
 		`ip == "10.0.*"`:                                          `cidr(ip, `,
-		`ip == "2001:db8:1:2::7"`:                                 `write "2001:db8:1:2::/64"`,
-		`cidr("2001:db8::7/128").containsIP(ip)`:                  `write "2001:db8::/64"`,
+		`ip == "2001:db8:1:2::7"`:                                 `cidr(ip, "2001:db8:1:2::/64")`,
+		`ip == "2001:db8:1:2::/64"`:                               `cidr(ip, "2001:db8:1:2::/64")`,
+		`host == "::1"`:                                           `write "[::1]"`,
+		`host.endsWith(":8080")`:                                  "match.listeners",
+		`cidr("2001:db8::7/128").containsIP(ip)`:                  `cidr(ip, "2001:db8::/64")`,
 		`whole == "2001:DB8::7"`:                                  `write "2001:db8::7"`,
 		`net == "10.1.2.3"`:                                       `write "10.1.2.0/24"`,
 		`request.path.startsWith("/a") || request.path == "/b/*"`: `request.path.startsWith("/b/")`,
@@ -50,7 +53,7 @@ func TestLiteralsThatNeverMatch(t *testing.T) {
 		`host == "*.shop.test"`:                                   `host.endsWith(".shop.test")`,
 		`request.method in ["GET", "post"]`:                       `write "POST"`,
 
-		`ip in ["10.0.0.1", "2001:db8::/64", ""] || cidr(ip, "2001:db8::/32") || ip.startsWith("10.")`:   "",
+		`ip in ["10.0.0.1", "2001:db8::", ""] || cidr(ip, "2001:db8::/96") || ip.startsWith("10.")`:      "",
 		`whole == "2001:db8::7" || cidr(whole, "2001:db8::7") || net == "10.1.2.0/24"`:                   "",
 		`path in ["/a", "*"] || path.endsWith(".php") || "/a/b".startsWith(path) || path.contains("/*")`: "",
 		`host in ["shop.test", "[::1]"] || method.lowerAscii() == "post"`:                                "",
@@ -68,7 +71,7 @@ func TestSettingsThatDoLessThanTheySeemTo(t *testing.T) {
 policies: [{name: p, limit: 1, reset_when: 'method == "post" && response.status == 200'}]`, `write "POST"`)
 	expectWarning(t, route("rewrite: {query: {remove: [a, utm_*]}}"), "utm_* removes only")
 	expectWarning(t, route("response: {remove: [x-debug-*]}"), "x-debug-* removes only")
-	expectWarning(t, route(`rewrite: {regex: '^/a/(.*)', to: '/b/\1'}`), "write $1")
+	expectWarning(t, route(`rewrite: {regex: '^/a/(.*)', to: '/b/\1'}`), "write ${1}")
 
 	weighted := func(weight string) string {
 		return oneListener + "routes: [{name: all, pool: api}]\n" +
@@ -87,7 +90,7 @@ policies: [{name: p, limit: 1, reset_when: 'method == "post" && response.status 
 
 func TestBitsAreNotTakenForBytes(t *testing.T) {
 	for text, want := range map[string]string{
-		"100Mbit": "use 12MiB", "100 Mbps": "use 12MiB", "1Gbit/s": "use 119MiB", "512kbit": "use 63KiB",
+		"100Mbit": "use 12MiB", "100Mb": "use 12MiB", "100 Mbps": "use 12MiB", "1Gbit/s": "use 119MiB", "512kbit": "use 63KiB",
 		"100MB/s": "use 100MiB", "100mb": "use 100MiB", "5min": "the units are",
 	} {
 		if _, got := parseSize(text); !strings.Contains(got, want) {

@@ -11,7 +11,7 @@ interface Responses {
   anomalies: { enabled: boolean; series: number; series_learning: number; anomalies: AnomalySummary[] };
   backpressure: {
     load_threshold?: number;
-    load?: { known: boolean; level: number; signals: Record<string, { known: boolean; load: number }> };
+    load?: { known: boolean; level: number; signals: Record<string, { known: boolean; load: number; off?: boolean }> };
   };
   blocks: Block[];
   changes: Change[];

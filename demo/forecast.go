@@ -24,7 +24,12 @@ analytics: {interval: 10m}`, server.address)
 		}
 	}
 	expected := func() float64 { return s.metrics(g).sum("weir_pool_demand_forecast") }
-	s.plot(150, func() string { return fmt.Sprintf("%s, forecast %.0f permits", clock.Format("Mon 15:04"), expected()) })
+	s.plot(150, func() string {
+		if permits := expected(); permits > 0 {
+			return fmt.Sprintf("%s, forecast %.0f permits", clock.Format("Mon 15:04"), permits)
+		}
+		return clock.Format("Mon 15:04") + ", no forecast yet"
+	})
 	quiet, peak := load{URLs: urls("", g), Rate: 50}, load{URLs: urls("", g), Rate: 150}
 
 	s.say("This is a replay: the traffic is real, but the gateway's clock skips through three mornings.\n" +

@@ -374,7 +374,7 @@ routes:                         # the first match wins; weir explain shows which
     rewrite:                    # rewrites the upstream request; prefixes apply first, then the regex
       strip_prefix: ""          # prefix to remove from the path, such as /v1
       #forward_prefix: true     # send the stripped prefix in X-Forwarded-Prefix
-      #fix_location: true       # restore the prefix in the Location header of responses
+      #fix_location: true       # restore the prefix, port and scheme in the Location header of responses
       #judge: new_path          # new_path applies policies, blocks and other routes' access controls to the rewritten path; client_path lets this route reach paths that others protect
       prefix: ""                # prefix to add to the path, such as /api
       regex: ""                 # RE2 expression to match against the path, such as ^/u/([0-9]+)
@@ -700,7 +700,7 @@ cluster:                        # lets gateways share limits that have scope: cl
   enabled: false
   name: weir                    # cluster name; gateways with a different name cannot join. Changing it requires a restart
   bind: 127.0.0.1:7946          # IP:port for TCP and UDP. A non-loopback address requires a key
-  advertise: ""                 # IP:port that other gateways use to reach this one; default: bind
+  advertise: ""                 # IP:port that other gateways use to reach this one; default: bind, or the address on the route to join
   join: []                      # host:port of one or more gateways to join; names are re-resolved. If empty, this gateway waits to be contacted
   #key: "${WEIR_CLUSTER_KEY}"   # 32 bytes in base64, from weir keygen; encrypts traffic between gateways
   #keys: []                     # use instead of key to rotate keys. The first key encrypts, and any key can decrypt. Reload every gateway with [old, new], then [new, old], then [new]

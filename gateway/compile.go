@@ -158,6 +158,9 @@ func (g *Gateway) compileRoute(s *Snapshot, c *config.Route, rule *route.Rule) (
 			pools = append(pools, t.Pool)
 			reads = append(reads, t.Pool.HashOn)
 		}
+		if t.Pool != nil && t.Pool.HashOn >= 0 && s.Rules.Dimensions[t.Pool.HashOn].MayReadQuery() {
+			t.Transform.UnseenParams = nil // One of them may pick the endpoint.
+		}
 	}
 	if r.Recode != nil {
 		reads = append(reads, r.Recode.Dimensions...)

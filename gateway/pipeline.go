@@ -355,7 +355,7 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	if visit.Result.Fault != pool.NoFault {
 		return visit.Result.Verdict()
 	}
-	if !route.HoldsSeat {
+	if !route.HoldsSeat || relay.Download.Paced() {
 		visit.BecomeTunnel(visit.HeadAt) // or long responses would fill the endpoints' connections.max
 		visit.LeaveSeat(visit.HeadAt)
 	}
@@ -437,6 +437,7 @@ func (g *Gateway) settle(x *exchange) {
 	req, visit, out, end := &x.request, &x.visit, &x.relay.Outcome, mono.Now()
 
 	// The seat goes first, so that a request which waits for this one in the cache finds it free.
+	visit.BodyStalled = out.Stalled >= leastStall || out.WentIdle || out.Reason == verdict.UpstreamTimeout
 	visit.Leave(end)
 	works := x.showsRouteWorks()
 	cached := ""

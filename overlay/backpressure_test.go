@@ -33,7 +33,7 @@ func (n *node) isAuto(path string) bool { return resolved.AutoPressureKeys(n.Con
 func TestPostedDefaultCountsAsWritten(t *testing.T) {
 	fresh := start(t, allAuto)
 	auto := resolved.AutoPressureKeys(fresh.Conf)
-	if len(auto) < 9 {
+	if len(auto) < 7 {
 		t.Fatalf("only %v are auto", auto)
 	}
 	for path := range auto {

@@ -42,7 +42,8 @@ func (f *facts) judgeGuarantees() {
 	}
 	rules := slices.Sorted(maps.Keys(all))
 	for _, rule := range rules[:min(len(rules), maxPerKind)] {
-		detail := fmt.Sprintf("%s busy flows' guarantees exceed the total, so each gets %.0f%% of its guarantee. Raise total_%s, or lower the guarantees",
+		detail := fmt.Sprintf("%s busy flows' guarantees don't fit in the total, so each gets %.0f%% of its guarantee. "+
+			"Raise total_%s, or lower the guarantees",
 			cmp.Or(where[rule], "The"), 100*all[rule].Kept, all[rule].Direction)
 		f.add(Notable, subject{"pools", "", "Shaping rule ", rule}, "can't keep its bandwidth guarantees", time.Time{}, detail)
 	}

@@ -51,7 +51,7 @@ func (m *Memory) PeakAt(key string, at time.Time) (level float64, ok bool) {
 	p, hour := m.profiles[key], hourOf(at)
 	switch weeks := p.levels(hour, week, looksBack); len(weeks) {
 	case 0:
-		return secondHighest(p.levels(hour, day, looksBack))
+		return secondHighest(p.levels(hour, day, 2))
 	case 1: // Another day of the last week must confirm it.
 		level, ok = secondHighest(p.levels(hour, day, week/day))
 		return math.Min(level, weeks[0]), ok

@@ -118,15 +118,19 @@ func TestStoppedUnderLoad(t *testing.T) {
 }
 
 func TestNoCallFailsOnceBackFromASilentFailover(t *testing.T) {
-	proxy := servers.StartProxy(t, newServer(t).addr())
+	r := newServer(t)
+	proxy := servers.StartProxy(t, r.addr())
 	s := opened(t, Config{Addresses: []string{proxy.Addr}, Timeout: outageTimeout}, nil)
 	p := policy(t, 1, bucketOf(1_000_000_000, time.Second, 1_000_000_000))
 	var before, after load
 	before.run(t, s, p, 32)
 	until(t, 30*time.Second, "it runs", func() bool { return before.ok.Load() > 1000 })
 	proxy.Silence()
+	must(t, r.cmd.Process.Signal(syscall.SIGSTOP))
 	until(t, 30*time.Second, "it is noticed", func() bool { return !s.Up() })
 	before.end()
+	proxy.Silence()
+	must(t, r.cmd.Process.Signal(syscall.SIGCONT))
 	until(t, 30*time.Second, "the return is noticed", s.Up)
 
 	after.run(t, s, p, 32)

@@ -227,9 +227,10 @@ func TestLabelsAreBounded(t *testing.T) {
 	}
 	for _, f := range families {
 		for _, m := range f.GetMetric() {
-			allowed["key"] = f.GetName() == "weir_control_misfit"                 // at most 100 entries of the store, never a client's key
-			allowed["name"] = strings.HasPrefix(f.GetName(), "weir_auth_source_") // from the configuration
-			allowed["source"] = f.GetName() == "weir_upstream_discovery_up"       // likewise
+			allowed["key"] = f.GetName() == "weir_control_misfit"                          // at most 100 entries of the store, never a client's key
+			allowed["name"] = strings.HasPrefix(f.GetName(), "weir_auth_source_")          // from the configuration
+			allowed["source"] = f.GetName() == "weir_upstream_discovery_up"                // likewise
+			allowed["override"] = strings.HasPrefix(f.GetName(), "weir_shaping_override_") // likewise
 
 			// These have two fixed values each.
 			allowed["source"] = allowed["source"] || f.GetName() == "weir_http_too_many_requests_total"

@@ -46,6 +46,10 @@ func someSources() Sources {
 			l.Pools = []PoolLoad{{Pool: "api", Load: shaping.Load{Level: 0.9, Known: true}, Shed: [shaping.Bands]uint64{shaping.Low: 11}}}
 			return l, true
 		},
+		Demands: func() []DemandStats { return []DemandStats{{Pool: "api", Permits: 12.5, Forecast: new(30.0)}} },
+		PacingOverrides: func() []OverrideStats {
+			return []OverrideStats{{Rule: "files", Direction: "download", Name: "gold", Bytes: 600, BusyFlows: 2}}
+		},
 		Pacings: func() []PacingStats {
 			return []PacingStats{{Rule: "files", Direction: "download", PacersStats: shaping.PacersStats{Bytes: 1000, Waits: 4, Flows: 2}}}
 		},

@@ -72,7 +72,7 @@ func TestOverridesCanBeSeen(t *testing.T) {
 		return strings.Contains(status, "keep its bandwidth guarantees")
 	})
 	eventually(t, 10*time.Second, "the API and the metrics show the busy flow", func() bool {
-		gold := f.downloadView(0, "total").Overrides[0]
+		gold := (*f.downloadView(0, "total").Overrides)[0]
 		return gold.Name == "gold" && gold.BusyFlows == 1 && gold.Rate > 0 &&
 			w.metric("weir_shaping_override_busy_flows") == 1 && w.metric("weir_shaping_override_bytes_total") > 0
 	})

@@ -32,6 +32,7 @@ var starterEdits = [][2]string{
 	{`\$\{WEIR_CLUSTER_KEY\}`, fleetKey},
 	{`members: \[.*?\]`, `members: [node-0, node-1, node-2]`},
 	{`(?m)^ +connections: .*\n`, ``},
+	{`(?m)^routes: \[(.*)\]`, "routes:\n  - ${1}"},
 	{`(?m)^( +)(demo|endpoints): .*`, "${1}endpoints: [{address: \"@up\"}]\n${1}connections: {max: 4}"},
 	{`(limit|burst): (50|100|120|500)\b`, `${1}: 100000`},
 }
@@ -62,6 +63,8 @@ func startStarter(t *testing.T, file string) *starter {
 	for _, edit := range starterEdits {
 		file = regexp.MustCompile(edit[0]).ReplaceAllString(file, edit[1])
 	}
+	pool := regexp.MustCompile(`(?s)\npools:.*?\n +- name: (\w+)`).FindStringSubmatch(file)[1]
+	file = regexp.MustCompile(`(?m)^routes:.*`).ReplaceAllString(file, "routes:\n  - {name: batch, match: {path: /batch/*}, pool: "+pool+", priority: low}")
 	file += "\nnode: {name: \"@node\", data_dir: \"@data\"}\nadmin: {address: \"@admin\"}\n"
 	gossip := []string{freeAddr(t)}
 	if strings.Contains(file, "@seeds") {
@@ -80,6 +83,9 @@ func startStarter(t *testing.T, file string) *starter {
 func (s *starter) get(user string) (status int, reason string) {
 	n := s.sent.Add(1)
 	url := s.nodes[int(n)%len(s.nodes)].url("/items/")
+	if strings.HasPrefix(user, "batch") {
+		url = strings.Replace(url, "/items/", "/batch/", 1)
+	}
 	if !s.hasStatuses {
 		url += fmt.Sprint(n)
 	}
@@ -101,6 +107,11 @@ func (s *starter) post(path, body, shown string) {
 		}
 		return status < 300 // The members may still be electing a leader.
 	})
+	s.awaitEverywhere(path, shown)
+}
+
+func (s *starter) awaitEverywhere(path, shown string) {
+	s.Helper()
 	for _, w := range s.nodes {
 		eventually(s, 10*time.Second, "each gateway has "+shown, func() bool {
 			_, answer := w.admin("GET", "/api/v1/"+path, "")
@@ -165,24 +176,27 @@ func (s *starter) expectBreakerOpensAndRecovers() {
 }
 
 func (s *starter) expectLowPriorityIsShedFirst() {
-	s.post("policies", `{"name": "batch", "limit": 100000, "when": "user_id.startsWith('batch')", "priority": "low"}`, "batch")
+	// The first policy raises every request's priority, so it must leave some out.
+	narrowed := strings.Replace(firstPolicy, "{", `{"when": "route != 'batch'", `, 1)
+	s.nodes[0].apiShows("PUT", "policies/api-rate-limit", narrowed, 200, "api-rate-limit")
+	s.awaitEverywhere("policies", "route != ")
 	s.isSlow.Store(true)
 	shed := map[string]*atomic.Int64{"batch": {}, "web": {}}
 	var running sync.WaitGroup
 	defer running.Wait()
-	for began := time.Now(); shed["batch"].Load() < 40; time.Sleep(20 * time.Millisecond) { // 100 requests a second, for room for 40
+	for began := time.Now(); shed["batch"].Load() < 40; time.Sleep(40 * time.Millisecond) { // 100 requests a second, for room for 40
 		if time.Since(began) > 30*time.Second {
 			s.Fatalf("only %d requests of low priority were shed", shed["batch"].Load())
 		}
-		for kind, count := range shed {
+		for _, kind := range []string{"batch", "batch", "batch", "web"} {
 			running.Go(func() {
 				if _, reason := s.get(fmt.Sprint(kind, s.sent.Load())); reason == "shed" {
-					count.Add(1)
+					shed[kind].Add(1)
 				}
 			})
 		}
 	}
-	if high := shed["web"].Load(); high > 20 {
+	if high := shed["web"].Load(); high > 5 {
 		s.Errorf("%d requests of high priority were shed beside 40 of low priority", high)
 	}
 }

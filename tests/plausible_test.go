@@ -97,11 +97,11 @@ policies: [{name: each, dimensions: [ip], limit: 1, window: 1h, penalty: {for: 1
 	}
 	expect(200)
 	expect(429)
-	w.apiShows("GET", "metrics?key="+address, "", 200, "2001:db8:1:2::/64")
-	w.ctl(t, "penalties --search "+address, 0, "2001:db8:1:2::/64")
+	w.apiShows("GET", "metrics?key="+address, "", 200, `"key": "2001:db8:1:2::"`)
+	w.ctl(t, "penalties --search "+address, 0, "2001:db8:1:2::")
 	w.ctl(t, "penalties lift "+address, 0)
 	expect(200)
-	w.apiShows("DELETE", "keys/"+address, "", 200, "each")
+	w.apiShows("DELETE", "keys/"+address, "", 200, `"buckets": 1`)
 	expect(200)
 }
 

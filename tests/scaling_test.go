@@ -11,12 +11,12 @@ import (
 	"regexp"
 	"runtime"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"weir/gateway/load"
 	"weir/internal/base/need"
 	"weir/loadgen"
 )
@@ -90,6 +90,40 @@ func TestLongDemandAndTheManualsQuery(t *testing.T) {
 	}
 }
 
+func TestForecastSurvivesARestartAndReachesPrometheus(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second) })
+	w := startWeirAs(t, `
+node: {data_dir: data}
+admin: {address: "@admin"}
+listeners: [{name: web, address: "@web"}]
+pools: [{name: api, endpoints: [{address: "@up"}], connections: {max: 1000}}]
+routes: [{name: api, pool: api}]
+analytics: {interval: 1h}
+`, map[string]string{"up": up.addr}, onReplayClock(t))
+	for range 2 {
+		if strings.Contains(w.metrics(), "weir_pool_demand_forecast{") {
+			t.Error("there is a forecast before the second day has ended")
+		}
+		closeInterval(w)
+		_, err := loadgen.Run(t.Context(), loadgen.Options{URLs: []string{w.url("/")}, Rate: 100, Duration: 5 * time.Second})
+		noError(t, err)
+		for range 23 {
+			closeInterval(w)
+		}
+		time.Sleep(1500 * time.Millisecond) // The next sample stores the hour.
+	}
+	w = w.restartOnReplayClock(t)
+	closeInterval(w)
+	peak := w.metric("weir_pool_demand_forecast")
+	if peak < 40 || peak > 130 {
+		t.Fatalf("the forecast is %v, want about 100", peak)
+	}
+	terminal{t: t, dir: t.TempDir()}.run("weir forecast --admin "+w.addr("admin"), 0, "pool api, with 1000 permits for each server", "Wed 01:00")
+	query, manualsQuery := startPrometheus(t, []*weir{w}), codeBlocks(readPage(t, "../docs/scaling.md"), "promql")
+	eventually(t, 30*time.Second, "the manual's query follows the forecast", func() bool { return query(manualsQuery) == math.Ceil(peak/32) })
+}
+
 func TestLongBusyHost(t *testing.T) {
 	need.Long(t)
 	if runtime.GOOS != "linux" {
@@ -130,7 +164,14 @@ backpressure: {signals: {`+signals+`}, load_shedding: {shedding_rate: 0.1}}
 		shed, factor := react(watching)
 		return shed >= 5 && factor < 0.7
 	})
-	var view struct{ Load load.View }
+	var view struct {
+		Load struct {
+			Signals map[string]struct {
+				Value float64
+				Off   bool
+			}
+		}
+	}
 	unaware.decodeAdmin("GET", "backpressure", &view)
 	if shed, factor := react(unaware); shed > 0 || factor < 1 {
 		t.Errorf("without the setting, %d requests are shed and the factor is %v", shed, factor)

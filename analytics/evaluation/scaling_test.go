@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"weir/predict"
+	peaks "weir/predict"
 )
 
 const (
@@ -25,12 +25,12 @@ type bill struct{ unserved, serverMinutes float64 }
 // autoscale replays a demand for each minute, in servers. It counts from a minute on.
 func autoscale(demand []float64, from int, usesForecast bool) (b bill) {
 	now := firstMonday
-	memory := &predict.Memory{Clock: func() (time.Time, bool) { return now, true }}
-	var peaks predict.Peaks
+	memory := &peaks.Memory{Clock: func() (time.Time, bool) { return now, true }}
+	var learner peaks.Peaks
 	var wanted, paid []float64
 	for minute, needed := range demand {
 		now = firstMonday.Add(time.Duration(minute) * time.Minute)
-		peaks.Note(memory, "api", needed)
+		learner.Note(memory, "api", needed)
 		aim := needed
 		if forecast, ok := memory.NextPeak("api"); ok && usesForecast {
 			aim = max(aim, forecast)
@@ -86,7 +86,7 @@ func demandOf(s series) (demand []float64) {
 
 func TestForecastPaysForWeekdaySteps(t *testing.T) {
 	for _, from := range []int{0, weekMinutes} {
-		if removed, added := gain(weekdaySteps(), from); math.Round(100*removed) < 90 || added > 0.05 {
+		if removed, added := gain(weekdaySteps(), from); removed < 0.9 || added > 0.05 {
 			t.Errorf("from minute %d, the forecast removes %.1f%% of the unserved requests for %.1f%% more server hours", from, 100*removed, 100*added)
 		}
 	}

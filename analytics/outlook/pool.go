@@ -6,6 +6,7 @@ import "time"
 type Pool struct {
 	Pool             string     `json:"pool" doc:"The pool's name."`
 	PermitsPerServer int        `json:"permits_per_server,omitempty" doc:"The number of requests that the gateways together send to one server at a time. Omitted unless the pool sets connections.max."`
+	Gateways         int        `json:"gateways" doc:"The number of gateways in the fleet."`
 	Hours            []PoolHour `json:"hours" doc:"The hours that have at least two days of history."`
 }
 

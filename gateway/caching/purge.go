@@ -63,9 +63,13 @@ func (g *Registry) purge(p cache.Purge) (n int) {
 		return 0
 	}
 	// The key of a URL lacks the parameters that its route removes.
-	if base, query, hasQuery := strings.Cut(p.Value, "?"); hasQuery && p.Kind == cache.PurgeURL {
+	if base, query, hasQuery := strings.Cut(p.Value, "?"); hasQuery && (p.Kind == cache.PurgeURL || p.Kind == cache.PurgePrefix) {
 		for _, removed := range *g.removed.Load() {
-			if url := string(appendQueryWithout([]byte(base), query, removed)); url != p.Value {
+			switch url := string(appendQueryWithout([]byte(base), query, removed)); url {
+			case p.Value:
+			case base: // As a prefix, it would cover other paths.
+				n += c.Purge(cache.Purge{Kind: cache.PurgeURL, Value: url})
+			default:
 				n += c.Purge(cache.Purge{Kind: p.Kind, Value: url})
 			}
 		}

@@ -397,7 +397,7 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		e.Stream.Seat, e.Stream.Idle = "until the 101 response; then the connection counts as one of the pool's tunnels", "set by the listener's limits.idle_timeout"
 	} else if c.Hold == "request" {
 		e.Stream.Seat = "until the request has an endpoint"
-	} else if !rt.HoldsSeat {
+	} else if !rt.HoldsSeat || (e.Bandwidth != nil && e.Bandwidth.Download > 0) {
 		e.Stream.Seat = "until the response begins"
 	}
 	if p := targets[0].Pool; r.IsGRPC() && p.Conf.Protocol != "http1" {

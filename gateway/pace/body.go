@@ -1,7 +1,6 @@
 package pace
 
 import (
-	"slices"
 	"time"
 
 	"weir/internal/base/mono"
@@ -9,7 +8,12 @@ import (
 	"weir/shaping"
 )
 
-const pollEvery = 50 * time.Millisecond // how often a waiting body checks that it is still wanted
+const (
+	pollEvery = 50 * time.Millisecond // how often a waiting body checks that it is still wanted
+
+	// A waiting piece is booked anew once its flow's rate has fallen by this factor, or it would put the flow in debt for seconds.
+	steepFall = 4
+)
 
 // Body paces one body, or one direction of a tunnel. The zero value never waits. It belongs to one goroutine at a time.
 type Body struct {
@@ -20,7 +24,7 @@ type Body struct {
 
 	pacers     *pacers
 	key        shaping.Key     // of the rule's dimension
-	class      uint64          // id of the override that the request has matched
+	class      classID         // the override that the request has matched
 	lanes      *[]lane         // those in which the flows are held
 	meter      *meter          // may be nil
 	sharedRule *bandwidth.Rule // nil unless the gateways share the rule, like sharedFlow
@@ -39,16 +43,26 @@ func (b *Body) Next(n int, before, gone func() bool) int {
 	w := waiter{now: mono.Now(), pacers: b.pacers, waited: &b.Waited, before: before, gone: gone}
 	defer w.end()
 	b.follow(w.now)
-	n = min(n, b.flow.Chunk(w.now))
+	chunk := b.flow.Chunk(w.now)
+	n = min(n, chunk)
 	if b.sharedFlow != nil {
 		if n = b.nextShared(n, &w); n == 0 {
 			return 0
 		}
 	}
-	for wait := b.flow.Reserve(&b.turn, n, w.now); wait > 0; wait = b.turn.Wait(w.now) {
+	for wait := b.flow.Reserve(&b.turn, n, w.now); wait > 0; {
 		if !w.sleep(wait) {
 			b.turn.Cancel(n, w.now)
 			return 0
+		}
+		waitsForShare := wait > pollEvery && b.sharedFlow == nil
+		if waitsForShare && b.flow.Chunk(w.now) <= chunk/steepFall {
+			b.turn.Cancel(n, w.now)
+			chunk = b.flow.Chunk(w.now)
+			n = min(n, chunk)
+			wait = b.flow.Reserve(&b.turn, n, w.now)
+		} else {
+			wait = b.turn.Wait(w.now)
 		}
 	}
 	if b.meter != nil {
@@ -64,14 +78,15 @@ func (b *Body) follow(now mono.Time) {
 		return
 	}
 	b.lanes = lanes
-	tier := max(0, slices.IndexFunc(*lanes, func(l lane) bool { return l.class == b.class }))
+	tier := b.class.findIn(*lanes)
 	own := (*lanes)[tier]
-	flow := b.pacers.local.Hold(shaping.Key{Hi: b.key.Hi ^ own.class, Lo: b.key.Lo}, tier, now)
+	flow := b.pacers.local.Hold(shaping.Key{Hi: b.key.Hi ^ own.condition, Lo: b.key.Lo}, tier, now)
 	if b.flow != nil {
 		b.turn.Cancel(0, now)
 		b.flow.Release(now)
 	}
 	b.flow = flow
+	b.class = own.classID
 	b.meter = own.meter
 	b.share(own.shared, now)
 }

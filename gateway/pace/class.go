@@ -3,6 +3,7 @@ package pace
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,10 +17,16 @@ import (
 
 // class is the flows of one override, or those that match none.
 type class struct {
-	id   uint64 // identity across reloads; 0 for the rule's own flows
-	name string
+	classID
+	name string        // in metrics
 	when *expr.Program // nil for the rule's own flows
 	text string        // the condition, without secrets
+}
+
+// classID recognizes an override after a reload. It is zero for the rule's own flows.
+type classID struct {
+	condition uint64 // hash of the condition
+	ownName   string // name in the file, or ""
 }
 
 func compileClasses(c *config.Shaping, rules *request.Rules) ([]class, error) {
@@ -30,12 +37,12 @@ func compileClasses(c *config.Shaping, rules *request.Rules) ([]class, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s.when: %w", position, err)
 		}
-		rules.Guard(when.Reads())
+		rules.GuardWhereRead(when.Reads())
 		classes = append(classes, class{
-			id:   numberOf("override", cmp.Or(o.Name, o.When)),
-			name: cmp.Or(o.Name, position),
-			when: when,
-			text: rules.Secrets.Expression(o.When),
+			classID: classID{condition: numberOf("override", o.When), ownName: o.Name},
+			name:    cmp.Or(o.Name, position),
+			when:    when,
+			text:    rules.Secrets.Expression(o.When),
 		})
 	}
 	return classes, nil
@@ -92,27 +99,36 @@ func (d *direction) isUnlimited(class int) bool { return d.conf.Tiers[class] == 
 
 // lane is the state of a class in one direction.
 type lane struct {
-	class  uint64          // its id
+	classID
+	name   string
 	shared *bandwidth.Rule // nil unless the gateways share the rule
 	meter  *meter          // nil unless the rule has overrides
 }
 
 func (p *pacers) lane(class int) lane { return (*p.lanes.Load())[class] }
 
+// findIn returns the index of the lane with the same condition, or else the same name. Without one, that is the rule's own.
+func (id classID) findIn(lanes []lane) int {
+	if i := slices.IndexFunc(lanes, func(l lane) bool { return l.condition == id.condition }); i >= 0 {
+		return i
+	}
+	return max(0, slices.IndexFunc(lanes, func(l lane) bool { return l.ownName == id.ownName }))
+}
+
 // setLanes tells the running bodies of a change. shared has the classes by their fleetIDs, and is nil for a local rule.
 func (p *pacers) setLanes(classes []class, fleetIDs []uint64, shared map[uint64]*bandwidth.Rule) {
-	meters := map[uint64]*meter{}
+	meters := map[string]*meter{}
 	for _, l := range *cmp.Or(p.lanes.Load(), new([]lane)) {
-		meters[l.class] = l.meter
+		meters[l.name] = l.meter
 	}
 	lanes := make([]lane, len(classes))
 	for i, c := range classes {
-		lanes[i].class = c.id
+		lanes[i] = lane{classID: c.classID, name: c.name}
 		if shared != nil {
 			lanes[i].shared = shared[fleetIDs[i]]
 		}
 		if len(classes) > 1 {
-			lanes[i].meter = cmp.Or(meters[c.id], new(meter))
+			lanes[i].meter = cmp.Or(meters[c.name], new(meter))
 		}
 	}
 	p.lanes.Store(&lanes)

@@ -81,7 +81,7 @@ func (w *world) arrive(groups []tenants) {
 		off := math.Abs(got[names[i]]/want - 1)
 		worst = max(worst, off)
 		if off > 0.1 {
-			w.t.Fatalf("%s got %.0f bytes per second, want %.0f", names[i], got[names[i]], want)
+			w.t.Errorf("%s got %.0f bytes per second, want %.0f", names[i], got[names[i]], want)
 		}
 	}
 	w.t.Logf("largest error: %.1f %%", 100*worst)
@@ -97,8 +97,8 @@ func TestLinkIsDividedLikeTheOracle(t *testing.T) {
 					w.t.Errorf("got the view %+v", w.view(0))
 				}
 			}
-			simulate(t, 1, 1, goldRule(l.gold), test)
-			simulate(t, 1, 3, "scope: cluster, "+goldRule(l.gold), test)
+			t.Run("local", func(t *testing.T) { simulate(t, 1, 1, goldRule(l.gold), test) })
+			t.Run("cluster", func(t *testing.T) { simulate(t, 1, 3, "scope: cluster, "+goldRule(l.gold), test) })
 		})
 	}
 }
@@ -123,6 +123,7 @@ func TestRunningBodiesFollowTheirOverride(t *testing.T) {
 	const (
 		a       = `{when: 'tenant == "a"', name: first, guarantee: 3MiB}`
 		b       = `{when: 'tenant == "b"', download: 1MiB}`
+		bNamed  = `{when: 'tenant == "b"', name: second, download: 512KiB}`
 		aEdited = `{when: 'tenant in ["a", "z"]', name: first, weight: 4}`
 	)
 	for scope, gateways := range map[string]int{"local": 1, "cluster": 3} {
@@ -140,9 +141,11 @@ func TestRunningBodiesFollowTheirOverride(t *testing.T) {
 				w.everywhere(tenant)
 			}
 			w.expect(3*time.Second, rates{"a": 4 * mib, "b": mib, "c": mib})
+			reload(a, bNamed)
+			w.expect(3*time.Second, rates{"b": 512 * kib})
 			reload(b, aEdited)
 			w.expect(3*time.Second, rates{"a": 4 * mib, "b": mib, "c": mib})
-			v := w.view(0).Overrides[1]
+			v := (*w.view(0).Overrides)[1]
 			ratesShown := math.Abs(float64(v.FlowRate)/(4*mib)-1) < 0.1 && math.Abs(float64(v.Rate*int64(gateways))/(4*mib)-1) < 0.1
 			if v.Name != "first" || v.BusyFlows != 1 || !ratesShown {
 				w.t.Errorf("%s: got the view %+v", scope, v)
@@ -175,4 +178,19 @@ func TestOnlyAnOverrideHasALimit(t *testing.T) {
 		w.everywhere("free")
 		w.expect(2*time.Second, rates{"free": mib})
 	})
+}
+
+func TestGuaranteeBesideManySlowFlows(t *testing.T) {
+	for _, free := range []int{200, 1000} {
+		simulate(t, 1, 1, `total_download: 1MiB, overrides: [{when: 'tenant == "gold"', weight: 4, guarantee: 256KiB}]`, func(w *world) {
+			for i := range free {
+				w.start(client{tenant: fmt.Sprint(i), at: []int{0}})
+			}
+			time.Sleep(3 * time.Second)
+			w.everywhere("gold")
+			time.Sleep(3 * time.Second)
+			share := 768.0 * kib / float64(free+4)
+			w.expect(time.Minute, rates{"gold": 256*kib + 4*share, "7": share, "": mib})
+		})
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"weir/config"
@@ -141,7 +142,7 @@ func compileRule(c *config.Shaping, rules *request.Rules) (rule *Rule, err error
 		d.fleetIDs = []uint64{numberOf("shaping", c.Name, meaning, name)}
 		for j := 1; j < len(d.conf.Tiers); j++ { // Gateways share an override only if they agree on all of it.
 			t := d.conf.Tiers[j]
-			d.fleetIDs = append(d.fleetIDs, numberOf(d.fleetIDs[0], rule.classes[j].id, t.Rate, t.Burst, t.Guarantee, t.Weight))
+			d.fleetIDs = append(d.fleetIDs, numberOf(d.fleetIDs[0], rule.classes[j].condition, t.Rate, t.Burst, t.Guarantee, t.Weight))
 		}
 	}
 	rule.identity = identity.Of("shaping", c.Name, meaning, rule.directions[download].conf.Flows > 0, rule.directions[upload].conf.Flows > 0)
@@ -236,8 +237,10 @@ func (s *Set) sharedLimits() map[uint64]bandwidth.Limits {
 // ForRoute returns the rule of a route, or nil.
 func (s *Set) ForRoute(name string) *Rule { return cmp.Or(s.byRoute[name], s.everywhere) }
 
-// LimitsDownload reports whether r slows responses down. A nil rule does not.
-func (r *Rule) LimitsDownload() bool { return r != nil && r.directions[download].pacers != nil }
+// LimitsDownload reports whether r slows all responses down. A nil rule does not.
+func (r *Rule) LimitsDownload() bool {
+	return r != nil && !slices.Contains(r.directions[download].conf.Tiers, unlimited)
+}
 
 // Apply puts both bodies of a request under r, until their End. It does nothing if r is nil or they are paced already.
 func (r *Rule) Apply(req *request.Request, down, up *Body, now mono.Time) {
@@ -256,7 +259,7 @@ func (r *Rule) Apply(req *request.Request, down, up *Body, now mono.Time) {
 		if d := &r.directions[i]; d.pacers != nil && !d.isUnlimited(class) {
 			b.pacers = d.pacers
 			b.key = key
-			b.class = r.classes[class].id
+			b.class = r.classes[class].classID
 			b.follow(now)
 		}
 	}

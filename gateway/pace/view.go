@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"cmp"
 	"math"
 	"strings"
 	"time"
@@ -19,8 +20,8 @@ type View struct {
 	Waiting   int    `json:"waiting" doc:"The number of transfers waiting for bandwidth on this gateway."`
 	Bytes     uint64 `json:"bytes" doc:"The number of bytes transferred under this rule on this gateway."`
 
-	Overrides      []ClassView `json:"overrides,omitempty" doc:"The flows of each override, followed by those that match none. Present only if the rule has overrides."`
-	GuaranteesKept *float64    `json:"guarantees_kept,omitempty" doc:"The share of their guarantees that the busy flows get, from 0 to 1. Present only once the guarantees have exceeded the total for three seconds."`
+	Overrides      *[]ClassView `json:"overrides,omitempty" doc:"The flows of each override, followed by those that match none. Present only if the rule has overrides."`
+	GuaranteesKept *float64     `json:"guarantees_kept,omitempty" doc:"The share of their guarantees that the busy flows get, from 0 to 1. Present only once the guarantees have not fit in the total for three seconds."`
 
 	// The other fields are set only for a rule with scope: cluster.
 	Scope     string `json:"scope,omitempty" doc:"Set to cluster if the rule is shared by the fleet. Omitted for local rules."`
@@ -58,7 +59,7 @@ func (s *Set) Stats() (all []telemetry.PacingStats) {
 // OverrideStats returns the metrics of each limited direction of each override.
 func (s *Set) OverrideStats() (all []telemetry.OverrideStats) {
 	for _, v := range s.Views() {
-		for _, c := range v.Overrides {
+		for _, c := range *cmp.Or(v.Overrides, new([]ClassView)) {
 			all = append(all, telemetry.OverrideStats{Rule: v.Rule, Direction: v.Direction, Name: c.Name, Bytes: c.Bytes, BusyFlows: c.BusyFlows})
 		}
 	}
@@ -76,7 +77,9 @@ func (s *Set) Views() []View {
 			}
 			st := p.stats()
 			v := View{Rule: rule.name, Direction: name, Flows: st.Flows, Waiting: st.Waiting, Bytes: st.Bytes}
-			v.Overrides = rule.classViews(&rule.directions[i], mono.Now())
+			if classes := rule.classViews(&rule.directions[i], mono.Now()); classes != nil {
+				v.Overrides = &classes // A slice would keep programs from comparing views.
+			}
 			kept, lasted := p.local.Shortfall(mono.Now())
 			shared := p.lane(0).shared
 			if shared != nil {

@@ -19,19 +19,30 @@ const longBody = time.Millisecond
 // demandState turns a pool's counters into its demand. Only Registry.Tick uses the fields that are not atomic.
 type demandState struct {
 	streamed atomic.Int64  // nanoseconds for which bodies have held permits since the last sample
-	unqueued atomic.Uint64 // requests that had no memory to queue
+	quickest atomic.Int64  // nanoseconds of the shortest wait for a head since then, or 0
+	unsent   atomic.Uint64 // requests that found no memory to queue, or no endpoint
 	permits  atomic.Uint64 // the result, as float bits
 
 	meter     demand.Meter
 	peaks     predict.Peaks
 	at        mono.Time                 // time of the last sample
-	unsent    float64                   // see Pool.countUnsent
+	offset    float64                   // last result of Pool.countUnsent
 	endpoints map[uint64]endpointCounts // by the balancer's id
 }
 
 type endpointCounts struct {
 	leases, failures uint64
 	waits            balancer.Waits
+}
+
+// note takes the times of a response that has held a permit. It rarely writes. A lost race only misses one quick response.
+func (d *demandState) note(head, body time.Duration) {
+	if quickest := d.quickest.Load(); quickest == 0 || int64(head) < quickest {
+		d.quickest.Store(int64(max(1, head)))
+	}
+	if body > longBody {
+		d.streamed.Add(int64(body))
+	}
 }
 
 // measureDemand takes a sample, if one is due.
@@ -42,8 +53,9 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 		return
 	}
 	unsent := p.countUnsent()
-	s.Arrivals = unsent - d.unsent
+	s.Arrivals = unsent - d.offset
 	s.Streamed = time.Duration(d.streamed.Swap(0))
+	s.Quickest = time.Duration(d.quickest.Swap(0))
 	counts := make(map[uint64]endpointCounts, len(d.endpoints))
 	for _, e := range p.balancer.Stats().Endpoints {
 		last, next := d.endpoints[e.ID], endpointCounts{e.Leases, e.Failures + e.Faults, e.Waits}
@@ -60,14 +72,14 @@ func (p *Pool) measureDemand(history *predict.Memory, now mono.Time) {
 		d.permits.Store(math.Float64bits(d.meter.Permits()))
 	}
 	d.at = now
-	d.unsent = unsent
+	d.offset = unsent
 	d.endpoints = counts
 }
 
 // countUnsent returns what must be added to all attempts so far to get all requests that have wanted a permit.
 func (p *Pool) countUnsent() float64 {
 	gate := p.gate.Stats()
-	refused := p.load.ShedCount() + p.demand.unqueued.Load()
+	refused := p.load.ShedCount() + p.demand.unsent.Load()
 	for reason := range shaping.Refusal(shaping.Refusals) {
 		refused += gate.Of(reason)
 	}

@@ -108,8 +108,8 @@ func TestOnlyDefaultsAreLenient(t *testing.T) {
 	f := func(yaml string, wantWait time.Duration, wantLenient bool) {
 		t.Helper()
 		p := newRig(t, yaml).pool
-		if p.gateConf.LongWait != wantWait || p.balance.LenientBreakers != wantLenient {
-			t.Errorf("the queue waits %v, and lenient breakers are %v", p.gateConf.LongWait, p.balance.LenientBreakers)
+		if wait := max(p.gateConf.MaxWait, p.gateConf.LongWait); wait != wantWait || p.balance.LenientBreakers != wantLenient {
+			t.Errorf("the queue waits %v, and lenient breakers are %v", wait, p.balance.LenientBreakers)
 		}
 	}
 	f(plainPool(1, ""), 30*time.Second, true)

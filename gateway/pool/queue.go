@@ -18,7 +18,7 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 			need = budget.Urgent
 		}
 		if !v.Memory.Hold(budget.RequestOverhead, need) {
-			v.Pool.demand.unqueued.Add(1)
+			v.Pool.demand.unsent.Add(1)
 			return verdict.NoMemory
 		}
 		defer v.Memory.Hold(-budget.RequestOverhead, budget.Forced)

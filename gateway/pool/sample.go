@@ -35,10 +35,12 @@ func (v *Visit) returnPermit(now mono.Time) {
 	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
 		p.gate.NoteLongWait(v.wasAbandoned(), now)
 	}
-	if body := now.Sub(v.HeadAt); body > longBody && v.HeadAt != 0 && r.Fault == NoFault {
-		v.Pool.demand.streamed.Add(int64(body))
-	}
+	before := v.seat
 	v.seat.LeaveWith(o, head)
+	wasHeld := v.seat != before // A stream has given its permit back before it ends.
+	if wasHeld && o.Sample == shaping.Success && !v.BodyStalled {
+		v.Pool.demand.note(v.HeadAt.Sub(v.Begun), now.Sub(v.HeadAt))
+	}
 }
 
 // wasAbandoned reports whether the client left, or the request's time ran out, before the response began.

@@ -41,8 +41,9 @@ type Visit struct {
 	Degraded load.Features                            // switched off when the request arrived
 	Begun    mono.Time                                // when the current attempt began; waits in the pool move it forward
 
-	Overrides *Overrides // of the request's route; may be nil
-	Route     uint32     // see shaping.Observation.Route
+	BodyStalled bool       // whether the response's body stalled; set it before Leave
+	Overrides   *Overrides // of the request's route; may be nil
+	Route       uint32     // see shaping.Observation.Route
 
 	HasStandby  bool // a fallback answers if no endpoint is healthy, so failed probes have the last word
 	LongPoll    bool // the endpoint delays its response on purpose, so Lease frees the permit and the wait is not measured
@@ -190,6 +191,9 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 	} else {
 		v.Pool.balancer.Budget().Request(v.Begun) // only here, so that refused requests earn no retries
 		miss := v.pickFirst()
+		if miss != balancer.OK {
+			v.Pool.demand.unsent.Add(1)
+		}
 		if miss == balancer.NoRoom && v.isTied() {
 			return nil, verdict.Verdict{Reason: verdict.QueueFull, Detail: "all connections to the client's endpoint are in use"}
 		}

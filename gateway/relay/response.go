@@ -337,11 +337,14 @@ func (r *Relay) DeliverStored() (v verdict.Verdict) {
 var noTrailers http1.Head
 
 // AddFields adds the fields of the limits and of the route to a response.
-func (r *Relay) AddFields(h *http1.Head) { r.addFields(h, false) }
+func (r *Relay) AddFields(h *http1.Head) {
+	isFallbacksError := r.Reason != verdict.Pass && h.Status >= http.StatusBadRequest
+	r.addFields(h, isFallbacksError)
+}
 
-func (r *Relay) addFields(h *http1.Head, isEndpointsError bool) {
+func (r *Relay) addFields(h *http1.Head, isError bool) {
 	r.AddServiceFields(h)
-	if isEndpointsError {
+	if isError {
 		r.Route.Response.AddToError(h, r.Request)
 	} else {
 		r.Route.Response.AddTo(h, r.Request)

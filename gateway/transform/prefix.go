@@ -109,7 +109,7 @@ func (m mount) publicLocation(location string) string {
 			origin = "https://" + m.clientHost
 		}
 		location = origin + path
-	case isSameHost(host, m.sentHost), isSameHost(host, m.endpoint):
+	case isSameHost(host, m.sentHost), isSameHost(host, m.endpoint), m.isRewrittenHost(host):
 		origin = ""
 	case m.hasEndpointsPort(origin, host):
 		origin = m.publicOrigin(strings.TrimSuffix(origin, host))
@@ -124,6 +124,12 @@ func (m mount) publicLocation(location string) string {
 		path = m.stripped + path[len(m.added):]
 	}
 	return origin + "/" + strings.TrimLeft(path, "/\\\t") // Browsers would read two slashes as the start of a host.
+}
+
+// isRewrittenHost reports whether a host is the one from rewrite.host, with the endpoint's port.
+func (m mount) isRewrittenHost(host string) bool {
+	client, endpoint := url.URL{Host: m.clientHost}, url.URL{Host: m.endpoint}
+	return !strings.EqualFold(m.sentHost, client.Hostname()) && strings.EqualFold(host, m.sentHost+":"+endpoint.Port())
 }
 
 // hasEndpointsPort reports whether a URL has the client's host name with the endpoint's own port, which the client's can replace.

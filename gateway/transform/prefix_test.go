@@ -31,6 +31,7 @@ func TestPublicLocation(t *testing.T) {
 		{local, "http://a.test/x", "http://a.test:8000/x"},
 		{local, "https://a.test/x", "https://a.test/x"},
 		{mount{clientHost: "a.test:8000", endpoint: "b:8443"}, "https://a.test:8443/x", "https://a.test:8443/x"},
+		{mount{clientHost: "a.test", sentHost: "inner", endpoint: "b:3000"}, "http://inner:3000/x", "/x"},
 		{plain, "../x", "../x"},
 		{plain, "app://a.test/x", "app://a.test/x"},
 		{told, "/wiki/page", "/wiki/page"},

@@ -95,7 +95,7 @@ func newSite(t *testing.T, seed uint64) *site {
 	s.fillInFile()
 	if seed%3 == 2 {
 		s.history.note("the concurrency limit is adaptive")
-		s.replace("concurrency: {", "concurrency: {algorithm: gradient, ")
+		s.replace("backpressure: {", "backpressure: {concurrency: {algorithm: gradient}, ")
 		s.replace(fmt.Sprintf("    connections: {max: %d}", appWorkers), "")
 	}
 	if seed%4 == 0 {

@@ -168,7 +168,7 @@ func TestDiffSaysWhatAutoDoes(t *testing.T) {
 	}
 	f("listeners[0].limits.header_timeout", "5s", "header_timeout: auto (1m, or 5s while the listener is more than half full) -> 5s")
 	f("listeners[0].limits.header_timeout", "9s", "half full) -> 9s")
-	f("pools[0].connections.max", 8, "that wait runs out) -> auto (10s, or 500ms while")
+	f("pools[0].connections.max", 8, "auto (30s) -> auto (10s, or 500ms while")
 	f("backpressure.global", true, "+ backpressure.queue.max_length: auto (10000)")
 	f("routes[0].timeout", "${T:-auto}", "-> ${T:-auto}")
 }

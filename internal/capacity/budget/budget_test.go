@@ -50,10 +50,10 @@ func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
 
 func TestOverdraftFollowsTheMemoryInUse(t *testing.T) {
 	b, busy, other, _ := threePools(Limits{All: 1000, Documents: 300, Shared: true, Process: 4000})
-	inUse := int64(3000)
+	inUse := int64(2200)
 	b.inUse = func() int64 { return inUse }
 	expect(t, "new bodies in a full process", fill(busy, Normal), 670)
-	inUse = 1000
+	inUse = 200
 	expect(t, "with 2,600 bytes below the ceiling", fill(busy, Normal), 2600)
 	expect(t, "spare bytes", fill(busy, Spare), 2600)
 	expect(t, "with small requests", fill(busy, Urgent), 2800)

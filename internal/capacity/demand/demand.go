@@ -1,9 +1,13 @@
 // Package demand works out how many permits a pool's traffic needs, by Little's law: the rate at which requests want a
-// permit, times how long they usually hold one. A server that is overloaded or hung responds late, which must not count as
-// demand, so the usual time leaves such spells out.
+// permit, times how long they usually hold one.
+//
+// A server that is overloaded or hung responds late, which must not count as demand. But responses also get slower when clients
+// ask for slower paths. So a slow spell becomes the baseline only if the servers keep up with the requests, if some requests
+// are as quick as before, or after ten minutes.
 package demand
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -12,17 +16,18 @@ const (
 	// Every is the time between two samples.
 	Every = time.Second
 
-	recentSamples = 10 // Demand is the mean of so many.
+	recentSamples = 10 // number of samples whose mean is the demand
 
-	// A batch of responses is judged once it has so many, or is so old.
-	batchSize = 100
-	batchTime = 10 * time.Second
+	batchSize = 100              // number of responses that complete a batch
+	batchTime = 10 * time.Second // age that completes a smaller batch
 
-	memory     = 10 * time.Minute // The usual time rests on the responses of so long at the busiest rate.
-	busiestFor = 24 * time.Hour   // time in which the busiest rate fades
-	slowSpell  = 10 * time.Minute // A slower time becomes usual after this,
-	outnumber  = 100              // or once its responses outnumber the usual ones so many times.
-	maxFailed  = 0.25             // share of failures above which a batch says nothing about the usual time
+	memory       = 10 * time.Minute // span of the responses behind the usual time, at the busiest rate
+	firstMemory  = 15 * time.Second // that span during firstBodies
+	firstBodies  = 2 * time.Minute  // time after the first response in which the first long bodies end
+	busiestFor   = 24 * time.Hour   // time in which the busiest rate fades
+	spellLasts   = 10 * time.Minute // time after which any slow spell is the new baseline
+	healthyLasts = 10 * time.Second // time after which a slow spell of healthy servers is
+	maxFailed    = 0.25             // share of failures above which a batch says nothing about the usual time
 )
 
 // Sample is what has happened in a pool since the last sample.
@@ -30,9 +35,11 @@ type Sample struct {
 	Took     time.Duration
 	Arrivals float64 // requests that have wanted a permit
 
-	Responses, Failures float64       // attempts that have ended, and those of them that failed
-	Waited              time.Duration // by those for their heads, together
-	Streamed            time.Duration // for which bodies have held permits after that, together
+	Responses float64       // attempts that have ended
+	Failures  float64       // failed ones among them
+	Waited    time.Duration // total wait for the responses' heads
+	Streamed  time.Duration // total time for which their bodies then held permits
+	Quickest  time.Duration // shortest wait for a head, or 0
 }
 
 func (s *Sample) add(more Sample) {
@@ -42,6 +49,9 @@ func (s *Sample) add(more Sample) {
 	s.Failures += more.Failures
 	s.Waited += more.Waited
 	s.Streamed += more.Streamed
+	if more.Quickest > 0 {
+		s.Quickest = min(cmp.Or(s.Quickest, more.Quickest), more.Quickest)
+	}
 }
 
 // Meter follows one pool. The zero value is ready. It is not safe for concurrent use.
@@ -49,11 +59,15 @@ type Meter struct {
 	recent [recentSamples]Sample
 	next   int    // index in recent
 	batch  Sample // responses that have not been judged
-	slow   Sample // the present spell of slow batches
 
-	head, body float64 // usual seconds for each response
-	weight     float64 // number of responses behind those
-	busiest    float64 // responses per second
+	head, body float64       // usual seconds for each response
+	weight     float64       // number of responses behind those
+	busiest    float64       // responses per second
+	age        time.Duration // time covered by the judged batches
+
+	slowFor    time.Duration // length of the present spell of slow heads
+	healthyFor time.Duration // its latest part in which the servers seemed healthy
+	longFor    time.Duration // length of the present spell of long bodies
 }
 
 // Add takes the next sample, and returns the demand during it.
@@ -63,7 +77,6 @@ func (m *Meter) Add(s Sample) (permits float64) {
 	m.batch.add(s)
 	switch b := m.batch; {
 	case b.Responses == 0:
-		m.batch = Sample{Streamed: b.Streamed}
 	case b.Responses >= batchSize || b.Took >= batchTime || m.weight == 0:
 		m.judge(b)
 		m.batch = Sample{}
@@ -95,17 +108,51 @@ func (m *Meter) judge(b Sample) {
 	head, rate := b.Waited.Seconds()/b.Responses, b.Responses/b.Took.Seconds()
 	m.busiest = max(rate, m.busiest*math.Exp(-b.Took.Seconds()/busiestFor.Seconds()))
 	chance := 1.25 + 3/math.Sqrt(b.Responses) // The mean of few responses varies more.
+	m.age += b.Took
 	switch {
 	case m.weight > 0 && head > chance*m.head:
-		if m.slow.add(b); m.slow.Took < slowSpell && m.slow.Responses < outnumber*m.weight {
+		if !m.acceptsSlow(b) {
 			return
 		}
 		m.weight = 0
-	case head < m.head/chance && rate >= m.busiest/4: // The pool was in trouble, and this is more than a night's health checks.
+	case head < m.head/chance && rate >= m.busiest/4: // The pool may have been in trouble. This is more than a night's health checks.
 		m.weight = 0
 	}
-	m.slow = Sample{}
-	m.weight = min(m.weight, m.busiest*memory.Seconds()) + b.Responses
+	m.slowFor = 0
+	m.healthyFor = 0
+	body, span := m.judgeBodies(b, chance), memory
+	if m.age < firstBodies {
+		span = firstMemory
+	}
+	m.weight = min(m.weight, m.busiest*span.Seconds()) + b.Responses
 	m.head += (head - m.head) * b.Responses / m.weight
-	m.body += (b.Streamed.Seconds()/b.Responses - m.body) * b.Responses / m.weight
+	m.body += (body - m.body) * b.Responses / m.weight
+}
+
+// acceptsSlow takes a batch of a slow spell, and reports whether the spell is the new baseline.
+func (m *Meter) acceptsSlow(b Sample) bool {
+	keepsUp := math.Abs(b.Arrivals-b.Responses) <= 0.1*b.Responses+math.Sqrt(b.Responses)
+	hasQuickOnes := b.Quickest > 0 && b.Quickest.Seconds() <= 1.25*m.head+0.001
+	m.slowFor += b.Took
+	m.healthyFor += b.Took
+	if b.Failures > 0.01*b.Responses || !(keepsUp || hasQuickOnes) {
+		m.healthyFor = 0
+	}
+	// The first batch of an overload may have begun before it.
+	return m.slowFor >= spellLasts || (m.healthyFor >= healthyLasts && m.slowFor > b.Took)
+}
+
+// judgeBodies returns the seconds for each body that a batch counts with. One large download makes a batch long. A run of long
+// batches shows a server that queues behind its heads.
+func (m *Meter) judgeBodies(b Sample, chance float64) float64 {
+	body, isSpell := b.Streamed.Seconds()/b.Responses, m.longFor > 0 && m.longFor < spellLasts
+	if m.age < firstBodies || body <= chance*(m.head+m.body) {
+		m.longFor = 0
+		return body
+	}
+	m.longFor += b.Took
+	if isSpell {
+		return m.body
+	}
+	return body
 }

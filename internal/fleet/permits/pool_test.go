@@ -115,6 +115,9 @@ func TestEditsAtOneGatewayAfterAnother(t *testing.T) {
 			if s.peak != peak {
 				t.Errorf("%s: the server has %d requests, want %d", what, s.peak, peak)
 			}
+			if problem != "" {
+				w.run(changeTakes)
+			}
 			wantProblem(t, w.gateways[1], problem)
 		}
 		configure := func(i int, s Settings) func() { return func() { w.gateways[i].pool.Configure(s, w.now()) } }
@@ -172,7 +175,7 @@ func TestRenamedPoolIsReported(t *testing.T) {
 		wantProblem(t, w.gateways[0], "")
 		renaming.pool.End(w.now())
 		renaming.pool = renaming.node.Share("api2", renaming.gate, nil, settings, w.now())
-		w.run(time.Second)
+		w.run(time.Second + changeTakes)
 		wantProblem(t, w.gateways[0], "g02 uses a different pool name")
 		wantProblem(t, renaming, "g01 uses a different pool name")
 	})

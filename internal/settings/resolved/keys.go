@@ -163,8 +163,6 @@ func pressureSection(conf *config.Config) section {
 	b := p.CircuitBreaker
 	// A written threshold has no rule, because that would change the digest.
 	s.addAs(p.autoThreshold, breaker+"failure_threshold", b.FailureThreshold, when(p.autoThreshold && b.Statuses == "", orSparesLast))
-	s.addAs(!conf.Given(breaker+"recovery_threshold"), breaker+"recovery_threshold", b.RecoveryThreshold, "")
-	s.addAs(!conf.Given(breaker+"half_open"), breaker+"half_open", b.HalfOpen, "")
 	s.addBreakerTimes(breaker, p.CircuitBreaker, p.autoTimeout, p.autoMaxTimeout)
 	return s
 }

@@ -80,6 +80,8 @@ type Pool struct {
 	CallsExtendTimeout bool // a gRPC call's deadline extends timeout.response_header
 	CallsMayIdle       bool // gRPC calls outlast timeout.idle
 
+	HasOwnLimit bool // whether connections.max says what a server can take
+
 	// See balancer.Config.
 	LenientBreakers       bool
 	BreakerGuardsLast     bool
@@ -93,6 +95,7 @@ func PoolOf(conf *config.Config, c *config.Pool) Pool {
 	autoTimeout, autoMaxTimeout := autoBreakerTimes(conf, c)
 	p := Pool{
 		CriticalWait:          conf.CriticalWait(c),
+		HasOwnLimit:           !c.IsDefault("connections.max"),
 		CountsStreams:         !c.IsDefault("connections.max"),
 		KeepsConnecting:       c.IsDefault("connections.dial_timeout"),
 		FreeFailovers:         c.IsDefault("retry.attempts"),

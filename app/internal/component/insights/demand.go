@@ -8,6 +8,7 @@ import (
 
 	"weir/analytics/outlook"
 	"weir/config"
+	"weir/internal/settings/resolved"
 )
 
 // demandTopic asks another gateway for the peaks that it expects. The body is the first hour's time.
@@ -56,9 +57,10 @@ func (in *Insights) poolForecasts(ctx context.Context) (all []outlook.Pool) {
 	defer cancel()
 	for _, reply := range in.from.Fleet.AskAll(ctx, demandTopic, []byte(from.Format(time.RFC3339))) {
 		var peaks expectedPeaks
-		if reply.Err == nil && json.Unmarshal(reply.Body, &peaks) == nil {
-			gateways = append(gateways, peaks)
+		if reply.Err != nil || json.Unmarshal(reply.Body, &peaks) != nil {
+			peaks = nil // It counts as a gateway without a history.
 		}
+		gateways = append(gateways, peaks)
 	}
 	conf := in.from.Config.Conf()
 	for i := range conf.Pools {
@@ -70,7 +72,7 @@ func (in *Insights) poolForecasts(ctx context.Context) (all []outlook.Pool) {
 // permitsPerServer returns how many requests the gateways together send to one server at a time, or 0 if the file doesn't say.
 func permitsPerServer(conf *config.Config, p *config.Pool, gateways int) int {
 	switch {
-	case p.IsDefault("connections.max"):
+	case !resolved.PoolOf(conf, p).HasOwnLimit:
 		return 0
 	case conf.SharesPermits(p):
 		return p.Connections.Max
@@ -79,7 +81,7 @@ func permitsPerServer(conf *config.Config, p *config.Pool, gateways int) int {
 }
 
 func sumPeaks(pool string, perServer int, from time.Time, gateways []expectedPeaks) outlook.Pool {
-	sum := outlook.Pool{Pool: pool, PermitsPerServer: perServer, Hours: []outlook.PoolHour{}}
+	sum := outlook.Pool{Pool: pool, PermitsPerServer: perServer, Gateways: len(gateways), Hours: []outlook.PoolHour{}}
 	for h := range hoursAhead {
 		hour := outlook.PoolHour{Start: from.Add(time.Duration(h) * time.Hour).UTC()}
 		for _, peaks := range gateways {

@@ -89,10 +89,12 @@ func (c *Penalties) known(q api.PenaltiesQuery, onlyLocal bool) api.Penalties {
 // networksOf returns the values that the address dimensions have for an address, or nil for any other text.
 func (c *Penalties) networksOf(text string) (networks []string) {
 	rules := c.from.Gateway.Snapshot().Rules
-	address, err := netip.ParseAddr(text)
+	if _, err := netip.ParseAddr(text); err != nil {
+		return nil
+	}
 	for i := range rules.Dimensions {
-		if d := &rules.Dimensions[i]; err == nil && d.IsAddress() {
-			networks = append(networks, d.Network(address.Unmap()).String())
+		if network, _ := rules.Canonical(i, text); network != "" && rules.Dimensions[i].IsAddress() {
+			networks = append(networks, network)
 		}
 	}
 	return networks

@@ -136,10 +136,9 @@ spec:
                     x-kubernetes-int-or-string: true
                   queue_timeout:
                     description: maximum wait in the queue. 'auto' is backpressure.queue.max_wait
-                      if that is set. Otherwise it is 10s, or 30s in a pool without
-                      backpressure, pause_on_429, shared permits, or a 'max' or 'queue'
-                      below the default. It drops to 500ms while clients give up in
-                      the queue or that wait runs out
+                      if that is set. Otherwise it is 30s. With overload settings
+                      (see backpressure.md) it is 10s, and drops to 500ms while clients
+                      give up in the queue or that wait runs out
                     x-kubernetes-int-or-string: true
                   scope:
                     description: 'with ''cluster'', the gateways share this pool''s
@@ -185,14 +184,15 @@ spec:
                       - tag
                       type: string
                     algorithm:
-                      description: limiting algorithm. token_bucket allows a burst,
-                        then a steady rate. leaky_bucket also spaces requests evenly
-                        if 'action' is 'queue'. sliding_window prevents bursts at
-                        window boundaries, and supports limits up to 1000000000. fixed_window
-                        is the cheapest, but can allow twice the limit around a window
-                        boundary. 'concurrency' limits requests in flight. 'adaptive'
-                        is a token bucket whose rate adjusts to pool load. 'quota'
-                        counts usage per calendar period
+                      description: 'limiting algorithm. token_bucket allows a burst,
+                        then a steady rate. leaky_bucket smooths traffic only with
+                        ''action: queue'', which spaces requests evenly; otherwise
+                        it acts like token_bucket. sliding_window prevents bursts
+                        at window boundaries, and supports limits up to 1000000000.
+                        fixed_window is the cheapest, but can allow twice the limit
+                        around a window boundary. ''concurrency'' limits requests
+                        in flight. ''adaptive'' is a token bucket whose rate adjusts
+                        to pool load. ''quota'' counts usage per calendar period'
                       enum:
                       - token_bucket
                       - sliding_window

@@ -41,7 +41,7 @@ func TestLiteralsThatNeverMatch(t *testing.T) {
 		`host.endsWith(":8080")`:                                  "match.listeners",
 		`cidr("2001:db8::7/128").containsIP(ip)`:                  `cidr(ip, "2001:db8::/64")`,
 		`whole == "2001:DB8::7"`:                                  `write "2001:db8::7"`,
-		`net == "10.1.2.3"`:                                       `write "10.1.2.0/24"`,
+		`net == "10.1.2.3"`:                                       `cidr(net, "10.1.2.0/24")`,
 		`request.path.startsWith("/a") || request.path == "/b/*"`: `request.path.startsWith("/b/")`,
 		`path.startsWith("/users/{id}")`:                          `path.startsWith("/users/")`,
 		`path == "*.php"`:                                         `path.endsWith(".php")`,

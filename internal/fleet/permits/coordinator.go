@@ -315,6 +315,7 @@ func (c *coordinator) flush(s *session, now mono.Time) {
 func (n *Node) Predict(memory *predict.Memory, now mono.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.now = max(n.now, now) // Pool.Problems needs the time in an idle fleet too.
 	for _, p := range n.member.pools {
 		if p.settings.Adaptive {
 			memory.Learn(forecastKey(p.name), p.need)

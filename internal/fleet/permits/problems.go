@@ -45,7 +45,7 @@ func (p *Pool) Problems() (problems []Problem) {
 				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP", name, s.Coordinator)
 		}
 	}
-	if !p.differencesLast(mono.Now()) {
+	if !p.differencesLast(n.now) {
 		return problems
 	}
 	for _, name := range s.Local {

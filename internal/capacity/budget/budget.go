@@ -62,7 +62,7 @@ var (
 )
 
 // processLevels are the levels up to which the memory in use and all reservations together may fill Limits.Process.
-var processLevels = percents{Normal: 70, Urgent: 75}
+var processLevels = percents{Normal: 55, Urgent: 60}
 
 // freeMultiples are how many times the free bytes any other account may hold, by Need.
 var freeMultiples = [Forced]int64{1, 8, 16}

@@ -50,13 +50,13 @@ func TestLargestPoolIsSlowedAndThenRefused(t *testing.T) {
 
 func TestOverdraftFollowsTheMemoryInUse(t *testing.T) {
 	b, busy, other, _ := threePools(Limits{All: 1000, Documents: 300, Shared: true, Process: 4000})
-	inUse := int64(2200)
+	inUse := int64(1600)
 	b.inUse = func() int64 { return inUse }
 	expect(t, "new bodies in a full process", fill(busy, Normal), 670)
 	inUse = 200
-	expect(t, "with 2,600 bytes below the ceiling", fill(busy, Normal), 2600)
-	expect(t, "spare bytes", fill(busy, Spare), 2600)
-	expect(t, "with small requests", fill(busy, Urgent), 2800)
+	expect(t, "with 2,000 bytes below the ceiling", fill(busy, Normal), 2000)
+	expect(t, "spare bytes", fill(busy, Spare), 2000)
+	expect(t, "with small requests", fill(busy, Urgent), 2200)
 	inUse = 3500
 	expect(t, "another pool, once the process is full", fill(other, Normal), 222)
 

@@ -164,20 +164,36 @@ func (x *exchange) locate(e *outcome.Event) {
 func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork bool) {
 	out, r := &x.relay.Outcome, &x.request
 	isPlainSuccess := out.Reason == verdict.Pass && out.Status < http.StatusBadRequest && max(out.Code, out.WebCode) <= grpc.OK
-	if !isPlainSuccess || x.Route == nil || r.ClaimedClient() != r.Client {
-		result, cause := x.classify()
-		metrics.CountOutcome(result)
-		g.showJudge(x, cause, showsWork, 1)
-		return
+	result, cause := outcome.Served, outcome.Cause{}
+	if !isPlainSuccess || x.Route == nil {
+		result, cause = x.classify()
 	}
-	metrics.CountOutcome(outcome.Served)
-	key := outcome.AddressID(r.Client) ^ x.Route.nameHash
-	if r.Caller.Name != "" {
-		key ^= outcome.NameID(r.Caller.Name)
+	metrics.CountOutcome(result)
+	weight := 1
+	isOneClient := r.ClaimedClient() == r.Client && !x.client.Malformed // See locate.
+	if isOneClient && (isPlainSuccess || cause.Kind == outcome.Refusal) {
+		weight = g.judge.Weigh(x.sampleKey(cause))
 	}
-	if weight := g.judge.Weigh(key); weight > 0 {
-		g.showJudge(x, outcome.Cause{}, showsWork, weight)
+	if weight > 0 {
+		g.showJudge(x, cause, showsWork, weight)
 	}
+}
+
+// sampleKey is a hash of the client and the route. Each status of a refusal has its own, so that the other requests
+// of a flooding client all count.
+func (x *exchange) sampleKey(cause outcome.Cause) uint32 {
+	key := outcome.AddressID(x.request.Client)
+	if x.Route != nil {
+		key ^= x.Route.nameHash
+	}
+	if name := x.request.Caller.Name; name != "" {
+		key ^= outcome.NameID(name)
+	}
+	if cause.Kind == outcome.Refusal {
+		const odd = 0x9e3779b1
+		return key ^ uint32(1+x.relay.Outcome.Status)*odd
+	}
+	return key
 }
 
 func (g *Gateway) showJudge(x *exchange, cause outcome.Cause, showsWork bool, weight int) {

@@ -128,6 +128,21 @@ func (q *fairQueue) hold(c Class, calls, running int) bool {
 	return true
 }
 
+// holdSince adds seats to c's flow, which last released one at that time.
+func (q *fairQueue) holdSince(c Class, running int, released mono.Time) {
+	flows := q.lanes[c.Band].flows
+	if f := flows[c.Flow]; f != nil && f.running > 0 {
+		f.released = max(f.released, released)
+	}
+	if running == 0 {
+		return
+	}
+	q.hold(c, 0, running)
+	if f := flows[c.Flow]; f.running == running {
+		f.released = released
+	}
+}
+
 func (t *timeShare) add(f *flow, b Band) {
 	f.band = b
 	f.lag = 0

@@ -47,6 +47,8 @@ type Gate struct {
 	tuner atomic.Pointer[tuner] // nil: the limit is fixed
 	timed atomic.Bool           // config.ShareTime
 
+	uncharged atomic.Pointer[unchargedSeats] // nil unless timed is set, and there are several lanes
+
 	overload atomic.Pointer[overload.Status] // nil: no controller runs, here or at the dispatcher
 
 	reserves atomic.Bool // config.Reserve
@@ -91,7 +93,7 @@ func (w gateState) room() bool { return w.used() < w.limit() }
 // Seat is the right to be in progress. Only one copy may call Leave.
 type Seat struct {
 	gate  *Gate
-	class Class // of the request, if timed
+	class Class // of the request
 	grantFacts
 }
 
@@ -150,14 +152,7 @@ func (g *Gate) used() int { return gateState(g.word.Load()).used() }
 func (g *Gate) seat(c Class, crowd int, now mono.Time) Seat {
 	// While permits are plentiful, critical requests are spared the counter.
 	critical := c.Band == Critical && g.isScarce(gateState(g.word.Load())) && g.countCritical(c.Band)
-	facts := grantFacts{crowd: int32(crowd), critical: critical}
-	if !g.timed.Load() {
-		return Seat{gate: g, grantFacts: facts}
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.clockLocked(now)
-	facts.timed = g.queue.hold(c, 0, 1)
+	facts := grantFacts{crowd: int32(crowd), critical: critical, timed: g.chargeSeat(c, now)}
 	return Seat{gate: g, class: c, grantFacts: facts}
 }
 
@@ -170,10 +165,10 @@ func (s Seat) Transfer(c Class, now mono.Time) Seat {
 	if s.critical {
 		g.reserve.critical.Add(-1)
 	}
-	if s.timed {
+	if s.timed && !g.dropUncharged(s.class, now) {
 		g.mu.Lock()
 		g.clockLocked(now)
-		g.queue.hold(s.class, 0, -1)
+		g.dischargeLocked(s.class)
 		g.mu.Unlock()
 	}
 	return g.seat(c, g.used(), now)
@@ -216,7 +211,10 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 			if g.word.CompareAndSwap(uint64(w), uint64(w+1)) {
 				return nil, 0, OK
 			}
-		} else if w&waiting != 0 || g.word.CompareAndSwap(uint64(w), uint64(w|waiting)) {
+		} else if w&waiting != 0 {
+			break
+		} else if g.word.CompareAndSwap(uint64(w), uint64(w|waiting)) {
+			g.collectSeatsLocked()
 			break
 		}
 	}
@@ -373,11 +371,13 @@ func (s *Seat) LeaveWith(o Observation, head time.Duration) {
 		g.response.add(head)
 	}
 	o.Crowd = int(s.crowd)
+	if s.timed {
+		o.Flow = s.class.Flow
+	}
 	switch {
 	case s.exempt:
 		o.InFlight = g.releaseExempt(o.Now)
-	case s.timed:
-		o.Flow = s.class.Flow
+	case s.timed && !g.dropUncharged(s.class, o.Now):
 		o.InFlight = g.releaseSlow(&s.class, o.Now)
 	default:
 		o.InFlight = g.release(o.Now)
@@ -406,7 +406,7 @@ func (g *Gate) releaseSlow(timed *Class, now mono.Time) (used int) {
 	defer g.mu.Unlock()
 	now = g.clockLocked(now)
 	if timed != nil {
-		g.queue.hold(*timed, 0, -1)
+		g.dischargeLocked(*timed)
 	}
 	for {
 		w := gateState(g.word.Load()) // the queue may have emptied before the lock was got
@@ -478,10 +478,9 @@ func (g *Gate) Reshape(c GateConfig, now mono.Time) {
 		g.publishLocked(t)
 	}
 	now = g.clockLocked(now)
-	g.timed.Store(c.ShareTime)
 	g.reserves.Store(c.Reserve)
 	g.queue.resize(c.MaxLength)
-	g.queue.shareTime(c.ShareTime, now)
+	g.shareTimeLocked(c.ShareTime, now)
 	g.limitLocked(now)
 }
 

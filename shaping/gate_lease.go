@@ -112,10 +112,12 @@ func (l *Lease) SetTerms(t Terms, now mono.Time) {
 	defer g.mu.Unlock()
 	t.Seats = min(t.Seats, maxSeats)
 	l.terms = t
+	now = g.clockLocked(now)
 	if t.Ordered {
 		g.word.Or(uint64(waiting))
+		g.collectSeatsLocked()
 	}
-	g.limitLocked(g.clockLocked(now))
+	g.limitLocked(now)
 }
 
 // Call gives the next free seats to the requests with these numbers, in order. It skips those that wait no more.
@@ -207,6 +209,9 @@ func (l *Lease) Holders(seats map[Class]int) {
 			seats[Class{Band: Critical, Weight: 1}] += n
 		}
 		return
+	}
+	if u := g.uncharged.Load(); u != nil {
+		u.addTo(seats)
 	}
 	for _, f := range g.queue.time.holders {
 		seats[Class{Band: f.band, Weight: uint16(f.weight), Flow: f.id}] += f.running

@@ -89,6 +89,7 @@ func TestTransferredPermitCountsForItsNewClass(t *testing.T) {
 	g := NewGate(GateConfig{Limit: 1, MaxLength: 1, MaxWait: time.Second, ShareTime: true, Reserve: true})
 	low, _ := g.TryEnterAs(Class{Band: Low, Flow: 1}, 1)
 	critical := low.Transfer(Class{Band: Critical, Flow: 2}, 2)
+	g.collectSeatsLocked()
 	if holders := g.queue.time.holders; len(holders) != 1 || holders[0].id != 2 || g.CriticalPermits() != 1 {
 		t.Errorf("%d flows hold the permit, and %d critical requests", len(holders), g.CriticalPermits())
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	corelane "weir/internal/base/lane"
 	"weir/internal/base/mono"
 	"weir/internal/capacity/overload"
 )
@@ -20,24 +21,58 @@ type tuner struct {
 	refusing  *overload.Status // the status while the ceiling binds
 	floor     int
 	limit     int
+	batch     batch
+	mayBatch  bool // whether there are several lanes
 }
 
 // observe passes o on to t.
 func (g *Gate) observe(t *tuner, o Observation) {
-	if t.relays.Load() {
+	if t.relays.Load() && !t.mayBatch {
 		t.estimator.Observe(o)
 		return
 	}
-	if t.control != nil || o.Sample == Drop || o.Sample == Abandoned { // The controller counts the responses.
+	// While requests wait, the limit binds, and must follow each response.
+	isUrgent := o.Sample == Drop || o.Sample == Abandoned || o.Refused || gateState(g.word.Load())&waiting != 0
+	if !isUrgent && t.batch.add(o) {
+		return
+	}
+	needsAll := t.control != nil || t.relays.Load() || o.Sample == Drop || o.Sample == Abandoned // A controller counts the responses.
+	if needsAll {
 		t.mu.Lock()
 	} else if !t.mu.TryLock() {
 		return
 	}
 	defer t.mu.Unlock()
-	g.observeLocked(t, o)
+	g.flushLocked(t)
+	g.deliverLocked(t, o)
 }
 
-// observeLocked is observe for a caller that holds t's mutex.
+// flushLocked passes the batched observations on to t, whose mutex the caller holds.
+func (g *Gate) flushLocked(t *tuner) {
+	batched := t.batch.take()
+	if relay, ok := t.estimator.(batchRelay); ok && len(batched) > 0 {
+		t.batch.delivered += len(batched)
+		relay.ObserveAll(batched)
+		return
+	}
+	for _, o := range batched {
+		g.deliverLocked(t, o)
+	}
+}
+
+// batchRelay is the estimator of a leased gate, if it takes a whole batch under its own lock.
+type batchRelay interface{ ObserveAll([]Observation) }
+
+func (g *Gate) deliverLocked(t *tuner, o Observation) {
+	t.batch.delivered++
+	if t.relays.Load() {
+		t.estimator.Observe(o)
+	} else {
+		g.observeLocked(t, o)
+	}
+}
+
+// observeLocked applies o to the limit. The caller holds t's mutex.
 func (g *Gate) observeLocked(t *tuner, o Observation) {
 	o.InFlight = g.withReserve(o.InFlight)
 	o.Crowd = g.withReserve(o.Crowd)
@@ -63,7 +98,7 @@ func (g *Gate) observeLocked(t *tuner, o Observation) {
 }
 
 func newTuner(e Estimator) *tuner {
-	t := &tuner{estimator: e}
+	t := &tuner{estimator: e, mayBatch: corelane.Count() > 1}
 	if a, ok := e.(adaptive); ok {
 		t.control = overload.New(a.initial())
 	}
@@ -130,6 +165,7 @@ func (g *Gate) tick(full bool, now mono.Time) {
 		used = max(used, limit)
 	}
 	g.withTuner(func(t *tuner) {
+		t.batch.fit(now)
 		if t.control != nil {
 			t.control.Expect(t.forecast.Seats)
 			t.control.Tick(used, full, now)
@@ -189,6 +225,7 @@ func (g *Gate) withTuner(f func(*tuner), now mono.Time) bool {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	g.flushLocked(t)
 	f(t)
 	t.limit = t.wanted()
 	g.follow(t, now)

@@ -4,10 +4,8 @@ import (
 	"context"
 	stdtls "crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"net"
 	"net/netip"
 	"runtime/debug"
@@ -17,7 +15,7 @@ import (
 
 	"golang.org/x/crypto/acme"
 
-	"weir/internal/base/system"
+	"weir/internal/base/lane"
 	"weir/internal/capacity/shortage"
 	"weir/internal/net/socket"
 )
@@ -92,8 +90,10 @@ type Mux struct {
 	opts    atomic.Pointer[MuxOptions]
 	clients clients
 	graced  gracedHandshakes
-	jobs    chan job // to the spare goroutines
-	spare   atomic.Int32
+	workers []workers // one for each lane
+
+	failures   atomic.Int64 // failed accepts since the last success
+	lastPlaces sync.Mutex   // held to admit a connection while the listener is nearly full
 
 	relief, clientRelief shortage.Relief // for Connections, and for a lenient PerIP
 
@@ -113,7 +113,8 @@ type Mux struct {
 
 // NewMux returns a Mux for ln, which it owns from now on. It accepts nothing before [Mux.Serve].
 func NewMux(ln net.Listener, o MuxOptions) *Mux {
-	m := &Mux{ln: ln, jobs: make(chan job), closed: make(chan struct{}), idle: make(chan struct{}, 1), clients: clients{open: map[netip.Addr]int{}}}
+	lanes := lane.Count()
+	m := &Mux{ln: ln, clients: newClients(lanes), workers: newWorkers(lanes), closed: make(chan struct{}), idle: make(chan struct{}, 1)}
 	m.opts.Store(o.normalize())
 	return m
 }
@@ -134,6 +135,9 @@ func (m *Mux) Handshakes() int { return int(m.preparing.Load()) }
 func (m *Mux) Close() error {
 	m.closing.Do(func() {
 		close(m.closed)
+		for i := range m.workers {
+			close(m.workers[i].closed)
+		}
 		m.graced.hasten()
 		m.closeErr = m.ln.Close()
 	})
@@ -164,74 +168,6 @@ func (m *Mux) endTask() {
 	if m.tasks.Add(-1) == 0 {
 		m.wake()
 	}
-}
-
-// Serve accepts connections until [Mux.Close] and then returns nil. Any error is permanent. Each connection gets a goroutine for
-// its PROXY header, handshake and handle, which must close it. A panic in handle is logged and closes only that connection. When
-// descriptors or memory run out, Serve backs off from 5 ms to 1 s and logs once.
-func (m *Mux) Serve(handle func(*Conn)) error {
-	m.tasks.Add(1)
-	defer m.endTask()
-	var pause time.Duration
-	for failures := 0; ; {
-		c, err := m.ln.Accept()
-		if err == nil {
-			if failures > 0 {
-				m.opts.Load().Log.Info("accepting connections again", "address", m.ln.Addr(), "failures", failures)
-				failures, pause = 0, 0
-			}
-			m.admit(c, handle)
-			continue
-		}
-		select {
-		case <-m.closed:
-			return nil
-		default:
-		}
-		if !transient(err) {
-			return fmt.Errorf("accepting connections on %s: %w", m.ln.Addr(), err)
-		}
-		if o := m.opts.Load(); o.OnAccept != nil && system.IsOutOfFiles(err) {
-			o.OnAccept(math.MaxInt)
-		}
-		if failures++; failures == 1 {
-			m.opts.Load().Log.Error("accept failed, retrying", "address", m.ln.Addr(), "error", err)
-		}
-		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
-		select {
-		case <-time.After(pause):
-		case <-m.closed:
-		}
-	}
-}
-
-// transient reports whether accept may work again: lack of resources, or an error of the connection that was pending,
-// which accept(2) reports as its own.
-func transient(err error) bool {
-	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() {
-		return true
-	}
-	return system.AcceptMayRecover(err)
-}
-
-// admit checks the bounds that can be checked before a byte is read, and starts the connection's goroutine.
-func (m *Mux) admit(nc net.Conn, handle func(*Conn)) {
-	o := m.opts.Load()
-	c := newConn(nc)
-	key := o.clientOf(c.Remote.Addr())
-	o.reportDescriptor(c)
-	m.makeRoom(o, key)
-	m.awaitRoom(o)
-	if !m.enter(o, key) {
-		nc.Close()
-		return
-	}
-	m.tasks.Add(1)
-	c.mux = m
-	c.opts = o
-	c.client = key
-	m.start(job{c, handle})
 }
 
 // enter counts a new connection of a client, or its refusal if that is over a limit.
@@ -385,66 +321,4 @@ func looksLikeHTTP(first [5]byte) bool {
 		return true
 	}
 	return false
-}
-
-const defaultIPv6Prefix = 64
-
-// clients counts open connections by client. Entries go when the last connection does, so it holds no more entries than
-// there are connections.
-type clients struct {
-	mu   sync.Mutex
-	open map[netip.Addr]int
-}
-
-// enter counts one more connection of key, or reports false if bound (0: none) are open. An invalid key is nobody in
-// particular and not counted.
-func (c *clients) enter(key netip.Addr, bound int) bool {
-	if !key.IsValid() {
-		return true
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.open[key]
-	if bound > 0 && n >= bound {
-		return false
-	}
-	c.open[key] = n + 1
-	return true
-}
-
-func (c *clients) count(key netip.Addr) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.open[key]
-}
-
-// leave takes back an enter that succeeded.
-func (c *clients) leave(key netip.Addr) {
-	if !key.IsValid() {
-		return
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n := c.open[key]; n > 1 {
-		c.open[key] = n - 1
-	} else {
-		delete(c.open, key)
-	}
-}
-
-// clientKey is whom the connections of an address count for: an IPv4 address itself, also in its IPv6-mapped spelling,
-// and of an IPv6 address the first prefix bits (out of range: 64), since one client has them all.
-func clientKey(a netip.Addr, prefix int) netip.Addr {
-	a = a.Unmap()
-	if !a.Is6() {
-		return a
-	}
-	if prefix <= 0 || prefix > 128 {
-		prefix = defaultIPv6Prefix
-	}
-	p, err := a.WithZone("").Prefix(prefix)
-	if err != nil {
-		panic("BUG: " + err.Error())
-	}
-	return p.Addr()
 }

@@ -133,7 +133,7 @@ func TestBoundPerClient(t *testing.T) {
 	read(t, first)
 	must(t, m.Close())
 	must(t, m.Wait(context.Background()))
-	if n := len(m.clients.open); n != 0 {
+	if n := len(m.countedClients()); n != 0 {
 		t.Errorf("%d clients are still counted with no connection open", n)
 	}
 }
@@ -189,6 +189,7 @@ func TestOutOfDescriptors(t *testing.T) {
 		}
 		ln.steps = append(ln.steps, near, syscall.ENFILE)
 		m := NewMux(ln, MuxOptions{Log: log.logger()})
+		m.workers = m.workers[:1] // A script has one reader.
 		handled := make(chan struct{})
 		done := make(chan error, 1)
 		go func() {
@@ -215,6 +216,7 @@ func TestOutOfDescriptors(t *testing.T) {
 
 func TestAcceptErrorForGood(t *testing.T) {
 	m := NewMux(&script{steps: []any{syscall.EBADF}, closed: make(chan struct{})}, MuxOptions{})
+	m.workers = m.workers[:1]
 	if err := m.Serve(func(*Conn) {}); !errors.Is(err, syscall.EBADF) {
 		t.Errorf("Serve: %v", err)
 	}
@@ -338,4 +340,13 @@ func TestReconfigureBringsTLS(t *testing.T) {
 	if got := visit(t, addr, &stdtls.Config{RootCAs: c.pool(), ServerName: "a.example"}); !strings.Contains(got.text, "secure=true") {
 		t.Errorf("%q %v", got.text, got.err)
 	}
+}
+
+func (m *Mux) countedClients() (all []netip.Addr) {
+	for i := range m.clients {
+		for client := range m.clients[i].open {
+			all = append(all, client)
+		}
+	}
+	return all
 }

@@ -310,8 +310,8 @@ func TestClientsBehindAProxyAreCountedByTheirAddress(t *testing.T) {
 	close(h.release)
 	must(t, m.Close())
 	must(t, m.Wait(t.Context()))
-	if len(m.clients.open) != 0 {
-		t.Errorf("left over: %v", m.clients.open)
+	if len(m.countedClients()) != 0 {
+		t.Errorf("left over: %v", m.countedClients())
 	}
 }
 

@@ -26,9 +26,7 @@ func (m *Mux) HasRoom(client netip.Addr) bool {
 	}
 	key := o.clientOf(client)
 	bound := o.perIPAt(m.open.Load() + 1)
-	m.clients.mu.Lock()
-	defer m.clients.mu.Unlock()
-	return bound <= 0 || m.clients.open[key] < bound
+	return bound <= 0 || m.clients.count(key) < bound
 }
 
 // Admit counts a QUIC connection until leave is called, or refuses it.

@@ -24,11 +24,13 @@ type channel struct {
 	listener *Listener
 	config   *Listeners // where listener was last looked up
 	number   uint64     // of the current request; keeps counting when a stream's channel is reused
+	part     *tablePart // its place in the server's table
+	index    int        // position in part.channels, or -1 after its removal; guarded by part.mu
 
 	state    atomic.Uint64             // number<<phaseBits | phase
 	swept    uint64                    // state at the last sweep; owned by the sweep
 	rests    atomic.Uint64             // the idle state that the sweep has last found to last
-	parked   *connection               // the channel itself, while it has no goroutine; guarded by Server.mu
+	parked   *connection               // the channel itself, while it has no goroutine; guarded by part.mu
 	upstream atomic.Pointer[conn.Conn] // what phaseWaiting waits for
 	ending   sync.Mutex                // held while another goroutine ends that wait
 	closing  atomic.Bool               // no request may follow the current one

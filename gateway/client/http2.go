@@ -41,12 +41,9 @@ func (s *Server) serveHTTP2(nc *tls.Conn, l *Listener, from *channel) {
 		HeadTimeout: l.Limits.HeaderTimeout + nc.HeaderGrace(), IdleTimeout: l.Limits.IdleTimeout, Stall: sessionStall,
 	})
 	sess.drainer = hc
-	s.mu.Lock()
-	delete(s.channels, from)
+	s.addSession(sess, from)
+	defer s.removeSession(sess)
 	nc.SetDeadline(time.Time{}) //nolint:errcheck // the next read reports it
-	s.sessions[sess] = struct{}{}
-	s.mu.Unlock()
-	defer s.remove(nil, sess)
 	if s.Draining() || from != nil && from.closing.Load() {
 		sess.Drain()
 	}
@@ -89,7 +86,7 @@ func (s *Server) serveStream(sess *session, c *channel) {
 		}
 		st.Stop()
 		c.rd.Release()
-		s.remove(c, nil)
+		s.remove(c)
 	}()
 
 	s.configure(c)

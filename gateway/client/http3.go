@@ -21,10 +21,8 @@ func (s *Server) ServeHTTP3(qc *h3.Conn, listener string) {
 	}
 	sess := &session{drainer: qc, transport: qc, nc: tls.NewQUICConn(qc.Remote, qc.Local, qc.TLS()), listener: l}
 	sess.nc.ClientCert = qc.ClientCert
-	s.mu.Lock()
-	s.sessions[sess] = struct{}{}
-	s.mu.Unlock()
-	defer s.remove(nil, sess)
+	s.addSession(sess, nil)
+	defer s.removeSession(sess)
 	if s.Draining() {
 		qc.Drain()
 	}
@@ -70,7 +68,7 @@ func (s *Server) serveQUICStream(sess *session, st *h3.Stream, headerGrace time.
 	}
 	c.enter(phaseActive)
 	s.add(c)
-	defer s.remove(c, nil)
+	defer s.remove(c)
 	st.OnGone(func() { c.endWait(c.state.Load()) })
 
 	x := acquireExchange(c)

@@ -4,10 +4,10 @@ package client
 // Connection: close, and HTTP/2 and HTTP/3 connections get GOAWAY. Idle HTTP/1 connections stay open, because closing one can
 // cross its next request.
 func (s *Server) Leave() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.table.lock()
+	defer s.table.unlock()
 	s.leaving.Store(true)
-	for c := range s.channels {
+	for c := range s.table.channelsLocked {
 		c.last.Store(true)
 	}
 }
@@ -24,14 +24,14 @@ func (s *Server) dismissSessions() {
 		return
 	}
 	var due []*session
-	s.mu.Lock()
-	for sess := range s.sessions {
+	s.table.lock()
+	for sess := range s.table.sessionsLocked {
 		sess.sweeps++
 		if sess.sweeps == sweepsBeforeGoAway {
 			due = append(due, sess)
 		}
 	}
-	s.mu.Unlock()
+	s.table.unlock()
 	for _, sess := range due {
 		sess.Drain()
 	}

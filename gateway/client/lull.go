@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -39,17 +38,17 @@ func (c *channel) requestNumber() uint64 { return c.state.Load() >> phaseBits }
 // resumable responses.
 func (s *Server) AwaitRequests(ctx context.Context) {
 	running := map[*channel]uint64{}
-	s.mu.Lock()
-	for c := range s.channels {
+	s.table.lock()
+	for c := range s.table.channelsLocked {
 		if c.isRunning() {
-			running[c] = c.requestNumber()
+			running[c.channel] = c.requestNumber()
 		}
 	}
-	s.mu.Unlock()
+	s.table.unlock()
 	isRunning := func(c *channel, number uint64) bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		_, isOpen := s.channels[c]
+		s.table.lock()
+		defer s.table.unlock()
+		isOpen := c.index >= 0
 		return isOpen && c.isRunning() && c.requestNumber() == number
 	}
 	for c, number := range running {
@@ -63,9 +62,9 @@ func (s *Server) AwaitRequests(ctx context.Context) {
 // AwaitLull ends the open connections after their current requests. It returns true once only tunnels and resumable responses
 // are left, and false if ctx ends first. Call Leave before, and accept no connections meanwhile. The server can go on afterwards.
 func (s *Server) AwaitLull(ctx context.Context) bool {
-	s.mu.Lock()
-	sessions := slices.Collect(maps.Keys(s.sessions))
-	s.mu.Unlock()
+	s.table.lock()
+	sessions := slices.Collect(s.table.sessionsLocked)
+	s.table.unlock()
 	for _, sess := range sessions {
 		sess.Drain()
 	}
@@ -82,21 +81,21 @@ func (s *Server) AwaitLull(ctx context.Context) bool {
 }
 
 func (s *Server) isLull() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.channels {
+	s.table.lock()
+	defer s.table.unlock()
+	for c := range s.table.channelsLocked {
 		if c.isRunning() {
 			return false
 		}
 	}
 	// A session without a stream is about to close, and may still be sending its last response.
-	return len(s.resumableSessionsLocked()) == len(s.sessions)
+	return len(s.resumableSessionsLocked()) == len(slices.Collect(s.table.sessionsLocked))
 }
 
 // resumableSessionsLocked returns the sessions that have streams, all of which are tunnels or resumable responses.
 func (s *Server) resumableSessionsLocked() (found []*session) {
 	resumable := s.resumableConnectionsLocked()
-	for sess := range s.sessions {
+	for sess := range s.table.sessionsLocked {
 		if resumable[sess.nc] {
 			found = append(found, sess)
 		}
@@ -107,7 +106,7 @@ func (s *Server) resumableSessionsLocked() (found []*session) {
 // resumableConnectionsLocked says for each connection that has channels whether they are all resumable.
 func (s *Server) resumableConnectionsLocked() map[*tls.Conn]bool {
 	resumable := map[*tls.Conn]bool{}
-	for c := range s.channels {
+	for c := range s.table.channelsLocked {
 		others, seen := resumable[c.nc]
 		resumable[c.nc] = c.isResumable() && (others || !seen)
 	}
@@ -117,19 +116,19 @@ func (s *Server) resumableConnectionsLocked() map[*tls.Conn]bool {
 // CutResumableAfter cuts the tunnels and resumable responses that are still open after a time, such as those whose clients have
 // stopped reading. It also closes the HTTP/2 and HTTP/3 connections that served nothing else. The result cancels it.
 func (s *Server) CutResumableAfter(d time.Duration) (cancel func() bool) {
-	s.mu.Lock()
+	s.table.lock()
 	before := s.resumableSessionsLocked() // Their streams may end in time, while the connection lingers.
-	s.mu.Unlock()
+	s.table.unlock()
 	return time.AfterFunc(d, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		s.table.lock()
+		defer s.table.unlock()
 		resumable := s.resumableConnectionsLocked()
 		for _, sess := range append(before, s.resumableSessionsLocked()...) {
 			if only, hasStreams := resumable[sess.nc]; only || !hasStreams {
 				_ = sess.transport.Close() // It may be closed already.
 			}
 		}
-		for c := range s.channels {
+		for c := range s.table.channelsLocked {
 			if c.isResumable() {
 				c.cut()
 			}

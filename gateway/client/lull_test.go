@@ -25,10 +25,10 @@ func newPipeConn() *tls.Conn {
 	return &tls.Conn{Conn: mine}
 }
 
-func (s *Server) addSession() (*session, *fakeSession) {
+func (s *Server) addFakeSession() (*session, *fakeSession) {
 	f := new(fakeSession)
 	sess := &session{drainer: f, transport: f, nc: newPipeConn(), listener: blankListener()}
-	s.sessions[sess] = struct{}{}
+	s.addSession(sess, nil)
 	return sess, f
 }
 
@@ -60,7 +60,7 @@ func TestAwaitRequestsIgnoresStreamsAndLaterRequests(t *testing.T) {
 		}
 		nextRequest()
 		time.AfterFunc(time.Second, func() {
-			s.remove(closing, nil)
+			s.remove(closing)
 			s.addRequest(newPipeConn(), phaseActive)
 		})
 		time.AfterFunc(2*time.Second, nextRequest)
@@ -78,7 +78,7 @@ func TestAwaitLull(t *testing.T) {
 	f := func(name string, want bool, add func(s *Server, sess *session)) {
 		synctest.Test(t, func(t *testing.T) {
 			s := New(Options{})
-			sess, fake := s.addSession()
+			sess, fake := s.addFakeSession()
 			add(s, sess)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
@@ -89,7 +89,7 @@ func TestAwaitLull(t *testing.T) {
 	}
 	f("a session that may still be sending", false, func(*Server, *session) {})
 	f("a session that closes", true, func(s *Server, sess *session) {
-		time.AfterFunc(reconnectTime*2, func() { s.remove(nil, sess) })
+		time.AfterFunc(reconnectTime*2, func() { s.removeSession(sess) })
 	})
 	f("only streams", true, func(s *Server, sess *session) {
 		s.addSubscription(sess.nc)
@@ -104,18 +104,18 @@ func TestAwaitLull(t *testing.T) {
 func TestCutResumableSparesRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Options{})
-		stuck, stuckFake := s.addSession()
+		stuck, stuckFake := s.addFakeSession()
 		s.addSubscription(stuck.nc)
-		lingering, lingeringFake := s.addSession()
+		lingering, lingeringFake := s.addFakeSession()
 		ended := s.addSubscription(lingering.nc)
-		mixed, mixedFake := s.addSession()
+		mixed, mixedFake := s.addFakeSession()
 		s.addSubscription(mixed.nc)
 		s.addRequest(mixed.nc, phaseActive)
-		_, flushingFake := s.addSession()
+		_, flushingFake := s.addFakeSession()
 		subscription, request := s.addSubscription(newPipeConn()), s.addRequest(newPipeConn(), phaseActive)
 
 		s.CutResumableAfter(time.Second)
-		s.remove(ended, nil)
+		s.remove(ended)
 		time.Sleep(time.Second)
 		synctest.Wait()
 		if !stuckFake.closed || !lingeringFake.closed || mixedFake.closed || flushingFake.closed {

@@ -19,40 +19,27 @@ import (
 const parkMargin = time.Second
 
 // parking holds the idle connections that have given up their goroutine, whose stack is most of their memory. One goroutine
-// waits for them all, for as long as there are any. Server.mu guards it.
+// waits for them all, for as long as there are any. The mutex of its tablePart guards it.
 type parking struct {
 	set  socket.Set // nil while it is empty
 	byFD map[uintptr]*channel
-
-	swept, noted int // how many it held at the last call of hasGrown, and when that was last true
-}
-
-// hasGrown reports whether many more connections are parked than the last time that it was true, and no more are coming.
-func (p *parking) hasGrown() bool {
-	n := len(p.byFD)
-	grown := n <= p.swept && n >= p.noted+max(manyIdle, p.noted/4)
-	p.swept = n
-	if grown {
-		p.noted = n
-	}
-	return grown
 }
 
 // park reports whether c is parked. Its goroutine must then leave it alone.
-func (s *Server) park(c *connection) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (c *connection) park() bool {
+	c.part.mu.Lock()
+	defer c.part.mu.Unlock()
 	if c.closing.Load() || c.killed.Load() || c.ReadDue() < mono.Now().Add(2*parkMargin) || !c.nc.Detachable() {
 		return false
 	}
-	p := &s.parking
+	p := &c.part.parking
 	if p.set == nil {
 		p.set = socket.NewSet()
 		if p.set == nil {
 			return false
 		}
 		p.byFD = map[uintptr]*channel{}
-		go s.watchParked(p.set) // it ends with the last of them, at the latest in Drain
+		go c.part.watchParked(p.set) // it ends with the last of them, at the latest in Drain
 	}
 	if p.set.Add(c.fd) != nil {
 		p.closeIfEmpty()
@@ -72,24 +59,24 @@ func (p *parking) closeIfEmpty() {
 }
 
 // watchParked resumes the connections that have something to read.
-func (s *Server) watchParked(set socket.Set) {
+func (p *tablePart) watchParked(set socket.Set) {
 	for ready := set.Wait(nil); len(ready) > 0; ready = set.Wait(ready[:0]) {
-		s.mu.Lock()
+		p.mu.Lock()
 		for _, fd := range ready {
-			if c := s.parking.byFD[fd]; c != nil {
-				s.resumeLocked(c)
+			if c := p.parking.byFD[fd]; c != nil {
+				c.resumeLocked()
 			}
 		}
-		s.mu.Unlock()
+		p.mu.Unlock()
 	}
 }
 
 // resumeLocked gives a parked connection a goroutine again.
-func (s *Server) resumeLocked(ch *channel) {
-	c, p := ch.parked, &s.parking
-	ch.parked = nil
+func (c *channel) resumeLocked() {
+	parked, p := c.parked, &c.part.parking
+	c.parked = nil
 	p.set.Remove(c.fd)
 	delete(p.byFD, c.fd)
 	p.closeIfEmpty()
-	c.nc.Resume(func(*tls.Conn) { c.run() })
+	c.nc.Resume(func(*tls.Conn) { parked.run() })
 }

@@ -29,9 +29,12 @@ func (s *testServer) sweepUntil(m *tls.Mux, parked int, open int64) {
 	s.t.Helper()
 	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		s.Sweep()
-		s.mu.Lock()
-		n := len(s.parking.byFD)
-		s.mu.Unlock()
+		n := 0
+		s.table.lock()
+		for i := range s.table {
+			n += len(s.table[i].parking.byFD)
+		}
+		s.table.unlock()
 		if n == parked && m.Stats().Open == open {
 			return
 		}

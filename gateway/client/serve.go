@@ -98,14 +98,14 @@ func (c *connection) run() {
 	defer func() {
 		if !parked {
 			s.open.Add(-1)
-			s.remove(&c.channel, nil)
+			s.remove(&c.channel)
 		}
 	}()
 	for !c.over {
 		switch arrived := c.await(); {
 		case c.resting:
 			c.resting = false
-			parked = s.park(c)
+			parked = c.park()
 			if parked {
 				return
 			}

@@ -412,7 +412,7 @@ func TestDrainWaitsForWhatItCuts(t *testing.T) {
 			go func() {
 				_, err := awaited.Read(make([]byte, 1))
 				time.Sleep(takes)
-				s.remove(c, nil)
+				s.remove(c)
 				ended <- err
 			}()
 			begin := time.Now()

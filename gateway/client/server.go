@@ -11,12 +11,11 @@ import (
 	"context"
 	"io"
 	"log/slog"
-	"runtime/debug"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"weir/gateway/conn"
+	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
 	"weir/telemetry"
 	"weir/tls"
@@ -39,16 +38,11 @@ type Server struct {
 	leaving   atomic.Bool
 	draining  atomic.Bool
 	cutting   atomic.Bool
-	shrunk    int // connections at the last forced collection; owned by Sweep
+	cut       atomic.Bool // a Drain has already cut connections and waited for them
+	table     table
+	sweeper   sweeper
 
-	removed chan struct{} // gets a token when a channel ends while the server is leaving; capacity 1
-
-	mu       sync.Mutex
-	channels map[*channel]*atomic.Pointer[string] // with their listeners' latest names
-	sessions map[*session]struct{}
-	emptied  chan struct{} // closed and replaced when the last connection of a draining server ends
-	parking  parking
-	cut      bool // a Drain has already cut connections and waited for them
+	removed chan struct{} // gets a token when a channel ends while the server is leaving or draining; capacity 1
 }
 
 // drainer is a connection that can be ended by GOAWAY.
@@ -59,8 +53,9 @@ type session struct {
 	drainer
 	transport io.Closer // ends it at once
 	nc        *tls.Conn
-	listener  *Listener // as it was when the connection began
-	sweeps    int       // that it has seen while the server is leaving; guarded by Server.mu
+	listener  *Listener  // as it was when the connection began
+	sweeps    int        // number of sweeps since Leave; owned by the sweep
+	part      *tablePart // its place in the server's table
 }
 
 // New returns a server without listeners.
@@ -68,11 +63,9 @@ func New(o Options) *Server {
 	s := &Server{
 		opts:      o,
 		turnstile: conn.NewTurnstile(),
-		channels:  map[*channel]*atomic.Pointer[string]{},
-		sessions:  map[*session]struct{}{},
-		emptied:   make(chan struct{}),
+		table:     newTable(),
+		removed:   make(chan struct{}, 1),
 	}
-	s.removed = make(chan struct{}, 1)
 	s.listeners.Store(new(Listeners))
 	return s
 }
@@ -103,76 +96,49 @@ func (s *Server) configure(c *channel) {
 }
 
 func (s *Server) add(c *channel) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.channels[c] = c.listener.latestName
+	p := s.table.pick()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addLocked(c)
 	c.cutOff.Store(false)
 	c.closing.Store(s.Draining())
 	c.last.Store(s.Leaving())
 }
 
-// remove forgets a channel or a session; the other is nil.
-func (s *Server) remove(c *channel, sess *session) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.channels, c)
-	delete(s.sessions, sess)
-	if s.Leaving() {
+func (s *Server) remove(c *channel) {
+	c.part.mu.Lock()
+	c.part.removeLocked(c)
+	c.part.mu.Unlock()
+	s.noteRemoval()
+}
+
+// addSession adds a session in place of the channel that has read its preface. from is nil if there is none.
+func (s *Server) addSession(sess *session, from *channel) {
+	sess.part = s.table.pick()
+	if from != nil {
+		sess.part = from.part
+	}
+	sess.part.mu.Lock()
+	defer sess.part.mu.Unlock()
+	if from != nil {
+		sess.part.removeLocked(from)
+	}
+	sess.part.sessions[sess] = struct{}{}
+}
+
+func (s *Server) removeSession(sess *session) {
+	sess.part.mu.Lock()
+	delete(sess.part.sessions, sess)
+	sess.part.mu.Unlock()
+	s.noteRemoval()
+}
+
+func (s *Server) noteRemoval() {
+	if s.Leaving() || s.Draining() {
 		select {
 		case s.removed <- struct{}{}:
 		default:
 		}
-	}
-	if s.Draining() && len(s.channels)+len(s.sessions) == 0 {
-		close(s.emptied)
-		s.emptied = make(chan struct{})
-	}
-}
-
-// manyIdle is how many idle connections are worth a forced collection.
-const manyIdle = 1024
-
-// Sweep ends the exchanges whose clients have left while waiting for an endpoint, and parks idle connections. That also ends
-// those whose half-close came together with their last request. One goroutine calls it a few times a second.
-func (s *Server) Sweep() {
-	s.dismissSessions()
-	s.mu.Lock()
-	var waiting, resting []*channel
-	soon := mono.Now().Add(parkMargin)
-	idle, all := len(s.sessions), len(s.channels)+len(s.sessions) // a busy session counts through its streams
-	for c := range s.channels {
-		state := c.state.Load()
-		if state == c.swept && state&phaseMask == phaseWaiting {
-			waiting = append(waiting, c)
-		} else if state&phaseMask == phaseIdle || state&phaseMask == phaseTunnel {
-			idle++
-		}
-		if state == c.swept && state&phaseMask == phaseIdle && state != c.rests.Load() && c.polling.Load() {
-			c.rests.Store(state)
-			resting = append(resting, c)
-		}
-		if c.parked != nil && c.ReadDue() < soon {
-			s.resumeLocked(c)
-		}
-		c.swept = state
-	}
-	settled := s.parking.hasGrown()
-	s.mu.Unlock()
-	for _, c := range waiting {
-		if c.gone() {
-			c.endWait(c.swept)
-		}
-	}
-	for _, c := range resting {
-		c.Reread()
-	}
-	// Only a collection shrinks the stacks that requests have grown. Idle connections allocate nothing, so it could be minutes away.
-	switch {
-	case settled, all >= manyIdle && all > s.shrunk+s.shrunk/2 && idle > all-all/8:
-		debug.FreeOSMemory()
-		s.shrunk = all
-	case all < s.shrunk/2:
-		s.shrunk = all
 	}
 }
 
@@ -190,20 +156,19 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 	s.awaitEmpty(ctx)
 
 	s.cutting.Store(true)
-	s.mu.Lock()
-	for c := range s.channels {
+	s.table.lock()
+	for c := range s.table.channelsLocked {
 		if c.isRunning() && c.state.Load()&phaseMask != phaseOutlasting {
 			lost++
 		}
 		c.cut()
 	}
-	for sess := range s.sessions {
+	for sess := range s.table.sessionsLocked {
 		sess.transport.Close()
 	}
-	waited := s.cut
-	s.cut = waited || len(s.channels)+len(s.sessions) > 0
-	s.mu.Unlock()
-	if !waited {
+	mustWait := !s.table.isEmptyLocked() && !s.cut.Swap(true)
+	s.table.unlock()
+	if mustWait {
 		grace, cancel := context.WithTimeout(context.Background(), cutGrace)
 		defer cancel()
 		s.awaitEmpty(grace)
@@ -212,14 +177,8 @@ func (s *Server) Drain(ctx context.Context) (lost int) {
 }
 
 func (s *Server) awaitEmpty(ctx context.Context) {
-	s.mu.Lock()
-	open, emptied := len(s.channels)+len(s.sessions), s.emptied
-	s.mu.Unlock()
-	if open > 0 {
-		select {
-		case <-ctx.Done():
-		case <-emptied:
-		}
+	for !s.table.isEmpty() && ctx.Err() == nil {
+		backoff.SleepOrWake(ctx, lullPoll, s.removed)
 	}
 }
 
@@ -242,17 +201,17 @@ func (s *Server) DrainConnOf(x *Exchange) {
 	}
 }
 
-// drainIf is DrainListener for the connections that pass a test, which runs under the server's lock.
+// drainIf is DrainListener for the connections that pass a test, which runs under the table's locks.
 func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 	var sessions []*session
-	s.mu.Lock()
-	for c, listener := range s.channels {
-		if !test(*listener.Load(), c.nc) {
+	s.table.lock()
+	for c := range s.table.channelsLocked {
+		if !test(*c.listenerName.Load(), c.nc) {
 			continue
 		}
 		c.closing.Store(true)
 		if c.parked != nil {
-			s.resumeLocked(c)
+			c.resumeLocked()
 		}
 		switch c.state.Load() & phaseMask {
 		case phaseIdle:
@@ -261,12 +220,12 @@ func (s *Server) drainIf(test func(listener string, nc *tls.Conn) bool) {
 			c.HastenRead(mono.Now().Add(drainHead))
 		}
 	}
-	for sess := range s.sessions {
+	for sess := range s.table.sessionsLocked {
 		if test(sess.listener.CurrentName(), sess.nc) {
 			sessions = append(sessions, sess)
 		}
 	}
-	s.mu.Unlock()
+	s.table.unlock()
 	for _, sess := range sessions {
 		sess.Drain()
 	}

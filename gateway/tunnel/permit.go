@@ -8,6 +8,7 @@ import (
 
 	"weir/gateway/conn"
 	"weir/gateway/request"
+	"weir/internal/base/lane"
 	"weir/internal/base/mono"
 	"weir/jwt"
 )
@@ -15,12 +16,22 @@ import (
 // Permit is a request's right to keep a tunnel or a stream open. [Registry.Review] ends what has lost it. The zero value is
 // ready, and it can be reused after Release. Its methods belong to the relaying goroutine.
 type Permit struct {
-	registry *Registry     // nil unless it is held
-	lost     atomic.Uint32 // an Ending
+	set  *permitSet    // nil unless it is held
+	lost atomic.Uint32 // an Ending
 
 	mu sync.Mutex
 	holder
 }
+
+// permitSet is one lane of a Registry's permits.
+type permitSet struct {
+	mu   sync.Mutex
+	held map[*Permit]struct{}
+	_    lane.Pad
+}
+
+// permitLanes is how many of a Registry's sets are in use.
+var permitLanes = lane.Count()
 
 // holder is what a Permit knows while it is held.
 type holder struct {
@@ -51,13 +62,14 @@ func (p *Permit) HoldAt(r *Registry, listener string, req *request.Request, endp
 		return
 	}
 
-	p.registry = r
-	r.permitsMu.Lock()
-	defer r.permitsMu.Unlock()
-	if r.permits == nil {
-		r.permits = map[*Permit]struct{}{}
+	set := &r.permits[lane.Pick(permitLanes)]
+	p.set = set
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	if set.held == nil {
+		set.held = map[*Permit]struct{}{}
 	}
-	r.permits[p] = struct{}{}
+	set.held[p] = struct{}{}
 }
 
 func (h *holder) save(r *request.Request) {
@@ -84,18 +96,18 @@ func (p *Permit) attach(t member) {
 }
 
 // Held reports whether HoldAt was called, and Release not yet.
-func (p *Permit) Held() bool { return p.registry != nil }
+func (p *Permit) Held() bool { return p.set != nil }
 
 // Lost returns why the request has lost its right: Revoked or Blocked. It is NotEnded while the request has it.
 func (p *Permit) Lost() Ending { return Ending(p.lost.Load()) }
 
 // Release stops watching, before the endpoint's connection is released. If p was lost, that connection can't be reused.
 func (p *Permit) Release() (lost Ending) {
-	r := p.registry
-	p.registry = nil
-	r.permitsMu.Lock()
-	delete(r.permits, p)
-	r.permitsMu.Unlock()
+	set := p.set
+	p.set = nil
+	set.mu.Lock()
+	delete(set.held, p)
+	set.mu.Unlock()
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -116,10 +128,14 @@ func (r *Registry) Review(rules *request.Rules, judge Judge) {
 	}
 }
 
-func (r *Registry) heldPermits() []*Permit {
-	r.permitsMu.Lock()
-	defer r.permitsMu.Unlock()
-	return slices.Collect(maps.Keys(r.permits))
+func (r *Registry) heldPermits() (all []*Permit) {
+	for i := range r.permits {
+		set := &r.permits[i]
+		set.mu.Lock()
+		all = slices.AppendSeq(all, maps.Keys(set.held))
+		set.mu.Unlock()
+	}
+	return all
 }
 
 // review holds the lock while it judges, since the views die after Release.

@@ -52,8 +52,8 @@ func TestRecheckNamedCallers(t *testing.T) {
 			directory.PutCustomer(after)
 		}
 		registry.Recheck(&directory, new(blocklist.List), rules, time.Time{})
-		if lost := permit.Release(); lost != want || permit.Lost() != NotEnded || len(registry.permits) != 0 {
-			t.Errorf("from %+v to %+v: ended as %q, with %d permits left", before, after, lost, len(registry.permits))
+		if lost := permit.Release(); lost != want || permit.Lost() != NotEnded || len(registry.heldPermits()) != 0 {
+			t.Errorf("from %+v to %+v: ended as %q, with %d permits left", before, after, lost, len(registry.heldPermits()))
 		}
 	}
 	f(active, active, NotEnded)

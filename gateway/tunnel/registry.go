@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"weir/internal/base/lane"
 	"weir/internal/base/mono"
 )
 
@@ -54,8 +55,7 @@ type Registry struct {
 	draining bool
 	lateEnd  [2]mono.Time // by kind: the end of those that start during a drain
 
-	permitsMu sync.Mutex
-	permits   map[*Permit]struct{}
+	permits [lane.Max]permitSet
 }
 
 // The kinds of members.

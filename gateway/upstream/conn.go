@@ -7,9 +7,7 @@ package upstream
 
 import (
 	"net/http"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"weir/gateway/conn"
@@ -18,7 +16,6 @@ import (
 	"weir/internal/capacity/budget"
 	"weir/internal/net/h2"
 	"weir/internal/net/http1"
-	"weir/internal/net/socket"
 )
 
 // Limits bounds the heads and trailers of responses.
@@ -52,6 +49,7 @@ type Conn struct {
 
 	// HTTP/1 only.
 	home     *idleConns
+	lane     int // index of the idle list that it returns to
 	head     http1.Head
 	peeker   *conn.Peeker
 	idler    *conn.IdleReader // nil with TLS
@@ -316,84 +314,3 @@ var streamConns = sync.Pool{New: func() any {
 	c.rd = http1.NewReader(&c.Conn)
 	return c
 }}
-
-// idleConns holds the idle HTTP/1 connections of an endpoint.
-type idleConns struct {
-	dial *atomic.Pointer[Dial]
-
-	mu     sync.Mutex
-	conns  []*Conn // longest idle first
-	closed bool
-	looked mono.Time // when lookAhead was last called
-}
-
-func (l *idleConns) put(c *Conn) {
-	l.mu.Lock()
-	keep := !l.closed && l.dial.Load().idle > 0
-	if keep {
-		l.conns = append(l.conns, c)
-	}
-	l.mu.Unlock()
-	if !keep {
-		c.Close() //nolint:errcheck // nothing to do about it
-	}
-}
-
-// pop returns the most recently used connection, or nil.
-func (l *idleConns) pop() (c *Conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if last := len(l.conns) - 1; last >= 0 {
-		c, l.conns[last] = l.conns[last], nil
-		l.conns = l.conns[:last]
-	}
-	return c
-}
-
-// lookAhead follows a look at one idle connection. If such looks come in a burst, it looks at the next connections all at once.
-func (l *idleConns) lookAhead(now mono.Time) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	isBurst := now.Sub(l.looked) < peekAfter
-	l.looked = now
-	next := l.conns[max(0, len(l.conns)-socket.MaxAtOnce):]
-	if !isBurst || len(next) < 2 {
-		return
-	}
-	var fds [socket.MaxAtOnce]uintptr
-	for i, c := range next {
-		fds[i] = c.peeker.FD() // Nothing closes a connection while it is in the list.
-	}
-	empty := socket.FindEmpty(fds[:len(next)])
-	for i, c := range next {
-		if empty&(1<<i) != 0 {
-			c.emptyAt = now
-		}
-	}
-}
-
-// surplusLasts is how long connections beyond connections.idle stay open. Under a load that comes in waves, closing them at
-// once would mean dialing them again a few milliseconds later.
-const surplusLasts = time.Second
-
-// expire closes the connections that have been idle for too long. With mono.Never it closes all, and also those that are
-// released later.
-func (l *idleConns) expire(now mono.Time) {
-	d := l.dial.Load()
-	l.mu.Lock()
-	l.closed = l.closed || now == mono.Never
-	surplus := len(l.conns) - d.idle
-	var old []*Conn
-	l.conns = slices.DeleteFunc(l.conns, func(c *Conn) bool {
-		isSurplus := len(old) < surplus && now.Sub(c.since) > surplusLasts
-		closes := l.closed || isSurplus || c.hasExpired(now, d)
-		if closes {
-			old = append(old, c)
-		}
-		return closes
-	})
-	l.mu.Unlock()
-	for _, c := range old {
-		c.Close() //nolint:errcheck // nothing to do about it
-	}
-}

@@ -136,7 +136,7 @@ func TestExchange(t *testing.T) {
 					}
 				}
 			}
-			if n := e.Idle() + len(e.links); n != 1 {
+			if n := e.Idle() + len(*e.links.Load()); n != 1 {
 				t.Errorf("%d connections", n)
 			}
 			for _, want := range []error{os.ErrDeadlineExceeded, conn.ErrAborted} {
@@ -249,7 +249,7 @@ func TestNoAllocationsAndLastRequest(t *testing.T) {
 			t.Errorf("%v allocations", n)
 		}
 		e.Close() // a request may hold an endpoint that a reload has removed
-		if once(); e.Idle()+len(e.links) > 0 {
+		if once(); e.Idle()+len(*e.links.Load()) > 0 {
 			t.Error("a closed endpoint kept a connection")
 		}
 	}

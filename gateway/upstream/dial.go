@@ -25,6 +25,7 @@ import (
 // Dial says how to connect to a pool's endpoints. It is immutable; a reload replaces it.
 type Dial struct {
 	timeout     time.Duration
+	maxConns    int // connections.max
 	idle        int
 	idleTimeout time.Duration
 	carefulIdle time.Duration     // idleTimeout for a request that cannot be sent twice
@@ -47,6 +48,7 @@ func NewDial(c *config.Pool, log *slog.Logger) (*Dial, error) {
 		protocol: c.Protocol, identity: identity.Of(settings, altNames, c.Protocol),
 		http2: c.Protocol == "h2" || c.Protocol == "h2c" || c.Protocol == "auto" && c.TLS.Enabled,
 	}
+	d.maxConns = max(1, c.Connections.Max)
 	d.carefulIdle = resolved.CarefulIdle(c)
 	if c.TLS.Enabled {
 		t, err := outbound.TLSConfig(outbound.TLSOptions{

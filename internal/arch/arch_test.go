@@ -24,6 +24,7 @@ const module = "weir"
 var floors = map[string][]string{
 	"internal/base/release":         {},
 	"internal/base/mono":            {},
+	"internal/base/lane":            {"internal/base/mono"},
 	"internal/settings/bundle":      {},
 	"gateway/internal/hugepage":     {"internal/base/backoff", "golang.org/x/sys"},
 	"gateway/internal/prefetch":     {},
@@ -70,7 +71,7 @@ var floors = map[string][]string{
 	"internal/files/pemfile":        {"internal/files/filewatch"},
 	"internal/remote/outbound":      {"internal/base/backoff", "internal/files/filewatch", "internal/files/pemfile"},
 	"internal/capacity/budget":      {"internal/base/mono"},
-	"internal/capacity/shortage":    {"internal/base/mono", "internal/base/system"},
+	"internal/capacity/shortage":    {"internal/base/lane", "internal/base/mono", "internal/base/system"},
 	"internal/net/h2":               {"internal/capacity/budget", "internal/net/http1", "internal/base/mono", "internal/net/socket", "golang.org/x/net"},
 	"internal/net/h3":               {"internal/base/backoff", "internal/capacity/budget", "internal/net/h2", "internal/net/http1", "github.com/quic-go"},
 	"internal/net/h2/h2test":        {"golang.org/x/net"},
@@ -138,7 +139,7 @@ var floors = map[string][]string{
 
 	"predict": {"internal/base/mono", "limiter", "shaping"},
 
-	"internal/capacity/work": {"internal/base/mono", "shaping"},
+	"internal/capacity/work": {"internal/base/lane", "internal/base/mono", "shaping"},
 	"internal/fleet/permits": {"internal/base/mono", "internal/capacity/overload", "internal/capacity/work", "predict", "shaping"},
 
 	"internal/observe/sink/...": {"internal/..."},

@@ -15,6 +15,13 @@ bench bench-reload bench-decisions bench-limiter bench-usage: export GOAMD64 := 
 bench: bench-tools ## CPU per request for many workloads, latency and memory, compared with nginx and haproxy → docs/bench/edge.md (about 20 min, or 35 with BEFORE=commit or binary, which prints the workloads that changed)
 	$(BENCH) edge -rounds 6 -duration 3s -out docs/bench/edge.md -before "$(BEFORE)" $(BENCHFLAGS)
 
+bench-cores: $(if $(WEIR_BIN),,optimized) ## requests a second on 1, 2, 4 and more cores, compared with nginx; needs wrk and h2load → docs/bench/cores.md (about 2 min for each number of cores)
+	cd tests/bench && $(GO) build -o ../../$(BENCH) .
+	$(BENCH) cores -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 3 -duration 4s -out docs/bench/cores.md $(BENCHFLAGS)
+
+bench-locks: ## time for each request under the locks that a whole gateway or fleet shares, for docs/sizing.md (about 1 min)
+	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./internal/fleet/keyowner ./internal/fleet/permits ./shaping
+
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)
 

@@ -16,8 +16,9 @@ const (
 	h2Streams = 8
 )
 
-// runH2load loads url from core for d over HTTP/2. With body, the requests are gRPC calls that send that file.
-func runH2load(ctx context.Context, core int, url, body string, d time.Duration) (wrkResult, error) {
+// runH2load loads url from core for d over HTTP/2. With body, the requests are gRPC calls that send that file. Further
+// flags go to h2load.
+func runH2load(ctx context.Context, core int, url, body string, d time.Duration, flags ...string) (wrkResult, error) {
 	args := []string{"h2load", "-t1", "-c" + strconv.Itoa(h2Conns), "-m" + strconv.Itoa(h2Streams), "-D" + wrkSeconds(d)}
 	for _, h := range requestHeaders {
 		name := h.name
@@ -26,6 +27,7 @@ func runH2load(ctx context.Context, core int, url, body string, d time.Duration)
 		}
 		args = append(args, "-H", name+": "+h.value)
 	}
+	args = append(args, flags...)
 	if body != "" {
 		args = append(args, "-d", body, "-H", "content-type: application/grpc", "-H", "te: trailers")
 	}

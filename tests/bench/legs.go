@@ -62,6 +62,10 @@ type settings struct {
 	Crowd      bool   // so many clients connect at once that nginx must accept more than one in each pass of its event loop
 	SmallPages bool   // weir uses no huge pages
 	Threads    int    // of the gateway; 0: one
+
+	// For bench cores, which uses the same templates.
+	Fleet       bool // weir has the README's settings for three hosts
+	LoadThreads int  // of the upstream; 0: one
 }
 
 // other is a policy that never applies: it belongs to an extra route, or to a tenant that no request is of.
@@ -150,6 +154,10 @@ func (r *rig) close() {
 }
 
 func (r *rig) start(ctx context.Context, name string, core, port int, env []string, args ...string) (*server, error) {
+	if r.opt.split != nil {
+		core = -1
+		args = append(r.opt.split.taskset(name), args...)
+	}
 	s, err := startServer(ctx, name, core, local(port), env, args...)
 	if err != nil {
 		return nil, err
@@ -195,7 +203,7 @@ func (r *rig) gateway(ctx context.Context, name string, set settings, env ...str
 	if name == legBefore {
 		kind, binary, other = "weir", r.opt.before, true
 	}
-	if name == legTwin {
+	if name == legTwin || name == legPeer {
 		kind = "weir"
 	}
 	set.Threads = max(1, set.Threads)

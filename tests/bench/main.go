@@ -1,6 +1,7 @@
 // Command bench measures weir beside its peers on one machine, in one run.
 //
 //	bench edge    CPU per request for many loads, latency, and what connections cost, beside nginx and haproxy
+//	bench cores   requests a second on 1, 2, 4 and more cores, beside nginx
 //	bench reload  reload of 10,000 routes and 1,000 policies under load
 //	bench pgo     a CPU profile of weir under the loads of edge, for profile-guided optimisation
 //	bench fleet   gateways that share limits: what they admit
@@ -46,6 +47,8 @@ type options struct {
 	targets               list
 	loadBefore            string // load average when the run began
 	vegeta, simulator     string
+	cores                 list
+	split                 *cpuSplit // replaces gatewayCore and loadCore for servers; may be nil
 }
 
 // list is a flag of comma-separated words.
@@ -69,7 +72,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: bench edge|reload|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
+var errUsage = errors.New("usage: bench edge|cores|reload|fleet|sizing|control|customers|usage|decisions|permits|redis|soak|idle|pgo|load [flags]; bench edge -h lists the flags")
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 0 {
@@ -81,6 +84,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&opt.before, "before", "", "an earlier weir to compare with, in the terminal only: a binary, or a commit to build (edge, usage, decisions, permits)")
 	flags.Var(&opt.legs, "legs", "gateways to run; weir=PATH is weir from another binary")
 	flags.Var(&opt.scenarios, "scenarios", "what to measure")
+	flags.Var(&opt.cores, "cores", "numbers of cores for the gateway (cores)")
 	flags.IntVar(&opt.rounds, "rounds", 5, "rounds, each with every gateway")
 	flags.DurationVar(&opt.duration, "duration", 5*time.Second, "length of one round")
 	flags.IntVar(&opt.conns, "conns", 64, "keep-alive connections of the load")
@@ -108,6 +112,8 @@ func run(ctx context.Context, args []string) error {
 	switch args[0] {
 	case "edge":
 		return runEdge(ctx, opt)
+	case "cores":
+		return runCores(ctx, opt)
 	case "handshakes":
 		if len(opt.targets) != 1 {
 			return errUsage

@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 
+	"weir/internal/base/lane"
 	"weir/internal/base/system"
 )
 
@@ -22,7 +23,7 @@ func OfFiles() bool { return hasOpen(FileThreshold()) }
 
 // OfLastFiles reports whether only a handful of files is left.
 func OfLastFiles() bool {
-	const handful = 16
+	handful := 15 + lane.Count() // Each acceptor takes one more before it pauses.
 	limit, known := system.OpenFileLimit()
 	return known && hasOpen(limit-handful)
 }

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"weir/internal/base/lane"
 	"weir/internal/base/mono"
 	"weir/shaping"
 )
@@ -18,7 +20,7 @@ const (
 	// MaxName is how many bytes of a name are kept.
 	MaxName = 96
 
-	tracked = 64 // tenants in a Meter
+	tracked = 64 // tenants in a Meter, but at least Listed in each lane
 	periods = 10 // in the window
 	period  = time.Second
 
@@ -81,26 +83,28 @@ func (s Summary) index(flow uint64) int {
 	return slices.IndexFunc(s.Tenants, func(t Tenant) bool { return t.Flow == flow })
 }
 
-// Meter follows the heaviest tenants in a table of fixed size. A new tenant replaces the lightest one that holds no permit. If
-// there is none, its request counts only in the total. The zero value is ready. Safe for concurrent use.
+// Meter follows the heaviest tenants in tables of fixed size. A flow's hash selects its table, so each lane has one. A new tenant
+// replaces the lightest one that holds no permit. If there is none, its request counts only in the total. The zero value is
+// ready. Safe for concurrent use.
 type Meter struct {
-	mu      sync.Mutex
-	table   *table // nil until the first request
+	isStarted atomic.Bool
+	tables    []table // set by the first request, before isStarted
+
+	mu      sync.Mutex // taken before a table's mutex
+	period  int        // the index of the current one
+	began   mono.Time
 	summary Summary
 	naming  string
 }
 
 // table keeps what each request touches apart from the rest, so that a request reads few cache lines.
 type table struct {
+	mu    sync.Mutex
 	total account
-	used  int
-	flows [tracked]uint64
-	slots [tracked]slot
+	slots []slot          // nil until its first request
+	flows [tracked]uint64 // of the slots
 
-	period    int // the index of the current one
-	began     mono.Time
 	totalPast history
-	past      [tracked]history
 }
 
 type slot struct {
@@ -109,6 +113,7 @@ type slot struct {
 	named  bool
 	length int
 	name   [MaxName]byte
+	past   history
 }
 
 // history is the time for which permits were held in each period of the window.
@@ -135,29 +140,25 @@ func (a *account) sum() time.Duration { return a.current + a.earlier }
 
 // Hold is a permit that a Meter counts. The zero value counts nothing.
 type Hold struct {
-	meter *Meter
+	table *table
 	slot  *slot // nil: it counts only in the total
 }
 
-// Begin counts a permit for c's flow until End. If the flow is new to the meter, the caller must call Name. It does not allocate.
+// Begin counts a permit for c's flow until End. If the flow is new to the meter, the caller must call Name. Only a table's first
+// request allocates.
 func (m *Meter) Begin(c shaping.Class, now mono.Time) (h Hold, isNew bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.table == nil {
-		m.table = &table{began: now}
-	}
-	t := m.table
+	t := m.tableOf(c.Flow, now)
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.total.add(1, now)
-	i := slices.Index(t.flows[:t.used], c.Flow)
+	i := slices.Index(t.flows[:len(t.slots)], c.Flow)
 	if i < 0 {
-		i = t.vacancy()
+		i = t.vacancy(max(Listed, tracked/len(m.tables)))
 		if i < 0 {
-			return Hold{meter: m}, false
+			return Hold{table: t}, false
 		}
 		t.flows[i] = c.Flow
-		t.slots[i].account = account{}
-		t.past[i] = history{}
-		t.slots[i].named = false
+		t.slots[i] = slot{}
 	}
 	s := &t.slots[i]
 	isNew = !s.named
@@ -167,14 +168,45 @@ func (m *Meter) Begin(c shaping.Class, now mono.Time) (h Hold, isNew bool) {
 	}
 	s.class = c
 	s.add(1, now)
-	return Hold{meter: m, slot: s}, isNew
+	return Hold{table: t, slot: s}, isNew
 }
 
-// vacancy returns the slot for a new flow, or -1.
-func (t *table) vacancy() int {
-	if t.used < tracked {
-		t.used++
-		return t.used - 1
+func (m *Meter) tableOf(flow uint64, now mono.Time) *table {
+	if !m.isStarted.Load() {
+		m.start(now)
+	}
+	return &m.tables[lane.Of(flow, len(m.tables))]
+}
+
+// start creates the tables, unless another request has just done so.
+func (m *Meter) start(now mono.Time) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.tables == nil {
+		m.tables = make([]table, lane.Count())
+		m.began = now
+		m.isStarted.Store(true)
+	}
+}
+
+// eachLocked calls f for each table, under that table's lock too.
+func (m *Meter) eachLocked(f func(*table)) {
+	for i := range m.tables {
+		t := &m.tables[i]
+		t.mu.Lock()
+		f(t)
+		t.mu.Unlock()
+	}
+}
+
+// vacancy returns the slot for a new flow, or -1. size is the number of slots.
+func (t *table) vacancy(size int) int {
+	if t.slots == nil {
+		t.slots = make([]slot, 0, size) // Holds point into it, so it must never move.
+	}
+	if len(t.slots) < size {
+		t.slots = append(t.slots, slot{})
+		return len(t.slots) - 1
 	}
 	lightest := -1
 	for i := range t.slots {
@@ -187,8 +219,8 @@ func (t *table) vacancy() int {
 
 // Name names the flow of a Hold for which Begin reported isNew. It copies the name.
 func (h Hold) Name(name []byte) {
-	h.meter.mu.Lock()
-	defer h.meter.mu.Unlock()
+	h.table.mu.Lock()
+	defer h.table.mu.Unlock()
 	h.slot.length = copy(h.slot.name[:], name)
 }
 
@@ -196,27 +228,29 @@ func (h Hold) Name(name []byte) {
 func (m *Meter) SetNaming(naming string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if naming != m.naming && m.table != nil {
-		m.summary = Summary{}
-		for i := range m.table.slots {
-			m.table.slots[i].named = false
-		}
+	if naming == m.naming {
+		return
 	}
 	m.naming = naming
+	m.summary = Summary{}
+	m.eachLocked(func(t *table) {
+		for i := range t.slots {
+			t.slots[i].named = false
+		}
+	})
 }
 
 // End stops counting the permit. Further calls do nothing.
 func (h *Hold) End(now mono.Time) {
-	if h.meter != nil {
-		h.meter.end(h.slot, now)
+	if h.table != nil {
+		h.table.end(h.slot, now)
 		*h = Hold{}
 	}
 }
 
-func (m *Meter) end(s *slot, now mono.Time) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	t := m.table
+func (t *table) end(s *slot, now mono.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	t.total.add(-1, now)
 	if s != nil {
 		s.add(-1, now)
@@ -227,28 +261,30 @@ func (m *Meter) end(s *slot, now mono.Time) {
 func (m *Meter) Tick(now mono.Time) Summary {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	t := m.table
-	if t == nil || now.Sub(t.began) < period {
+	if m.tables == nil || now.Sub(m.began) < period {
 		return m.summary
 	}
-	t.began = max(t.began.Add(period), now.Add(-period/2))
-	all := Summary{Permits: t.turn(&t.total, &t.totalPast, now)}
-	for i := range t.slots[:t.used] {
-		s := &t.slots[i]
-		if permits := t.turn(&s.account, &t.past[i], now); permits > 0 && s.named {
-			all.Tenants = append(all.Tenants, Tenant{Class: s.class, Name: Shorten(string(s.name[:s.length])), Permits: permits})
+	m.began = max(m.began.Add(period), now.Add(-period/2))
+	var all Summary
+	m.eachLocked(func(t *table) {
+		all.Permits += m.turn(&t.total, &t.totalPast, now)
+		for i := range t.slots {
+			s := &t.slots[i]
+			if permits := m.turn(&s.account, &s.past, now); permits > 0 && s.named {
+				all.Tenants = append(all.Tenants, Tenant{Class: s.class, Name: Shorten(string(s.name[:s.length])), Permits: permits})
+			}
 		}
-	}
-	t.period = (t.period + 1) % periods
+	})
+	m.period = (m.period + 1) % periods
 	m.summary = all.Heaviest(Listed)
 	return m.summary
 }
 
 // turn ends the current period of a, and returns its mean number of permits in the window.
-func (t *table) turn(a *account, past *history, now mono.Time) float64 {
+func (m *Meter) turn(a *account, past *history, now mono.Time) float64 {
 	a.add(0, now)
-	a.earlier += a.current - past[t.period]
-	past[t.period] = a.current
+	a.earlier += a.current - past[m.period]
+	past[m.period] = a.current
 	a.current = 0
 	return float64(a.earlier) / float64(periods*period)
 }

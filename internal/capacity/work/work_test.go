@@ -2,6 +2,7 @@ package work
 
 import (
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -131,5 +132,19 @@ func TestIsHeavy(t *testing.T) {
 	}
 	if !alike.IsHeavy(shaping.Class{Flow: 999}) {
 		t.Error("among many equal tenants, one that is not listed is spared")
+	}
+}
+
+func TestLanesAddUp(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(32))
+	var m Meter
+	for i := range uint64(40) {
+		for range 1 + i/39 {
+			begin(&m, i, fmt.Sprint("tenant-", i), 0)
+		}
+	}
+	s := m.Tick(at(1))
+	if got, want := text(s.Heaviest(1)), "4.10: tenant-39 0.20"; got != want || len(s.Tenants) != Listed {
+		t.Errorf("got %s of %d tenants, want %s of %d", got, len(s.Tenants), want, Listed)
 	}
 }

@@ -6,6 +6,7 @@ import "weir/internal/base/mono"
 type charge struct {
 	table   *Table
 	request Request
+	id      uint64 // ID at the owner; 0 while it waits in a shard
 	until   mono.Time
 	ask     *Waiter // as in Hold
 	adopted func()  // See Table.Release.
@@ -18,27 +19,42 @@ type held struct {
 	hurried bool      // Other requests need these units, so the end of each charge is reported at once.
 }
 
-func (c *charge) record(k kind, id uint64) record {
+func (c *charge) record(k kind) record {
 	r := c.table.record(k, &c.request)
-	r.id = id
+	r.id = c.id
 	r.until = c.until
 	return r
 }
 
 // hold notes that a request was granted. An open charge gets the id under which the owner has it.
 func (t *Table) hold(r *Request, id uint64, d Decision) Hold {
-	h := Hold{at: r.Now, until: r.Now.Add(min(max(0, d.Reset), maxSpan)), id: id}
-	if r.isOpen() {
-		h.charge = &charge{table: t, request: *r, until: h.until}
-		t.node.open[id] = h.charge
-		sum := t.held[r.Key]
-		if sum.units == 0 {
-			sum.since = r.Now
-		}
-		sum.units += r.Units
-		t.held[r.Key] = sum
+	h := t.newHold(r, d)
+	if h.charge != nil {
+		h.charge.register(id)
 	}
 	return h
+}
+
+// newHold is hold, but the caller must register the charge.
+func (t *Table) newHold(r *Request, d Decision) Hold {
+	h := Hold{at: r.Now, until: r.Now.Add(min(max(0, d.Reset), maxSpan))}
+	if r.isOpen() {
+		h.charge = &charge{table: t, request: *r, until: h.until}
+	}
+	return h
+}
+
+// register makes c one of the node's open charges.
+func (c *charge) register(id uint64) {
+	t, r := c.table, &c.request
+	c.id = id
+	t.node.open[id] = c
+	sum := t.held[r.Key]
+	if sum.units == 0 {
+		sum.since = r.Now
+	}
+	sum.units += r.Units
+	t.held[r.Key] = sum
 }
 
 // Confirm says that no other limit has refused a tentative request. It does nothing for other holds.
@@ -54,13 +70,13 @@ func (h *Hold) Confirm(now mono.Time) {
 		h.close(0, now)
 	} else if c.adopted == nil {
 		c.request.Tentative = false
-		n.dispatch(operation{table: c.table, record: c.record(kindDeclare, h.id), urgency: atOnce, after: c.ask}, now)
+		n.dispatch(operation{table: c.table, record: c.record(kindDeclare), urgency: atOnce, after: c.ask}, now)
 	}
 }
 
 // Close makes an open charge final, or frees its permits. It does nothing for other holds.
 func (h *Hold) Close(now mono.Time) {
-	if h.charge == nil {
+	if h.charge == nil || h.closeSharded(now) {
 		return
 	}
 	n := h.charge.table.node
@@ -76,7 +92,7 @@ func (h *Hold) close(refund int64, now mono.Time) {
 		c.adopted()
 		return
 	}
-	c.table.node.closeCharge(h.id, refund, now)
+	c.table.node.closeCharge(c.id, refund, now)
 }
 
 func (n *Node) closeCharge(id uint64, refund int64, now mono.Time) {
@@ -92,7 +108,7 @@ func (n *Node) closeCharge(id uint64, refund int64, now mono.Time) {
 	}
 
 	// An owner polls the holders before it refuses, so a report that nobody waits for can wait for the next batch.
-	o := operation{table: t, record: c.record(kindClose, id), after: c.ask}
+	o := operation{table: t, record: c.record(kindClose), after: c.ask}
 	o.record.units = min(refund, c.request.Units)
 	o.kept = c.request.Units - o.record.units
 	if sum.hurried || c.request.Tentative || refund > 0 && t.ledger != nil {

@@ -142,3 +142,49 @@ func carry(ctx context.Context, t *testing.T, from *keyowner.Node, out *keyowner
 		}
 	}
 }
+
+// TestParallelPermitsStayExact has clients come and go, so that a key is by turns far from its limit and at it.
+func TestParallelPermitsStayExact(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 60
+		f, now := runFleet(t, permits(limit))
+		var inUse atomic.Int64
+		request := func(g *gateway, lasts time.Duration) (passed bool) {
+			var c limiter.Charge
+			c.Add(g.limiters[0], keyOf(0), 1)
+			refusedBy := c.Take(now())
+			for ; c.Waiting() != nil; refusedBy = c.Resume(now()) {
+				<-c.Waiting()
+			}
+			defer func() { c.Settle(now()) }()
+			if refusedBy >= 0 {
+				return false
+			}
+			if n := inUse.Add(1); n > limit {
+				t.Errorf("%d permits are in use at once, want at most %d", n, limit)
+			}
+			time.Sleep(lasts)
+			inUse.Add(-1)
+			return true
+		}
+		for _, crowd := range []int{9, 2 * limit, 9, limit} {
+			var refused atomic.Int64
+			var clients sync.WaitGroup
+			for client := range crowd {
+				clients.Go(func() {
+					for i := range 30 {
+						if !request(f.gateways[client%3], time.Duration(1+(client+i)%4*20)*time.Millisecond) {
+							refused.Add(1)
+							time.Sleep(10 * time.Millisecond)
+						}
+					}
+				})
+			}
+			clients.Wait()
+			if (refused.Load() > 0) != (crowd > limit) {
+				t.Errorf("%d clients for %d permits: %d refusals, want some only if there are more clients", crowd, limit, refused.Load())
+			}
+			time.Sleep(5 * time.Second) // The owner lends again.
+		}
+	})
+}

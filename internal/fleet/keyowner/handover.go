@@ -56,8 +56,8 @@ func (r *rounds) endMoving(now mono.Time) {
 			s.heirs, s.copiedTo = nil, nil
 		}
 	}
-	for id, c := range n.open {
-		rec := c.record(kindDeclare, id)
+	for _, c := range n.open {
+		rec := c.record(kindDeclare)
 		n.send(r.slots.of(rec.key).owner, &rec, batched, now)
 	}
 	n.runLoopback(now)

@@ -62,6 +62,8 @@ type Node struct {
 	listed    int // the entries of all links' recalled and inUse
 	scratch   []Spend
 
+	lockedPermitAt mono.Time // time of the last request for permits that took the lock
+
 	busyUntil mono.Time
 	tidyAt    mono.Time
 	stats     Stats
@@ -106,7 +108,7 @@ func (n *Node) Stats() Stats {
 func (n *Node) lock(now mono.Time) mono.Time {
 	n.mu.Lock()
 	now = n.advanceClock(now)
-	n.sendReports(now)
+	n.emptyShards(now)
 	n.health.noticeStall(now)
 	return now
 }
@@ -249,6 +251,11 @@ func (n *Node) send(l *Link, r *record, u urgency, now mono.Time) {
 		l.signal()
 		return
 	}
+	n.keepStepping(now)
+}
+
+// keepStepping has a step follow each batchEvery for a while.
+func (n *Node) keepStepping(now mono.Time) {
 	if now >= n.busyUntil {
 		signal(n.wake)
 	}

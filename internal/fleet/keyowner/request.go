@@ -43,7 +43,6 @@ func (t *Table) record(k kind, r *Request) record {
 // Hold stands for units that were granted, so that they can be given back.
 type Hold struct {
 	at, until mono.Time
-	id        uint64
 	charge    *charge // It is set while the charge is open.
 	ask       *Waiter // ask that was unanswered when the units were granted, or nil
 }
@@ -65,17 +64,16 @@ type Waiter struct {
 
 // Try decides a request if that needs no other gateway. Otherwise it changes nothing, and the caller goes on with Ask.
 func (t *Table) Try(r *Request) (d Decision, h Hold, decided bool) {
-	d, result := t.trySharded(r)
+	d, h, result := t.trySharded(r)
 	if result != needsNode {
-		if result == isDecided && d.OK {
-			r.Tentative = false // No request will be refused for these units.
-			h = t.hold(r, 0, d)
-		}
 		return d, h, result == isDecided
 	}
 	n := t.node
 	r.Now = n.lock(r.Now)
 	defer n.unlock(r.Now)
+	if t.ledger == nil {
+		n.noteLockedPermit(r.Now)
+	}
 	l := n.rounds.route(r.Key)
 	if l == n.self {
 		return t.tryAsOwner(r)
@@ -165,7 +163,7 @@ func (t *Table) room(l *Link, r *Request) int64 {
 
 // estimate returns the decision that follows from what this gateway knows. owner may be nil.
 func (t *Table) estimate(owner *Link, r *Request) Decision {
-	inUse := t.held[r.Key].units
+	inUse := t.held[r.Key].units + t.unregistered.of(r.Key)
 	if t.ledger == nil {
 		if owner != nil {
 			inUse = max(inUse, owner.inUse[tableKey{t.id, r.Key}])
@@ -249,6 +247,9 @@ func (t *Table) Debit(r *Request) Hold {
 
 // Refund gives back r.Units of a hold, and closes it.
 func (t *Table) Refund(r *Request, h *Hold) {
+	if h.closeSharded(r.Now) {
+		return
+	}
 	n := t.node
 	r.Now = n.lock(r.Now)
 	defer n.unlock(r.Now)

@@ -8,23 +8,25 @@ import (
 	"weir/internal/base/mono"
 )
 
-// This file decides the usual requests for a rate in parallel: those that need no answer, recall or news. They hold the node's lock
-// for reading, and that of their key's shard. Their reports wait in the shard. Node.lock moves those to the links, so the
-// records keep their order.
+// This file decides the usual requests for a rate or for permits in parallel: those that need no answer or recall. They hold the
+// node's lock for reading, and that of their key's shard. Their reports and permits wait in the shard. Node.lock takes those
+// over before anything else happens, so the records keep their order, and no other decision misses them.
 
 const shardCount = 32
 
 func shardOf(k Key) int { return int((k.Hi ^ k.Lo) % shardCount) }
 
 type shards struct {
-	queued atomic.Uint32 // a bit for each shard that has reports
+	queued atomic.Uint32 // a bit for each shard that has something for the node
 	all    [shardCount]shard
 }
 
 type shard struct {
 	mu      sync.Mutex
 	reports []report
-	_       [32]byte // rest of the cache line
+	opened  []*charge // permits that the node has yet to register
+	closed  []*charge // registered permits that it has yet to close
+	_       [48]byte  // rest of two cache lines
 }
 
 // report holds final units that the estimate and the allowance already count.
@@ -46,39 +48,68 @@ const (
 )
 
 // trySharded is Try under a shard's lock.
-func (t *Table) trySharded(r *Request) (Decision, outcome) {
-	if t.ledger == nil || r.Open || !r.spends() {
-		return Decision{}, needsNode
+func (t *Table) trySharded(r *Request) (d Decision, h Hold, result outcome) {
+	if (t.ledger != nil && r.Open) || !r.spends() {
+		return d, h, needsNode
 	}
 	n := t.node
 	s := n.lockShard(r)
 	defer n.unlockShard(s)
 	if n.health.hasStalled(r.Now) {
-		return Decision{}, needsNode
+		return d, h, needsNode
 	}
 	l := n.rounds.route(r.Key)
-	if l == n.self {
-		return t.spendOwned(r)
+	switch {
+	case l != n.self:
+		d, result = t.judgeBorrowed(l, r)
+	case t.ledger == nil:
+		d, result = t.judgeOwnedPermits(r)
+	default:
+		d, result = t.spendOwned(r)
 	}
-	d, room, decided := t.judgeLocally(l, r)
-	if !decided {
+	if result != isDecided || !d.OK {
+		return d, h, result
+	}
+	r.Tentative = false // No request will be refused for these units.
+	h = t.newHold(r, d)
+	if t.ledger == nil {
+		s.open(h.charge)
+	} else if l != n.self {
+		s.report(t, l, r)
+	}
+	return d, h, result
+}
+
+// judgeBorrowed decides a request for another gateway's key, if its report can wait for the next batch. It spends nothing.
+func (t *Table) judgeBorrowed(owner *Link, r *Request) (Decision, outcome) {
+	d, room, decided := t.judgeLocally(owner, r)
+	switch {
+	case !decided:
 		return d, needsOwner
-	}
-	if room == 0 {
+	case room == 0:
 		return d, isDecided
-	}
-	hasBatch := r.Now.Add(batchEvery) < n.busyUntil // Otherwise no step would send the report in time.
-	if !hasBatch || reportUrgency(r, d, room, r.Terms.allowance(l.status.members)) == atOnce {
+	case !t.node.hasBatch(r.Now) || reportUrgency(r, d, room, r.Terms.allowance(owner.status.members)) == atOnce:
 		return d, needsNode
 	}
+	return d, isDecided
+}
+
+// hasBatch reports whether a step will soon take over what waits in the shards.
+func (n *Node) hasBatch(now mono.Time) bool { return now.Add(batchEvery) < n.busyUntil }
+
+// report spends final units of another gateway's key.
+func (s *shard) report(t *Table, owner *Link, r *Request) {
 	spend := Spend{At: r.Now, Units: r.Units}
 	t.unconfirmed.add(r.Key, r.Units)
 	t.ledger.Spend(r.Key, r.Terms, spend, nil, r.Now)
-	if len(s.reports) == 0 {
-		n.shards.queued.Or(1 << shardOf(r.Key))
+	s.reports = append(s.reports, report{table: t, owner: owner, key: r.Key, terms: r.Terms, spend: spend})
+	t.node.shards.noteQueued(r.Key)
+}
+
+func (s *shards) noteQueued(k Key) {
+	if bit := uint32(1) << shardOf(k); s.queued.Load()&bit == 0 {
+		s.queued.Or(bit)
 	}
-	s.reports = append(s.reports, report{table: t, owner: l, key: r.Key, terms: r.Terms, spend: spend})
-	return d, isDecided
 }
 
 // spendOwned charges a key of this gateway if that leaves it too full for a recall or for news. See owner.judge and
@@ -111,8 +142,8 @@ func (n *Node) unlockShard(s *shard) {
 	n.mu.RUnlock()
 }
 
-// sendReports moves the shards' reports to their links.
-func (n *Node) sendReports(now mono.Time) {
+// emptyShards moves the shards' reports to their links, and takes over their permits.
+func (n *Node) emptyShards(now mono.Time) {
 	if n.shards.queued.Load() == 0 {
 		return
 	}
@@ -130,7 +161,9 @@ func (n *Node) sendReports(now mono.Time) {
 		}
 		clear(s.reports)
 		s.reports = s.reports[:0]
+		n.takePermits(s, now)
 	}
+	n.runLoopback(now)
 }
 
 // unitsByKey is a map with one part for each shard. The zero value is empty.

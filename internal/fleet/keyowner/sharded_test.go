@@ -60,3 +60,39 @@ func TestASmallRequestDoesNotOvertakeOneThatWaitsAtTheOwner(t *testing.T) {
 		t.Errorf("requests for the whole burst and then for one unit: passed %v and %v, want true and false", large.OK, small.OK)
 	}
 }
+
+func TestShortPermitsCauseFewRecords(t *testing.T) {
+	f := newFleet(t, 1, 3, permits(shardedBurst))
+	g := f.gateways[0]
+	const requests = 1000
+	before := g.node.Stats().Records
+	for i := range requests {
+		if r := g.call(&request{key: keyOf(i % 10), units: 1}); !r.OK || r.Left != shardedBurst-1 {
+			t.Fatalf("request %d got %+v, want all other permits left", i, r.Decision)
+		}
+		f.run(100 * time.Microsecond)
+	}
+	if got := g.node.Stats().Records - before; got > requests/10 {
+		t.Errorf("%d requests caused %d records, want at most %d", requests, got, requests/10)
+	}
+}
+
+func TestPermitsInAShardCountForOtherGateways(t *testing.T) {
+	f := newFleet(t, 1, 3, permits(shardedBurst))
+	forKeys(func(key limiter.Key) {
+		var held []*request
+		for i := range 30 {
+			held = append(held, f.gateways[i%3].call(&request{key: key, units: 1, keep: true}))
+		}
+		for i, r := range held[:9] {
+			g := f.gateways[i%3]
+			g.do(func() { r.charge.Settle(g.clock()) })
+		}
+		const free = shardedBurst - 21
+		tooMany := f.gateways[1].call(&request{key: key, units: free + 1})
+		rest := f.gateways[2].call(&request{key: key, units: free})
+		if tooMany.OK || !rest.OK {
+			t.Errorf("key %d, requests for %d and %d permits: passed %v and %v, want false and true", key.Lo, free+1, free, tooMany.OK, rest.OK)
+		}
+	})
+}

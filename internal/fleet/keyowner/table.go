@@ -18,11 +18,12 @@ type Table struct {
 	changed map[Key]Terms // keys whose heirs lack their latest change
 
 	// These are about this gateway's own requests.
-	unconfirmed unitsByKey      // units that were spent without asking, until the owner confirms them
-	owed        map[Key]int64   // units of the requests that have passed before their answer
-	parked      map[Key][]Spend // final units that wait for the key's next owner, which the ledger lacks
-	held        map[Key]held
-	refusals    map[Key]refusal
+	unconfirmed  unitsByKey      // units that were spent without asking, until the owner confirms them
+	unregistered unitsByKey      // permits taken minus permits freed, of those that wait in the shards
+	owed         map[Key]int64   // units of the requests that have passed before their answer
+	parked       map[Key][]Spend // final units that wait for the key's next owner, which the ledger lacks
+	held         map[Key]held
+	refusals     map[Key]refusal
 }
 
 // A Waker wakes the requests that queue for permits. The Node calls it under its lock.

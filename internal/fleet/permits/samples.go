@@ -104,12 +104,23 @@ func (r *recorder) Limit() int { return math.MaxInt32 }
 
 // Observe implements shaping.Estimator.
 func (r *recorder) Observe(o shaping.Observation) int {
-	if o.Sample == shaping.Ignore && !o.Refused {
-		return r.Limit()
-	}
-	o.Held = max(o.Held, o.RTT)
+	r.ObserveAll([]shaping.Observation{o})
+	return r.Limit()
+}
+
+// ObserveAll is Observe for a batch.
+func (r *recorder) ObserveAll(batch []shaping.Observation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	for _, o := range batch {
+		if o.Sample != shaping.Ignore || o.Refused {
+			r.addLocked(o)
+		}
+	}
+}
+
+func (r *recorder) addLocked(o shaping.Observation) {
+	o.Held = max(o.Held, o.RTT)
 	switch sum := r.similarLocked(&o); {
 	case sum != nil:
 		sum.add(&o)
@@ -120,7 +131,6 @@ func (r *recorder) Observe(o shaping.Observation) int {
 	if alarms(o.Sample, o.Refused) && !r.alarming.Swap(true) {
 		r.wake()
 	}
-	return r.Limit()
 }
 
 func alarms(kind shaping.Sample, refused bool) bool { return refused || kind == shaping.Drop }

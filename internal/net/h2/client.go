@@ -147,6 +147,13 @@ func (c *Client) Usable() bool {
 	return c.usableLocked() && c.limitLocked() > 0
 }
 
+// Streams returns how many streams the connection has opened, and how many are open now.
+func (c *Client) Streams() (opened, running int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return int(c.next / 2), c.running // A client's streams have odd numbers.
+}
+
 func (c *Client) usableLocked() bool {
 	return c.err == nil && !c.away && c.next+2*uint32(c.reserved) < lastStream
 }

@@ -21,17 +21,22 @@ type listener struct {
 	file    *os.File
 	raw     syscall.RawConn
 	address *net.TCPAddr
-	try     func(fd uintptr) bool // This is attempt, bound once.
-	shared  bool                  // The socket stays open after Close, and keeps its deferred connections.
+	shared  bool // The socket stays open after Close, and keeps its deferred connections.
 
 	switching          sync.Mutex // It guards the next two fields.
 	deferring, closing bool
 
-	mu       sync.Mutex // Accept holds it. It guards the following fields.
+	mu   sync.Mutex // The Accept that waits for the poller holds it. It guards the following fields.
+	last attempt
+	try  func(fd uintptr) bool // This is last.run, bound once.
+	rate acceptRate
+}
+
+// attempt is the result of accept4.
+type attempt struct {
 	accepted uintptr
 	errno    syscall.Errno
 	peer     rawAddress
-	rate     acceptRate
 }
 
 // takeOver returns a listener on the socket of ln, and closes ln.
@@ -42,7 +47,7 @@ func takeOver(ln *net.TCPListener) (*listener, error) {
 	}
 	l := &listener{file: file, address: ln.Addr().(*net.TCPAddr)}
 	l.raw, _ = file.SyscallConn() // It fails only for a nil file.
-	l.try = l.attempt
+	l.try = l.last.run
 	return l, nil
 }
 
@@ -66,19 +71,31 @@ func (l *listener) Close() error {
 	return l.file.Close()
 }
 
+// Accept runs in parallel while connections are queued. Otherwise only one caller waits for the poller, so a new connection
+// doesn't wake them all.
 func (l *listener) Accept() (net.Conn, error) {
-	l.mu.Lock()
+	if !l.mu.TryLock() {
+		var a attempt
+		if l.raw.Control(func(fd uintptr) { a.run(fd) }) == nil && a.errno != syscall.EAGAIN {
+			return l.connOf(&a)
+		}
+		l.mu.Lock()
+	}
 	defer l.mu.Unlock()
 	if l.raw.Read(l.try) != nil {
 		return nil, net.ErrClosed // The file has no deadline.
 	}
-	if l.errno != 0 {
-		return nil, os.NewSyscallError("accept4", l.errno)
-	}
-	if l.rate.note(time.Now()) {
+	if l.last.errno == 0 && l.rate.note(time.Now()) {
 		l.deferAccept(l.rate.isHigh)
 	}
-	c := &lazyConn{fd: l.accepted, remote: l.peer.addrPort(), local: l.address.AddrPort()}
+	return l.connOf(&l.last)
+}
+
+func (l *listener) connOf(a *attempt) (net.Conn, error) {
+	if a.errno != 0 {
+		return nil, os.NewSyscallError("accept4", a.errno)
+	}
+	c := &lazyConn{fd: a.accepted, remote: a.peer.addrPort(), local: l.address.AddrPort()}
 	if l.address.IP.IsUnspecified() {
 		var own rawAddress
 		if _, errno := own.fill(unix.SYS_GETSOCKNAME, c.fd, 0); errno == 0 {
@@ -125,12 +142,12 @@ func (r *acceptRate) note(now time.Time) bool {
 	return r.isHigh != wasHigh
 }
 
-// attempt returns false to wait for a connection.
-func (l *listener) attempt(fd uintptr) bool {
+// run returns false to wait for a connection.
+func (a *attempt) run(fd uintptr) bool {
 	for {
-		l.accepted, l.errno = l.peer.fill(unix.SYS_ACCEPT4, fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
-		if l.errno != syscall.EINTR && l.errno != syscall.ECONNABORTED {
-			return l.errno != syscall.EAGAIN
+		a.accepted, a.errno = a.peer.fill(unix.SYS_ACCEPT4, fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
+		if a.errno != syscall.EINTR && a.errno != syscall.ECONNABORTED {
+			return a.errno != syscall.EAGAIN
 		}
 	}
 }

@@ -15,7 +15,7 @@ listeners:
 tls: {certificates: [{cert: "{{.Dir}}/cert.pem", key: "{{.Dir}}/key.pem"}]}
 {{- end}}
 dimensions:
-  - {name: api_key, from: "header:x-api-key"}
+  - {name: api_key, from: "header:{{if and .GRPC .LoadThreads}}x-client{{else}}x-api-key{{end}}"}
   - {name: tenant, from: "header:x-tenant"}
 {{- if .JSON}}
   - {name: model, from: "json:model", default: other}
@@ -35,6 +35,13 @@ customers:
 cluster: {enabled: true, bind: "{{.Member.Bind}}", join: ["{{.Member.Seed}}"], key: "{{.Member.ClusterKey}}"}
 policies:
   - {name: key, dimensions: [customer], limit: 1000000, algorithm: {{if .Sliding}}sliding_window, window: 1h{{else}}quota, window: month{{end}}, scope: cluster}
+{{- else if .Fleet}}
+  - {name: api, pool: api, hold: headers}
+cluster: {enabled: true, bind: "{{.Member.Bind}}", join: ["{{.Member.Seed}}"], key: "{{.Member.ClusterKey}}"}
+default_scope: cluster
+policies:
+  - {name: key, dimensions: [api_key], algorithm: sliding_window, limit: 1000000, window: 1m}
+backpressure: {signals: {cpu: "off"}, queue: {by: api_key}}
 {{- else}}
   - {name: api, pool: api{{if .Cache}}, cache: {enabled: true}{{end}}}
 policies:

@@ -17,6 +17,7 @@ import (
 	"weir/app/internal/systemd"
 	"weir/config"
 	"weir/gateway"
+	"weir/internal/base/lane"
 	"weir/internal/base/system"
 	"weir/internal/net/iprange"
 	ossocket "weir/internal/net/socket"
@@ -187,6 +188,9 @@ func (ls *Listeners) muxOptions(conf *config.Config, l *config.Listener, isNew b
 // descriptorReserve is kept for what is not a client's connection: files, the admin address, probes, accepting.
 const descriptorReserve = 96
 
+// laneDescriptors is what each further lane needs: a turnstile, a set of parked connections and an acceptor.
+const laneDescriptors = 3
+
 // descriptorRoom returns how many client connections the open-file limit allows. A quarter is left for endpoints, as most
 // clients are idle. Hitting the limit would lock out the admin API too.
 func descriptorRoom() int {
@@ -194,7 +198,8 @@ func descriptorRoom() int {
 	if !known {
 		return math.MaxInt
 	}
-	return max(8, (files-descriptorReserve)*3/4)
+	reserve := descriptorReserve + laneDescriptors*(lane.Count()-1)
+	return max(8, (files-reserve)*3/4)
 }
 
 func trusted(conf *config.Config) func(netip.Addr) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 	"weir/internal/base/system"
 )
 
@@ -179,7 +180,7 @@ func (e *Endpoint) judge(now mono.Time) (why string) {
 	v := e.pool.view.Load()
 	c := &v.passive
 	if n := e.failing.Load(); c.ConsecutiveFailures > 0 && n >= int64(c.ConsecutiveFailures) {
-		return fmt.Sprintf("%d failures in a row", n)
+		return printable.Count(n, "failure") + " in a row"
 	}
 	if c.ErrorRate > 0 && v.healthy > 1 {
 		all, bad := e.reports.sum(now)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 )
 
 // New returns a pool whose IP addresses can be leased at once. Probes and host names need Run.
@@ -240,7 +241,7 @@ func (p *Pool) drainLocked(e *Endpoint, draining bool, now mono.Time) {
 	case e.draining == draining:
 		return
 	case draining:
-		p.noteLocked(DrainBegan, e, fmt.Sprintf("%d requests and %d tunnels are in progress", e.inflight.Load(), e.tunnels.Load()))
+		p.noteLocked(DrainBegan, e, printable.Count(e.inflight.Load(), "request")+" and "+printable.Count(e.tunnels.Load(), "tunnel")+" are in progress")
 	default:
 		e.startSlowly(now)
 		p.noteLocked(DrainEnded, e, "")

@@ -145,7 +145,7 @@ func TestDrainAndReady(t *testing.T) {
 	if err := p.Drain("10.0.0.1:80"); err != nil {
 		t.Fatal(err)
 	}
-	if d := j.ev[0].Detail; d != "1 requests and 1 tunnels are in progress" {
+	if d := j.ev[0].Detail; d != "1 request and 1 tunnel are in progress" {
 		t.Errorf("it began with %q", d)
 	}
 	for range 10 {

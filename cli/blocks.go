@@ -51,7 +51,7 @@ Paths and hosts can be patterns, as in a route's match. Path blocks ignore case,
 For a secret dimension, pass the hash shown in the logs, such as '#3fa2c81b09de', or - to read the value from standard input.
 Without --for or --until, the block lasts until you run weir unblock. Repeating a block replaces its expiry and note.`,
 		Example: `  weir block ip=203.0.113.0/24 --for 1h --note scraper
-  weir block customer=globex --for 24h
+  weir block user_id=12345 --for 24h
   weir block 'path=/export/*'`,
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			if request.Dimension, request.Value, err = blockTarget(cmd, a[0]); err != nil {

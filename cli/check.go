@@ -29,10 +29,11 @@ func checkCommand() *cobra.Command {
 Each policy charges its own cost unless you set --tokens. Use --tokens 0 to see what is left without charging.
 With --customer or --api-key, that customer is charged under its plan.
 Set dimensions with -m; policies that need other dimensions do not apply. Exits 0 if allowed, otherwise 1.`,
-		Example: `  weir check --customer acme --endpoint /orders
-  weir check --customer acme --policy monthly --tokens 0 --json
-  weir check -H "X-Api-Key: $KEY" --listener web --endpoint /orders
-  weir check --key 203.0.113.7 -m ip=203.0.113.7`,
+		Example: `  weir check --key user:12345 -m api_key=abc123 --endpoint /orders
+  weir check --key user:12345 -m api_key=abc123 --policy monthly --tokens 0 --json
+  weir check -H "X-Api-Key: abc123" --listener web --endpoint /orders
+  weir check --key 203.0.113.7 -m ip=203.0.113.7
+  weir check --customer acme --endpoint /orders`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if key+customer+apiKey == "" && len(headers) == 0 {
 				return usageError{errors.New("check: the key is missing: pass --key, for example --key user:12345")}

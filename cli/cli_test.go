@@ -63,7 +63,7 @@ func TestCommandsThatWork(t *testing.T) {
 	f(`.SS weir policies apply \-f`, "man")
 	f("weir ", "--version")
 	f(" (commit ", "version")
-	f("fine (1 listeners, 2 routes, 0 pools, 1 policies)", "validate", "-c", path)
+	f("fine (1 listener, 2 routes, 0 pools, 1 policy)", "validate", "-c", path)
 	f("route      hello: matches", "explain", "-c", path, "GET", "http://a/hello")
 	f("policy     by-key (enforce): allows, 5 of 5 left (5 per 1m)", "explain", "-c", path, "GET", "/hello", "-H", "X-Key: k")
 	f("does not apply: the request has no key", "explain", "-c", path, "GET", "/hello")

@@ -11,6 +11,7 @@ import (
 	"weir/cluster"
 	"weir/config"
 	"weir/internal/api"
+	"weir/internal/base/printable"
 )
 
 // validation is what weir validate --json prints.
@@ -44,7 +45,9 @@ Warnings, such as an expired certificate or a route that can never match, don't 
 				return err
 			}
 			printWarnings(cmd.ErrOrStderr(), warnings)
-			fmt.Fprintf(cmd.OutOrStdout(), "%s: fine (%d listeners, %d routes, %d pools, %d policies)\n", name, len(conf.Listeners), len(conf.Routes), len(conf.Pools), len(conf.Policies))
+			fmt.Fprintf(cmd.OutOrStdout(), "%s: fine (%s, %s, %s, %s)\n", name,
+				printable.Count(len(conf.Listeners), "listener"), printable.Count(len(conf.Routes), "route"),
+				printable.Count(len(conf.Pools), "pool"), printable.Count(len(conf.Policies), "policy"))
 			return nil
 		},
 	}

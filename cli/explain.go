@@ -226,7 +226,7 @@ func explainCommand() *cobra.Command {
 Use -c for a file, or --admin for a running gateway. $WEIR_ADMIN acts as --admin, unless you give a file or an override flag.
 Listener settings such as redirect_https and size limits are not checked.`,
 		Example: `  weir explain -c config.yaml GET http://localhost:8000/orders
-  weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/orders -H "X-Api-Key: $KEY"`,
+  weir explain --admin http://127.0.0.1:8080 GET http://localhost:8000/orders -H "X-Api-Key: abc123"`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			header, err := parseHeaders(headers)
 			if err != nil {

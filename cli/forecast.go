@@ -22,7 +22,7 @@ func forecastCommand() *cobra.Command {
 		Use: "forecast", Short: "Forecast when quotas will run out and how much traffic routes and pools will receive", Args: args(cobra.NoArgs),
 		Long: `List the quotas in use, closest to their limit first, followed by a traffic forecast for each route. CHANCE is the probability that a quota runs out before it resets.
 Times are in each quota's time zone. Last comes each pool's demand for the next 24 hours, in permits, and the number of servers needed.`,
-		Example: "  weir forecast\n  weir forecast --policy monthly --key acme\n  weir forecast --route api",
+		Example: "  weir forecast\n  weir forecast --policy monthly --key abc123\n  weir forecast --route everything",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if limit < 1 {
 				return errors.New("forecast: --limit must be at least 1")
@@ -98,7 +98,7 @@ func printPoolForecasts(w *table, pools []outlook.Pool) {
 			continue
 		}
 		if p.PermitsPerServer > 0 {
-			w.linef("pool %s, with %d permits for each server:", p.Pool, p.PermitsPerServer)
+			w.linef("pool %s, with %s for each server:", p.Pool, printable.Count(p.PermitsPerServer, "permit"))
 		} else {
 			w.linef("pool %s (set its connections.max to see the servers):", p.Pool)
 		}

@@ -31,11 +31,11 @@ func loadCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "load URL...", Short: "Send requests at a constant rate and report how many were admitted", Args: args(cobra.MinimumNArgs(1)),
 		Long: `Send requests at a constant rate and report how many were admitted, limited or shed. Multiple URLs share the rate equally.
-Latency is measured from each request's scheduled send time. Requests are not retried. Ctrl-C prints the results so far.
+Latency covers the admitted requests, from their scheduled send time. Requests are not retried. Ctrl-C prints the results so far.
 The exit code is 1 if a URL never responded.`,
-		Example: `  weir load http://127.0.0.1:8000/ -H "X-Api-Key: $KEY"
-  weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ -H "X-Api-Key: $KEY" --rate 2000 --duration 30s --admin 127.0.0.1:8081
-  weir load http://127.0.0.1:8000/ -H "X-Api-Key: $KEY" --tenants acme=8,globex --keys 100 --distribution zipf`,
+		Example: `  weir load http://127.0.0.1:8000/ -H "X-Api-Key: abc123"
+  weir load http://127.0.0.1:8001/ http://127.0.0.1:8002/ -H "X-Api-Key: abc123" --rate 2000 --duration 30s --admin 127.0.0.1:8081
+  weir load http://127.0.0.1:8000/ -H "X-Api-Key: abc123" --tenants acme=8,globex --keys 100 --distribution zipf`,
 		RunE: f.run,
 	}
 	flags, o := c.Flags(), &f.options

@@ -23,19 +23,9 @@ func (r *statusReport) printPermits(w *table) {
 			tenants = append(tenants, []any{p.Name, tenantName(t.Name), workShare(t), fmt.Sprintf("%.1f", t.Permits)})
 		}
 	}
-	block := func(rows [][]any, columns ...any) {
-		if len(rows) == 0 {
-			return
-		}
-		w.linef("")
-		w.row(columns...)
-		for _, row := range rows {
-			w.row(row...)
-		}
-	}
-	block(adaptive, "POOL", "OVERLOAD PROTECTION")
-	block(shared, "POOL", "SHARED PERMITS", "IN USE", "WAITING", "GATEWAYS", "COORDINATOR")
-	block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS")
+	w.block(adaptive, "POOL", "OVERLOAD PROTECTION")
+	w.block(shared, "POOL", "SHARED PERMITS", "IN USE", "WAITING", "GATEWAYS", "COORDINATOR")
+	w.block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS")
 	if len(adaptive)+len(shared)+len(tenants) > 0 {
 		w.linef("")
 	}

@@ -72,7 +72,7 @@ func TestStatusSaysWhetherPoolsAreLimited(t *testing.T) {
 	if err := w.flush(); err != nil {
 		t.Fatal(err)
 	}
-	if want := "\nPOOL  OVERLOAD PROTECTION\napi   Not limited.\n\n"; out.String() != want {
+	if want := "POOL  OVERLOAD PROTECTION\napi   Not limited.\n\n"; out.String() != want {
 		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }

@@ -103,8 +103,8 @@ func policiesGetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "get NAME", Short: "Print a policy with its defaults", Args: args(cobra.ExactArgs(1)),
 		Long: `Print a policy as JSON, with its defaults filled in. You can pass the output to apply or paste it into a configuration file.`,
-		Example: `  weir policies get per-client > per-client.json
-  weir policies apply -f per-client.json`,
+		Example: `  weir policies get per-ip > per-ip.json
+  weir policies apply -f per-ip.json`,
 		RunE: func(cmd *cobra.Command, a []string) error {
 			reply, err := send(cmd.Context(), &gw, api.Policies.Get, api.ItemQuery{Name: a[0]})
 			if err != nil {
@@ -156,7 +156,7 @@ func policiesDeleteCommand() *cobra.Command {
 		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete policies created through the API", Args: args(cobra.MinimumNArgs(1)),
 		Long: `Delete policies created through the API, along with their counters. The order does not matter.
 If a policy can't be deleted, the others are still deleted and the exit code is 1.`,
-		Example: "  weir policies delete per-client",
+		Example: "  weir policies delete per-ip",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			made := map[string][]revision{} // at earlier gateways, by policy
 			return fleet.each(func(gw *apiFlags, prefix string) error {

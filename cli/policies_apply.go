@@ -29,7 +29,7 @@ Gateways that share a control store receive the change once. Older gateways with
 		Example: `  weir policies apply -f policies/
   weir policies apply -f policies/ --prune --dry-run
   weir policies apply -f plan.yaml -f users.yaml --admin http://10.0.0.1:8080 --admin http://10.0.0.2:8080
-  echo '{"name": "per-client", "dimensions": ["ip"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
+  echo '{"name": "per-ip", "dimensions": ["ip"], "limit": 100, "window": "1m"}' | weir policies apply -f -`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(paths) == 0 {
 				return usageError{errors.New("policies apply: no file given: use -f FILE, -f DIR, or -f - for standard input")}

@@ -30,6 +30,8 @@ type statusReport struct {
 	Level    *int               `json:"level,omitempty"` // nil if only readiness is known
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
+	node     string
+	grouped  []overview.Problem // Problems for people, or nil
 
 	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"` // the fleet's heaviest, by pool
 	Routes  []waits                      `json:"routes,omitempty"`  // those with recent requests
@@ -119,6 +121,8 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.Level = &status.Level
 	r.Headline = status.Headline
 	r.Problems = status.Problems
+	r.node = status.Node
+	r.grouped = status.Grouped
 	r.Tenants = status.Tenants
 
 	routes, err := callOptional(ctx, gw, api.ListRoutes, api.None{})

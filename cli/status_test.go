@@ -90,7 +90,7 @@ func TestHealthyStatusOmitsInternalSinks(t *testing.T) {
 		err := report.print(&out)
 		text := out.String()
 		listsOthersRight := strings.Contains(text, "sink kafka") && !strings.Contains(text, "sink events")
-		if err != nil || strings.Contains(text, "sink books") != isListed || !listsOthersRight {
+		if err != nil || strings.Contains(text, "the usage store") != isListed || !listsOthersRight {
 			t.Errorf("%+v gives %q and %v", books, text, err)
 		}
 	}

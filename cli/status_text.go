@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"weir/internal/api"
+	"weir/internal/observe/sink"
 	"weir/overview"
 )
 
@@ -23,14 +24,20 @@ func (r *statusReport) findings() map[string][]string {
 		}
 	}
 	warnings := slices.Clone(r.Warnings)
-	for _, p := range r.Problems {
+	shown := r.Problems
+	if r.grouped != nil {
+		shown = r.grouped
+	}
+	for _, p := range slices.Concat(r.Problems, r.grouped) {
+		if !slices.Contains(r.Warnings, p.Warning) {
+			warnings = slices.DeleteFunc(warnings, func(warning string) bool { return r.says(p, warning) })
+		}
+	}
+	for _, p := range shown {
 		if slices.Contains(r.Warnings, p.Warning) {
 			continue
 		}
-		if p.Text == "Redis is unavailable" && r.Redis != nil && !r.Redis.Up {
-			p.Why = redisDown + r.Redis.Error
-		}
-		warnings = slices.DeleteFunc(warnings, func(warning string) bool { return strings.Contains(p.Why, warning) })
+		p.Why = r.why(p)
 		label := "notice"
 		if p.Level == overview.Serious {
 			label = "problem"
@@ -41,6 +48,19 @@ func (r *statusReport) findings() map[string][]string {
 		add("warning", warning)
 	}
 	return found
+}
+
+// why returns a problem's details, with what only this command knows.
+func (r *statusReport) why(p overview.Problem) string {
+	if p.Text == "Redis is unavailable" && r.Redis != nil && !r.Redis.Up {
+		return redisDown + r.Redis.Error
+	}
+	return p.Why
+}
+
+// says reports whether a problem contains a warning. The control store's warnings begin with the gateway's name.
+func (r *statusReport) says(p overview.Problem, warning string) bool {
+	return strings.Contains(r.why(p), strings.TrimPrefix(warning, r.node+": "))
 }
 
 // problemLine describes a problem. It leaves out the title if the details restate it.
@@ -100,19 +120,13 @@ func (r *statusReport) print(out io.Writer) error {
 }
 
 func (r *statusReport) printDetails(w *table) {
-	w.row("POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
-	for _, p := range r.Pools {
-		sharing := map[string]int{}
-		for _, e := range p.Endpoints {
-			sharing[e.Name]++
-		}
-		for _, e := range p.Endpoints {
-			if sharing[e.Name] > 1 { // as do the pods of a Service
-				e.Name = e.Address
-			}
-			w.row(p.Name, e.Name, e.State, e.Breaker, e.InFlight, e.Tunnels, e.Requests, e.Failures)
+	var servers [][]any
+	for i := range r.Pools {
+		for _, s := range serversOf(&r.Pools[i]) {
+			servers = append(servers, []any{s.pool, s.Name, s.State, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures})
 		}
 	}
+	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
 	for _, p := range r.Pools {
 		if p.Pause != nil {
 			w.linef("pool %s is paused: %s", p.Name, pauseLine(p.Pause))
@@ -130,7 +144,7 @@ func (r *statusReport) printDetails(w *table) {
 		if !s.LastSuccess.IsZero() {
 			last = s.LastSuccess.Format(time.RFC3339)
 		}
-		w.linef("sink %s: lag %s, %d pending, %d dropped, last success %s", s.Name, readableMS(1000*s.LagSeconds), s.Pending,
+		w.linef("%s: lag %s, %d pending, %d dropped, last success %s", sink.Title(s.Name), readableMS(1000*s.LagSeconds), s.Pending,
 			s.Dropped, last)
 	}
 }
@@ -139,7 +153,8 @@ func (r *statusReport) printDetails(w *table) {
 // Those take usage records to the usage store and to the event stream.
 func (r *statusReport) isIdleInternal(s api.SinkView) bool {
 	const usualLag = time.Minute
+	isAboutUsage := func(warning string) bool { return strings.Contains(warning, "usage") }
 	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
-	isInternal := s.Name == "books" || s.Name == "events"
-	return isInternal && keepsUp && len(r.Warnings) == 0
+	isInternal := s.Name == sink.UsageStore || s.Name == "events"
+	return isInternal && keepsUp && !slices.ContainsFunc(r.Warnings, isAboutUsage)
 }

@@ -30,7 +30,7 @@ func (r *statusReport) printWaits(w *table) {
 			pools = append(pools, waits{p.Name, p.Recent})
 		}
 	}
-	w.row("LAST 30 S", "MEDIAN", "P99", "SERVER", "QUEUE", "LIMITS", "AUTH", "ABANDONED", "UNANSWERED", "WEIR 429", "APP 429")
+	w.row("LAST 30 S", "MEDIAN", "P99", "SERVER", "QUEUE", "LIMITS", "AUTH", "ABANDONED", "UNANSWERED", "LIMITED", "APP 429")
 	printSlowest(w, "route", slices.Clone(r.Routes))
 	printSlowest(w, "pool", pools)
 	if hidden := max(0, len(r.Routes)-waitRows) + max(0, len(pools)-waitRows); hidden > 0 {

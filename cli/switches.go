@@ -32,7 +32,7 @@ func switchesListCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "list [DIMENSION=VALUE...]", Aliases: []string{"ls"}, Short: "List feature flags and whether they are on for a client",
-		Example: "  weir switches list\n  weir switches list customer=acme route=api",
+		Example: "  weir switches list\n  weir switches list user_id=12345 route=everything",
 		RunE: func(cmd *cobra.Command, pairs []string) error {
 			caller := url.Values{}
 			for _, pair := range pairs {
@@ -78,7 +78,7 @@ func switchesSetCommand() *cobra.Command {
 		Use: "set NAME [on|off]", Short: "Create or change a feature flag", Args: args(cobra.RangeArgs(1, 2)),
 		Long: `Create or change a feature flag. Settings that you omit are unchanged. By default, a new flag is on for all clients.
 The result overrides any flag with the same name in the configuration file.`,
-		Example: `  weir switches set new-checkout --share 10% --by customer --note "first customers"
+		Example: `  weir switches set new-checkout --share 10% --by user_id --note "first users"
   weir switches set recommendations --off-above 0.8
   weir switches set new-checkout off`,
 		RunE: func(cmd *cobra.Command, a []string) error {

@@ -272,7 +272,7 @@ func TestSeedComesLater(t *testing.T) {
 	a2 := start(t, "a", func(cfg *Config) { cfg.Bind = at.String() })
 	eventually(t, "they meet", func() bool { return a2.sees("a", "b") && b.sees("a", "b") })
 	eventually(t, "attempts are counted", func() bool { s := b.Stats(); return s.Rejoins > 1 && s.RejoinErrors > 0 })
-	if !b.logged.has("cannot join a gateway") {
+	if !b.logged.has("waiting for the other gateways") {
 		t.Error("not logged")
 	}
 }

@@ -126,17 +126,28 @@ func (r *rejoiner) join(a netip.AddrPort) joinResult {
 		return joinResult{reached: !attempt.unreachable}
 	}
 	c.count.rejoinErrors.Add(1)
-	level := slog.LevelWarn
-	if !attempt.answered.Load() && !c.isStranded() {
-		level = slog.LevelInfo // That gateway is starting, or has left.
-	}
-	c.log.once("join "+a.String(), level, "cannot join a gateway", "address", a, "error", err)
+	c.logFailedJoin(a, attempt.answered.Load(), err)
 	if attempt.answered.Load() {
 		c.strangers.note(a, "")
 	} else {
 		c.strangers.forget(a)
 	}
 	return joinResult{reached: !attempt.unreachable, failed: true}
+}
+
+// logFailedJoin says only once that the first gateway of a fleet is waiting for the others.
+func (c *Cluster) logFailedJoin(a netip.AddrPort, answered bool, err error) {
+	_, isAlone := c.aloneFor()
+	level := slog.LevelWarn
+	switch {
+	case answered || c.isStranded():
+	case isAlone:
+		c.log.once("waiting", slog.LevelInfo, "waiting for the other gateways, and serving requests meanwhile")
+		return
+	default:
+		level = slog.LevelInfo // That gateway is starting, or has left.
+	}
+	c.log.once("join "+a.String(), level, "cannot join a gateway", "address", a, "error", err)
 }
 
 // failure describes the first address that could not be joined or name that could not be resolved, or returns "".

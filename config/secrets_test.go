@@ -108,6 +108,16 @@ policies: [{name: p, limit: 1, window: 1s, when: 'api_key in ["${ONE}", "PLANT15
 	}
 }
 
+func TestEmptyVariableStandsForNoOtherValue(t *testing.T) {
+	c, err := parseWithPlants("\nroutes: [{name: fixed, respond: {body: \"${UNSET:-}\"}}]")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := c.Secrets().Path(""); got != "" {
+		t.Errorf("an omitted path is shown as %q, want nothing", got)
+	}
+}
+
 func TestFaultsHaveNoSecret(t *testing.T) {
 	for _, text := range []string{
 		`policies: [{name: p, limit: 1, window: 1s, when: 'apikey in ["${ONE}", "PLANTed"]'}]`,

@@ -54,7 +54,7 @@ func (r redactor) written(value string) string {
 		return value
 	}
 	text, ok := r.source.expanded[value]
-	if !ok {
+	if !ok || value == "" { // Any key that the file omits is empty too.
 		return value
 	}
 	return variable.ReplaceAllStringFunc(text, func(reference string) string {

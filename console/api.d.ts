@@ -9,16 +9,15 @@ interface Responses {
     receivers: { name: string; pending: number; error?: string }[];
   };
   anomalies: { enabled: boolean; series: number; series_learning: number; anomalies: AnomalySummary[] };
-  backpressure: {
-    load_threshold?: number;
-    load?: { known: boolean; level: number; signals: Record<string, { known: boolean; load: number; off?: boolean }> };
-  };
+  backpressure: Backpressure;
   blocks: Block[];
   changes: Change[];
   cluster: Cluster;
   config: {
     dimensions: { name: string; from: string; secret: boolean }[] | null;
+    default_scope?: string;
     plans?: { name: string }[];
+    prices?: unknown[] | null;
     usage: { by: string[] | null; timezone: string };
   };
   control: Control;
@@ -31,6 +30,7 @@ interface Responses {
   invoice: { invoices: Invoice[] };
   'invoice/top': TopInvoices;
   keys: Key[];
+  listeners: { listeners: Listener[]; certificates: Certificate[] };
   metrics: { policies: { policy: string; rate_1m?: Rate | null }[] };
   penalties: { penalties: Penalty[]; total: number };
   plans: { plans: Plan[] };
@@ -43,6 +43,7 @@ interface Responses {
     headline: string;
     unreachable?: string[];
     problems: Problem[];
+    grouped?: Problem[];
     tenants?: Record<string, Tenant[]>;
   };
   switches: Switch[];
@@ -65,6 +66,7 @@ type Problem = {
   area: string;
   href: string;
   title: [name: string, rest: string, prefix: string];
+  text: string;
   why: string;
   since?: string;
 };
@@ -91,6 +93,7 @@ interface Policy extends Limit {
   durable: boolean;
   reset_when?: string;
   penalty?: string | { for: string; max?: string };
+  adaptive?: { limit: number; factor: number; signal?: string; pool?: string };
   excess?: { bound: number; seen: number };
 }
 interface Key extends Limit {
@@ -153,7 +156,10 @@ interface Recent {
 interface Pool extends Seats {
   recent?: Recent;
   name: string;
+  demand: number;
+  demand_forecast?: number;
   queue?: {
+    shed?: Record<string, { probability: number }>;
     delay_ms: number;
     waiting_by_priority: Record<string, number>;
     fleet?: FleetPermits;
@@ -173,6 +179,28 @@ interface Endpoint {
   ewma_ms: number;
   rate_1m?: { requests: number; failures: number };
 }
+/** The other keys are those of the configuration's section. */
+interface Backpressure extends Record<string, unknown> {
+  load_threshold?: number;
+  by_api?: string[];
+  'x-auto'?: Record<string, string>;
+  load: {
+    known: boolean;
+    level: number;
+    degraded: string[];
+    signals?: Record<string, { known: boolean; value: number; load: number; off?: boolean; error?: string }>;
+  };
+  shaping?: Shaping[];
+}
+type Shaping = {
+  rule: string;
+  direction: string;
+  flows: number;
+  rate: number;
+  overrides?: { name: string; when?: string; rate: number; busy_flows: number; flow_rate?: number }[];
+};
+type Listener = { name: string; address: string; tls: boolean; protocols: string[]; connections: number };
+type Certificate = { names: string[]; expires: string; file?: string };
 type Cluster = { enabled: boolean; share: number; members?: Member[] };
 type Member = {
   name: string;

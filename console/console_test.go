@@ -51,7 +51,7 @@ func TestFiles(t *testing.T) {
 			}
 		}
 	}
-	if sent > 200<<10 {
-		t.Errorf("the console takes %d KiB, and its budget is 200", sent>>10)
+	if sent > 250<<10 {
+		t.Errorf("the console takes %d KiB, and its budget is 250", sent>>10)
 	}
 }

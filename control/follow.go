@@ -97,6 +97,7 @@ func (s *Store) report(err error) {
 		log.Error("the control store was emptied or rolled back: this gateway keeps its state until you run `weir control restore` "+
 			"or `weir control accept`",
 			"revision", revision, "error", err)
+	case isStarting && s.options.QuietStart:
 	case isStarting: // The other members may be starting too. The status and an alert report it if it lasts.
 		log.Info("the control store is unavailable so far: requests are served, but changes are refused", "revision", revision, "error", err)
 	default:

@@ -24,6 +24,8 @@ type Options struct {
 	// GuardFile keeps a file that cannot be read from passing for an empty one: see [Store.Lost]. Without a shared log,
 	// changes are then refused with ErrRewound.
 	GuardFile bool
+	// QuietStart keeps the store from logging that the shared log is unavailable at the start, for a log that says so itself.
+	QuietStart bool
 
 	// Routine reports whether a key is one of many that change often. Commits of such keys don't count against History,
 	// so they push no others out. About half as many of them are kept. It may be nil.

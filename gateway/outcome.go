@@ -71,11 +71,27 @@ func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
 	case failure == telemetry.ErrorResponse: // by its gRPC status
 		return outcome.Cause{Kind: outcome.Error, Reason: outcome.ServerError}
 	case failure == telemetry.NoResponse:
-		return outcome.Cause{Kind: outcome.Error, Reason: outcome.NoResponse, Pool: x.poolName()}
+		return outcome.Cause{Kind: outcome.Error, Reason: x.whyNoResponse(), Pool: x.poolName()}
 	case x.Route == nil: // Only routes are judged by their errors.
 		return outcome.Cause{Kind: outcome.Refusal, Reason: x.relay.Reason.String(), Detail: x.detail}
 	}
 	return outcome.Cause{Kind: outcome.Error, Reason: x.relay.Reason.String(), Detail: x.detail}
+}
+
+// whyNoResponse tells a hang from a response that was cut, and both from an endpoint that can't be reached.
+func (x *exchange) whyNoResponse() string {
+	out := &x.relay.Outcome
+	hasBegun := out.Status != 0 && out.Status < http.StatusInternalServerError && !out.Code.Known()
+	isTimeout := out.Reason == verdict.UpstreamTimeout
+	switch {
+	case hasBegun && isTimeout:
+		return outcome.Stalled
+	case hasBegun:
+		return outcome.CutOff
+	case isTimeout:
+		return outcome.TimedOut
+	}
+	return outcome.NoResponse
 }
 
 func (x *exchange) fixedCause() outcome.Cause {

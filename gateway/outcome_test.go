@@ -136,3 +136,22 @@ func TestRefusalsAreSampledApartFromSuccesses(t *testing.T) {
 		t.Errorf("the client's first served request has the weight %d, want 1", weight)
 	}
 }
+
+func TestAHangAndACutResponseHaveTheirOwnCauses(t *testing.T) {
+	for _, c := range []struct {
+		reason verdict.Reason
+		status int
+		want   string
+	}{
+		{verdict.UpstreamError, 502, outcome.NoResponse},
+		{verdict.UpstreamTimeout, 504, outcome.TimedOut},
+		{verdict.UpstreamError, 200, outcome.CutOff},
+		{verdict.UpstreamTimeout, 200, outcome.Stalled},
+	} {
+		x := refusedFor(c.reason)
+		x.relay.Outcome.Status, x.relay.Outcome.Failure = c.status, "failed"
+		if _, cause := x.classify(); cause.Reason != c.want {
+			t.Errorf("%s with status %d: got the cause %q, want %q", c.reason, c.status, cause.Reason, c.want)
+		}
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"weir/internal/base/printable"
 )
 
 const (
@@ -20,9 +22,9 @@ const (
 // Print writes the result for people.
 func (r *Result) Print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "%d requests in %.1f s, %.0f per second.\n", r.Sent, r.SendingSeconds, float64(r.Sent)/r.SendingSeconds)
+	fmt.Fprintf(w, "%s in %.1f s, %.0f per second.\n", printable.Count(r.Sent, "request"), r.SendingSeconds, float64(r.Sent)/r.SendingSeconds)
 	if r.Interrupted {
-		fmt.Fprintf(w, "Interrupted. %d requests were in progress and are not counted.\n", r.Abandoned)
+		fmt.Fprintf(w, "Interrupted. The counts leave out %s in progress.\n", printable.Count(r.Abandoned, "request"))
 	}
 	if !r.KeptRate {
 		cause := "This machine was too busy: lower --rate."
@@ -32,11 +34,11 @@ func (r *Result) Print(out io.Writer) error {
 		fmt.Fprintf(w, "Could not sustain %.10g requests per second: %d were sent more than %v late, and %d were never sent.\n%s\n", r.Rate, r.Late, lateAfter, r.Unsent, cause)
 	}
 	r.printCounts(w)
-	r.Latency.print(w)
+	r.AdmittedLatency.print(w)
 	fmt.Fprintln(w)
 	printTally(w, "status", r.Statuses)
 	printTally(w, "reason", r.Reasons)
-	printTally(w, "refused by", r.Refusals)
+	printTally(w, "limited by", r.Refusals)
 	printTally(w, "error", r.Errors)
 	r.printAllowance(w)
 	return w.Flush()
@@ -72,7 +74,7 @@ func (r *Result) printAllowance(w io.Writer) {
 		fmt.Fprintln(w, "\nNo enforced policy applies to these requests.")
 		return
 	}
-	fmt.Fprintln(w, "\npolicy\tbuckets\tapplied to\tover its limit\trefused")
+	fmt.Fprintln(w, "\npolicy\tbuckets\tapplied to\tover its limit\tlimited")
 	for _, name := range slices.Sorted(maps.Keys(a.Policies)) {
 		p := a.Policies[name]
 		fmt.Fprintln(w, strings.TrimSpace(fmt.Sprintf("%s\t%d\t%d\t%d\t%-7d  %s", name, p.Buckets, p.Applied, p.OverLimit, r.Refusals[name], p.Caveat)))
@@ -91,7 +93,10 @@ func (c *Counts) row() string {
 }
 
 func (g *Group) row() string {
-	return fmt.Sprintf("%s\t%v\t%v", g.Counts.row(), g.Latency.rounded(0.5), g.Latency.rounded(0.99))
+	if g.Admitted == 0 {
+		return g.Counts.row() + "\t-\t-"
+	}
+	return fmt.Sprintf("%s\t%v\t%v", g.Counts.row(), g.AdmittedLatency.rounded(0.5), g.AdmittedLatency.rounded(0.99))
 }
 
 func printBusiest[V interface{ sent() int }](w io.Writer, heading string, all map[string]V, row func(name string) string) {
@@ -120,7 +125,11 @@ func largest[K cmp.Ordered, V any](m map[K]V, size func(V) int) []K {
 }
 
 func (h Histogram) print(w io.Writer) {
-	fmt.Fprintf(w, "\nlatency: p50 %v, p90 %v, p99 %v, p99.9 %v, max %v\n", h.rounded(0.5), h.rounded(0.9), h.rounded(0.99), h.rounded(0.999), h.rounded(1))
+	if h.count == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\nadmitted latency: p50 %v, p90 %v, p99 %v, p99.9 %v, max %v\n",
+		h.rounded(0.5), h.rounded(0.9), h.rounded(0.99), h.rounded(0.999), h.rounded(1))
 	for _, b := range h.bars() {
 		fmt.Fprintf(w, "  ≤ %g ms\t%d\t%s\n", b.UpToMS, b.Count, strings.Repeat("█", (b.Count*barWidth+h.count-1)/h.count))
 	}

@@ -2,6 +2,7 @@ package loadgen
 
 import (
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -10,10 +11,12 @@ type Counts struct {
 	Sent     int `json:"sent"`
 	Admitted int `json:"admitted"` // status below 400
 	Limited  int `json:"limited"`  // 429, or another status with Weir-Reason: limited
-	Shed     int `json:"shed"`     // 503
+	Shed     int `json:"shed"`     // 503 from a gateway that has no room, by its Weir-Reason
 	Other    int `json:"other"`    // any other status
 	Failed   int `json:"failed"`   // no complete response
 }
+
+var shedReasons = []string{"shed", "queue_full", "queue_timeout", "preempted"}
 
 func (c *Counts) add(s *sample) {
 	c.Sent++
@@ -24,7 +27,7 @@ func (c *Counts) add(s *sample) {
 		c.Limited++
 	case s.status < http.StatusBadRequest:
 		c.Admitted++
-	case s.status == http.StatusServiceUnavailable:
+	case slices.Contains(shedReasons, s.reason):
 		c.Shed++
 	default:
 		c.Other++

@@ -67,7 +67,7 @@ func TestOutcomesAreCountedOnce(t *testing.T) {
 		}
 	})
 	tenants, _ := ParseTenants("large,limited,shed,other,short,cut,dropped", 0)
-	r := load(t.Context(), t, Options{URLs: []string{url, url + "/b"}, Tenants: tenants}, "refused by: plan", "closed the connection")
+	r := load(t.Context(), t, Options{URLs: []string{url, url + "/b"}, Tenants: tenants}, "limited by: plan", "closed the connection")
 	of := func(name string) int { return r.Tenants[name].Sent }
 	want := Counts{int(seen.Load()), of("large"), of("limited"), of("shed"), of("other"), of("short") + of("cut") + of("dropped")}
 	if r.Counts != want || r.Sent+r.Unsent != 100 || r.Tenants["large"].Bytes != int64(100_000*r.Admitted) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -39,7 +40,11 @@ func (l *Layer) describe(c *control.Commit) Change {
 	out.Diff = append(out.Diff, customersDiff(c.Changes)...)
 	l.describeBlocks(&out, c.Changes)
 	if n := len(c.Changes); out.Detail == "" && n > 0 {
-		if out.Detail = label(c.Changes[0].Key); n > 1 {
+		out.Detail = label(c.Changes[0].Key)
+		if kind, name := split(c.Changes[0].Key); strings.HasSuffix(c.Action, " "+string(kind)) { // The action names the kind.
+			out.Detail = name
+		}
+		if n > 1 {
 			out.Detail += fmt.Sprintf(" and %d more", n-1)
 		}
 	}

@@ -39,7 +39,7 @@ func (f *facts) judgeAdaptive() {
 	names := slices.Sorted(maps.Keys(lowest))
 	for _, name := range names[:min(len(names), maxPerKind)] {
 		detail := cmp.Or(where[name], "It") + " currently allows " + lowest[name].String()
-		f.add(Notable, subject{"limits", name, "Policy ", name}, "has lowered its adaptive limit", time.Time{}, detail)
+		f.addOverload(Notable, subject{"limits", "", "Policy ", name}, "has lowered its adaptive limit", time.Time{}, detail)
 		f.found[len(f.found)-1].Routine = true
 	}
 }

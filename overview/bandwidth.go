@@ -45,6 +45,6 @@ func (f *facts) judgeGuarantees() {
 		detail := fmt.Sprintf("%s busy flows' guarantees don't fit in the total, so each gets %.0f%% of its guarantee. "+
 			"Raise total_%s, or lower the guarantees",
 			cmp.Or(where[rule], "The"), 100*all[rule].Kept, all[rule].Direction)
-		f.add(Notable, subject{"pools", "", "Shaping rule ", rule}, "can't keep its bandwidth guarantees", time.Time{}, detail)
+		f.addOverload(Notable, subject{"pools", "", "Shaping rule ", rule}, "can't keep its bandwidth guarantees", time.Time{}, detail)
 	}
 }

@@ -117,6 +117,7 @@ func add(k *policy.Activity, a policy.Activity) {
 		k.Caller = a.Caller
 	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
+	k.Demand += a.Demand
 	k.UntrustedProxy = k.UntrustedProxy || a.UntrustedProxy
 	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)
 	k.LimitedSince, k.Watched = earlier(k.LimitedSince, a.LimitedSince), earlier(k.Watched, a.Watched)
@@ -146,7 +147,7 @@ func (k *Key) judge(now time.Time) {
 		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
 	}
 	if k.Limit == 0 && k.PerSecond == 0 {
-		k.Severity, k.Advice = Notable, "The limit for this key is 0, so all its requests are refused."
+		k.Severity, k.Advice = Notable, "The limit for this key is 0, so all its requests are limited."
 	} else if k.Algorithm == "quota" {
 		k.Severity, k.Advice = k.judgeQuota()
 	} else if k.Rate1m.Refused > 0 {
@@ -192,6 +193,9 @@ func (k *Key) period() time.Duration {
 	return time.Duration(float64(k.Limit) / k.PerSecond * float64(time.Second)).Round(time.Millisecond)
 }
 
+// tooEarlyToTell is how long a burst and a lasting excess look alike.
+const tooEarlyToTell = 5 * time.Second
+
 // advise says whether a key that is limited should be.
 func (k *Key) advise(now time.Time) string {
 	if k.WrongCredentials {
@@ -208,11 +212,16 @@ func (k *Key) advise(now time.Time) string {
 	} else if k.period() > observed && k.Refused > 0 { // A burst that is shorter than the period may not last.
 		times = min(times, total)
 	}
+	if lasting := k.Demand * k.Cost / k.PerSecond; lasting > 1 && k.longWindow() == 0 { // The last minute may include a quiet time.
+		times = max(times, lasting)
+	}
 	age := now.Sub(k.LimitedSince)
 	asks := "Demand is " + number(times) + "× the limit"
 	switch {
 	case times > 10:
 		return asks + ", which suggests a loop or an attack."
+	case times < 1 && age < tooEarlyToTell:
+		return "The key has just reached its limit."
 	case times < 1 && k.Algorithm == "adaptive":
 		return "Average demand is within the configured limit. Either the traffic is bursty, or high load has lowered the limit."
 	case times < 1 && strings.HasSuffix(k.Algorithm, "_bucket"):

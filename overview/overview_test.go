@@ -330,3 +330,19 @@ func TestPathGroupsListTheFailingAndThenTheSlowest(t *testing.T) {
 	}
 	expect(t, "[0:14/18 1:12/18 2:10/18 3:8/18 4:6/18 19:0/18 18:0/18 17:0/18 16:0/18 15:0/18]", got)
 }
+
+func TestLastingExcessIsNoBurst(t *testing.T) {
+	for _, c := range []struct {
+		age    time.Duration
+		demand float64
+		want   string
+	}{
+		{20 * time.Second, 25, "Demand is 1.5× the limit"},
+		{20 * time.Second, 10, "Average demand is within the limit, but bursts"},
+		{2 * time.Second, 0, "The key has just reached its limit"},
+	} {
+		a := policy.Activity{Mode: "enforce", Algorithm: "token_bucket", Limit: 1000, PerSecond: 1000.0 / 60, Cost: 1, Spent1m: 8,
+			Rate1m: policy.Rates{Allowed: 8, Refused: 2}, Demand: c.demand, LimitedSince: noon, Watched: noon.Add(-time.Hour)}
+		expect(t, c.want, judgeKeys([]policy.Activity{a}, nil, noon.Add(c.age))[0].Advice)
+	}
+}

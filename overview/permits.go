@@ -94,7 +94,8 @@ func (f *facts) judgeSharing() {
 	}
 	for _, p := range f.pools {
 		if shared := p.Queue.Fleet; shared != nil && len(shared.Problems) > 0 {
-			f.add(Notable, permitsSubject, permitsUnshared, time.Time{}, shared.Problems...)
+			f.addOverload(Notable, permitsSubject, permitsUnshared, time.Time{}, shared.Problems...)
+			f.found[len(f.found)-1].kind = "permits_unshared"
 			return
 		}
 	}

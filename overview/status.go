@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/internal/base/printable"
+	"weir/internal/observe/sink"
 )
 
 // The levels of a problem.
@@ -38,6 +40,7 @@ type Status struct {
 	Level       int       `json:"level" doc:"The overall severity: 0 (healthy), 1 (needs attention) or 2 (serious)."`
 	Headline    string    `json:"headline" doc:"A one-line summary of the fleet's health."`
 	Problems    []Problem `json:"problems" doc:"The current problems, most severe first."`
+	Grouped     []Problem `json:"grouped,omitempty" doc:"The same problems for people, with gateways that are down and their consequences as one entry. Omitted if that changes nothing."`
 	Unreachable []string  `json:"unreachable" doc:"The gateways that did not respond and are not included in the results."`
 
 	// Tenants are the fleet's heaviest values of queue.by, by pool. Gateways that are too old to report them are left out.
@@ -56,6 +59,9 @@ type Problem struct {
 
 	Routine bool   `json:"routine,omitempty" doc:"Whether the problem needs no action. Routine problems don't affect the overall severity."`
 	Warning string `json:"warning,omitempty" doc:"The gateway warning that this problem is based on, if any."`
+
+	kind    string // kind of its alert condition, or that of an absent gateway
+	gateway string // name of the absent gateway
 }
 
 // Status says what is wrong.
@@ -102,7 +108,7 @@ func (f *facts) status() Status {
 		f.judgePool(p)
 	}
 	if shed := shedding(f.load.Shed); shed != "" || f.load.Level >= 1 && f.load.Pool == "" {
-		f.add(Serious, subject{"pools", "", "Gateway ", f.node}, strings.TrimSuffix("is overloaded: "+f.load.Worst, ": "), time.Time{}, shed)
+		f.addOverload(Serious, subject{"pools", "", "Gateway ", f.node}, strings.TrimSuffix("is overloaded: "+f.load.Worst, ": "), time.Time{}, shed)
 	}
 	f.judgeSlowdowns()
 	f.judgeThrottling()
@@ -118,6 +124,7 @@ func (f *facts) status() Status {
 	slices.SortStableFunc(f.found, func(a, b Problem) int { return b.weight() - a.weight() })
 	s := Status{Node: f.node, Level: Well, Headline: "All is well", Problems: f.found, Unreachable: f.unreachable}
 	s.Tenants = f.tenants()
+	s.Grouped = f.grouped()
 	if len(f.found) > 0 && !f.found[0].Routine {
 		s.Level = f.found[0].Level
 		s.Headline = f.found[0].Text
@@ -136,18 +143,33 @@ func (p Problem) weight() int {
 // subject is what a problem is about, and where the console shows it.
 type subject struct{ area, page, prefix, name string }
 
+// doubledNoun matches text such as "gateway gateway-2".
+var doubledNoun = regexp.MustCompile(`\b[Gg]ateway ((?i:gateway))`)
+
 func (f *facts) add(level int, s subject, what string, since time.Time, why ...string) {
 	href, name := strings.TrimSuffix("#/"+s.area+"/"+url.PathEscape(s.page), "/"), printable.Text(s.name)
+	if s.prefix == "Gateway " && strings.HasPrefix(strings.ToLower(name), "gateway") {
+		s.prefix = ""
+	}
 	f.found = append(f.found, Problem{
 		Level: level,
 		Area:  s.area,
 		Href:  href,
 		Title: [3]string{name, what, s.prefix},
 		Text:  s.prefix + name + " " + what,
-		Why:   sentences(why...),
+		Why:   doubledNoun.ReplaceAllString(sentences(why...), "$1"),
 		Since: since.UTC().Truncate(time.Second),
 	})
 }
+
+// addOverload is add for a problem that the console shows on its page about overload.
+func (f *facts) addOverload(level int, s subject, what string, since time.Time, why ...string) {
+	f.add(level, s, what, since, why...)
+	p := &f.found[len(f.found)-1]
+	p.Href = overloadPage + strings.TrimPrefix(p.Href, "#/"+s.area)
+}
+
+const overloadPage = "#/overload"
 
 // held returns since when a condition of a pool has held at a gateway, or the zero time.
 func (f *facts) held(node, kind, pool string) (since time.Time) {
@@ -190,12 +212,12 @@ func (f *facts) judgePool(p busyPool) {
 	case out+drained == all:
 		f.add(Serious, s, "has no available endpoints", since, cmp.Or(reason, p.LookupProblem()))
 	case queue.refused > 0 && !full.IsZero():
-		f.add(Serious, s, isFull, full, queue.size+", and its queue is refusing "+number(queue.refused)+" requests per second", lost, shed)
+		f.addOverload(Serious, s, isFull, full, queue.size+", and its queue is shedding "+number(queue.refused)+" requests per second", lost, shed)
 	case shed != "" && p.Queue.Utilization > 0:
 		reported := "The endpoints report a utilization of " + number(100*p.Queue.Utilization) + "%"
-		f.add(Serious, s, "has overloaded endpoints", full, reported, lost, shed)
+		f.addOverload(Serious, s, "has overloaded endpoints", full, reported, lost, shed)
 	case shed != "":
-		f.add(Serious, s, isFull, full, queue.size, lost, shed)
+		f.addOverload(Serious, s, isFull, full, queue.size, lost, shed)
 	case p.Panic:
 		f.add(Serious, s, "is using unhealthy endpoints", since, lost, reason)
 	case len(downAt) > 0:
@@ -203,12 +225,12 @@ func (f *facts) judgePool(p busyPool) {
 	case out > 0:
 		f.add(Notable, s, fmt.Sprintf("has lost %d of %d endpoints", out, all), since, reason, waiting)
 	case slowQueue && queue.testing:
-		f.add(Notable, s, "may be overloaded", full, waiting+" while weir tests a concurrency limit")
+		f.addOverload(Notable, s, "may be overloaded", full, waiting+" while weir tests a concurrency limit")
 	case slowQueue, !full.IsZero() && f.now.Sub(full) >= fullFor: // Waiting becomes a problem once clients are refused or give up.
-		f.add(Notable, s, isFull, full, queue.size)
+		f.addOverload(Notable, s, isFull, full, queue.size)
 	case len(queue.fullAt) > 0:
 		since := f.held(queue.fullAt[0], "pool_full", p.Name)
-		f.add(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has capacity")
+		f.addOverload(Notable, s, "is full at "+strings.Join(queue.fullAt, ", "), since, f.node+" still has capacity")
 	case recovering > 0:
 		trials := count(recovering, "endpoint is", "endpoints are") + " accepting trial requests"
 		f.add(Notable, s, "is recovering", since, trials, "A half-open circuit breaker closes after enough requests succeed")
@@ -256,8 +278,10 @@ func (f *facts) judgeGateways() {
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
 			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers", checkAddress)
+			f.noteAbsent(gatewayDown, m.Name)
 		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes && !m.Slow:
 			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow or runs an older version, or its TCP port "+m.Address.String()+" is unreachable", "The gateway's traffic is not included in these numbers", checkAddress)
+			f.noteAbsent(gatewaySilent, m.Name)
 		case h == nil:
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
@@ -315,6 +339,10 @@ func (f *facts) judgeConditions() {
 		}
 		f.add(level, s, what, c.Since, c.Summary, where, note)
 		f.found[len(f.found)-1].Routine = c.Transient
+		f.found[len(f.found)-1].kind = c.Kind
+		if c.Labels["cause"] == "alone" && c.Labels["peer"] == f.node {
+			f.found[len(f.found)-1].kind = gatewayAlone
+		}
 		if href := ownPage(c.Condition); href != "" {
 			f.found[len(f.found)-1].Href = href
 		}
@@ -328,6 +356,8 @@ func ownPage(c alerts.Condition) string {
 		return "#/alerts/" + url.PathEscape(c.Labels["anomaly"])
 	case "route_failing", "refusing":
 		return "#/routes"
+	case "shortage", "permits_unshared", "bandwidth_unshared", "load_unreported":
+		return overloadPage
 	case "usage_gap":
 		return "#/usage"
 	case "plan_missing", "plan_limit_idle":
@@ -347,6 +377,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "redis_down":
 		return named("", "Redis"), "is unavailable or failing"
 	case "route_failing":
+		if l["route"] == "" { // Only refusals count against a listener, and they may be the application's.
+			return subject{"pools", "", "Clients of listener ", l["listener"]}, "are being rejected"
+		}
 		return routeOrListener(l), "is failing"
 	case "refusing":
 		return routeOrListener(l), "is refusing its clients"
@@ -364,6 +397,9 @@ func describe(c alerts.Condition) (s subject, what string) {
 	case "secret_stale":
 		return named("Secret ", l["secret"]), "could not be renewed"
 	case "sink_failing":
+		if l["sink"] == sink.UsageStore {
+			return named("", "The usage store"), "is failing"
+		}
 		return named("Sink ", l["sink"]), "is failing"
 	case "events_set_aside":
 		if l["cause"] == "retrying" {
@@ -465,7 +501,7 @@ func (f *facts) judgeLimits() {
 	}
 	if len(over) > 0 {
 		k := over[0]
-		f.add(Notable, aboutKey(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s refused", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
+		f.add(Notable, aboutKey(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s limited", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
 			count(len(over)-1, "more key is limited", "more keys are limited"))
 		f.found[len(f.found)-1].Routine = k.Key != "" // A limit that all clients share affects them all.
 	}
@@ -473,8 +509,8 @@ func (f *facts) judgeLimits() {
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })
 	if len(rest) > 0 {
 		p := slices.MaxFunc(rest, func(a, b policyRate) int { return cmp.Compare(a.rate.Refused, b.rate.Refused) })
-		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "is refusing "+number(p.rate.Refused)+"/s", time.Time{},
-			count(len(rest)-1, "more policy is refusing requests", "more policies are refusing requests"))
+		f.add(Notable, subject{"limits", p.Policy, "Policy ", p.Policy}, "is limiting "+number(p.rate.Refused)+" requests per second", time.Time{},
+			count(len(rest)-1, "more policy is limiting requests", "more policies are limiting requests"))
 		f.found[len(f.found)-1].Routine = true
 	}
 }

@@ -39,7 +39,7 @@ func (f *facts) judgeSuspects() {
 	} else if len(others) > 0 {
 		more += ": " + strings.Join(others, ", ")
 	}
-	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s refused",
+	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s limited",
 		worst.LimitedSince, worst.adviseOnSuspect(), more)
 	f.found[len(f.found)-1].Routine = true
 }

@@ -112,9 +112,11 @@ deploy() {
     read -r name port admin _ <<<"$line"
     admins+=(--admin "http://127.0.0.1:$admin")
   done
-  "$weir" policies apply -f examples/policies "${admins[@]}" || failed=$?
-  echo
-  "$weir" policies ls "${admins[@]}" || failed=$?
+  "$weir" policies apply -f examples/policies "${admins[@]}" >/dev/null || failed=$?
+  # The gateways share a control store, so the first one that answers speaks for all.
+  for ((i = 1; i < ${#admins[@]}; i += 2)); do
+    "$weir" policies ls --admin "${admins[i]}" 2>/dev/null && break
+  done
   if [ "$failed" != 0 ]; then
     echo "not all is deployed; make start-rate-limiter starts the gateways" >&2
     exit 1

@@ -17,6 +17,7 @@ func NewLogger(level, format string, w io.Writer) (*slog.Logger, *slog.LevelVar)
 	o := &slog.HandlerOptions{Level: v}
 	switch format {
 	case "text":
+		o.ReplaceAttr = expandJSON
 		return slog.New(slog.NewTextHandler(w, o)), v
 	case "json":
 		return slog.New(slog.NewJSONHandler(printable.JSONWriter{To: w}, o)), v

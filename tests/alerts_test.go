@@ -146,7 +146,7 @@ usage: {postgres: "postgres://@gone/weir"}
 alerts: {after: 0s}
 `, map[string]string{"cert": cert, "key": key, "data": data})
 	fetch(t, "GET", w.url("/"), "")
-	for _, text := range []string{"certificate_invalid", "the usage journal cannot be written", "sink books is failing"} {
+	for _, text := range []string{"certificate_invalid", "the usage journal cannot be written", "the usage store is failing"} {
 		eventually(t, 30*time.Second, text, w.alertsShow(text))
 	}
 }

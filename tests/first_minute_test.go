@@ -160,7 +160,7 @@ func TestLocalFleet(t *testing.T) {
 	ln.Close()
 	term.run("scripts/local.sh start", 0, "leader    gateway-")
 	term.runDocumentedCalls()
-	term.run("scripts/local.sh deploy", 0, "8081", "8082", "8083")
+	term.run("scripts/local.sh deploy | grep -c 'NAME\\|tenant-plan' | grep -x 2", 0) // one table
 	term.run("curl -s localhost:8080/api/v1/policies", 0, "tenant-plan")
 	term.run("curl -s 'localhost:8001/[1-40]' >/dev/null; ! weir status | grep skipped", 0)
 	// PUT cannot change a policy of the file, so the conflict must not advise it.

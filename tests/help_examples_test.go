@@ -47,15 +47,22 @@ var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 	`control (accept|restore --note)`, // a control store that has lost changes
 }, "|"))
 
-// TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from.
+// billingExamples matches the examples that need the tutorial's gateway.
+var billingExamples = regexp.MustCompile(`^weir (customers|api-keys|invoice|usage|check --customer)\b`)
+
+// TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from. They use the file of weir init,
+// unless they are about billing.
 func TestHelpExamples(t *testing.T) {
 	t.Parallel()
-	term, _ := tutorialTerminal(t)
+	shop, _ := tutorialTerminal(t)
+	term := isolatedTerminal(t)
+	term.run("weir init", 0)
+	term.start("weir run", "msg=ready")
 	term.run(`mkdir policies && echo '{name: per-ip, dimensions: [ip], limit: 100, window: 1s}' >policies/ip.yaml`, 0)
 	// These examples need something to exist first.
 	before := map[string]string{
 		"weir customers cancel-top-up": "weir customers set acme --limit monthly=+50000 --id payment-8812",
-		"weir policies get":            "sed s/per-ip/per-client/ policies/ip.yaml | weir policies apply -f -",
+		"weir policies get":            "weir policies apply -f policies/",
 		"weir invoice --where":         "weir customers set acme --plan pro",
 		"weir unblock":                 "weir block ip=203.0.113.0/24",
 	}
@@ -77,12 +84,15 @@ func TestHelpExamples(t *testing.T) {
 	for _, line := range append(examples, last...) {
 		t.Run(line, func(t *testing.T) {
 			shell := terminal{t, term.dir, term.in}
+			if billingExamples.MatchString(line) {
+				shell = terminal{t, shop.dir, shop.in}
+			}
 			for prefix, command := range before {
 				if strings.HasPrefix(line, prefix) {
 					shell.run(command, 0)
 				}
 			}
-			shell.run("set -o pipefail; KEY=$(<key); "+line, 0)
+			shell.run("set -o pipefail; "+line, 0)
 		})
 	}
 }

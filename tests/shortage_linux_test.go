@@ -58,7 +58,7 @@ func TestHungPoolLeavesConnectionsToOthers(t *testing.T) {
 				t.Errorf("%d of the healthy pool's 20 new clients were served", n)
 			}
 			w.statusSays("is short of "+tt.shortOf, tt.shortOf != "")
-			w.statusSays("its queue is refusing", false)
+			w.statusSays("its queue is shedding", false)
 			release()
 			served := 0
 			for i, c := range waiting {

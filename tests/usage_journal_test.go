@@ -104,7 +104,7 @@ func TestLongUsageOnABadDisk(t *testing.T) {
 			eventually(t, 10*time.Second, "a warning in weir status", func() bool {
 				time.Sleep(250 * time.Millisecond)
 				out, _ := exec.Command(weirBin, "status", "--admin", w.adminURL("")).Output()
-				return strings.Contains(string(out), "the usage journal cannot be written") && strings.Contains(string(out), "sink books: lag")
+				return strings.Contains(string(out), "the usage journal cannot be written") && strings.Contains(string(out), "the usage store: lag")
 			})
 			stopped := startMetered(t, d.dir, 3)
 			stopped.signal(syscall.SIGTERM)

@@ -22,6 +22,7 @@ import {
   startGateway,
   startLarge,
   startOverloaded,
+  times,
   until,
   upstream,
   VIEWER,
@@ -50,9 +51,15 @@ runCases('console', start, {
   async 'empty views'() {
     await see('.state', 'No recent requests');
     await see('.nothing', 'No quota');
+    await see('.flat', /0\/s all this time: Limited.*Abandoned/);
+    assert.match(await page.innerText('header nav'), /^Now\sLimits\sRoutes\sPools\sOverload\s.*More$/s);
+    assert.equal(await count('nav [href="#/invoices"]'), 0);
+    await click('nav button', 'More');
+    await see('nav a:focus', 'Customers');
     for (const [view, title] of Object.entries({
       limits: 'No limits yet',
       'pools/%': 'No pools',
+      overload: 'no setting depends on it',
       fleet: 'Standalone gateway',
       customers: 'No customers yet',
       'customers/nobody': 'no customer',
@@ -203,7 +210,6 @@ runCases('console', start, {
       await route.fulfill({ json: [{ ...pool, endpoints: pool.endpoints.map(e => ({ ...e, name: 'api.test:80' })) }] });
     });
     await page.goto(`${gateway.url}/#/pools`);
-    await click('button', '20 healthy endpoints');
     await click('button', 'Drain');
     await confirm(/drained/);
     await see('.statecell', 'draining');
@@ -214,31 +220,147 @@ runCases('console', start, {
 
   async 'a gateway without traffic shows the permits and the tenants of the fleet'() {
     const { gateways, stopLoad } = await startOverloaded();
-    await page.goto(`${gateways[2].url}/#/pools`);
+    await page.goto(`${gateways[2].url}/#/now`);
     await login(VIEWER);
-    await see('.pool h2', 'is full');
-    await see('.seats', /2 of 2 shared permits in use; \d+ waiting/);
+    await see('.state', 'is full');
+    await inspect('now-overloaded');
+    await click('.state a', 'is full');
+    await see('.queues .notes', 'is full');
+    await see('.queues tr', /db2 of 2[1-9]/);
     await see('.sharing', /3 gateways, coordinated by gw-\d/);
     await see('.tenants', MARKUP);
     await see('.tenants tr', /acme[45]\d%/);
-    await inspect('shared-permits');
+    assert.equal(await count('.action'), 0);
+    await inspect('overloaded');
     await go(`explain?url=/&h=${encodeURIComponent('x-tenant: acme')}`);
     await see('.way', /acme\) accounts for \d+% of the recent work in the fleet/);
     stopLoad();
     await Promise.all(gateways.map(gateway => gateway.kill()));
   },
 
-  async '500 policies and 200 endpoints'() {
-    const gateway = await startLarge();
+  async 'a policy is added, limits a client, and is undone'() {
+    const gateway = await startGateway('unlimited', {
+      dimensions: [{ name: 'user', from: 'header:x-user' }],
+      routes: [{ name: 'all', respond: { body: 'ok' } }],
+    });
+    const ann = { 'x-user': 'ann' };
+    await page.goto(`${gateway.url}/#/limits`);
+    await click('button', 'Add policy');
+    for (const [field, value] of Object.entries({ name: 'noisy', dimensions: 'ip, usr', limit: '1', window: '1h' }))
+      await page.fill(`dialog [name=${field}]`, value);
+    await see('dialog .failed', 'usr');
+    await page.fill('dialog [name=dimensions]', 'ip, user');
+    await seeDiff(/dimensions\[1\]unsetuser/);
+    assert.deepEqual(await gateway.api('policies'), []);
+    await inspect('add-policy');
+    await confirm();
+    await see('.policies tr', /noisy.*1\/h per ip and userlocal/);
+    assert.deepEqual([await gateway.status('/', ann), await gateway.status('/', ann)], [200, 429]);
+    await click('.notice button', 'Undo');
+    await confirm();
+    assert.equal(await gateway.status('/', ann), 200);
+    await gateway.kill();
+  },
+
+  async 'a click opens its dialog although the page changes before the release'() {
+    const gateway = await startGateway('moving', { routes: [{ name: 'all', respond: { body: 'ok' } }] });
+    await page.goto(`${gateway.url}/#/limits`);
+    await see('h1', 'No limits yet');
+    await gateway.api('policies', 'POST', { name: 'late', limit: 1 });
+    await page.getByRole('button', { name: 'Add policy' }).hover();
+    await page.evaluate(now => {
+      Date.now = () => now; // The press stays short on a slow machine too.
+    }, Date.now());
+    await page.mouse.down();
+    await Promise.all([
+      page.waitForResponse('**/v1/policies'),
+      page.evaluate('import("./api.js").then(api => api.refresh())'),
+    ]);
+    await page.evaluate('new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))');
+    await page.mouse.up();
+    await see('dialog h2', 'policy');
+    await page.keyboard.press('Escape');
+    await gateway.kill();
+  },
+
+  async 'Overload has every part, and changes only the settings that were edited'() {
+    const gateway = await startGateway('pressure', {
+      dimensions: [{ name: 'tenant', from: 'header:x-tenant' }],
+      pools: [{ name: 'api', endpoints: [await upstream()] }],
+      routes: [{ name: 'all', pool: 'api' }],
+      policies: [{ name: 'search', algorithm: 'adaptive', limit: 100 }],
+      backpressure: { queue: { by: 'tenant', weights: [{ value: 'gold', weight: 4 }] } },
+      shaping: [
+        {
+          name: 'files',
+          by: 'tenant',
+          download: '1MiB',
+          overrides: [{ name: 'gold', when: 'tenant == "gold"', download: '4MiB' }],
+        },
+      ],
+    });
+    const stopLoad = load([gateway], ['gold', 'free'], () => '/');
+    await page.goto(`${gateway.url}/#/overload`);
+    await see('.signals', 'CPU');
+    await see('.adaptive tr', /search100\/s100\/s/);
+    await see('.bandwidth tr', /files download.*gold.*4.MiB\/s/);
+    await inspect('overload');
+    await click('button', 'Change settings');
+    await see('dialog', 'No changes to apply');
+    await page.fill('[name="queue.max_wait"]', '500ms');
+    await page.selectOption('[name=load_shedding]', 'on');
+    await seeDiff(/max_wait/);
+    await inspect('overload-settings');
+    await confirm();
+    const section = await gateway.api('backpressure');
+    assert.deepEqual(section.by_api, ['load_shedding', 'queue']);
+    assert.deepEqual(
+      [section.queue.weights.length, section.queues[0].wait_ms, section.queues[0].max_length],
+      [1, 500, 10000],
+    );
+    await see('.facts', /Load sheddingon.*Longest wait500ms/);
+    await click('.notice button', 'Undo');
+    await confirm();
+    await see('.facts', /Load sheddingoff.*Longest waitauto/);
+    stopLoad();
+    await gateway.kill();
+  },
+
+  async 'Routes lists the listeners, and a thousand certificates'() {
+    const gateway = await startGateway('secure', { routes: [{ name: 'all', respond: { body: 'ok' } }] });
+    const certificates = times(1000, i => ({
+      names: [`shop-${i}.example.com`, `www.shop-${i}.example.com`],
+      expires: new Date(Date.now() + (i - 0.5) * 86400e3).toISOString(),
+    }));
+    await page.route('**/v1/listeners', async route =>
+      route.fulfill({ json: { ...(await gateway.api('listeners')), certificates } }),
+    );
+    await page.goto(`${gateway.url}/#/routes`);
+    await see('.listeners tr', /web127\.0\.0\.1:\d+HTTP\/1\.1, HTTP\/2/);
+    await see('.certificates tr', /shop-0\.example\.com.*expired/);
+    await see('button', 'Show all 1,000');
+    await inspect('certificates');
+    await page.fill('main [type=search]', 'shop-999.');
+    await see('.certificates tr', /shop-999.*in 99\d.days/);
+    await page.unrouteAll({ behavior: 'wait' });
+    await gateway.kill();
+  },
+
+  async '500 policies and 1,000 endpoints'() {
+    const gateway = await startLarge(50);
     await page.goto(`${gateway.url}/#/limits`);
     await click('button', 'Show all 500');
     assert.equal(await count('.policies tbody tr'), 500);
     await page.fill('main [type=search]', 'POLICY-499');
     assert.equal(await count('.policies tbody tr'), 1);
+    const last = (await gateway.api('pools')).at(-1);
+    const { address } = last.endpoints.at(-1);
+    await gateway.api(`pools/${last.name}/endpoints/${address}/drain`, 'POST');
     await go('pools');
-    await see('button', '20 healthy endpoints');
-    await page.fill('main [type=search]', '127.0.0.1');
-    assert.equal(await count('.endpoints tbody tr'), 200);
+    await see('.pool:first-of-type .server:nth-child(2)', 'draining');
+    assert.equal(await count('.server'), 1000);
+    await page.fill('main [type=search]', address);
+    assert.equal(await count('.server'), 50);
     await gateway.kill();
   },
 
@@ -251,8 +373,10 @@ runCases('console', start, {
     await login(VIEWER);
     await identified;
     await see('.statecell', 'connection refused');
-    await see('.load', 'threshold: 80');
     assert.equal(await count('.action'), 0);
+    await go('overload');
+    await see('.load', 'threshold: 80');
+    await go('pools');
   },
 
   async 'the token survives a reload, but not signing out'() {
@@ -272,7 +396,7 @@ runCases('console', start, {
       'the headlines match',
       async () => (await page.locator('.state h1').textContent()) === (await fleet[0].api('status')).headline,
     );
-    await see('.strip-labels', /Served[1-9].*Limited[1-9]/);
+    await see('.strip-labels', /Served[1-9].*Limited \(429\)[1-9]/);
     await see('.keys:not(.quotas)', MARKUP);
     await see('.quotas li', /globex.*of 20,000/);
     assert.doesNotMatch(
@@ -286,7 +410,7 @@ runCases('console', start, {
     await page.focus('.skip');
     await page.keyboard.press('Tab');
     await see('.search :focus');
-    for (const label of 'Pause Now Customers Plans Invoices Limits Routes Pools Feature Alerts Usage Changes Fleet Explain'.split(
+    for (const label of 'Pause Now Limits Routes Pools Overload Alerts Changes Fleet Explain Usage Feature More'.split(
       ' ',
     )) {
       await page.keyboard.press('Tab');
@@ -304,15 +428,15 @@ runCases('console', start, {
     await see('.strip-plot[aria-valuenow="0"]');
   },
 
-  async 'a higher limit would have refused nothing'() {
+  async 'a higher limit would have limited nothing'() {
     await go('limits/plan');
     await see('.detail .keys li', /globex.*requested/);
     await page.press('[type=range]', 'ArrowRight');
     await see('.whatif code', 'limit: 13, burst: 12');
-    await see('.whatif .lead', 'would have refused');
+    await see('.whatif .lead', 'would have limited');
     await inspect('limits');
     for (const field of await page.locator('.dial .number').all()) await field.fill('5000');
-    await see('.whatif .lead', /would have refused 0% instead of [1-9]/);
+    await see('.whatif .lead', /would have limited 0% instead of [1-9]/);
   },
 
   async 'a limited key leads to its explanation'() {
@@ -327,7 +451,7 @@ runCases('console', start, {
     await see('.verdict', 'would be allowed');
     await fetch(`http://${fleet[0].address}/orders/1`, { method: 'POST', headers: { 'x-tenant': 'hooli' } });
     await click('button', 'Explain');
-    await see('.verdict', 'refused with 429');
+    await see('.verdict', 'limited with 429');
     await inspect('explain');
   },
 

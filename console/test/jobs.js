@@ -156,7 +156,7 @@ runCases('daily work', start, {
     await see('section:not(.billed) .strip-plot');
     await inspect('customer');
     await page.press('section:not(.billed) .strip-plot', 'Home');
-    await see('.strip-labels', `Admitted${usedOn(PAST_DAYS).toLocaleString('en')}Refused`);
+    await see('.strip-labels', `Admitted${usedOn(PAST_DAYS).toLocaleString('en')}Not admitted`);
     await go('usage');
     await see('.busiest tbody tr:first-child', 'acme');
     await inspect('usage');
@@ -263,7 +263,7 @@ runCases('daily work', start, {
     await undo(/unlimitedunset/);
     await until('it is limited again', async () => (await logins(NEIGHBOUR)) < 20);
     for (const field of await page.locator('.dial .number').all()) await field.fill('500');
-    await see('.whatif .lead', /would have refused 0%/);
+    await see('.whatif .lead', /would have limited 0%/);
     await click('button', 'Apply');
     await confirm(/limit2500/);
     await until('the limit is higher', async () => (await logins(ABUSER)) === 20);

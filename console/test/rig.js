@@ -200,12 +200,12 @@ export async function startOverloaded() {
   return { gateways, stopLoad };
 }
 
-/** One gateway with 500 policies, all in use, and 200 endpoints. */
-export async function startLarge() {
+/** One gateway with 500 policies, all in use, and pools of 20 endpoints. */
+export async function startLarge(pools = 10) {
   const endpoints = await Promise.all(times(20, upstream));
   const gateway = await startGateway('large', {
     dimensions,
-    pools: times(10, i => ({ name: `pool-${i}`, endpoints })),
+    pools: times(pools, i => ({ name: `pool-${i}`, endpoints })),
     routes: times(25, i => ({ name: `r${i}`, match: { path: `/${i}` }, pool: `pool-${i % 10}` })),
     policies: times(500, i => ({
       ...perTenant,

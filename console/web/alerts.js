@@ -3,7 +3,7 @@
 import { Anomalies, Anomaly } from './anomaly.js';
 import { useData } from './api.js';
 import { act } from './dialog.js';
-import { href, name, nothing, path, t } from './el.js';
+import { href, name, nothing, path, prose, t } from './el.js';
 import { age, count, sentence, when } from './format.js';
 import { h } from './lib/preact.js';
 import { loaded } from './parts.js';
@@ -68,7 +68,7 @@ function cause({ anomaly, policy, pool, route }) {
 function alertRow(a) {
   const page = cause(a.labels);
   const quiet = a.ended || a.silenced_by;
-  const summary = sentence(a.summary);
+  const summary = prose(sentence(a.summary));
   return t(
     'li',
     { key: a.id },
@@ -112,7 +112,9 @@ const silenceRow = s =>
 const silence = a => ({
   label: 'Silence',
   title: `Silence this ${a.kind} alert`,
-  stake: `${sentence(a.summary)} The alert stays in the list. Notifications resume if it is still firing when the silence expires.`,
+  stake: prose(
+    `${sentence(a.summary)} The alert stays in the list. Notifications resume if it is still firing when the silence expires.`,
+  ),
   fields: [
     {
       name: 'length',

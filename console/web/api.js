@@ -23,6 +23,7 @@ const EVERY = {
   'usage/gaps': 60,
   whoami: 60,
   routes: 60,
+  listeners: 15,
   'usage/top': 300,
   'invoice/top': 300,
   config: 300,

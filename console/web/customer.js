@@ -155,7 +155,7 @@ function Used({ id }) {
       t('h2', 'Daily usage', period()),
       h(UsageChart, { range: MONTH, where: { customer: id }, brief: true }),
     ),
-    t('section', t('h2', 'Refused requests', period()), h(Refusals, { id })),
+    t('section', t('h2', 'Limited requests', period()), h(Refusals, { id })),
   ];
 }
 
@@ -172,7 +172,7 @@ function Refusals({ id }) {
         t('td.num.limited', num(r.refused)),
         t('td.num', percent(r.refused / (r.requests + r.refused))),
       );
-    const heads = [t('th', 'Policy'), t('th.num', 'Refused'), t('th.num', 'Refusal rate')];
+    const heads = [t('th', 'Policy'), t('th.num', 'Limited'), t('th.num', 'Share')];
     return refusing.length ? table('refusals', heads, refusing.map(row)) : nothing('No requests exceeded a limit.');
   });
 }

@@ -91,7 +91,7 @@ export const endOwnLimit = (c, policy) => ({
   label: 'Use plan limit',
   title: `Remove the custom ${policy} limit for ${c.name}`,
   stake:
-    'The plan’s limit applies immediately. If the customer has already exceeded it, further requests will be refused.',
+    'The plan’s limit applies immediately. If the customer has already exceeded it, further requests will be limited.',
   request: () => patch(c, { limits: { [policy]: null } }),
   done: `${c.name} now has the plan’s limit for ${policy}.`,
 });

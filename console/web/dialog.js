@@ -2,7 +2,7 @@
 
 import { refresh, send, session, useAdmin } from './api.js';
 import { diffTable } from './diff.js';
-import { t } from './el.js';
+import { prose, t } from './el.js';
 import { sentence } from './format.js';
 import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
@@ -36,7 +36,7 @@ import { Copy } from './parts.js';
 const TYPING_MS = 250;
 const SETTLING_MS = 1500; // until alerts and the other gateways have followed a change
 
-/** @type {{action: Action, near: DOMRect} | undefined} */
+/** @type {{action: Action, near: DOMRect, page: string} | undefined} */
 let open;
 /** @type {{text: string, undo?: Action} | undefined} */
 let notice;
@@ -44,12 +44,13 @@ let notice;
 // A dialog or a notice belongs to its page. The list of changes keeps offering Undo.
 addEventListener('hashchange', () => {
   notice = undefined;
-  document.querySelector('dialog')?.close();
+  // The event can come after the new page was drawn, and has opened a dialog of its own.
+  if (open?.page !== location.hash) document.querySelector('dialog')?.close();
 });
 
 /** @type {(action: Action, near: DOMRect) => void} */
 const propose = (action, near) => {
-  open = { action, near };
+  open = { action, near, page: location.hash };
   session.onChange();
 };
 
@@ -93,7 +94,7 @@ export function Changing() {
       notice &&
         t(
           'div.notice',
-          t('p', notice.text),
+          t('p', prose(notice.text)),
           notice.undo && act(notice.undo, ''),
           t('button', { onClick: dismiss }, 'Dismiss'),
         ),
@@ -223,7 +224,7 @@ function Form({ action, close, onSecret }) {
     { onSubmit },
     t('p.stake', action.stake),
     t('div.fields', inputs),
-    failure.text && t('p.failed', { role: 'alert' }, failure.text),
+    failure.text && t('p.failed', { role: 'alert' }, prose(failure.text)),
     t('div.preview', { 'aria-live': 'polite', 'aria-busy': !preview.asked }, previewed(preview)),
     final && t('p.final', t('strong', 'This cannot be undone. '), final),
     t(
@@ -246,10 +247,10 @@ function explain({ status, change, message }) {
 
 /** @param {Preview} preview */
 function previewed({ diff, warnings, error }) {
-  if (error) return t('p.failed', sentence(error));
+  if (error) return t('p.failed', prose(sentence(error)));
   return [
     diff && (diff.length ? diffTable(diff, true) : t('p.why', 'No changes to apply.')),
-    warnings?.map(warning => t('p.why', sentence(warning))) ?? t('p.why.waiting', 'Loading preview…'),
+    warnings?.map(warning => t('p.why', prose(sentence(warning)))) ?? t('p.why.waiting', 'Loading preview…'),
   ];
 }
 

@@ -67,3 +67,9 @@ export const facts = pairs =>
 
 /** @type {(title: string, ...more: Child[]) => Child} */
 export const nothing = (title, ...more) => t('div.nothing', t('p.nothing-title', title), more);
+
+/** Shows the gateway's own sentences, in which backticks mark settings. @type {(text?: string) => Child} */
+export const prose = text => text?.split(/`([^`]+)`/).map((part, i) => (i % 2 ? t('code', part) : part));
+
+/** A cell that carries its heading, for a phone. @type {(label: string, content: Child, kind?: unknown) => Child} */
+export const figure = (label, content, kind) => t('td.num', { 'data-label': label, class: kind }, content);

@@ -1,12 +1,12 @@
 // What would happen to this request, step by step?
 
 import { call } from './api.js';
-import { facts, href, name, nothing, t } from './el.js';
+import { facts, href, name, nothing, prose, t } from './el.js';
 import { allowance, count, num, percent, sentence, span } from './format.js';
 import { gauge } from './gauge.js';
 import { useEffect, useState } from './lib/hooks.js';
-import { permitsInUse, sharing, tenantName } from './permits.js';
-import { isWell, pauseNote } from './pools.js';
+import { pauseNote, permitsInUse, sharing, tenantName } from './permits.js';
+import { isWell } from './pools.js';
 
 /** @import { Child } from './el.js' */
 
@@ -89,8 +89,8 @@ function steps(e) {
   return [
     passes
       ? t('h2.verdict', 'The request would be allowed')
-      : t('h2.verdict.stops', `The request would be refused with ${e.status}`),
-    e.detail && t('p.lead', sentence(e.detail)),
+      : t('h2.verdict.stops', `The request would be ${e.status === 429 ? 'limited' : 'refused'} with ${e.status}`),
+    e.detail && t('p.lead', prose(sentence(e.detail))),
     t(
       'ol.way',
       e.route ? step('ok', ['Route ', name(e.route)], skipped) : step('stop', 'No matching route', skipped),
@@ -114,7 +114,7 @@ function limitStep(policies, passes) {
   const skipped = policies.filter(p => !p.applies).map(p => t('li', name(p.policy), `: ${p.why}`));
   const rows = applied.map(p => {
     const retry = p.retry_after_ms ?? 0;
-    const refusal = p.penalized ? 'under a penalty' : p.action === 'queue' ? 'queue full' : 'refused';
+    const refusal = p.penalized ? 'under a penalty' : p.action === 'queue' ? 'queue full' : 'limited';
     const over = holdsBack(p)
       ? `${passes ? 'queued' : refusal}${retry > 0 ? ` for ${span(retry)}` : ''}`
       : 'over the limit, but allowed';

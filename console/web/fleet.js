@@ -1,18 +1,17 @@
 // Do the gateways agree?
 
 import { useData } from './api.js';
-import { href, name, t, table } from './el.js';
+import { href, name, prose, t, table } from './el.js';
 import { age, ms, num, percent } from './format.js';
 import { h } from './lib/preact.js';
-import { loaded, problemRow } from './parts.js';
+import { loaded, Problems } from './parts.js';
 
 export function Fleet() {
   const cluster = useData('cluster');
-  const problems = useData('status').value?.problems.filter(p => p.href === '#/fleet') ?? [];
   return t(
     'div.inner',
     loaded(cluster, membership),
-    problems.length > 0 && t('ul.problems', problems.map(problemRow)),
+    h(Problems, { view: 'fleet' }),
     t(
       'div.two.even',
       t('section.store', t('h2', 'Control store'), loaded(useData('control'), store)),
@@ -82,7 +81,7 @@ function store({ backend, health, leader, revision, gateways, warnings }) {
       ` at revision ${revision}.`,
       leader && ` The leader is ${leader}.`,
     ),
-    warnings?.map(warning => t('p.limited', warning)),
+    warnings?.map(warning => t('p.limited', prose(warning))),
     table('after', [t('th', 'Gateway'), t('th', 'Health'), t('th.num', 'Applied revision')], rows),
   ];
 }

@@ -32,6 +32,9 @@ export const perSecond = x => unit(x, '/s');
 /** @type {Format} */
 export const ms = x => (x && x >= 1000 ? unit(x / 1000, ' s') : unit(x || null, ' ms'));
 
+/** @type {Format} */
+export const byteRate = x => (x && x >= 2 ** 20 ? unit(x / 2 ** 20, ' MiB/s') : unit(x && x / 1024, ' KiB/s'));
+
 /** @type {(n: number, noun: string) => string} */
 export const count = (n, noun) => `${num(n)} ${noun}${n === 1 ? '' : 's'}`;
 

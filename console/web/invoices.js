@@ -8,7 +8,7 @@ import { Download, invoiceTable } from './invoice.js';
 import { customerOf } from './keyactions.js';
 import { useRef, useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { loaded, useSearch } from './parts.js';
+import { loaded, useSearch, useSells } from './parts.js';
 import { isSecret } from './search.js';
 
 const LARGEST = 50;
@@ -42,6 +42,7 @@ const monthField = (current, chosen) => {
 
 /** @param {{month: string}} props */
 function Month({ month }) {
+  const sells = useSells();
   const search = useSearch('Customer or invoice number');
   const [submitted, setSubmitted] = useState(''); // each search prices the whole month, so typing starts none
   const query = new URLSearchParams({ month, search: search.text && submitted, limit: `${LARGEST}` });
@@ -69,7 +70,7 @@ function Month({ month }) {
       ),
     ),
     t('p.lead', state(top)),
-    warnings(top),
+    warnings(top, sells),
     top.count > 0 && [
       t('form.tools', { onSubmit }, search.field, t('button', last.current === reading ? 'Search' : 'Searching…')),
       list(top),
@@ -97,13 +98,15 @@ function state({ closing, ended, complete }) {
     : 'The month has ended. Resolve the usage gaps before you close it.';
 }
 
-/** @param {TopInvoices} top */
-const warnings = ({ gaps, accepted, notices, unpriced_requests: unpriced }) => [
+/** @type {(top: TopInvoices, sells?: boolean) => import('./el.js').Child} */
+const warnings = ({ gaps, accepted, notices, unpriced_requests: unpriced }, sells) => [
   gaps?.map(gap => [
     t('p.failed', 'The total may be wrong. ', name(gap.gateway, 'key'), `: ${sentence(gap.detail)}`),
     t('p.why', gap.id ? t('a', { href: '#/usage' }, 'View usage gaps') : gap.fix && sentence(gap.fix)),
   ]),
-  unpriced > 0 && t('p.limited', `No price applies to ${count(unpriced, 'request')}. Run weir invoice for details.`),
+  sells &&
+    unpriced > 0 &&
+    t('p.limited', `No price applies to ${count(unpriced, 'request')}. Run weir invoice for details.`),
   notices?.map(notice => t('p.why', sentence(notice.detail))),
   accepted &&
     t(

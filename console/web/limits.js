@@ -7,7 +7,8 @@ import { allowance, perSecond } from './format.js';
 import { fill, keyGauge, refused } from './gauge.js';
 import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
-import { loaded, useOrder, useSearch } from './parts.js';
+import { AddPolicy } from './newpolicy.js';
+import { loaded, useFirst, useOrder, useSearch } from './parts.js';
 import { Penalties } from './penalties.js';
 import { PolicyDetail } from './policy.js';
 import { Suspects } from './suspects.js';
@@ -19,13 +20,19 @@ const FIRST_ROWS = 60;
 /** @type {Record<string, (row: Row) => boolean>} */
 const FILTERS = {
   All: () => true,
-  Refusing: row => !!row.refused && row.mode === 'enforce' && row.action !== 'tag',
+  Limiting: row => !!row.refused && row.mode === 'enforce' && row.action !== 'tag',
   Shadow: row => row.mode === 'shadow',
   Quotas: row => row.algorithm === 'quota',
 };
 
 /** @param {Key} [key] */
 const demand = key => (key ? fill(key).used + fill(key).over : 0);
+
+/** @param {Policy} p */
+const terms = p => [
+  allowance(p),
+  t('span.per', p.dimensions.length ? ` per ${p.dimensions.join(' and ')}` : ' overall'),
+];
 
 /** @param {{item: string}} props */
 export function Limits({ item }) {
@@ -50,20 +57,17 @@ export function Limits({ item }) {
 const firstLimit = () =>
   t(
     'div.narrow',
-    t('h1', 'No limits yet'),
-    t(
-      'p',
-      'Requests are not being limited. Add a policy to the configuration file, and it takes effect when you save:',
-    ),
+    t('div.title', t('h1', 'No limits yet'), h(AddPolicy, {})),
+    t('p', 'Requests are not being limited. Add a policy here, or in the configuration file:'),
     t('pre', 'policies:\n  - {name: per-client, dimensions: [ip], limit: 100, window: 1s, mode: shadow}'),
-    t('p', 'In shadow mode, a policy counts requests that exceed the limit but doesn’t refuse them.'),
+    t('p', 'In shadow mode, a policy counts requests that exceed the limit but lets them pass.'),
   );
 
 /** @param {{policies: Policy[], item: string}} props */
 function List({ policies, item }) {
   const search = useSearch('Policy, dimension or key');
   const [filter, setFilter] = useState('All');
-  const [length, setLength] = useState(FIRST_ROWS);
+  const first = useFirst(FIRST_ROWS);
   const refusals = new Map(useData('metrics').value?.policies.map(m => [m.policy, m.rate_1m?.refused]));
   const busiest = (useData('keys', 'fleet=true&sort=used&limit=200').value ?? []).toSorted(
     (a, b) => demand(b) - demand(a),
@@ -83,6 +87,7 @@ function List({ policies, item }) {
   const found = rows
     .filter(FILTERS[filter])
     .filter(row => [row.name, ...row.dimensions, ...row.keys.map(k => k.key)].some(search.matches));
+  const [shown, more] = first(found);
 
   const filters = Object.entries(FILTERS).map(([label, test]) =>
     t(
@@ -92,7 +97,13 @@ function List({ policies, item }) {
       t('span.count', rows.filter(test).length),
     ),
   );
-  const heads = [t('th', 'Policy'), t('th.mid', 'Limit'), t('th.wide', 'Busiest key'), t('th.num', 'Refused')];
+  const heads = [
+    t('th', 'Policy'),
+    t('th.mid', 'Limit'),
+    t('th.mid.scope', 'Scope'),
+    t('th.wide', 'Busiest key'),
+    t('th.num', 'Limited'),
+  ];
   /** @param {Row} row */
   const draw = row =>
     t(
@@ -102,17 +113,19 @@ function List({ policies, item }) {
         'th',
         t('a', { href: href('limits', row.name), 'aria-current': row.name === item }, name(row.name)),
         row.mode !== 'enforce' && t('span.tag', row.mode),
+        t('p.why.brief', terms(row), `, ${row.scope}`),
       ),
-      t('td.mid', allowance(row), t('span.per', row.dimensions.length ? ` per ${row.dimensions.at(-1)}` : ' overall')),
+      t('td.mid', terms(row)),
+      t('td.mid.scope', row.scope),
       t('td', row.keys.length ? [keyGauge(row.keys[0]), t('span.per', keyName(row.keys[0].key))] : '–'),
-      t('td.num', { class: FILTERS.Refusing(row) && 'limited' }, perSecond(row.refused)),
+      t('td.num', { class: FILTERS.Limiting(row) && 'limited' }, perSecond(row.refused)),
     );
   return t(
     'section.list',
-    t('h1', 'Limits'),
+    t('div.title', t('h1', 'Limits'), h(AddPolicy, {})),
     t('div.tools', search.field, t('div.choice', { role: 'group', 'aria-label': 'Filter' }, filters)),
-    found.length ? table('policies', heads, found.slice(0, length).map(draw)) : nothing('No matching policies.'),
-    found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
+    found.length ? table('policies', heads, shown.map(draw)) : nothing('No matching policies.'),
+    more,
     h(Suspects, {}),
     policies.some(p => p.penalty) && h(Penalties, {}),
     h(Blocks, {}),

@@ -14,7 +14,8 @@ import { useErrorBoundary, useLayoutEffect, useState } from './lib/hooks.js';
 import { h, render } from './lib/preact.js';
 import { Limits } from './limits.js';
 import { Now } from './now.js';
-import { useFocus } from './parts.js';
+import { Overload } from './overload.js';
+import { useFocus, useProblems, useSells } from './parts.js';
 import { Plans } from './plans.js';
 import { Pools } from './pools.js';
 import { Routes } from './routes.js';
@@ -28,23 +29,26 @@ import { Usage } from './usage.js';
  */
 const VIEWS = Object.entries({
   Now,
-  Customers,
-  Plans,
-  Invoices,
   Limits,
   Routes,
   Pools,
-  Switches,
+  Overload,
   Alerts,
-  Usage,
   Changes,
   Fleet,
   Explain,
+  Usage,
+  Switches,
+  Customers,
+  Plans,
+  Invoices,
 }).map(([id, View]) => ({
   id: id.toLowerCase(),
   title: View === Switches ? 'Feature flags' : id,
   View,
 }));
+
+const BILLING = ['customers', 'plans', 'invoices'];
 
 /** Reads #/VIEW/ITEM?QUERY. */
 function place() {
@@ -59,7 +63,6 @@ function place() {
 
 function Shell() {
   const { value: status, error } = useData('status');
-  const firing = useData('alerts').value?.alerts.filter(a => !a.silenced_by) ?? [];
   const { view, item, query } = place();
   const ready = session.at > 0 && !session.denied;
   const stale = ready && session.failures > 0;
@@ -67,10 +70,6 @@ function Shell() {
   document.title =
     (session.failures ? '✕ ' : status?.level === 2 ? '● ' : '') +
     [view.title, status?.node, 'weir'].filter(Boolean).join(' – ');
-
-  useLayoutEffect(() => {
-    document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
-  }, [view, ready]);
 
   function content() {
     if (ready) return h(Contained, { key: view.id + query, item, query, view });
@@ -84,13 +83,6 @@ function Shell() {
       );
     return t('p.inner.why.waiting', { role: 'status' }, 'Connecting to the gateway…');
   }
-  const links = VIEWS.map(({ id, title }) => {
-    const problems = status?.problems.filter(p => p.href.startsWith(`#/${id}`)) ?? [];
-    const levels = id === 'alerts' ? firing.map(a => (a.severity === 'critical' ? 2 : 1)) : problems.map(p => p.level);
-    const badge =
-      levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to review'));
-    return t('a', { href: `#/${id}`, 'aria-current': id === view.id && 'page' }, title, badge);
-  });
   const pause = t(
     'button.live',
     { onClick: togglePause },
@@ -106,7 +98,7 @@ function Shell() {
         t('span.brand', 'weir'),
         ready && status && [t('span.node', name(status.node)), h(Search, {}), pause],
       ),
-      ready && t('nav.inner', links, session.token && t('button.quiet', { onClick: logout }, 'Sign out')),
+      ready && h(Navigation, { current: view.id }),
     ),
     stale &&
       t(
@@ -117,6 +109,37 @@ function Shell() {
     t('main', { tabIndex: -1, class: stale && 'old' }, content()),
     ready && h(Changing, {}),
   ];
+}
+
+/** The pages about billing stand under More until the gateway sells something. @param {{current: string}} props */
+function Navigation({ current }) {
+  const problems = useProblems();
+  const firing = useData('alerts').value?.alerts.filter(a => !a.silenced_by) ?? [];
+  const sells = useSells();
+  const [unfolded, setUnfolded] = useState(false);
+  const showsBilling = sells || unfolded || BILLING.includes(current);
+  useLayoutEffect(() => {
+    document.querySelector('nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'center' });
+  }, [current]);
+  useLayoutEffect(() => {
+    if (unfolded) /** @type {HTMLElement | null} */ (document.querySelector('nav [href="#/customers"]'))?.focus();
+  }, [unfolded]);
+
+  const links = VIEWS.filter(({ id }) => showsBilling || !BILLING.includes(id)).map(({ id, title }) => {
+    const levels =
+      id === 'alerts'
+        ? firing.map(a => (a.severity === 'critical' ? 2 : 1))
+        : problems.filter(p => p.href.startsWith(`#/${id}`)).map(p => p.level);
+    const badge =
+      levels.length > 0 && t(`span.badge.level${Math.max(...levels)}`, levels.length, t('span.unseen', ' to review'));
+    return t('a', { href: `#/${id}`, 'aria-current': id === current && 'page' }, title, badge);
+  });
+  return t(
+    'nav.inner',
+    links,
+    !showsBilling && t('button.quiet.unfold', { onClick: () => setUnfolded(true), 'aria-expanded': false }, 'More'),
+    session.token && t('button.quiet', { onClick: logout }, 'Sign out'),
+  );
 }
 
 /**
@@ -169,12 +192,24 @@ function Login() {
   );
 }
 
+/** The longest wait for a pressed button's release, which a menu or another window may swallow. */
+const PRESS_MS = 1000;
+
 let frame = 0;
+let pressedUntil = 0;
 const draw = () => render(h(Shell, {}), document.body);
 session.onChange = () => {
   cancelAnimationFrame(frame);
-  frame = requestAnimationFrame(draw);
+  // A button that moves between press and release gets no click.
+  frame = requestAnimationFrame(() => (Date.now() < pressedUntil ? session.onChange() : draw()));
 };
+addEventListener('pointerdown', () => {
+  pressedUntil = Date.now() + PRESS_MS;
+});
+for (const release of ['pointerup', 'pointercancel'])
+  addEventListener(release, () => {
+    pressedUntil = 0;
+  });
 addEventListener('hashchange', () => {
   if (place().view.id !== 'limits' || !place().item) scrollTo(0, 0); // a policy opens beside its list
   draw();

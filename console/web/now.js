@@ -2,15 +2,14 @@
 
 import { useData } from './api.js';
 import { LatestChanges, useChanges } from './changes.js';
-import { href, keyName, name, nothing, t, table } from './el.js';
+import { href, keyName, name, nothing, prose, t, table } from './el.js';
 import { age, count, ms, num, percent, perSecond, sentence, when } from './format.js';
 import { elapsed, gauge, keyGauge, refused } from './gauge.js';
 import { KeyActions, keyHref } from './keyactions.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, problemLink, problemRow, useOrder } from './parts.js';
-import { permitsOf, poolGauge } from './permits.js';
 import { advice } from './policy.js';
-import { isOut, isWell, useRankedPools } from './pools.js';
+import { errorCell, errorShare, isOut, isWell, requestRate, useRankedPools } from './pools.js';
 import { Strips } from './strips.js';
 import { blockSuspect } from './suspects.js';
 
@@ -38,7 +37,9 @@ function describeTraffic({ served, abandoned }) {
 function Headline() {
   const history = useData('history').value;
   const calm = history && describeTraffic(history);
-  return loaded(useData('status'), ({ level, headline, unreachable, problems }) => {
+  return loaded(useData('status'), status => {
+    const { level, headline, unreachable } = status;
+    const problems = status.grouped ?? status.problems;
     const worst = level ? problems[0] : undefined; // routine notices make no headline
     const rest = problems.slice(worst ? 1 : 0);
     const folded = rest.slice(PROBLEM_ROWS);
@@ -49,7 +50,9 @@ function Headline() {
         t('h1', worst ? problemLink(worst) : headline),
         t(
           'p.why',
-          worst ? [worst.why, worst.since && [' Started ', when(worst.since), ` (${age(worst.since)} ago).`]] : calm,
+          worst
+            ? [prose(worst.why), worst.since && [' Started ', when(worst.since), ` (${age(worst.since)} ago).`]]
+            : calm,
         ),
         rest.length > 0 && t('ul.problems', rest.slice(0, PROBLEM_ROWS).map(problemRow)),
         folded.length > 0 &&
@@ -85,13 +88,14 @@ function Traffic() {
       const unknown = Array(minutes * perMinute - history.served.length).fill(null);
       const signals = [
         { label: 'Served', kind: 'served', values: unknown.concat(history.served), format: perSecond },
-        { label: 'Limited', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
+        { label: 'Limited (429)', kind: 'limited', values: unknown.concat(history.limited), format: perSecond },
         { label: 'Shed (503)', kind: 'noroom', values: unknown.concat(history.no_room), format: perSecond },
-        { label: 'Refused', kind: 'limited', values: unknown.concat(history.refused), format: perSecond },
+        { label: 'Refused (other)', kind: 'plain', values: unknown.concat(history.refused), format: perSecond },
         { label: 'Failed', kind: 'failed', values: unknown.concat(history.failed), format: perSecond },
         { label: 'Abandoned', kind: 'failed', values: unknown.concat(history.abandoned), format: perSecond },
         { label: 'p99 latency', kind: 'plain', values: unknown.concat(history.p99_ms), format: ms },
       ];
+      const flat = signals.slice(1, -1).filter(s => !s.values.some(Boolean));
       return [
         heading(
           [
@@ -101,34 +105,37 @@ function Traffic() {
           t('a.link', { href: '#/usage' }, 'Last 31 days'),
         ),
         h(Strips, {
-          signals,
+          signals: signals.filter(s => !flat.includes(s)),
           stepMs: history.step_s * 1000,
           until: Date.parse(history.until),
           marks: marks.slice(0, 8),
         }),
+        flat.length > 0 && t('p.why.flat', t('strong', '0/s'), ` all this time: ${flat.map(s => s.label).join(', ')}`),
       ];
     }),
   );
 }
 
 function PoolList() {
-  const rows = useRankedPools('.now table')
+  const rows = useRankedPools('.now table', 'pools', 'overload')
     .slice(0, 6)
     .map(pool =>
       t(
         'tr',
         { key: pool.name },
-        t('th', t('a', { href: href('pools', pool.name) }, name(pool.name))),
-        t('td', poolGauge(pool)),
-        t('td.num.rare', `${num(permitsOf(pool).in_flight)} of ${num(permitsOf(pool).limit)}`),
-        t(`td.num.level${pool.level}`, `${pool.endpoints.filter(isWell).length} of ${pool.endpoints.length}`),
+        t('th', t('a', { href: pool.problem?.href ?? href('pools', pool.name) }, name(pool.name))),
+        t(`td.level${pool.level}`, pool.problem?.title[1]),
+        t('td.num.rare', num(requestRate(...pool.endpoints))),
+        errorCell(errorShare(...pool.endpoints)),
+        t('td.num', `${pool.endpoints.filter(isWell).length} of ${pool.endpoints.length}`),
       ),
     );
   const heads = [
     t('th', 'Pool'),
-    t('th.wide', 'Permits and queue'),
-    t('th.num.rare', 'In use'),
-    t('th.num', 'Endpoints'),
+    t('th.wide', t('span.unseen', 'Problem')),
+    t('th.num.rare', 'Requests/s'),
+    t('th.num', 'Errors'),
+    t('th.num', 'Healthy'),
   ];
   return loaded(useData('pools'), () => (rows.length ? table('', heads, rows) : nothing('No pools.')));
 }

@@ -1,6 +1,6 @@
-import { session } from './api.js';
-import { name, t } from './el.js';
-import { age } from './format.js';
+import { session, useData } from './api.js';
+import { name, prose, t } from './el.js';
+import { age, num } from './format.js';
 import { useEffect, useLayoutEffect, useRef, useState } from './lib/hooks.js';
 
 /** @import { Child } from './el.js' */
@@ -96,4 +96,36 @@ export const problemLink = ({ href, title: [subject, rest, prefix] }) =>
   t('a', { href }, prefix, name(subject), ` ${rest}`);
 
 /** @param {Problem} p */
-export const problemRow = p => t('li', problemLink(p), t('span.why', p.why), t('span.for', p.since && age(p.since)));
+export const problemRow = p =>
+  t('li', problemLink(p), t('span.why', prose(p.why)), t('span.for', p.since && age(p.since)));
+
+/** Returns what is wrong. A gateway that is down carries its consequences. */
+export function useProblems() {
+  const status = useData('status').value;
+  return status?.grouped ?? status?.problems ?? [];
+}
+
+/** Lists the problems that link to a page, and to none of its items. @param {{view: string}} props */
+export function Problems({ view }) {
+  const problems = useProblems().filter(p => p.href === `#/${view}`);
+  return problems.length ? t('ul.problems', problems.map(problemRow)) : null;
+}
+
+/**
+ * Returns the first rows, and a button for the rest.
+ * @type {(first: number) => <T>(rows: T[]) => [shown: T[], more: Child]}
+ */
+export const useFirst = first => {
+  const [length, setLength] = useState(first);
+  return rows => [
+    rows.slice(0, length),
+    rows.length > length && t('button.more', { onClick: () => setLength(Infinity) }, `Show all ${num(rows.length)}`),
+  ];
+};
+
+/** Whether the gateway has a plan, a customer or a price. It is undefined until that is known. */
+export function useSells() {
+  const config = useData('config').value;
+  const customers = useData('customers', 'limit=1').value;
+  return config && customers && !!(config.plans?.length || config.prices?.length || customers.total);
+}

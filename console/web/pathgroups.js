@@ -23,7 +23,7 @@ export function pathGroups({ name: route, path_groups: groups }, isOpen) {
     t('th', 'Last 30 s'),
     t('th.figure.rare', 'Requests'),
     t('th.figure', 'Failed'),
-    t('th.figure.rare', 'Refused'),
+    t('th.figure.rare', 'Rejected'),
     t('th.figure', 'Median'),
     t('th.figure.rare', 'p99'),
   ];

@@ -34,7 +34,7 @@ const row = p =>
       t('a', { href: href('limits', p.policy) }, name(p.policy)),
       p.strikes > 1 && ` ${p.strikes} times in a row`,
       p.gateway && [' on ', name(p.gateway)],
-      p.mode === 'shadow' && '. The policy is in shadow mode, so the key is not refused',
+      p.mode === 'shadow' && '. The policy is in shadow mode, so the key is not limited',
       '.',
     ),
   );

@@ -1,6 +1,6 @@
 // How full is a pool, and which tenants get its work?
-import { name, t, table } from './el.js';
-import { count, num, percent } from './format.js';
+import { name, prose, t, table } from './el.js';
+import { count, num, percent, span } from './format.js';
 import { gauge } from './gauge.js';
 
 /**
@@ -25,7 +25,11 @@ export function permitsInUse(pool) {
 
 /** Says whether an adaptive limit is holding the pool's requests back, and why. @param {Pool} pool */
 export const overloadNote = ({ queue }) =>
-  queue?.overload && t('p.overload', { class: queue.overload.state === 'open' && 'why' }, queue.overload.text);
+  queue?.overload && t('p.overload', { class: queue.overload.state === 'open' && 'why' }, prose(queue.overload.text));
+
+/** @param {Seats} pool */
+export const pauseNote = ({ pause }) =>
+  pause && t('p.limited', `Paused after a 429 from a server: ${span(pause.left_ms)} left, ${pause.waiting} waiting.`);
 
 /** Says which gateways share a pool's permits. @param {Pool | ExplainedPool} pool */
 export function sharing({ seats, queue }) {

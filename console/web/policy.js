@@ -2,7 +2,7 @@
 
 import { useData } from './api.js';
 import { act } from './dialog.js';
-import { facts, href, keyName, name, nothing, t, table } from './el.js';
+import { facts, href, keyName, name, nothing, prose, t, table } from './el.js';
 import { allowance, num } from './format.js';
 import { fill, isRate, keyGauge, refused } from './gauge.js';
 import { customerOf, KeyActions, partsOf, reset } from './keyactions.js';
@@ -10,6 +10,8 @@ import { useState } from './lib/hooks.js';
 import { h } from './lib/preact.js';
 import { loaded, useFocus, useOrder } from './parts.js';
 import { WhatIf } from './whatif.js';
+
+const COUNTED = { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' };
 
 /** @param {{policy: Policy}} props */
 export function PolicyDetail({ policy: p }) {
@@ -20,9 +22,7 @@ export function PolicyDetail({ policy: p }) {
   const rest =
     p.mode === 'shadow'
       ? 'are counted but allowed'
-      : { reject: 'are refused with 429', queue: `are queued for up to ${p.max_wait}`, tag: 'are tagged and allowed' }[
-          p.action
-        ];
+      : { reject: 'get 429', queue: `are queued for up to ${p.max_wait}`, tag: 'are tagged and allowed' }[p.action];
   return [
     t('h1', { ref: useFocus(true), tabIndex: -1 }, name(p.name), p.mode !== 'enforce' && t('span.tag', p.mode)),
     t(
@@ -42,7 +42,8 @@ export function PolicyDetail({ policy: p }) {
     t('h2', 'Settings'),
     facts([
       ['Algorithm', p.algorithm.replace('_', ' ')],
-      ['Counted', { local: 'on each gateway', cluster: 'across all gateways', strict: 'exactly, in Redis' }[p.scope]],
+      ['Scope', `${p.scope}: counted ${COUNTED[p.scope]}`],
+      ['Current limit', p.adaptive && t('a.link', { href: '#/overload' }, 'on the Overload page')],
       ['Routes', p.routes.join(', ') || 'all'],
       ['Condition', p.when && t('code', p.when)],
       ['Resets when', p.reset_when && t('code', p.reset_when)],
@@ -121,7 +122,7 @@ export const advice = (key, actions) =>
     t(
       'p.why',
       key.mode === 'shadow' && 'Shadow mode: not enforced. ',
-      key.advice,
+      prose(key.advice),
       Number(key.gateways) > 1 && ` Seen on ${key.gateways} gateways.`,
     ),
     !key.untrusted_proxy && actions, // A block or an exemption would apply to all clients behind it.

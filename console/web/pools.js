@@ -1,28 +1,21 @@
-// Which endpoints are out, why, and how full is each pool?
+// How is each server doing?
 
 import { useAdmin, useData } from './api.js';
 import { act } from './dialog.js';
-import { href, name, nothing, path, t, table } from './el.js';
-import { age, count, ms, num, percent, span } from './format.js';
-import { gauge } from './gauge.js';
-import { useLayoutEffect, useState } from './lib/hooks.js';
+import { figure, href, name, nothing, path, prose, t } from './el.js';
+import { age, ms, num, percent, span } from './format.js';
 import { h } from './lib/preact.js';
-import { loaded, problemRow, useFocus, useOrder, useSearch } from './parts.js';
-import { overloadNote, permitsInUse, permitsOf, poolGauge, sharing, tenantTable } from './permits.js';
+import { loaded, Problems, useFirst, useFocus, useOrder, useSearch } from './parts.js';
+import { permitsOf } from './permits.js';
 import { poolWaits } from './waits.js';
 
 /** @typedef {Pool & {level: number, problem?: Problem}} RankedPool */
 
-const FIRST_ROWS = 8;
-const SIGNALS = {
-  cpu: 'CPU',
-  memory: 'Memory',
-  host_cpu: 'Host CPU',
-  host_memory: 'Host memory',
-  inflight: 'In flight',
-  endpoints: 'Endpoints',
-  peers: 'Other gateways',
-};
+/** More servers than this would slow each redraw. */
+const FIRST_ROWS = 1000;
+
+/** The share of errors from which a server counts as failing. */
+const FAILING = 0.05;
 
 /** @param {Endpoint} e */
 export const isWell = e => e.state === 'healthy' && e.breaker === 'closed';
@@ -30,31 +23,89 @@ export const isWell = e => e.state === 'healthy' && e.breaker === 'closed';
 /** @param {Endpoint} e */
 export const isOut = e => !isWell(e) && e.state !== 'draining';
 
-/** Returns the pools with the gateway's verdict on each, the worst first. @param {string} within see useOrder */
-export function useRankedPools(within) {
-  const problems = useData('status').value?.problems;
+/** Returns the share of the last minute's attempts that failed, or null without any. @param {Endpoint[]} endpoints */
+export function errorShare(...endpoints) {
+  const failures = endpoints.reduce((sum, e) => sum + (e.rate_1m?.failures ?? 0), 0);
+  const requests = requestRate(...endpoints);
+  return requests ? Math.min(1, failures / requests) : null;
+}
+
+/** @param {Endpoint[]} endpoints */
+export const requestRate = (...endpoints) =>
+  endpoints.some(e => e.rate_1m) ? endpoints.reduce((sum, e) => sum + (e.rate_1m?.requests ?? 0), 0) : null;
+
+/** @param {number | null} share */
+export const errorCell = share => figure('Errors', percent(share), Number(share) > FAILING && 'failed');
+
+/** Ranks a server: one that is out, one that fails, one that is drained, and then the others. @param {Endpoint} e */
+function trouble(e) {
+  if (!isWell(e)) return isOut(e) ? 3 : 1;
+  return Number(errorShare(e)) > FAILING ? 2 : 0;
+}
+
+/**
+ * Returns the pools with their problems on some pages, the worst first.
+ * @param {string} within see useOrder
+ * @param {string[]} views
+ * @returns {RankedPool[]}
+ */
+export function useRankedPools(within, ...views) {
+  const problems = new Map(
+    useData('status')
+      .value?.problems.toReversed()
+      .map(p => [p.href, p]),
+  );
   const pools = (useData('pools').value ?? []).map(pool => {
-    const problem = problems?.find(p => p.href === href('pools', pool.name));
-    return { ...pool, problem, level: problem?.level ?? 0 };
+    const problem = views.map(view => problems.get(href(view, pool.name))).find(Boolean);
+    const worst = views.includes('pools') ? Math.max(0, ...pool.endpoints.map(trouble)) : 0;
+    return { ...pool, problem, level: problem?.level ?? 0, worst };
   });
-  return useOrder(pools, within, (a, b) => b.level - a.level);
+  return useOrder(pools, within, (a, b) => b.level - a.level || b.worst - a.worst);
+}
+
+/** A pool's name with its problem. @param {{pool: RankedPool, here: boolean}} props */
+function PoolTitle({ pool, here }) {
+  const verdict = pool.problem && t(`span.is.level${pool.level}`, ` ${pool.problem.title[1]}`);
+  return [
+    t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict),
+    pool.problem && t('p.why', prose(pool.problem.why)),
+  ];
 }
 
 /** @param {{item: string}} props */
 export function Pools({ item }) {
+  const admin = useAdmin();
   const search = useSearch('Pool or address');
-  const sections = useRankedPools('.pool').flatMap(pool => {
-    const found = search.matches(pool.name) ? undefined : pool.endpoints.filter(e => search.matches(e.address));
-    return found?.length === 0 ? [] : h(PoolSection, { key: pool.name, pool, found, here: pool.name === item });
+  const first = useFirst(FIRST_ROWS);
+  const found = useRankedPools('.endpoints', 'pools').flatMap(pool => {
+    const endpoints = pool.endpoints.filter(e => search.matches(pool.name) || search.matches(e.address));
+    return endpoints.length || search.matches(pool.name) ? { pool, endpoints } : [];
   });
-  const problems = useData('status').value?.problems.filter(p => p.href === '#/pools') ?? []; // of no single pool
-  const failing = problems.length > 0 && t('ul.problems', problems.map(problemRow));
+  const [shown, more] = first(
+    found.flatMap(({ pool, endpoints }) => (endpoints.length ? endpoints : [0]).map(() => pool)),
+  );
+  const room = Map.groupBy(shown, pool => pool);
+  const bodies = found.flatMap(({ pool, endpoints }) => {
+    const here = pool.name === item;
+    const length = here ? Infinity : room.get(pool)?.length;
+    return length ? h(Servers, { key: pool.name, pool, endpoints, length, here, admin }) : [];
+  });
+  const heads = [
+    t('th', 'Endpoint'),
+    t('th.statecell', 'State'),
+    t('th.breaker', 'Breaker'),
+    ['Requests/s', 'Errors', 'Latency', 'In flight'].map(label => t('th.num', label)),
+    admin && t('th.act', t('span.unseen', 'Actions')),
+  ];
   const list = [
     t('h1', 'Pools'),
-    failing,
-    h(Load, {}),
+    t('p.why.after', 'The endpoints’ numbers are this gateway’s, for the last minute.'),
+    h(Problems, { view: 'pools' }),
     t('div.tools', search.field),
-    sections.length ? sections : nothing('No matching pools.'),
+    bodies.length
+      ? t('table.rows.endpoints.stacked', { role: 'table' }, t('thead', t('tr', heads)), bodies)
+      : nothing('No matching pools.'),
+    more,
   ];
   return t(
     'div.inner',
@@ -70,103 +121,45 @@ const firstPool = () =>
     t('pre', 'pools:\n  - {name: api, endpoints: [{address: "127.0.0.1:9001"}]}'),
   );
 
-function Load() {
-  const { load, load_threshold: threshold } = useData('backpressure').value ?? {};
-  if (!load?.known) return null;
-  const signals = Object.entries(SIGNALS).map(([id, label]) => {
-    const signal = load.signals[id];
-    if (!signal?.known || signal.off) return null;
-    return t('li', t('span', label), gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' }));
-  });
-  const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
-  return t(
-    'div.load',
-    t('p', 'This gateway’s load is ', level, !!threshold && ` (threshold: ${percent(threshold)})`),
-    t('ul', signals),
-  );
-}
-
-/** @param {Seats} pool */
-export const pauseNote = ({ pause }) =>
-  pause && t('p.limited', `Paused after a 429 from a server: ${span(pause.left_ms)} left, ${pause.waiting} waiting.`);
-
-/** A healthy pool stays folded. @param {{pool: RankedPool, found?: Endpoint[], here: boolean}} props */
-function PoolSection({ pool, found, here }) {
-  const admin = useAdmin();
-  const [length, setLength] = useState(0);
-  const unwell = pool.endpoints.filter(e => !isWell(e)).length;
-  const needed = here || pool.level || unwell ? Math.max(FIRST_ROWS, unwell) : 0;
-  useLayoutEffect(() => setLength(n => Math.max(n, needed)), [needed]);
+/** @param {{pool: RankedPool, endpoints: Endpoint[], length: number, here: boolean, admin: boolean}} props */
+function Servers({ pool, endpoints, length, here, admin }) {
   // A host name stands for all of its addresses, so a row that shares one goes by its address.
-  const distinct = (/** @type {Endpoint} */ e) =>
-    pool.endpoints.some(o => o !== e && o.name === e.name) ? { ...e, name: e.address } : e;
-  const endpoints = useOrder(
-    pool.endpoints.map(distinct),
-    '.endpoints',
-    (a, b) => +isOut(b) - +isOut(a) || +isWell(a) - +isWell(b),
-  );
-  const rows = (found?.map(distinct) ?? endpoints.slice(0, length)).map(e => endpointRow(pool, e, admin));
-  const hidden = found ? 0 : endpoints.length - rows.length;
-  const tenants = useData('status').value?.tenants?.[pool.name];
-  const { waiting } = permitsOf(pool);
-  const queued = Object.entries((pool.queue?.fleet ?? pool.queue)?.waiting_by_priority ?? {}).flatMap(
-    ([priority, n]) => (n ? `${n} ${priority}` : []),
-  );
-  const heads = [
-    t('th', 'Endpoint'),
-    t('th', 'State'),
-    t('th.num', 'In flight'),
-    t('th.num', 'Latency'),
-    t('th.num', 'Failures'),
-    admin && t('th', t('span.unseen', 'Actions')),
-  ];
-  const verdict = pool.problem && t(`span.is.level${pool.level}`, ` ${pool.problem.title[1]}`);
+  const byName = Map.groupBy(pool.endpoints, e => e.name);
+  const distinct = endpoints.map(e => (byName.get(e.name)?.length === 1 ? e : { ...e, name: e.address }));
+  const sorted = useOrder(distinct, '.endpoints', (a, b) => trouble(b) - trouble(a));
+  const title = t('td', { colSpan: 7 + +admin }, h(PoolTitle, { pool, here }), poolWaits(pool));
   return t(
-    `section.pool.level${pool.level}`,
-    t(
-      'header',
-      t('h2', { ref: useFocus(here), tabIndex: -1 }, name(pool.name), verdict),
-      t('p.why', pool.problem?.why),
-    ),
-    pauseNote(pool),
-    poolGauge(pool),
-    t(
-      'p.seats',
-      permitsInUse(pool),
-      waiting > 0 && ['; ', t('strong.noroom', `${num(waiting)} waiting`), ` (${queued.join(', ')})`],
-    ),
-    rows.length > 0 && [poolWaits(pool), overloadNote(pool), sharing(pool), tenants && tenantTable(tenants)],
-    rows.length > 0 && table('endpoints', heads, rows),
-    hidden > 0 &&
-      t(
-        'button',
-        { class: !rows.length && 'fold', onClick: () => setLength(Infinity) },
-        rows.length ? `Show ${hidden} more` : count(hidden, 'healthy endpoint') + (tenants ? ', plus tenants' : ''),
-      ),
-    rows.length === 0 && [poolWaits(pool), overloadNote(pool)],
+    'tbody.pool',
+    t('tr.group', title),
+    sorted.slice(0, length).map(e => endpointRow(pool, e, admin)),
   );
 }
 
 /** @type {(pool: RankedPool, e: Endpoint, admin: boolean) => import('./el.js').Child} */
 const endpointRow = (pool, e, admin) => {
-  const failing = e.rate_1m?.requests ? Math.min(1, e.rate_1m.failures / e.rate_1m.requests) : null;
   const retry = Date.parse(e.retry_at ?? '') - Date.now();
-  const state = e.state === 'healthy' ? `breaker ${e.breaker.replace('_', ' ')}` : e.state;
-  const why = [
-    e.state !== 'healthy' && ` for ${age(e.since)}`,
-    e.reason && `: ${e.reason}`,
-    retry > 0 && `; retrying in ${span(retry)}`,
-  ];
+  const why = [e.reason && `: ${e.reason}`, retry > 0 && `; retrying in ${span(retry)}`];
+  const isHealthy = e.state === 'healthy';
+  const isClosed = e.breaker === 'closed';
   return t(
-    'tr',
+    'tr.server',
     { key: e.name },
     t('th', name(e.address, 'key'), e.zone && t('span.per', ` ${e.zone}`)),
-    isWell(e)
-      ? t('td.statecell.well', 'healthy')
-      : t('td.statecell', t('strong', { class: isOut(e) && 'failed' }, state), t('span.why', why)),
-    t('td.num', { 'data-label': 'In flight' }, num(e.in_flight)),
-    t('td.num', { 'data-label': 'Latency' }, ms(e.ewma_ms)),
-    t('td.num', { 'data-label': 'Failures', class: Number(failing) > 0.05 && 'failed' }, percent(failing)),
+    t(
+      'td.statecell',
+      { class: isWell(e) && 'well' },
+      isHealthy ? 'healthy' : t('strong', { class: isOut(e) && 'failed' }, e.state),
+      t('span.why', !isHealthy && ` for ${age(e.since)}`, why),
+    ),
+    t(
+      'td.breaker',
+      { 'data-label': 'Breaker', class: isClosed && 'well' },
+      isClosed ? 'closed' : t('strong.failed', e.breaker.replace('_', ' ')),
+    ),
+    figure('Requests/s', num(requestRate(e))),
+    errorCell(errorShare(e)),
+    figure('Latency', ms(e.ewma_ms)),
+    figure('In flight', num(e.in_flight)),
     admin && t('td.act', act(drain(pool, e))),
   );
 };
@@ -184,9 +177,10 @@ const drain = (pool, e) => {
       done: `${e.name} is back in service.`,
     };
   }
+  const isLast = isWell(e) && !pool.endpoints.some(other => other.address !== e.address && isWell(other));
   let stake = 'The endpoint will stop receiving new requests.';
   if (isWell(e) && permitsOf(pool).waiting) stake += ' The pool is already full.';
-  if (isWell(e) && pool.endpoints.filter(isWell).length === 1) stake += ' This is the last healthy endpoint.';
+  if (isLast) stake += ' This is the last healthy endpoint.';
   return {
     label: 'Drain',
     title: `Drain ${e.name}`,

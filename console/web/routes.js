@@ -4,8 +4,9 @@ import { useData } from './api.js';
 import { href, name, nothing, t, table } from './el.js';
 import { ms, percent } from './format.js';
 import { DAY, usePeriod } from './history.js';
-import { useState } from './lib/hooks.js';
-import { loaded, problemRow, useSearch } from './parts.js';
+import { h } from './lib/preact.js';
+import { Listeners } from './listeners.js';
+import { loaded, Problems, useFirst, useSearch } from './parts.js';
 import { pathGroups } from './pathgroups.js';
 import { usageCells, usageHeads } from './usage.js';
 import { routeWaits } from './waits.js';
@@ -37,8 +38,8 @@ function guards({ auth, guards: others }) {
 
 /** @param {{item: string}} props */
 export function Routes({ item }) {
-  const search = useSearch('Route, host, path or pool', item);
-  const [length, setLength] = useState(FIRST_ROWS);
+  const search = useSearch('Route, host, path, pool or listener', item);
+  const first = useFirst(FIRST_ROWS);
   const period = usePeriod(DAY);
   const usage = useData('usage', period && `${period}&by=route`).value;
   const byRoute = new Map(usage?.rows.map(row => [row.route, row]));
@@ -78,21 +79,17 @@ export function Routes({ item }) {
   const content = loaded(useData('routes'), routes => {
     const found = routes.filter(route => [route.name, pattern(route), ...(route.pools ?? [])].some(search.matches));
     const isOpen = (/** @type {Route} */ route) => found.length === 1 || problems.some(p => p.title[0] === route.name);
-    const rows = found.slice(0, length).flatMap(route => [row(route), pathGroups(route, isOpen(route))]);
-    return [
-      found.length ? table('routes', heads, rows) : nothing('No matching routes.'),
-      found.length > length && t('button', { onClick: () => setLength(Infinity) }, `Show all ${found.length}`),
-    ];
+    const [shown, more] = first(found);
+    const rows = shown.flatMap(route => [row(route), pathGroups(route, isOpen(route))]);
+    return [found.length ? table('routes', heads, rows) : nothing('No matching routes.'), more];
   });
   return t(
     'div.inner',
     t('h1', 'Routes'),
-    t(
-      'p.why.after',
-      'Numbers cover all connected gateways. Admitted, refused and failed requests are for the last 24 hours.',
-    ),
-    problems.length > 0 && t('ul.problems', problems.map(problemRow)),
+    t('p.why.after', 'Numbers cover all connected gateways. The counts of requests are for the last 24 hours.'),
+    h(Problems, { view: 'routes' }),
     t('div.tools', search.field),
     content,
+    h(Listeners, { matches: search.matches }),
   );
 }

@@ -14,6 +14,7 @@ import { useLayoutEffect, useRef, useState } from './lib/hooks.js';
  * @property {(Usual | undefined)[]} [usual] a band to draw it against
  */
 /** @typedef {{time: string, text: string, bad: boolean}} Mark */
+/** @typedef {Mark & {x: number, from: number, to: number, left: boolean, row: number}} Placed */
 
 const LINE = 14;
 
@@ -68,7 +69,7 @@ export function Strips({ signals, stepMs, until, marks = [], label = clock, bars
   const plot = t(
     'svg',
     { width, height: top + height + 20, viewBox: `0 ${-top} ${width} ${top + height + 20}`, 'aria-hidden': true },
-    placed.map(m => t('path.mark', { d: `M${m.x} ${m.row * LINE - top + 2}V${height}` })),
+    placed.map(m => t('path.mark', { d: markLine(m, placed, { top, row, strips: signals.length }) })),
     signals.map((signal, i) => strip(signal, { top: i * row, height: row, width, x, bar: 2 * inset })),
     ticks.map(step => t('text', { x: x(step), y: height + LINE, 'text-anchor': anchor(step) }, time(step))),
     placed.map(m =>
@@ -104,6 +105,25 @@ export function Strips({ signals, stepMs, until, marks = [], label = clock, bars
     t('div.strip-plot', slider, plot),
   );
 }
+
+/** The room that a strip's scale takes at its left edge. */
+const SCALE_WIDTH = 56;
+
+/**
+ * Draws a mark's line from its text to the axis, with gaps where it would cross other text.
+ * @type {(mark: Placed, all: Placed[], frame: {top: number, row: number, strips: number}) => string}
+ */
+const markLine = (mark, all, { top, row, strips }) => {
+  const covers = (/** @type {Placed} */ other) => other !== mark && other.from - 2 < mark.x && mark.x < other.to + 2;
+  let d = '';
+  for (let line = mark.row; line * LINE + 2 < top; line++) {
+    if (!all.some(other => other.text && other.row === line && covers(other)))
+      d += `M${mark.x} ${line * LINE + 2 - top}v${LINE}`;
+  }
+  if (mark.x > SCALE_WIDTH) return `${d}M${mark.x} 0V${strips * row}`;
+  for (let i = 0; i < strips; i++) d += `M${mark.x} ${i * row + LINE}V${(i + 1) * row}`;
+  return d;
+};
 
 /** @typedef {{top: number, height: number, width: number, x: (step: number) => number, bar: number}} Frame */
 
@@ -173,6 +193,6 @@ function place(marks, width, position) {
     const from = left ? x - length : x;
     const row = taken.findIndex(spans => from >= 0 && spans.every(([a, b]) => from + length < a || from > b));
     taken[row]?.push([from, from + length]);
-    return { ...mark, x, left, row: Math.max(0, row), text: row < 0 ? '' : mark.text };
+    return { ...mark, x, from, to: from + length, left, row: Math.max(0, row), text: row < 0 ? '' : mark.text };
   });
 }

@@ -49,7 +49,7 @@ function Busiest({ range, where }) {
   return t('section', t('h2', 'Top usage', t('span.per', ' across all gateways')), content);
 }
 
-export const usageHeads = () => [t('th.num', 'Admitted'), t('th.num', 'Refused'), t('th.num.rare', 'Failed')];
+export const usageHeads = () => [t('th.num', 'Admitted'), t('th.num', 'Not admitted'), t('th.num.rare', 'Failed')];
 
 /** @param {Partial<Record<Measure, number>>} usage */
 export const usageCells = ({ requests, refused, errors }) => [

@@ -25,7 +25,7 @@ const unserved = recent =>
     recent.unanswered &&
       t('span.failed', `${num(recent.unanswered)} of ${num(recent.requests)} abandoned after a long wait`),
     recent.abandoned > recent.unanswered && `${num(recent.abandoned - recent.unanswered)} cancelled by clients`,
-    recent.gateway_429 && `${num(recent.gateway_429)} got 429 from weir`,
+    recent.gateway_429 && `${num(recent.gateway_429)} limited by weir`,
     recent.endpoint_429 && `${num(recent.endpoint_429)} got 429 from the application`,
   ].filter(Boolean);
 

@@ -110,7 +110,7 @@ const outcome = ({ requests, now, then, pool, keys, covered }, changed) => [
   t(
     'p.lead',
     { 'aria-live': 'polite' },
-    `Of ${num(requests)} requests in the last ${span(covered.seconds * 1000)}, ${changed ? 'this limit would have refused' : 'the current limit refuses'} `,
+    `Of ${num(requests)} requests in the last ${span(covered.seconds * 1000)}, ${changed ? 'these values would have limited' : 'the current values limit'} `,
     t('strong.limited', percent(then.refused / requests)),
     changed ? ` instead of ${percent(now.refused / requests)}.` : '.',
     !!pool?.more_per_s && [
@@ -132,7 +132,7 @@ function keyChart(k) {
       'div.line',
       t('span.grow', keyName(k.key)),
       k.refused_now !== k.refused_then && t('span.by', `${percent(k.refused_now / k.requests)} →`),
-      t('strong.num', { class: k.refused_then && 'limited' }, `${percent(k.refused_then / k.requests)} refused`),
+      t('strong.num', { class: k.refused_then && 'limited' }, `${percent(k.refused_then / k.requests)} limited`),
     ),
     t(
       'svg',

@@ -71,9 +71,23 @@ func (a *announcer) announce(log *slog.Logger, s *survey) {
 	}
 	if why := s.waiting(); why != a.waiting {
 		a.waiting, a.since = why, time.Now()
-	} else if why != a.logged && time.Since(a.since) > 3*time.Second {
+	} else if why != a.logged && time.Since(a.since) > a.quietFor(s) {
 		if a.logged = why; why != "" {
 			log.Info("the control store is waiting for members", "reason", why)
 		}
 	}
+}
+
+// quietFor returns how long a reason for waiting must last. The cluster has already said that a fleet's first gateway is waiting.
+func (a *announcer) quietFor(s *survey) time.Duration {
+	reachable := 0
+	for _, name := range s.members {
+		if s.peers[name].err == nil {
+			reachable++
+		}
+	}
+	if a.leader == "" && reachable <= 1 {
+		return time.Minute
+	}
+	return 3 * time.Second
 }

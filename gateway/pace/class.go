@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"weir/config"
@@ -102,7 +103,7 @@ type lane struct {
 	classID
 	name   string
 	shared *bandwidth.Rule // nil unless the gateways share the rule
-	meter  *meter          // nil unless the rule has overrides
+	meter  *meter
 }
 
 func (p *pacers) lane(class int) lane { return (*p.lanes.Load())[class] }
@@ -127,34 +128,41 @@ func (p *pacers) setLanes(classes []class, fleetIDs []uint64, shared map[uint64]
 		if shared != nil {
 			lanes[i].shared = shared[fleetIDs[i]]
 		}
-		if len(classes) > 1 {
-			lanes[i].meter = cmp.Or(meters[c.name], new(meter))
-		}
+		lanes[i].meter = cmp.Or(meters[c.name], new(meter))
 	}
 	p.lanes.Store(&lanes)
 }
 
 // meter counts the bytes of a class. It is safe for concurrent use.
 type meter struct {
-	mu            sync.Mutex
-	total         uint64
-	second        int64 // number of the current second
-	current, last int64 // bytes in it, and in the one before
+	total  atomic.Uint64
+	last   atomic.Int64 // bytes in the last whole second
+	second atomic.Int64 // number of the current second
+
+	mu     sync.Mutex // held to begin a second
+	before uint64     // total when the current second began
 }
 
-// add counts n bytes, and returns the total and the bytes of the last whole second.
+// add counts n bytes, and returns the total and the bytes of the last whole second. It takes a lock only once a second.
 func (m *meter) add(n int, now mono.Time) (total uint64, rate int64) {
+	if second := int64(now) / int64(time.Second); second > m.second.Load() {
+		m.begin(second)
+	}
+	return m.total.Add(uint64(n)), m.last.Load()
+}
+
+func (m *meter) begin(second int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if second := int64(now) / int64(time.Second); second > m.second {
-		m.last = 0
-		if second == m.second+1 {
-			m.last = m.current
-		}
-		m.current = 0
-		m.second = second
+	passed, total := second-m.second.Load(), m.total.Load()
+	switch {
+	case passed <= 0:
+		return
+	case passed == 1:
+		m.last.Store(int64(total - m.before))
+	default:
+		m.last.Store(0)
 	}
-	m.current += int64(n)
-	m.total += uint64(n)
-	return m.total, m.last
+	m.before = total
+	m.second.Store(second)
 }

@@ -19,6 +19,7 @@ type View struct {
 	Flows     int    `json:"flows" doc:"The number of flows (groups of transfers that share a rate) on this gateway."`
 	Waiting   int    `json:"waiting" doc:"The number of transfers waiting for bandwidth on this gateway."`
 	Bytes     uint64 `json:"bytes" doc:"The number of bytes transferred under this rule on this gateway."`
+	Rate      int64  `json:"rate" doc:"The bytes transferred in the last second on this gateway."`
 
 	Overrides      *[]ClassView `json:"overrides,omitempty" doc:"The flows of each override, followed by those that match none. Present only if the rule has overrides."`
 	GuaranteesKept *float64     `json:"guarantees_kept,omitempty" doc:"The share of their guarantees that the busy flows get, from 0 to 1. Present only once the guarantees have not fit in the total for three seconds."`
@@ -77,6 +78,10 @@ func (s *Set) Views() []View {
 			}
 			st := p.stats()
 			v := View{Rule: rule.name, Direction: name, Flows: st.Flows, Waiting: st.Waiting, Bytes: st.Bytes}
+			for _, l := range *p.lanes.Load() {
+				_, rate := l.meter.add(0, mono.Now())
+				v.Rate += rate
+			}
 			if classes := rule.classViews(&rule.directions[i], mono.Now()); classes != nil {
 				v.Overrides = &classes // A slice would keep programs from comparing views.
 			}

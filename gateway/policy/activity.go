@@ -46,6 +46,7 @@ type Activity struct {
 
 	Bucket    quota.Bucket `json:"-"`
 	Cost      float64      `json:"-"` // of a request, on average
+	Demand    float64      `json:"-"` // requests a second since LimitedSince; 0 if that is not known
 	PerSecond float64      `json:"-"` // the limit; 0 for quotas and seats
 	Watched   time.Time    `json:"-"` // since when
 	Variant   uint64       `json:"-"` // of the policy, with the override that applies to the key
@@ -96,6 +97,7 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		a.Caller = b.Caller
 		a.Cost, a.Spent1m = b.Cost, b.Rate.Allowed*b.Cost
 		a.Rate1m = Rates(b.Rate)
+		a.Demand = b.SinceLimited
 		a.Rate1h = Rates(b.LastHour())
 		if b.Rate.Refused > 0 {
 			a.LimitedSince = b.LimitedSince().Wall().UTC().Truncate(time.Second)

@@ -14,7 +14,7 @@ import (
 // This file names keys for people. A name is the values of a policy's dimensions, joined by colons, with a hash for each secret.
 
 // appendCallerName appends the name of r's sender at p: the dimension `key` if there is one, or else the values of p's
-// dimensions. A policy without dimensions has no callers.
+// dimensions. A policy without dimensions has one caller, whose name is empty.
 func appendCallerName(b []byte, r *request.Request, p *policy) []byte {
 	if isNamedByKey(r, p) {
 		return appendValues(b, r, []int{r.Rules.Key})

@@ -41,7 +41,7 @@ func noteCaller(c *callers, r *request.Request, uses []use, n uint64) {
 	for _, u := range uses {
 		start := len(names)
 		names = appendCallerName(names, cmp.Or(u.call, r), u.p)
-		if len(names) > start {
+		if len(names) > start || len(u.p.dims) == 0 {
 			noted = append(noted, busiest.Use[*variant]{Caller: names[start:], Limit: u.v.tracked(), Key: u.key, Units: u.n})
 		}
 	}

@@ -163,6 +163,22 @@ func TestRefusedFurtherLinkFailsNoRequest(t *testing.T) {
 	}
 }
 
+func TestEndpointThatLimitsConnectionsGetsTheSparesBack(t *testing.T) {
+	s := newSite(t, "h2c", 16, 1024)
+	s.hang(3)
+	s.send(600)
+	s.tick()
+	if used := s.send(600); used != 3 {
+		t.Fatalf("the endpoint uses %d connections, want 3", used)
+	}
+	s.refuses.Store(true)
+	s.hang(5)
+	s.tick()
+	if used := s.send(600); used != 1 {
+		t.Errorf("after a refusal, the endpoint uses %d connections, want 1", used)
+	}
+}
+
 func TestLinkIsReplacedAfterGoAway(t *testing.T) {
 	s := busySite(t)
 	s.tick()

@@ -40,7 +40,7 @@ const (
 	linkStreams  = 1000             // concurrent streams, even if the endpoint allows more
 	linkFrames   = 2000             // burst of control frames from the endpoint
 	http1For     = time.Minute      // wait before expecting HTTP/2 again from an endpoint that chose HTTP/1
-	sparePause   = 10 * time.Second // wait before the next spare link, after the endpoint has turned one down
+	sparePause   = time.Minute      // wait before the next spare link, after the endpoint has turned one down
 	fewStreams   = 10               // A link that ends with fewer streams counts as turned down.
 )
 
@@ -123,6 +123,8 @@ func (e *Endpoint) finishDial(ctx context.Context, d *Dial, dial *linkDial) (*Co
 	case c != nil:
 		e.addSpareLocked(now)
 	case dial.isSpare: // Requests that wait for it dial again.
+		// The endpoint may limit its connections, and health probes and other gateways need some too.
+		e.retireLocked(func(index int, _ link) bool { return index > 0 })
 		e.spareAfter = now.Add(sparePause)
 	case err != nil:
 		dial.err = err

@@ -135,7 +135,7 @@ var floors = map[string][]string{
 
 	"internal/settings/resolved": {"config", "internal/base/identity", "internal/base/printable"},
 
-	"loadgen": {"internal/remote/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
+	"loadgen": {"internal/base/printable", "internal/remote/outbound", "golang.org/x/net", "github.com/valyala/fasthttp"},
 
 	"predict": {"internal/base/mono", "limiter", "shaping"},
 
@@ -160,7 +160,7 @@ var floors = map[string][]string{
 	"usage/books":                   {"usage"},
 	"usage/filebooks":               {"usage", "usage/books", "store"},
 	"usage/pgbooks":                 {"usage", "usage/books", "internal/remote/postgres"},
-	"usage/report":                  {"internal/base/backoff", "internal/files/statefile", "internal/fleet/rpc", "store", "config", "telemetry", "usage", "usage/books"},
+	"usage/report":                  {"internal/base/backoff", "internal/base/printable", "internal/files/statefile", "internal/fleet/rpc", "store", "config", "telemetry", "usage", "usage/books"},
 	"internal/billing/billtest":     {},
 	"internal/billing/subscription": {"internal/customer"},
 	"internal/billing":              {"internal/customer", "internal/billing/subscription", "internal/base/system", "internal/base/backoff", "internal/match/expr", "internal/fleet/rpc", "internal/files/statefile", "cluster", "config", "usage", "usage/books", "usage/invoice", "usage/report"},
@@ -174,7 +174,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/observe/latency", "internal/observe/outcome", "internal/observe/responses", "internal/customer", "internal/capacity/overload", "internal/base/printable", "internal/fleet/rpc", "internal/base/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
+	"overview": {"internal/observe/latency", "internal/observe/sink", "internal/observe/outcome", "internal/observe/responses", "internal/customer", "internal/capacity/overload", "internal/base/printable", "internal/fleet/rpc", "internal/base/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
@@ -204,7 +204,7 @@ var floors = map[string][]string{
 
 	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
 	"demo": {"internal/base/system", "internal/api", "loadgen"},
-	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
+	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/load", "gateway/pace", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli", "internal/base/release"},
 
 	"cli/internal/confdiff": {"internal/settings/resolved", "internal/remote/postgres", "internal/base/printable", "config", "gateway/policy", "overlay"},

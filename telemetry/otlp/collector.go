@@ -18,6 +18,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"weir/internal/base/printable"
 	"weir/internal/remote/outbound"
 )
 
@@ -167,7 +168,7 @@ func (c *Collector) body(spans []byte) []byte {
 func (c *Collector) accepted(response message) outcome {
 	partial := response.get(1)
 	if n := partial.getInt(1); n > 0 {
-		return outcome{rejected: n, err: c.explained(fmt.Sprintf("the collector rejected %d spans", n), string(partial.get(2)))}
+		return outcome{rejected: n, err: c.explained("the collector rejected "+printable.Count(n, "span"), string(partial.get(2)))}
 	}
 	return outcome{}
 }

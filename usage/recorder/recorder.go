@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 	"weir/usage"
 	"weir/usage/journal"
@@ -74,7 +75,7 @@ func New(o Options) *Recorder {
 	r.running, r.stop = context.WithCancel(r.life)
 	r.minute.Store(time.Now().Truncate(time.Minute).Unix())
 	if o.OpenBooks != nil {
-		r.books = r.deliver("books", &r.last, r.sendToBooks)
+		r.books = r.deliver(sink.UsageStore, &r.last, r.sendToBooks)
 	}
 	return r
 }

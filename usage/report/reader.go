@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"weir/internal/base/printable"
 	"weir/internal/fleet/rpc"
 	"weir/telemetry"
 	"weir/usage"
@@ -132,7 +133,7 @@ func (r *Reader) status(ctx context.Context) status {
 	if err := r.local.Sync(flushing); err != nil {
 		st := r.local.Stats()
 		s.Gaps = []Gap{{Kind: "undelivered", From: now.Add(-st.Lag - time.Minute),
-			Detail: fmt.Sprintf("%d records are waiting to be written to the usage store: %s", st.Pending, cmp.Or(st.Error, err.Error()))}}
+			Detail: fmt.Sprintf("the usage store has yet to receive %s: %s", printable.Count(st.Pending, "record"), cmp.Or(st.Error, err.Error()))}}
 	}
 	r.noteDrops()
 	self := service{Last: now}

@@ -19,6 +19,8 @@ import (
 	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/base/mono"
+	"weir/internal/base/printable"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 	"weir/tls"
 	"weir/usage/report"
@@ -175,7 +177,7 @@ func (r *Rules) stores(after time.Duration) {
 	}
 	for _, s := range r.from.Sinks() {
 		if s.Error != "" && !r.from.IsReceiver(s.Name) {
-			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "sink %s is failing: %s", s.Name, s.Error)
+			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "%s is failing: %s", sink.Title(s.Name), s.Error)
 		}
 		if s.SetAside > 0 {
 			r.add("events_set_aside", alerts.Warning, 0, alerts.Labels{"sink": s.Name},
@@ -248,7 +250,7 @@ func (r *Rules) envoyCalls(after time.Duration) {
 					"add the domain, or fix Envoy's filter", t.Calls, t.Domain)
 		} else {
 			r.add("rls_failing", alerts.Critical, lasting, nil,
-				"%d calls from Envoy failed, and by default Envoy allows those requests. Last error: %s", t.Calls, t.Cause)
+				"%s from Envoy failed, and by default Envoy allows those requests. Last error: %s", printable.Count(t.Calls, "call"), t.Cause)
 		}
 	}
 }

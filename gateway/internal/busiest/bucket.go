@@ -1,6 +1,7 @@
 package busiest
 
 import (
+	"cmp"
 	"slices"
 
 	"weir/gateway/quota"
@@ -22,14 +23,15 @@ type Bucket[V any] struct {
 	Limit[V] // the one that applied last
 
 	Key         limiter.Key
-	Name        string       // the values of the policy's dimensions; empty until a request is sampled
+	Name        string       // the values of the policy's dimensions; empty without any, and until a request is sampled
 	Values      []string     // those behind a name that hides secrets, so that other gateways can reset the key; never shown
 	Caller      quota.Caller // the sender of the last sampled request
 	Cost        float64      // a moving average of the sampled requests' units
 	First, Seen mono.Time    // when the first and the last sampled request began; 0 without one
 
-	samples []sample // ascending, at most rateSamples
-	trend   trend
+	isSampled bool     // whether a request has been noted
+	samples   []sample // ascending, at most rateSamples
+	trend     trend
 }
 
 type sample struct {
@@ -95,6 +97,18 @@ func (b *Bucket[V]) LastHour() Rates {
 
 // LimitedSince returns when the latest stretch of refusals began.
 func (b *Bucket[V]) LimitedSince() mono.Time { return b.trend.limited }
+
+// sinceLimited returns the requests a second since the bucket's refusals began, for up to a minute. It leaves out the second in
+// which they began, so a single burst doesn't count. It returns 0 without two further seconds.
+func (b *Bucket[V]) sinceLimited() float64 {
+	first := slices.IndexFunc(b.samples, func(s sample) bool { return s.at > b.trend.limited })
+	seconds := len(b.samples) - 1 - first
+	if first < 0 || seconds < 2 {
+		return 0
+	}
+	rate := cmp.Or(b.over(seconds), new(Rates))
+	return rate.Allowed + rate.Refused
+}
 
 // over is the rate over the last n samples; nil if there are none yet.
 func (b *Bucket[V]) over(n int) *Rates {

@@ -123,7 +123,8 @@ func (c *Callers[V]) Note(r Request, uses []Use[V]) {
 		b.Limit = u.Limit
 		b.Seen = r.Start
 		b.Caller = keepCaller(r.From, b.Caller)
-		u.First = b.Name == ""
+		u.First = !b.isSampled
+		b.isSampled = true
 		if u.First {
 			b.Name = w.name
 			b.Cost = float64(u.Units)
@@ -322,13 +323,14 @@ type Ranked struct {
 	Rate     float64 // requests a second, a moving average
 }
 
-// Top returns the n callers with the most recent requests, the busiest first.
+// Top returns the n callers with the most recent requests, the busiest first. The empty name stands for all requests,
+// and is left out.
 func (c *Callers[V]) Top(n int) []Ranked {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := make([]Ranked, 0, len(c.all))
 	for _, w := range c.all {
-		if w.count > 0 && w.idle <= listedFor {
+		if w.name != "" && w.count > 0 && w.idle <= listedFor {
 			all = append(all, Ranked{Name: w.name, Requests: w.count, Rate: w.weight * math.Ln2 / halfLife.Seconds()})
 		}
 	}
@@ -342,6 +344,8 @@ func (c *Callers[V]) Top(n int) []Ranked {
 type Active[V any] struct {
 	Bucket[V]
 	Rate Rates // over the last minute
+
+	SinceLimited float64 // requests a second since the refusals began; 0 if that is not known
 }
 
 // Active returns the watched buckets that had a request in the last minute.
@@ -356,10 +360,13 @@ func (c *Callers[V]) Active() []Active[V] {
 		for _, b := range w.buckets {
 			rate := b.recentRate()
 			isRecent := rate != Rates{} || w.idle <= listedFor
-			if b.Name == "" || !isRecent {
+			if !b.isSampled || !isRecent {
 				continue
 			}
 			active := Active[V]{Bucket: *b, Rate: rate}
+			if rate.Refused > 0 {
+				active.SinceLimited = b.sinceLimited()
+			}
 			active.samples = nil
 			all = append(all, active)
 		}

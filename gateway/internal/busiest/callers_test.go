@@ -172,6 +172,37 @@ func TestRates(t *testing.T) {
 	expect(t, "ranked callers", len(c.Top(1)), 0)
 }
 
+func TestDemandSinceTheRefusalsBegan(t *testing.T) {
+	for name, c := range map[string]struct {
+		perSecond []int
+		want      float64
+	}{
+		"steady after a quiet time": {[]int{1, 0, 0, 0, 15, 15, 15, 15}, 15},
+		"one burst":                 {[]int{1, 0, 0, 0, 40, 0, 0, 0}, 0},
+		"too early to tell":         {[]int{1, 0, 0, 0, 15}, 0},
+	} {
+		callers, now := NewCallers[string](start), start
+		l := newLimit(t, "p", 1)
+		for _, requests := range c.perSecond {
+			for range requests {
+				l.Limiter.Take(key, 1, now)
+				note(callers, "a", now, l)
+			}
+			now = now.Add(time.Second)
+			callers.Tick(now)
+		}
+		expect(t, name, callers.Active()[0].SinceLimited, c.want)
+	}
+}
+
+func TestPolicyWithoutDimensionsIsActiveButNoCaller(t *testing.T) {
+	c := NewCallers[string](start)
+	note(c, "", start, newLimit(t, "p", 1))
+	c.Tick(start.Add(time.Second))
+	expect(t, "active buckets", len(c.Active()), 1)
+	expect(t, "ranked callers", len(c.Top(1)), 0)
+}
+
 func TestRetain(t *testing.T) {
 	c := NewCallers[string](start)
 	stays, goes := newLimit(t, "stays", 1), newLimit(t, "goes", 2)

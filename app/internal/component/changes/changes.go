@@ -30,17 +30,24 @@ func New(config *reloader.Reloader, gw *gateway.Gateway) *Editor {
 func (e *Editor) Routes() []api.Route {
 	policies := api.ItemSource[[]api.Policy, api.Policy]{Open: e.policies, Revision: e.Revision, ForReader: forReader[api.Policy]}
 	switches := api.ItemSource[[]api.Switch, api.Switch]{Open: e.switches, Revision: e.Revision, Volatile: true}
-	var previewed []api.Route
-	for _, route := range append(api.DrainRoutes(e.drain), api.Handle(api.AmendPolicy, e.amendPolicy), api.Handle(api.AmendSwitch, e.amendSwitch)) {
-		previewed = append(previewed, route.WithPreview())
-	}
-	return slices.Concat(
+	routes := slices.Concat(
 		api.Policies.Routes(policies),
 		api.Switches.Routes(switches),
 		api.BackpressureRoutes(e, e.backpressureForReader),
-		previewed,
+		api.DrainRoutes(e.drain),
+		[]api.Route{api.Handle(api.AmendPolicy, e.amendPolicy), api.Handle(api.AmendSwitch, e.amendSwitch)},
 		api.HistoryRoutes(e),
 	)
+	previewed := []*api.Spec{
+		api.Policies.Create.Spec, api.AmendPolicy.Spec, api.AmendSwitch.Spec,
+		api.SetBackpressure.Spec, api.DrainEndpoint.Spec, api.ResumeEndpoint.Spec,
+	}
+	for i, route := range routes {
+		if slices.ContainsFunc(previewed, func(s *api.Spec) bool { return s.Pattern == route.Spec.Pattern }) {
+			routes[i] = route.WithPreview()
+		}
+	}
+	return routes
 }
 
 // Revision implements api.History.

@@ -78,6 +78,7 @@ func Open(p component.Process, f *fleet.Fleet) (*Store, error) {
 			Log:     p.Log.With("part", "raft"),
 		})
 		o.Shared = b.raft
+		o.QuietStart = true
 	}
 	if b.shared() && f != nil {
 		o.Peers = s.positions
@@ -130,7 +131,7 @@ func (s *Store) Start(ctx context.Context) error {
 	defer cancel()
 	if s.backend.raft != nil { // the gateways are the store, so an election would bring nothing that they lack
 		if err := s.seed(ctx); err != nil {
-			s.process.Log.Info("starting without a copy of the control store", "why", err)
+			s.process.Log.Debug("starting without a copy of the control store", "why", err)
 		}
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"weir/control"
 	"weir/internal/api"
+	"weir/internal/base/printable"
 	"weir/telemetry"
 )
 
@@ -127,7 +128,7 @@ func warnAbout(v *api.ControlView, g api.ControlGateway) {
 		warn(v, "%s: %s %s: %s", g.Name, m.Key, outcome, m.Reason)
 	}
 	if more := g.MisfitCount - len(g.Misfits); more > 0 {
-		warn(v, "%s: %d more entries are not active", g.Name, more)
+		warn(v, "%s: %s not active", g.Name, printable.Count(more, "more entry"))
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"weir/gateway/policy"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
+	"weir/internal/base/printable"
 	"weir/internal/base/timeslice"
 	"weir/internal/files/statefile"
 	"weir/internal/fleet/penalty"
@@ -92,7 +93,7 @@ func (k *bucketKeeper) restoreLocked() {
 	}
 	k.pending = slices.DeleteFunc(k.pending, func(value savedBuckets) bool { return len(value.Debts) == 0 })
 	if withoutRoom > 0 {
-		k.report(fmt.Sprintf("%s: %d keys do not fit in node.limiter_memory", bucketsReset, withoutRoom))
+		k.report(fmt.Sprintf("%s: %s did not fit in node.limiter_memory", bucketsReset, printable.Count(withoutRoom, "key")))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"weir/config"
 	"weir/control"
 	"weir/internal/base/backoff"
+	"weir/internal/base/printable"
 	"weir/internal/customer"
 	"weir/internal/customer/stored"
 )
@@ -209,16 +210,9 @@ func (r *Registry) missingPlans(conf *config.Config) (warnings []string) {
 		slices.Sort(names[plan])
 		warnings = append(warnings, fmt.Sprintf("the plan %q is not in the configuration file, so requests from %s (%s) get 403: "+
 			"add the plan under `plans`, or run weir customers move --plan %[1]s --to PLAN",
-			plan, count(len(names[plan]), "customer"), some(names[plan])))
+			plan, printable.Count(len(names[plan]), "customer"), some(names[plan])))
 	}
 	return warnings
-}
-
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // isStored reports whether the store has an entry for a customer, also a deleted one.

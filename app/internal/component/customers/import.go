@@ -304,7 +304,7 @@ func (o *importOutcome) warnings() []string {
 			"so those customers' other credentials also work again: "+printable.List(o.revived, 5))
 	}
 	if o.short > 0 {
-		all = append(all, "easy to guess (shorter than 16 characters): "+count(o.short, "key")+"; rotate these keys soon")
+		all = append(all, "easy to guess (shorter than 16 characters): "+printable.Count(o.short, "key")+"; rotate these keys soon")
 	}
 	if len(o.notCreated) > 0 {
 		all = append(all, "these customers are skipped because all their rows are disabled or expired: "+some(o.notCreated))

@@ -18,6 +18,7 @@ import (
 	"weir/config"
 	"weir/gateway"
 	"weir/internal/base/lane"
+	"weir/internal/base/printable"
 	"weir/internal/base/system"
 	"weir/internal/net/iprange"
 	ossocket "weir/internal/net/socket"
@@ -54,6 +55,7 @@ type Listeners struct {
 	gateway      *gateway.Gateway
 	certificates *Certificates
 	open         atomic.Pointer[sockets] // a commit replaces the map, and never changes it
+	configured   atomic.Pointer[[]config.Listener]
 	udp          udpSockets
 }
 
@@ -61,6 +63,7 @@ type Listeners struct {
 func New(p component.Process, gw *gateway.Gateway, certificates *Certificates) *Listeners {
 	ls := &Listeners{process: p, gateway: gw, certificates: certificates}
 	ls.open.Store(&sockets{})
+	ls.configured.Store(new([]config.Listener))
 	ls.udp.all = map[string]*udpSocket{}
 	return ls
 }
@@ -112,6 +115,7 @@ func (ls *Listeners) bind(conf *config.Config) (sockets, error) {
 
 // use serves new addresses, reconfigures those that stay, and closes those that are gone.
 func (ls *Listeners) use(conf *config.Config, added sockets) {
+	defer ls.configured.Store(&conf.Listeners)
 	unused := maps.Clone(*ls.open.Load())
 	maps.Copy(unused, added)
 	open := sockets{}
@@ -239,7 +243,7 @@ func (ls *Listeners) Shutdown() []component.Step {
 		ctx, cancel := context.WithDeadline(context.Background(), d.Time)
 		defer cancel()
 		if cut := ls.drain(ctx); cut > 0 {
-			return fmt.Errorf("%d connections were closed when shutdown_timeout expired", cut)
+			return fmt.Errorf("closed %s when shutdown_timeout expired", printable.Count(cut, "connection"))
 		}
 		return nil
 	}

@@ -8,6 +8,8 @@ import (
 
 	"weir/app/internal/component"
 	"weir/internal/api"
+	"weir/internal/base/printable"
+	"weir/internal/observe/sink"
 	"weir/telemetry"
 )
 
@@ -90,14 +92,14 @@ func (r *Registry) view() api.SinksView {
 			Error:       s.Error,
 		})
 		if s.Error != "" {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s is failing: %s", s.Name, s.Error))
+			v.Warnings = append(v.Warnings, fmt.Sprintf("%s is failing: %s", sink.Title(s.Name), s.Error))
 		}
 		if s.SetAside > 0 {
 			v.Warnings = append(v.Warnings,
 				fmt.Sprintf("sink %s refused events (%d set aside): list them with weir events set-aside", s.Name, s.SetAside))
 		}
 		if s.Dropped > 0 && r.droppedLately(s.Name) {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("sink %s has dropped %d items since the gateway started", s.Name, s.Dropped))
+			v.Warnings = append(v.Warnings, fmt.Sprintf("%s has dropped %s since the gateway started", sink.Title(s.Name), printable.Count(s.Dropped, "item")))
 		}
 	}
 	return v

@@ -1,0 +1,81 @@
+// The backpressure settings, and the dialog that changes them.
+
+import { useData } from './api.js';
+import { act } from './dialog.js';
+import { facts } from './el.js';
+import { dimensionsOf } from './newpolicy.js';
+
+/** @import { Action, Field, Values } from './dialog.js' */
+
+/** The settings that the console offers. A name is a path in the section. @type {Field[]} */
+const SETTINGS = [
+  { name: 'load_shedding', label: 'Load shedding', options: [['on'], ['off']] },
+  { name: 'load_threshold', label: 'Load threshold', hint: 'Shedding starts at this load, from 0.01 to 1.' },
+  {
+    name: 'concurrency.algorithm',
+    label: 'Concurrency limit',
+    options: [['fixed'], ['gradient'], ['vegas'], ['aimd']],
+  },
+  { name: 'queue.by', label: 'Fair queue by' },
+  { name: 'queue.max_wait', label: 'Longest wait', hint: 'Such as 2s, or auto.' },
+  { name: 'queue.max_length', label: 'Queue length', hint: 'A number, or auto.' },
+  { name: 'circuit_breaker.failure_threshold', label: 'Failures that open a breaker', hint: 'A number, or auto.' },
+  { name: 'circuit_breaker.timeout', label: 'Time that a breaker stays open', hint: 'Such as 30s, or auto.' },
+];
+
+/** @typedef {Record<string, unknown> | undefined} Group */
+
+/** @type {(section: Backpressure, path: string) => string} */
+const settingOf = (section, path) => {
+  if (path === 'load_shedding') return section.load_shedding ? 'on' : 'off';
+  const [group, key] = path.split('.');
+  const isAuto = section['x-auto']?.[path] || (key && !section[group]);
+  return isAuto ? 'auto' : String((key ? /** @type {Group} */ (section[group])?.[key] : section[group]) ?? '');
+};
+
+/** @param {Backpressure} section */
+export const settingFacts = section =>
+  facts([
+    ...SETTINGS.map(({ name, label }) => /** @type {[string, string]} */ ([label, settingOf(section, name) || 'none'])),
+    ['Set through the API', section.by_api?.join(', ')],
+  ]);
+
+/**
+ * Returns the body that changes some settings. A posted group replaces the whole group, so it repeats the other keys.
+ * @type {(section: Backpressure, values: Values) => object}
+ */
+const changes = (section, values) => {
+  /** @type {Record<string, any>} */
+  const body = {};
+  const auto = { ...section['x-auto'] };
+  for (const { name } of SETTINGS) {
+    const text = values[name].trim();
+    if (text === settingOf(section, name)) continue;
+    const [group, key] = name.split('.');
+    const value = /^[\d.]+$/.test(text) ? Number(text) : text;
+    if (name === 'load_shedding') body[name] = text === 'on' ? {} : null;
+    else body[group] = key ? { ...(body[group] ?? section[group]), [key]: value } : value;
+    delete auto[name];
+  }
+  return { ...body, 'x-auto': auto };
+};
+
+/** @param {{section: Backpressure}} props */
+export function ChangeSettings({ section }) {
+  const dimensions = [['', 'none'], ...dimensionsOf(useData('config').value).map(id => [id])];
+  /** @type {Action} */
+  const action = {
+    label: 'Change settings',
+    title: 'Change the backpressure settings',
+    stake:
+      'The change applies at once to all pools without their own settings. Until you undo it, the configuration file no longer applies to the groups of settings that you change.',
+    fields: SETTINGS.map(field => ({
+      ...field,
+      value: settingOf(section, field.name),
+      options: field.name === 'queue.by' ? dimensions : field.options,
+    })),
+    request: values => ['POST', 'backpressure', changes(section, values)],
+    done: 'The backpressure settings were changed.',
+  };
+  return act(action, '');
+}

@@ -32,8 +32,10 @@ type Endpoint struct {
 	suspect  atomic.Int64  // mono.Time before which it is not relied on to stand in for others
 	failures atomic.Uint64
 	faults   atomic.Uint64
-	reports  window       // a: all, b: bad ones
-	deaf     atomic.Int64 // mono.Time before which nobody listens to wishes for a rest
+
+	serverErrors atomic.Uint64
+	reports      window       // a: all, b: bad ones
+	deaf         atomic.Int64 // mono.Time before which nobody listens to wishes for a rest
 
 	newFailures atomic.Int64 // the part of failing whose paths were not failing already
 	repeats     window       // a: bad reports whose paths were failing already

@@ -148,6 +148,7 @@ func (l *Lease) succeed(now mono.Time) {
 		e.suspect.Store(0)
 	}
 	if l.serverError {
+		e.serverErrors.Add(1)
 		l.failPassively(Success, now)
 		return
 	}

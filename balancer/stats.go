@@ -48,6 +48,7 @@ type EndpointStats struct {
 	Leases              uint64
 	Failures            uint64 // reports of Failure
 	Faults              uint64 // reports of Fault, Late and Unreachable
+	ServerErrors        uint64 // reports of Success that follow a call of ServerError
 }
 
 // Stats returns a snapshot. It locks and allocates, so keep it off the request path.
@@ -81,7 +82,7 @@ func (e *Endpoint) statsLocked() EndpointStats {
 		BreakerState: e.breaker.State().String(), BreakerTransitions: e.breaker.Transitions(), PeersEnd: e.heardUntilLocked(),
 		FailingEnd: mono.Time(e.suspect.Load()), InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
 		BreakerEnd: mono.Time(e.breaker.until.Load()), Waits: Waits(e.waits.Load()),
-		Leases: e.leases.Load(), Failures: e.failures.Load(), Faults: e.faults.Load()}
+		Leases: e.leases.Load(), Failures: e.failures.Load(), Faults: e.faults.Load(), ServerErrors: e.serverErrors.Load()}
 }
 
 // absenceLocked says why e is out, and until when.

@@ -39,7 +39,8 @@ func backpressureCommand() *cobra.Command {
 		Use: "backpressure", Aliases: []string{"overload"}, Args: args(cobra.NoArgs),
 		Short: "Show the load, the pools' queues, adaptive limits and bandwidth",
 		Long: `Show the load by signal, each pool's permits, queue, shedding, demand and forecast, the adaptive limits, and the bandwidth.
-Shared permits and their queues are the fleet's. The other numbers are this gateway's.`,
+Shared permits and their queues are the fleet's. The other numbers are this gateway's.
+weir config --admin shows the settings. To change them, edit the file, or use the console or POST /api/v1/backpressure.`,
 		Example: "  weir backpressure\n  weir backpressure --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			r, err := fetchOverload(cmd, &gw)

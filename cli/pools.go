@@ -72,6 +72,9 @@ func endpointCommand(action api.Endpoint[api.PoolEndpoint, api.Drained], done st
 		if warning := reply.Header.Get("Weir-Warning"); warning != "" {
 			cmd.PrintErrln("warning:", warning)
 		}
+		if action.Pattern == api.DrainEndpoint.Pattern && isLastEndpoint(pools, target) {
+			cmd.PrintErrf("warning: pool %s has no other healthy endpoint, so its requests will fail\n", target.Pool)
+		}
 		return nil
 	}
 	gw.add(c)
@@ -92,6 +95,14 @@ func findEndpoint(pools []pool.View, name string, address []string) (api.PoolEnd
 		return api.PoolEndpoint{}, usageError{fmt.Errorf("pool %s has %s: add the address of one, as weir pools lists it", name, has)}
 	}
 	return api.PoolEndpoint{Pool: name, Address: pools[i].Endpoints[0].Name}, nil
+}
+
+// isLastEndpoint reports whether no other endpoint of the target's pool is healthy.
+func isLastEndpoint(pools []pool.View, target api.PoolEndpoint) bool {
+	isOther := func(e pool.EndpointView) bool {
+		return e.State == "healthy" && e.Name != target.Address && e.Address != target.Address
+	}
+	return !slices.ContainsFunc(pools, func(p pool.View) bool { return p.Name == target.Pool && slices.ContainsFunc(p.Endpoints, isOther) })
 }
 
 // server is an endpoint with its pool.

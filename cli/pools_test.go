@@ -55,6 +55,14 @@ func TestFindEndpoint(t *testing.T) {
 	}
 }
 
+func TestLastEndpoint(t *testing.T) {
+	for target, want := range map[api.PoolEndpoint]bool{{Pool: "api", Address: "a:80"}: false, {Pool: "db", Address: "d:80"}: true} {
+		if got := isLastEndpoint(somePools, target); got != want {
+			t.Errorf("isLastEndpoint(%v) = %t, want %t", target, got, want)
+		}
+	}
+}
+
 func TestRoutesListsListenersAndCertificates(t *testing.T) {
 	now := time.Date(2027, 1, 2, 12, 0, 0, 0, time.Local)
 	r := routesReport{Routes: []explain.RouteView{

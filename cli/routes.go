@@ -96,6 +96,6 @@ func expiry(at, now time.Time) string {
 	case left < day:
 		return date + " (in less than a day)"
 	default:
-		return fmt.Sprintf("%s (in %s)", date, printable.Count(int(left/day), "day"))
+		return fmt.Sprintf("%s (in %s)", date, printable.Count(int(left.Round(day)/day), "day"))
 	}
 }

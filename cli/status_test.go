@@ -95,3 +95,16 @@ func TestHealthyStatusOmitsInternalSinks(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusPrintsACauseInsteadOfItsConsequences(t *testing.T) {
+	report := statusReport{Ready: true, Level: new(overview.Serious), Headline: "gw-2 is down"}
+	report.Problems = []overview.Problem{{Level: overview.Serious, Text: "gw-2 is down"}, {Level: overview.Serious, Text: "No majority"}}
+	report.grouped = []overview.Problem{{Level: overview.Serious, Text: "gw-2 is down", Why: "Changes are refused."}}
+	var out strings.Builder
+	if err := report.print(&out); err != nil {
+		t.Fatal(err)
+	}
+	if got := out.String(); !strings.Contains(got, "Changes are refused.") || strings.Contains(got, "No majority") {
+		t.Errorf("got %q, want only the cause", got)
+	}
+}

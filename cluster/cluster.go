@@ -47,6 +47,7 @@ type Cluster struct {
 	table     *table
 	queue     *queue
 	log       *asyncLog
+	waiting   sync.Once // log line about waiting for the others
 	count     counters
 	strangers strangers
 

@@ -142,12 +142,12 @@ func (c *Cluster) logFailedJoin(a netip.AddrPort, answered bool, err error) {
 	switch {
 	case answered || c.isStranded():
 	case isAlone:
-		c.log.once("waiting", slog.LevelInfo, "waiting for the other gateways, and serving requests meanwhile")
-		return
+		c.waiting.Do(func() { c.log.say(slog.LevelInfo, "waiting for the other gateways, and serving requests meanwhile") })
+		level = slog.LevelDebug
 	default:
 		level = slog.LevelInfo // That gateway is starting, or has left.
 	}
-	c.log.once("join "+a.String(), level, "cannot join a gateway", "address", a, "error", err)
+	c.log.once(level.String()+" join "+a.String(), level, "cannot join a gateway", "address", a, "error", err)
 }
 
 // failure describes the first address that could not be joined or name that could not be resolved, or returns "".

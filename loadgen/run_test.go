@@ -52,9 +52,10 @@ func TestOutcomesAreCountedOnce(t *testing.T) {
 			w.Header().Set("Weir-Reason", `limited; policy="plan"`)
 			w.WriteHeader(429)
 		case "shed":
+			w.Header().Set("Weir-Reason", "queue_full")
 			w.WriteHeader(503)
-		case "other":
-			w.WriteHeader(404)
+		case "other": // The application's own.
+			w.WriteHeader(503)
 		case "short":
 			w.Header().Set("Content-Length", "10")
 			fmt.Fprint(w, "x")

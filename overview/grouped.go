@@ -10,21 +10,11 @@ import (
 
 // This file lets gateways that are down carry their consequences, so that people read one entry instead of seven.
 
-// The kinds of a Problem that cause others.
-const (
-	gatewayDown   = "gateway_down"
-	gatewaySilent = "gateway_silent"
-	gatewayAlone  = "gateway_alone" // this one, which reaches no other
-)
+// gatewayAlone is the kind of the problem that this gateway reaches no other.
+const gatewayAlone = "gateway_alone"
 
 // unshared names what an absent gateway doesn't share, by the kind of the condition.
 var unshared = map[string]string{"counts_unshared": "limits", "permits_unshared": "permits", "bandwidth_unshared": "bandwidth"}
-
-// noteAbsent marks the latest problem as a gateway's absence.
-func (f *facts) noteAbsent(kind, gateway string) {
-	p := &f.found[len(f.found)-1]
-	p.kind, p.gateway = kind, gateway
-}
 
 // grouped returns the problems, with the absent gateways and their consequences as one. It returns nil if that changes nothing.
 func (f *facts) grouped() []Problem {
@@ -73,10 +63,7 @@ func merge(group []Problem, absent []string) Problem {
 	if len(absent) > 1 {
 		itIs, itDoes = "they are", "they do"
 		slices.Sort(absent)
-		what := "are not reporting"
-		if has(gatewayDown) {
-			what = "have crashed or are unreachable"
-		}
+		const what = "have crashed or are unreachable"
 		cause.Title = [3]string{printable.Text(printable.List(absent, maxOthers)), what, ""}
 		cause.Text = cause.Title[0] + " " + what
 		cause.Why = "Their traffic is not included in these numbers. Check that they run, and that their `cluster.advertise` is reachable"

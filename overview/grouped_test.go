@@ -7,7 +7,7 @@ import (
 
 func TestAbsentGatewaysCarryTheirConsequences(t *testing.T) {
 	down := func(name string) Problem {
-		return Problem{Level: Serious, Text: name + " is down", Why: "Look.", kind: gatewayDown, gateway: name}
+		return Problem{Level: Serious, Text: name + " is down", Why: "Look.", gateway: name}
 	}
 	follows := func(kind, why string) Problem { return Problem{Level: Notable, Text: kind, Why: why, kind: kind} }
 	for want, found := range map[string][]Problem{

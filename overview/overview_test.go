@@ -84,7 +84,7 @@ func TestHeadlines(t *testing.T) {
 			f.keys[0].UntrustedProxy = true
 		},
 		"0 All is well [\\u001b[2J is over its limit": func(f *facts) { f.keys = overLimit("\x1b[2J") },
-		"1 The fleet is over its limit":               func(f *facts) { f.keys = overLimit("") },
+		"0 All is well [The fleet is over its limit":  func(f *facts) { f.keys = overLimit("") },
 		"1 Pool p is recovering": func(f *facts) {
 			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
 		},

@@ -60,8 +60,8 @@ type Problem struct {
 	Routine bool   `json:"routine,omitempty" doc:"Whether the problem needs no action. Routine problems don't affect the overall severity."`
 	Warning string `json:"warning,omitempty" doc:"The gateway warning that this problem is based on, if any."`
 
-	kind    string // kind of its alert condition, or that of an absent gateway
-	gateway string // name of the absent gateway
+	kind    string // kind of its alert condition, or gatewayAlone
+	gateway string // name of the gateway that is down
 }
 
 // Status says what is wrong.
@@ -278,10 +278,9 @@ func (f *facts) judgeGateways() {
 			f.found[len(f.found)-1].Routine = true
 		case m.State == "dead":
 			f.add(Serious, s, "has crashed or is unreachable", m.Since, "The gateway's traffic is not included in these numbers", checkAddress)
-			f.noteAbsent(gatewayDown, m.Name)
+			f.found[len(f.found)-1].gateway = m.Name
 		case slices.Contains(f.unreachable, m.Name) && f.now.Sub(m.Since) >= startTakes && !m.Slow:
 			f.add(Notable, s, "is not reporting", time.Time{}, "The gateway is slow or runs an older version, or its TCP port "+m.Address.String()+" is unreachable", "The gateway's traffic is not included in these numbers", checkAddress)
-			f.noteAbsent(gatewaySilent, m.Name)
 		case h == nil:
 		case h.ControlStore != own.ControlStore && h.ControlStore != "":
 			f.add(Serious, s, "does not share this gateway's control store", time.Time{},
@@ -354,7 +353,7 @@ func ownPage(c alerts.Condition) string {
 	switch c.Kind {
 	case "anomaly":
 		return "#/alerts/" + url.PathEscape(c.Labels["anomaly"])
-	case "route_failing", "refusing":
+	case "route_failing", "refusing", "certificate_expiring", "certificate_invalid":
 		return "#/routes"
 	case "shortage", "permits_unshared", "bandwidth_unshared", "load_unreported":
 		return overloadPage
@@ -503,7 +502,7 @@ func (f *facts) judgeLimits() {
 		k := over[0]
 		f.add(Notable, aboutKey(k), "is over its limit: "+number(k.Rate1m.Refused)+"/s limited", k.LimitedSince, k.Advice, "The policy is "+k.Policy,
 			count(len(over)-1, "more key is limited", "more keys are limited"))
-		f.found[len(f.found)-1].Routine = k.Key != "" // A limit that all clients share affects them all.
+		f.found[len(f.found)-1].Routine = true
 	}
 	f.judgeQuotas(quotas)
 	rest := slices.DeleteFunc(f.policies, func(p policyRate) bool { return !p.Refuses || p.rate.Refused == 0 || explained[p.Policy] })

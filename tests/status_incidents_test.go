@@ -182,7 +182,7 @@ routes: [{name: all, respond: {body: ok}}]
 
 	{"an edit closes the site", afterCalm(watchedPool, func(s *watched) {
 		s.writeConfig(base + strings.Replace(watchedConfig, `"@web"`, `"@web", allow: [192.0.2.1]`, 1) + watchedPool)
-	}), "2 Listener web is failing.*forbidden.*on GET /.*reloaded just before"},
+	}), "2 Clients of listener web are being rejected.*forbidden.*on GET /.*changed just before"},
 	{"responses stall after their headers", afterCalm(watchedPool, func(s *watched) {
 		s.fault.Store(new(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			_ = http.NewResponseController(w).Flush()

@@ -259,6 +259,13 @@ runCases('console', start, {
     await click('.notice button', 'Undo');
     await confirm();
     assert.equal(await gateway.status('/', ann), 200);
+
+    await go('overload'); // This gateway has no backpressure section.
+    await see('.facts', /Load threshold0.8Concurrency limitfixedFair queue bynoneLongest waitauto/);
+    await click('button', 'Change settings');
+    await page.selectOption('[name="queue.by"]', 'user');
+    await confirm(/queue.*user/);
+    await see('.facts', /Fair queue byuserLongest waitauto/);
     await gateway.kill();
   },
 
@@ -274,7 +281,7 @@ runCases('console', start, {
     await page.mouse.down();
     await Promise.all([
       page.waitForResponse('**/v1/policies'),
-      page.evaluate('import("./api.js").then(api => api.refresh())'),
+      page.evaluate('import("/console/api.js").then(api => api.refresh())'),
     ]);
     await page.evaluate('new Promise(done => requestAnimationFrame(() => requestAnimationFrame(done)))');
     await page.mouse.up();

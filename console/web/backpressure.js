@@ -23,14 +23,18 @@ const SETTINGS = [
   { name: 'circuit_breaker.timeout', label: 'Time that a breaker stays open', hint: 'Such as 30s, or auto.' },
 ];
 
+/** What applies without a backpressure section, unless that is auto. @type {Values} */
+const OMITTED = { load_threshold: '0.8', 'concurrency.algorithm': 'fixed', 'queue.by': '' };
+
 /** @typedef {Record<string, unknown> | undefined} Group */
 
 /** @type {(section: Backpressure, path: string) => string} */
 const settingOf = (section, path) => {
   if (path === 'load_shedding') return section.load_shedding ? 'on' : 'off';
   const [group, key] = path.split('.');
-  const isAuto = section['x-auto']?.[path] || (key && !section[group]);
-  return isAuto ? 'auto' : String((key ? /** @type {Group} */ (section[group])?.[key] : section[group]) ?? '');
+  if (section['x-auto']?.[path]) return 'auto';
+  if (section[group] == null) return OMITTED[path] ?? 'auto';
+  return String((key ? /** @type {Group} */ (section[group])?.[key] : section[group]) ?? '');
 };
 
 /** @param {Backpressure} section */

@@ -61,7 +61,7 @@ function load({ load, load_threshold: threshold }) {
   return [
     load.known
       ? t('p', 'This gateway’s load is ', level, !!threshold && ` (threshold: ${percent(threshold)})`, '.')
-      : t('p.why', 'The load is not measured, because no setting depends on it.'),
+      : t('p.why', 'The load has no effect, because no setting depends on it.'),
     load.degraded?.length > 0 && t('p.noroom', `Turned off under load: ${load.degraded.join(', ')}.`),
     rows.length > 0 && table('signals', [t('th', 'Signal'), t('th.wide', 'Load'), t('th.num', 'Value')], rows),
   ];

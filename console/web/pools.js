@@ -81,9 +81,8 @@ export function Pools({ item }) {
     const endpoints = pool.endpoints.filter(e => search.matches(pool.name) || search.matches(e.address));
     return endpoints.length || search.matches(pool.name) ? { pool, endpoints } : [];
   });
-  const [shown, more] = first(
-    found.flatMap(({ pool, endpoints }) => (endpoints.length ? endpoints : [0]).map(() => pool)),
-  );
+  const poolOfEachRow = found.flatMap(({ pool, endpoints }) => Array(Math.max(1, endpoints.length)).fill(pool));
+  const [shown, more] = first(poolOfEachRow);
   const room = Map.groupBy(shown, pool => pool);
   const bodies = found.flatMap(({ pool, endpoints }) => {
     const here = pool.name === item;
@@ -141,10 +140,11 @@ const endpointRow = (pool, e, admin) => {
   const why = [e.reason && `: ${e.reason}`, retry > 0 && `; retrying in ${span(retry)}`];
   const isHealthy = e.state === 'healthy';
   const isClosed = e.breaker === 'closed';
+  const where = [e.address !== e.name && e.address, e.zone].filter(Boolean).join(', ');
   return t(
     'tr.server',
     { key: e.name },
-    t('th', name(e.address, 'key'), e.zone && t('span.per', ` ${e.zone}`)),
+    t('th', name(e.name, 'key'), where && t('span.per', ` ${where}`)),
     t(
       'td.statecell',
       { class: isWell(e) && 'well' },

@@ -18,6 +18,7 @@ import (
 	"weir/gateway/compress"
 	"weir/gateway/request"
 	"weir/gateway/transform"
+	"weir/internal/base/printable"
 	"weir/internal/capacity/budget"
 	"weir/internal/net/http1"
 	"weir/telemetry"
@@ -120,7 +121,7 @@ func (r *Route) ChangesResponse() bool { return r != nil && r.Response != nil }
 func (r *Route) Describe() (changes []string) {
 	for i, d := range []*Document{r.Request, r.Response} {
 		if d != nil {
-			changes = append(changes, fmt.Sprintf("%s JSON: %d changes, up to %d bytes", []string{"request", "response"}[i], d.ops, d.Limit))
+			changes = append(changes, fmt.Sprintf("%s JSON: %s, up to %d bytes", []string{"request", "response"}[i], printable.Count(d.ops, "change"), d.Limit))
 		}
 	}
 	if r.rules != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"weir/internal/base/backoff"
+	"weir/internal/base/printable"
 	"weir/internal/observe/sink"
 	"weir/telemetry"
 	"weir/usage"
@@ -171,8 +172,8 @@ func (r *Recorder) warnings() (all []string, fresh bool) {
 		r.overflow, r.overflowAt = n, time.Now()
 	}
 	if fresh = len(all) > 0 || time.Since(r.overflowAt) < warnEvery; time.Since(r.overflowAt) < warnFor {
-		all = append(all, fmt.Sprintf("%d requests were counted as %s because there are too many billing accounts: "+
-			"check usage.by, or raise usage.payers", r.overflow, usage.Overflow))
+		all = append(all, fmt.Sprintf("weir counted %s as %s because there are too many billing accounts: "+
+			"check usage.by, or raise usage.payers", printable.Count(r.overflow, "request"), usage.Overflow))
 	}
 	return all, fresh
 }

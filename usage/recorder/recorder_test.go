@@ -190,7 +190,7 @@ func TestWarningsAndASinkThatHangs(t *testing.T) {
 			r.count(strconv.Itoa(i))
 		}
 		time.Sleep(2 * time.Minute)
-		if got := strings.Join(r.Warnings(), "\n"); !strings.Contains(got, "% full") || !strings.Contains(got, "2 requests were counted as weir:overflow") {
+		if got := strings.Join(r.Warnings(), "\n"); !strings.Contains(got, "% full") || !strings.Contains(got, "counted 2 requests as weir:overflow") {
 			t.Errorf("warnings: %s", got)
 		}
 		began := time.Now()

@@ -246,8 +246,8 @@ func (r *Rules) envoyCalls(after time.Duration) {
 		lasting := after + now.Sub(t.Last) // as for settles
 		if t.Domain != "" {
 			r.add("rls_failing", alerts.Critical, lasting, alerts.Labels{"domain": t.Domain},
-				"%d calls from Envoy were not limited because the domain %q is not configured under `rls`: "+
-					"add the domain, or fix Envoy's filter", t.Calls, t.Domain)
+				"weir could not limit %s from Envoy because the domain %q is not configured under `rls`: "+
+					"add the domain, or fix Envoy's filter", printable.Count(t.Calls, "call"), t.Domain)
 		} else {
 			r.add("rls_failing", alerts.Critical, lasting, nil,
 				"%s from Envoy failed, and by default Envoy allows those requests. Last error: %s", printable.Count(t.Calls, "call"), t.Cause)

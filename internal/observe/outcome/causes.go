@@ -71,7 +71,7 @@ var reasonRules = map[string]reasonRule{
 
 	// These are failures of endpoints. POOL stands for the pool's name.
 	ServerError: {text: "the route's endpoints are returning server errors", advice: "See the application's log"},
-	NoResponse:  {text: "the route's endpoints are unreachable or dropping connections", advice: "Check pool POOL and the access log"},
+	NoResponse:  {text: "the route's endpoints are unreachable, drained or dropping connections", advice: "Check pool POOL and the access log"},
 	TimedOut:    {text: "pool POOL is not responding in time", advice: "Check whether the application hangs, or raise the route's timeout"},
 	CutOff:      {text: "the responses of pool POOL break off after their headers", advice: "Check whether the application crashes or restarts"},
 	Unanswered:  {text: "clients gave up waiting for pool POOL", advice: `Check whether it hangs, or set "hold: request" on a route for long polls`},

@@ -234,7 +234,7 @@ func TestFindingNamesReasonPathsAndReload(t *testing.T) {
 	r.run(6, served(40, 5), scanner)
 	r.ChangedAt = time.Date(2027, 1, 1, 12, 0, 0, 0, time.UTC)
 	r.run(30, refused("forbidden", 40, 5), scanner)
-	r.wantSummary(t, "listener web is refusing most", "forbidden", "40 clients, mostly at route shop, on GET /. ", "reloaded just before, at 12:00:00 UTC")
+	r.wantSummary(t, "listener web is refusing most", "forbidden", "40 clients, mostly at route shop, on GET /. ", "changed just before, at 12:00:00 UTC")
 
 	r.run(30, served(40, 5), served(40, 1).on(checkout))
 	canary := left(40, 5).on(checkout)

@@ -40,7 +40,7 @@ func (s *statement) summary(place Place, changedAt time.Time) string {
 	}
 	sentences := []string{subject + " " + s.symptom + ", because " + s.cause, s.extent}
 	if !changedAt.IsZero() {
-		sentences = append(sentences, "The configuration was reloaded just before, at "+changedAt.UTC().Format("15:04:05 MST"))
+		sentences = append(sentences, "The configuration changed just before, at "+changedAt.UTC().Format("15:04:05 MST"))
 	}
 	return strings.Join(append(sentences, s.advice), ". ")
 }

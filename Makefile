@@ -179,9 +179,10 @@ lint-systems: ### check that weir compiles for macOS, Windows and FreeBSD
 
 lint: lint-console lint-api lint-all lint-new lint-systems ## all linters, in all modules, tests included
 
-docs: ## build the manual as a site with search → bin/site; needs MkDocs (apt-get install mkdocs)
-	@command -v mkdocs >/dev/null || { echo "MkDocs is missing: run apt-get install mkdocs" >&2; exit 1; }
-	rm -rf bin/site-source && mkdir -p bin/site-source
+docs: ## build the manual as a site with search → bin/site; needs Material for MkDocs (apt-get install mkdocs-material)
+	@command -v mkdocs >/dev/null || { echo "MkDocs is missing: run apt-get install mkdocs-material" >&2; exit 1; }
+	rm -rf bin/site-source && mkdir -p bin/site-source/assets
+	cp -r console/web/fonts console/web/icon.svg scripts/site/site.css bin/site-source/assets
 	tar -c --exclude '*.go' *.md LICENSE Dockerfile config.example.yaml docs deploy examples packaging \
 		tests/robustness/README.md analytics/evaluation/testdata/SOURCE.md | tar -xC bin/site-source
 	sed -i -E 's/\[([^]]*)\]\([^):]*\.(go|txt|yml)\)/\1/g' bin/site-source/CONTRIBUTING.md # The site has no source code.

@@ -3,5 +3,16 @@ site_name: weir
 docs_dir: bin/site-source
 site_dir: bin/site
 use_directory_urls: false
-theme: {name: mkdocs, custom_dir: scripts/site/theme, highlightjs: false}
+theme:
+  name: material
+  font: false
+  logo: assets/icon.svg
+  favicon: assets/icon.svg
+  features: [navigation.top]
+extra: {generator: false}
+extra_css: [assets/site.css]
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc: {permalink: true, toc_depth: 3}
 hooks: [scripts/site/hooks.py]

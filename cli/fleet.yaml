@@ -12,7 +12,7 @@ pools:
   - name: api
     endpoints: [{address: "10.0.0.9:3000"}]
     connections: {max: 32}          # requests that one server can work on: its workers times their threads
-routes: [{name: api, pool: api, hold: headers}]   # open event streams don't count against that
+routes: [{name: api, pool: api, hold: headers}]   # frees the permit of a stream; omit it if a stream keeps a worker busy
 policies:                           # 120 requests in any minute for each client
   - {name: per-client, dimensions: [ip], algorithm: sliding_window, limit: 120, window: 1m}
 backpressure: {queue: {by: ip}}     # while the pool is full, its clients take turns

@@ -344,7 +344,7 @@ type MirrorEntry struct {
 
 // Fallback is what a client gets instead of a refusal for the reasons in On.
 type Fallback struct {
-	On      []string `yaml:"on" doc:"conditions that trigger the fallback: breaker_open | no_endpoint | timeout | upstream_error | limited | shed | queue_full | queue_timeout | paused"`
+	On      []string `yaml:"on" doc:"conditions that trigger the fallback: no_endpoint (the servers are down or drained) | breaker_open | timeout | upstream_error (a server accepted the connection, then dropped it or sent a malformed response) | limited (over a policy's limit) | shed, queue_full, queue_timeout (overload) | paused (after a server's 429)"`
 	Respond *Respond `yaml:"respond" doc:"fixed response to return; an alternative to 'pool'"`
 	Pool    string   `yaml:"pool" doc:"fallback pool, which is tried once"`
 }

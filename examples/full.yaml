@@ -238,7 +238,7 @@ pools:                          # groups of endpoints that serve requests
   #    on: [connect, reset, "503"] # connect | reset | timeout | a status code | grpc-unavailable and others (docs/grpc.md). Only connect and gRPC statuses retry non-idempotent requests
   #    budget: 20%              # maximum retries as a percentage of requests in the last 10 seconds; a high budget can turn failures into overload. At low traffic, the fleet can still retry 3 times per second
   #    backoff: 25ms            # delay before the second retry; it doubles, with full jitter. The first retry is immediate
-  #  buffer_requests: false     # if true, weir reads each request body before it takes a permit, and sends it with Content-Length (docs/buffering.md)
+  #  buffer_requests: false     # if true, weir reads each request body before it takes a permit, and sends it with Content-Length (docs/proxying.md)
   #  connections:               # connections to each endpoint
   #    max: 1024                # maximum open connections and requests in flight; further requests wait in the queue
   #    scope: cluster           # cluster: the gateways share this pool's permits and queue, so max is their total for each endpoint. local: each gateway has its own, which suits sidecars. Default: backpressure.concurrency.scope

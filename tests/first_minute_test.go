@@ -79,27 +79,21 @@ func (term terminal) occupy(address string) (ln net.Listener) {
 	return ln
 }
 
-// runDocumentedCalls runs the curl calls of docs/admin.md and docs/policies.md, as printed.
+// runDocumentedCalls runs the API calls of docs/admin.md and the README, as printed.
 func (term terminal) runDocumentedCalls() {
 	term.t.Helper()
-	for _, page := range []struct{ file, heading string }{
-		{"../docs/admin.md", "## Three gateways and the admin API"},
-		{"../docs/policies.md", "## Using the API"},
-	} {
-		text, err := os.ReadFile(page.file)
-		noError(term.t, err)
-		_, section, _ := strings.Cut(string(text), page.heading)
-		section, _, _ = strings.Cut(section, "\n## ")
-		calls := regexp.MustCompile(`(?m)^\$ (curl (?:.*\\\n)*.*)`).FindAllStringSubmatch(section, -1)
-		if len(calls) < 2 {
-			term.t.Fatalf("%s has no calls under %q", page.file, page.heading)
-		}
-		for _, call := range calls {
-			term.run(`curl() { command curl --fail-with-body "$@"; }; `+call[1], 0)
-		}
-		term.run("curl -s localhost:8080/api/v1/metrics", 0, "user:12345", "api-rate-limit")
-		term.run("weir policies delete api-rate-limit", 0)
+	const strictCurl = `curl() { command curl --fail-with-body "$@"; }; `
+	calls := regexp.MustCompile(`(?m)^\$ (curl (?:.*\\\n)*.*)`).FindAllStringSubmatch(readPage(term.t, "../docs/admin.md"), -1)
+	if len(calls) < 4 {
+		term.t.Fatalf("docs/admin.md has %d calls, want at least 4", len(calls))
 	}
+	for _, call := range calls {
+		term.run(strictCurl+call[1], 0)
+	}
+	term.run("curl -s localhost:8080/api/v1/metrics", 0, "user:12345", "api-rate-limit")
+	term.run("weir policies delete api-rate-limit", 0)
+	term.run(strictCurl+regexp.MustCompile(`(?m)^curl localhost:8080.*`).FindString(readPage(term.t, "../README.md")), 0)
+	term.run("weir policies delete api-rate-limit", 0)
 }
 
 func TestFirstRun(t *testing.T) {

@@ -3,6 +3,7 @@ package tests
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -22,7 +23,8 @@ func TestProviderRecipes(t *testing.T) {
 		path = strings.NewReplacer("/common/", "/{tenantid}/", "auth0.com", "auth0.com/").Replace(path)
 		fmt.Fprintf(w, `{"issuer": "http://%s%s", "jwks_uri": "http://%[1]s/keys"}`, r.Host, path)
 	}).addr + "/"
-	recipes := strings.ReplaceAll(codeBlocks(readPage(t, "../docs/providers.md"), "yaml"), "issuer: https://", "issuer: "+base)
+	section := regexp.MustCompile(`(?s)## Identity providers.*?\n## `).FindString(readPage(t, "../docs/authentication.md"))
+	recipes := strings.ReplaceAll(codeBlocks(section, "yaml"), "issuer: https://", "issuer: "+base)
 	w := startWeir(t, authBase+strings.Replace(recipes, "pool: api", "pool: up", 1)+`
   - {name: api, pool: up, auth: {require: [jwt]}}
 `, map[string]string{"up": serve(t, showRequest).addr})

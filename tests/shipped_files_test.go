@@ -24,9 +24,14 @@ func TestReadmeOnOneGateway(t *testing.T) {
 	term := ownHost(t, file)
 	term.start("weir run", "msg=ready")
 	section := regexp.MustCompile(`(?s)## One gateway.*## Three hosts`).FindString(readPage(t, "../README.md"))
-	steps := strings.Replace(codeBlocks(section, "sh"), "-c 64 -d 5s", "-c 2 -d 1s", 1)
-	term.run(steps, 0, "200\n200\n200\n200\n200\n429\n", "Requests/sec")
+	command := func(program string) string {
+		return regexp.MustCompile("`(" + program + " .*?)`").FindStringSubmatch(section)[1]
+	}
+	term.run(command("curl"), 0, "200\n200\n200\n200\n200\n429\n")
+	edited := regexp.MustCompile(`(?m)^policies:.*\n`).ReplaceAllLiteralString(file, codeBlocks(section, "yaml edited"))
+	noError(t, os.WriteFile(filepath.Join(term.dir, "config.yaml"), []byte(edited), 0o600))
 	term.run("curl -fsS --retry 5 --retry-delay 1 -i localhost:8000", 0, "q=100000000")
+	term.run(strings.Replace(command("wrk"), "-c 64 -d 5s", "-c 2 -d 1s", 1), 0, "Requests/sec")
 }
 
 func TestExampleFileIsQuiet(t *testing.T) {

@@ -11,9 +11,9 @@ const pages = ['docs', 'docs/tutorials', 'docs/adr', 'docs/bench']
   .flatMap(folder => readdirSync(`bin/site/${folder}`).map(name => `${folder}/${name}`))
   .filter(path => path.endsWith('.html'));
 
-test('every fence renders as code', () => {
+test('every fence renders as highlighted code', () => {
   for (const page of pages) assert.ok(!read(page).includes('```'), `${page} shows a fence as text`);
-  assert.match(read('docs/kubernetes.html'), /<code class="language-yaml">service:/);
+  assert.match(read('docs/kubernetes.html'), /<span class="nt">service<\/span>/, 'YAML is not highlighted');
 });
 
 test("the theme's scripts exist", () => {
@@ -27,20 +27,31 @@ test('the menu lists every page', () => {
   for (const page of pages) assert.ok(menu.includes(`${page}"`), `the menu lacks ${page}`);
 });
 
+/** Returns each term on the Features page, with the page that it links to. @returns {string[][]} */
+function featureTerms() {
+  const cells = readFileSync('docs/features.md', 'utf8').match(/^\| \[[^|]+/gm) ?? [];
+  return [...cells.join('').matchAll(/\[(.+?)\]\(([\w-]+)\.md/g)].map(([, term, page]) => [term, page]);
+}
+
 test('a search has the right page among its first three results', () => {
-  /** @type {{load: (entries: object[]) => void, search: (query: string) => {location: string}[]}} */
-  const worker = runInNewContext(`${read('search/worker.js')}; ({ load, search })`);
+  const folder = 'assets/javascripts/workers';
+  const script = readdirSync(`bin/site/${folder}`).find(name => name.endsWith('.js'));
+  /** @type {{load: (entries: object[]) => void, search: (query: string) => {location: string}[][]}} */
+  const worker = runInNewContext(`${read(`${folder}/${script}`)}; ({ load, search })`);
   worker.load(JSON.parse(read('search/search_index.json')).docs);
+  const features = featureTerms();
+  assert.ok(features.length >= 60, `the Features page has only ${features.length} terms`);
+  const misses = [];
   for (const [query, want] of [
+    ...features,
     ['rate limit', 'policies'],
-    ['load balancing', 'pools'],
-    ['circuit breaker', 'pools'],
     ['502', 'troubleshooting'],
     ['scope: cluster', 'cluster'],
   ]) {
     const results = worker.search(query).slice(0, 3);
-    const got = results.map(result => result.location.split('#')[0]);
-    assert.ok(got.includes(`docs/${want}.html`), `"${query}" found ${got}, want ${want}`);
+    const got = results.map(([result]) => result.location.split('#')[0]);
+    if (!got.includes(`docs/${want}.html`)) misses.push(`"${query}" found ${got}, want ${want}`);
   }
+  assert.deepEqual(misses, []);
   assert.equal(worker.search(':*(').length, 0);
 });

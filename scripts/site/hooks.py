@@ -2,6 +2,7 @@
 
 import posixpath
 import re
+import shutil
 from pathlib import Path
 
 from mkdocs.config.defaults import MkDocsConfig
@@ -10,18 +11,18 @@ from mkdocs.config.defaults import MkDocsConfig
 Menu = list["str | dict[str, str | Menu]"]
 
 PAGE_LINK = re.compile(r"\]\(([\w./-]+\.md)\)")
-GROUP_NAME = re.compile(r"\| ([\w ]+) \||- ([\w ]+):")
+GROUP_NAME = re.compile(r"- ([\w ]+):")
 LABELED_FENCE = re.compile(r"^(```\w+) .+$", re.MULTILINE)
 
 
 def section_menu(lines: list[str]) -> Menu:
-    """List the pages that the lines link to. A named table row or list item becomes a submenu."""
+    """List the pages that the lines link to. A named list item becomes a submenu."""
     menu: Menu = []
     for line in lines:
         pages: Menu = [posixpath.normpath(f"docs/{link}") for link in PAGE_LINK.findall(line)]
         group = GROUP_NAME.match(line)
         if group and pages:
-            menu.append({group[1] or group[2]: pages})
+            menu.append({group[1]: pages})
         else:
             menu.extend(pages)
     return menu
@@ -46,3 +47,9 @@ def on_config(config: MkDocsConfig) -> None:
 def on_page_markdown(markdown: str, **_: object) -> str:
     """Drop the label of a fence such as "yaml helm". Tests need it, but MkDocs would render the block as prose."""
     return LABELED_FENCE.sub(r"\1", markdown)
+
+
+def on_post_build(config: MkDocsConfig) -> None:
+    """Replace the theme's search worker, whose name changes with its version."""
+    for worker in Path(config.site_dir).glob("assets/javascripts/workers/search.*.js"):
+        shutil.copyfile(Path(__file__).with_name("search.js"), worker)

@@ -25,7 +25,7 @@ func TestServiceAccountTokens(t *testing.T) {
 	kubectl("create", "namespace", namespace)
 	kubectl("create", "serviceaccount", "gateway")
 	kubectl("create", "serviceaccount", "client")
-	page, err := os.ReadFile("../../docs/providers.md")
+	page, err := os.ReadFile("../../docs/authentication.md")
 	must(t, err)
 	tokenFile := save(t, "token", "an-outdated-token")
 	const account = "/var/run/secrets/kubernetes.io/serviceaccount/"

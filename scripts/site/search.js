@@ -1,14 +1,18 @@
-// Replaces the search worker of MkDocs, which can't match phrases and reads "scope: cluster" as a query for a field.
+// Replaces the search worker of Material for MkDocs, which can't match phrases and reads "scope: cluster" as a query for a field.
 
 /** @typedef {{location: string, title: string, text: string}} Entry A page or one of its sections. */
 /** @typedef {Entry & {titleWords: string, textWords: string}} Section */
-/** @typedef {{location: string, title: string, summary: string}} Result */
+/** @typedef {Entry & {score: number, terms: object}} Result The page, or its best section, as the theme shows it. */
 
 const MAX_RESULTS = 30;
-const SUMMARY_LENGTH = 240;
+
+// The types of the theme's messages.
+const SETUP = 0;
+const READY = 1;
+const RESULT = 3;
 
 // These pages mention nearly every term, so they rank below the pages that explain it.
-const BACKGROUND = /^(?!docs\/)|^docs\/(adr\/|bench\/|(api|cli|config|metrics|index)\.html)/;
+const BACKGROUND = /^(?!docs\/)|^docs\/(adr\/|bench\/|(api|cli|config|metrics|features|index)\.html)/;
 
 /** @type {Map<string, Section[]>} The sections of each page. The first has the page's title and introduction. */
 const pages = new Map();
@@ -48,9 +52,9 @@ function scoreSection(section, phrase) {
 }
 
 /**
- * Returns the best section of each matching page, best first.
+ * Returns each matching page, best first, after its best section unless that is the introduction.
  * @param {string} query
- * @returns {Result[]}
+ * @returns {Result[][]}
  */
 function search(query) {
   const phrase = normalize(query);
@@ -63,14 +67,23 @@ function search(query) {
     if (best === 0) continue;
     const section = sections[scores.indexOf(best)];
     const total = scores.reduce((sum, score) => sum + score);
-    results.push({
-      score: (best + Math.log1p(total)) * (BACKGROUND.test(path) ? 0.4 : 1),
-      location: section.location,
-      title: section === sections[0] ? section.title : `${sections[0].title} › ${section.title}`,
-      summary: section.text.slice(0, SUMMARY_LENGTH),
-    });
+    const score = (best + Math.log1p(total)) * (BACKGROUND.test(path) ? 0.4 : 1);
+    const page = { ...sections[0], location: path };
+    const shown = section === sections[0] ? [page] : [section, page];
+    results.push(shown.map(entry => resultOf(entry, score)));
   }
-  return results.sort((a, b) => b.score - a.score).slice(0, MAX_RESULTS);
+  return results.sort((a, b) => b[0].score - a[0].score).slice(0, MAX_RESULTS);
+}
+
+/**
+ * The theme renders a result's title and text as HTML, so they are escaped.
+ * @param {Entry} entry
+ * @param {number} score
+ * @returns {Result}
+ */
+function resultOf({ location, title, text }, score) {
+  const escaped = (/** @type {string} */ plain) => plain.replaceAll('&', '&amp;').replaceAll('<', '&lt;');
+  return { location, title: escaped(title), text: escaped(text), score, terms: {} };
 }
 
 /** @param {Entry[]} entries */
@@ -84,14 +97,11 @@ function load(entries) {
   }
 }
 
-globalThis.onmessage = async ({ data }) => {
-  if (!data.init) {
-    postMessage({ results: search(data.query) });
-    return;
+globalThis.onmessage = ({ data: message }) => {
+  if (message.type === SETUP) {
+    load(message.data.docs);
+    postMessage({ type: READY });
+  } else {
+    postMessage({ type: RESULT, data: { items: search(message.data) } });
   }
-  const response = await fetch('search_index.json');
-  const index = await response.json();
-  load(index.docs);
-  postMessage({ config: index.config });
-  postMessage({ allowSearch: true });
 };

@@ -117,7 +117,7 @@ func planEventCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "plan NAME", Short: "Register a planned event so that it doesn't raise an alert", Args: args(cobra.ExactArgs(1)),
 		Long:    "Register a holiday, launch or load test for the whole fleet. An anomaly that outlasts the event still raises an alert.",
-		Example: "  weir anomalies plan christmas --from 2026-12-24 --for 72h --metric requests\n  weir anomalies plan load-test --for 2h --tenant acme",
+		Example: "  weir anomalies plan christmas --from 2026-12-24 --for 72h --metric requests\n  weir anomalies plan load-test --for 2h --route everything",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if (length > 0) != event.Until.IsZero() {
 				return usageError{errors.New("anomalies plan: specify either --until or --for, such as --for 2h")}

@@ -250,13 +250,17 @@ func (f *facts) peersWith(kind, pool string, long time.Duration) (nodes []string
 	return nodes
 }
 
-func shedding(byPriority map[string]load.ShedView) (text string) {
+func shedding(byPriority map[string]load.ShedView) string {
+	var shares []string
 	for _, priority := range []string{"high", "normal", "low"} {
 		if p := byPriority[priority].Probability; p > 0 {
-			text = sentences(text, "Load shedding is rejecting "+number(100*p)+"% of requests with "+priority+" priority")
+			shares = append(shares, number(100*p)+"% of requests with "+priority+" priority")
 		}
 	}
-	return text
+	if len(shares) == 0 {
+		return ""
+	}
+	return sentences("Load shedding is rejecting " + strings.Join(shares, ", "))
 }
 
 func (f *facts) judgeGateways() {

@@ -35,7 +35,7 @@ func tutorialTerminal(t *testing.T) (term terminal, stop func()) {
 	return term, stop
 }
 
-// examplesNotRun matches the examples that the tutorial's gateway is not enough for.
+// examplesNotRun matches the examples that neither gateway is enough for.
 var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 	`^weir (run|init$|customers create acme|invoice close)`, // the tutorial has done this
 	`^weir (demo|load) `, // these take many seconds
@@ -50,13 +50,12 @@ var examplesNotRun = regexp.MustCompile(strings.Join([]string{
 // billingExamples matches the examples that need the tutorial's gateway.
 var billingExamples = regexp.MustCompile(`^weir (customers|api-keys|invoice|usage|check --customer)\b`)
 
-// TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from. They use the file of weir init,
+// TestHelpExamples runs the examples of the commands' help, which docs/cli.md is generated from. They use config.example.yaml,
 // unless they are about billing.
 func TestHelpExamples(t *testing.T) {
 	t.Parallel()
 	shop, _ := tutorialTerminal(t)
-	term := isolatedTerminal(t)
-	term.run("weir init", 0)
+	term := ownHost(t, readPage(t, "../config.example.yaml"))
 	term.start("weir run", "msg=ready")
 	term.run(`mkdir policies && echo '{name: per-ip, dimensions: [ip], limit: 100, window: 1s}' >policies/ip.yaml`, 0)
 	// These examples need something to exist first.

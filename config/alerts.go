@@ -10,7 +10,7 @@ import (
 // Alerts says when alerts begin and end, and where their messages go.
 type Alerts struct {
 	Receivers    []Receiver `yaml:"receivers" doc:"where to send alerts. Each receiver is notified once when an alert fires and once when it resolves"`
-	After        Duration   `yaml:"after" default:"30s" max:"24h" doc:"how long a problem with a pool, store or sink must last before an alert fires"`
+	After        Duration   `yaml:"after" default:"30s" max:"24h" doc:"how long a problem, such as a pool that is down or a failed reload, must last before an alert fires"`
 	ResolveAfter Duration   `yaml:"resolve_after" default:"1m" min:"1s" max:"24h" doc:"how long a problem must stay clear before its alert resolves"`
 	Certificate  Duration   `yaml:"certificate" default:"336h" doc:"how long before a certificate expires to fire an alert"`
 	FailedShare  Percent    `yaml:"failed_share" default:"5%" sparse:"hash" doc:"a route counts as failing if more than this percentage of its requests or of its clients fail; 100% disables the alert"`

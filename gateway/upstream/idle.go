@@ -96,7 +96,7 @@ func (p *idleConns) put(c *Conn) {
 	}
 	l.mu.Unlock()
 	if !keep {
-		c.Close() //nolint:errcheck // nothing to do about it
+		c.Close()
 	}
 }
 
@@ -186,7 +186,7 @@ func (p *idleConns) expire(now mono.Time) {
 	}
 	lists.unlock()
 	for _, c := range old {
-		c.Close() //nolint:errcheck // nothing to do about it
+		c.Close()
 	}
 }
 

@@ -164,7 +164,7 @@ func (e *Endpoint) dialLink(ctx context.Context, d *Dial) (*Conn, error) {
 	if http2 || d.tls == nil {
 		return e.addLink(ctx, d, nc)
 	}
-	nc.Close() //nolint:errcheck // nothing to do about it
+	nc.Close()
 	if d.protocol == "auto" {
 		return nil, nil
 	}

@@ -40,7 +40,7 @@ test('a search has the right page among its first three results', () => {
   const worker = runInNewContext(`${read(`${folder}/${script}`)}; ({ load, search })`);
   worker.load(JSON.parse(read('search/search_index.json')).docs);
   const features = featureTerms();
-  assert.ok(features.length >= 60, `the Features page has only ${features.length} terms`);
+  assert.equal(features.length, 61, 'the number of terms on the Features page');
   const misses = [];
   for (const [query, want] of [
     ...features,

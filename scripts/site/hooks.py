@@ -51,5 +51,5 @@ def on_page_markdown(markdown: str, **_: object) -> str:
 
 def on_post_build(config: MkDocsConfig) -> None:
     """Replace the theme's search worker, whose name changes with its version."""
-    for worker in Path(config.site_dir).glob("assets/javascripts/workers/search.*.js"):
-        shutil.copyfile(Path(__file__).with_name("search.js"), worker)
+    [worker] = Path(config.site_dir).glob("assets/javascripts/workers/search.*.js")
+    shutil.copyfile(Path(__file__).with_name("search.js"), worker)

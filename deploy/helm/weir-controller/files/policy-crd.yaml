@@ -239,9 +239,9 @@ spec:
                         limit, such as 5%; defaults to 100% if 'parent' is set
                       x-kubernetes-int-or-string: true
                     max_wait:
-                      description: how long a request can wait if 'action' is 'queue';
-                        a longer wait rejects fewer requests but keeps more in the
-                        queue
+                      description: how long a request can wait, which is required
+                        if 'action' is 'queue'; a longer wait rejects fewer requests
+                        but keeps more in the queue
                       x-kubernetes-int-or-string: true
                     mode:
                       description: enforcement mode; 'shadow' counts and reports requests

@@ -123,7 +123,7 @@ func (r *statusReport) printDetails(w *table) {
 	var servers [][]any
 	for i := range r.Pools {
 		for _, s := range serversOf(&r.Pools[i]) {
-			servers = append(servers, []any{s.pool, s.Name, s.State, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures})
+			servers = append(servers, []any{s.pool, s.Name, s.State, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
 		}
 	}
 	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")

@@ -50,7 +50,7 @@ func (b *Board) sampleRates(now time.Time) {
 	pools := b.from.Pools()
 	for _, p := range pools {
 		for _, e := range p.Endpoints {
-			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures}
+			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures + e.ServerErrors}
 		}
 		var refused uint64
 		for _, byPriority := range p.Queue.Refused {

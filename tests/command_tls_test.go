@@ -24,7 +24,7 @@ routes: [{name: all, respond: {body: a}}]
 	trust := " --cacert " + ca.file
 	term.run("weir policies ls"+admin+name, 1, "--cacert")
 	term.run("weir status"+admin+trust, 1, "--server-name")
-	term.run("weir status"+admin+trust+name, 0, "POOL")
+	term.run("weir status"+admin+trust+name, 0, "All is well")
 	term.run("weir policies ls"+admin+trust+name+" --cert "+cert+" --key "+key, 0, "ALGORITHM")
 	term.run("WEIR_CACERT="+ca.file+" WEIR_SERVER_NAME=admin.test weir check --key k"+admin, 0, "allowed")
 }

@@ -176,7 +176,7 @@ func TestStatusCommand(t *testing.T) {
 	term.run("weir reload --admin "+w.addr("admin"), 1, "--token")
 	term.run("weir status --json --admin "+freeAddr(t), 1, `"ready": false`)
 	for _, mark := range []string{`\xef\xbb\xbf`, `\xff\xfe`} {
-		term.run(`WEIR_TOKEN=$'`+mark+token+` \r' `+status, 0, "POOL")
+		term.run(`WEIR_TOKEN=$'`+mark+token+` \r' `+status, 0, "redis is up")
 	}
 
 	status += " --token " + token

@@ -478,7 +478,7 @@ func TestHTTP3ShutdownTimeout(t *testing.T) {
 	if _, err := io.ReadAll(resp.Body); !errors.As(err, new(*http3.Error)) {
 		t.Errorf("the client isn't told that its response was cut: %v", err)
 	}
-	if r.wait(10 * time.Second); !strings.Contains(r.log.String(), "1 connections were closed") {
+	if r.wait(10 * time.Second); !strings.Contains(r.log.String(), "closed 1 connection when") {
 		t.Error("the log doesn't count the request")
 	}
 }

@@ -73,7 +73,9 @@ type EndpointView struct {
 	Idle     int     `json:"idle_connections" doc:"The number of idle connections to the endpoint."`
 	EWMAms   float64 `json:"ewma_ms" doc:"The moving average of the endpoint's latency, in milliseconds. 0 means unknown."`
 	Requests uint64  `json:"requests" doc:"The number of attempts that this gateway has sent to the endpoint."`
-	Failures uint64  `json:"failures" doc:"The number of attempts that failed or got a server error."`
+	Failures uint64  `json:"failures" doc:"The number of attempts that failed."`
+
+	ServerErrors uint64 `json:"server_errors" doc:"The number of attempts that got a server error which is not counted in failures, such as a 500."`
 
 	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`
 	RetryAt time.Time `json:"retry_at,omitzero" doc:"When the endpoint can receive requests again after an open breaker, an ejection or a requested pause."`
@@ -83,7 +85,7 @@ type EndpointView struct {
 // Rates are an endpoint's attempts per second.
 type Rates struct {
 	Requests float64 `json:"requests" doc:"The number of attempts per second."`
-	Failures float64 `json:"failures" doc:"The number of failed attempts per second."`
+	Failures float64 `json:"failures" doc:"The number of failures and other server errors per second."`
 }
 
 // QueueView is a pool's seats and queue as the admin API shows them.
@@ -153,7 +155,8 @@ func (p *Pool) view() View {
 	for i, e := range s.Endpoints {
 		v.Endpoints = append(v.Endpoints, EndpointView{Name: e.Name, Address: e.Address, Zone: e.Zone, Weight: e.Weight, State: e.State,
 			Since: e.Since.Wall().UTC().Format(time.RFC3339), Breaker: e.BreakerState, InFlight: e.InFlight, Tunnels: e.Tunnels,
-			EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults + e.ServerErrors, Reason: e.Reason})
+			EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults, ServerErrors: e.ServerErrors,
+			Reason: e.Reason})
 		if e.RetryAt != 0 {
 			v.Endpoints[i].RetryAt = e.RetryAt.Wall().UTC().Truncate(time.Millisecond)
 		}

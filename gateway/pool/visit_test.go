@@ -181,6 +181,15 @@ func TestCallsJudged(t *testing.T) {
 	f("quiet", "", 0, func(v *Visit) { v.CallCut(os.ErrDeadlineExceeded) })
 }
 
+func TestServerErrorIsCountedApartFromFailures(t *testing.T) {
+	v := newRig(t, poolYAML("", "127.0.0.1:1")).visit()
+	v.Lease(false)
+	v.Report(Result{Status: 500, Sent: true}, response("", ""))
+	if e := v.Pool.view().Endpoints[0]; e.Failures != 0 || e.ServerErrors != 1 {
+		t.Errorf("after a 500: %d failures and %d server errors, want 0 and 1", e.Failures, e.ServerErrors)
+	}
+}
+
 func TestTunnelSlots(t *testing.T) {
 	g := newRig(t, poolYAML("    connections: {tunnels: 1}\n", "127.0.0.1:1"))
 	visits := []*Visit{g.visit(), g.visit(), g.visit()} // two slow readers and a tunnel

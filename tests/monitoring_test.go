@@ -172,10 +172,10 @@ func ruleQueries(t *testing.T, list string) (queries []string) {
 		}
 	}
 	noError(t, json.Unmarshal([]byte(list), &answer))
-	threshold := regexp.MustCompile(` (==|<|>) [\d.]+$`)
+	threshold := regexp.MustCompile(` (==|<|>) [\d.]+($| unless on \(pool\) )`) // An exception can follow it.
 	for _, group := range answer.Data.Groups {
 		for _, rule := range group.Rules {
-			queries = append(queries, threshold.ReplaceAllString(rule.Query, ""))
+			queries = append(queries, threshold.ReplaceAllString(rule.Query, "$2"))
 		}
 	}
 	if len(queries) == 0 {

@@ -20,7 +20,7 @@ type BreakerConfig struct {
 
 	// GuardsLast lets a pool shut out its last endpoint, once the failures in a row span three paths.
 	GuardsLast bool
-	// Plain has a pool obey the breaker for every endpoint and path, whoever is to blame. See [Lease.CountAsFailure].
+	// Plain applies the breaker to every endpoint and path, even if the endpoint is not the cause. See [Lease.CountAsFailure].
 	Plain bool
 }
 

@@ -75,7 +75,9 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 		}
 	}
 	isAbsent := p.absenceLocked()
-	in, well, healthy := 0, 0, 0 // not absent; of these well by probes; of these not ejected
+	in := 0      // endpoints that are not absent
+	well := 0    // those of them that pass their probes
+	healthy := 0 // those of them that are not ejected either
 	for _, e := range p.members {
 		if !isAbsent(e) {
 			in++

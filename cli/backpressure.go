@@ -139,9 +139,13 @@ func signalValue(signal string, value float64) string {
 }
 
 func (p *poolLoad) row() []any {
-	limit, inUse, waiting := p.Limit, p.InFlight, p.Waiting
+	limit := p.Limit
+	inUse := p.InFlight
+	waiting := p.Waiting
 	if f := p.Fleet; f != nil {
-		limit, inUse, waiting = f.Limit, f.InFlight, f.Waiting
+		limit = f.Limit
+		inUse = f.InFlight
+		waiting = f.Waiting
 	}
 	var shedding []string
 	for _, priority := range []string{"high", "normal", "low"} {

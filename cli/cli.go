@@ -54,7 +54,7 @@ func rootCommand(version string) *cobra.Command {
 		Short: "An API gateway with fleet-wide rate limits",
 		Long: `Weir is an API gateway. It terminates TLS, routes requests to health-checked pools and enforces rate limits.
 A fleet of gateways shares one limit and one overload control, without a database: try "weir demo distributed".
-The examples in this help use the file that weir init writes. Those about billing use the tutorial "Sell an API with three plans".
+The examples in this help run on config.example.yaml. Those about billing use the tutorial "Sell an API with three plans".
 
 ` + precedence,
 		Example: `  weir init

@@ -107,7 +107,9 @@ func (g *Registry) adapt(now mono.Time, every time.Duration, load float64) {
 				a.Key = fmt.Sprintf("policy %s %.4x %d/%s", p.Name, v.identity, v.Limit, p.window) // a factor fits only one limit
 				a.Step(limiter.Observation{Every: every, Pressure: pressure.level, Asked: allowed + refused, Admitted: allowed})
 			}
-			next[v.identity], a.allowed, a.refused = a, stats.Allowed, stats.Refused
+			next[v.identity] = a
+			a.allowed = stats.Allowed
+			a.refused = stats.Refused
 			if f, burst := a.Factors(); max(math.Abs(f/a.applied-1), math.Abs(burst/a.burst-1)) > 0.01 || f == 1 || f == limiter.MinFactor || f == limiter.MaxFactor {
 				spec := v.spec
 				spec.Rate = scaled(spec.Rate, f, burst)

@@ -134,7 +134,9 @@ func (m mount) isRewrittenHost(host string) bool {
 
 // hasEndpointsPort reports whether a URL has the client's host name with the endpoint's own port, which the client's can replace.
 func (m mount) hasEndpointsPort(origin, host string) bool {
-	named, client, endpoint := url.URL{Host: host}, url.URL{Host: m.clientHost}, url.URL{Host: m.endpoint}
+	named := url.URL{Host: host}
+	client := url.URL{Host: m.clientHost}
+	endpoint := url.URL{Host: m.endpoint}
 	port := named.Port()
 	if port == "" && strings.EqualFold(origin, "http://"+host) {
 		port = "80"

@@ -3,7 +3,7 @@
 //
 // A server that is overloaded or hung responds late, which must not count as demand. But responses also get slower when clients
 // ask for slower paths. So a slow spell becomes the baseline only if the servers keep up with the requests, if some requests
-// are as quick as before, or after ten minutes.
+// still take the baseline time, or after ten minutes.
 package demand
 
 import (

@@ -27,6 +27,15 @@ test('the menu lists every page', () => {
   for (const page of pages) assert.ok(menu.includes(`${page}"`), `the menu lacks ${page}`);
 });
 
+test('every link within a page leads to a heading', () => {
+  for (const page of pages) {
+    const html = read(page);
+    for (const [, anchor] of html.matchAll(/href="#([^"]+)"/g)) {
+      assert.ok(html.includes(`id="${anchor}"`), `${page} lacks #${anchor}`);
+    }
+  }
+});
+
 /** Returns each term on the Features page, with the page that it links to. @returns {string[][]} */
 function featureTerms() {
   const cells = readFileSync('docs/features.md', 'utf8').match(/^\| \[[^|]+/gm) ?? [];
@@ -46,6 +55,7 @@ test('a search has the right page among its first three results', () => {
     ...features,
     ['rate limit', 'policies'],
     ['502', 'troubleshooting'],
+    ['https', 'tls'],
     ['scope: cluster', 'cluster'],
   ]) {
     const results = worker.search(query).slice(0, 3);
@@ -53,5 +63,7 @@ test('a search has the right page among its first three results', () => {
     if (!got.includes(`docs/${want}.html`)) misses.push(`"${query}" found ${got}, want ${want}`);
   }
   assert.deepEqual(misses, []);
+  assert.equal(worker.search('cors')[0][0].location, 'docs/proxying.html#cors');
+  assert.equal(worker.search('cores')[0][0].location, 'docs/sizing.html#many-cores');
   assert.equal(worker.search(':*(').length, 0);
 });

@@ -14,8 +14,20 @@ const RESULT = 3;
 // These pages mention nearly every term, so they rank below the pages that explain it.
 const BACKGROUND = /^(?!docs\/)|^docs\/(adr\/|bench\/|(api|cli|config|metrics|features|index)\.html)/;
 
+// These only look like plurals. Upper case keeps them apart from stems, such as that of "cores".
+const ACRONYMS = new Set(['cors', 'https']);
+
 /** @type {Map<string, Section[]>} The sections of each page. The first has the page's title and introduction. */
 const pages = new Map();
+
+/**
+ * @param {string} word
+ * @returns {string}
+ */
+function stem(word) {
+  if (ACRONYMS.has(word)) return word.toUpperCase();
+  return word.replace(/(?<=.{3})(ing|ies|ed|es|e|y|(?<!s)s)$/, '');
+}
 
 /**
  * Returns the stems of the text's words, each after a space, so that a substring matches from the start of a word.
@@ -24,7 +36,7 @@ const pages = new Map();
  */
 function normalize(text) {
   const words = text.toLowerCase().match(/[\p{L}\p{N}_]+/gu) ?? [];
-  return words.map(word => ` ${word.replace(/(?<=.{3})(ing|ies|ed|es|e|y|(?<!s)s)$/, '')}`).join('');
+  return words.map(word => ` ${stem(word)}`).join('');
 }
 
 /**

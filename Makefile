@@ -164,6 +164,11 @@ tests/testdata/%/node_modules: tests/testdata/%/package-lock.json
 lint-console: console/node_modules ### the console's linter and types
 	cd console && npm run -s lint
 
+lint-site: console/node_modules ### the linters and types for the scripts of the manual's site
+	cd console && npx biome check --error-on-warnings --config-path . ../scripts/site && npx tsc --project ../scripts/site
+	pyflakes3 scripts/site
+	mypy --strict --follow-imports silent --cache-dir bin/mypy-cache scripts/site/hooks.py
+
 lint-api: ### apidiff: the Go API of the released commits still compiles, and tests/api/next.txt lists each new name
 	$(GO) -C tests/api run . ../.. $(RELEASES)
 
@@ -177,7 +182,7 @@ lint-new: ### golangci-lint on the code that is new since the last release (its 
 lint-systems: ### check that weir compiles for macOS, Windows and FreeBSD
 	$(GO) run ./tests/systems $(LINT_TARGETS)
 
-lint: lint-console lint-api lint-all lint-new lint-systems ## all linters, in all modules, tests included
+lint: lint-console lint-site lint-api lint-all lint-new lint-systems ## all linters, in all modules, tests included
 
 docs: ## build the manual as a site with search → bin/site; needs Material for MkDocs (apt-get install mkdocs-material)
 	@command -v mkdocs >/dev/null || { echo "MkDocs is missing: run apt-get install mkdocs-material" >&2; exit 1; }

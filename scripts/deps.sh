@@ -15,7 +15,7 @@ wanted+=(gunicorn:gunicorn rackup:ruby-rack php:php-cli puma:puma)
 wanted+=(htpasswd:apache2-utils)
 wanted+=(nft:nftables openssl:openssl python3:python3)
 wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate qemu-aarch64:qemu-user)
-wanted+=(node:nodejs npm:npm chromium:chromium mkdocs:mkdocs-material)
+wanted+=(node:nodejs npm:npm chromium:chromium mkdocs:mkdocs-material mypy:mypy pyflakes3:pyflakes3)
 
 packages=()
 for pair in "${wanted[@]}"; do

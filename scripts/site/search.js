@@ -109,7 +109,7 @@ function load(entries) {
   }
 }
 
-globalThis.onmessage = ({ data: message }) => {
+globalThis.onmessage = (/** @type {MessageEvent} */ { data: message }) => {
   if (message.type === SETUP) {
     load(message.data.docs);
     postMessage({ type: READY });

@@ -179,6 +179,36 @@ func TestHungPoolIsRefusedAlone(t *testing.T) {
 	}
 }
 
+// TestDownloadsThatFitAreServed runs with the Go memory limit that weir chooses in a container of 256 MiB.
+// The low GOGC keeps the gateway's reading of its live heap current, so that the result doesn't depend on when it last collected.
+func TestDownloadsThatFitAreServed(t *testing.T) {
+	t.Parallel()
+	const config = base + `
+listeners: [{name: web, address: "@web"}]
+pools: [{name: media, endpoints: [{address: "@media"}]}, {name: api, demo: {}}]
+routes: [{name: api, match: {path: /api/*}, pool: api}, {name: media, pool: media}]
+`
+	media := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Length", strconv.Itoa(len(video)))
+		io.WriteString(w, video[:16<<10])
+		w.(http.Flusher).Flush()
+		<-t.Context().Done()
+	})
+	w := startWeirAs(t, config, map[string]string{"media": media.addr}, "env", "GOMEMLIMIT=217MiB", "GOGC=10", weirBin)
+	t.Cleanup(w.kill)
+	for i := range 700 {
+		req, _ := http.NewRequestWithContext(t.Context(), "GET", "http://"+w.addr("web")+"/episode.mp3", nil)
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("download %d gets %s with a peak of %d MiB, want 200", i+1, resp.Status, w.peakMiB())
+		}
+	}
+}
+
 // TestLongHungPool runs with the Go memory limit that weir chooses in a container of 512 MiB. Each client has its own
 // connection, and keeps it to the end.
 func TestLongHungPool(t *testing.T) {

@@ -113,7 +113,14 @@ func (r *Relay) HoldDownload() verdict.Verdict {
 }
 
 func (r *Relay) holdDownloadBuffers(need budget.Need) bool {
-	r.held.download = r.held.download || r.hold(budget.RequestOverhead+downloadBuffers, need)
+	if r.held.download {
+		return true
+	}
+	r.hold(budget.RequestOverhead, budget.Forced|budget.InUse)
+	r.held.download = r.hold(downloadBuffers, need)
+	if !r.held.download {
+		r.hold(-budget.RequestOverhead, budget.Forced|budget.InUse)
+	}
 	return r.held.download
 }
 

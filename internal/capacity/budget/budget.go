@@ -26,10 +26,11 @@ const (
 	Urgent               // for a small request, or for bytes that a peer was allowed to send
 	Forced               // for memory that is in use already; never denied
 	Document Need = 4    // flag for a parsed body, which also counts against Limits.Documents
+	InUse    Need = 8    // flag for bytes that are allocated already, which an overdraft must not count twice
 )
 
 // Hold counts n bytes for a request, and reports whether the budget allows them. A negative n gives bytes back, and
-// must have the same Document flag.
+// must have the same flags.
 type Hold = func(n int, need Need) bool
 
 // RequestOverhead is about what a waiting request takes besides its body: its goroutine, its headers and its state.
@@ -46,10 +47,11 @@ type Limits struct {
 	Process   int64 // memory limit of the process; 0 allows no overdraft
 }
 
-// The kinds of bytes that have a limit.
+// The kinds of bytes. Those before allocated have a limit.
 const (
 	all = iota
 	documents
+	allocated
 	kinds
 )
 
@@ -156,7 +158,8 @@ func (a *Account) allows(kind int, need Need, own int64) bool {
 	if need == Forced || total <= level(need) {
 		return true
 	}
-	if kind == all && a.budget.hasRoomFor(total, limits.Process/100*processLevels[need]) {
+	reserved := total - a.budget.held[allocated].Load()
+	if kind == all && a.budget.hasRoomFor(reserved, limits.Process/100*processLevels[need]) {
 		return true
 	}
 	// What the largest account holds beyond its level doesn't come out of the others' share.

@@ -65,6 +65,22 @@ func TestOverdraftFollowsTheMemoryInUse(t *testing.T) {
 	expect(t, "documents, which have their own limit", fill(only, Normal|Document), 300)
 }
 
+func TestOverdraftCountsAllocatedBytesOnce(t *testing.T) {
+	b, busy, other, _ := threePools(Limits{All: 1000, Documents: 300, Shared: true, Process: 4000})
+	inUse := int64(2200)
+	b.inUse = func() int64 { return inUse }
+	running := claimOn(other)
+	running.Hold(500, Forced|InUse)
+	if !running.Open(busy, Normal) {
+		t.Fatal("the claim can't move to another account")
+	}
+	expect(t, "in a full process, they count against the level", fill(busy, Normal), 670)
+	inUse = 700
+	expect(t, "with 1,500 bytes below the ceiling", fill(busy, Normal), 500+1500)
+	running.Close()
+	expect(t, "once they are given back, but still in use", fill(busy, Normal), 1500)
+}
+
 func TestLiveBytesLeaveOutGarbage(t *testing.T) {
 	const size = 64 << 20
 	kept := make([]byte, size)

@@ -18,7 +18,7 @@ func (c *Claim) Open(a *Account, need Need) bool {
 	defer c.mu.Unlock()
 	previous := c.account
 	c.moveLocked(a)
-	for kind, n := range c.held {
+	for kind, n := range c.held[:allocated] {
 		if n > 0 && a != previous && !c.allowedLocked(kind, need) {
 			c.moveLocked(previous)
 			return false
@@ -44,11 +44,12 @@ func (c *Claim) Hold(n int, need Need) bool {
 	if c.account == nil {
 		return true
 	}
-	isDocument := need&Document != 0
-	need &^= Document
+	flags := need & (Document | InUse)
+	need &^= flags
+	isDocument := flags&Document != 0
 
 	// The bytes count before the check, so that concurrent requests can't pass it together.
-	c.addLocked(int64(n), isDocument)
+	c.addLocked(int64(n), flags)
 	if n < 0 {
 		return true
 	}
@@ -58,17 +59,21 @@ func (c *Claim) Hold(n int, need Need) bool {
 	}
 	ok := c.allowedLocked(all, overall) && (!isDocument || c.allowedLocked(documents, need))
 	if !ok {
-		c.addLocked(-int64(n), isDocument)
+		c.addLocked(-int64(n), flags)
 	}
 	return ok
 }
 
-func (c *Claim) addLocked(n int64, isDocument bool) {
+func (c *Claim) addLocked(n int64, flags Need) {
 	c.held[all] += n
 	c.account.add(all, n)
-	if isDocument {
+	if flags&Document != 0 {
 		c.held[documents] += n
 		c.account.add(documents, n)
+	}
+	if flags&InUse != 0 {
+		c.held[allocated] += n
+		c.account.add(allocated, n)
 	}
 }
 

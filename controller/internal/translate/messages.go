@@ -8,7 +8,7 @@ import (
 // weir's errors are written for its configuration file. These functions keep a status from advising a key that its object lacks.
 
 // advice matches the end of a message, from the clause that advises a key or a section of the file.
-var advice = regexp.MustCompile("(, or|;|:) (add|define|remove|set|use|list|move|lower|increase) [^:;]*(`|section).*$")
+var advice = regexp.MustCompile("(, or|;|:| Otherwise,) (add|define|remove|set|use|list|move|lower|increase) [^:;]*(`|section).*$")
 
 func withoutAdvice(message string) string { return advice.ReplaceAllString(message, "") }
 
@@ -38,17 +38,20 @@ func forRoute(message string) string {
 }
 
 // ownersKey matches a key or a section that only the Gateway's parameters can have.
-var ownersKey = regexp.MustCompile("`(auth|api|cluster|redis|jwt|tls|billing|usage|backpressure|aging|routes)\\b| section")
+var ownersKey = regexp.MustCompile("`(auth|api|cluster|redis|jwt|tls|billing|usage|backpressure|aging|routes)\\b| section|configuration file")
 
 // forPolicy words an error in a Policy's own keys.
 func forPolicy(message string) string {
-	if !ownersKey.MatchString(advice.FindString(message)) {
+	fault := withoutAdvice(message)
+	switch {
+	case !ownersKey.MatchString(advice.FindString(message)):
 		return message
+	case strings.HasSuffix(fault, "?"): // It suggests the name that was probably meant.
+		return fault
+	case strings.Contains(message, "unknown dimension"):
+		return fault + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"
 	}
-	if strings.Contains(message, "unknown dimension") {
-		return withoutAdvice(message) + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"
-	}
-	return withoutAdvice(message) + ": change the Policy, or ask the Gateway's owner to change its parameters"
+	return fault + ": change the Policy, or ask the Gateway's owner to change its parameters"
 }
 
 var lineNumber = regexp.MustCompile(` on line \d+`)

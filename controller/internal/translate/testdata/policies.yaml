@@ -65,7 +65,7 @@ kind: Policy
 metadata: {namespace: shop, name: broken}
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: orders, sectionName: admin}]
-  limits: [{name: a, limit: 5, window: 1 minute, dimensions: [tenat]}]
+  limits: [{name: a, limit: 5, window: 1 minute, dimensions: [tenat, shopper]}]
 ---
 kind: Policy
 metadata: {namespace: shop, name: orphan}

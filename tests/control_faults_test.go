@@ -208,7 +208,7 @@ func (f *controlFleet) breakStore(backend string, server storeServer) {
 
 	server.Kill()
 	f.took(backend+": killed, until a change is refused", f.refused(0), time.Second)
-	f.nodes[0].ctl(t, "status", 0, "warning:", "control store is unavailable")
+	f.nodes[0].ctl(t, "status", 0, "Needs attention", "control store is unavailable") // It is a warning until its alert fires.
 	f.nodes[0].ctl(t, "control backup copy.json", 0, "warning:", "saved revision")
 	f.wipe(1)
 	f.start(1)

@@ -213,7 +213,7 @@ routes: [{name: api, match: {path: /api/*}, pool: api}, {name: media, pool: medi
 // connection, and keeps it to the end.
 func TestLongHungPool(t *testing.T) {
 	need.Long(t)
-	for _, clients := range []int{500, 5000} {
+	for _, clients := range []int{800, 5000} {
 		for _, protocol := range []string{"http1", "h2c"} {
 			t.Run(fmt.Sprint(clients, "-", protocol), func(t *testing.T) { hangPool(t, clients, protocol) })
 		}

@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,7 +28,9 @@ func install(t *testing.T, namespace string, flags ...string) *release {
 	mustRun(t, "kubectl", "label", "namespace", namespace, "pod-security.kubernetes.io/enforce=restricted")
 	r := &release{t, namespace}
 	r.helm("install", flags...)
-	must(t, await("kube-proxy has the Services", func() error { return dial(r.host("weir-admin") + ":8080") }))
+	must(t, await("kube-proxy has the Services", func() error {
+		return errors.Join(dial(r.host("weir")+":80"), dial(r.host("weir-admin")+":8080"))
+	}))
 	return r
 }
 

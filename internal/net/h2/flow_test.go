@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -125,12 +126,10 @@ func TestWindows(t *testing.T) {
 // TestFair: streams that share a client's window take turns.
 func TestFair(t *testing.T) {
 	o := options()
-	var begun sync.WaitGroup
-	begun.Add(4)
+	conns := make(chan *base, 4)
 	body := make([]byte, 10<<20)
 	o.Handle = func(s *Stream) {
-		begun.Done()
-		begun.Wait() // none has a start
+		conns <- s.c
 		s.WriteHead(response(200), false)
 		s.WriteData(body, true)
 	}
@@ -140,12 +139,23 @@ func TestFair(t *testing.T) {
 	for id := uint32(1); id <= 7; id += 2 {
 		p.ask(id, true)
 	}
+	c := <-conns
+	waiting := func() int {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return len(c.turns)
+	}
 	got := map[uint32]int{}
-	for total := 0; total < 8<<20; {
-		n := next[*http2.DataFrame](p)
-		total += len(n.Data())
-		got[n.StreamID] += len(n.Data())
-		p.WriteWindowUpdate(0, uint32(len(n.Data())))
+	for total, window := 0, initialWindow; total < 8<<20; window += maxFrame {
+		for total < window {
+			n := next[*http2.DataFrame](p)
+			total += len(n.Data())
+			got[n.StreamID] += len(n.Data())
+		}
+		for waiting() < 4 { // A busy machine can pause one stream for as long as the whole test takes.
+			runtime.Gosched()
+		}
+		p.WriteWindowUpdate(0, maxFrame)
 	}
 	for id, n := range got {
 		if n < 1<<20 {

@@ -13,12 +13,14 @@ LOADFLAGS   ?= -duration 5s -rate 150
 LINT_TARGETS ?= $(foreach system,darwin windows freebsd,$(system)/amd64 $(system)/arm64)
 
 # The released commits, the last one first.
-RELEASES = 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
+RELEASES = 2f15606 2298b16 c18e349 f0d251f d5005b3 1fe6e86 c28d375 b332318
 
 # The CPU profile for optimized builds. As default.pgo, it would make `go run .` and the tests each compile every package.
 PROFILE = packaging/cpu.pgo
 STAMP   = -ldflags "-X main.version=$(VERSION) -X weir/cli.buildCommit=$(COMMIT)"
-SUITES  = $(GO) run ./tests/run
+DEPS    = ./scripts/deps.sh
+# $(call suites,NAMES) installs what those suites need, and runs them.
+suites  = @$(DEPS) $(1) && $(GO) run ./tests/run $(1)
 # tests/peers only pins programs, and has no code.
 MODULES = $(filter-out tests/peers/,$(dir $(wildcard go.mod tests/*/go.mod tests/*/*/go.mod))) $(CONTROLLER)
 # Empty leaves the controller out of the linters, which then don't compile the Kubernetes libraries.
@@ -27,8 +29,9 @@ SOURCES = $(wildcard *.go) $(filter-out bin/ data/ dist/,$(wildcard */))
 # Where to install. Not every shell expands the tilde in PREFIX=~/.local.
 TARGET  = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX))
 
-# Debian keeps nginx and haproxy off an ordinary user's PATH.
-export PATH := $(PATH):/usr/sbin:/sbin
+# Debian keeps nginx and haproxy off an ordinary user's PATH, and $(DEPS) unpacks servers into the last directory.
+TEST_SERVERS = /opt/weir-tests/bin
+export PATH := $(PATH):/usr/sbin:/sbin:$(TEST_SERVERS)
 
 .DEFAULT_GOAL := help
 BENCHMARKS = tests/bench/bench.mk
@@ -50,6 +53,8 @@ deploy-policies: current ## deploy examples/policies to those gateways
 load-test: current ## load them for 5 s, and compare the result with their policies (LOADFLAGS="-duration 20s -rate 500")
 	@./scripts/load-test.sh $(LOADFLAGS)
 
+# The tests' Prometheus lacks the files for its web pages.
+monitoring: PATH := $(subst :$(TEST_SERVERS),,$(PATH))
 monitoring: $(if $(filter-out 0,$(JAEGER)),$(or $(JAEGER_BIN),bin/jaeger)) ## start Prometheus, Alertmanager and an installed Grafana beside them (JAEGER=1 adds Jaeger)
 	@./scripts/monitoring.sh start "$(abspath $<)"
 
@@ -91,50 +96,52 @@ package: ## a .deb, and archives for Linux, macOS and Windows, in dist/ (SYSTEMS
 	packaging/package.sh "$(VERSION)"
 
 quick: ## short unit tests and a few black-box tests; needs only Go
-	@$(SUITES) quick
+	@$(GO) run ./tests/run quick
 
-test: deps ## unit and black-box tests; installs the programs they need (ALSO="race long" adds suites)
-	@$(SUITES) unit blackbox $(ALSO)
+test: ## unit and black-box tests; installs the programs they need (ALSO="race long" adds suites)
+	$(call suites,unit blackbox $(ALSO))
 
-unit: deps ### unit and property tests
-	@$(SUITES) unit
+unit: ### unit and property tests
+	$(call suites,unit)
 
-race: deps ### the short ones of the packages in which requests or gateways share state, under the race detector
-	@$(SUITES) race
+race: ### the short ones of the packages in which requests or gateways share state, under the race detector
+	$(call suites,race)
 
-test-fleet: deps ### one short run of each fleet mechanism, and upgrades from the last release
-	@$(SUITES) fleet
+test-fleet: ### one short run of each fleet mechanism, and upgrades from the last release
+	$(call suites,fleet)
 
-blackbox: deps ### the real binary against real peers
-	@$(SUITES) blackbox
+blackbox: ### the real binary against real peers
+	$(call suites,blackbox)
 
-test-engines: deps ### the connection tests with engine: fasthttp, and the quick black-box tests without the code for Linux
-	@$(SUITES) engines
+test-engines: ### the connection tests with engine: fasthttp, and the quick black-box tests without the code for Linux
+	$(call suites,engines)
 
-test-long: deps ### long simulations and measurements: fleets, overload, accuracy, bandwidth
-	@$(SUITES) long
+test-long: ### long simulations and measurements: fleets, overload, accuracy, bandwidth
+	$(call suites,long)
 	TEST_LONG=1 $(GO) -C tests/grpc test -run '^TestLongCalls$$' -count 1
 
-robustness: deps ### real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
+robustness: ### real gateways under load and random operations, about 20 s a seed (SEEDS=30, the first is SEED=1)
+	@$(DEPS) fleet
 	SEEDS=$(or $(SEEDS),3) SEED=$(SEED) $(GO) test ./tests/robustness -count 1 -timeout 0 -v
 
-rehearsal: deps ### a seeded day of a real site beside nginx, about 3 min a seed (SEEDS=20, the first is SEED=1)
+rehearsal: ### a seeded day of a real site beside nginx, about 3 min a seed (SEEDS=20, the first is SEED=1)
+	@$(DEPS) rehearsal
 	REHEARSALS=$(or $(SEEDS),1) SEED=$(SEED) $(GO) test ./tests/robustness -run '^TestRehearsal$$' -parallel 1 -count 1 -timeout 0 -v
 
-test-install: deps ### install the last commit from a clone, the tarball and the .deb; run it under systemd, and as an image
-	@$(SUITES) install
+test-install: ### install the last commit from a clone, the tarball and the .deb; run it under systemd, and as an image
+	$(call suites,install)
 
-test-arm64: deps ### build for linux/arm64, and run a smoke test under qemu-user
-	@$(SUITES) arm64
+test-arm64: ### build for linux/arm64, and run a smoke test under qemu-user
+	$(call suites,arm64)
 
 test-kubernetes: ### the Helm chart and discovery in a real cluster on this machine; needs root, and names the programs that it lacks
-	@$(SUITES) kubernetes
+	$(call suites,kubernetes)
 
 test-controller: ### the unit tests of the Kubernetes controller, which is a module of its own
-	@$(SUITES) controller
+	$(call suites,controller)
 
 test-gateway-api: ### the Gateway API's conformance suite → bin/gateway-api-report.yaml, and the controller's fleets, in the same cluster
-	@$(SUITES) gateway-api
+	$(call suites,gateway-api)
 
 test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ### find a slow request in Jaeger; building that takes minutes (JAEGER_BIN=path uses yours)
 	JAEGER_BIN="$(abspath $(or $(JAEGER_BIN),bin/jaeger))" $(GO) test ./tests -run '^TestJaeger$$' -count 1 -v
@@ -142,11 +149,11 @@ test-jaeger: $(if $(JAEGER_BIN),,bin/jaeger) ### find a slow request in Jaeger; 
 bin/jaeger: tests/servers/testdata/jaeger/go.mod
 	CGO_ENABLED=0 $(GO) -C $(<D) build -trimpath -ldflags='-s -w' -o "$(CURDIR)/$@" github.com/jaegertracing/jaeger/cmd/jaeger
 
-test-console: console/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
+test-console: deps-console console/node_modules $(if $(WEIR_BIN),,build) ### the console in Chromium; part of test-long
 	cd console && node --test --test-reporter=spec --test-concurrency=2 test/browser.js test/jobs.js test/billing.js
 
-test-all: deps lint ## lint and all suites, with one summary; run it before a release
-	@$(SUITES) unit blackbox race-all engines long rehearsal install arm64 kubernetes controller gateway-api
+test-all: lint ## lint and all suites, with one summary; run it before a release
+	$(call suites,unit blackbox race-all engines long rehearsal install arm64 kubernetes controller gateway-api)
 
 fuzz: ### every fuzz target for FUZZTIME (30s) each; FUZZCOVER=weir builds faster, without coverage of dependencies
 	FUZZCOVER=$(FUZZCOVER) ./scripts/fuzz.sh $(FUZZTIME)
@@ -161,10 +168,10 @@ console/node_modules: console/package-lock.json
 tests/testdata/%/node_modules: tests/testdata/%/package-lock.json
 	cd $(<D) && npm ci --ignore-scripts --no-audit --no-fund
 
-lint-console: console/node_modules ### the console's linter and types
+lint-console: deps-lint console/node_modules ### the console's linter and types
 	cd console && npm run -s lint
 
-lint-site: console/node_modules ### the linters and types for the scripts of the manual's site
+lint-site: deps-lint console/node_modules ### the linters and types for the scripts of the manual's site
 	cd console && npx biome check --error-on-warnings --config-path . ../scripts/site && npx tsc --project ../scripts/site
 	pyflakes3 scripts/site
 	mypy --strict --follow-imports silent --cache-dir bin/mypy-cache scripts/site/hooks.py
@@ -176,7 +183,7 @@ lint-all: ### gofmt, go vet and staticcheck on all code
 	@unformatted=$$(gofmt -l $(SOURCES)); if [ -n "$$unformatted" ]; then echo "gofmt these: $$unformatted"; exit 1; fi
 	@for module in $(MODULES); do echo "lint $$module"; (cd $$module && $(GO) vet ./... && $(GO) run $(STATICCHECK) ./...) || exit 1; done
 
-lint-new: ### golangci-lint on the code that is new since the last release (its first build takes minutes; GOLANGCI_BIN=path uses yours)
+lint-new: deps-lint ### golangci-lint and shellcheck on the code that is new since the last release (its first build takes minutes; GOLANGCI_BIN=path uses yours)
 	@GO=$(GO) GOLANGCI_BIN="$(GOLANGCI_BIN)" scripts/lint-new.sh $(GOLANGCI) $(firstword $(RELEASES)) $(MODULES)
 
 lint-systems: ### check that weir compiles for macOS, Windows and FreeBSD
@@ -202,8 +209,11 @@ reference: ### write the manual's references from the code: configuration, metri
 fmt: ### gofmt every file
 	gofmt -w $(SOURCES)
 
-deps: ### install what tests and benchmarks need (Debian or Ubuntu)
-	@./scripts/deps.sh
+deps: ### install what all tests, linters and benchmarks need (Debian or Ubuntu)
+	@$(DEPS) all
+
+deps-lint deps-bench deps-console:
+	@$(DEPS) $(@:deps-%=%)
 
 clean: ## remove what was built
 	rm -rf bin dist

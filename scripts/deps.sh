@@ -1,69 +1,199 @@
 #!/usr/bin/env bash
-# Installs what the tests and benchmarks need on Debian or Ubuntu, and only what is missing. Uses sudo unless run as root.
-# If it cannot install them, it prints the command. That is an error only if the variable CI is set.
+# Installs the missing programs of some suites on Debian or Ubuntu: scripts/deps.sh SUITE... | all
+# It uses sudo unless it runs as root. A failure is an error only if the variable CI is set.
+#
+# Debian enables and starts a server when it installs one. So servers are only unpacked, into a directory of their own,
+# and apt installs just their libraries. No script of a server's package ever runs, also not after an interruption.
 set -euo pipefail
+umask 022
 
-PATH=$PATH:/usr/sbin:/sbin
+# Root's tests run PostgreSQL as another user, who may be unable to enter the checkout.
+servers=/opt/weir-tests
+PATH=$PATH:/usr/sbin:/sbin:$servers/bin
 
-# command → package
-wanted=(make:make gcc:gcc curl:curl git:git nginx:nginx-light haproxy:haproxy redis-server:redis-server redis-cli:redis-tools kcat:kcat wrk:wrk h2load:nghttp2-client ip:iproute2 taskset:util-linux mkfs.ext4:e2fsprogs etcd:etcd-server etcdctl:etcd-client pgbouncer:pgbouncer)
-wanted+=(influxd:influxdb victoria-metrics:victoria-metrics prometheus-alertmanager:prometheus-alertmanager)
-wanted+=(prometheus:prometheus)
-wanted+=(gtlsclient:ngtcp2-client)
-wanted+=(knotd:knot)
-wanted+=(gunicorn:gunicorn rackup:ruby-rack php:php-cli puma:puma)
-wanted+=(htpasswd:apache2-utils)
-wanted+=(nft:nftables openssl:openssl python3:python3)
-wanted+=(buildah:buildah systemd-nspawn:systemd-container logrotate:logrotate qemu-aarch64:qemu-user)
-wanted+=(node:nodejs npm:npm chromium:chromium mkdocs:mkdocs-material mypy:mypy pyflakes3:pyflakes3)
+# Each row has a program, how to get it, its packages, and the suites that use it. A release may lack all but the first package.
+# The suite "root" has the black-box tests that only root can run.
+programs='
+redis-server            unpack  redis-server,redis-tools      unit blackbox fleet race long rehearsal bench
+redis-cli               unpack  redis-tools                   unit blackbox fleet race long rehearsal bench
+initdb                  unpack  postgresql,postgresql-client  unit blackbox fleet long rehearsal kubernetes bench
+pgbouncer               unpack  pgbouncer                     unit blackbox long
+etcd                    unpack  etcd-server                   unit blackbox fleet long kubernetes bench
+etcdctl                 unpack  etcd-client                   unit blackbox long bench
+knotd                   unpack  knot                          unit blackbox long
+influxd                 unpack  influxdb                      blackbox long bench
+victoria-metrics        unpack  victoria-metrics              blackbox long
+prometheus-alertmanager unpack  prometheus-alertmanager       unit blackbox long
+prometheus              unpack  prometheus                    blackbox long
+promtool                unpack  prometheus,promtool           long
+nginx                   unpack  nginx                         blackbox engines long rehearsal arm64 bench
+caddy                   unpack  caddy                         blackbox
+php                     unpack  php-cli                       long
+php-fpm                 unpack  php-fpm                       long
+haproxy                 unpack  haproxy                       blackbox long rehearsal bench
+mkfs.ext4               unpack  e2fsprogs                     root
+kcat                    install kcat                          unit blackbox long bench
+python3                 install python3                       unit blackbox long
+node                    install nodejs                        unit blackbox long lint console
+npm                     install npm                           blackbox long lint console
+curl                    install curl                          blackbox engines long install kubernetes
+openssl                 install openssl                       blackbox long kubernetes
+gtlsclient              install ngtcp2-client                 blackbox long
+gunicorn                install gunicorn                      blackbox long rehearsal bench
+rackup                  install ruby-rack,ruby-rackup         long
+htpasswd                install apache2-utils                 blackbox
+mkdocs                  install mkdocs-material               blackbox lint
+python3-django          install python3-django                blackbox long
+python3-boto3           install python3-boto3                 blackbox
+ip                      install iproute2                      root long install kubernetes bench
+wrk                     install wrk                           root bench
+gcc                     install gcc                           race
+/usr/include/stdlib.h   install libc6-dev                     race
+puma                    install puma                          long
+chromium                install chromium                      long console
+buildah                 install buildah                       install
+systemd-nspawn          install systemd-container             install
+logrotate               install logrotate                     install
+pgrep                   install procps                        install
+qemu-aarch64            install qemu-user                     arm64
+nft                     install nftables                      kubernetes
+h2load                  install nghttp2-client                bench
+mypy                    install mypy                          lint
+pyflakes3               install pyflakes3                     lint
+shellcheck              install shellcheck                    lint
+'
 
-packages=()
-for pair in "${wanted[@]}"; do
-  command -v "${pair%%:*}" >/dev/null || packages+=("${pair#*:}")
-done
-# Debian keeps PostgreSQL's server programs off the PATH.
-command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
-compgen -G '/usr/sbin/php-fpm*' >/dev/null || packages+=(php-fpm)
-# Newer releases have promtool in a package of its own.
-command -v promtool >/dev/null || packages+=('?name(^promtool$)')
-# Older releases of Ubuntu have no Caddy, and its tests are then skipped.
-command -v caddy >/dev/null || packages+=('?name(^caddy$)')
-# Debian installs Django and boto3 for its own Python, which need not be the first on the PATH.
-/usr/bin/python3 -c 'import django' 2>/dev/null || packages+=(python3-django)
-/usr/bin/python3 -c 'import boto3' 2>/dev/null || packages+=(python3-boto3)
-# The race detector links against the C library's headers.
-[[ -e /usr/include/stdlib.h ]] || packages+=(libc6-dev)
+is_present() {
+  command -v "$1" >/dev/null && return
+  case $1 in
+  /*) [[ -e $1 ]] ;;
+  python3-*) /usr/bin/python3 -c "import ${1#*-}" 2>/dev/null ;; # Debian's Python need not be the first on the PATH.
+  initdb) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null ;;
+  php-fpm) compgen -G '/usr/sbin/php-fpm*' >/dev/null ;;
+  *) false ;;
+  esac
+}
 
-if ((${#packages[@]} == 0)); then
-  echo "deps: nothing is missing"
-  exit 0
-fi
+# is_wanted succeeds if a requested suite is in the given list.
+is_wanted() {
+  local suite
+  for suite in "${suites[@]}"; do
+    [[ " all $1 " != *" $suite "* ]] || return 0
+  done
+  return 1
+}
 
 give_up() {
-  local package line="apt-get update && apt-get install --no-install-recommends"
-  for package in "${packages[@]}"; do
-    [[ $package != \?* ]] || package="'$package'"
-    line+=" $package"
-  done
-  printf 'deps: %s. To install the missing packages on Debian or Ubuntu, run as root:\n\n  %s\n\n' "$1" "$line" >&2
+  echo "deps: $1. To install them on Debian or Ubuntu, run as root: scripts/deps.sh $requested" >&2
   [[ -z ${CI:-} ]] || exit 1
   echo "deps: until then, the tests that need them are skipped" >&2
   exit 0
 }
 
-command -v apt-get >/dev/null || give_up "this system has no apt-get"
-apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq)
-if (($(id -u) != 0)); then
-  command -v sudo >/dev/null || give_up "you are not root, and this system has no sudo"
-  apt=(sudo "${apt[@]}")
+# Without NEEDRESTART_SUSPEND, Ubuntu restarts services after each installation.
+apt_as_root() {
+  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
+    apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=120 "$@"
+}
+
+# resolve prints those of the packages that this release has. It replaces a metapackage with its default version.
+resolve() {
+  local package
+  for package in "$@"; do
+    case $package in
+    postgresql* | php-*) LC_ALL=C apt-cache depends "$package" | sed -nE 's/^ *Depends: ((postgresql|php)\S*[0-9]\S*)$/\1/p' ;;
+    *) apt-cache show --no-all-versions "$package" 2>/dev/null | sed -n 's/^Package: //p' || true ;;
+    esac
+  done | sort -u
+}
+
+# libraries_of prints the shared libraries and the time zones that the packages depend on.
+libraries_of() {
+  apt-cache show --no-all-versions "$@" | sed -nE 's/^(Pre-)?Depends: //p' | sed 's/, /\n/g' |
+    sed -nE '/^libjs-/d; /^(lib|zlib|tzdata)/p'
+}
+
+# satisfy installs dependencies, unless that would upgrade a service, which restarts it.
+satisfy() {
+  local options=(satisfy --yes --no-remove --no-install-recommends) package
+  for package in $(apt-get --simulate "${options[@]}" "$@" | sed -nE 's/^Inst (\S+) \[.*/\1/p'); do
+    if dpkg-query --listfiles "$package" | grep -E '^/etc/init\.d/|/systemd/system/.*\.service$' >/dev/null; then
+      give_up "apt would upgrade $package and restart its service, so upgrade that package first"
+    fi
+  done
+  apt_as_root "${options[@]}" "$@" >/dev/null
+}
+
+unpack() {
+  local archive
+  downloads=$(mktemp -d) || return
+  trap 'rm -rf "$downloads"' EXIT
+  (cd "$downloads" && apt-get -qq -o Acquire::Retries=3 download "$@") || return
+  "${sudo[@]}" install -d "$servers/bin" "$servers/root" || return
+  for archive in "$downloads"/*.deb; do
+    "${sudo[@]}" dpkg-deb --extract "$archive" "$servers/root" || return
+  done
+}
+
+# publish puts an unpacked program on the tests' PATH. It is the last step, so the next run repeats an interrupted one.
+publish() {
+  local path
+  for path in "$servers"/root/{usr/bin,usr/sbin,sbin,usr/lib/postgresql/*/bin}/"$1"{,[0-9]*}; do
+    [[ -x $path ]] || continue
+    if [[ $1 == prometheus-alertmanager ]]; then
+      # It has no flag for the directory of its templates. The new path must be as long as the old one.
+      "${sudo[@]}" sed -i 's|/usr/share/prometheus/alertmanager|/opt/weir-tests/alertmanager-files|g' "$path" || return
+      "${sudo[@]}" ln -sfn root/usr/share/prometheus/alertmanager "$servers/alertmanager-files" || return
+    fi
+    "${sudo[@]}" ln -sf "$path" "$servers/bin/$1"
+    return
+  done
+  echo "deps: this release has no $1" >&2
+}
+
+requested=${*:?usage: scripts/deps.sh SUITE... | all}
+suites=("$@")
+sudo=(sudo)
+if (($(id -u) == 0)); then
+  sudo=()
+  if is_wanted "blackbox long"; then suites+=(root); fi
 fi
-echo "deps: the tests need ${packages[*]}; installing them with apt-get"
-"${apt[@]}" --version >/dev/null || give_up "you are not permitted to run apt-get"
-for try in 1 2 3; do
-  if "${apt[@]}" update && "${apt[@]}" install -y --no-install-recommends "${packages[@]}"; then
-    exit 0
+if is_wanted race-all; then suites+=(race unit); fi
+if is_wanted gateway-api; then suites+=(kubernetes); fi
+
+missing_tools=() tool_packages=()
+missing_servers=() server_packages=()
+while read -r program method list used_by; do
+  if [[ -z $program ]] || ! is_wanted "$used_by" || is_present "$program"; then
+    continue
   fi
-  echo "deps: attempt $try failed" >&2
-  sleep $((try * 5))
+  IFS=, read -ra packages <<<"$list"
+  if [[ $method == install ]]; then
+    missing_tools+=("$program")
+    tool_packages+=("${packages[@]}")
+  else
+    missing_servers+=("$program")
+    server_packages+=("${packages[@]}")
+  fi
+done <<<"$programs"
+((${#missing_tools[@]} + ${#missing_servers[@]} > 0)) || exit 0
+
+echo "deps: these tests need programs that are missing."
+((${#missing_tools[@]} == 0)) || echo "  To install with apt-get: ${missing_tools[*]}"
+((${#missing_servers[@]} == 0)) || echo "  To unpack into $servers, without their services: ${missing_servers[*]}"
+
+command -v apt-get >/dev/null || give_up "this system has no apt-get"
+apt_as_root --version >/dev/null 2>&1 || give_up "you are not root, and can't run apt-get through sudo"
+apt_as_root update || true # An unrelated source may be broken.
+
+mapfile -t dependencies < <(resolve "${tool_packages[@]}")
+mapfile -t archives < <(resolve "${server_packages[@]}")
+((${#dependencies[@]} + ${#archives[@]} > 0)) || give_up "apt knows none of their packages"
+if ((${#archives[@]} > 0)); then
+  unpack "${archives[@]}" || give_up "the servers could not be unpacked"
+  mapfile -t -O "${#dependencies[@]}" dependencies < <(libraries_of "${archives[@]}")
+fi
+satisfy "${dependencies[@]}" || give_up "apt-get failed"
+for program in "${missing_servers[@]}"; do
+  publish "$program" || give_up "$servers is not writable"
 done
-give_up "apt-get failed"

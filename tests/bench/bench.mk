@@ -4,6 +4,9 @@ BENCHFLAGS  ?=
 BEFORE      ?=
 BENCH   = bin/bench
 
+bench-tools bench-cores bench-redis bench-overload bench-hiccups bench-books bench-invoices: deps-bench
+bench-console: deps-console
+
 bench-tools: optimized
 	cd tests/bench && $(GO) build -o ../../$(BENCH) .
 

@@ -48,7 +48,9 @@ func (p *Postgres) program(name string) string {
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) > 0 {
 		return filepath.Join(filepath.Dir(found[len(found)-1]), name)
 	}
-	return need.Program(p.t, name)
+	initdb, err := filepath.EvalSymlinks(need.Program(p.t, "initdb"))
+	must(p.t, err)
+	return filepath.Join(filepath.Dir(initdb), name)
 }
 
 // Start starts a killed server, and waits until it accepts connections.

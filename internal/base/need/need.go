@@ -7,11 +7,41 @@ package need
 import (
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 )
 
 // RunVariable names an environment variable that has a new value in each run of tests/run.
 const RunVariable = "TEST_RUN_ID"
+
+// LongVariable names the environment variable that gives tests their full [Size].
+const LongVariable = "TEST_LONG"
+
+// The keys of the test attributes that tests/run reads for its summary. Other modules' tests write them out.
+const (
+	TargetAttribute = "target" // the make target that runs a skipped test
+	RepeatAttribute = "repeat" // the reason why a test repeats its measurement
+)
+
+// Debian keeps some programs off an ordinary user's PATH, and scripts/deps.sh unpacks servers into a directory of their own.
+// The tests' shell lines must find them too.
+func init() {
+	dirs := []string{os.Getenv("PATH"), "/usr/sbin", "/sbin", "/opt/weir-tests/bin"}
+	_ = os.Setenv("PATH", strings.Join(dirs, string(os.PathListSeparator))) // It fails only for an invalid name.
+}
+
+// Target skips a test that belongs to another make target. The summary counts all such tests in one line.
+func Target(t testing.TB, target string) {
+	t.Helper()
+	t.Attr(TargetAttribute, target)
+	t.Skip("run make " + target)
+}
+
+// Repeat announces that a test measures again because the machine was too busy. The summary lists each repeat.
+func Repeat(t testing.TB, why string) {
+	t.Helper()
+	t.Attr(RepeatAttribute, strings.Join(strings.Fields(why), " "))
+}
 
 // Long moves a test from `make test` and CI to `make test-long`, and skips it under -short.
 // Call it in the test function itself, because tests/run looks for the call there.
@@ -22,16 +52,23 @@ func Long(t testing.TB) {
 	}
 }
 
-// Program returns the path of a program. It also looks in the directories that Debian keeps off an ordinary user's PATH.
+// Size returns how much a test runs, such as its number of seeds: full in `make test-long`, and short elsewhere.
+// Call it in the test function itself, because tests/run looks for the call there.
+func Size[T any](short, full T) T {
+	if os.Getenv(LongVariable) != "" {
+		return full
+	}
+	return short
+}
+
+// Program returns the path of a program.
 func Program(t testing.TB, name string) string {
 	t.Helper()
-	for _, dir := range []string{"", "/usr/sbin/", "/sbin/"} {
-		if path, err := exec.LookPath(dir + name); err == nil {
-			return path
-		}
+	path, err := exec.LookPath(name)
+	if err != nil {
+		missing(t, name)
 	}
-	missing(t, name)
-	return ""
+	return path
 }
 
 // Python returns the path of an interpreter that can import the module.
@@ -54,5 +91,5 @@ func missing(t testing.TB, name string) {
 	if os.Getenv("CI") != "" {
 		stop = t.Fatalf
 	}
-	stop("%s is missing: `make deps` installs it, or prints the command", name)
+	stop("%s is missing: `make deps` installs it", name)
 }

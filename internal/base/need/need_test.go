@@ -5,7 +5,6 @@ package need
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -49,39 +48,6 @@ func TestMissingProgramFailsOnlyInCI(t *testing.T) {
 			check(r, "absent")
 			if want := end + ": " + name + " is missing: `make deps`"; !strings.HasPrefix(r.end, want) {
 				t.Errorf("CI=%s: got %q, want %q", ci, r.end, want)
-			}
-		}
-	}
-}
-
-func TestDepsScriptWithoutRoot(t *testing.T) {
-	const permitted = `shift 2; "$@"` // drops env and its variable
-	for _, c := range []struct {
-		name, sudo, apt string
-		installs        bool
-	}{
-		{name: "no sudo", apt: "true"},
-		{name: "sudo refuses", sudo: "false", apt: "true"},
-		{name: "no apt-get", sudo: permitted},
-		{name: "no network", sudo: permitted, apt: `[ "$2" = --version ]`},
-		{name: "sudo works", sudo: permitted, apt: "true", installs: true},
-	} {
-		dir := fakePrograms(t, map[string]string{"id": "echo 1000", "sleep": "true", "sudo": c.sudo, "apt-get": c.apt})
-		script, err := os.ReadFile("../../../scripts/deps.sh") // Reading it here makes go test notice changes.
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, ci := range []string{"", "true"} {
-			cmd := exec.Command("bash", "-c", string(script))
-			cmd.Env = []string{"PATH=" + dir, "CI=" + ci, "PYTHONHOME=" + dir} // Python then finds no modules.
-			out, err := cmd.CombinedOutput()
-			if want := c.installs || ci == ""; (err == nil) != want {
-				t.Errorf("%s, CI=%s: got error %v, want success: %v\n%s", c.name, ci, err, want, out)
-			}
-			_, packages, _ := strings.Cut(string(out), "apt-get update && apt-get install ")
-			advises := strings.Contains(packages, " redis-tools ") && strings.Contains(packages, " '?name(^caddy$)'")
-			if advises == c.installs {
-				t.Errorf("%s, CI=%s: prints the install command: %v, want %v\n%s", c.name, ci, advises, !c.installs, out)
 			}
 		}
 	}

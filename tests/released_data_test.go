@@ -20,10 +20,12 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"weir/internal/base/need"
 )
 
 // releases have left their data in testdata/released; write.sh there made it.
-var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349", "2298b16"}
+var releases = []string{"b332318", "c28d375", "1fe6e86", "d5005b3", "f0d251f", "c18e349", "2298b16", "2f15606"}
 
 // releasedBilling has the values that depend on when write.sh filled a release's billing directory.
 type releasedBilling struct {
@@ -37,6 +39,7 @@ var releasedBillings = []releasedBilling{
 	{"f0d251f", "2026-12", [3]string{"2026-12-31T15:46:07Z", "2026-12-31T15:46:08Z", "2026-12-31T15:46:10Z"}},
 	{"c18e349", "2027-01", [3]string{"2027-01-01T13:39:40Z", "2027-01-01T13:39:40Z", "2027-01-01T13:39:42Z"}},
 	{"2298b16", "2027-01", [3]string{"2027-01-02T12:34:15Z", "2027-01-02T12:34:15Z", "2027-01-02T12:34:17Z"}},
+	{"2f15606", "2027-01", [3]string{"2027-01-03T05:33:49Z", "2027-01-03T05:33:49Z", "2027-01-03T05:33:51Z"}},
 }
 
 // releasedCallers is what each caller spent of each policy, at gateways g1 and g2.
@@ -68,7 +71,8 @@ func TestReleasedData(t *testing.T) {
 	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < time.Minute {
 		time.Sleep(left + time.Second)
 	}
-	for _, release := range releases {
+	// The fleet suite, which CI runs, has all releases.
+	for _, release := range need.Size([]string{releases[0], releases[len(releases)-1]}, releases) {
 		t.Run(release, func(t *testing.T) {
 			t.Parallel()
 			stored := filepath.Join("testdata", "released", release)
@@ -101,22 +105,30 @@ func TestReleasedData(t *testing.T) {
 			openReleasedBilling(t, stored)
 		})
 	}
-	for release, month := range map[string]string{"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01", "2298b16": "2027-01"} {
+	for release, month := range map[string]string{
+		"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01", "2298b16": "2027-01", "2f15606": "2027-01",
+	} {
 		t.Run(release+"-credit", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCredit(t, release, month)
 		})
 	}
-	for _, release := range []string{"f0d251f", "c18e349", "2298b16"} {
+	for _, release := range []string{"f0d251f", "c18e349", "2298b16", "2f15606"} {
 		t.Run(release+"-abuse", func(t *testing.T) {
 			t.Parallel()
 			openReleasedAbuse(t, release)
 		})
 	}
-	for _, release := range []string{"c18e349", "2298b16"} {
+	for _, release := range []string{"c18e349", "2298b16", "2f15606"} {
 		t.Run(release+"-crowd", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCrowd(t, release)
+		})
+	}
+	for release, peak := range map[string]float64{"2f15606": 25.87} {
+		t.Run(release+"-demand", func(t *testing.T) {
+			t.Parallel()
+			openReleasedDemand(t, release, peak)
 		})
 	}
 }

@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # write.sh BINARY COMMIT stores what two gateways of a release leave on their disks and in Redis, and the whole data directory
 # of a third one that bills customers. A fourth one sells credit, and leaves its files and a dump of PostgreSQL.
-# A fifth one leaves penalties, distinct values and recent counts, and a sixth one many buckets. released_data_test.go opens them.
+# A fifth one leaves penalties, distinct values and recent counts, and a sixth one many buckets.
+# A seventh one leaves a pool's demand history and a posted default. released_data_test.go opens them.
+# shellcheck disable=SC2218 # Each part defines weir and call again, for its own gateway.
 set -euo pipefail
+PATH=$PATH:/opt/weir-tests/bin
 binary=$(realpath "$1")
 here=$(dirname "$(realpath "$0")")
 out=$here/$2
@@ -45,8 +48,8 @@ for n in 1 2; do
 done
 for key in $(redis-cli -p 9700 keys 'weir:*' | grep -v probe | sort); do
   case $key in
-  *}:w*) echo SET "$key" $(redis-cli -p 9700 get "$key") ;;
-  *) echo HSET "$key" $(redis-cli -p 9700 hgetall "$key") ;;
+  *'}:w'*) echo "SET $key $(redis-cli -p 9700 get "$key")" ;;
+  *) echo "HSET $key $(redis-cli -p 9700 hgetall "$key" | paste -sd ' ')" ;;
   esac
 done >"$out/redis.txt"
 
@@ -111,7 +114,7 @@ cp -r billing "$out"
 
 # A gateway that sells credit, with its stores in PostgreSQL. Releases before d5005b3 have no top-ups.
 [[ $("$binary" customers --help) == *cancel-top-up* ]] || exit 0
-programs=$(dirname "$(printf '%s\n' /usr/lib/postgresql/*/bin/initdb | tail -1)")
+programs=$(dirname "$(realpath "$(command -v initdb /usr/lib/postgresql/*/bin/initdb | tail -1)")")
 dsn="postgres://weir@127.0.0.1:9750/postgres?sslmode=disable"
 unprivileged=()
 mkdir postgres
@@ -124,7 +127,10 @@ fi
 start_postgres() {
   "${unprivileged[@]}" "$programs/postgres" -D postgres -h 127.0.0.1 -p 9750 -k '' >>postgres.log 2>&1 &
   postgres=$!
-  for _ in {1..100}; do "$programs/pg_isready" -qd "$dsn" && return || sleep 0.2; done
+  for _ in {1..100}; do
+    "$programs/pg_isready" -qd "$dsn" && return
+    sleep 0.2
+  done
   return 1
 }
 start_postgres
@@ -260,3 +266,40 @@ kill $gateway
 wait $gateway
 mkdir -p "$out/crowd"
 cp crowd/{buckets.state,secret} "$out/crowd"
+
+# A gateway with two days of a pool's demand, and a posted value that equals its default. Releases before 2f15606 keep neither.
+[[ $("$binary" forecast --help) == *pool* ]] || exit 0
+python3 - <<'UPSTREAM' 2>/dev/null &
+import http.server, time
+
+class Upstream(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        time.sleep(1)
+        self.send_response(204)
+        self.end_headers()
+
+http.server.ThreadingHTTPServer(("127.0.0.1", 9742), Upstream).serve_forever()
+UPSTREAM
+cat - "$here/demand.yaml" >demand.yaml <<CONFIG
+node: {name: demand, data_dir: demand}
+admin: {address: "127.0.0.1:9718"}
+listeners: [{name: web, address: "127.0.0.1:9728"}]
+CONFIG
+WEIR_REPLAY_CLOCK=2026-01-05T00:00:00Z "$binary" run -c demand.yaml >demand.log 2>&1 &
+gateway=$!
+sleep 3
+api=127.0.0.1:9718/api/v1
+next_hour() { curl -fsS -X POST $api/analytics/step; }
+
+curl -fsS $api/backpressure --json '{"circuit_breaker": {"failure_threshold": 10}}' >/dev/null
+for _ in 1 2; do
+  next_hour
+  "$binary" load --rate 30 --duration 8s http://127.0.0.1:9728/ >/dev/null
+  for _ in {1..23}; do next_hour; done
+  sleep 2 # The next sample stores the hour.
+done
+mkdir -p "$out/demand"
+"$binary" forecast --json --admin 127.0.0.1:9718 | grep '"demand": [1-9]' # The test needs this peak.
+kill $gateway
+wait $gateway
+cp demand/{analytics-replay.state,control.db} "$out/demand"

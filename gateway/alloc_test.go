@@ -73,7 +73,8 @@ func allocations(n int, f func()) float64 {
 		f()
 	}
 	runtime.GC()
-	for range 50 {
+	// Each core has a pool of its own, and allocates when it first gets a request.
+	for range 50 * runtime.GOMAXPROCS(0) {
 		f()
 	}
 	var rounds [3]uint64
@@ -173,7 +174,7 @@ usage: {by: [customer]}
 		t.Helper()
 		request, end := []byte("GET "+target+" HTTP/1.1\r\nHost: a\r\n"+field+"\r\n\r\n"), []byte("{}")
 		var last []byte
-		if n := allocations(500, func() { last = k.roundTrip(request, end) }); n > 0.05 || !strings.HasPrefix(string(last), "HTTP/1.1 200") {
+		if n := allocations(2000, func() { last = k.roundTrip(request, end) }); n > 0.05 || !strings.HasPrefix(string(last), "HTTP/1.1 200") {
 			t.Errorf("%s with %s: %v allocations per request, %q", target, field, n, last)
 		}
 	}

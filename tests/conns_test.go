@@ -192,7 +192,7 @@ routes: [{name: all, pool: up}]
 	if os.Getenv("WEIR_ENGINE") == "fasthttp" { // its connections keep their goroutines
 		most = 16 << 10
 	}
-	for range 12 { // the collector gives back over some seconds
+	for range 60 { // the collector gives back over some seconds
 		each = min(each, (w.rss()-before)/n)
 		if each <= most {
 			break

@@ -36,7 +36,7 @@ func (term terminal) command(ctx context.Context, line string) *exec.Cmd {
 		need.Program(term.t, match[1])
 	}
 	cmd := exec.CommandContext(ctx, "bash", "-c", line)
-	cmd.Dir, cmd.Env = term.dir, []string{"PATH=" + filepath.Dir(weirBin) + ":" + os.Getenv("PATH")}
+	cmd.Dir, cmd.Env = term.dir, []string{"PATH=" + filepath.Dir(weirBin) + ":" + os.Getenv("PATH"), "GOMAXPROCS=" + os.Getenv("GOMAXPROCS")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.WaitDelay = time.Second
 	return cmd

@@ -1,16 +1,26 @@
 package tests
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/lane"
 )
+
+// withOpenFiles returns a command for weir with a limit on open files. The number holds for one lane, and each further lane
+// gets the three files that it needs for itself.
+func withOpenFiles(files int) []string {
+	files += 3 * (lane.Count() - 1)
+	return []string{"sh", "-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), weirBin}
+}
 
 // TestDefaultConnectionsPerIP has open files for 2,400 connections. One address gets half of them.
 func TestDefaultConnectionsPerIP(t *testing.T) {
 	t.Parallel()
 	config := base + "\nlisteners: [{name: web, address: \"@web\"}]" + fixedRoute
-	w := startWeirAs(t, config, nil, "sh", "-c", `ulimit -n 3296; exec "$0" "$@"`, weirBin)
+	w := startWeirAs(t, config, nil, withOpenFiles(3296)...)
 	if _, n := held(t, w.addr("web"), 1210, "127.0.0.1"); n != 1200 {
 		t.Errorf("%d connections of one address are served, want 1200", n)
 	}

@@ -28,7 +28,7 @@ pools:
 routes: [{name: hung, match: {path: /hung}, pool: hung}, {name: well, pool: well}]
 `, connections, permits)
 	vars := map[string]string{"hung": hung.addr, "well": well.addr}
-	w = startWeirAs(t, config, vars, "sh", "-c", fmt.Sprintf(`ulimit -n %d; exec "$0" "$@"`, files), weirBin)
+	w = startWeirAs(t, config, vars, withOpenFiles(files)...)
 	return w, func() { close(released) }
 }
 

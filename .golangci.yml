@@ -1,5 +1,5 @@
 # golangci-lint v2. `make lint` runs it on the lines that are new since the last release.
-# `make lint-all` runs staticcheck and all of go vet. Those analyze every dependency, which takes too long for each change.
+# `make lint-all` runs staticcheck and all of go vet on the older code too.
 version: "2"
 
 linters:
@@ -23,9 +23,9 @@ linters:
   settings:
     govet:
       disable-all: true
-      enable: [appends, assign, atomic, bools, composites, copylocks, defers, errorsas, httpresponse, ifaceassert, nilfunc, shift,
-        sigchanyzer, slog, stdmethods, stringintconv, structtag, testinggoroutine, tests, timeformat, unmarshal, unreachable,
-        unusedresult, waitgroup]
+      enable: [appends, assign, atomic, bools, composites, copylocks, defers, errorsas, httpresponse, ifaceassert, lostcancel,
+        nilfunc, printf, shift, sigchanyzer, slog, stdmethods, stringintconv, structtag, testinggoroutine, tests, timeformat,
+        unmarshal, unreachable, unusedresult, waitgroup]
     errorlint: {comparison: false} # io.EOF comes unwrapped from the readers that compare it
     errcheck:
       exclude-functions:

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs golangci-lint on the lines that are new since a commit: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...
+# Runs golangci-lint on the lines that are new since a commit, and shellcheck on the scripts that have such lines.
+# Usage: scripts/lint-new.sh PACKAGE@VERSION COMMIT MODULE...
 # GOLANGCI_BIN names a binary to use, which saves building the package.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -21,11 +22,18 @@ if [ -z "${GOLANGCI_BIN:-}" ]; then
   GOLANGCI_BIN=$PWD/bin/golangci-lint
 fi
 
-# Only a package with a changed file can have new lines.
-changed=$({ git diff --name-only "$since" -- '*.go'; git ls-files --others --exclude-standard -- '*.go'; } | xargs -r dirname | sort -u)
+changed_files() {
+  git diff --name-only --diff-filter=d "$since" -- "$@"
+  git ls-files --others --exclude-standard -- "$@"
+}
 
-root=$(pwd -P)
 status=0
+echo shellcheck
+changed_files '*.sh' .ci/run | xargs -r -d '\n' shellcheck --external-sources || status=1
+
+# Only a package with a changed file can have new lines.
+changed=$(changed_files '*.go' | xargs -r dirname | sort -u)
+root=$(pwd -P)
 for module in "$@"; do
   mapfile -t packages < <("${GO:-go}" -C "$module" list -e -f '{{.Dir}}' ./... | xargs -d '\n' realpath |
     grep -Fx -f <(xargs -r realpath -m <<<"$changed"))

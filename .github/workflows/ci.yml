@@ -13,7 +13,7 @@ permissions:
 jobs:
   test:
     if: github.event_name != 'schedule'
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container: # .ci/run expects Debian. The tests of network namespaces and cgroups need the privileges.
       image: golang:1.26-bookworm
       options: --privileged --init
@@ -30,7 +30,7 @@ jobs:
       - run: .ci/run
 
   govulncheck:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4

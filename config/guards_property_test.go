@@ -28,6 +28,7 @@ import (
 
 	"weir/config"
 	"weir/gateway"
+	"weir/internal/base/need"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -302,7 +303,7 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 	eachValue(root, "", func(value *yaml.Node, path string) {
 		whole := *value
 		defer func() { *value = whole }()
-		spellings := []string{"null", `""`, "[]", "{}", "${EMPTY}", "${UNSET:-}"}
+		spellings := []string{"null", "[]", "${EMPTY}", `""`, "{}", "${UNSET:-}"}[:need.Size(3, 6)]
 		if strings.Contains(whole.Value, "/") {
 			spellings = append(spellings, "testdata/pki/empty.txt", "file:testdata/pki/empty.txt")
 		}

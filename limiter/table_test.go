@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"weir/internal/base/mono"
+	"weir/internal/base/need"
 )
 
 func TestChunkIsASizeClass(t *testing.T) {
@@ -26,6 +27,7 @@ func heap() int64 {
 }
 
 func TestBytesPerKey(t *testing.T) {
+	need.Long(t)
 	if raceEnabled {
 		t.Skip("measures memory on one goroutine")
 	}
@@ -71,10 +73,7 @@ func TestBytesPerKey(t *testing.T) {
 
 // A flood of fresh keys: memory stays in its bound, and keys that are limited stay limited.
 func TestFlood(t *testing.T) {
-	flood := 2_000_000
-	if testing.Short() || raceEnabled {
-		flood = 400_000 // still over twice the keys that fit
-	}
+	flood := need.Size(400_000, 2_000_000) // over twice the keys that fit
 	const limited, burst, maxBytes, period = 1000, 3, 8 << 20, time.Hour
 	f := func(spec Spec) {
 		t.Helper()

@@ -185,7 +185,7 @@ func TestSimulation(t *testing.T) {
 // TestRandomLosses draws upstreams that have lost capacity, and prints the rows of the report.
 func TestRandomLosses(t *testing.T) {
 	if os.Getenv("WEIR_PREDICT_FULL") == "" {
-		t.Skip("part of make bench-predict")
+		testneed.Target(t, "bench-predict")
 	}
 	type tally struct {
 		off, on, worse int

@@ -178,7 +178,7 @@ func TestGradientHasNoDips(t *testing.T) {
 		ws := simRun{
 			up: simUpstream{workers: workers, service: service}, load: 200 * float64(workers), tick: 20 * ms10,
 			warm: 6 * time.Second, lasts: time.Duration(max(3, 600/workers)) * time.Second,
-		}.seeds(t, 2)
+		}.seeds(t, need.Size(1, 2))
 		least, below := 1.0, 0
 		for _, w := range ws {
 			least = min(least, w.goodput())

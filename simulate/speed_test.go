@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 var reportFile = flag.String("report", "", "measure the speed and write it to this file")
@@ -28,7 +30,7 @@ func cpuTime() time.Duration {
 
 func TestSpeedReport(t *testing.T) {
 	if *reportFile == "" {
-		t.Skip("run make bench-simulate")
+		need.Target(t, "bench-simulate")
 	}
 	const copies = 20
 	dir, text := t.TempDir(), string(must(io.ReadAll(must(gzip.NewReader(bytes.NewReader(must(os.ReadFile(sites))))))))

@@ -112,7 +112,7 @@ func TestAccuracy(t *testing.T) {
 	need.Long(t)
 	a := runAccuracy(t)
 	if !a.offeredEnough() {
-		t.Log("the machine was too busy to offer 1.5 times the limits: once more")
+		need.Repeat(t, "the machine was too busy to offer 1.5 times the limits")
 		if a = runAccuracy(t); !a.offeredEnough() {
 			t.Fatal("less than 1.5 times the limits was offered, twice")
 		}

@@ -263,7 +263,7 @@ func TestLongControlBesideTheFirstRelease(t *testing.T) {
 	need.Long(t)
 	earlier := os.Getenv("WEIR_EARLIER_BINARY")
 	if earlier == "" {
-		t.Skip("part of make bench-control")
+		need.Target(t, "bench-control")
 	}
 	t.Parallel()
 	admitted := upgradeToRaft(t, earlier, "unreachable")

@@ -145,7 +145,7 @@ func TestLongCustomersBesideTheLastRelease(t *testing.T) {
 	need.Long(t)
 	released := os.Getenv("WEIR_RELEASED_BIN")
 	if released == "" {
-		t.Skip("part of make bench-customers")
+		need.Target(t, "bench-customers")
 	}
 	t.Parallel()
 	f := startKeyedFleet(t, nil, fmt.Sprintf("{postgres: %q, history: 40}", servers.StartPostgres(t).DSN), weirBin, weirBin, released)

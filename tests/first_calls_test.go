@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // The bodies of the first calls.
@@ -125,7 +127,8 @@ func TestFirstCallsOnEveryStarterFile(t *testing.T) {
 	term := terminal{t: t, dir: t.TempDir()}
 	term.run("weir init plain.yaml && weir init --fleet fleet.yaml", 0)
 	var all sync.WaitGroup // They mostly wait for the breaker's timeout.
-	for _, file := range []string{term.dir + "/plain.yaml", term.dir + "/fleet.yaml", "../config.example.yaml", "../examples/local/gateway.yaml"} {
+	files := []string{"../config.example.yaml", term.dir + "/plain.yaml", term.dir + "/fleet.yaml", "../examples/local/gateway.yaml"}
+	for _, file := range need.Size(files[:1], files) {
 		all.Go(func() {
 			t.Run(filepath.Base(file), func(t *testing.T) {
 				s := startStarter(t, readPage(t, file))

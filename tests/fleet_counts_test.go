@@ -107,7 +107,7 @@ func TestFleetSpendsAQuotaExactly(t *testing.T) {
 func TestFleetWithManyKeys(t *testing.T) {
 	need.Long(t)
 	if !inFull {
-		t.Skip("part of make soak-fleet")
+		need.Target(t, "soak-fleet")
 	}
 	const keys, idle = 100_000, 60 * time.Second
 	f := startQuotaFleet(t, 1000)
@@ -136,7 +136,7 @@ func TestFleetWithManyKeys(t *testing.T) {
 func TestFleetOfReplacedGateways(t *testing.T) {
 	need.Long(t)
 	if !inFull {
-		t.Skip("part of make soak-fleet")
+		need.Target(t, "soak-fleet")
 	}
 	const keys, replaced = 20_000, 100
 	f := startQuotaFleet(t, 1000)

@@ -230,7 +230,7 @@ func twice(t *testing.T, measure func() (problems []string, stall time.Duration)
 		problems, stall := measure()
 		t.Logf("a sender was kept from sending for %v at most", stall.Round(time.Millisecond))
 		if len(problems) > 0 && try == 0 && stall > 150*time.Millisecond {
-			t.Logf("once more: %s", strings.Join(problems, "; "))
+			need.Repeat(t, strings.Join(problems, "; "))
 			continue
 		}
 		for _, p := range problems {

@@ -15,7 +15,7 @@ import (
 func TestFleetTraffic(t *testing.T) {
 	need.Long(t)
 	if !inFull {
-		t.Skip("part of make soak-fleet")
+		need.Target(t, "soak-fleet")
 	}
 	const long = 12 * time.Second
 	for _, n := range []int{3, 5} {

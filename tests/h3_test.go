@@ -119,7 +119,7 @@ func isRefusedQUIC(err error) bool {
 func TestHTTP3LargeBodies(t *testing.T) {
 	t.Parallel()
 	need.Program(t, "gtlsclient")
-	large := make([]byte, 100_000_000)
+	large := make([]byte, need.Size(20_000_000, 100_000_000))
 	rand.NewChaCha8([32]byte{}).Read(large)
 	file := filepath.Join(t.TempDir(), "large")
 	if err := os.WriteFile(file, large, 0o600); err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 	"weir/usage"
 	"weir/usage/books"
@@ -41,7 +42,7 @@ Memory includes the pages read from ~usage.db~. ~BENCHFLAGS="-invoice-payers=N -
 
 func TestInvoiceSize(t *testing.T) {
 	if *invoiceReport == "" {
-		t.Skip("run make bench-invoices")
+		need.Target(t, "bench-invoices")
 	}
 	payers := *invoicePayers
 	load, _ := os.ReadFile("/proc/loadavg")

@@ -224,7 +224,7 @@ func (x incident) recovery(c *crowd) string {
 func TestLongIncidents(t *testing.T) {
 	need.Long(t)
 	if !overloadInFull {
-		t.Skip("part of make bench-overload")
+		need.Target(t, "bench-overload")
 	}
 	for _, x := range incidents {
 		t.Run(x.name, func(t *testing.T) {

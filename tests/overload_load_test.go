@@ -11,6 +11,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // crowd is an open-loop load of many clients: each request is sent when it is due, whatever became of those before, on a connection that is
@@ -393,7 +395,7 @@ func steadily(t *testing.T, scenario func(r *trial)) {
 	r := &trial{t: t}
 	scenario(r)
 	if len(r.problems) > 0 && r.busy != "" {
-		t.Logf("once more: %s %s", r.busy, strings.Join(r.problems, "; "))
+		need.Repeat(t, r.busy+": "+strings.Join(r.problems, "; "))
 		r = &trial{t: t}
 		scenario(r)
 		if len(r.problems) > 0 && r.busy != "" && !overloadInFull {

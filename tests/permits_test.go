@@ -432,6 +432,7 @@ func TestLongPermitsBesideAnOlderGateway(t *testing.T) {
 
 // TestAdaptiveSettingsMatchTheLastRelease checks that neither version, as coordinator, reports the same file as different.
 func TestAdaptiveSettingsMatchTheLastRelease(t *testing.T) {
+	need.Long(t)
 	released := servers.LastRelease(t)
 	const config = permitsConfig + `
 pools: [{name: db, endpoints: [{address: "127.0.0.1:1"}], connections: {max: 5000}}]

@@ -60,7 +60,7 @@ policies: [{name: p, algorithm: adaptive, limit: 60, burst: 20}]`}, onDay(0)...)
 func TestLongPredictDays(t *testing.T) {
 	need.Long(t)
 	if os.Getenv("WEIR_PREDICT_FULL") == "" {
-		t.Skip("part of make bench-predict")
+		need.Target(t, "bench-predict")
 	}
 	const service = 200 * time.Millisecond
 	for _, control := range []string{"limit", "gradient"} {

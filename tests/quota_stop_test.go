@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // pieces is what the endpoint below sends of each answer before it says nothing more.
@@ -93,7 +95,8 @@ func TestQuotaCutAtStop(t *testing.T) {
 					t.Errorf("exit %d, though answers were cut", code)
 				}
 				if try < 3 && strings.Contains(w.log.String(), "the disk has not responded") {
-					continue // others keep it busy
+					need.Repeat(t, "other tests kept the disk busy")
+					continue
 				}
 				if w = w.again(); 100_000_000-quotaLeft(w) != holders*pieces {
 					t.Errorf("%d bytes are counted, want %d", 100_000_000-quotaLeft(w), holders*pieces)

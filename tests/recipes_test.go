@@ -85,7 +85,7 @@ func (s *site) expect(times int, request string, status, want int, fields ...str
 	for i := range times {
 		resp := s.send(strings.ReplaceAll(request, "%d", strconv.Itoa(i)), append(fields, fmt.Sprint("X-Status: ", status))...)
 		if resp.StatusCode != want {
-			wrongCount(s.t, "%s: request %d of %d got %d, want %d", request, i+1, times, resp.StatusCode, want)
+			wrongCount(s.t, "%s: request %d of %d got %d, want %d: %v", request, i+1, times, resp.StatusCode, want, resp.Header)
 			break
 		}
 		last = resp.Header

@@ -214,6 +214,7 @@ func TestTokensInPostgres(t *testing.T) {
 }
 
 func TestLastReleaseReadsUsageWithTokens(t *testing.T) {
+	need.Long(t)
 	t.Parallel()
 	readTokenUsageAs(t, servers.LastRelease(t))
 }

@@ -9,13 +9,14 @@ import (
 
 	"weir/analytics/anomaly"
 	"weir/analytics/forecast"
+	"weir/internal/base/need"
 )
 
 var report = flag.String("report", "", "write the figures to this file")
 
 func TestReport(t *testing.T) {
 	if *report == "" {
-		t.Skip("run make bench-analytics")
+		need.Target(t, "bench-analytics")
 	}
 	var text []byte
 	line := func(format string, a ...any) { text = fmt.Appendf(text, format+"\n", a...) }

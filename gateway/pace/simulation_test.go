@@ -174,6 +174,7 @@ func TestSharedRatesSimulation(t *testing.T) {
 
 // Clients gain little by starting at all gateways at once, again and again.
 func TestPulses(t *testing.T) {
+	need.Long(t)
 	const total = "scope: cluster, download: 1MiB, total_download: 1MiB"
 	oneKey := func(int) client { return client{tenant: "a"} }
 	ownKeys := func(i int) client { return client{tenant: fmt.Sprint(i)} }

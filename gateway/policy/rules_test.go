@@ -13,6 +13,7 @@ import (
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
+	"weir/internal/base/need"
 	"weir/internal/fleet/escrow"
 	"weir/internal/fleet/penalty"
 	"weir/limiter"
@@ -272,10 +273,7 @@ func TestDistinctInParallel(t *testing.T) {
 
 // An attacker makes up a million names. The limit by name fills the memory, and every second name exceeds it.
 func TestMadeUpNamesStayWithinMemoryAndLiftNoPenalty(t *testing.T) {
-	names := 1_000_000
-	if testing.Short() || raceEnabled {
-		names = 100_000
-	}
+	names := need.Size(100_000, 1_000_000)
 	g := newRegistry(t, byUser+`node: {limiter_memory: 16MiB}
 policies:
   - {name: p, dimensions: [user], limit: 1, window: 1h, penalty: 1h}

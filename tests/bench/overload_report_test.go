@@ -16,6 +16,7 @@ var (
 // TestOverloadReport writes the report, with -overload-report and -overload-chart only.
 func TestOverloadReport(t *testing.T) {
 	if *overloadReport == "" || *overloadChart == "" {
+		t.Attr("target", "bench-overload")
 		t.Skip("part of make bench-overload")
 	}
 	opt := &options{repo: "../..", rounds: 5, out: *overloadReport, loadBefore: machine.LoadAverage()}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"weir/internal/base/need"
 	"weir/tests/fleetsim"
 )
 
@@ -154,7 +155,7 @@ var fleetTable = flag.String("fleet-table", "", "write the figures of every scen
 
 func TestFleetTable(t *testing.T) {
 	if *fleetTable == "" {
-		t.Skip("make fleet-table writes the table")
+		need.Target(t, "fleet-table")
 	}
 	var b strings.Builder
 	b.WriteString(tableHead)

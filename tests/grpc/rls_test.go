@@ -141,7 +141,7 @@ func awayFromMidnight() {
 func startRedis(t *testing.T) string {
 	// This module cannot import weir/internal/base/need, so it repeats that package's rule.
 	if _, err := exec.LookPath("redis-server"); err != nil && os.Getenv("CI") == "" {
-		t.Skip("redis-server is missing: `make deps` installs it, or prints the command")
+		t.Skip("redis-server is missing: `make deps` installs it")
 	}
 	port := fmt.Sprint(freePorts(t, 1)[0])
 	cmd := exec.Command("redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "", "--dir", t.TempDir())

@@ -98,6 +98,7 @@ func TestStreamsLeaveRoomForUnaryCalls(t *testing.T) {
 // TestLongCalls outlasts each default timeout, which takes over two minutes.
 func TestLongCalls(t *testing.T) {
 	if os.Getenv("TEST_LONG") == "" {
+		t.Attr("target", "test-long")
 		t.Skip("set TEST_LONG=1")
 	}
 	c := testgrpc.NewTestServiceClient(calls(t))

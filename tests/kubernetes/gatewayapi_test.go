@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -47,8 +49,8 @@ func provideGatewayAPI() error {
 // needGatewayAPI waits for the cluster, or skips the test. These tests run one at a time, because they measure times, stop the
 // controller and cut off the API server.
 func needGatewayAPI(t *testing.T) {
-	if os.Getenv(gatewayAPIVariable) == "" {
-		t.Skip(gatewayAPIVariable + " is not set: make test-gateway-api")
+	if os.Getenv(gatewayAPIVariable) == "" || !isEnabled() {
+		need.Target(t, "test-gateway-api")
 	}
 	if why := skipReason + noCluster; why != "" {
 		t.Skip(why)

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -21,7 +23,7 @@ const (
 
 	chart = "../../deploy/helm/weir"
 
-	installHint = "on Debian: apt-get install etcd-server nftables iproute2 postgresql; " +
+	installHint = "on Debian: scripts/deps.sh kubernetes; " +
 		"the others are in conda-forge's kubernetes-server, kubernetes-client, kubernetes-helm and coredns"
 )
 
@@ -36,9 +38,7 @@ func TestMain(m *testing.M) {
 		exitOn(enterContainer(spec))
 	}
 	switch {
-	case dir != "":
-	case os.Getenv(enabledVariable) == "":
-		skipReason = enabledVariable + " is not set: make test-kubernetes"
+	case dir != "", !isEnabled():
 	case missing("helm") != "":
 		skipReason = missing("helm")
 	default:
@@ -46,6 +46,8 @@ func TestMain(m *testing.M) {
 	}
 	m.Run()
 }
+
+func isEnabled() bool { return dir != "" || os.Getenv(enabledVariable) != "" }
 
 func exitOn(err error) {
 	if err != nil {
@@ -132,6 +134,9 @@ func runInNamespaces() error {
 
 // needHelm makes the test parallel, or skips it.
 func needHelm(t *testing.T) {
+	if !isEnabled() {
+		need.Target(t, "test-kubernetes")
+	}
 	if skipReason != "" {
 		t.Skip(skipReason)
 	}

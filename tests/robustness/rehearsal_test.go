@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 const (
@@ -42,7 +44,7 @@ var siteEvents = []siteEvent{
 func TestRehearsal(t *testing.T) {
 	days, first := number(t, "REHEARSALS", 0), number(t, "SEED", 1)
 	if days == 0 {
-		t.Skip("REHEARSALS is not set: make rehearsal")
+		need.Target(t, "rehearsal")
 	}
 	for seed := first; seed < first+days; seed++ {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 )
 
@@ -108,7 +109,7 @@ func TestRollingUpgrade(t *testing.T) {
 // prepare skips the test in a plain go test. Otherwise it builds the binary, before the compiler could starve a running fleet.
 func prepare(t *testing.T) {
 	if os.Getenv("SEEDS") == "" {
-		t.Skip("SEEDS is not set: make robustness")
+		need.Target(t, "robustness")
 	}
 	_, err := currentBinary()
 	must(t, err)

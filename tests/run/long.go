@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"weir/internal/base/need"
 )
 
 // findLong returns the packages that have long tests, and a pattern of those tests for -run or -skip.
@@ -38,6 +40,35 @@ func findLong(packages []string) (having []string, pattern string, err error) {
 		}
 	}
 	return slices.Compact(having), patternOf(names), nil
+}
+
+// findSized returns a job for each package with tests that call need.Size. It runs those tests at their full size.
+func findSized(packages []string) (jobs []job, err error) {
+	isSize := func(node ast.Node) bool {
+		selector, ok := node.(*ast.SelectorExpr)
+		return ok && strings.HasSuffix(types.ExprString(selector), "need.Size")
+	}
+	for _, pkg := range packages {
+		tests, err := testsIn(dirOf(pkg))
+		if err != nil {
+			return nil, err
+		}
+		var names []string
+		for _, test := range tests {
+			if slices.ContainsFunc(slices.Collect(ast.Preorder(test)), isSize) {
+				names = append(names, test.Name.Name)
+			}
+		}
+		if len(names) > 0 {
+			jobs = append(jobs, job{
+				packages: []string{pkg},
+				flags:    []string{"-run=" + patternOf(names)},
+				env:      []string{need.LongVariable + "=1"},
+				reruns:   startsProcess,
+			})
+		}
+	}
+	return jobs, nil
 }
 
 // testsIn returns the test functions of a directory.

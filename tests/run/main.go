@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // These black-box tests have suites of their own. Long tests say so themselves, with need.Long.
@@ -33,7 +35,8 @@ const (
 	socketSoak      = `^TestLongRawSockets$` // a long test whose subject is that of the engines suite
 
 	// These long tests are the fleet suite. The blackbox suite has the fleet's other mechanisms.
-	fleetTests      = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease)$`
+	fleetTests = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease|` +
+		`AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`
 )
 
@@ -51,7 +54,11 @@ var racedPackages = strings.Fields(`
 	gateway/upstream gateway/internal/preempt`)
 
 func main() {
-	r := &runner{out: os.Stdout, start: time.Now()}
+	r := &runner{out: os.Stdout, start: time.Now(), procs: os.Getenv("GOMAXPROCS")}
+	if cores := runtime.NumCPU(); runtime.GOMAXPROCS(0) > cores {
+		runtime.GOMAXPROCS(cores)
+		_ = os.Unsetenv("GOMAXPROCS") // Only the tests get it. More compilers than cores would just take more memory.
+	}
 	if err := runSuites(r, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "run:", err)
 		os.Exit(2)
@@ -108,10 +115,6 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
-	withProcesses, err := withCode(unit, startsProcess)
-	if err != nil {
-		return nil, err
-	}
 	propertyTests, err := findRaceSensitive(raced, "rapid")
 	if err != nil {
 		return nil, err
@@ -124,6 +127,10 @@ func findSuites() (map[string][]job, error) {
 	if err != nil {
 		return nil, err
 	}
+	sized, err := findSized(packages)
+	if err != nil {
+		return nil, err
+	}
 	// The quick suite skips the simulations and the property tests: with -short, rapid draws fewer cases than some require.
 	quick := without(unit, waiting)
 	slowTests, err := findRaceSensitive(quick, "rapid")
@@ -133,20 +140,21 @@ func findSuites() (map[string][]job, error) {
 
 	// Black-box tests mostly wait, so more of them run at once than there are cores.
 	blackbox := func(flags ...string) job {
-		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: everyPackage, binary: true}
+		return job{packages: []string{"./tests"}, flags: append(flags, "-count=1", "-parallel=10"), reruns: startsProcess, binary: true}
 	}
 	unitTests := func(packages []string, flags ...string) job {
 		atOnce := fmt.Sprint("-p=", runtime.GOMAXPROCS(0)+1) // some package is always waiting
-		hasProcesses := func(pkg string) bool { return slices.Contains(withProcesses, pkg) }
-		return job{packages: packages, flags: append(flags, atOnce), reruns: hasProcesses}
+		return job{packages: packages, flags: append(flags, atOnce), reruns: startsProcess}
 	}
 	robustness := func(seeds string, flags ...string) job {
-		j := job{packages: []string{"./tests/robustness"}, flags: append(flags, "-count=1"), reruns: everyPackage, binary: true}
+		j := job{packages: []string{"./tests/robustness"}, flags: append(flags, "-count=1"), reruns: startsProcess, binary: true}
 		j.env = []string{"SEEDS=" + seeds}
 		return j
 	}
 	rehearsal := robustness("", "-run=^TestRehearsal$", "-parallel=1")
 	rehearsal.env = []string{"REHEARSALS=2", "SEED=7"} // Seed 8 has both gradient and Redis.
+	fleet := blackbox("-run=" + fleetTests)
+	fleet.env = []string{need.LongVariable + "=1"}
 	fasthttp := blackbox("-run=" + connectionTests)
 	fasthttp.env = []string{"WEIR_ENGINE=fasthttp"}
 	portable := blackbox("-run=" + smokeTests)
@@ -166,7 +174,7 @@ func findSuites() (map[string][]job, error) {
 		"race":       {unitTests(raced, "-race", "-short", "-skip="+propertyTests)},
 		"race-all":   {unitTests(concurrent, "-race", "-skip="+slowSimulations+"|"+simulationTests.String())},
 		"blackbox":   {blackbox("-skip=" + longTests + "|" + installTest + "|" + arm64Test)},
-		"fleet":      {blackbox("-run=" + fleetTests), robustness("1", "-run="+robustnessTests, "-parallel=4")},
+		"fleet":      {fleet, robustness("1", "-run="+robustnessTests, "-parallel=4")},
 		"long":       {blackbox("-run=" + longTests), {packages: simulations}, simulated, counts, owners, robustness("3")},
 		"rehearsal":  {rehearsal},
 		"engines":    {fasthttp, portable, blackbox("-run=" + socketSoak)},
@@ -178,13 +186,12 @@ func findSuites() (map[string][]job, error) {
 		"controller":  {{dir: "controller", packages: []string{"./..."}}},
 		"gateway-api": {gatewayAPI},
 	}
+	suites["long"] = append(suites["long"], sized...)
 	for _, dir := range testModules() {
-		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: everyPackage})
+		suites["blackbox"] = append(suites["blackbox"], job{dir: dir, packages: []string{"./..."}, flags: []string{"-count=1"}, reruns: startsProcess})
 	}
 	return suites, nil
 }
-
-func everyPackage(string) bool { return true }
 
 // testModules returns the directories under tests/ that have tests and a go.mod of their own.
 func testModules() (dirs []string) {

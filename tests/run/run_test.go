@@ -24,21 +24,24 @@ func TestVerdicts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds test binaries")
 	}
+	always := func(testID) bool { return true }
 	for _, c := range []struct {
 		body   string // n counts the earlier runs
-		reruns func(string) bool
+		reruns func(testID) bool
 		green  bool
 		want   string
 	}{
-		{`if n == 0 { t.Fail() }`, everyPackage, true, "TestX failed once (output above), then passed 2 times alone"},
+		{`if n == 0 { t.Fail() }`, always, true, "TestX failed once (output above), then passed 2 times alone"},
 		{`if n == 0 { t.Fail() }`, nil, false, "FAILED:\n  m TestX"},
-		{`if n == 0 { t.Fail() }`, func(pkg string) bool { return pkg != "m" }, false, "FAILED:\n  m TestX"},
-		{`if n%2 == 0 { t.Fail() }`, everyPackage, false, "again when run alone"},
-		{`if n == 0 { t.Error("wrong count: 7 passed") }`, everyPackage, false, "a wrong count"},
-		{`if n == 0 { panic("oops") }`, everyPackage, false, "oops"},
-		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, everyPackage, false, "last words"},
-		{`nonsense()`, everyPackage, false, "undefined: nonsense"},
-		{`t.Log("once more: a stall"); t.SkipNow()`, everyPackage, true, "1 skipped, 1 flaky"},
+		{`if n == 0 { t.Fail() }`, func(id testID) bool { return id.name != "TestX" }, false, "FAILED:\n  m TestX"},
+		{`if n%2 == 0 { t.Fail() }`, always, false, "again when run alone"},
+		{`if n == 0 { t.Error("wrong count: 7 passed") }`, always, false, "a wrong count"},
+		{`if n == 0 { panic("oops") }`, always, false, "oops"},
+		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, always, false, "last words"},
+		{`nonsense()`, always, false, "undefined: nonsense"},
+		{`t.Attr("repeat", "a stall"); t.SkipNow()`, always, true, "1 skipped, 1 flaky"},
+		{`t.Attr("target", "bench"); t.SkipNow()`, nil, true, "1 tests. See make help-all and make help-bench.\n\nDONE 0 tests, 0 skipped"},
+		{`t.Error("cores:", os.Getenv("GOMAXPROCS"))`, nil, false, "cores: 3"},
 		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, nil, true, "  no caddy\n      m TestX/a\n"},
 	} {
 		dir := writeFiles(t, map[string]string{"go.mod": "module m\n", "x_test.go": `package m
@@ -49,7 +52,7 @@ func TestVerdicts(t *testing.T) {
 				os.WriteFile("runs", make([]byte, n+1), 0644)
 				` + c.body + "}"})
 		var out strings.Builder
-		r := &runner{out: &out}
+		r := &runner{out: &out, procs: "3"}
 		r.run(job{dir: dir, packages: []string{"."}, flags: []string{"-count=1"}, reruns: c.reruns})
 		if green := r.summarize(); green != c.green || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: green is %v, want %v and %q in\n%s", c.body, green, c.green, c.want, &out)
@@ -127,15 +130,14 @@ func TestRaceSensitive(t *testing.T) {
 }
 
 func TestPackagesAreChosenByTheirCode(t *testing.T) {
-	for source, want := range map[string][3]bool{
-		`func f() { go f() }`:      {true, true, false},
-		`func f() { group.Go(f) }`: {true, true, false},
-		`import "sync"`:            {false, true, false},
-		`import "os/exec"`:         {false, false, true},
-		`import "weir/tests/servers"; func f() { gone() }`: {false, false, true},
+	for source, want := range map[string][2]bool{
+		`func f() { go f() }`:      {true, true},
+		`func f() { group.Go(f) }`: {true, true},
+		`import "sync"`:            {false, true},
+		`func f() { gone() }`:      {false, false},
 	} {
 		t.Chdir(writeFiles(t, map[string]string{"a_test.go": "package p; " + source}))
-		for i, matches := range []func(ast.Node) bool{startsGoroutine, isConcurrent, startsProcess} {
+		for i, matches := range []func(ast.Node) bool{startsGoroutine, isConcurrent} {
 			having, err := withCode([]string{"weir"}, matches)
 			if got := len(having) == 1; got != want[i] || err != nil {
 				t.Errorf("%s: rule %d matches: %v, want %v (%v)", source, i, got, want[i], err)
@@ -168,5 +170,44 @@ func TestEachPatternMustMatchAPackage(t *testing.T) {
 	}
 	if _, err := matchingPackages(packages, []string{"a", "moved"}); err == nil {
 		t.Error("a pattern without a package is accepted")
+	}
+}
+
+func TestOnlyATestWithAProcessRunsAgain(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{
+		"a.go": `package p; func production() { exec.Command("x") }`,
+		"a_test.go": `package p
+			type server struct{}
+			func (s *server) start() { exec.Command("x") }
+			func newServer() *server { return nil }
+			type clock struct{}
+			func (clock) start() {}
+			var starters = []any{servers.StartRedis}
+
+			func TestDirect() { exec.CommandContext(ctx, "x") }
+			func TestMethod() { newServer().start() }
+			func TestTable() { use(starters) }
+			func TestPure() { production() }
+			func TestSameMethodName() { clock{}.start() }
+			func TestNotStarted() { start := newServer() }
+			func TestProxy() { servers.StartProxy(servers.DSN()) }`,
+	}))
+	for name, want := range map[string]bool{
+		"TestDirect": true, "TestMethod": true, "TestTable": true,
+		"TestPure": false, "TestSameMethodName": false, "TestNotStarted": false, "TestProxy": false,
+	} {
+		if got := startsProcess(testID{"weir", name}); got != want {
+			t.Errorf("%s starts a process: got %v, want %v", name, got, want)
+		}
+	}
+}
+
+func TestLongSuiteRunsTestsAtFullSize(t *testing.T) {
+	t.Chdir(writeFiles(t, map[string]string{
+		"a_test.go": "package p; func TestPlain() {}; func TestSeeds() { for range need.Size(1, 9) {} }",
+	}))
+	jobs, err := findSized([]string{"weir", "weir/empty"})
+	if err != nil || len(jobs) != 1 || fmt.Sprint(jobs[0].flags, jobs[0].env) != "[-run=^(TestSeeds)$] [TEST_LONG=1]" {
+		t.Errorf("got %+v and %v, want one job that runs TestSeeds with TEST_LONG", jobs, err)
 	}
 }

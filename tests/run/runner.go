@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -23,8 +24,8 @@ type job struct {
 	env             []string
 	binary          bool // its tests build weir
 
-	// reruns reports whether a package's failed tests run again, because they use real processes. If it is nil, failures are final.
-	reruns func(pkg string) bool
+	// reruns reports whether a failed test runs again. If it is nil, failures are final.
+	reruns func(testID) bool
 }
 
 const (
@@ -48,9 +49,12 @@ func (id testID) String() string { return strings.TrimSpace(id.pkg + " " + id.na
 type runner struct {
 	out           io.Writer
 	start         time.Time
+	procs         string             // GOMAXPROCS for the tests and their gateways, or empty
+	cpu           time.Duration      // CPU time of the current suite, without compiling
 	seconds       map[testID]float64 // of the top-level tests that ran
 	ran           map[testID]bool    // subtests too
 	skipped       map[testID]string  // the reason, for subtests too
+	elsewhere     map[testID]bool    // skipped tests that belong to another make target
 	flaky, failed []string
 	times         []string // of each suite
 }
@@ -60,11 +64,13 @@ func (r *runner) runSuite(name string, jobs []job) {
 	fmt.Fprintf(r.out, "\n== %s tests (%.0fs so far)\n", name, time.Since(r.start).Seconds())
 	began := time.Now()
 	var compiling time.Duration
+	r.cpu = 0
 	for _, j := range jobs {
 		compiling += j.compile()
 		r.run(j)
 	}
-	r.times = append(r.times, fmt.Sprintf("%-10s %4.0fs, of which compiling %3.0fs", name, time.Since(began).Seconds(), compiling.Seconds()))
+	r.times = append(r.times, fmt.Sprintf("%-10s %4.0fs, of which compiling %3.0fs; %4.0fs of CPU to link and test",
+		name, time.Since(began).Seconds(), compiling.Seconds(), r.cpu.Seconds()))
 }
 
 // compile fills the build cache for the job, and returns how long that took. Linking is left to go test, which also reports errors.
@@ -97,7 +103,7 @@ func (r *runner) run(j job) {
 		r.failed = append(r.failed, err.Error())
 	}
 	for _, id := range failures {
-		if err != nil || j.reruns == nil || !j.reruns(id.pkg) || len(failures) > maxFlaky {
+		if err != nil || j.reruns == nil || !j.reruns(id) || len(failures) > maxFlaky {
 			r.failed = append(r.failed, id.String())
 			continue
 		}
@@ -111,6 +117,24 @@ func (r *runner) run(j job) {
 	}
 }
 
+// command returns a call of go test.
+func (r *runner) command(j job, args []string) *exec.Cmd {
+	cmd := exec.Command("go", "test", "-json", "-vet=off", "-timeout=45m") // make lint runs vet
+	cmd.Dir = j.dir
+	cmd.Stderr = os.Stderr
+	cmd.Env = append(cmd.Environ(), j.env...)
+	cmd.Env = append(cmd.Env, fmt.Sprint(need.RunVariable, "=", r.start.UnixNano()))
+	if r.procs != "" {
+		// Unlike the variable, this flag is part of the key of a cached result.
+		cmd.Args = append(cmd.Args, "-exec=env GOMAXPROCS="+r.procs)
+		// Some tests compile programs themselves.
+		flags, _ := goOutput("env", "GOFLAGS") // go test reports the same error
+		cmd.Env = append(cmd.Env, fmt.Sprintf("GOFLAGS=-p=%d %s", runtime.GOMAXPROCS(0), strings.Join(flags, " ")))
+	}
+	cmd.Args = append(cmd.Args, args...)
+	return cmd
+}
+
 // goTest runs go test, prints a line for each package and the output of failed tests, and returns those tests. The error
 // reports what no rerun can excuse: a build failure, wrong count, panic, data race or timeout, or a pattern that matches no test.
 func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
@@ -118,11 +142,9 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 		r.seconds = map[testID]float64{}
 		r.ran = map[testID]bool{}
 		r.skipped = map[testID]string{}
+		r.elsewhere = map[testID]bool{}
 	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-vet=off", "-timeout=45m"}, args...)...) // make lint runs vet
-	cmd.Dir, cmd.Stderr = j.dir, os.Stderr
-	cmd.Env = append(cmd.Environ(), j.env...)
-	cmd.Env = append(cmd.Env, fmt.Sprint(need.RunVariable, "=", r.start.UnixNano()))
+	cmd := r.command(j, args)
 	stdout, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -136,6 +158,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	for events := json.NewDecoder(stdout); events.More(); {
 		var e struct {
 			Action, Package, Test, Output string
+			Key, Value                    string // a test attribute
 			Elapsed                       float64
 		}
 		if err := events.Decode(&e); err != nil {
@@ -150,6 +173,10 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 		if e.Test != "" {
 			matched = true
 			switch text := strings.TrimSpace(e.Output); {
+			case e.Key == need.TargetAttribute:
+				r.elsewhere[exact] = true
+			case e.Key == need.RepeatAttribute:
+				r.flaky = append(r.flaky, fmt.Sprintf("%s measured again: %s", exact, e.Value))
 			case e.Action == "skip":
 				r.skipped[exact] = lastLogged[exact]
 			case e.Action == "pass" || e.Action == "fail":
@@ -164,10 +191,6 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 			continue
 		case e.Action == "output" && !strings.HasPrefix(e.Output, "=== ") && !strings.Contains(e.Output, "--- PASS"):
 			output[id] = append(lines, e.Output)
-			// A measurement that repeats itself because the machine stalled logs these words.
-			if _, why, ok := strings.Cut(e.Output, ": once more: "); ok {
-				r.flaky = append(r.flaky, fmt.Sprintf("%s %s measured twice: %s", e.Package, e.Test, strings.TrimSpace(why)))
-			}
 			continue
 		case subtest || e.Action != "pass" && e.Action != "fail" && e.Action != "skip":
 			continue
@@ -203,6 +226,7 @@ func (r *runner) goTest(j job, args []string) (failures []testID, fatal error) {
 	if err := cmd.Wait(); err != nil && len(failures) == 0 && fatal == nil {
 		fatal = fmt.Errorf("go test in ./%s: %w", j.dir, err)
 	}
+	r.cpu += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	if !matched && fatal == nil {
 		fatal = fmt.Errorf("go test %s found no test to run: correct its pattern in tests/run", strings.Join(args, " "))
 	}
@@ -216,7 +240,7 @@ var logPosition = regexp.MustCompile(`^\S+\.go:\d+: ?`)
 func (r *runner) skipsByReason() (lines []string, total int) {
 	tests := map[string][]string{}
 	for id, message := range r.skipped {
-		if !r.ran[id] {
+		if !r.ran[id] && !r.elsewhere[id] {
 			reason := cmp.Or(logPosition.ReplaceAllString(message, ""), "no reason given")
 			tests[reason] = append(tests[reason], id.String())
 			total++
@@ -249,6 +273,10 @@ func (r *runner) summarize() bool {
 	section("Suites", r.times)
 	section("Slowest", slowest)
 	section("Skipped", reasons)
+	maps.DeleteFunc(r.elsewhere, func(id testID, _ bool) bool { return r.ran[id] })
+	if n := len(r.elsewhere); n > 0 {
+		fmt.Fprintf(r.out, "\nLeft to other targets: %d tests. See make help-all and make help-bench.\n", n)
+	}
 	section("Needed a second run; please find the cause", r.flaky)
 	section("FAILED", r.failed)
 	fmt.Fprintf(r.out, "\nDONE %d tests, %d skipped, %d flaky, %d failures in %.0fs\n",

@@ -53,8 +53,6 @@ func isConcurrent(node ast.Node) bool {
 	return startsGoroutine(node) || isImport(node, "sync", "sync/atomic")
 }
 
-func startsProcess(node ast.Node) bool { return isImport(node, "os/exec", "weir/tests/servers") }
-
 func isImport(node ast.Node, paths ...string) bool {
 	spec, ok := node.(*ast.ImportSpec)
 	return ok && slices.Contains(paths, strings.Trim(spec.Path.Value, `"`))

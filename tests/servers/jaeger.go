@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"weir/internal/base/need"
 )
 
 // Jaeger keeps traces in memory. Addr serves its query API.
@@ -17,7 +19,7 @@ type Jaeger struct {
 func StartJaeger(t testing.TB) *Jaeger {
 	binary := os.Getenv("JAEGER_BIN")
 	if binary == "" {
-		t.Skip("run make test-jaeger")
+		need.Target(t, "test-jaeger")
 	}
 	j := &Jaeger{newProcess(t), map[string]string{"http": freeAddr(t), "grpc": freeAddr(t)}}
 	must(t, os.WriteFile(filepath.Join(j.dir, "jaeger.yaml"), fmt.Appendf(nil, `

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/tests/servers"
 	"weir/usage"
 	"weir/usage/books"
@@ -40,7 +41,7 @@ PostgreSQL %s runs on the same machine, with 8 MB of shared buffers and without 
 
 func TestReport(t *testing.T) {
 	if *reportPath == "" {
-		t.Skip("run make bench-books")
+		need.Target(t, "bench-books")
 	}
 	load, _ := os.ReadFile("/proc/loadavg")
 	cpu, _ := os.ReadFile("/proc/cpuinfo")

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/internal/fleet/rpc"
 	"weir/usage"
 	"weir/usage/books"
@@ -207,9 +208,7 @@ func TestOversizedPartDoesNotHoldBackTheOthers(t *testing.T) {
 // TestLongRun has the 1,000 tenants and 20 routes of make bench-books for 120 days. To save time, each day's traffic
 // is in one hour, which leaves the size of the daily totals as it is.
 func TestLongRun(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it writes 200 MB")
-	}
+	need.Long(t) // It writes 200 MB.
 	const days = 120
 	rows := make([]usage.Row, 1000*20)
 	var perDay int64

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 func TestTakeDoesNotAllocate(t *testing.T) {
@@ -33,6 +35,7 @@ func liveHeap() int64 {
 }
 
 func TestBytesOfAKey(t *testing.T) {
+	need.Long(t)
 	for _, c := range []struct {
 		name                  string
 		kind                  Kind

@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 // Keys have an own limit that never renews and is topped up. Through orderly operations, each gets exactly what was bought.
@@ -112,6 +114,7 @@ func endlessNode(keys int, budget *testBudget) (*Node, *Table) {
 }
 
 func TestMillionKeysThatNeverRenew(t *testing.T) {
+	need.Long(t)
 	keys := 1_000_000
 	if testing.Short() {
 		keys /= 10

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/shaping"
 )
 
@@ -87,7 +88,7 @@ func useOfEndpoints(t *testing.T, workers int, load float64, hints bool) (goodpu
 }
 
 func TestGatewaysAvoidEndpointsThatOthersHaveFilled(t *testing.T) {
-	for _, workers := range []int{1, 5} {
+	for _, workers := range need.Size([]int{1}, []int{1, 5}) {
 		with, _ := useOfEndpoints(t, workers, 2, true)
 		without, _ := useOfEndpoints(t, workers, 2, false)
 		if with < 95 || without > 92 {

@@ -57,7 +57,7 @@ func awaitEvenPermits(w *world) {
 // At any other moment, a gateway's part is the permits that the others don't hold.
 func TestFailureAtAnyMomentCostsOnlyWhatIsHeld(t *testing.T) {
 	for _, f := range failures {
-		for seed := range uint64(6) {
+		for seed := range need.Size[uint64](2, 6) {
 			simulate(t, seed, fixed(20), ms, func(w *world) {
 				s := overloaded(w, queues, usual)
 				victim := w.gateways[seed%2] // the coordinator, or its successor
@@ -79,7 +79,7 @@ func TestFailureAtAnyMomentCostsOnlyWhatIsHeld(t *testing.T) {
 // A failed gateway may cost a fifth of the permits for 3 s, which is 20 of 99 points of goodput in that time, and nothing afterwards.
 func TestFailureCostsOnlyItsPart(t *testing.T) {
 	for _, f := range failures {
-		for _, victim := range []int{0, 1, 3} {
+		for _, victim := range need.Size([]int{0}, []int{0, 1, 3}) {
 			t.Run(fmt.Sprint(f.name, " ", victim), func(t *testing.T) {
 				simulate(t, 1, fixed(20), ms, func(w *world) {
 					s := overloaded(w, queues, usual)
@@ -101,7 +101,7 @@ func TestFailureCostsOnlyItsPart(t *testing.T) {
 }
 
 func TestPausedGatewayReturns(t *testing.T) {
-	for _, victim := range []int{0, 2} {
+	for _, victim := range need.Size([]int{0}, []int{0, 2}) {
 		for _, pause := range []time.Duration{30 * ms, 400 * ms, 10 * time.Second} {
 			simulate(t, 1, fixed(20), ms, func(w *world) {
 				s := overloaded(w, queues, usual)

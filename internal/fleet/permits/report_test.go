@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"weir/internal/base/need"
 )
 
 var reportFile = flag.String("report", "", "write the simulation's tables to this file")
@@ -23,7 +25,7 @@ in percentage points. No run exceeded a fixed limit. Repeat with ` + "`make over
 // TestReport writes the report of make overload-table, and judges all its runs.
 func TestReport(t *testing.T) {
 	if *reportFile == "" {
-		t.Skip("run make overload-table")
+		need.Target(t, "overload-table")
 	}
 	var out strings.Builder
 	out.WriteString(reportHead)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"weir/internal/base/need"
 	"weir/internal/observe/pathgroup"
 )
 
@@ -274,7 +275,7 @@ func TestHeavyTailsRaiseNoAlertInADay(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, rate := range []int{1, 3, 10, 50} {
 		r := newRig()
-		for step := range 24 * 60 * minute {
+		for step := range need.Size(2, 24) * 60 * minute {
 			var flows []flow
 			for range random.IntN(2*rate + 1) {
 				f := served(1, 1).after(time.Duration(float64(100*ms) * math.Exp(1.5*random.NormFloat64())))

@@ -1,5 +1,5 @@
 # golangci-lint v2. `make lint` runs it on the lines that are new since the last release.
-# `make lint-all` runs staticcheck and all of go vet on the older code too.
+# `make lint-all` runs staticcheck and all of go vet on all code. With staticcheck, CI would take over 25 minutes.
 version: "2"
 
 linters:

@@ -28,7 +28,6 @@ import (
 
 	"weir/config"
 	"weir/gateway"
-	"weir/internal/base/need"
 	"weir/telemetry"
 	"weir/tls"
 )
@@ -303,7 +302,7 @@ func TestEmptyValuesOpenNothing(t *testing.T) {
 	eachValue(root, "", func(value *yaml.Node, path string) {
 		whole := *value
 		defer func() { *value = whole }()
-		spellings := []string{"null", "[]", "${EMPTY}", `""`, "{}", "${UNSET:-}"}[:need.Size(3, 6)]
+		spellings := []string{"null", `""`, "[]", "{}", "${EMPTY}", "${UNSET:-}"}
 		if strings.Contains(whole.Value, "/") {
 			spellings = append(spellings, "testdata/pki/empty.txt", "file:testdata/pki/empty.txt")
 		}

@@ -3,7 +3,7 @@
 # It uses sudo unless it runs as root. A failure is an error only if the variable CI is set.
 #
 # Debian enables and starts a server when it installs one. So servers are only unpacked, into a directory of their own,
-# and apt installs just their libraries. No script of a server's package ever runs, also not after an interruption.
+# and apt installs just their libraries. No script of a server's package ever runs, even if this one is interrupted.
 set -euo pipefail
 umask 022
 
@@ -26,7 +26,7 @@ victoria-metrics        unpack  victoria-metrics              blackbox long
 prometheus-alertmanager unpack  prometheus-alertmanager       unit blackbox long
 prometheus              unpack  prometheus                    blackbox long
 promtool                unpack  prometheus,promtool           long
-nginx                   unpack  nginx                         blackbox engines long rehearsal arm64 bench
+nginx                   unpack  nginx                         blackbox engines long rehearsal install arm64 bench
 caddy                   unpack  caddy                         blackbox
 php                     unpack  php-cli                       long
 php-fpm                 unpack  php-fpm                       long
@@ -37,7 +37,7 @@ python3                 install python3                       unit blackbox long
 node                    install nodejs                        unit blackbox long lint console
 npm                     install npm                           blackbox long lint console
 curl                    install curl                          blackbox engines long install kubernetes
-openssl                 install openssl                       blackbox long kubernetes
+openssl                 install openssl                       blackbox long install kubernetes
 gtlsclient              install ngtcp2-client                 blackbox long
 gunicorn                install gunicorn                      blackbox long rehearsal bench
 rackup                  install ruby-rack,ruby-rackup         long
@@ -141,7 +141,7 @@ publish() {
   for path in "$servers"/root/{usr/bin,usr/sbin,sbin,usr/lib/postgresql/*/bin}/"$1"{,[0-9]*}; do
     [[ -x $path ]] || continue
     if [[ $1 == prometheus-alertmanager ]]; then
-      # It has no flag for the directory of its templates. The new path must be as long as the old one.
+      # It has no flag for the directory of its templates, so this edits the executable. Both paths must have the same length.
       "${sudo[@]}" sed -i 's|/usr/share/prometheus/alertmanager|/opt/weir-tests/alertmanager-files|g' "$path" || return
       "${sudo[@]}" ln -sfn root/usr/share/prometheus/alertmanager "$servers/alertmanager-files" || return
     fi
@@ -188,7 +188,10 @@ apt_as_root update || true # An unrelated source may be broken.
 
 mapfile -t dependencies < <(resolve "${tool_packages[@]}")
 mapfile -t archives < <(resolve "${server_packages[@]}")
-((${#dependencies[@]} + ${#archives[@]} > 0)) || give_up "apt knows none of their packages"
+if ((${#dependencies[@]} + ${#archives[@]} == 0)); then
+  [[ ${missing_tools[*]}${missing_servers[*]} != caddy ]] || exit 0 # Older releases of Ubuntu lack it, and it is optional.
+  give_up "apt knows none of their packages"
+fi
 if ((${#archives[@]} > 0)); then
   unpack "${archives[@]}" || give_up "the servers could not be unpacked"
   mapfile -t -O "${#dependencies[@]}" dependencies < <(libraries_of "${archives[@]}")

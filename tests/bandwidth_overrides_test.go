@@ -80,7 +80,7 @@ func TestOverridesCanBeSeen(t *testing.T) {
 
 func TestLongTotalHoldsBesideAReleaseWithoutOverrides(t *testing.T) {
 	need.Long(t)
-	released := servers.LastRelease(t)
+	released := servers.Release(t, "2298b16")
 	f := startShapedFleetWith(t, withLink(sharedShapingConfig, goldLink))
 	vars := map[string]string{"node": "earlier", "seeds": f.nodes[0].vars["seeds"], "key": fleetKey}
 	f.nodes = append(f.nodes, startWeirAs(t, strings.Replace(f.config, goldLink, plainLink, 1), vars, released))

@@ -433,7 +433,15 @@ func TestLongPermitsBesideAnOlderGateway(t *testing.T) {
 // TestAdaptiveSettingsMatchTheLastRelease checks that neither version, as coordinator, reports the same file as different.
 func TestAdaptiveSettingsMatchTheLastRelease(t *testing.T) {
 	need.Long(t)
-	released := servers.LastRelease(t)
+	shareAdaptiveLimitWith(t, servers.LastRelease(t))
+}
+
+func TestLongAdaptiveSettingsMatchAnEarlierRelease(t *testing.T) {
+	need.Long(t)
+	shareAdaptiveLimitWith(t, servers.Release(t, "2298b16"))
+}
+
+func shareAdaptiveLimitWith(t *testing.T, released string) {
 	const config = permitsConfig + `
 pools: [{name: db, endpoints: [{address: "127.0.0.1:1"}], connections: {max: 5000}}]
 backpressure: {concurrency: {algorithm: gradient, min: 8, scope: cluster}}

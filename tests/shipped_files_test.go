@@ -19,9 +19,9 @@ func ownHost(t *testing.T, file string) terminal {
 
 func TestReadmeOnOneGateway(t *testing.T) {
 	t.Parallel()
-	need.Program(t, "wrk")
 	_, file := readmeFiles(t)
 	term := ownHost(t, file)
+	need.Program(t, "wrk")
 	term.start("weir run", "msg=ready")
 	section := regexp.MustCompile(`(?s)## One gateway.*## Three hosts`).FindString(readPage(t, "../README.md"))
 	command := func(program string) string {

@@ -4,7 +4,8 @@ BENCHFLAGS  ?=
 BEFORE      ?=
 BENCH   = bin/bench
 
-bench-tools bench-cores bench-redis bench-overload bench-hiccups bench-books bench-invoices: deps-bench
+bench-tools bench-cores bench-redis bench-overload bench-hiccups bench-books bench-invoices bench-sizing: deps-bench
+soak-fleet soak-overload: deps-bench
 bench-console: deps-console
 
 bench-tools: optimized

@@ -34,7 +34,7 @@ const (
 	smokeTests      = `^Test(Wire|Routes|Limited|Admin|PolicyAPI|CacheHit|Tunnel|ALPN|JWT)$`
 	socketSoak      = `^TestLongRawSockets$` // a long test whose subject is that of the engines suite
 
-	// These long tests are the fleet suite. The blackbox suite has the fleet's other mechanisms.
+	// These tests, at their full size, are the fleet suite. The blackbox suite has the fleet's other mechanisms.
 	fleetTests = `^Test(FleetSpendsAQuotaExactly|LongBucketsThroughARollback|LongControlMixedVersions|LongFleetBandwidthWithEarlierRelease|` +
 		`AdaptiveSettingsMatchTheLastRelease|LastReleaseReadsUsageWithTokens|ReleasedData)$`
 	robustnessTests = `^Test(Robustness|RollingUpgrade|OrderlyOperations)$`

@@ -11,7 +11,7 @@ import (
 )
 
 // processStarter matches the functions of other packages that start a process.
-var processStarter = regexp.MustCompile(`^(exec\.Command(Context)?|servers\.(Start\w+|NewKafka))$`)
+var processStarter = regexp.MustCompile(`^(exec\.Command(Context)?|servers\.Start\w+)$`)
 
 // inProcessServer matches processStarter, but starts only goroutines.
 const inProcessServer = "servers.StartProxy"

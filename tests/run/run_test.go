@@ -40,7 +40,7 @@ func TestVerdicts(t *testing.T) {
 		{`if n == 0 { t.Log("last words"); os.Exit(1) }`, always, false, "last words"},
 		{`nonsense()`, always, false, "undefined: nonsense"},
 		{`t.Attr("repeat", "a stall"); t.SkipNow()`, always, true, "1 skipped, 1 flaky"},
-		{`t.Attr("target", "bench"); t.SkipNow()`, nil, true, "1 tests. See make help-all and make help-bench.\n\nDONE 0 tests, 0 skipped"},
+		{`t.Attr("target", "bench"); t.SkipNow()`, nil, true, "targets: 1. See make help-all and make help-bench.\n\nDONE 0 tests, 0 skipped"},
 		{`t.Error("cores:", os.Getenv("GOMAXPROCS"))`, nil, false, "cores: 3"},
 		{`t.Run("a", func(t *testing.T) { t.Parallel(); t.Skip("no caddy") }); t.Log("more")`, nil, true, "  no caddy\n      m TestX/a\n"},
 	} {

@@ -125,7 +125,7 @@ func (r *runner) command(j job, args []string) *exec.Cmd {
 	cmd.Env = append(cmd.Environ(), j.env...)
 	cmd.Env = append(cmd.Env, fmt.Sprint(need.RunVariable, "=", r.start.UnixNano()))
 	if r.procs != "" {
-		// Unlike the variable, this flag is part of the key of a cached result.
+		// This flag also keeps go test from reusing a result that had another number of cores.
 		cmd.Args = append(cmd.Args, "-exec=env GOMAXPROCS="+r.procs)
 		// Some tests compile programs themselves.
 		flags, _ := goOutput("env", "GOFLAGS") // go test reports the same error
@@ -275,7 +275,7 @@ func (r *runner) summarize() bool {
 	section("Skipped", reasons)
 	maps.DeleteFunc(r.elsewhere, func(id testID, _ bool) bool { return r.ran[id] })
 	if n := len(r.elsewhere); n > 0 {
-		fmt.Fprintf(r.out, "\nLeft to other targets: %d tests. See make help-all and make help-bench.\n", n)
+		fmt.Fprintf(r.out, "\nTests left to other targets: %d. See make help-all and make help-bench.\n", n)
 	}
 	section("Needed a second run; please find the cause", r.flaky)
 	section("FAILED", r.failed)

@@ -114,11 +114,7 @@ func endlessNode(keys int, budget *testBudget) (*Node, *Table) {
 }
 
 func TestMillionKeysThatNeverRenew(t *testing.T) {
-	need.Long(t)
-	keys := 1_000_000
-	if testing.Short() {
-		keys /= 10
-	}
+	keys := need.Size(100_000, 1_000_000)
 	heap := func() int64 {
 		var m runtime.MemStats
 		runtime.GC()

@@ -66,7 +66,7 @@ func TestAgainstOneLimiter(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the scenarios are slow, and run on one goroutine")
 	}
-	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SEEDS"), "13"))
+	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SEEDS"), "13")) // The next has 100 gateways, and takes longer than all these.
 	if err != nil {
 		t.Fatal(err)
 	}

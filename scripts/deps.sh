@@ -17,6 +17,9 @@ programs='
 redis-server            unpack  redis-server,redis-tools      unit blackbox fleet race long rehearsal bench
 redis-cli               unpack  redis-tools                   unit blackbox fleet race long rehearsal bench
 initdb                  unpack  postgresql,postgresql-client  unit blackbox fleet long rehearsal kubernetes bench
+psql                    unpack  postgresql-client             blackbox
+pg_dump                 unpack  postgresql-client             blackbox
+pg_restore              unpack  postgresql-client             blackbox
 pgbouncer               unpack  pgbouncer                     unit blackbox long
 etcd                    unpack  etcd-server                   unit blackbox fleet long kubernetes bench
 etcdctl                 unpack  etcd-client                   unit blackbox long bench

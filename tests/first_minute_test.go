@@ -29,7 +29,7 @@ func isolatedTerminal(t *testing.T) terminal {
 }
 
 // shellPrograms matches the programs from scripts/deps.sh that the manual's commands and the tests' shell lines call.
-var shellPrograms = regexp.MustCompile(`\b(curl|nginx|openssl|promtool|python3|redis-cli) `)
+var shellPrograms = regexp.MustCompile(`\b(curl|nginx|openssl|pg_dump|pg_restore|promtool|psql|python3|redis-cli) `)
 
 func (term terminal) command(ctx context.Context, line string) *exec.Cmd {
 	for _, match := range shellPrograms.FindAllStringSubmatch(line, -1) {

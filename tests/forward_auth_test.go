@@ -214,7 +214,11 @@ func testRecipe(t *testing.T, program proxyProgram) {
 	ask(429, "GET", "/paid/c", key)
 	ask(400, "GET", "/staff", "X-Groups: admins")
 	ask(400, "GET", "/open/a", "X-Groups: admins")
-	if !program.isNginx() { // which drops such a name
+
+	// nginx and recent versions of Caddy drop such a name. Otherwise weir must refuse it.
+	resp, echoed, err := tryFetch(client, "GET", "http://"+address+"/open/a", "", "X_Groups: admins", "Host: shop.test")
+	noError(t, err)
+	if wasDropped := resp.StatusCode == 200 && !strings.Contains(echoed, "admins"); !wasDropped {
 		ask(400, "GET", "/open/a", "X_Groups: admins")
 	}
 	h, _ = ask(401, "GET", "/browser", "Origin: https://app.test")

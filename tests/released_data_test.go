@@ -71,9 +71,14 @@ func TestReleasedData(t *testing.T) {
 	if left := time.Until(time.Now().Truncate(24 * time.Hour).Add(24 * time.Hour)); left < time.Minute {
 		time.Sleep(left + time.Second)
 	}
-	// The fleet suite, which CI runs, has all releases.
-	for _, release := range need.Size([]string{releases[0], releases[len(releases)-1]}, releases) {
-		t.Run(release, func(t *testing.T) {
+	chosen := need.Size([]string{releases[0], releases[len(releases)-1]}, releases) // CI runs all, in the fleet suite.
+	open := func(release, part string, test func(*testing.T)) {
+		if slices.Contains(chosen, release) {
+			t.Run(release+part, test)
+		}
+	}
+	for _, release := range releases {
+		open(release, "", func(t *testing.T) {
 			t.Parallel()
 			stored := filepath.Join("testdata", "released", release)
 			data := t.TempDir()
@@ -100,7 +105,7 @@ func TestReleasedData(t *testing.T) {
 		})
 	}
 	for _, stored := range releasedBillings {
-		t.Run(stored.release+"-billing", func(t *testing.T) {
+		open(stored.release, "-billing", func(t *testing.T) {
 			t.Parallel()
 			openReleasedBilling(t, stored)
 		})
@@ -108,25 +113,25 @@ func TestReleasedData(t *testing.T) {
 	for release, month := range map[string]string{
 		"d5005b3": "2026-12", "f0d251f": "2026-12", "c18e349": "2027-01", "2298b16": "2027-01", "2f15606": "2027-01",
 	} {
-		t.Run(release+"-credit", func(t *testing.T) {
+		open(release, "-credit", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCredit(t, release, month)
 		})
 	}
 	for _, release := range []string{"f0d251f", "c18e349", "2298b16", "2f15606"} {
-		t.Run(release+"-abuse", func(t *testing.T) {
+		open(release, "-abuse", func(t *testing.T) {
 			t.Parallel()
 			openReleasedAbuse(t, release)
 		})
 	}
 	for _, release := range []string{"c18e349", "2298b16", "2f15606"} {
-		t.Run(release+"-crowd", func(t *testing.T) {
+		open(release, "-crowd", func(t *testing.T) {
 			t.Parallel()
 			openReleasedCrowd(t, release)
 		})
 	}
 	for release, peak := range map[string]float64{"2f15606": 25.87} {
-		t.Run(release+"-demand", func(t *testing.T) {
+		open(release, "-demand", func(t *testing.T) {
 			t.Parallel()
 			openReleasedDemand(t, release, peak)
 		})

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"weir/internal/base/lane"
 )
 
 // startWithHungPool starts a gateway whose route /hung gets no response until release is called.
@@ -104,9 +106,9 @@ func TestLackOfFilesMarksNoEndpointDown(t *testing.T) {
 
 func TestRefusedUploadsFreeTheirFiles(t *testing.T) {
 	t.Parallel()
-	w, release := startWithHungPool(t, 256, 1000, 1000)
+	w, release := startWithHungPool(t, 512, 1000, 1000)
 	defer release()
-	for i := range 115 {
+	for i := range 230 + 2*(lane.Count()-1) { // A lane may not have opened its own files yet.
 		dial(t, w.addr("web")).send("POST /hung HTTP/1.1\r\nHost: a.test\r\nContent-Length: 300000\r\n\r\n" + strings.Repeat("x", 70_000))
 		if r := w.get(t, "/", "Connection: close").read(10*time.Second, false); r.status != 200 {
 			t.Fatalf("beside %d uploads, the healthy pool's client got %d %s (%v)", i, r.status, r.body, r.err)

@@ -98,11 +98,30 @@ function resultOf({ location, title, text }, score) {
   return { location, title: escaped(title), text: escaped(text), score, terms: {} };
 }
 
+/**
+ * @param {string} html
+ * @returns {string}
+ */
+function plainText(html) {
+  const text = html.replace(/<[^>]*>/g, '');
+  return text.replaceAll('&lt;', '<').replaceAll('&gt;', '>').replaceAll('&amp;', '&');
+}
+
+/**
+ * In version 9 of the theme, entries are HTML, and a page's own entry is its introduction. In version 8, it repeats all sections.
+ * @param {Entry[]} entries
+ * @returns {Entry[]}
+ */
+function sectionsOf(entries) {
+  const isHTML = entries.some(entry => entry.text.startsWith('<p>'));
+  if (!isHTML) return entries.filter(entry => entry.location.includes('#'));
+  return entries.map(entry => ({ ...entry, title: plainText(entry.title), text: plainText(entry.text) }));
+}
+
 /** @param {Entry[]} entries */
 function load(entries) {
-  for (const entry of entries) {
-    const [path, anchor] = entry.location.split('#');
-    if (!anchor) continue; // The entry for a whole page repeats its sections.
+  for (const entry of sectionsOf(entries)) {
+    const [path] = entry.location.split('#');
     const sections = pages.get(path) ?? [];
     sections.push({ ...entry, titleWords: normalize(entry.title), textWords: normalize(entry.text) });
     pages.set(path, sections);

@@ -232,7 +232,7 @@ func TestClockChanges(t *testing.T) {
 		hours      int
 	}{
 		{"Europe/Berlin", "2026-03-29", 23 * 60, 23},
-		{"America/Havana", "2026-11-01", 25 * 60, 25},
+		{"America/Havana", "2025-11-02", 25 * 60, 25},
 		{"America/Santiago", "2026-04-04", 25 * 60, 25},
 		{"Australia/Lord_Howe", "2026-04-05", 24*60 + 30, 25},
 		{"Asia/Kathmandu", "2026-01-01", 24 * 60, 24},

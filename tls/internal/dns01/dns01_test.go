@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -40,9 +41,9 @@ func TestUpdatesAtKnot(t *testing.T) {
 			t.Errorf("the check of %s does not tell its values apart", name)
 		}
 	}
-	o.KeyName = "unknown"
-	for name, want := range map[string]string{"a.weir.test.": "BADKEY", "a.elsewhere.test.": "has no zone"} {
-		if err := New(o, quiet).Publish(ctx, []Record{{name, "one"}}); err == nil || !strings.Contains(err.Error(), want) {
+	o.KeyName = "unknown" // Knot 3.2 answers BADKEY, and 3.4 NOTAUTH.
+	for name, want := range map[string]string{"a.weir.test.": "(BADKEY|NOTAUTH): check key_name", "a.elsewhere.test.": "has no zone"} {
+		if err := New(o, quiet).Publish(ctx, []Record{{name, "one"}}); err == nil || !regexp.MustCompile(want).MatchString(err.Error()) {
 			t.Errorf("%s: %v, want %s", name, err, want)
 		}
 	}

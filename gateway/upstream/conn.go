@@ -49,7 +49,6 @@ type Conn struct {
 
 	// HTTP/1 only.
 	home     *idleConns
-	lane     int // index of the idle list that it returns to
 	head     http1.Head
 	peeker   *conn.Peeker
 	idler    *conn.IdleReader // nil with TLS

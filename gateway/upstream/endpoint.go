@@ -38,7 +38,8 @@ type Endpoint struct {
 
 	mu         sync.Mutex
 	dialing    *linkDial
-	spareAfter mono.Time // earliest time for dialing a link that no request needs
+	inDoubt    *atomic.Bool // flag of the newest link
+	spareAfter mono.Time    // earliest time for dialing a link that no request needs
 	linkGauge  lane.Gauge
 	uncounted  int // streams that linkGauge lacks, minus all those of the current links
 	closed     bool
@@ -72,13 +73,11 @@ func (e *Endpoint) GetFor(request connector, now mono.Time, fresh, careful bool)
 			return c, err
 		}
 	}
-	index := e.idle.pickLane()
 	for !fresh {
-		c := e.idle.pop(index)
+		c := e.idle.pop()
 		if c == nil {
 			break
 		}
-		c.lane = index
 		if c.hasExpired(now, d) || c.identity != d.identity || e.isStale(c, now, careful) {
 			c.Close() //nolint:errcheck // nothing to do about it
 			continue
@@ -109,7 +108,7 @@ func (e *Endpoint) isStale(c *Conn, now mono.Time, careful bool) bool {
 		if now.Sub(max(c.since, c.emptyAt)) <= peekAfter {
 			return false
 		}
-		e.idle.lookAhead(c.lane, now)
+		e.idle.lookAhead(now)
 	}
 	return c.peeker.Stale()
 }
@@ -143,7 +142,6 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 	}
 	c := &Conn{Conn: conn.Conn{Conn: nc, Final: d.tls != nil}, home: &e.idle, peeker: conn.NewPeeker(raw), identity: d.identity}
 	c.Dialed = true
-	c.lane = e.idle.pickLane()
 	c.rd = http1.NewReader(&c.Conn)
 	if d.tls == nil {
 		c.UseRaw(raw)
@@ -156,7 +154,7 @@ func (e *Endpoint) newConn(d *Dial, nc net.Conn) (*Conn, error) {
 func (e *Endpoint) Idle() int { return e.idle.count() }
 
 // Expire closes HTTP/1 connections that have been idle too long. HTTP/2 connections do that themselves. It also spreads a busy
-// endpoint over several lanes, so call it a few times a second.
+// endpoint's streams over several connections, so call it a few times a second.
 func (e *Endpoint) Expire(now mono.Time) {
 	e.idle.expire(now)
 	e.fitLinks(now)

@@ -21,6 +21,7 @@ type site struct {
 	hanging  []*Conn
 
 	accepted atomic.Int32
+	conns    sync.Map    // the server's connections, by the client's address
 	refuses  atomic.Bool // new connections are closed at once
 	mu       sync.Mutex
 	used     map[string]bool // addresses of the connections that requests have used
@@ -34,6 +35,10 @@ func newSite(t *testing.T, protocol string, cores, maxConns int) *site {
 		switch {
 		case r.Header.Get("Hang") != "":
 			<-r.Context().Done()
+		case r.Header.Get("Break") != "":
+			c, _ := s.conns.Load(r.RemoteAddr)
+			c.(net.Conn).Close()
+			return
 		case r.Header.Get("Go-Away") != "":
 			w.Header().Set("Connection", "close")
 		}
@@ -46,6 +51,7 @@ func newSite(t *testing.T, protocol string, cores, maxConns int) *site {
 			return
 		}
 		s.accepted.Add(1)
+		s.conns.Store(c.RemoteAddr().String(), c)
 		if s.refuses.Load() {
 			c.Close()
 		}
@@ -207,7 +213,7 @@ func TestLowerMaxRetiresLinks(t *testing.T) {
 	}
 }
 
-func TestLanesBorrowBeforeTheyDial(t *testing.T) {
+func TestOneClientKeepsToOneConnection(t *testing.T) {
 	const clients = 5
 	s := newSite(t, "http1", 32, clients)
 	for range 3 {
@@ -218,13 +224,20 @@ func TestLanesBorrowBeforeTheyDial(t *testing.T) {
 		all.Wait()
 		s.tick()
 	}
-	lists := len(s.endpoint.idle.lists())
-	if accepted := int(s.accepted.Load()); lists != 16 || accepted > clients || s.endpoint.Idle() != accepted {
-		t.Errorf("%d lists keep %d of %d connections, want 16 lists with all, and at most %d", lists, s.endpoint.Idle(), accepted, clients)
+	if accepted := int(s.accepted.Load()); accepted > clients || s.endpoint.Idle() != accepted {
+		t.Errorf("the endpoint keeps %d of %d connections, want all, and at most %d", s.endpoint.Idle(), accepted, clients)
 	}
-	s.tick()
 	if used := s.send(100); used != 1 {
-		t.Errorf("once quiet, the endpoint uses %d connections, want 1", used)
+		t.Errorf("right after a peak, one client uses %d connections, want 1", used)
+	}
+}
+
+// BenchmarkLockHeld measures both of a request's visits to the idle connections.
+func BenchmarkLockHeld(b *testing.B) {
+	idle := idleConns{dial: new(atomic.Pointer[Dial]), conns: []*Conn{{}}}
+	idle.dial.Store(&Dial{idle: 1})
+	for b.Loop() {
+		idle.put(idle.pop())
 	}
 }
 
@@ -259,5 +272,33 @@ func TestSpareLinkThatEndsAtOnceCausesAPause(t *testing.T) {
 	s.tick()
 	if got := s.accepted.Load(); got != 4 {
 		t.Errorf("the server got %d connections, want 4, and then a pause", got)
+	}
+}
+
+func TestBrokenLinkRetiresTheOthers(t *testing.T) {
+	s := busySite(t)
+	s.tick()
+	old := *s.endpoint.links.Load()
+	if !old[1].Reserve() {
+		t.Fatal("the second link takes no stream")
+	}
+	c := newStream(s.endpoint.o.Dial.Load(), old[1], false)
+	must(t, c.Send(post(0, "Break", "1"), nil, nil, true))
+	for old[1].Usable() {
+		runtime.Gosched()
+	}
+	c.Release(false)
+
+	s.send(1)
+	for i, l := range old {
+		if l.Usable() {
+			t.Errorf("link %d still takes streams", i)
+		}
+	}
+	if _, running := old[0].Streams(); running != len(s.hanging) {
+		t.Errorf("%d streams of a retired link go on, want %d", running, len(s.hanging))
+	}
+	if newest := (*s.endpoint.links.Load())[0]; newest.inDoubt.Load() {
+		t.Error("the new link is in doubt too")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/base/lane"
@@ -22,6 +23,21 @@ import (
 type link struct {
 	*h2.Client
 	identity string
+	inDoubt  *atomic.Bool // flag of all links that were open together, set when one of them breaks
+}
+
+// isCurrent reports whether l should get new streams. Whatever has broken another link, such as a load balancer's failover, has
+// probably broken l too, and only a failed request would show that.
+func (l link) isCurrent(d *Dial) bool { return l.identity == d.identity && !l.inDoubt.Load() }
+
+// doubtFlag returns the inDoubt flag for a new link.
+func (e *Endpoint) doubtFlag() *atomic.Bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.inDoubt == nil || e.inDoubt.Load() {
+		e.inDoubt = new(atomic.Bool)
+	}
+	return e.inDoubt
 }
 
 // linkDial is a link being dialed on behalf of all requests that need one.
@@ -63,7 +79,7 @@ func (e *Endpoint) getStream(request connector, now mono.Time, d *Dial) (*Conn, 
 	if e.speaksHTTP1(d, now) {
 		return nil, nil
 	}
-	if l, ok := e.pickLink(); ok && l.identity == d.identity && l.Reserve() {
+	if l, ok := e.pickLink(); ok && l.isCurrent(d) && l.Reserve() {
 		return newStream(d, l, false), nil
 	}
 	c, dial, isMine := e.reserveStream(now, d, false)
@@ -174,10 +190,12 @@ func (e *Endpoint) dialLink(ctx context.Context, d *Dial) (*Conn, error) {
 // startLink starts HTTP/2 on nc, and reserves its first stream. It waits for the endpoint's settings, because an earlier request
 // might exceed them.
 func (e *Endpoint) startLink(ctx context.Context, d *Dial, nc net.Conn) (link, error) {
-	l := link{identity: d.identity, Client: h2.NewClient(nc, &h2.ClientOptions{
+	l := link{identity: d.identity, inDoubt: e.doubtFlag()}
+	l.Client = h2.NewClient(nc, &h2.ClientOptions{
 		Streams: linkStreams, Limits: Limits, ControlFrames: linkFrames,
 		HeadTimeout: linkHead, IdleTimeout: d.idleTimeout, Quiet: linkQuiet, Dead: linkDead,
-	})}
+		Broken: l.inDoubt,
+	})
 	go func() {
 		if why, by := l.Serve(); why != h2.NoFlood {
 			if suppressed, ok := e.o.Floods.Allow(mono.Now()); ok {
@@ -239,7 +257,7 @@ func (e *Endpoint) retireLocked(test func(index int, l link) bool) {
 func (e *Endpoint) pruneLocked(d *Dial, now mono.Time) {
 	e.retireLocked(func(_ int, l link) bool {
 		if l.Usable() {
-			return l.identity != d.identity
+			return !l.isCurrent(d)
 		}
 		if opened, _ := l.Streams(); opened < fewStreams && e.linkLanes.Load() > 1 {
 			e.spareAfter = now.Add(sparePause)

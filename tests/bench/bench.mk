@@ -24,7 +24,7 @@ bench-cores: $(if $(WEIR_BIN),,optimized) ## requests a second on 1, 2, 4 and mo
 	$(BENCH) cores -weir "$(or $(WEIR_BIN),bin/weir)" -rounds 3 -duration 4s -out docs/bench/cores.md $(BENCHFLAGS)
 
 bench-locks: ## time for each request under the locks that a whole gateway or fleet shares, for docs/sizing.md (about 1 min)
-	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./internal/fleet/keyowner ./internal/fleet/permits ./shaping
+	$(GO) test -p 1 -run '^$$' -bench '^BenchmarkLockHeld' -benchtime 3s ./tests/sizingsim ./internal/fleet/keyowner ./internal/fleet/permits ./shaping ./gateway/upstream
 
 bench-reload: bench-tools ## 10,000 routes and 1,000 policies reloaded under load, from one file and from 1,000 → docs/bench/reload.md
 	$(BENCH) reload -rounds 8 -duration 4s -out docs/bench/reload.md $(BENCHFLAGS)

@@ -19,6 +19,9 @@ import (
 var everywhere = map[string]string{
 	"telemetry.(*AccessLog).put": "the log is one ordered file; the lock covers only the copy of a finished line",
 	"usage.(*Meter).Add":         "usage is exact, and all anonymous requests of a route have one account",
+
+	"gateway/upstream.(*idleConns).pop": "a few clients must keep to the newest connections",
+	"gateway/upstream.(*idleConns).put": "the same list",
 }
 
 type scenario struct {

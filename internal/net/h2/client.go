@@ -4,13 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )
 
-// ClientOptions configure a connection to a server. All fields are required.
+// ClientOptions configure a connection to a server. All fields but Broken are required.
 type ClientOptions struct {
 	Streams       int           // concurrent streams, even if the server allows more
 	Limits        http1.Limits  // of a response's heads together, as HTTP/1 text; longer ones end the stream, much longer ones the connection
@@ -19,6 +20,10 @@ type ClientOptions struct {
 	Quiet         time.Duration // silence with open streams before the server is pinged
 	Dead          time.Duration // the longest wait for the ping's reply, and the shortest for a stalled write
 	ControlFrames int           // burst of control frames from the server; see floodgate
+
+	// Broken is a flag that the connection sets if it ends without a GOAWAY after it has carried a stream. It does so before any
+	// stream learns of the end.
+	Broken *atomic.Bool
 }
 
 // Client is the client's end of one connection. A request is a [Call].
@@ -280,7 +285,13 @@ func (c *Client) lessLocked() {
 	c.leaveLocked()
 }
 
-func (c *Client) overLocked(err error) error { return fmt.Errorf("%w: %w", errConnOver, err) }
+func (c *Client) overLocked(err error) error {
+	isOrderly := c.gone != nil || err == errIdle || err == errDone
+	if !isOrderly && c.next > 1 && c.o.Broken != nil {
+		c.o.Broken.Store(true)
+	}
+	return fmt.Errorf("%w: %w", errConnOver, err)
+}
 
 // resetError says with what code a stream was reset.
 type resetError Code

@@ -36,8 +36,8 @@ pools:
     # Further requests then wait in weir's queue instead of overloading the server.
     #connections: {max: 32}
 
-    # After ten server errors in a row, a circuit breaker gives the server a pause of 30 s.
-    #breaker: {statuses: [500-599]}
+    # After ten failures in a row, on several pages, a circuit breaker gives the server a pause of 30 s.
+    #breaker: {failure_threshold: 10}
 
 # The first route that matches gets the request. weir explain URL shows which one that is.
 routes:

@@ -2,7 +2,6 @@ package balancer
 
 import (
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,7 @@ type BreakerConfig struct {
 	MaxTimeout        time.Duration // limit on the doubling
 	HalfOpen          int           // concurrent trials while half-open
 
-	// GuardsLast lets a pool shut out its last endpoint, once the failures in a row span three paths.
+	// GuardsLast lets a pool shut out its last endpoint, once the failures in a row span three paths. See [Lease.SetPage].
 	GuardsLast bool
 	// Plain applies the breaker to every endpoint and path, even if the endpoint is not the cause. See [Lease.CountAsFailure].
 	Plain bool
@@ -98,7 +97,7 @@ type Breaker struct {
 	failedAt  mono.Time     // time of the last failure that counted
 	early     bool          // the last opening was by fewer
 	brief     bool          // the last opening lasts trialEvery at most
-	paths     []uint32      // up to widePaths different ones among the failures in a row
+	span      failureSpan
 }
 
 // NewBreaker returns a closed breaker. changed may be nil. It runs after each transition, on the goroutine that caused it; wait is
@@ -166,7 +165,7 @@ func (b *Breaker) Report(gen uint32, success bool, now mono.Time) {
 	b.mu.Lock()
 	g, s, n = unpackBreaker(b.word.Load())
 	if g == gen {
-		b.paths = b.paths[:0]
+		b.span.reset()
 	}
 	closed := false
 	switch {
@@ -195,9 +194,11 @@ type failure struct {
 	spare       bool // it must not open
 	brief       bool // it opens for trialEvery at most
 
-	isLast bool   // no other endpoint can take the requests
-	isLost bool   // the connection broke, as in a restart
-	path   uint32 // hash of the request's path
+	isLast bool         // no other endpoint can take the requests
+	isLost bool         // the connection broke, as in a restart
+	path   uint32       // hash of the request's path
+	page   uint32       // see Lease.SetPage
+	served *servedPages // the pool's pages, or nil
 
 	begun mono.Time // start of the attempt if a burst counts once, or 0
 }
@@ -205,16 +206,13 @@ type failure struct {
 // burstLength is the longest time in which the failures of concurrent attempts count as one.
 const burstLength = 500 * time.Millisecond
 
-// widePaths is how many different paths must fail to show that the endpoint is broken, and not one of its pages.
-const widePaths = 3
-
 // fail counts a failed request and reports whether that opened the breaker, or would have without f.spare.
 func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 	b.mu.Lock()
 	g, s, n := unpackBreaker(b.word.Load())
 	binds := false
 	if g == gen {
-		binds = b.weighFailureLocked(&f)
+		binds = b.weighFailureLocked(&f, now)
 	}
 	switch {
 	case g != gen || s == BreakerStateOpen || b.cfg.FailureThreshold == 0:
@@ -247,7 +245,7 @@ func (b *Breaker) fail(gen uint32, f failure, now mono.Time) (tripped bool) {
 
 // weighFailureLocked notes a failure's path, and reports whether an opening would refuse requests that have nowhere else to go.
 // If so, it takes back what f spares the endpoint.
-func (b *Breaker) weighFailureLocked(f *failure) (binds bool) {
+func (b *Breaker) weighFailureLocked(f *failure, now mono.Time) (binds bool) {
 	if b.cfg.Plain {
 		f.spare = false
 		f.brief = false
@@ -256,11 +254,9 @@ func (b *Breaker) weighFailureLocked(f *failure) (binds bool) {
 	if !b.cfg.GuardsLast || f.unreachable {
 		return false
 	}
-	if len(b.paths) < widePaths && !slices.Contains(b.paths, f.path) {
-		b.paths = append(b.paths, f.path)
-	}
+	b.span.add(f.path, f.page)
 	// A restart breaks the connections of all paths at once, so it must not shut an endpoint out for long.
-	if len(b.paths) < widePaths || (f.isLost && !f.isLast) {
+	if !b.span.isWide(f.served, now) || (f.isLost && !f.isLast) {
 		return false
 	}
 	f.spare = f.spare && !f.isLast
@@ -412,7 +408,7 @@ func (b *Breaker) moveLocked(to BreakerState, count int) (gen uint32) {
 		b.unreachable.Store(false)
 	}
 	b.successes = 0
-	b.paths = b.paths[:0]
+	b.span.reset()
 	b.word.Store(packBreaker(gen, to, count))
 	b.transitions.Add(1)
 	return gen

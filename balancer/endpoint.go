@@ -33,6 +33,7 @@ type Endpoint struct {
 	failures atomic.Uint64
 	faults   atomic.Uint64
 
+	refusals     refusalShare
 	serverErrors atomic.Uint64
 	reports      window       // a: all, b: bad ones
 	deaf         atomic.Int64 // mono.Time before which nobody listens to wishes for a rest

@@ -1,6 +1,9 @@
 package balancer
 
-import "testing"
+import (
+	"testing"
+	"time"
+)
 
 // respond sends a request for a path, and reports whether the pool has let it through.
 func respond(p *Pool, path uint64, o Outcome, at float64) bool {
@@ -92,6 +95,26 @@ func TestPlainBreakerCountsTheListedResponses(t *testing.T) {
 		}
 		if isOpen := member(t, p, 0).breaker.State() == BreakerStateOpen; isOpen != counts {
 			t.Errorf("responses with the outcome %d that count: %v; the breaker is open: %v", outcome, counts, isOpen)
+		}
+	}
+}
+
+func TestUntilTrial(t *testing.T) {
+	breaker := BreakerConfig{FailureThreshold: 1, RecoveryThreshold: 1, HalfOpen: 1, Timeout: time.Minute, MaxTimeout: time.Hour, Plain: true}
+	for name, c := range map[string]struct {
+		outcome    Outcome
+		reconnects bool
+		want       time.Duration
+	}{
+		"errors":                           {Failure, true, 50 * time.Second},
+		"a restart":                        {Unreachable, true, 0},
+		"a restart with a written timeout": {Unreachable, false, 50 * time.Second},
+	} {
+		p := newPool(t, Config{Endpoints: hosts(2), Breaker: breaker, ReconnectHalfOpens: c.reconnects}, Hooks{})
+		respond(p, 1, c.outcome, 0)
+		respond(p, 1, c.outcome, 5)
+		if got := p.UntilTrial(second(10)); got != c.want {
+			t.Errorf("%s: the next trial is in %v, want %v", name, got, c.want)
 		}
 	}
 }

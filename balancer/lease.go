@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -49,11 +50,13 @@ type Lease struct {
 	done     bool
 
 	serverError bool
+	refused     bool
 	counts      bool // the breaker takes the response as a failure, whatever its outcome
 	passes      bool // the breaker takes it as a success
 	untimed     bool
 	trial       bool      // it began while the endpoint was on trial
 	blamed      bool      // it failed, and that is the endpoint's fault
+	page        uint32    // see SetPage
 	path        uint64    // see Begin
 	begun       mono.Time // time of Begin, or 0
 	watchedAt   mono.Time // when the endpoint's watch began to follow it, or 0
@@ -147,12 +150,18 @@ func (l *Lease) succeed(now mono.Time) {
 	if e.suspect.Load() != 0 {
 		e.suspect.Store(0)
 	}
+	e.refusals.note(l.refused)
 	if l.serverError {
 		e.serverErrors.Add(1)
+	}
+	if l.serverError && !l.refused {
 		l.failPassively(Success, now)
 		return
 	}
 	e.pool.failedPaths.remove(l.path)
+	if l.page != 0 && !l.refused {
+		e.pool.served.add(l.page, now)
+	}
 	e.noteGood(now)
 }
 
@@ -308,6 +317,8 @@ const (
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
 	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)} // without the method
+	f.page = cmp.Or(l.page, f.path)
+	f.served = &p.served
 	if l.isLenient() {
 		f.begun = l.begun
 	}

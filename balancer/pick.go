@@ -1,6 +1,7 @@
 package balancer
 
 import (
+	"cmp"
 	"math"
 	"math/bits"
 	"math/rand/v2"
@@ -184,8 +185,8 @@ func (a *picker) p2c(t *tier) *Endpoint {
 
 // prefers reports whether P2C has a reason to take second instead of first.
 func (a *picker) prefers(second, first *Endpoint) bool {
-	// An endpoint that fails at once is always idle, which must not win it more than its share.
-	if second.failing.Load() > 0 {
+	// An endpoint that fails or refuses at once is always idle, which must not win it more than its share.
+	if second.failing.Load() > 0 || second.refusesUnlike(first) {
 		return false
 	}
 	if a.inDoubt(first) {
@@ -214,7 +215,8 @@ const (
 // least takes the lowest (in flight + 1) / weight; equals share by chance. Idle endpoints share by weight, or the heaviest would
 // get all of a light traffic.
 func (a *picker) least(t *tier) *Endpoint {
-	if e := a.only(t.ends[t.draw()]); e != nil && a.busy(e) == 0 && a.ramped(e) {
+	drawn := t.ends[t.draw()]
+	if e := a.only(drawn); e != nil && a.busy(e) == 0 && a.ramped(e) {
 		return e
 	}
 	n := uint64(len(t.ends))
@@ -225,7 +227,7 @@ func (a *picker) least(t *tier) *Endpoint {
 	var best *Endpoint
 	lowest, i := math.Inf(1), scale(rand.Uint64(), n)
 	for range tries {
-		if e := a.only(t.ends[i]); e != nil {
+		if e := a.only(t.ends[i]); e != nil && !e.refusesUnlike(drawn) {
 			if load := float64(a.busy(e)+1) / (float64(e.weight.Load()) * a.ramp(e)); load < lowest {
 				best, lowest = e, load
 			}
@@ -236,7 +238,7 @@ func (a *picker) least(t *tier) *Endpoint {
 			i = 0
 		}
 	}
-	if best == nil && sampled {
+	if best == nil {
 		return a.sweep(t)
 	}
 	return best
@@ -284,6 +286,8 @@ func (a *picker) ring(t *tier) *Endpoint {
 	l := a.v.lookup
 	key := mix(a.hint)
 	start := sort.Search(len(l.points), func(i int) bool { return l.points[i] >= key })
+	var owner *Endpoint // the first that could be taken
+	metRefusals := false
 	for k := range min(len(l.points), 8*len(a.v.all)+64) {
 		i := start + k
 		if i >= len(l.points) {
@@ -294,9 +298,20 @@ func (a *picker) ring(t *tier) *Endpoint {
 			continue
 		}
 		e := a.v.all[m]
-		if float64(sum*a.busy(e)) < a.v.bound*float64(busy*e.weight.Load()) && a.only(e) != nil {
+		if a.only(e) == nil {
+			continue
+		}
+		owner = cmp.Or(owner, e)
+		if e.refusesUnlike(owner) {
+			metRefusals = true
+			continue
+		}
+		if float64(sum*a.busy(e)) < a.v.bound*float64(busy*e.weight.Load()) {
 			return e
 		}
+	}
+	if metRefusals { // An endpoint that refuses is idle, which makes all others look overloaded.
+		return owner
 	}
 	return a.rendezvous(t)
 }

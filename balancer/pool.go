@@ -22,6 +22,7 @@ type Pool struct {
 	outageEnd atomic.Int64 // mono.Time; see noteOutage
 
 	failedPaths failedPaths
+	served      servedPages
 
 	update  sync.Mutex // one change of membership at a time; taken before mu. It guards:
 	sites   []parsedEndpoint

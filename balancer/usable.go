@@ -1,6 +1,10 @@
 package balancer
 
-import "weir/internal/base/mono"
+import (
+	"time"
+
+	"weir/internal/base/mono"
+)
 
 // Usable returns how many endpoints can take their full share of requests: they are in rotation, and their breaker is closed.
 // One that was ejected or could not be reached counts again only after a response, because it gets trials long before that.
@@ -74,4 +78,27 @@ func (e *Endpoint) failedToConnect(tried *Set) bool {
 func (v *view) admits(e *Endpoint, fallback bool, now mono.Time) bool {
 	yields := v.lenient || e.breaker.yields()
 	return e.breaker.Ready(now) || (yields && !fallback)
+}
+
+// UntilTrial returns how long a pool that reports BreakerOpen will keep doing so. It is 0 if that may end at any moment.
+func (p *Pool) UntilTrial(now mono.Time) time.Duration {
+	v := p.view.Load()
+	earliest := mono.Never
+	for i, e := range v.all {
+		if v.noticesRestarts && e.connectFailed.Load() {
+			return 0
+		}
+		trial := now
+		if e.breaker.State() == BreakerStateOpen {
+			trial = mono.Time(e.breaker.until.Load())
+		}
+		if v.rank[i] == unusable { // An ejection or a rest must end first.
+			trial = max(trial, v.next)
+		}
+		earliest = min(earliest, trial)
+	}
+	if earliest == mono.Never {
+		return 0
+	}
+	return max(0, earliest.Sub(now))
 }

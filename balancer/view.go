@@ -19,22 +19,23 @@ const (
 
 // view is what leases are picked from: immutable, replaced whole when membership or health changes.
 type view struct {
-	balance Balance
-	limit   int64   // leases in flight per endpoint; 0 none
-	slow    int64   // slow start, ns
-	bound   float64 // see Config.Overload; a multiple of the share
-	passive PassiveConfig
-	active  ActiveConfig
-	next    mono.Time   // when an ejection or a rest ends and the view is due for renewal
-	all     []*Endpoint // members, in the order of the configuration
-	rank    []uint8     // of all
-	tiers   []tier      // in the order of their ranks; none is empty
-	lookup  *lookup     // of ring and maglev, over all; nil for others
-	resting []*Endpoint // well, but in no tier
-	healthy int
-	lenient bool // see Config.LenientBreakers
-	panics  bool
-	down    bool // probes find no endpoint healthy
+	balance         Balance
+	limit           int64   // leases in flight per endpoint; 0 none
+	slow            int64   // slow start, ns
+	bound           float64 // see Config.Overload; a multiple of the share
+	passive         PassiveConfig
+	active          ActiveConfig
+	next            mono.Time   // when an ejection or a rest ends and the view is due for renewal
+	all             []*Endpoint // members, in the order of the configuration
+	rank            []uint8     // of all
+	tiers           []tier      // in the order of their ranks; none is empty
+	lookup          *lookup     // of ring and maglev, over all; nil for others
+	resting         []*Endpoint // well, but in no tier
+	healthy         int
+	noticesRestarts bool // whether probes or reconnects half-open the breaker of a server that is back
+	lenient         bool // see Config.LenientBreakers
+	panics          bool
+	down            bool // probes find no endpoint healthy
 
 	failingProbes []*Endpoint // if down: all that are not draining
 }
@@ -64,6 +65,7 @@ func (p *Pool) rebuildLocked(now mono.Time) *view {
 	v := &view{balance: p.cfg.Balance, limit: int64(p.cfg.MaxConnections), slow: int64(p.cfg.SlowStart),
 		passive: p.cfg.Passive, active: p.cfg.Active, next: mono.Never, all: p.members, lookup: p.lookup,
 		bound: 1 + cmp.Or(p.cfg.Overload, defaultOverload), rank: make([]uint8, len(p.members))}
+	v.noticesRestarts = p.cfg.Active.Enabled || p.cfg.ReconnectHalfOpens
 	v.lenient = p.cfg.LenientBreakers
 	for _, e := range p.members {
 		if e.ejected {

@@ -75,7 +75,7 @@ func (e *Endpoint) isOverdue(since, now mono.Time) bool {
 	peers := e.pool.view.Load().appendPeers(make([]*Endpoint, 0, maxPeers), e)
 	return slices.ContainsFunc(peers, func(o *Endpoint) bool {
 		responded := mono.Time(o.answering.goodAt.Load()) > since.Add(wait/4)
-		return responded && o.serves() && wait >= 2*o.latency.last()
+		return responded && o.serves() && !o.refusesUnlike(e) && wait >= 2*o.latency.last()
 	})
 }
 
@@ -117,7 +117,7 @@ func (a *picker) busy(e *Endpoint) int64 {
 // wouldHaveAnswered reports whether a peer of e usually responds within wait. One of unknown latency may.
 func (v *view) wouldHaveAnswered(e *Endpoint, wait time.Duration) bool {
 	peers := v.appendPeers(make([]*Endpoint, 0, maxPeers), e)
-	return slices.ContainsFunc(peers, func(o *Endpoint) bool { return o.latency.usual() < wait })
+	return slices.ContainsFunc(peers, func(o *Endpoint) bool { return o.latency.usual() < wait && !o.refusesUnlike(e) })
 }
 
 // awaitsTrial reports whether e has returned from an ejection, and its first request is still waiting.

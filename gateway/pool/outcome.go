@@ -13,6 +13,7 @@ import (
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
+	"weir/internal/observe/pathgroup"
 )
 
 // pathSeed keys the hashes by which balancers tell paths apart.
@@ -28,6 +29,9 @@ func (v *Visit) describe() {
 		path = maphash.String(pathSeed, v.Overrides.route.Name)
 	case r.Head != nil:
 		path = maphash.String(pathSeed, r.Path()) ^ maphash.String(pathSeed, r.Method())>>32 // The upper half is the path's alone.
+		if v.Pool.behavior.BreakerGuardsLast {
+			v.lease.SetPage(pathgroup.Pattern(r.Path()))
+		}
 	}
 	v.lease.Begin(path, v.Begun)
 }
@@ -46,6 +50,7 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 	if r.Fault == FaultReset && hasExpired {
 		r.Fault = FaultTimeout // A gRPC endpoint resets the stream at the deadline that it was given.
 	}
+	r.isFullBehind = r.Fault == NoFault && r.isRefusal() && saysPoolIsFull(response)
 	v.Result = r
 	v.response = response
 	v.Sent = v.Sent || r.Sent
@@ -80,8 +85,12 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 // reportOutcome tells the balancer how the last attempt ended, and returns that.
 func (v *Visit) reportOutcome(now mono.Time) balancer.Outcome {
 	r, outcome := &v.Result, v.outcome()
-	if r.Status >= http.StatusInternalServerError || r.Code.Known() && r.Code.ServerError() {
+	isServerError := r.Status >= http.StatusInternalServerError || (r.Code.Known() && r.Code.ServerError())
+	if isServerError {
 		v.lease.ServerError()
+	}
+	if r.isFullBehind || (r.isError() && !isServerError) {
+		v.lease.Refused()
 	}
 	if listed := v.Pool.breakerStatuses; listed != nil && r.Fault == NoFault && r.Code == grpc.NoCall {
 		v.lease.CountAsFailure(slices.ContainsFunc(listed, func(s config.StatusRange) bool { return s.From <= r.Status && r.Status <= s.To }))
@@ -114,6 +123,8 @@ func (v *Visit) outcome() balancer.Outcome {
 		return balancer.Abandoned
 	case r.Fault != NoFault:
 		return faults[r.Fault].outcome
+	case r.isFullBehind: // The endpoint itself is healthy, and its peers probably wait for the same pool.
+		return balancer.Success
 	case r.Status >= 502 && r.Status <= 504 || r.Code.Unhealthy():
 		return balancer.Failure
 	}

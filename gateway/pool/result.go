@@ -29,6 +29,8 @@ type Result struct {
 
 	rests  bool // the endpoint keeps asking to be left alone, and is rested
 	obeyed bool // it is a 429, and the pool has pause_on_429
+
+	isFullBehind bool // whether the endpoint is another weir, and has refused because its own pool is full
 }
 
 // Fault is why an attempt got no response head.
@@ -107,6 +109,14 @@ var missVerdicts = [...]verdict.Verdict{
 	balancer.NoRoom:      {Reason: verdict.QueueFull, Detail: "all of the pool's connections are in use"},
 }
 
+func (p *Pool) missVerdict(miss balancer.Miss, now mono.Time) verdict.Verdict {
+	v := missVerdicts[miss]
+	if miss == balancer.BreakerOpen {
+		v.Retry = p.balancer.UntilTrial(now)
+	}
+	return v
+}
+
 // retryOn is a pool's retry.on: the results that call for another attempt.
 type retryOn struct {
 	faults   [len(faults)]bool
@@ -166,6 +176,16 @@ func pushback(response *http1.Head) time.Duration {
 		return grpc.ParsePushback(http1.View(v))
 	}
 	return 0
+}
+
+// saysPoolIsFull reports whether a response is another weir's refusal for lack of room in one of its pools.
+func saysPoolIsFull(response *http1.Head) bool {
+	reason, _ := response.Lookup("weir-reason")
+	switch http1.View(reason) {
+	case verdict.QueueFull.String(), verdict.QueueTimeout.String(), verdict.Shed.String(), verdict.Preempted.String():
+		return true
+	}
+	return false
 }
 
 // restAsked returns how long an unavailable endpoint asks to be left alone.

@@ -280,7 +280,7 @@ func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) 
 	if !v.CanAwaitPause(p) {
 		refused = cmp.Or(p.Paused(), refused)
 	}
-	return e, cmp.Or(refused, missVerdicts[p.balancer.Peek(hasFallback, r.Start)])
+	return e, cmp.Or(refused, p.missVerdict(p.balancer.Peek(hasFallback, r.Start), r.Start))
 }
 
 func (v *Visit) explainCall(pool *Pool) *ExplainedCall {

@@ -198,7 +198,7 @@ func (v *Visit) Lease(hasFallback bool) (*upstream.Endpoint, verdict.Verdict) {
 			return nil, verdict.Verdict{Reason: verdict.QueueFull, Detail: "all connections to the client's endpoint are in use"}
 		}
 		if miss != balancer.OK {
-			return nil, missVerdicts[miss]
+			return nil, v.Pool.missVerdict(miss, v.Begun)
 		}
 	}
 	v.lease, v.next = v.next, balancer.Lease{}

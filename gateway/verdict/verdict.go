@@ -95,7 +95,7 @@ type Verdict struct {
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused
-	Retry  time.Duration // Limited, Paused, Shed, QueueFull, QueueTimeout: when to come back; may be limiter.Never or limiter.Unknown
+	Retry  time.Duration // Limited, Paused, Shed, QueueFull, QueueTimeout, BreakerOpen: when to come back; may be limiter.Never or limiter.Unknown
 }
 
 // Limit describes a limit to the clients that it refuses.
@@ -167,7 +167,9 @@ func (v Verdict) RetryAfter() int64 {
 	case QueueFull, QueueTimeout:
 		s := max(1, RoundUp(v.Retry, time.Second))
 		return s + rand.Int64N(min(max(2, s/4), maxSpread)+1)
-	case NoStore, BreakerOpen, NoEndpoint, Preempted:
+	case BreakerOpen:
+		return max(1, RoundUp(v.Retry, time.Second)) + rand.Int64N(3)
+	case NoStore, NoEndpoint, Preempted:
 		return 1 + rand.Int64N(3)
 	}
 	return 0
@@ -190,7 +192,9 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 		return v.Retry, min(v.Retry+time.Second, maxSpread*time.Second), true
 	case QueueFull, QueueTimeout:
 		return max(time.Second, v.Retry), min(max(2*time.Second, v.Retry/4), maxSpread*time.Second), true
-	case NoStore, BreakerOpen, NoEndpoint, Preempted:
+	case BreakerOpen:
+		return max(time.Second, v.Retry), 2 * time.Second, true
+	case NoStore, NoEndpoint, Preempted:
 		return time.Second, 2 * time.Second, true
 	case Unauthenticated:
 		if v.Status != 0 {

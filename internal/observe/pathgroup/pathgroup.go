@@ -81,6 +81,17 @@ func (t *Table) Find(route uint32, method, path string) *Group {
 	}
 }
 
+// Pattern returns a hash that is equal for paths that differ only by identifiers.
+func Pattern(path string) uint32 {
+	hash := extend(0, "")
+	for segment := range strings.SplitSeq(path, "/") {
+		if segment != "" {
+			hash = extend(hash, collapse(segment))
+		}
+	}
+	return hash
+}
+
 // count counts a request for a path, and returns its group if it has one.
 func (t *Table) count(id uint32, parts []string) *Group {
 	set := &t.slots[(id^id>>16)%sets]

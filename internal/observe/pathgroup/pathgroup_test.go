@@ -135,3 +135,17 @@ func TestIDsAreTheSameAtAllGateways(t *testing.T) {
 		t.Errorf("a known group takes %v allocations", n)
 	}
 }
+
+func TestPattern(t *testing.T) {
+	for paths, want := range map[[2]string]bool{
+		{"/reports/1", "/reports/1002/"}:                                        true,
+		{"/reports/1/pdf", "/reports/0b5e7c1a-93f2-4d6e-8a41-5c2f9d7e3b60/pdf"}: true,
+		{"/reports/1", "/orders/1"}:                                             false,
+		{"/reports/1", "/reports"}:                                              false,
+		{"/api/v1/shops/1/cart", "/api/v1/shops/1/help"}:                        false,
+	} {
+		if got := Pattern(paths[0]) == Pattern(paths[1]); got != want {
+			t.Errorf("%v have one pattern: got %v, want %v", paths, got, want)
+		}
+	}
+}

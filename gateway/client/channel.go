@@ -99,12 +99,10 @@ func (c *channel) gone() bool {
 		return c.stream.IsGone()
 	case c.killed.Load():
 		return true
-	case c.Raw() != nil:
-		return conn.NewPeeker(c.Raw()).Gone()
 	case c.nc.Socket() == nil:
 		return false
 	}
-	return socket.HungUp(c.nc.Socket()) // a peek would find TLS's close_notify alert, not the end of the stream
+	return socket.HungUp(c.nc.Socket()) // A peek would find an unread body or TLS's close_notify, and not the end of the stream.
 }
 
 // kill ends the channel at once. It bypasses TLS, whose goodbye would look like a clean end. With reset, unsent bytes are dropped

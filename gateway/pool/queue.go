@@ -10,6 +10,9 @@ import (
 	"weir/shaping"
 )
 
+// recheckAfter is the wait after which a request checks its client once more as it gets a seat. The gate checks only this often.
+const recheckAfter = 50 * time.Millisecond
+
 // queue waits for a seat.
 func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	if v.Memory != nil && v.Request.Bodiless { // A request with a body has counted since it arrived.
@@ -35,8 +38,21 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
+	if refusal == shaping.OK && v.Begun.Sub(since) >= recheckAfter && v.Client.Gone() {
+		v.returnUnusedSeat()
+		return verdict.Gone
+	}
 	byTarget := targetDue < v.latest() && targetDue < since.Add(max(ask.MaxWait, p.gate.Wait(v.Begun)))
 	return p.queueVerdict(refusal, class.Band, byTarget, v.Begun)
+}
+
+// returnUnusedSeat gives back the seat of a request whose client has left the queue.
+func (v *Visit) returnUnusedSeat() {
+	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
+		p.gate.NoteLongWait(true, v.Begun)
+	}
+	v.seat.Leave(shaping.Ignore, 0, v.Begun)
+	v.seat = shaping.Seat{}
 }
 
 // previewQueue returns how a request would fare in p's queue, and the verdict if the queue would refuse it at once.

@@ -232,15 +232,14 @@ func (x *exchange) endProblem(b []byte, v *verdict.Verdict) []byte {
 			b = strconv.AppendInt(append(b, `,"retry_after_ms":`...), verdict.RoundUp(v.Retry, time.Millisecond), 10)
 		}
 	}
-	if x.isForModelAPI() || x.isModelSDK() {
-		b = x.appendError(b, v)
-	}
+	b = x.appendError(b, v)
 	b = append(b, `,"request_id":"`...)
 	b = append(b, x.request.ID()...)
 	return append(b, "\"}\n"...)
 }
 
 // appendError appends the member error, which is all that some SDKs of model APIs show of a refusal.
+// Stripe's SDK for Node takes a response without it for a success.
 func (x *exchange) appendError(b []byte, v *verdict.Verdict) []byte {
 	dialect := x.dialect()
 	if dialect == modelapi.Ollama {
@@ -284,7 +283,8 @@ func appendAllowance(b []byte, l *verdict.Limit) []byte {
 // Retry-After within the call, even until next month.
 func (x *exchange) sleepsInVain(v verdict.Verdict) bool {
 	isLong := v.Retry == limiter.Never || v.Retry != limiter.Unknown && v.Retry > time.Minute
-	return (v.Reason == verdict.Limited || v.Reason == verdict.Paused) && isLong && x.isModelSDK()
+	isCertain := v.Reason == verdict.Limited || v.Reason == verdict.Paused || v.Reason == verdict.BreakerOpen
+	return isCertain && isLong && x.isModelSDK()
 }
 
 func (x *exchange) isForModelAPI() bool { return x.Route != nil && x.Route.apis != nil }

@@ -59,7 +59,7 @@ routes:
 		f("/unrouted", fromModelSDK, "application/problem+json", object)
 		f("/plain/v1/chat/completions", fromModelSDK, "application/problem+json", object)
 		f("/models/v1/models", fromOther, "application/json", object)
-		f("/plain/api/chat", fromOther, "application/problem+json", nil)
+		f("/plain/api/chat", fromOther, "application/problem+json", object)
 		f("/models/api/chat", fromOther, "application/json", message)
 		f("/models/api/chat/completions", fromModelSDK, "application/json", object)
 		f("/models/api/v1beta/models", fromOther, "application/json", object)

@@ -163,15 +163,18 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 	}
 
 	shown := refused
+	var retry time.Duration
 	if a.Allowed = refused < 0; a.Allowed {
 		shown = b.tightest(ds)
 		a.Wait, _ = b.longestWait(ds)
 	} else {
 		a.Status = b.uses[refused].p.refusalStatus(ds[refused].Retry)
+		retry = b.longestRetry(ds, refused, false)
 	}
 	for i, u := range slices.Backward(b.uses) {
 		if len(b.summary) > 0 && i != refused && !u.p.seats {
-			ds[i].Left = b.peek(u, 0, now).Left // The refusal has asked no limiter.
+			unspent := b.peek(u, 0, now) // The refusal has asked no limiter.
+			ds[i].Left, ds[i].Reset = unspent.Left, unspent.Reset
 		}
 		if i == shown {
 			a.Policy, a.Limit, a.Decision = u.p.Name, u.v.Limit, ds[i]
@@ -179,6 +182,7 @@ func (s *Set) Check(q CheckQuestion, findRoute func(*request.Request)) CheckAnsw
 		a.Decisions = append(a.Decisions, CheckDecision{Policy: u.p.Name, Level: u.p.Depth, Mode: u.p.Mode, Action: u.p.Action,
 			Limit: u.v.Limit, Allowed: ds[i].OK, Left: u.v.shown(ds[i].Left), Cost: costs[i]})
 	}
+	a.Decision.Retry = retry
 	a.Fields = b.fields(ds)
 	return a
 }

@@ -52,7 +52,9 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
-		return b.refusalWithShortfall(refused, &ds[refused])
+		v := b.refusalWithShortfall(refused, &ds[refused])
+		v.Retry = b.longestRetry(ds, refused, true)
+		return v
 	}
 	if b.correctable && r.Caller.Customer != nil {
 		b.reserve(r.Caller.Customer)

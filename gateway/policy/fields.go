@@ -82,12 +82,23 @@ func (b *Bill) tightest(ds []limiter.Decision) int {
 		switch d, u := &ds[i], &b.uses[i]; {
 		case u.v.soft || d.Left == notAsked:
 		case !d.OK:
-			return i
+			return b.longestRefused(ds, i)
 		case t < 0 || u.isTighter(d, &b.uses[t], &ds[t]):
 			t = i
 		}
 	}
 	return t
+}
+
+// longestRefused returns the use that must wait longest among a batch's keys at the policy of use first.
+func (b *Bill) longestRefused(ds []limiter.Decision, first int) int {
+	longest := first
+	for i := first + 1; i < len(ds); i++ {
+		if b.uses[i].p == b.uses[first].p && !ds[i].OK && ds[i].Retry > ds[longest].Retry {
+			longest = i
+		}
+	}
+	return longest
 }
 
 // isTighter reports whether u, with the decision d, runs out before other does.

@@ -100,10 +100,14 @@ func (b *Bill) ChargeHits(s *Set, hits []*Hit, blocked bool, deadline mono.Time)
 	}
 	b.hits.take(s, hits, deadline)
 	for _, h := range hits {
-		if h.refused >= 0 && !v.Refuses() {
+		if h.refused < 0 {
+			continue
+		}
+		if !v.Refuses() {
 			v = h.bill.refusal(h.refused, h.decisions[h.refused].Retry)
 			b.refusedBy = h.bill.uses[h.refused].p
 		}
+		v.Retry = max(v.Retry, h.longestRetry())
 	}
 	b.set = s
 	b.uneven = true // so that Record looks at each use
@@ -167,7 +171,10 @@ func (b *Bill) summarize(u use, d limiter.Decision) {
 		return
 	}
 	b.uses[i].n += u.n
-	if was := b.summary[i]; was.OK && (!d.OK || d.Left < was.Left) {
+	was := b.summary[i]
+	isTighter := was.OK && (!d.OK || d.Left < was.Left)
+	refusesLonger := !d.OK && d.Retry > was.Retry
+	if isTighter || refusesLonger {
 		b.uses[i].v = u.v
 		b.summary[i] = d
 	}

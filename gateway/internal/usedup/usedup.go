@@ -153,6 +153,14 @@ func (t *Table) JustRefused(r *Request, now mono.Time) (d limiter.Decision, isRe
 	return e.refusal(r, retry, now), true
 }
 
+// WasRefused reports whether Redis's last answer for a key was a refusal, with no refund since.
+func (t *Table) WasRefused(k Key) bool {
+	s := t.lock(k)
+	defer s.mu.Unlock()
+	e := s.entries[k]
+	return e != nil && e.retry != 0
+}
+
 // StillUsedUp returns a refusal if the key can't have refilled enough since Redis's last answer.
 func (t *Table) StillUsedUp(r *Request, now mono.Time) (d limiter.Decision, isRefused bool) {
 	s := t.lock(r.Key)

@@ -98,7 +98,7 @@ func openAuthority(o ACMEOptions, log *slog.Logger, former *acmeClient) (*acmeCl
 
 // addKeeper loads the best certificates that are at hand for a subject. former may be nil.
 func (a *acmeClient) addKeeper(names subject, former *acmeClient) {
-	k := &keeper{acmeClient: a, certCopies: &certCopies{owner: a, names: names}}
+	k := &keeper{acmeClient: a, certCopies: &certCopies{owner: a, names: names}, reloaded: make(chan struct{}, 1)}
 	k.adopt(a.stored(names))
 	if cert := former.issuedFor(names[0]); cert != nil { // it may not have been saved
 		k.adopt(parseIssued(cert.text, names, cert.source))
@@ -153,6 +153,25 @@ func (a *acmeClient) certificate(name string) *stdtls.Certificate {
 		return nil
 	}
 	return &cert.Certificate
+}
+
+// noteFiles tells each keeper which file covers its name.
+func (a *acmeClient) noteFiles(files *names) {
+	for _, k := range a.keepers {
+		k.file.Store(cmp.Or(files.find(&stdtls.ClientHelloInfo{ServerName: k.names[0]})...))
+	}
+}
+
+// retryNow retries the failed orders.
+func (a *acmeClient) retryNow() {
+	for domain, k := range a.keepers {
+		if failure, _ := k.failure.Load().(string); failure != "" && domain == k.names[0] {
+			select {
+			case k.reloaded <- struct{}{}:
+			default:
+			}
+		}
+	}
 }
 
 // run keeps all certificates until ctx ends, and leaves no goroutine behind. An order in progress is given up. A client that

@@ -11,18 +11,6 @@ import (
 	"time"
 
 	"golang.org/x/crypto/acme"
-
-	"weir/internal/base/backoff"
-)
-
-const (
-	firstOutageRetry = time.Second
-	lastOutageRetry  = 10 * time.Second
-	// An authority that responds with errors may count each order against its limits. So once it has done that for
-	// longErrors, it is asked only every lastErrorRetry.
-	longErrors     = 5 * time.Minute
-	lastErrorRetry = time.Minute
-	maxRateLimit   = 24 * time.Hour // of a Retry-After that is honoured
 )
 
 const storeAdvice = "ordering a certificate requires the control store: see `weir control status`"
@@ -65,6 +53,7 @@ type orderFailure struct {
 	advice     string
 	outage     bool          // the authority is unreachable or broken, so the order may soon succeed
 	responded  bool          // with a 5xx
+	unproven   bool          // whether a validation failed
 	retryAfter time.Duration // what a rate limit asks for
 }
 
@@ -85,7 +74,7 @@ func explainOrder(err error) orderFailure {
 	case errors.Is(err, errUndelivered): // it may have been issued, so the next order waits as after a refusal
 		return orderFailure{advice: "check the CA's status, and this machine's connection to the CA"}
 	case challenge.kind == challengeDNS:
-		return orderFailure{advice: "check tls.acme.dns, and that the CA can see the zone's TXT records"}
+		return orderFailure{advice: "check tls.acme.dns, and that the CA can see the zone's TXT records", unproven: true}
 	case refused && isRateLimit(refusal):
 		wait, _ := acme.RateLimit(refusal)
 		return orderFailure{advice: "the CA's rate limit was reached", retryAfter: min(wait, maxRateLimit)}
@@ -99,7 +88,7 @@ func explainOrder(err error) orderFailure {
 	case unanswered:
 		return orderFailure{advice: explainCall(call), outage: true}
 	case errors.As(err, new(*acme.OrderError)), unproven:
-		return orderFailure{advice: "check that the domain's DNS points to this gateway and that port 80 or 443 is reachable"}
+		return orderFailure{advice: "check that the domain's DNS points to this gateway and that port 80 or 443 is reachable", unproven: true}
 	}
 	return orderFailure{advice: "the order failed: check that tls.acme.directory is an ACME directory"}
 }
@@ -121,51 +110,6 @@ func explainCall(err *url.Error) string {
 		return "the CA did not respond in time: check that this machine can connect to it"
 	}
 	return "the CA cannot be reached: check tls.acme.directory, and that this machine can connect to it"
-}
-
-// orderRetry spaces one domain's attempts. Outages and refusals back off separately, so that an outage in between does
-// not hasten the next validation.
-type orderRetry struct {
-	outage, refusal backoff.Backoff
-	errorsSince     time.Time
-	refusals        int
-}
-
-func newOrderRetry(t timing) orderRetry {
-	return orderRetry{
-		outage:  backoff.Backoff{Min: min(firstOutageRetry, t.acmeRetry)},
-		refusal: backoff.Backoff{Min: t.acmeRetry},
-	}
-}
-
-// catchUp counts the refusals that other gateways have had, so that a fleet backs off as one gateway does.
-func (r *orderRetry) catchUp(refusals int) {
-	for r.refusals < refusals {
-		r.next(orderFailure{}, 0)
-	}
-}
-
-// next returns the pause after a failure. left is the life of the certificate in use, or not positive without one.
-func (r *orderRetry) next(f orderFailure, left time.Duration) time.Duration {
-	longest := time.Hour
-	if left > 0 {
-		longest = min(longest, max(left/4, minPause))
-	}
-	if !f.outage {
-		r.outage.Reset()
-		r.errorsSince = time.Time{}
-		r.refusals++
-		r.refusal.Max = longest
-		return max(r.refusal.Next(), f.retryAfter)
-	}
-	if f.responded && r.errorsSince.IsZero() {
-		r.errorsSince = time.Now()
-	}
-	r.outage.Max = min(longest, lastOutageRetry)
-	if f.responded && time.Since(r.errorsSince) > longErrors {
-		r.outage.Max = min(longest, lastErrorRetry)
-	}
-	return r.outage.Next()
 }
 
 // ACMEFailure says why the last order for a domain failed, and what to check. It is empty if none has, or after a success.

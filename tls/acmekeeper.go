@@ -2,6 +2,7 @@ package tls
 
 import (
 	"context"
+	stdtls "crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -24,18 +25,22 @@ const (
 type keeper struct {
 	*acmeClient
 	*certCopies
-	failure atomic.Value // why the last order failed, as a string
+	failure  atomic.Value                       // why the last order failed, as a string
+	file     atomic.Pointer[stdtls.Certificate] // a configured certificate for the same name, or nil
+	reloaded chan struct{}
 
 	// Only run uses the rest.
-	watch     orderWatch
-	retry     orderRetry
-	retryAt   time.Time
-	downSince time.Time // since when the shared store has refused the lease
+	watch      orderWatch
+	retry      orderRetry
+	retryAt    time.Time
+	isPrompted bool      // whether the start or a reload has asked for the next order
+	downSince  time.Time // since when the shared store has refused the lease
 }
 
 // run keeps the certificate current until ctx ends.
 func (k *keeper) run(ctx context.Context, t timing) {
 	k.retry = newOrderRetry(t)
+	k.isPrompted = true
 	if k.untilDue() > 0 {
 		k.log.Debug("ACME certificate is up to date", "domain", k.names.String(), "not_after", k.current.Load().Leaf.NotAfter)
 	}
@@ -54,8 +59,33 @@ func (k *keeper) run(ctx context.Context, t timing) {
 			pause = k.renew(ctx)
 		}
 		backoff.Sleep(ctx, minPause)
-		backoff.SleepOrWake(ctx, min(pause, longest)-minPause, changed)
+		select {
+		case <-time.After(min(pause, longest) - minPause):
+		case <-changed:
+		case <-ctx.Done():
+		case <-k.reloaded:
+			k.endPause()
+		}
 	}
+}
+
+// endPause follows a reload, before which the operator may have fixed what made the last order fail.
+func (k *keeper) endPause() {
+	if !k.retry.takeReload(time.Now()) {
+		k.log.Info("not retrying a certificate order yet, because of the CA's limits", "domain", k.names.String())
+		return
+	}
+	k.isPrompted = true
+	k.retryAt = time.Time{}
+	k.watch.skipPause(parseOrder(k.store.Get(orderName(k.names.base()))), time.Now())
+}
+
+// untilExpiry returns the time until the certificate expires, or else the file that it is to replace. It is 0 without either.
+func (k *keeper) untilExpiry() time.Duration {
+	if file := k.file.Load(); file != nil && k.current.Load() == nil {
+		return time.Until(file.Leaf.NotAfter)
+	}
+	return k.current.Load().left()
 }
 
 // renew orders the certificate if it is this gateway's turn, and returns how long to wait before the next look.
@@ -90,12 +120,13 @@ func (k *keeper) renew(ctx context.Context) time.Duration {
 	if lease == nil {
 		return storeRetry
 	}
-	err := lease.hold(ctx, func(ctx context.Context) error {
-		return k.place(ctx, &order{acmeClient: k.acmeClient, client: client, lease: lease, names: k.names})
-	})
+	k.retry.catchUp(lease.previous.Refusals)
+	o := &order{acmeClient: k.acmeClient, client: client, lease: lease, names: k.names}
+	o.oneChallenge = k.retry.hasFailedLong() && !k.isPrompted
+	k.isPrompted = false
+	err := lease.hold(ctx, func(ctx context.Context) error { return k.place(ctx, o) })
 	var outcome orderState
 	if err != nil {
-		k.retry.catchUp(lease.previous.Refusals)
 		outcome = k.fail(ctx, err)
 	}
 	lease.release(ctx, outcome)
@@ -153,7 +184,7 @@ func (k *keeper) fail(ctx context.Context, err error) orderState {
 		return orderState{}
 	}
 	failure := explainOrder(err)
-	pause := k.retry.next(failure, k.current.Load().left())
+	pause := k.retry.next(failure, k.untilExpiry())
 	k.retryAt = time.Now().Add(pause)
 	if k.o.Shared != nil { // the cause may be local, so another gateway should be next
 		k.retryAt = k.retryAt.Add(storeRetry)

@@ -67,6 +67,12 @@ func (w *orderWatch) wait(s orderState, now time.Time) time.Duration {
 	return 0
 }
 
+// skipPause makes wait ignore the pause of s, but not that of a later order.
+func (w *orderWatch) skipPause(s orderState, now time.Time) {
+	w.wait(s, now)
+	w.changed = false
+}
+
 // orderLease is one gateway's right to order a certificate.
 type orderLease struct {
 	store    SharedStore

@@ -39,6 +39,8 @@ type order struct {
 	client *acme.Client
 	lease  *orderLease
 	names  subject
+
+	oneChallenge bool // whether to give up after the first failed validation
 }
 
 // obtain returns a new certificate.
@@ -71,7 +73,11 @@ func (o *order) authorize(ctx context.Context) (*acme.Order, error) {
 	kinds := o.challengeTypes()
 	history := loadHistory(o.lease.store, &o.dir, o.names)
 	maps.DeleteFunc(history.Failures, func(kind, _ string) bool { return !slices.Contains(kinds, kind) })
-	for failed, kind := range history.ordered(kinds) {
+	toTry := history.ordered(kinds)
+	if o.oneChallenge {
+		toTry = toTry[:1]
+	}
+	for failed, kind := range toTry {
 		placed, err := o.client.AuthorizeOrder(ctx, acme.DomainIDs(o.names...))
 		if err == nil {
 			err = o.prove(ctx, placed, kind)

@@ -1,6 +1,7 @@
 package tls
 
 import (
+	"cmp"
 	stdtls "crypto/tls"
 	"fmt"
 	"net/netip"
@@ -177,7 +178,12 @@ func (v *view) choose(hello *stdtls.ClientHelloInfo) (*stdtls.Config, error) {
 func (v *view) certificate(hello *stdtls.ClientHelloInfo) (*stdtls.Certificate, error) {
 	name := strings.ToLower(hello.ServerName)
 	if certs := v.names.find(hello); len(certs) > 0 {
-		return pick(certs, hello, time.Now()), nil
+		now := time.Now()
+		cert := pick(certs, hello, now)
+		if expired(cert, now) {
+			return cmp.Or(v.standIn(name, hello, now), cert), nil
+		}
+		return cert, nil
 	}
 	if name == "" {
 		name = v.acme.only()
@@ -186,4 +192,18 @@ func (v *view) certificate(hello *stdtls.ClientHelloInfo) (*stdtls.Certificate, 
 		return cert, nil
 	}
 	return nil, fmt.Errorf("certificate for %q has not been obtained yet", name)
+}
+
+// standIn returns a valid certificate from ACME or a wildcard's file for a name whose own file has expired, or nil.
+func (v *view) standIn(name string, hello *stdtls.ClientHelloInfo, now time.Time) *stdtls.Certificate {
+	candidates := v.names.wild[strings.TrimPrefix(wildcardOf(name), "*")]
+	if v.acme.has(name) {
+		candidates = append([]*stdtls.Certificate{v.acme.certificate(name)}, candidates...)
+	}
+	for _, c := range candidates {
+		if c != nil && !expired(c, now) && hello.SupportsCertificate(c) == nil {
+			return c
+		}
+	}
+	return nil
 }

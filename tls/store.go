@@ -75,6 +75,9 @@ func (s *Store) Reload(o Options) error {
 	if old != nil && old.acme != nil && old.acme != v.acme {
 		old.acme.end()
 	}
+	if v.acme != nil {
+		v.acme.retryNow()
+	}
 	s.bad = map[pairUse]digest{}
 	s.badClientCAs = map[string]digest{}
 	s.installLocked(v)
@@ -138,6 +141,9 @@ func (v *view) loadListener(o ListenerOptions, old *view) (err error) {
 // installLocked makes v the active view.
 func (s *Store) installLocked(v *view) {
 	v.tickets.SetSessionTicketKeys(s.keys)
+	if v.acme != nil {
+		v.acme.noteFiles(v.names)
+	}
 	s.view.Store(v)
 }
 

@@ -2,7 +2,9 @@ package config
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 )
 
 func TestDefaultScope(t *testing.T) {
@@ -28,6 +30,26 @@ shaping: [{name: plain, routes: [a], download: 1MiB}, {name: own, routes: [b], d
 			c.Shaping[0].Scope, c.Shaping[1].Scope, c.SharesPermits(&c.Pools[0]), c.SharesPermits(&c.Pools[1]), c.SharesPermits(&c.Pools[2]))
 		if got != want {
 			t.Errorf("with %q, the policies, rules and pools have %s, want %s", more, got, want)
+		}
+	}
+}
+
+func TestShapingRuleSharedByDefaultGetsNoWarning(t *testing.T) {
+	const file = `
+listeners: [{name: web, address: ":8000"}]
+cluster: {enabled: true, bind: "127.0.0.1:7946"}
+pools: [{name: api, demo: {}}]
+routes: [{name: api, pool: api}]
+shaping: [{name: files, download: 1MiB}]
+default_scope: `
+	for scope, want := range map[string]bool{"local": true, "cluster": false} {
+		c, err := Parse("weir.yaml", []byte(file+scope), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		warnings := fmt.Sprint(c.Warnings(time.Now()))
+		if got := strings.Contains(warnings, "full bandwidth"); got != want {
+			t.Errorf("default_scope: %s warns: got %v, want %v: %s", scope, got, want, warnings)
 		}
 	}
 }

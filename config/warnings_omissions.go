@@ -31,6 +31,9 @@ func (k *checker) noteOmissions() {
 		return
 	}
 	for i := range c.Shaping {
+		if c.Shaping[i].Scope == "cluster" { // It may come from default_scope.
+			continue
+		}
 		k.noteOmission(fmt.Sprintf("shaping[%d]", i), "scope",
 			"each gateway in the cluster grants the full bandwidth; set `scope: cluster` to share it, or `scope: local` if that is intended")
 	}

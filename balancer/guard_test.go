@@ -102,17 +102,18 @@ func TestPlainBreakerCountsTheListedResponses(t *testing.T) {
 func TestUntilTrial(t *testing.T) {
 	breaker := BreakerConfig{FailureThreshold: 1, RecoveryThreshold: 1, HalfOpen: 1, Timeout: time.Minute, MaxTimeout: time.Hour, Plain: true}
 	for name, c := range map[string]struct {
-		outcome    Outcome
+		outcomes   [2]Outcome
 		reconnects bool
 		want       time.Duration
 	}{
-		"errors":                           {Failure, true, 50 * time.Second},
-		"a restart":                        {Unreachable, true, 0},
-		"a restart with a written timeout": {Unreachable, false, 50 * time.Second},
+		"errors":                           {[2]Outcome{Failure, Failure}, true, 50 * time.Second},
+		"errors beside a dead server":      {[2]Outcome{Failure, Unreachable}, true, 50 * time.Second},
+		"a restart":                        {[2]Outcome{Unreachable, Unreachable}, true, 0},
+		"a restart with a written timeout": {[2]Outcome{Unreachable, Unreachable}, false, 50 * time.Second},
 	} {
 		p := newPool(t, Config{Endpoints: hosts(2), Breaker: breaker, ReconnectHalfOpens: c.reconnects}, Hooks{})
-		respond(p, 1, c.outcome, 0)
-		respond(p, 1, c.outcome, 5)
+		respond(p, 1, c.outcomes[0], 0)
+		respond(p, 1, c.outcomes[1], 5)
 		if got := p.UntilTrial(second(10)); got != c.want {
 			t.Errorf("%s: the next trial is in %v, want %v", name, got, c.want)
 		}

@@ -80,13 +80,14 @@ func (v *view) admits(e *Endpoint, fallback bool, now mono.Time) bool {
 	return e.breaker.Ready(now) || (yields && !fallback)
 }
 
-// UntilTrial returns how long a pool that reports BreakerOpen will keep doing so. It is 0 if that may end at any moment.
+// UntilTrial returns how long a pool that reports BreakerOpen will keep doing so. It is 0 if all its servers are down, and
+// the pool will notice their return.
 func (p *Pool) UntilTrial(now mono.Time) time.Duration {
 	v := p.view.Load()
 	earliest := mono.Never
 	for i, e := range v.all {
-		if v.noticesRestarts && e.connectFailed.Load() {
-			return 0
+		if v.noticesRestarts && e.connectFailed.Load() { // It may return at any moment, or never.
+			continue
 		}
 		trial := now
 		if e.breaker.State() == BreakerStateOpen {

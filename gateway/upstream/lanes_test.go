@@ -302,3 +302,23 @@ func TestBrokenLinkRetiresTheOthers(t *testing.T) {
 		t.Error("the new link is in doubt too")
 	}
 }
+
+func TestGoAwayRetiresNoOtherLink(t *testing.T) {
+	s := busySite(t)
+	s.tick()
+	old := *s.endpoint.links.Load()
+	if !old[1].Reserve() {
+		t.Fatal("the second link takes no stream")
+	}
+	c := newStream(s.endpoint.o.Dial.Load(), old[1], false)
+	must(t, c.Send(post(0, "Go-Away", "1"), nil, nil, true))
+	for old[1].Usable() {
+		runtime.Gosched()
+	}
+	c.Release(false)
+
+	s.send(1)
+	if old[0].inDoubt.Load() || !old[0].Usable() {
+		t.Error("a GOAWAY on one link has retired another")
+	}
+}

@@ -17,6 +17,7 @@ const historySuffix = "+challenges"
 type challengeHistory struct {
 	First    string            `json:"first,omitempty"`    // the challenge type to try next
 	Failures map[string]string `json:"failures,omitempty"` // the last cause for each type, since the last success
+	Orders   int               `json:"orders,omitempty"`   // orders with a failed validation, since the last success
 }
 
 // ordered returns the challenge types in the order in which to try them.

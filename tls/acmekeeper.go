@@ -72,7 +72,7 @@ func (k *keeper) run(ctx context.Context, t timing) {
 // endPause follows a reload, before which the operator may have fixed what made the last order fail.
 func (k *keeper) endPause() {
 	if !k.retry.takeReload(time.Now()) {
-		k.log.Info("not retrying a certificate order yet, because of the CA's limits", "domain", k.names.String())
+		k.log.Info("not retrying a certificate order yet, because of the CA's limits; a restart retries at once", "domain", k.names.String())
 		return
 	}
 	k.isPrompted = true
@@ -120,7 +120,7 @@ func (k *keeper) renew(ctx context.Context) time.Duration {
 	if lease == nil {
 		return storeRetry
 	}
-	k.retry.catchUp(lease.previous.Refusals)
+	k.retry.catchUp(max(lease.previous.Refusals, loadHistory(k.store, &k.dir, k.names).Orders))
 	o := &order{acmeClient: k.acmeClient, client: client, lease: lease, names: k.names}
 	o.oneChallenge = k.retry.hasFailedLong() && !k.isPrompted
 	k.isPrompted = false

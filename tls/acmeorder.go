@@ -93,6 +93,9 @@ func (o *order) authorize(ctx context.Context) (*acme.Order, error) {
 		case ctx.Err() != nil: // A shutdown says nothing about the challenge.
 			return nil, err
 		case isUnproven:
+			if failed == 0 {
+				history.Orders++
+			}
 			history.fail(failure, kinds)
 			history.save(ctx, o.lease.store, &o.dir, o.names)
 		case failed > 0, isLimited && history.err() != nil: // Earlier failures have probably caused the limit.

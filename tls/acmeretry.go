@@ -44,7 +44,7 @@ func newOrderRetry(t timing) orderRetry {
 	}
 }
 
-// catchUp counts the refusals that other gateways have had, so that a fleet backs off as one gateway does.
+// catchUp counts the refusals of other gateways and earlier runs, so that a fleet backs off as one gateway does.
 func (r *orderRetry) catchUp(refusals int) {
 	for r.refusals < refusals {
 		r.next(orderFailure{}, 0)

@@ -78,6 +78,30 @@ func TestReloadRetriesAFailedValidation(t *testing.T) {
 	log.wait(t, `msg="obtained an ACME certificate"`)
 }
 
+func TestSlowdownOutlivesARestart(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds and runs an ACME authority")
+	}
+	t.Parallel()
+	api := newCA(t, "api")
+	log := newJournal()
+	authority := startPebble(t, api, freePort(t), freePort(t))
+	store := acmeStore(t, ACMEOptions{Domains: []string{"gone.weir.test"}, Directory: authority.directory, CAFile: api.file}, log.logger())
+	k := store.view.Load().acme.keepers["gone.weir.test"]
+	earlier := challengeHistory{Orders: 100}
+	earlier.save(t.Context(), k.store, &k.dir, k.names)
+	k.retry = newOrderRetry(store.timing)
+	k.renew(t.Context())
+
+	history := loadHistory(k.store, &k.dir, k.names)
+	if history.Orders != 101 || len(history.Failures) != 1 {
+		t.Errorf("the history is %+v, want 101 orders, and one challenge tried", history)
+	}
+	if pause := time.Until(k.retryAt).Round(time.Hour); pause != day {
+		t.Errorf("the next order is in %v, want a day", pause)
+	}
+}
+
 func TestExpiredFileHidesNoValidCertificate(t *testing.T) {
 	store, keeper := fleetMember(t, nil, time.Hour)
 	c := newCA(t, "root")

@@ -16,7 +16,8 @@ type Dispatcher struct {
 
 // Ticket is a request's place in a Dispatcher. The zero value waits nowhere. It must not be copied.
 type Ticket struct {
-	Owner any // for the caller
+	Owner any  // for the caller
+	Begun bool // see Ask.Begun
 
 	waiter waiter
 }
@@ -45,11 +46,12 @@ func (d Dispatcher) Add(t *Ticket, c Class, wait time.Duration, now mono.Time) (
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.clockLocked(now)
-	victim, r := g.placeLocked(c, wait)
+	victim, r := g.placeLocked(c, t.Begun, wait)
 	if r != OK {
 		return nil, r
 	}
 	t.waiter.ticket = t
+	t.waiter.begun = t.Begun
 	g.pushLocked(&t.waiter, c, wait, victim)
 	if victim != nil {
 		displaced = victim.ticket

@@ -54,6 +54,13 @@
 // the lightest flow, which widens their bounds by as much. A flood of one-off flows competes like as many backlogged flows as the
 // lane remembers.
 //
+// # Calls of a request that has begun
+//
+// A request that needs several calls is lost if any of them is refused. So a call with Ask.Begun goes ahead of the flows of its
+// lane. It is charged to its flow, S = S + 1/w, but leaves v as it is. That flow's other requests then wait until the rest have
+// caught up. If the caller marks at most m calls for each one that was served in turn, a flow leads its share by at most m
+// requests for each of its requests in progress.
+//
 // # Sharing time
 //
 // With ShareTime, a flow pays for the time that it holds seats, also those that it found free. Durations are not known in advance, so

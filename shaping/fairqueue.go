@@ -54,6 +54,7 @@ type lane struct {
 	debt      laneHeap // those that don't wait and have start after floor, least start first
 	unused    []*flow  // for newFlow
 	line      list     // who waits, the oldest first
+	begun     list     // those of them that go first; see Ask.Begun
 	length    int
 	openStart int // of its next open seat, among those of other lanes
 
@@ -89,6 +90,7 @@ func (q *fairQueue) init(length int) {
 		l.order.before, l.debt.before, l.longest.before = startsBefore, startsBefore, isLonger
 		l.longest.at = 1
 		l.line.at = byLane
+		l.begun.at = byBegun
 		l.credit = credit
 	}
 	q.resize(length)
@@ -107,6 +109,9 @@ func (q *fairQueue) next(now mono.Time, aging time.Duration) (w *waiter, open bo
 		if o := q.openLane(l.line.head.band, now.Add(-aging)); o != nil {
 			l, open = o, true
 		}
+	}
+	if l.begun.head != nil {
+		return l.begun.head, open
 	}
 	return l.order.top().line.head, open
 }
@@ -146,6 +151,9 @@ func (q *fairQueue) push(w *waiter) {
 	w.flow = f
 	f.line.push(w)
 	l.line.push(w)
+	if w.begun {
+		l.begun.push(w)
+	}
 	if f.length > 1 {
 		l.longest.fix(f)
 		return
@@ -223,7 +231,9 @@ func (q *fairQueue) serve(w *waiter, open bool) {
 		q.closed = min(q.closed+1, openEvery-1)
 	}
 	if q.time == nil {
-		l.reach(f.start)
+		if !w.begun { // A call that goes out of turn says nothing about how far the others have come.
+			l.reach(f.start)
+		}
 		f.start += step(w.weight)
 	}
 	f.turn = q.turn()
@@ -244,6 +254,9 @@ func (q *fairQueue) remove(w *waiter) {
 	l, f := &q.lanes[w.band], w.flow
 	f.line.remove(w)
 	l.line.remove(w)
+	if w.begun {
+		l.begun.remove(w)
+	}
 	w.flow = nil
 	f.length--
 	l.length--

@@ -168,7 +168,7 @@ func TestFairQueueIsItsModel(t *testing.T) {
 				c := Class{Band(rapid.IntRange(0, 3).Draw(t, "band")), uint16(id + 1), id}
 				w := q.come(c, now)
 				twin := *w
-				twin.links = [2]link{}
+				twin.links = [3]link{}
 				copies[w] = &twin
 				p.push(&twin)
 			case op < 8:

@@ -17,6 +17,11 @@ type Ask struct {
 
 	MaxWait time.Duration // replaces the gate's MaxWait if it is longer
 	Origin  any           // comparable identity of the client's connection, for Gate.Evict; may be nil
+
+	// The rest is for a call that a service makes while it works on a request.
+	Request   uint64 // identity of that request, or 0; once one of its calls gets a seat, the waiting ones have Begun
+	Begun     bool   // whether the request has been served before, so that this call goes ahead of the others in its band
+	Impatient bool   // whether the clients of such requests are giving up; if the call must wait, MaxWait replaces LongWait
 }
 
 // GateConfig configures a Gate.
@@ -218,11 +223,14 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 			break
 		}
 	}
+	if a.Impatient && g.config.LongWait > 0 {
+		g.shortenLocked(now)
+	}
 	_, short := g.boundsLocked()
 	short = max(short, a.MaxWait)
 	wait := min(a.Due.Sub(now), g.waitLocked(short))
 	short = min(short, wait)
-	victim, r := g.placeLocked(a.Class, wait)
+	victim, r := g.placeLocked(a.Class, a.Begun, wait)
 	if r == QueueTimeout && a.Due <= now {
 		r = TooLate
 	}
@@ -234,6 +242,8 @@ func (g *Gate) enqueue(a *Ask, now mono.Time) (*waiter, time.Duration, Refusal) 
 		return nil, 0, r
 	}
 	q := g.waiters.Get().(*waiter)
+	q.request = a.Request
+	q.begun = a.Begun
 	g.pushLocked(q, a.Class, wait, victim)
 	q.origin = a.Origin
 	q.shortDeadline = now.Add(short)
@@ -276,7 +286,7 @@ func (g *Gate) boundsLocked() (length int, wait time.Duration) {
 }
 
 // placeLocked decides whether a request of class c that can wait as long as wait may do so, and who has to give way to it, if anybody.
-func (g *Gate) placeLocked(c Class, wait time.Duration) (victim *waiter, r Refusal) {
+func (g *Gate) placeLocked(c Class, begun bool, wait time.Duration) (victim *waiter, r Refusal) {
 	length, _ := g.boundsLocked()
 	if length == 0 {
 		return nil, QueueFull
@@ -284,17 +294,19 @@ func (g *Gate) placeLocked(c Class, wait time.Duration) (victim *waiter, r Refus
 	if wait <= 0 {
 		return nil, QueueTimeout
 	}
-	if g.lease != nil { // only the dispatcher knows how fast the queue moves
+	switch {
+	case begun: // It passes the queue that the forecasts count.
+	case g.lease != nil: // Only the dispatcher knows how fast the queue moves.
 		if r = g.lease.repeatRefusalLocked(c); r != OK {
 			return nil, r
 		}
-	} else if g.tooLateLocked(c, wait) {
+	case g.tooLateLocked(c, wait):
 		return nil, TooLate
 	}
 	if g.queue.length < length {
 		return nil, OK
 	}
-	if victim = g.queue.victim(c); victim == nil {
+	if victim = g.queue.victimFor(c, begun); victim == nil {
 		return nil, QueueFull
 	}
 	return victim, OK
@@ -530,6 +542,7 @@ func (g *Gate) nextLocked(now mono.Time) (w *waiter, open bool) {
 // serveLocked ends the wait of w, which nextLocked has returned.
 func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 	if !w.called {
+		g.promoteSiblingsLocked(w)
 		g.queue.serve(w, open)
 	}
 	g.waited++

@@ -52,7 +52,8 @@ type Activity struct {
 type Arrival struct {
 	Number uint64
 	Class
-	Wait time.Duration // what was left at Read
+	Wait  time.Duration // what was left at Read
+	Begun bool          // see Ask.Begun
 }
 
 // Urgency says how soon the dispatcher should learn a gate's Activity.
@@ -128,6 +129,7 @@ func (l *Lease) Call(numbers []uint64, now mono.Time) {
 	now = g.clockLocked(now)
 	for _, number := range numbers {
 		if w := l.waiters[number]; w != nil && !w.called {
+			g.promoteSiblingsLocked(w)
 			g.queue.remove(w)
 			w.called = true
 			l.called.push(w)
@@ -193,7 +195,7 @@ func (l *Lease) Restart() {
 	g.choice.byFleet = false
 	for b := range g.queue.lanes {
 		for w := g.queue.lanes[b].line.head; w != nil; w = w.links[byLane].next {
-			l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class()})
+			l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class(), Begun: w.begun})
 		}
 	}
 }
@@ -275,7 +277,7 @@ func (l *Lease) arriveLocked(w *waiter) {
 	l.last++
 	w.number = l.last
 	l.waiters[w.number] = w
-	l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class()})
+	l.activity.Arrived = append(l.activity.Arrived, Arrival{Number: w.number, Class: w.class(), Begun: w.begun})
 	if len(l.waiters) == 1 {
 		l.raiseLocked(Now)
 	}

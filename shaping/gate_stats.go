@@ -101,7 +101,7 @@ func (g *Gate) Peek(c Class, now mono.Time) Forecast {
 	f := Forecast{Wait: -1}
 	g.clockLocked(now)
 	_, wait := g.boundsLocked()
-	_, f.Refusal = g.placeLocked(c, g.waitLocked(wait))
+	_, f.Refusal = g.placeLocked(c, false, g.waitLocked(wait))
 	f.Position = g.queue.ahead(c, g.config.Aging, g.queue.length)
 	if g.knowsPaceLocked(c.Band) {
 		f.Wait, _ = g.pace.expect(f.Position+1, w.limit())

@@ -170,8 +170,11 @@ func (g *Gate) shortenLocked(at mono.Time) {
 	if g.meetsTestLocked(g.now) {
 		return
 	}
+	wasLong := g.hasLongWaitLocked()
 	g.keepShortLocked(at)
-	g.wakeExtendedLocked()
+	if wasLong {
+		g.wakeExtendedLocked()
+	}
 }
 
 // wakeExtendedLocked ends the timers of the requests that have outlasted the short wait. The others notice by themselves.

@@ -23,7 +23,7 @@ type waiter struct {
 	flow     *flow  // nil: it waits no more
 	arrived  mono.Time
 	deadline mono.Time // end of its longest wait; see Gate.dueLocked
-	links    [2]link
+	links    [3]link
 	number   uint64  // under a Lease; 0 otherwise
 	called   bool    // it has left the queue, and waits in the Lease's list for a seat
 	ticket   *Ticket // only in a Dispatcher, where answer and the timers are nil
@@ -31,6 +31,8 @@ type waiter struct {
 	shortDeadline mono.Time // end of its wait while the queue has the short wait
 	extended      bool      // whether it has outlasted shortDeadline
 	origin        any       // see Ask.Origin
+	request       uint64    // see Ask.Request
+	begun         bool      // see Ask.Begun
 	grantFacts
 
 	answer chan Refusal // 1 slot; sent to under the mutex, once for every wait
@@ -48,10 +50,11 @@ func newWaiter() any {
 	return w
 }
 
-// A waiter is in two lists at once, each in the order of arrival.
+// A waiter is in up to three lists at once. The first two are in the order of arrival.
 const (
-	byFlow = iota // of its flow
-	byLane        // of its band
+	byFlow  = iota // of its flow
+	byLane         // of its band
+	byBegun        // of the calls in its band whose requests have begun
 )
 
 type link struct{ prev, next *waiter }

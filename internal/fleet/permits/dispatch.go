@@ -38,7 +38,7 @@ func (led *ledger) enqueue(t *ticket, now mono.Time) {
 	// twice its speed, so it would let such a request wait in vain.
 	hasOwnDeadline := wait < led.wait()*7/8
 	wait -= min(led.roundTrip+2*led.lead(), wait/2)
-	if hasOwnDeadline && led.queue.ExpectedWait(t.class) > wait {
+	if hasOwnDeadline && !t.Begun && led.queue.ExpectedWait(t.class) > wait {
 		t.holder.refuse(t, shaping.TooLate)
 		return
 	}

@@ -104,6 +104,7 @@ func (h *holder) take(r *report, now mono.Time) error {
 		}
 		t := &ticket{holder: h, number: a.Number, class: a.Class, arrived: now, deadline: now.Add(a.Wait)}
 		t.Owner = t
+		t.Begun = a.Begun
 		h.tickets[a.Number] = t
 		if !h.session.late {
 			led.enqueue(t, now)

@@ -180,9 +180,20 @@ func (r *refusal) code(c *codec) {
 	c.failed = c.failed || r.reason == shaping.OK
 }
 
+// begunFlag is the bit of an arrival's weight that stands for Arrival.Begun. No configured weight reaches it. A coordinator up to
+// 0.8.0 takes it for a very high weight, which has about the same effect.
+const begunFlag = 1 << 15
+
 func codeArrival(a *shaping.Arrival, c *codec) {
 	number(c, &a.Number, math.MaxUint64)
-	c.class(&a.Class)
+	class := a.Class
+	if a.Begun {
+		class.Weight |= begunFlag
+	}
+	c.class(&class)
+	a.Begun = class.Weight&begunFlag != 0
+	class.Weight &^= begunFlag
+	a.Class = class
 	c.duration(&a.Wait)
 }
 

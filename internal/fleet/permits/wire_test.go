@@ -17,7 +17,7 @@ func sampleMessages() []*message {
 		{},
 		{flags: needsAck | hello, local: []byte(`["sidecar"]`), reports: []report{{
 			pool: 1, join: joining, load: []byte(`{"endpoints":0.5}`), returned: 1, running: 2, started: 1,
-			arrived: []shaping.Arrival{{Number: 9, Class: class, Wait: 500 * ms}},
+			arrived: []shaping.Arrival{{Number: 9, Class: class, Wait: 500 * ms}, {Number: 10, Class: class, Begun: true}},
 			ended:   []uint64{7, 8},
 			flows:   []flowPermits{{class, 2}},
 			placed:  []endpointRequests{{1 << 60, 2}},

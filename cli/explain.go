@@ -59,6 +59,9 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	for _, name := range slices.Sorted(maps.Keys(e.Dimensions)) {
 		w.row("dimension", fmt.Sprintf("%s = %s", name, e.Dimensions[name]))
 	}
+	if e.Inherits != nil {
+		w.row("inherits", inheritanceLine(e.Inherits))
+	}
 	if e.Priority != "" && e.Priority != "normal" {
 		w.row("priority", e.Priority)
 	}
@@ -342,4 +345,23 @@ func describeBandwidth(e *explain.Explanation) string {
 		text += fmt.Sprintf(" (%s, because %s)", b.Override, b.When)
 	}
 	return text
+}
+
+// inheritanceLine says what a request inherits under service_calls.
+func inheritanceLine(e *pool.ExplainedInheritance) string {
+	switch e.Member {
+	case "inherited":
+	case "client":
+		return "nothing: service_calls does not list this listener, so weir adds a new member to the baggage header"
+	default:
+		return "nothing: the weir member of the baggage header is " + e.Member
+	}
+	line := "priority " + e.Priority
+	if e.Weight > 0 {
+		line += fmt.Sprintf(", tenant %s, weight %d", cmp.Or(e.Tenant, "(none)"), e.Weight)
+	}
+	if e.Impatient {
+		line += "; its clients are giving up, so it gets the short wait"
+	}
+	return line
 }

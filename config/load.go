@@ -155,6 +155,7 @@ func check(c *Config, root *yaml.Node, faults *faultList) {
 	}
 	k.checkNames("routes", len(c.Routes), func(i int) string { return c.Routes[i].Name })
 	k.checkBorrowedGuards()
+	k.checkServiceCalls()
 	k.noteDefaults()
 	k.stretchTimeouts()
 	k.checkShaping()

@@ -30,6 +30,7 @@ type Config struct {
 	Plans           []Plan        `yaml:"plans" sparse:"view" doc:"sets of limits and prices that you assign to customers"`
 	Customers       []Customer    `yaml:"customers" sparse:"view" opens:"suspended customers are treated as unknown customers" empty:"warn" doc:"customers and their API keys, in addition to those created through the API"`
 	Backpressure    *Backpressure `yaml:"backpressure" doc:"queues, shedding and adaptive concurrency. If this section is omitted, connections.max limits concurrency, queues are ordered by priority only, and nothing is shed"`
+	ServiceCalls    *ServiceCalls `yaml:"service_calls" sparse:"view" doc:"makes backpressure hold for calls between your services: weir adds a member to the baggage header, from which a call inherits its request's priority, tenant and weight. Write {} at an edge that gets no such calls"`
 	Shaping         []Shaping     `yaml:"shaping" doc:"bandwidth limits for each flow (a group of requests, such as all requests from one tenant)"`
 	Switches        []Switch      `yaml:"switches" doc:"feature flags for your applications; enabled flags are sent to endpoints in the Weir-Switches header"`
 	Cache           Cache         `yaml:"cache" doc:"settings for the in-memory response cache, which is shared by all routes that enable caching"`

@@ -352,7 +352,7 @@ type Fallback struct {
 // Priority ranks a route's requests: critical, high, normal or low. From reads it from the request, falling back to Default.
 type Priority struct {
 	From    string `yaml:"from" required:"true" doc:"where the priority comes from: header:N | cookie:N | query:N | json:PATH | jwt:CLAIM | cert:cn | expr: CEL that returns a priority. Clients can forge headers, so use only a header that a trusted proxy sets"`
-	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low" alone:"true" doc:"priority to use when the request has no valid priority"`
+	Default string `yaml:"default" default:"normal" enum:"critical,high,normal,low,inherit" alone:"true" doc:"priority to use when the request has no valid priority. With service_calls, the default is 'inherit': a call gets the priority of its request, and all others are normal"`
 }
 
 // Cache is the response memory shared by all routes.

@@ -597,6 +597,10 @@ policies:                       # limits; a request is charged to every policy t
 #      overrides: [{when: customer == "acme", from: 2027-01-01, until: 2027-04-01, amount: 29}]
 #    prices: []                 # usage prices for this plan, which take precedence over the top-level prices
 
+# Makes backpressure hold for the calls that your services make to each other through weir.
+#service_calls:
+#  listeners: []                # listeners that only your services and outer gateways reach; their requests inherit a priority and a tenant
+
 # Without backpressure, each endpoint handles up to connections.max requests at once. The rest wait by priority, and nothing is shed.
 # The values below are the defaults, except for load_shedding, concurrency.algorithm,
 # queue.by, queue.weights and degrade, which are off unless you set them.

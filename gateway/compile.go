@@ -66,6 +66,7 @@ func (g *Gateway) Compile(c *config.Config) (_ *Snapshot, err error) {
 	s.callerDimensions = s.findCallerDimensions()
 	s.rls = g.compileRLS(c)
 	s.compileServiceFields()
+	g.compileCallCounters(s)
 	s.logFields = logfields.Compile(c.Telemetry.AccessLog.Fields, s.Rules)
 	s.secretCaller.customer = s.Rules.Secrets.Dimension("customer")
 	s.secretCaller.plan = s.Rules.Secrets.Dimension("plan")

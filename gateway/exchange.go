@@ -70,6 +70,7 @@ type progress struct {
 	pacedFor     time.Duration    // wait for bandwidth before the first attempt
 	waited       responses.Wait   // wait for the response headers, if it was measured
 	group        *pathgroup.Group // nil until Gateway.groupOf
+	groupID      uint32           // hash of that group and the route, or 0 if its pool needs none
 
 	forwardAuth bool             // the request is one that another proxy describes
 	usesCall    bool             // it is a gRPC call on a listener with decide: rls

@@ -13,6 +13,7 @@ import (
 	"weir/gateway/client"
 	"weir/gateway/grpc"
 	"weir/gateway/internal/auth"
+	"weir/gateway/internal/servicecall"
 	"weir/gateway/load"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -97,6 +98,11 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 	}
 	if listener.RedirectHTTPS && cleartext && !req.HTTPS && !x.snapshot.admitsChallenge(req) {
 		return x.redirectToHTTPS()
+	}
+
+	// Is it a call that a service makes for another request? (servicecalls.go)
+	if x.snapshot.Conf.ServiceCalls != nil {
+		x.joinChain()
 	}
 
 	// Which route, and may this caller use it? A CORS preflight ends here, before it costs anything. (admit.go)
@@ -267,8 +273,12 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	visit.LongPoll = route.Conf.Hold == "request"
 	visit.Overrides = route.Overrides
 	visit.Route = route.nameHash
-	if p.LearnsGroups() {
-		visit.Route = overload.GroupHash(cmp.Or(g.groupOf(x).ID, ^route.nameHash)) // Each route has its own "other paths".
+	inChain := x.request.Chain.Source != servicecall.Off
+	if inChain || p.LearnsGroups() {
+		x.groupID = cmp.Or(g.groupOf(x).ID, ^route.nameHash) // Each route has its own "other paths".
+	}
+	if x.groupID != 0 && p.LearnsGroups() {
+		visit.Route = overload.GroupHash(x.groupID)
 	}
 
 	// Shed load first, before any work is done for the request.
@@ -312,6 +322,9 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	}
 	if g.takesLastFiles(x) {
 		return verdict.NoFiles
+	}
+	if inChain {
+		visit.PassOn(x.groupID)
 	}
 	for _, m := range route.mirrors {
 		if !x.fellBack && visit.Degraded&load.Mirror == 0 && rand.Float64() < m.share {

@@ -15,6 +15,8 @@ import (
 	"weir/gateway/internal/jsoncall"
 	"weir/gateway/internal/logfields"
 	"weir/gateway/internal/modelapi"
+	"weir/gateway/internal/servicecall"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/pace"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
@@ -63,6 +65,8 @@ type Snapshot struct {
 	bodyReader   *recode.Route   // gives the memory for bodies
 	unroutedBody *jsoncall.Rules // for checks without a route; may be nil
 
+	serviceCalls [servicecall.Sources]*telemetry.Counter // nil for the sources that are no calls
+
 	listeners client.Listeners
 	cache     *cache.Cache // nil: no route has one
 	noRoute   *telemetry.Route
@@ -103,8 +107,8 @@ type Route struct {
 	guardsOf         []*Route              // routes whose guards a request must pass too
 	newPathGuard     *routing.NewPathGuard // nil: only the client's path is judged
 	policies         *policy.Route
-	shaping          *pace.Rule // nil: none
-	priority         request.Priority
+	shaping          *pace.Rule         // nil: none
+	priority         request.Priority   // Unspecified: inherited
 	priorityFrom     *request.Dimension // nil: all requests have the route's
 	targetRecord     *telemetry.Target  // nil: neither the route nor a plan has a latency target
 	fallback         *pool.Pool         // may be nil
@@ -164,7 +168,13 @@ func (r *Route) Priority(req *request.Request) request.Priority {
 			return p
 		}
 	}
-	return r.priority
+	switch {
+	case r.priority != request.Unspecified:
+		return r.priority
+	case req.Chain.Source == servicecall.Inherited:
+		return tenant.Priority(req.Chain.Class.Band)
+	}
+	return request.Normal
 }
 
 // TargetsFor returns the pools that may get a request. The caller must not change them.

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"weir/gateway/grpc"
+	"weir/gateway/internal/servicecall"
 	"weir/gateway/pool"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
@@ -60,6 +61,9 @@ func (r *Route) cell(p *pool.Pool) *responses.Cell {
 func (x *exchange) observe(cell *responses.Cell, ending responses.Ending, wait responses.Wait) {
 	x.waited = wait
 	cell.Observe(ending, wait)
+	if x.request.Chain.Source != servicecall.Off {
+		x.weighClient(ending, wait)
+	}
 }
 
 // timeResponse counts a pool's response when it begins, because a stream may last for hours.

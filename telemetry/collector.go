@@ -186,6 +186,9 @@ func (s sink) cells(h *Hub) {
 			s.counter(limiterSettles, estimated, k.name, "estimated", k.mode)
 		}
 	}
+	for member, n := range h.serviceCalls.entries() {
+		s.counter(serviceCalls, n.Value(), member)
+	}
 	for reason, n := range h.refusals.entries() {
 		s.counter(refusals, n.Value(), reason)
 	}

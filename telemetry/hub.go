@@ -23,6 +23,7 @@ type Hub struct {
 	compressed   table[compressKey, Counter]
 	uncompressed table[string, Counter]
 	refusals     table[string, Counter]
+	serviceCalls table[string, Counter]
 	panics       Counter
 	exprs        Counter
 	unmirrored   Counter
@@ -99,6 +100,9 @@ func (h *Hub) CompressSkipped(route string) *Counter { return h.uncompressed.get
 
 // Refusal returns the counter of requests refused for a reason. The reasons must come from a fixed list.
 func (h *Hub) Refusal(reason string) *Counter { return h.refusals.get(reason, nil) }
+
+// ServiceCalls returns the counter of calls between services whose baggage member is in that state.
+func (h *Hub) ServiceCalls(member string) *Counter { return h.serviceCalls.get(member, nil) }
 
 // Panics returns the counter of requests that ended in a panic.
 func (h *Hub) Panics() *Counter { return &h.panics }

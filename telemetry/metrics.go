@@ -34,6 +34,7 @@ var (
 	floods         = desc("http2_floods_total", "HTTP/2 connections closed for flooding, by the limit that they exceeded.", "listener", "kind")
 	panics         = desc("panics_total", "Requests that ended in a panic.")
 	exprErrors     = desc("expression_errors_total", "CEL expressions that could not be evaluated for a request.")
+	serviceCalls   = desc("service_calls_total", "Requests on the listeners of service_calls, by the state of their baggage member: inherited, missing, malformed or expired.", "member")
 	mirrorsDropped = desc("mirrors_dropped_total", "Requests not mirrored because they were too large, or too many were in progress.")
 
 	upstreamRequests = desc("upstream_requests_total", "Request attempts sent to an endpoint, by status class. The 'code' label is 'none' if there was no response.", "pool", "endpoint", "code")

@@ -19,12 +19,17 @@ import (
 // startNodeApp runs app.js in a folder of testdata with these variables, and returns its address.
 func startNodeApp(t *testing.T, folder string, variables []string) string {
 	t.Helper()
+	installNodeApp(t, folder)
+	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
+}
+
+func installNodeApp(t *testing.T, folder string) {
+	t.Helper()
 	need.Program(t, "node")
 	need.Program(t, "npm")
 	if out, err := exec.Command("make", "-s", "-C", "..", "tests/testdata/"+folder+"/node_modules").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	return startScript(t, variables, "node", "testdata/"+folder+"/app.js")
 }
 
 // startScript runs a script that listens on the port in its argument, and returns its address.

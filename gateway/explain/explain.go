@@ -47,34 +47,35 @@ type Question struct {
 
 // Explanation is what would become of a request.
 type Explanation struct {
-	Verdict    string                    `json:"verdict" doc:"The outcome: pass, or the Weir-Reason value that the request would be rejected with."`
-	Status     int                       `json:"status,omitempty" doc:"The HTTP status of the rejection. Omitted if the request would pass."`
-	Detail     string                    `json:"detail,omitempty" doc:"Why the request would be rejected."`
-	Method     string                    `json:"method" doc:"The request's HTTP method."`
-	Host       string                    `json:"host" doc:"The request's host."`
-	Path       string                    `json:"path" doc:"The request's normalized path."`
-	Client     string                    `json:"client" doc:"The client's IP address."`
-	Route      string                    `json:"route,omitempty" doc:"The name of the matching route, if any."`
-	DefinedIn  string                    `json:"defined_in,omitempty" doc:"The file and line that define the route. Present only if the configuration includes other files."`
-	Uses       []config.SharedUse        `json:"uses,omitempty" doc:"The route_settings entries that the route uses."`
-	Considered []Rule                    `json:"considered,omitempty" doc:"The routes that match the host and path, in the order they were tried."`
-	Caller     *Caller                   `json:"caller,omitempty" doc:"The authentication result. Present only if the route uses authentication."`
-	Block      *blocklist.View           `json:"block,omitempty" doc:"The block that would reject the request, if any."`
-	DeniedBy   []string                  `json:"denied_by,omitempty" doc:"The listeners whose allow or deny lists reject the client."`
-	Dimensions map[string]string         `json:"dimensions,omitempty" doc:"The request's dimension values, with secrets redacted."`
-	Priority   string                    `json:"priority,omitempty" doc:"The request's priority."`
-	Target     float64                   `json:"latency_target_ms,omitempty" doc:"The request's latency target in milliseconds, from its plan or its route."`
-	Switches   map[string]switches.State `json:"switches,omitempty" doc:"The state of each feature flag for this request."`
-	Policies   []policy.Explained        `json:"policies,omitempty" doc:"The route's policies, and the decision that each would make."`
-	Pools      []pool.Explained          `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
-	Stream     *Stream                   `json:"stream,omitempty" doc:"The limits on streaming responses and tunnels. Present only if the route has a pool."`
-	Bandwidth  *pace.Explained           `json:"bandwidth,omitempty" doc:"The bandwidth of the request's flow. Present only if a shaping rule applies."`
-	Cache      string                    `json:"cache,omitempty" doc:"The cache result: hit, stale, miss or pass. Present only if the route has a cache."`
-	Refusal    string                    `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry delay (pushback) used to reject the call. Present only for gRPC calls."`
-	Changes    []string                  `json:"changes,omitempty" doc:"Descriptions of how the route would transform the method and the request or response body."`
-	Answer     string                    `json:"answer,omitempty" doc:"A description of the response, if the gateway would respond directly."`
-	Upstream   string                    `json:"upstream,omitempty" doc:"The method, target and host that the endpoint would receive."`
-	HTTP3      []string                  `json:"http3,omitempty" doc:"The listeners that also serve HTTP/3. Present only for https URLs."`
+	Verdict    string                     `json:"verdict" doc:"The outcome: pass, or the Weir-Reason value that the request would be rejected with."`
+	Status     int                        `json:"status,omitempty" doc:"The HTTP status of the rejection. Omitted if the request would pass."`
+	Detail     string                     `json:"detail,omitempty" doc:"Why the request would be rejected."`
+	Method     string                     `json:"method" doc:"The request's HTTP method."`
+	Host       string                     `json:"host" doc:"The request's host."`
+	Path       string                     `json:"path" doc:"The request's normalized path."`
+	Client     string                     `json:"client" doc:"The client's IP address."`
+	Route      string                     `json:"route,omitempty" doc:"The name of the matching route, if any."`
+	DefinedIn  string                     `json:"defined_in,omitempty" doc:"The file and line that define the route. Present only if the configuration includes other files."`
+	Uses       []config.SharedUse         `json:"uses,omitempty" doc:"The route_settings entries that the route uses."`
+	Considered []Rule                     `json:"considered,omitempty" doc:"The routes that match the host and path, in the order they were tried."`
+	Caller     *Caller                    `json:"caller,omitempty" doc:"The authentication result. Present only if the route uses authentication."`
+	Block      *blocklist.View            `json:"block,omitempty" doc:"The block that would reject the request, if any."`
+	DeniedBy   []string                   `json:"denied_by,omitempty" doc:"The listeners whose allow or deny lists reject the client."`
+	Dimensions map[string]string          `json:"dimensions,omitempty" doc:"The request's dimension values, with secrets redacted."`
+	Priority   string                     `json:"priority,omitempty" doc:"The request's priority."`
+	Inherits   *pool.ExplainedInheritance `json:"service_call,omitempty" doc:"What the request inherits from the one that it is made for. Present only if the configuration has service_calls."`
+	Target     float64                    `json:"latency_target_ms,omitempty" doc:"The request's latency target in milliseconds, from its plan or its route."`
+	Switches   map[string]switches.State  `json:"switches,omitempty" doc:"The state of each feature flag for this request."`
+	Policies   []policy.Explained         `json:"policies,omitempty" doc:"The route's policies, and the decision that each would make."`
+	Pools      []pool.Explained           `json:"pools,omitempty" doc:"The pools that the request could be sent to."`
+	Stream     *Stream                    `json:"stream,omitempty" doc:"The limits on streaming responses and tunnels. Present only if the route has a pool."`
+	Bandwidth  *pace.Explained            `json:"bandwidth,omitempty" doc:"The bandwidth of the request's flow. Present only if a shaping rule applies."`
+	Cache      string                     `json:"cache,omitempty" doc:"The cache result: hit, stale, miss or pass. Present only if the route has a cache."`
+	Refusal    string                     `json:"grpc_refusal,omitempty" doc:"The gRPC status and retry delay (pushback) used to reject the call. Present only for gRPC calls."`
+	Changes    []string                   `json:"changes,omitempty" doc:"Descriptions of how the route would transform the method and the request or response body."`
+	Answer     string                     `json:"answer,omitempty" doc:"A description of the response, if the gateway would respond directly."`
+	Upstream   string                     `json:"upstream,omitempty" doc:"The method, target and host that the endpoint would receive."`
+	HTTP3      []string                   `json:"http3,omitempty" doc:"The listeners that also serve HTTP/3. Present only for https URLs."`
 }
 
 // Caller is who the request has proven to be. The customer and the key's id are also set for a key that is no longer valid.
@@ -260,6 +261,10 @@ var unsendable = regexp.MustCompile(`[^!-~]`)
 // follow describes each stage of the request's way, and returns the first refusal. It goes on after one where it can.
 func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit) verdict.Verdict {
 	r := visit.Request
+	if s.Conf.ServiceCalls != nil {
+		s.ReadChain(r)
+		e.Inherits = s.Pools.ExplainInheritance(r)
+	}
 
 	// Route.
 	for _, step := range s.Table.Explain(r) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/balancer"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/request"
 	"weir/internal/base/mono"
 	"weir/internal/capacity/overload"
@@ -18,10 +19,10 @@ import (
 )
 
 // Band returns a priority as queues and shedders number it.
-func Band(p request.Priority) shaping.Band { return shaping.Band(request.Critical - p) }
+func Band(p request.Priority) shaping.Band { return tenant.Band(p) }
 
 // BandName returns the name of a band's priority.
-func BandName(b shaping.Band) string { return (request.Critical - request.Priority(b)).String() }
+func BandName(b shaping.Band) string { return tenant.Priority(b).String() }
 
 // Pool is the load of one pool.
 type Pool struct {
@@ -47,9 +48,14 @@ type Pool struct {
 // pool's load hits only flows that crowd its queue, so that the others don't pay for them. crowds is [Pool.Crowds] for
 // the request's class.
 func (p *Pool) Shed(b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
+	return p.ShedBy(rand.Uint64(), b, crowds)
+}
+
+// ShedBy is Shed with a random number of the caller's.
+func (p *Pool) ShedBy(rolls uint64, b shaping.Band, crowds func() bool) (retry time.Duration, shed bool) {
 	s := p.node.shedder.Load()
-	if s == nil || !s.Shed(b, rand.Uint32()) {
-		if s = p.gauge.shedder.Load(); s == nil || !s.Shed(b, rand.Uint32()) || !crowds() {
+	if s == nil || !s.Shed(b, uint32(rolls)) {
+		if s = p.gauge.shedder.Load(); s == nil || !s.Shed(b, uint32(rolls>>32)) || !crowds() {
 			return 0, false
 		}
 		now := mono.Now()

@@ -18,9 +18,9 @@ import (
 	"weir/gateway/internal/discovery"
 	"weir/gateway/internal/pause"
 	"weir/gateway/internal/preempt"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/load"
 	"weir/gateway/probe"
-	"weir/gateway/request"
 	"weir/gateway/upstream"
 	"weir/internal/base/mono"
 	"weir/internal/fleet/permits"
@@ -38,7 +38,10 @@ type Pool struct {
 	HashOn int // the dimension that picks the endpoint, or -1
 
 	*state
-	fairness
+	tenants         *tenant.Classifier
+	measured        bool          // each tenant's work is counted, which takes a lock
+	calls           *serviceCalls // nil without service_calls
+	nameHash        uint64
 	sheds           bool // load shedding is configured
 	retryOn         retryOn
 	breakerStatuses []config.StatusRange // nil unless the breaker is plain
@@ -112,44 +115,6 @@ func (s *state) attached() map[uint64]*endpoint {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.endpoints)
-}
-
-// fairness says how a queue is shared between flows.
-type fairness struct {
-	by            int // the dimension that tells flows apart, or -1 for a single flow
-	weights       map[string]uint16
-	defaultWeight uint16
-	measured      bool   // each flow's work is counted, which takes a lock
-	naming        string // identifies how flows are named
-}
-
-// class returns the request's band, flow and weight in the queue.
-func (f *fairness) class(r *request.Request) shaping.Class {
-	c := shaping.Class{Band: load.Band(r.Priority), Weight: cmp.Or(r.Weight, f.defaultWeight)}
-	if f.by < 0 {
-		return c
-	}
-	if v, ok := r.PayerValue(f.by); ok {
-		c.Flow = r.ClusterHash(v).Lo
-		if w, ok := f.weights[v]; ok {
-			c.Weight = w
-		}
-	} else if r.Weight > 0 { // anonymous callers share one flow for each plan, or many addresses would outweigh the customers
-		c.Flow = ^r.ClusterHash(r.Caller.Plan).Lo
-	}
-	return c
-}
-
-// appendTenant appends the name under which the request's flow is shown.
-func (f *fairness) appendTenant(b []byte, r *request.Request) []byte {
-	v, ok := r.PayerValue(f.by)
-	switch d := &r.Rules.Dimensions[f.by]; {
-	case !ok:
-		return b
-	case d.Secret || d.Hashed:
-		return r.Rules.AppendHash(b, v)
-	}
-	return append(b, v...)
 }
 
 // Pressure returns how loaded the pool is, from 0 to 1, for adaptive limits. Calls must not overlap.

@@ -10,7 +10,8 @@ import (
 	"weir/shaping"
 )
 
-// recheckAfter is the wait after which a request checks its client once more as it gets a seat. The gate checks only this often.
+// recheckAfter is the wait after which a request checks its client once more as it gets a seat. It equals
+// the interval at which the gate checks.
 const recheckAfter = 50 * time.Millisecond
 
 // queue waits for a seat.
@@ -34,6 +35,9 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	}
 	ask := shaping.Ask{Class: class, Due: min(v.latest(), targetDue), Client: v.Client, MaxWait: p.longerWait(class.Band)}
 	ask.Origin = v.Request.Conn
+	if v.Request.Chain.Source.IsCall() {
+		v.describeCall(&ask, since)
+	}
 	seat, refusal := p.gate.Enter(ask, since)
 	v.seat, v.Begun = seat, mono.Now()
 	v.Queued += v.Begun.Sub(since)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"log/slog"
 	"net/netip"
 	"sync"
@@ -14,6 +15,7 @@ import (
 	"weir/config"
 	"weir/gateway/conn"
 	"weir/gateway/internal/discovery"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/load"
 	"weir/gateway/probe"
 	"weir/gateway/request"
@@ -47,6 +49,7 @@ type Registry struct {
 	floods  *conn.FloodLog
 	resolve func(ctx context.Context, host string) ([]string, error) // nil for the system's resolver
 	current atomic.Pointer[Set]
+	calls   func() *serviceCalls // allocates at its first call
 
 	pauseBegun chan struct{} // has room for one
 
@@ -60,6 +63,7 @@ type Registry struct {
 func NewRegistry(hub *telemetry.Hub, log *slog.Logger, floods *conn.FloodLog, resolve func(context.Context, string) ([]string, error)) *Registry {
 	r := &Registry{Load: load.NewMonitor(log), hub: hub, log: log, floods: floods, resolve: resolve, sending: map[*upstream.Conn]struct{}{}}
 	r.pauseBegun = make(chan struct{}, 1)
+	r.calls = sync.OnceValue(func() *serviceCalls { return new(serviceCalls) })
 	r.current.Store(&Set{})
 	return r
 }
@@ -71,6 +75,7 @@ type Set struct {
 	pools  []*Pool
 	byName map[string]*Pool
 	load   *load.Settings
+	calls  *serviceCalls // nil without service_calls
 
 	// What Compile has made for this set alone, until Install.
 	demos    []*demo
@@ -94,24 +99,19 @@ func (s *Set) Discard() {
 
 // Compile compiles the pools and the backpressure section of conf. It changes nothing that is in force.
 func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, err error) {
-	f, b := fairness{by: rules.Index(conf.QueueBy()), defaultWeight: 1}, conf.Backpressure
-	if b != nil {
-		f = fairness{by: f.by, weights: map[string]uint16{}, defaultWeight: uint16(b.Queue.DefaultWeight)}
-		for _, w := range b.Queue.Weights {
-			f.weights[w.Value] = uint16(w.Weight)
-		}
+	b, tenants := conf.Backpressure, tenant.Compile(conf, rules, r.Secret)
+	s = &Set{QueueBy: tenants.By, byName: map[string]*Pool{}}
+	if conf.ServiceCalls != nil {
+		s.calls = r.calls()
 	}
-	if f.by >= 0 {
-		d := &rules.Dimensions[f.by]
-		f.naming = identity.Of(d.Name, d.Secret, d.Hashed)
-	}
-	s = &Set{QueueBy: f.by, byName: map[string]*Pool{}}
 	if s.load, err = load.Compile(conf); err != nil {
 		return nil, err
 	}
 	for i := range conf.Pools {
 		c := new(conf.Pools[i]) // a copy, so that a stream doesn't keep all pools in memory
-		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), fairness: f, sheds: b != nil && b.LoadShedding != nil}
+		p := &Pool{Name: c.Name, Conf: c, HashOn: rules.Index(c.HashOn), tenants: tenants, sheds: b != nil && b.LoadShedding != nil}
+		p.calls = s.calls
+		p.nameHash = maphash.String(pathSeed, c.Name)
 		p.history = r.Peaks
 		if err = p.compile(conf, r.log); err == nil {
 			p.compileSticky(conf.NamesKey(r.Secret))
@@ -125,7 +125,7 @@ func (r *Registry) Compile(conf *config.Config, rules *request.Rules) (s *Set, e
 		if conf.SharesPermits(c) {
 			p.shareWith(r.Permits, s.load)
 		}
-		p.measured = p.by >= 0 && (p.fleet != nil || p.gateConf.ShareTime || p.readsLoad)
+		p.measured = p.tenants.By >= 0 && (p.fleet != nil || p.gateConf.ShareTime || p.readsLoad)
 		s.pools, s.byName[c.Name] = append(s.pools, p), p
 	}
 	return s, nil
@@ -154,7 +154,7 @@ func (p *Pool) compile(conf *config.Config, log *slog.Logger) (err error) {
 	p.gateConf.MaxLength = p.behavior.QueueLength
 	p.gateConf.MaxWait, p.gateConf.LongWait = p.behavior.QueueWait, p.behavior.LongQueueWait
 	p.shared.MaxLength, _ = conf.Queue(c)
-	p.gateConf.ShareTime = p.by >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
+	p.gateConf.ShareTime = p.tenants.By >= 0 && conf.Backpressure != nil && conf.Backpressure.Queue.Share == "time"
 	if b := conf.Backpressure; b != nil && b.Concurrency.Algorithm != "fixed" {
 		if err = p.compileAdaptive(conf); err != nil {
 			return err
@@ -329,7 +329,7 @@ func (r *Registry) install(p *Pool, now mono.Time) error {
 	p.liveCheck.Store(p.check)
 	p.pause.SetMax(p.longestPause())
 	p.load.ReadEndpointsFrom(p.utilizationSource())
-	p.load.Work.SetNaming(p.naming)
+	p.load.Work.SetNaming(p.tenants.Naming)
 	p.balancer.SetDrains(p.drains)
 	p.applying.Lock()
 	p.active = p

@@ -30,7 +30,7 @@ routes: [{name: rest, pool: api}]
 			r.Priority = priority
 			r.LatencyTarget = target
 			r.Targets = record
-			if got := p.targetDue(r, p.class(r), now).Sub(now); got != wait {
+			if got := p.targetDue(r, p.tenants.Class(r), now).Sub(now); got != wait {
 				t.Errorf("with a target of %v, a %v request may wait for %v, want %v", target, priority, got, wait)
 			}
 		}

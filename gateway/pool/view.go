@@ -259,7 +259,7 @@ type ExplainedCall struct {
 
 // Explain says what p would do with the request, and what Lease would answer. It takes nothing. SetDeadline comes first.
 func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) {
-	r, class, s := v.Request, p.class(v.Request), p.view()
+	r, class, s := v.Request, p.tenants.Class(v.Request), p.view()
 	e := Explained{Pool: s.Name, Healthy: s.Healthy, Panic: s.Panic, InUse: s.InUse, Seats: s.Seats, Waiting: s.Waiting,
 		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels, Endpoints: []ExplainedEndpoint{}, Pause: s.Pause}
 	for _, ep := range s.Endpoints {

@@ -72,20 +72,24 @@ type Visit struct {
 	failovers   failovers
 	slot        *atomic.Int64 // the pool's count of tunnels or of slow readers that includes the request
 	preemption  preempt.Request
+	call        chainedCall
 }
 
 // Enter directs the request to p, and refuses it if load must be shed. A fallback is not sheddable: it has passed that test before.
 func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 	v.Pool = p
 	v.Request.Enter(request.StageBody, v.Begun)
-	if sheddable && p.sheds {
+	if sheddable && p.sheds && !v.followsAdmittedCall() {
 		crowds := func() bool {
-			return !slices.Contains(p.gate.Overload().Exempt, v.Route) && p.load.Crowds(p.class(v.Request))
+			return !slices.Contains(p.gate.Overload().Exempt, v.Route) && p.load.Crowds(p.tenants.Class(v.Request))
 		}
-		if retry, shed := p.load.Shed(load.Band(v.Request.Priority), crowds); shed {
+		if retry, shed := p.load.ShedBy(v.sheddingRolls(), load.Band(v.Request.Priority), crowds); shed {
 			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded " +
 				"and is serving higher-priority requests first"}
 		}
+	}
+	if v.isChained() {
+		v.countCall()
 	}
 	v.findTie()
 	return verdict.Verdict{}
@@ -141,7 +145,7 @@ func (v *Visit) TakeSeat() verdict.Verdict {
 	if free {
 		return verdict.Verdict{}
 	}
-	return v.preemptOrQueue(p.class(v.Request))
+	return v.preemptOrQueue(p.tenants.Class(v.Request))
 }
 
 // takeExemptSeat reports whether the request may run beside the adaptive limit.
@@ -149,7 +153,7 @@ func (v *Visit) takeExemptSeat() bool {
 	p := v.Pool
 	v.seat, v.isExempt = p.gate.TryEnterExempt(v.Route)
 	if v.isExempt && p.measured {
-		v.beginWork(p.class(v.Request))
+		v.beginWork(p.tenants.Class(v.Request))
 	}
 	return v.isExempt
 }
@@ -157,7 +161,7 @@ func (v *Visit) takeExemptSeat() bool {
 // takeMeasuredSeat is TakeSeat in a pool that counts each tenant's work.
 func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 	p, r := v.Pool, v.Request
-	class := p.class(r)
+	class := p.tenants.Class(r)
 	seat, free := p.gate.TryEnterAs(class, v.Begun)
 	v.seat = seat
 	if !free {

@@ -28,7 +28,7 @@ backpressure: {queue: {by: plan, weights: [{value: gold, weight: 4}], default_we
 	class := func(plan string) shaping.Class {
 		r := g.visit("x-plan: " + plan).Request
 		r.Priority = request.Critical
-		return g.pool.class(r)
+		return g.pool.tenants.Class(r)
 	}
 	gold, iron, none := class("gold"), class("iron"), class("")
 	if gold.Weight != 4 || iron.Weight != 2 || none.Weight != 2 || gold.Band != shaping.Critical {
@@ -86,7 +86,7 @@ backpressure: {signals: {cpu: off, memory: off, queue_delay: 10ms, inflight: off
 	gate := g.pool.gate
 	held, _ := gate.TryEnter()
 	class := func(tenant string) shaping.Class {
-		return g.pool.class(g.visit("x-tenant: " + tenant).Request)
+		return g.pool.tenants.Class(g.visit("x-tenant: " + tenant).Request)
 	}
 	now, waits := mono.Now(), make(chan shaping.Refusal)
 	for range 3 {

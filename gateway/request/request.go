@@ -17,6 +17,7 @@ import (
 	"weir/config"
 	"weir/gateway/grpc"
 	"weir/gateway/internal/modelapi"
+	"weir/gateway/internal/servicecall"
 	"weir/gateway/verdict"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
@@ -82,6 +83,8 @@ type Facts struct {
 	Buffered  mono.Time      // when buffer_requests had its whole body; 0 if the body was not buffered
 	Priority  Priority
 	Weight    uint16 // in a pool's fair queue; 0: the default
+
+	Chain servicecall.Context // what the request inherits, and passes on to its calls
 
 	LatencyTarget time.Duration     // for the response head, from Arrived or Buffered; 0: none
 	Targets       *telemetry.Target // the route's record; nil if none of its requests can have a target

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"weir/config"
+	"weir/gateway/internal/servicecall"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
@@ -51,9 +53,11 @@ const (
 	traceparent
 	hops
 	priority
+	baggage
 )
 
-var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", "weir-hops", "weir-priority"}
+var ours = [...]string{"x-forwarded-for", "x-forwarded-proto", "x-forwarded-host", "x-request-id", "traceparent", "weir-hops", "weir-priority",
+	servicecall.Header}
 
 // refusalsOwn begin the names of the fields that would make a refusal untrue or cacheable.
 var refusalsOwn = []string{"cache-control", "cdn-cache-control", "surrogate-control", "content-", "retry-after", "ratelimit", "x-ratelimit-",
@@ -273,6 +277,9 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 	}
 
 	// What only some requests get.
+	if r.Chain.Source != servicecall.Off && !t.unwanted[baggage] {
+		o.addBaggage(h)
+	}
 	if v := o.Visit; v.TimeoutField != http1.Other && !slices.Contains(t.Request.Drop, v.TimeoutName()) {
 		v.AddTimeout(h, v.Begun)
 	}
@@ -303,6 +310,13 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 		h.Add("Connection", "Upgrade")
 		h.Add("Upgrade", http1.View(protocol))
 	}
+}
+
+// addBaggage adds the context that the endpoint's calls inherit, with the client's other members.
+func (o *Outgoing) addBaggage(h *http1.Head) {
+	chain := o.Request.Chain
+	chain.Class.Band = tenant.Band(o.Request.Priority)
+	h.End(chain.AppendBaggage(h.Open(servicecall.Header), o.Request.Head))
 }
 
 // AddDecision adds the fields that tell an endpoint what the gateway has found: the caller, tags, degradation and switches.
@@ -350,7 +364,8 @@ func (o *Outgoing) Forwards(i int) bool {
 	case http1.XForwardedProto, http1.XForwardedHost, http1.XForwardedOther, http1.Forwarded:
 		replaced = !r.Trusted
 	default:
-		replaced = o.WantsJSON && http1.EqualFold(r.Head.Name(i), "accept-encoding")
+		replaced = (o.WantsJSON && http1.EqualFold(r.Head.Name(i), "accept-encoding")) ||
+			(r.Chain.Source != servicecall.Off && http1.EqualFold(r.Head.Name(i), servicecall.Header))
 	}
 	if o.Route.guardsCaller && o.withholds(r.Head.Name(i)) {
 		return false
@@ -363,6 +378,14 @@ func (o *Outgoing) Method() string { return o.Request.Method() }
 
 // FieldValue returns value n of the fields of that lower-case name that the endpoint gets.
 func (o *Outgoing) FieldValue(name string, n int) (string, bool) {
+	// The gateway's own member is new in each request, so no stored response would ever match it.
+	if name == servicecall.Header && o.Request.Chain.Source != servicecall.Off && !o.Route.unwanted[baggage] {
+		if n == 0 {
+			return servicecall.Others(o.Request.Head), true
+		}
+		n--
+	}
+
 	// A field that the gateway may write itself is read from the finished head. That is slow, and few responses vary by one.
 	h, known := o.Request.Head, http1.KnownName(name)
 	built := known != http1.Other && known != http1.Accept || name == "via" || o.WantsJSON && name == "accept-encoding"

@@ -6,6 +6,9 @@ import (
 	"weir/config"
 )
 
+// ShortWait is how long requests wait by default in a queue whose clients are giving up.
+const ShortWait = 500 * time.Millisecond
+
 // The defaults of a queue.
 const (
 	defaultQueueLength = 10_000

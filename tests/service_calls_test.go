@@ -1,0 +1,165 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/internal/base/need"
+)
+
+const chainConfig = base + `
+listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+backpressure: {queue: {by: tenant, weights: [{value: acme, weight: 4}]}}
+pools: [{name: api, endpoints: [{address: "@up"}]}]
+routes:
+  - {name: pay, match: {path: /pay}, pool: api, priority: critical}
+  - {name: fixed, match: {path: /fixed}, pool: api, priority: normal}
+  - {name: vendor, match: {path: /vendor}, pool: api, request: {remove: [baggage]}}
+  - {name: cached, match: {path: /cached}, pool: api, cache: {enabled: true, ttl: 1h}}
+  - {name: all, pool: api}
+`
+
+func TestCallsInheritOnlyAtTheirListener(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Vary", "baggage")
+		fmt.Fprintf(w, "%s|%s", r.Header.Get("Weir-Priority"), strings.Join(r.Header["Baggage"], "&"))
+	})
+	vars := map[string]string{"up": up.addr}
+	edge := startWeir(t, chainConfig+"service_calls: {}", vars)
+	inner := startWeir(t, chainConfig+"service_calls: {listeners: [inner]}", vars)
+	expect := func(w *weir, listener, path, want string, fields ...string) string {
+		t.Helper()
+		_, got := fetch(t, "GET", "http://"+w.addr(listener)+path, "", fields...)
+		if !regexp.MustCompile("^" + want + "$").MatchString(got) {
+			t.Errorf("%s at %s with %q: the server got %q, want %s", path, listener, fields, got, want)
+		}
+		_, baggage, _ := strings.Cut(got, "|")
+		return baggage
+	}
+	const member = `weir=[\w-]{32}`
+	paying := expect(edge, "web", "/pay", `critical\|`+member+",a=1,b=2", "X-Tenant: acme", "Baggage: a=1, weir=x", "Baggage: b=2")
+	expect(inner, "inner", "/", `critical\|`+paying, "Baggage: "+paying)
+	expect(inner, "inner", "/fixed", `\|`+member+",a=1,b=2", "Baggage: "+paying)
+	expect(inner, "inner", "/vendor", `critical\|`, "Baggage: "+paying)
+	expect(inner, "inner", "/", `\|`+member, "Baggage: weir=x")
+	expect(inner, "inner", "/", `\|`+member)
+	if replaced := expect(inner, "web", "/", `\|`+member+",a=1,b=2", "Baggage: "+paying); replaced == paying {
+		t.Error("an outer listener has kept the client's member")
+	}
+	for state, want := range map[string]float64{"inherited": 3, "malformed": 1, "missing": 1, "expired": 0} {
+		if got := inner.metric("weir_service_calls_total", state); got != want {
+			t.Errorf("%v calls count as %s, want %v", got, state, want)
+		}
+	}
+	question := fmt.Sprintf(`{"url": "/", "listener": "inner", "headers": {"baggage": %q}}`, paying)
+	inner.apiShows("POST", "explain", question, 200, `"member": "inherited"`, `"priority": "critical"`, `"weight": 4`)
+
+	stored := expect(edge, "web", "/cached", `\|`+member+",user=ann", "Baggage: user=ann")
+	expect(edge, "web", "/cached", `\|`+stored, "Baggage: user=ann")
+	expect(edge, "web", "/cached", `\|`+member+",user=bob", "Baggage: user=bob")
+
+	expect(startWeir(t, chainConfig, vars), "web", "/", `\|a=1, weir=x&b=2`, "Baggage: a=1, weir=x", "Baggage: b=2")
+}
+
+// A page makes three calls to a service that can serve half the pages. Without service_calls, almost none is served in time.
+func TestFloodDoesNotCascade(t *testing.T) {
+	t.Parallel()
+	const workers, callTime, calls = 4, 100 * time.Millisecond, 3
+	inner := freeAddr(t)
+	services := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 200}}
+	defer services.CloseIdleConnections()
+	shop := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		for range calls {
+			resp, _, err := tryFetch(services, "GET", "http://"+inner+"/stock", "", "Baggage: "+r.Header.Get("Baggage"))
+			if err != nil || resp.StatusCode != 200 {
+				w.WriteHeader(500)
+				return
+			}
+		}
+	})
+	var work atomic.Int64
+	stock := serve(t, func(http.ResponseWriter, *http.Request) {
+		time.Sleep(callTime)
+		work.Add(1)
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
+service_calls: {listeners: [inner]}
+pools:
+  - {name: shop, endpoints: [{address: "@shop"}], connections: {max: 200, on_disconnect: finish}}
+  - {name: stock, endpoints: [{address: "@stock"}], connections: {max: 4}}
+routes:
+  - {name: stock, match: {path: /stock, listeners: [inner]}, pool: stock}
+  - {name: pay, match: {path: /pay}, pool: shop, priority: critical}
+  - {name: pages, pool: shop}
+`, map[string]string{"inner": inner, "shop": shop.addr, "stock": stock.addr})
+
+	clients := &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
+	defer clients.CloseIdleConnections()
+	const warmUp, pages = 160, 160
+	var served, unpaid atomic.Int64
+	var all sync.WaitGroup
+	var workBefore int64
+	for i := range warmUp + pages {
+		time.Sleep(calls * callTime / workers / 2)
+		if i == warmUp {
+			workBefore = work.Load()
+		}
+		path := "/"
+		if i%10 == 0 {
+			path = "/pay"
+		}
+		all.Go(func() {
+			resp, _, err := tryFetch(clients, "GET", w.url(path), "")
+			switch ok := err == nil && resp.StatusCode == 200; {
+			case i < warmUp:
+			case ok:
+				served.Add(1)
+			case path == "/pay":
+				unpaid.Add(1)
+			}
+		})
+	}
+	all.Wait()
+	if useful, done := calls*served.Load(), work.Load()-workBefore; useful < done*3/4 || useful == 0 || unpaid.Load() > 1 {
+		t.Errorf("%d of %d calls were for served pages, and %d checkouts failed; want three quarters, and at most 1", useful, done, unpaid.Load())
+	}
+}
+
+// TestLongPriorityCrossesNodeServices sends a request over three hops, through services with OpenTelemetry's default settings.
+func TestLongPriorityCrossesNodeServices(t *testing.T) {
+	need.Long(t)
+	t.Parallel()
+	inner := freeAddr(t)
+	installNodeApp(t, "otel")
+	relay := startScript(t, []string{"NEXT_HOP=http://" + inner}, "node", "testdata/otel/relay.js")
+	last := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, "%s %s", r.Header.Get("Weir-Priority"), r.Header.Get("Baggage"))
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
+service_calls: {listeners: [inner]}
+pools: [{name: relay, endpoints: [{address: "@relay"}]}, {name: last, endpoints: [{address: "@last"}]}]
+routes:
+  - {name: last, match: {path: /last}, pool: last}
+  - {name: pay, match: {path: "/pay/*"}, pool: relay, priority: critical}
+  - {name: relay, pool: relay}
+`, map[string]string{"inner": inner, "relay": relay, "last": last.addr})
+	_, got := fetch(t, "GET", w.url("/pay/second/third/last"), "", "Baggage: user=a%20b")
+	member := regexp.MustCompile(`^critical (weir=[\w-]{32}),user=a%20b$`).FindStringSubmatch(got)
+	if member == nil || w.metric("weir_service_calls_total", "inherited") != 3 {
+		t.Fatalf("after three hops, the server got %q", got)
+	}
+	forged := "Baggage: " + strings.Replace(member[1], "weir", "we%69r", 1)
+	if _, got = fetch(t, "GET", w.url("/first/last"), "", forged); strings.HasPrefix(got, "critical") {
+		t.Errorf("a client has forged its priority: %q", got)
+	}
+}

@@ -64,7 +64,7 @@ stop-rate-limiter: ## stop those gateways
 stop-monitoring: ## stop the monitoring servers and delete their data
 	@./scripts/monitoring.sh stop
 
-demos: current ### all ten demonstrations, then a table of their results (about 2 min)
+demos: current ### all demonstrations, then a table of their results (about 2 min)
 	@bin/weir demo all
 
 # This keeps the flags of the last build, so after `make install` it compiles nothing unless the source has changed.

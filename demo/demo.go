@@ -23,6 +23,7 @@ var All = []Demo{
 	{"distributed", "three gateways enforce one limit", distributed},
 	{"adaptive", "a limit adapts to the server's capacity", adaptive},
 	{"backpressure", "three gateways work together to protect the servers", backpressure},
+	{"cascade", "an overloaded service doesn't take its callers down", cascade},
 	{"tenants", "a noisy tenant hurts only itself", tenants},
 	{"customers", "a customer changes plans, and its usage carries over", customers},
 	{"hierarchy", "limits nest: user, tenant, platform", hierarchy},
@@ -63,7 +64,9 @@ func (d Demo) Run(ctx context.Context, o Options) (Outcome, error) {
 	go func() { // stage.must may end this goroutine
 		defer close(done)
 		d.script(s)
-		s.compareCounts()
+		if !s.hasInnerListener { // Otherwise the gateways also count the services' calls.
+			s.compareCounts()
+		}
 		s.outcome.Took = time.Since(s.began)
 		s.say("%d of %d checks passed in %.0f s.", s.outcome.Passed, s.outcome.Passed+s.outcome.Failed, s.outcome.Took.Seconds())
 		if o.Keep {

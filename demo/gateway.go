@@ -18,7 +18,7 @@ import (
 const baseConfig = `
 node: {name: %[1]s, data_dir: %[1]s}
 admin: {address: "127.0.0.1:0"}
-listeners: [{name: web, address: "127.0.0.1:0"}]
+listeners: [{name: web, address: "127.0.0.1:0"}%[2]s]
 dimensions: [{name: tenant, from: "header:x-tenant"}, {name: user, from: "header:x-user-id"}]
 telemetry: {access_log: {output: "off"}, log: {format: json}}
 shutdown_timeout: 1s
@@ -27,6 +27,7 @@ shutdown_timeout: 1s
 // gateway is a child process.
 type gateway struct {
 	name, url, admin string
+	innerURL         string // empty without stage.hasInnerListener
 	logFile          string
 	stop             func()
 	life             context.Context // ends when the process has exited
@@ -51,7 +52,11 @@ func (s *stage) showConfig(config string, a ...any) string {
 func (s *stage) launch(config string) *gateway {
 	name := fmt.Sprint("gateway-", len(s.gateways)+1)
 	path := filepath.Join(s.sandbox.dir, name)
-	s.must(os.WriteFile(path+".yaml", fmt.Appendf([]byte(config), baseConfig, name), 0o600))
+	inner := ""
+	if s.hasInnerListener {
+		inner = `, {name: inner, address: "127.0.0.1:0"}`
+	}
+	s.must(os.WriteFile(path+".yaml", fmt.Appendf([]byte(config), baseConfig, name, inner), 0o600))
 	log, err := os.Create(path + ".log")
 	s.must(err)
 	defer log.Close()
@@ -70,17 +75,22 @@ func (s *stage) launch(config string) *gateway {
 func (s *stage) awaitGateways() {
 	fmt.Fprintln(s.Out)
 	for _, g := range s.gateways {
+		if g.admin != "" {
+			continue
+		}
 		var log []byte
 		s.await(2*patience, func() bool {
 			exited := g.life.Err() != nil
 			log, _ = os.ReadFile(g.logFile)
 			for line := range strings.Lines(string(log)) {
-				var entry struct{ Msg, Address, Admin string }
+				var entry struct{ Msg, Listener, Address, Admin string }
 				_ = json.Unmarshal([]byte(line), &entry) // the last line may be incomplete
-				switch entry.Msg {
-				case "listening":
+				switch {
+				case entry.Msg == "listening" && entry.Listener == "inner":
+					g.innerURL = "http://" + entry.Address + "/"
+				case entry.Msg == "listening":
 					g.url = "http://" + entry.Address + "/"
-				case "ready":
+				case entry.Msg == "ready":
 					g.admin = "http://" + entry.Admin
 				}
 			}

@@ -21,14 +21,20 @@ type server struct {
 
 // serve starts a server that takes the given time for each request.
 func (s *stage) serve(delay time.Duration) *server {
+	u := new(server)
+	u.setDelay(delay)
+	u.address = s.listen(u)
+	return u
+}
+
+// listen serves h until the demonstration ends, and returns its address.
+func (s *stage) listen(h http.Handler) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	s.must(err)
-	u := &server{address: ln.Addr().String()}
-	u.setDelay(delay)
-	web := &http.Server{Handler: u, ReadHeaderTimeout: time.Minute}
+	web := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute}
 	context.AfterFunc(s.ctx, func() { _ = web.Close() })
 	s.tasks.Go(func() { _ = web.Serve(ln) })
-	return u
+	return ln.Addr().String()
 }
 
 func (u *server) setDelay(d time.Duration) { u.delay.Store(int64(d)) }

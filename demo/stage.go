@@ -16,6 +16,8 @@ const patience = 15 * time.Second
 type stage struct {
 	env []string // additional variables for the gateways
 
+	hasInnerListener bool // whether the gateways also have a listener for services
+
 	Options
 	ctx     context.Context // its end stops all servers and gateways
 	tasks   sync.WaitGroup

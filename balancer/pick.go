@@ -174,7 +174,11 @@ func (a *picker) p2c(t *tier) *Endpoint {
 		if first == nil {
 			continue
 		}
-		second := a.only(t.ends[(i+1+rand.IntN(n-1))%n])
+		step := rand.IntN(n - 1)
+		if t.ends[(i+1+step)%n].refusesUnlike(first) { // It can't win, so compare with the next one.
+			step = (step + 1) % (n - 1)
+		}
+		second := a.only(t.ends[(i+1+step)%n])
 		if second != nil && a.prefers(second, first) {
 			return second
 		}

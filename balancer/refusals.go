@@ -31,5 +31,5 @@ func (l *Lease) Refused() { l.refused = true }
 // refusesUnlike reports whether e refuses most requests, and clearly more than peer does.
 func (e *Endpoint) refusesUnlike(peer *Endpoint) bool {
 	share := e.refusals.Load()
-	return share > allRefused/2 && share-peer.refusals.Load() > allRefused/4
+	return share > allRefused/2 && share-peer.refusals.Load() > allRefused*3/8
 }

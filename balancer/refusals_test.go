@@ -57,3 +57,25 @@ func TestQuickRefusalsMakeNoPeerLookSlow(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalsSendNoTrafficToASlowPeer(t *testing.T) {
+	p := newPool(t, Config{Endpoints: hosts(3), Balance: P2C}, Hooks{})
+	took := map[*Endpoint]time.Duration{member(t, p, 0): time.Millisecond, member(t, p, 1): 20 * time.Millisecond, member(t, p, 2): 300 * time.Millisecond}
+	const requests = 3000
+	slow := 0
+	for i := range requests {
+		now := second(float64(i) / 100)
+		l := lease(t, p, 0, nil, now)
+		switch l.Endpoint() {
+		case member(t, p, 0):
+			l.Refused()
+		case member(t, p, 2):
+			slow++
+		}
+		l.Report(Success, took[l.Endpoint()], now)
+		l.Done(now)
+	}
+	if percent := 100 * slow / requests; percent > 8 {
+		t.Errorf("the slow endpoint gets %d %%, want at most 8", percent)
+	}
+}

@@ -542,7 +542,7 @@ func (g *Gate) nextLocked(now mono.Time) (w *waiter, open bool) {
 // serveLocked ends the wait of w, which nextLocked has returned.
 func (g *Gate) serveLocked(w *waiter, open bool, limit int) {
 	if !w.called {
-		g.promoteSiblingsLocked(w)
+		g.promoteSiblingsLocked(w, nil)
 		g.queue.serve(w, open)
 	}
 	g.waited++

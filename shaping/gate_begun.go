@@ -1,6 +1,9 @@
 package shaping
 
-import "cmp"
+import (
+	"cmp"
+	"slices"
+)
 
 // This file lets the calls of a request that has begun go ahead of the others in their band. See Ask.Begun.
 
@@ -8,8 +11,9 @@ import "cmp"
 // at the same time are close together in their flow.
 const siblingReach = 64
 
-// promoteSiblingsLocked marks the waiting calls of w's request as begun. w is about to leave the queue for a seat.
-func (g *Gate) promoteSiblingsLocked(w *waiter) {
+// promoteSiblingsLocked marks the waiting calls of w's request as begun. w is about to leave the queue for a seat, and so are
+// the requests with the numbers in called.
+func (g *Gate) promoteSiblingsLocked(w *waiter, called []uint64) {
 	if w.request == 0 || w.begun {
 		return
 	}
@@ -18,7 +22,7 @@ func (g *Gate) promoteSiblingsLocked(w *waiter) {
 		if other == nil {
 			return
 		}
-		if other.request == w.request && !other.begun {
+		if other.request == w.request && !other.begun && !slices.Contains(called, other.number) {
 			other.begun = true
 			g.queue.lanes[other.band].begun.push(other)
 			g.lease.departLocked(other) // The dispatcher learns of the change through a new ticket.

@@ -59,13 +59,15 @@ func TestBegunCallsGoFirst(t *testing.T) {
 func TestLeaseReportsCallsThatHaveBegun(t *testing.T) {
 	withFullGate(t, 0, func(g *fullGate) {
 		lease := g.Lease(func() {}, g.clock())
-		g.ask(2, Ask{Due: mono.Never, Request: 7}, QueueTimeout, shortWait)
+		for range 3 {
+			g.ask(1, Ask{Due: mono.Never, Request: 7}, QueueTimeout, shortWait)
+		}
 		var activity Activity
 		lease.Read(&activity, g.clock())
-		lease.Call([]uint64{1}, g.clock())
+		lease.Call([]uint64{1, 2}, g.clock())
 		lease.Read(&activity, g.clock())
-		if len(activity.Arrived) != 1 || !activity.Arrived[0].Begun || len(activity.Ended) != 1 || activity.Ended[0] != 2 {
-			t.Errorf("after the first call, the lease reports %+v, want a new ticket for the second that has Begun", activity)
+		if len(activity.Arrived) != 1 || !activity.Arrived[0].Begun || len(activity.Ended) != 1 || activity.Ended[0] != 3 {
+			t.Errorf("after two calls, the lease reports %+v, want a new ticket for the third that has Begun", activity)
 		}
 	})
 }

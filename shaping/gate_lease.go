@@ -129,7 +129,7 @@ func (l *Lease) Call(numbers []uint64, now mono.Time) {
 	now = g.clockLocked(now)
 	for _, number := range numbers {
 		if w := l.waiters[number]; w != nil && !w.called {
-			g.promoteSiblingsLocked(w)
+			g.promoteSiblingsLocked(w, numbers)
 			g.queue.remove(w)
 			w.called = true
 			l.called.push(w)

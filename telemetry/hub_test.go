@@ -19,6 +19,7 @@ import (
 // observed returns a hub in which everything that can be counted was.
 func observed() *Hub {
 	h := NewHub()
+	h.ServiceCalls("missing").Inc()
 	r := h.Route("v1")
 	r.Tunnels.Begin()
 	r.Tunnels.In.Bytes.Add(30)
@@ -235,6 +236,7 @@ func TestLabelsAreBounded(t *testing.T) {
 			// These have two fixed values each.
 			allowed["source"] = allowed["source"] || f.GetName() == "weir_http_too_many_requests_total"
 			allowed["percentile"] = f.GetName() == "weir_http_first_byte_seconds"
+			allowed["member"] = f.GetName() == "weir_service_calls_total" // one of four states
 
 			// TestTenantLabelsAreBounded has the bound on tenants.
 			allowed["tenant"] = strings.HasPrefix(f.GetName(), "weir_queue_tenant_")

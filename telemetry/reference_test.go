@@ -24,7 +24,7 @@ var referenceSections = []struct{ title, words string }{
 	{"Cluster and Redis", "cluster redis"},
 	{"Control store", "control"},
 	{"Pools and endpoints", "upstream breaker mirrors"},
-	{"Backpressure", "concurrency queue load pool shed degraded shaping"},
+	{"Backpressure", "concurrency queue load pool shed degraded shaping service"},
 	{"Feature flags", "switch"},
 	{"Usage and sinks", "usage sink"},
 	{"Analytics", "analytics"},

@@ -69,6 +69,44 @@ func TestCallsInheritOnlyAtTheirListener(t *testing.T) {
 	expect(startWeir(t, chainConfig, vars), "web", "/", `\|a=1, weir=x&b=2`, "Baggage: a=1, weir=x", "Baggage: b=2")
 }
 
+func TestOnlyOrdinaryDeparturesMakeCallsImpatient(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery == "hang" {
+			<-r.Context().Done()
+		}
+		fmt.Fprint(w, r.Header.Get("Baggage"))
+	})
+	w := startWeir(t, base+`
+listeners: [{name: web, address: "@web"}, {name: inner, address: "@inner"}]
+service_calls: {listeners: [inner]}
+pools: [{name: api, endpoints: [{address: "@up"}]}]
+routes: [{name: poll, match: {path: /poll}, pool: api, hold: request}, {name: all, pool: api}]
+`, map[string]string{"up": up.addr})
+	leave := func(path string, fields ...string) {
+		var all sync.WaitGroup
+		for range 8 {
+			all.Go(func() {
+				_, _, _ = tryFetch(&http.Client{Timeout: time.Second}, "GET", w.url(path+"?hang"), "", fields...)
+			})
+			time.Sleep(200 * time.Millisecond)
+		}
+		all.Wait()
+	}
+	isImpatient := func() bool {
+		_, baggage := fetch(t, "GET", w.url("/"), "")
+		_, _, text := w.api("POST", "explain", fmt.Sprintf(`{"url": "/", "listener": "inner", "headers": {"baggage": %q}}`, baggage), 200)
+		return strings.Contains(text, `"impatient": true`)
+	}
+	leave("/poll")
+	leave("/", "Accept: text/event-stream")
+	if isImpatient() {
+		t.Error("long polls or streams count as clients that give up")
+	}
+	leave("/")
+	eventually(t, 3*time.Second, "calls learn that clients give up", isImpatient)
+}
+
 // A page makes three calls to a service that can serve half the pages. Without service_calls, almost none is served in time.
 func TestFloodDoesNotCascade(t *testing.T) {
 	t.Parallel()

@@ -30,10 +30,10 @@ type chainedCall struct {
 
 func (v *Visit) isChained() bool { return v.Request.Chain.Source == servicecall.Inherited }
 
-// sheddingRolls returns the random numbers for the gateway's shedder and the pool's. All calls of a request get the same ones,
-// so that shedding takes whole requests.
+// sheddingRolls returns the random numbers for the gateway's shedder and the pool's. A request and all its calls get the same
+// ones, so that shedding takes whole requests.
 func (v *Visit) sheddingRolls() uint64 {
-	if v.isChained() {
+	if v.Request.Chain.Source != servicecall.Off {
 		return v.Request.Chain.ID
 	}
 	return rand.Uint64()
@@ -61,7 +61,10 @@ func (v *Visit) describeCall(ask *shaping.Ask, now mono.Time) {
 		ask.Impatient = int64(now) < v.Pool.calls.alarmEnd.Load()
 		return
 	}
-	ask.Impatient = chain.Impatient
+	ask.Impatient = chain.Impatient >= servicecall.OfPool
+	if queue := &v.Pool.gateConf; chain.Impatient == servicecall.OfPath && queue.LongWait > 0 {
+		ask.Due = min(ask.Due, now.Add(max(queue.MaxWait, ask.MaxWait)))
+	}
 	if v.call.isFavored {
 		ask.Request = chain.ID
 		ask.Begun = v.call.record.HasBegun()
@@ -72,8 +75,12 @@ func (v *Visit) describeCall(ask *shaping.Ask, now mono.Time) {
 func (v *Visit) PassOn(group uint32) {
 	p, r := v.Pool, v.Request
 	chain, calls := &r.Chain, p.calls
-	givingUp := calls.departures.AreMany(p.kind(), v.Begun) || calls.departures.AreMany(servicecall.Kind(group), v.Begun)
-	chain.Impatient = chain.Impatient || givingUp
+	if calls.departures.AreMany(p.kind(), v.Begun) {
+		chain.Impatient = servicecall.OfPool
+	} else if calls.departures.AreMany(servicecall.Kind(group), v.Begun) {
+		chain.Impatient = max(chain.Impatient, servicecall.OfPath)
+	}
+	chain.Class.Band = tenant.Band(r.Priority)
 	if v.isChained() {
 		v.call.record.Begin()
 	} else {
@@ -100,7 +107,7 @@ func (v *Visit) NoteServed(group uint32) {
 	departures.Served(servicecall.Kind(group), v.HeadAt)
 }
 
-// NoteGaveUp is NoteServed for a client that has left, or whose time has run out.
+// NoteGaveUp counts a client that has left or has run out of time, for its pool and for its path group.
 func (v *Visit) NoteGaveUp(group uint32, now mono.Time) {
 	calls := v.Pool.calls
 	calls.departures.Left(servicecall.Kind(group), now)
@@ -131,7 +138,7 @@ type ExplainedInheritance struct {
 	Priority  string `json:"priority,omitempty" doc:"The inherited priority, which applies if the route sets none."`
 	Tenant    string `json:"tenant,omitempty" doc:"The inherited tenant: its name if this gateway knows it, or else a hash."`
 	Weight    int    `json:"weight,omitempty" doc:"The inherited weight."`
-	Impatient bool   `json:"impatient,omitempty" doc:"Whether the clients of such requests are giving up, so that the call gets the short wait."`
+	Impatient bool   `json:"impatient,omitempty" doc:"Whether the clients of such requests are giving up. The call then gets the short wait, unless its pool has a written one."`
 }
 
 // ExplainInheritance describes a request's context, or returns nil without service_calls.
@@ -140,7 +147,7 @@ func (s *Set) ExplainInheritance(r *request.Request) *ExplainedInheritance {
 	if chain.Source == servicecall.Off {
 		return nil
 	}
-	e := &ExplainedInheritance{Member: chain.Source.String(), Impatient: chain.Impatient}
+	e := &ExplainedInheritance{Member: chain.Source.String(), Impatient: chain.Impatient != servicecall.Patient}
 	if chain.Source == servicecall.Inherited {
 		e.Priority = tenant.Priority(chain.Class.Band).String()
 	}

@@ -27,6 +27,7 @@ func (r *rig) chained(chain servicecall.Context, fields ...string) *Visit {
 }
 
 func (v *Visit) described() (ask shaping.Ask) {
+	ask.Due = mono.Never
 	v.describeCall(&ask, mono.Now())
 	return ask
 }
@@ -70,9 +71,9 @@ func TestEightFurtherCallsAreFavored(t *testing.T) {
 func TestCallsLearnThatClientsGiveUp(t *testing.T) {
 	const slowPage, otherPage = 1, 2
 	for _, test := range []struct {
-		othersServed       int
-		wantOther, wantAny bool
-	}{{0, true, true}, {100, false, false}} {
+		othersServed int
+		slow, other  servicecall.Impatience
+	}{{0, servicecall.OfPool, servicecall.OfPool}, {100, servicecall.OfPath, servicecall.Patient}} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(max(0, -mono.Now().Sub(0))) // The bubble's clock may begin before the process did.
 			r := chainRig(t)
@@ -86,15 +87,21 @@ func TestCallsLearnThatClientsGiveUp(t *testing.T) {
 					v.NoteServed(otherPage)
 				}
 			}
-			for group, want := range map[uint32]bool{slowPage: true, otherPage: test.wantOther} {
+			for group, want := range map[uint32]servicecall.Impatience{slowPage: test.slow, otherPage: test.other} {
 				v := page()
 				v.PassOn(group)
 				if got := v.Request.Chain.Impatient; got != want {
 					t.Errorf("beside %d served requests, group %d is impatient: got %v, want %v", test.othersServed, group, got, want)
 				}
+				chain := v.Request.Chain
+				chain.Source = servicecall.Inherited
+				ask := r.chained(chain).described()
+				if ask.Impatient != (want == servicecall.OfPool) || (ask.Due != mono.Never) != (want == servicecall.OfPath) {
+					t.Errorf("a call with the impatience %v asks the queue %+v", want, ask)
+				}
 			}
-			if got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatient; got != test.wantAny {
-				t.Errorf("beside %d served requests, a call without a member is impatient: got %v, want %v", test.othersServed, got, test.wantAny)
+			if got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatient; got != (test.other == servicecall.OfPool) {
+				t.Errorf("beside %d served requests, a call without a member is impatient: %v", test.othersServed, got)
 			}
 		})
 	}

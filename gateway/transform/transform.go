@@ -11,7 +11,6 @@ import (
 
 	"weir/config"
 	"weir/gateway/internal/servicecall"
-	"weir/gateway/internal/tenant"
 	"weir/gateway/policy"
 	"weir/gateway/pool"
 	"weir/gateway/request"
@@ -278,7 +277,7 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 
 	// What only some requests get.
 	if r.Chain.Source != servicecall.Off && !t.unwanted[baggage] {
-		o.addBaggage(h)
+		h.End(r.Chain.AppendBaggage(h.Open(servicecall.Header), in))
 	}
 	if v := o.Visit; v.TimeoutField != http1.Other && !slices.Contains(t.Request.Drop, v.TimeoutName()) {
 		v.AddTimeout(h, v.Begun)
@@ -310,13 +309,6 @@ func (o *Outgoing) Build(h *http1.Head, without Fields) {
 		h.Add("Connection", "Upgrade")
 		h.Add("Upgrade", http1.View(protocol))
 	}
-}
-
-// addBaggage adds the context that the endpoint's calls inherit, with the client's other members.
-func (o *Outgoing) addBaggage(h *http1.Head) {
-	chain := o.Request.Chain
-	chain.Class.Band = tenant.Band(o.Request.Priority)
-	h.End(chain.AppendBaggage(h.Open(servicecall.Header), o.Request.Head))
 }
 
 // AddDecision adds the fields that tell an endpoint what the gateway has found: the caller, tags, degradation and switches.

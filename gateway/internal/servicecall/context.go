@@ -17,11 +17,21 @@ import (
 // Context is what a request passes on to its calls. The zero value belongs to a gateway without service_calls.
 type Context struct {
 	Source    Source
-	Impatient bool          // whether the clients of such requests are giving up
+	Impatient Impatience
 	Began     uint32        // Unix time at which the request left the edge
 	ID        uint64        // random number of the request
 	Class     shaping.Class // priority, tenant and weight; the weight is 0 if the request has no tenant
 }
+
+// Impatience says whose clients are giving up.
+type Impatience uint8
+
+// The degrees of impatience.
+const (
+	Patient Impatience = iota
+	OfPath             // those of the request's path group, so that its own calls get the short wait
+	OfPool             // those of its whole pool, so that the queues of its calls change to the short wait
+)
 
 // Source says where a request's Context has come from.
 type Source uint8
@@ -50,7 +60,17 @@ const MaxAge = 90 * time.Second
 
 // New returns the context of a request that begins a chain.
 func New(s Source, now time.Time) Context {
-	return Context{Source: s, ID: rand.Uint64() | 1, Began: uint32(now.Unix())}
+	return Context{Source: s, ID: rand.Uint64() | 1, Began: uint32(now.Unix()), Class: shaping.Class{Band: shaping.Normal}}
+}
+
+// ForCopy returns the context of a mirror's copy of the request. Its calls have low priority, and are no tenant's.
+func (c *Context) ForCopy() Context {
+	if c.Source == Off {
+		return Context{}
+	}
+	mirrored := New(Client, time.Now())
+	mirrored.Class.Band = shaping.Low
+	return mirrored
 }
 
 // HasTenant reports whether a call inherits a tenant and a weight.
@@ -58,21 +78,18 @@ func (c *Context) HasTenant() bool { return c.Source == Inherited && c.Class.Wei
 
 // A member's value has these bytes, in URL-safe Base64, which no SDK percent-encodes:
 //
-//	version, flags (band, impatient), weight (2), began (4), ID (8), tenant (8)
+//	version, flags (band, impatience), weight (2), began (4), ID (8), tenant (8)
 const (
-	version       = 1
-	valueBytes    = 24
-	bandMask      = 0b011
-	impatientFlag = 0b100
+	version    = 1
+	valueBytes = 24
+	flagBits   = 2 // for each of the two
+	flagMask   = 1<<flagBits - 1
 )
 
 var encoding = base64.RawURLEncoding
 
 func (c *Context) appendValue(dst []byte) []byte {
-	flags := byte(c.Class.Band)
-	if c.Impatient {
-		flags |= impatientFlag
-	}
+	flags := byte(c.Class.Band) | byte(c.Impatient)<<flagBits
 	b := append(make([]byte, 0, valueBytes), version, flags)
 	b = binary.BigEndian.AppendUint16(b, c.Class.Weight)
 	b = binary.BigEndian.AppendUint32(b, c.Began)
@@ -92,11 +109,11 @@ func parseValue(value []byte, now time.Time) Context {
 	}
 	c := Context{
 		Source:    Inherited,
-		Impatient: b[1]&impatientFlag != 0,
+		Impatient: Impatience(b[1] >> flagBits & flagMask),
 		Began:     binary.BigEndian.Uint32(b[4:]),
 		ID:        binary.BigEndian.Uint64(b[8:]),
 		Class: shaping.Class{
-			Band:   shaping.Band(b[1] & bandMask),
+			Band:   shaping.Band(b[1] & flagMask),
 			Weight: binary.BigEndian.Uint16(b[2:]),
 			Flow:   binary.BigEndian.Uint64(b[16:]),
 		},

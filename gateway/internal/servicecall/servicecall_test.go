@@ -26,7 +26,7 @@ func head(t testing.TB, fields ...string) *http1.Head {
 
 func sample() Context {
 	c := New(Client, noon)
-	c.Impatient = true
+	c.Impatient = OfPool
 	c.Class = shaping.Class{Band: shaping.High, Weight: 1000, Flow: 1<<64 - 2}
 	return c
 }
@@ -73,7 +73,7 @@ func TestUnusableMembersBeginANewChain(t *testing.T) {
 		"from the future":    {[]string{member}, -2 * time.Minute, Expired},
 	} {
 		got := Read(head(t, test.fields...), noon.Add(test.after))
-		if got.Source != test.want || got.ID == c.ID || got.Impatient || got.HasTenant() {
+		if got.Source != test.want || got.ID == c.ID || got.Impatient != Patient || got.HasTenant() {
 			t.Errorf("%s: got %+v, want a new context that is %v", name, got, test.want)
 		}
 	}

@@ -181,7 +181,7 @@ func (r *refusal) code(c *codec) {
 }
 
 // begunFlag is the bit of an arrival's weight that stands for Arrival.Begun. No configured weight reaches it. A coordinator up to
-// 0.8.0 takes it for a very high weight, which has about the same effect.
+// 0.8.0 takes it for a very high weight, so it calls such a request early, and charges it almost nothing.
 const begunFlag = 1 << 15
 
 func codeArrival(a *shaping.Arrival, c *codec) {

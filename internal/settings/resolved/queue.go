@@ -33,7 +33,7 @@ func queueBounds(conf *config.Config, c *config.Pool) (length int, short, long t
 	switch {
 	case setsWait:
 		return length, short, 0
-	case lowersLimit, conf.Backpressure != nil, conf.SharesPermits(c), c.PauseOn429 != nil:
+	case lowersLimit, conf.Backpressure != nil, conf.ServiceCalls != nil, conf.SharesPermits(c), c.PauseOn429 != nil:
 		return length, short, longWait
 	}
 	return length, unprotectedWait, 0

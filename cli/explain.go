@@ -62,7 +62,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 	if e.Inherits != nil {
 		w.row("inherits", inheritanceLine(e.Inherits))
 	}
-	if e.Priority != "" && e.Priority != "normal" {
+	if e.Priority != "" && (e.Priority != "normal" || e.Inherits != nil) {
 		w.row("priority", e.Priority)
 	}
 	if e.Target > 0 {
@@ -192,6 +192,9 @@ func policyLine(p *policy.Explained) string {
 	}
 	if p.ChargeRetries {
 		of += "; retries are charged too"
+	}
+	if p.Order != "" && (p.WaitMS > 0 || !p.Allowed) {
+		of += "; this assumes arrival order, but the queue is " + p.Order
 	}
 	how := p.Mode
 	if p.Action != "reject" {
@@ -361,7 +364,7 @@ func inheritanceLine(e *pool.ExplainedInheritance) string {
 		line += fmt.Sprintf(", tenant %s, weight %d", cmp.Or(e.Tenant, "(none)"), e.Weight)
 	}
 	if e.Impatient {
-		line += "; its clients are giving up, so it gets the short wait"
+		line += "; its clients are giving up, so an automatic wait is short"
 	}
 	return line
 }

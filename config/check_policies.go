@@ -219,6 +219,9 @@ func (b *policySet) checkAlgorithm(i int) {
 	} else if p.Action == "queue" && p.MaxWait == 0 {
 		b.fault(i, "max_wait", "is missing; the `queue` action requires a maximum wait, for example `max_wait: 500ms`")
 	}
+	if p.Action != "queue" && p.Order == "fair" {
+		b.fault(i, "order", "requests are not queued when `action` is %s; remove order, or set `action: queue` and `max_wait`", p.Action)
+	}
 	if p.OnLostGateway != usual.OnLostGateway && !p.Counts() {
 		b.fault(i, "on_lost_gateway", "%s per %v is a rate limit, and rate limits reserve no units for an unresponsive gateway: remove on_lost_gateway", p.Algorithm, p.Window)
 	}

@@ -195,6 +195,7 @@ func (b *policySet) take(i int) {
 	unless(p.Algorithm != "concurrency", "charge_retries", func() { p.ChargeRetries = false })
 	unless(p.Algorithm == "quota", "prepaid", func() { p.Prepaid = false })
 	unless(p.Action == "queue", "max_wait", func() { p.MaxWait = usual.MaxWait })
+	unless(p.Action == "queue", "order", func() { p.Order = usual.Order })
 	unless(p.Counts(), "on_lost_gateway", func() { p.OnLostGateway = usual.OnLostGateway })
 	unless(!p.Counts(), "sharing", func() { p.Sharing = usual.Sharing })
 	unless(p.Counts(), "shared_count", func() { p.SharedCount = false })

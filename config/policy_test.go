@@ -281,3 +281,11 @@ func TestSecretOfTokensIsNeverShown(t *testing.T) {
 		t.Errorf("%v: %s", err, text)
 	}
 }
+
+func TestFairOrderNeedsAQueue(t *testing.T) {
+	for action, want := range map[string]int{"action: reject": 1, "action: tag": 1, "action: queue, max_wait: 1s": 0} {
+		if faults := faultsIn(oneListener + "policies: [{name: a, limit: 5, order: fair, " + action + "}]"); len(faults) != want {
+			t.Errorf("%s: got %v, want %d faults", action, faults, want)
+		}
+	}
+}

@@ -34,6 +34,8 @@ type Policy struct {
 	Timezone    string     `yaml:"timezone" default:"UTC" doc:"time zone of a quota's calendar, such as Europe/Berlin"`
 	Status      int        `yaml:"status" default:"429" enum:"429,402" sparse:"view" doc:"status code when a quota is used up; 402 tells clients to pay rather than retry"`
 
+	Order string `yaml:"order" default:"arrival" enum:"arrival,fair" sparse:"view" doc:"who goes first if 'action' is 'queue'. 'arrival' is first come, first served. 'fair' serves by priority, and then by the tenants and weights of backpressure.queue"`
+
 	Penalty   *Penalty `yaml:"penalty" sparse:"view" doc:"refuses a key for a time after it has exceeded the limit. Not inherited"`
 	ResetWhen string   `yaml:"reset_when" sparse:"view" doc:"CEL condition on the request and response; if it is true, the key's usage in this policy is reset"`
 	Distinct  string   `yaml:"distinct" sparse:"view" doc:"dimension whose different values are counted instead of requests; a value that is already counted passes. The algorithm defaults to sliding_window, and can also be fixed_window or quota"`

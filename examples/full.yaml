@@ -539,6 +539,7 @@ policies:                       # limits; a request is charged to every policy t
     #settle: 'response.headers["x-cost"]' # CEL for the actual cost; the difference is charged or refunded. gRPC calls have request.messages
     action: reject              # what to do with requests over the limit. reject returns 429; queue waits up to max_wait before returning 429; tag forwards the request with a Weir-Limited header
     max_wait: 0s                # maximum wait with action: queue, up to 1m; a longer wait rejects fewer requests but keeps more in the queue
+    order: arrival              # who goes first in that queue: arrival | fair, which is by priority, tenant and weight
     priority: normal            # queue priority: critical | high | normal | low; defaults to the route's
     overrides:                  # different limits for some requests; the first match wins. Not inherited
       - when: cidr(ip, "10.0.0.0/8") # match only on values that clients can't forge

@@ -42,6 +42,11 @@ func (x *exchange) serveForwardAuth() verdict.Verdict {
 	if v := x.bill.Charge(x.Route.policies, r, x.client); v.Refuses() {
 		return v
 	}
+	if x.bill.IsPaced() {
+		if v := x.bill.KeepApart(false, 0, x.client, nil); v.Refuses() {
+			return v
+		}
+	}
 	if x.Route.turnsAway() {
 		return x.answerItself()
 	}

@@ -47,6 +47,9 @@ func (g *Gateway) handle(c *client.Exchange) {
 	}
 	if v.Refuses() {
 		x.bill.FindPayer()
+		if v.Reason == verdict.ClientGone || (v.Reason == verdict.UpstreamTimeout && x.visit.ByClient) {
+			x.bill.GaveUp()
+		}
 		x.refuse(x.nameShortage(v))
 		x.abandoned = v.Reason == verdict.ClientGone
 		x.timeRefusal(v.Reason)
@@ -230,6 +233,9 @@ func (g *Gateway) serve(x *exchange) (v verdict.Verdict) {
 			return v
 		}
 		visit.Release(mono.Now())
+		if v.Reason == verdict.Limited {
+			return x.fallBackIfLimited(v)
+		}
 		mustWait := v.Reason == verdict.Paused && (x.fellBack || !route.fallsBackOnPause)
 		switch {
 		case mustWait && visit.CanAwaitPause(p):
@@ -316,6 +322,11 @@ func (g *Gateway) ask(x *exchange, p *pool.Pool) (v verdict.Verdict) {
 	}
 	if v = visit.TakeSeat(); v.Refuses() {
 		return v
+	}
+	if x.bill.IsPaced() && !x.fellBack && !visit.Sent {
+		if v = x.keepApart(); v.Refuses() {
+			return v
+		}
 	}
 	if v = p.Paused(); v.Refuses() { // A pause may have begun during those waits.
 		return v
@@ -440,7 +451,10 @@ func (g *Gateway) mirror(x *exchange, m mirror) bool {
 	// A split entry's headers are meant for its own pool.
 	ofEntry := x.relay.Route
 	x.relay.Route = x.Route.Transform
+	chain := x.request.Chain
+	x.request.Chain = chain.ForCopy()
 	x.relay.BuildRequest(b.Head)
+	x.request.Chain = chain
 	x.relay.Route = ofEntry
 	return g.Pools.Mirror(m.pool, b)
 }

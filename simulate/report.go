@@ -134,6 +134,7 @@ func (rec *Recording) Simulate(zone *time.Location) (*Report, error) {
 	rec.sort()
 	r := &Report{Requests: len(rec.Requests), AllClients: len(rec.Senders), Warnings: []string{},
 		From: time.Unix(0, rec.Requests[0].At).In(zone), To: time.Unix(0, rec.Requests[len(rec.Requests)-1].At).In(zone)}
+	r.Warnings = append(r.Warnings, rec.orderWarnings()...)
 	each, all := rec.activity()
 	for _, a := range each {
 		if a.Good {
@@ -258,4 +259,15 @@ func allows(s limiter.Spec) string {
 		return fmt.Sprintf("%d per %s", s.Rate.N, s.Calendar.Period)
 	}
 	return fmt.Sprintf("%d per %s, %s", s.Rate.N, span(s.Rate.Per), s.Algorithm)
+}
+
+// orderWarnings names the policies whose queues a replay can't follow.
+func (rec *Recording) orderWarnings() (all []string) {
+	for _, l := range rec.Limits {
+		warning := "policy " + l.Policy + " has `order: fair`, but the simulation assumes arrival order, so other clients may be the ones that wait or are refused"
+		if l.Fair && !slices.Contains(all, warning) {
+			all = append(all, warning)
+		}
+	}
+	return all
 }

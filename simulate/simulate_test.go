@@ -143,6 +143,15 @@ policies: [{name: p, limit: 1, scope: strict, routes: [api]}]`
 	}
 }
 
+func TestFairQueueIsReplayedInArrivalOrder(t *testing.T) {
+	for order, want := range map[string]bool{"fair": true, "arrival": false} {
+		r := run(nginx("", "0; 0", "{limit: 1, action: queue, max_wait: 2s, order: "+order+"}"))
+		if text := r.Text(0); r.Delayed != 1 || strings.Contains(text, "assumes arrival order") != want {
+			t.Errorf("%s: %s", order, text)
+		}
+	}
+}
+
 func TestLaterFileReplacesAndOnlySelects(t *testing.T) {
 	in := nginx("", "0; 0; 0", "policies: [{name: a, limit: 1}, {name: b, limit: 1, dimensions: [tenant]}]", "{name: a, limit: 2}")
 	in.Only = []string{"a"}

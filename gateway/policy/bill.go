@@ -62,6 +62,7 @@ type charged struct {
 
 	decision   // See decide.go.
 	delay      // See wait.go.
+	queueing   // See line.go.
 	correction // See settle.go.
 	entry      // See meter.go.
 	penalties  penalties
@@ -101,20 +102,10 @@ func (b *Bill) Charge(route *Route, r *request.Request, c Client) verdict.Verdic
 	v := b.admit(route, r, c)
 	b.deadline = 0 // A value that is marked after the response gets its own wait.
 	b.leaveCount()
-	if v.Refuses() || b.gone || len(b.uses) == 0 {
+	if !b.hasTurn {
 		return v
 	}
-
-	// Buckets admit ahead of time: wait for the turn they gave.
-	if wait, by := b.longestWait(b.decisions()); wait > 0 {
-		by.cell.Waited(wait)
-		b.delayedBy = by.Name
-		if !b.pause(wait, nil, c) {
-			b.Refund(mono.Now())
-			return verdict.Gone
-		}
-	}
-	return verdict.Verdict{}
+	return b.awaitTurns(c) // Buckets admit ahead of time.
 }
 
 // leaveCount leaves the customer's count, if the request has entered it.
@@ -129,6 +120,7 @@ func (b *Bill) leaveCount() {
 func (b *Bill) Settle(now mono.Time) {
 	wasAdmitted := !b.gone && b.refusedBy == nil
 	isOpen := b.closing == stillOpen
+	b.countAdmission()
 	if isOpen {
 		b.markValues(true)
 	}
@@ -141,6 +133,9 @@ func (b *Bill) Settle(now mono.Time) {
 	if b.seated || b.correctable {
 		b.tapeEnd(now)
 	}
+	if b.places != nil {
+		b.finishLines()
+	}
 	b.local.Settle(now)
 	if b.usesStore() {
 		b.remote.end(false, now)
@@ -151,6 +146,7 @@ func (b *Bill) Settle(now mono.Time) {
 // Refund gives back everything.
 func (b *Bill) Refund(now mono.Time) {
 	isOpen := b.closing == stillOpen
+	b.countAdmission()
 	if isOpen && b.refusedBy == nil && slices.ContainsFunc(b.uses, use.isReported) {
 		leave, _ := b.set.registry.enterCount(b.req)
 		defer leave()
@@ -160,6 +156,7 @@ func (b *Bill) Refund(now mono.Time) {
 	if b.closing == refunded {
 		b.tapeEnd(now)
 	}
+	b.leaveLines(now)
 	b.local.Refund(now)
 	if b.usesStore() {
 		b.remote.end(true, now)
@@ -177,6 +174,9 @@ func (b *Bill) LeaveSeats() {
 // Reset makes b ready for another request.
 func (b *Bill) Reset() {
 	b.leaveCount() // A panic may have skipped it.
+	if b.places != nil {
+		b.leaveLines(mono.Now())
+	}
 	if b.usesStore() {
 		b.remote.reset()
 	}

@@ -12,6 +12,7 @@ import (
 
 	"weir/config"
 	"weir/gateway/internal/respell"
+	"weir/gateway/internal/tenant"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
 	"weir/internal/match/expr"
@@ -30,6 +31,8 @@ func (g *Registry) Compile(c *config.Config, rules *request.Rules) (s *Set, err 
 	maps.Copy(s.keyGroups, old.keyGroups)
 	s.compilePayers()
 	s.compilePlans()
+	s.tenants = tenant.Compile(c, rules, g.HashKey)
+	s.aging = c.Aging(&config.Pool{})
 	s.spellings = respell.New(c)
 	rules.GuardName("weir-limited")
 	var fresh []*policy
@@ -197,7 +200,9 @@ func compilePolicy(c *config.Policy, rules *request.Rules) (p *policy, err error
 	if !p.seats {
 		p.window = c.Window.String()
 	}
-	if c.Action == "queue" && !p.shadow && !p.schedules() {
+	p.books = p.schedules()
+	p.fair = c.Order == "fair"
+	if c.Action == "queue" && !p.shadow && !p.books {
 		p.retriesFor = c.MaxWait
 	}
 	for _, d := range c.Dimensions {

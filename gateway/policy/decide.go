@@ -18,6 +18,10 @@ import (
 type decision struct {
 	seated bool // whether some policy limits concurrency
 	probes bool // whether some use probes
+	queues bool // whether some policy has a queue
+	paced  bool // whether some use isPaced
+
+	isUncounted bool // whether the metrics lack the request, because a queue may still refuse it
 
 	decided   mono.Time // time of the last take
 	refusedBy *policy
@@ -32,23 +36,22 @@ func (b *Bill) admit(route *Route, r *request.Request, c Client) verdict.Verdict
 	}
 
 	// Take all steps or none.
-	refused := b.take(r.Arrived())
-
-	// Windows and concurrency limits can't schedule a turn, so a request that may queue there tries again.
-	if refused >= 0 && b.uses[refused].p.retriesFor > 0 && !b.penalties.refused {
-		p := b.uses[refused].p
-		b.delayedBy = p.Name
-		refused = b.retry(refused, c)
-		p.cell.Waited(b.waited)
-		if b.gone {
-			return verdict.Gone
-		}
+	var refused int
+	if b.queues {
+		refused = b.takeInOrder(r.Arrived(), c)
+	} else {
+		refused = b.take(r.Arrived())
+	}
+	if b.gone {
+		return verdict.Gone
 	}
 
 	// Record the outcome.
 	b.markValues(false)
 	ds := b.decisions()
 	b.imposePenalties(r, ds, refused)
+	b.hasTurn = b.queues && refused < 0 && b.mustWait(ds)
+	b.isUncounted = b.hasTurn || (b.paced && refused < 0)
 	b.count(r, ds, refused)
 	sampleCaller(b.set.registry.callers, r, b.uses)
 	if refused >= 0 {
@@ -139,6 +142,10 @@ func (b *Bill) add(u *use) {
 	b.penalties.apply = b.penalties.apply || u.p.penalty != nil
 	b.policies += u.p.item
 	b.probes = b.probes || u.probes
+	if u.p.books || u.p.retriesFor > 0 {
+		b.queues = true
+		b.paced = b.paced || u.isPaced()
+	}
 	b.uneven = b.uneven || u.n != b.uses[0].n
 	b.priced = b.priced || b.set.prices(u.p)
 	b.planStep(u)
@@ -231,7 +238,7 @@ func (b *Bill) longestWait(ds []limiter.Decision) (wait time.Duration, by *polic
 	return wait, by
 }
 
-// count updates the metrics. A refused request counts only at the policy that refused it, and at those in shadow mode.
+// count updates the recording and the metrics. If a queue may still refuse the request, countAdmission follows.
 func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 	if refused >= 0 {
 		b.refusedBy = b.uses[refused].p
@@ -240,16 +247,33 @@ func (b *Bill) count(r *request.Request, ds []limiter.Decision, refused int) {
 		b.tapeArrival(r, ds, refused)
 	}
 	for i := range b.uses {
-		p := b.uses[i].p
 		if v := b.uses[i].v; v.spec.Algorithm == limiter.Quota && v.Limit > 0 {
 			b.set.noteSpender(cmp.Or(b.uses[i].call, r), &b.uses[i], &ds[i])
 		}
+		b.tagged = b.tagged || (refused < 0 && b.uses[i].p.tag && !ds[i].OK)
+	}
+	if !b.isUncounted {
+		b.countDecisions(ds, refused)
+	}
+}
+
+// countDecisions counts a refused request only at the policy that refused it, and at those in shadow mode.
+func (b *Bill) countDecisions(ds []limiter.Decision, refused int) {
+	for i := range b.uses {
+		p := b.uses[i].p
 		switch counts := refused < 0 || p.shadow; {
 		case i == refused || counts && p.soft && !ds[i].OK:
 			p.cell.Refused()
-			b.tagged = b.tagged || p.tag
 		case counts:
 			p.cell.Allowed()
 		}
+	}
+}
+
+// countAdmission counts a request that no queue can refuse any more, unless it is counted already.
+func (b *Bill) countAdmission() {
+	if b.isUncounted {
+		b.isUncounted = false
+		b.countDecisions(b.decisions(), -1)
 	}
 }

@@ -39,6 +39,8 @@ type Explained struct {
 	Penalized    bool   `json:"penalized,omitempty" doc:"Whether the key is under a penalty for exceeding the limit."`
 	ResetMS      int64  `json:"reset_after_ms" doc:"Milliseconds until the limit fully resets. -1 means it resets when in-flight requests finish, and -2 means it never resets."`
 
+	Order string `json:"order,omitempty" doc:"fair if the policy's queue serves by priority and tenant. allowed and wait_ms assume arrival order, so such a request may fare better or worse."`
+
 	ChargeRetries bool `json:"charge_retries,omitempty" doc:"Whether each retry of the request would be charged too."`
 }
 
@@ -80,6 +82,9 @@ func (s *Set) Explain(r *request.Request) (e Explanation) {
 			u.probes = false
 		}
 		x.Cost = uses[i].n
+		if p.fair {
+			x.Order = p.Order
+		}
 		x.ChargeRetries = p.ChargeRetries
 		d := s.peek(uses[i], uses[i].needs(), r.Start)
 		if !d.OK && uses[i].awaitsLateCosts(r, r.Start) {

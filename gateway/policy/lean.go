@@ -18,6 +18,8 @@ func (s *Set) Lean(rules *request.Rules) *Set {
 		payerGroup:   s.payerGroup,
 		payerSalt:    s.payerSalt,
 		customerDim:  s.customerDim,
+		tenants:      s.tenants,
+		aging:        s.aging,
 		registry:     s.registry,
 		rules:        rules,
 		conf:         &config.Config{Node: c.Node, Admin: c.Admin, Cluster: c.Cluster, Usage: c.Usage, Headers: c.Headers},

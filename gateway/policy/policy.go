@@ -45,6 +45,8 @@ type policy struct {
 	soft       bool          // never refuses: shadow or tag
 	seats      bool          // limits concurrency
 	needsPeers bool          // refuses when the other gateways are late
+	books      bool          // whether its limiter books turns
+	fair       bool          // whether its queue has order: fair
 	retriesFor time.Duration // how long a refused request may keep asking; 0 if the limiter schedules the wait, or there is none
 	priority   request.Priority
 	wantsToken bool   // it or an ancestor depends on a token
@@ -125,6 +127,7 @@ type use struct {
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row
 	probes   bool  // n is 0, but a unit must be left; see policy.probes
+	inherits bool  // another request has booked its units
 	toppedUp bool  // whether the customer has top-ups for the policy
 	repriced bool  // n comes from the settle expression
 	reported bool  // reportCost has passed n on

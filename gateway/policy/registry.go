@@ -12,6 +12,8 @@ import (
 	"weir/gateway/internal/busiest"
 	"weir/gateway/internal/cost"
 	"weir/gateway/internal/respell"
+	"weir/gateway/internal/tenant"
+	"weir/gateway/internal/turns"
 	"weir/gateway/internal/usedup"
 	"weir/gateway/quota"
 	"weir/gateway/request"
@@ -66,6 +68,7 @@ type Registry struct {
 
 	spenders   busiest.Spenders
 	usedUp     usedup.Table
+	lines      turns.Lines
 	crowding   busiest.Crowding
 	estimates  cost.Estimates
 	unreported cost.Estimates // by route: the calls whose estimated tokens were recorded
@@ -95,6 +98,9 @@ type Set struct {
 	pricer       *pricer      // nil unless some policy reads prices
 
 	pricesCacheWrites bool // whether some price has that measure
+
+	tenants *tenant.Classifier // of the policies' queues
+	aging   time.Duration      // of those queues
 
 	registry  *Registry
 	conf      *config.Config
@@ -193,6 +199,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	var names []string
 	var stored []*strict.Policy
 	inUse := map[*limiter.Limiter]bool{}
+	formerRates := map[*limiter.Limiter]limiter.Rate{} // of the buckets with a queue
 	g.mu.Lock()
 	now := mono.Now()
 	for _, p := range s.policies {
@@ -217,6 +224,9 @@ func (g *Registry) Install(s *Set) (retire func()) {
 			if a := g.adaptive[v.identity]; a != nil {
 				spec.Rate = scaled(spec.Rate, a.applied, a.burst)
 			}
+			if p.books {
+				formerRates[v.limiter] = v.limiter.Spec().Rate
+			}
 			v.limiter.SetMaxBytes(s.bucketBytes())
 			v.limiter.SetShare(v.share, now)
 			v.limiter.Join(now)
@@ -228,6 +238,7 @@ func (g *Registry) Install(s *Set) (retire func()) {
 	}
 	g.current.Store(s)
 	g.mu.Unlock()
+	g.lines.Retune(formerRates)
 	if s.store != nil {
 		s.store.Expect(stored)
 	}

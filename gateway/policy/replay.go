@@ -20,6 +20,7 @@ type Limit struct {
 	RetriesFor time.Duration   // how long a refused request may keep asking
 	Distinct   string          // the dimension whose values it counts, or ""
 	Penalty    *config.Penalty // nil: none
+	Fair       bool            // whether its queue has order: fair, which a replay ignores
 }
 
 // Step is what a request asks of one Limit.

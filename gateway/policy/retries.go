@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"weir/internal/base/mono"
-	"weir/limiter"
 )
 
 // Retries charges a request's further attempts to its policies with charge_retries. Each retry costs what the request cost up
@@ -27,14 +26,13 @@ func (r Retries) Charge(due mono.Time, c interface{ Gone() bool }) (end func(sen
 	b.onLeave, _ = b.set.registry.enterCount(b.req)
 	defer b.leaveCount()
 	defer r.noteWait(b)
-	refused := b.take(now)
-	if refused >= 0 && b.uses[refused].p.retriesFor > 0 && mayPassBy(b.decisions()[refused], now, due) {
-		b.delayedBy = b.uses[refused].p.Name
-		refused = b.retry(refused, c)
-	}
+	b.due = due
+	refused := b.takeInOrder(now, c)
 	if b.gone {
 		return nil, false
 	}
+	b.hasTurn = refused < 0 && b.mustWait(b.decisions())
+	b.isUncounted = refused < 0
 	b.count(b.req, b.decisions(), refused)
 	r.show(b)
 	if refused >= 0 {
@@ -43,11 +41,10 @@ func (r Retries) Charge(due mono.Time, c interface{ Gone() bool }) (end func(sen
 	b.reportCharges(b.req, now)
 	b.leaveCount()
 
-	wait, by := b.longestWait(b.decisions())
-	if wait > 0 {
-		b.delayedBy = by.Name
+	if b.hasTurn && b.awaitTurns(c).Refuses() {
+		return nil, false
 	}
-	if mono.Now().Add(wait) >= due || wait > 0 && !b.pause(wait, nil, c) {
+	if mono.Now() >= due || b.KeepApart(false, due, c, nil).Refuses() {
 		b.Refund(mono.Now())
 		return nil, false
 	}
@@ -71,11 +68,6 @@ func (r Retries) plan() *Bill {
 		}
 	}
 	return b
-}
-
-// mayPassBy reports whether a refused retry may get its units before due.
-func mayPassBy(d limiter.Decision, now, due mono.Time) bool {
-	return d.Retry == limiter.Soon || d.Retry == limiter.Unknown || now.Add(d.Retry) < due
 }
 
 // show makes the response's headers say what is left after the retry.

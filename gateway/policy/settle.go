@@ -511,6 +511,9 @@ func (g *Registry) Unsettled(now mono.Time) (all []Unsettled) {
 
 // correctStep changes what the use i has spent to n units.
 func (b *Bill) correctStep(i int, n int64, now mono.Time) {
+	if b.places != nil {
+		n = b.shareSurplus(i, n)
+	}
 	switch v := b.uses[i].v; {
 	case v.uncounted, b.uses[i].cleared:
 	case v.strict != nil:
@@ -555,8 +558,11 @@ func estimate(uses []use, r *request.Request) []use {
 
 // needs returns the units that must be left for the request to pass.
 func (u *use) needs() int64 {
-	if u.probes {
+	switch {
+	case u.probes:
 		return 1
+	case u.inherits:
+		return 0
 	}
 	return u.n
 }
@@ -564,7 +570,7 @@ func (u *use) needs() int64 {
 // lostToProbes reports whether u's probe was refused only because other probes hold the last units, as they do while their
 // requests wait for a peer or the store. Those units come back, so the limit is not used up.
 func (u *use) lostToProbes(d limiter.Decision) bool {
-	if u.isStrict() || u.p.schedules() { // Without its probe, a request would skip a bucket's queue.
+	if u.isStrict() || u.p.books { // Without its probe, a request would skip a bucket's queue.
 		return false
 	}
 	return u.probes && u.p.alwaysProbes() && d.Retry == limiter.Soon

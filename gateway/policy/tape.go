@@ -127,5 +127,6 @@ func (v *variant) limit() Limit {
 		RetriesFor: p.retriesFor,
 		Distinct:   p.Distinct,
 		Penalty:    p.Penalty,
+		Fair:       p.fair,
 	}
 }

@@ -95,43 +95,6 @@ func (b *Bill) takeAgain() int {
 	return b.take(mono.Now())
 }
 
-// retry waits and asks again for as long as the refusing policy allows. It returns the last result of take.
-func (b *Bill) retry(refused int, c Client) int {
-	for began := mono.Now(); refused >= 0; {
-		u, retry := &b.uses[refused], b.decisions()[refused].Retry
-		switch left := u.p.retriesFor - mono.Now().Sub(began); {
-		case b.failedClosed(), b.penalties.refused, left <= 0:
-			return refused
-		case retry == limiter.Soon:
-			b.queue(min(left, askStoreEvery), nil, c)
-		case retry > left, retry == limiter.Never:
-			return refused
-		case retry != limiter.Unknown:
-			b.queue(retry, nil, c)
-		case u.v.strict != nil:
-			b.queue(min(left, askStoreEvery), nil, c)
-		default:
-			// Ask once more after joining the queue: a seat may have been freed just before.
-			freed, leave := u.v.limiter.Await(u.key)
-			if next := b.takeAgain(); next != refused {
-				leave()
-				refused = next
-				continue
-			}
-			b.queue(left, freed, c)
-			leave()
-		}
-		if b.gone {
-			break
-		}
-		if refused = b.takeAgain(); refused < 0 && c.Gone() {
-			b.gone = true
-			b.Refund(mono.Now()) // for the next in the queue
-		}
-	}
-	return refused
-}
-
 // queue waits like pause, but lets checkpoints proceed while the request waits.
 func (b *Bill) queue(d time.Duration, signal <-chan struct{}, c Client) {
 	b.leaveCount()

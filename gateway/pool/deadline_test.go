@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/gateway/grpc"
+	"weir/gateway/internal/clienttimeout"
 	"weir/internal/base/mono"
 	"weir/internal/net/http1"
 )
@@ -26,16 +27,16 @@ func TestParseTimeouts(t *testing.T) {
 	for _, bad := range []string{"", "S", "1", "1s", "-1S", "+1S", "123456789S", "1.5S", "1 S", "0x1S"} {
 		call(bad, 0, false)
 	}
-	plain := func(s string, want time.Duration, style notation, ok bool) {
+	plain := func(s string, want time.Duration, style clienttimeout.Notation, ok bool) {
 		t.Helper()
-		if got, st, is := parseTimeout(s); got != want || st != style || is != ok {
+		if got, st, is := clienttimeout.Parse(s); got != want || st != style || is != ok {
 			t.Errorf("X-Request-Timeout %q: %v %v %v, want %v %v %v", s, got, st, is, want, style, ok)
 		}
 	}
-	plain("5", 5*time.Second, wholeSeconds, true)
-	plain("2.5", 2500*time.Millisecond, decimalSeconds, true)
-	plain("1.5s", 1500*time.Millisecond, seconds, true)
-	plain("250ms", 250*time.Millisecond, millis, true)
+	plain("5", 5*time.Second, clienttimeout.WholeSeconds, true)
+	plain("2.5", 2500*time.Millisecond, clienttimeout.DecimalSeconds, true)
+	plain("1.5s", 1500*time.Millisecond, clienttimeout.Seconds, true)
+	plain("250ms", 250*time.Millisecond, clienttimeout.Millis, true)
 	for _, bad := range []string{"", "0", "0s", "s", "ms", ".", "1.2.3", "-1", "1e9", "86401", "NaN", "Inf", "5m", "1h", "99999999999999999"} {
 		plain(bad, 0, 0, false)
 	}

@@ -43,19 +43,21 @@ func (v *Visit) queue(class shaping.Class) verdict.Verdict {
 	v.Queued += v.Begun.Sub(since)
 	p.queueWaits.Waited(v.Begun.Sub(since))
 	if refusal == shaping.OK && v.Begun.Sub(since) >= recheckAfter && v.Client.Gone() {
-		v.returnUnusedSeat()
+		if v.Queued > p.gateConf.MaxWait {
+			p.gate.NoteLongWait(true, v.Begun)
+		}
+		v.ReturnUnusedSeat()
 		return verdict.Gone
 	}
 	byTarget := targetDue < v.latest() && targetDue < since.Add(max(ask.MaxWait, p.gate.Wait(v.Begun)))
 	return p.queueVerdict(refusal, class.Band, byTarget, v.Begun)
 }
 
-// returnUnusedSeat gives back the seat of a request whose client has left the queue.
-func (v *Visit) returnUnusedSeat() {
-	if p := v.Pool; v.Queued > p.gateConf.MaxWait {
-		p.gate.NoteLongWait(true, v.Begun)
-	}
-	v.seat.Leave(shaping.Ignore, 0, v.Begun)
+// ReturnUnusedSeat gives back the seat of a request that is not sent now.
+func (v *Visit) ReturnUnusedSeat() {
+	now := mono.Now()
+	v.work.End(now)
+	v.seat.Leave(shaping.Ignore, 0, now)
 	v.seat = shaping.Seat{}
 }
 

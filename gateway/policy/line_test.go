@@ -1,0 +1,311 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"weir/gateway/request"
+	"weir/gateway/verdict"
+	"weir/internal/base/mono"
+)
+
+// crowd sends requests to a registry, on the clock of a synctest bubble.
+type crowd struct {
+	*Registry
+	began time.Time
+	all   sync.WaitGroup
+
+	mu      sync.Mutex
+	results []result
+}
+
+type result struct {
+	ask
+	reason   verdict.Reason
+	at, took time.Duration
+}
+
+// ask is a request, and its client.
+type ask struct {
+	tenant   string
+	priority request.Priority
+	patience time.Duration // 0: the client stays
+	work     time.Duration // time at the server
+	stall    time.Duration // end of a wait after Charge, as in a pool's queue
+	timeout  string
+	cost     string
+	sent     time.Time
+}
+
+func (a ask) Gone() bool { return a.patience > 0 && time.Since(a.sent) >= a.patience }
+
+const sharedRateYAML = oneRoute + `
+dimensions: [{name: tenant, from: "header:x-tenant"}]
+backpressure: {queue: {by: tenant, weights: [{value: gold, weight: 3}]}}
+policies: `
+
+func withCrowd(t *testing.T, policies string, f func(c *crowd)) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(max(0, -mono.Now().Sub(0)) + time.Second) // The bubble's clock may begin before the process did.
+		f(&crowd{Registry: newRegistry(t, sharedRateYAML+policies), began: time.Now()})
+	})
+}
+
+func (c *crowd) send(a ask) {
+	a.sent = time.Now()
+	c.all.Go(func() {
+		r := (&call{method: "GET", path: "/", fields: map[string]string{"x-tenant": a.tenant, "x-request-timeout": a.timeout, "x-cost": a.cost}}).request(c.Registry)
+		r.Priority = a.priority
+		b := new(Bill)
+		v := b.Charge(c.current.Load().anyRoute, r, a)
+		if !v.Refuses() && b.IsPaced() {
+			stall := a.stall - time.Since(c.began)
+			time.Sleep(stall)
+			v = b.KeepApart(stall > 0, 0, a, nil)
+		}
+		got := result{ask: a, reason: v.Reason, at: time.Since(c.began), took: time.Since(a.sent)}
+		if !v.Refuses() {
+			time.Sleep(a.work)
+			b.Begin(200, nil)
+			if a.Gone() {
+				b.GaveUp()
+				got.reason = verdict.ClientGone
+			}
+			b.End(0)
+		}
+		b.Settle(mono.Now())
+		b.Reset()
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.results = append(c.results, got)
+	})
+	time.Sleep(time.Nanosecond) // The request has its place before the next one comes.
+}
+
+// flood sends each of the requests at a rate.
+func (c *crowd) flood(rate float64, length time.Duration, asks ...ask) {
+	for range int(rate * length.Seconds()) {
+		for _, a := range asks {
+			c.send(a)
+			time.Sleep(time.Duration(float64(time.Second) / rate / float64(len(asks))))
+		}
+	}
+}
+
+// served returns the served requests of a tenant, or of all, between two seconds.
+func (c *crowd) served(tenant string, from, to time.Duration) []result {
+	c.all.Wait()
+	all := slices.DeleteFunc(slices.Clone(c.results), func(r result) bool {
+		return r.reason != verdict.Pass || !strings.HasPrefix(r.tenant, tenant) || r.at < from*time.Second || r.at >= to*time.Second
+	})
+	slices.SortStableFunc(all, func(a, b result) int { return int(a.at - b.at) })
+	return all
+}
+
+func expectBetween(t *testing.T, what string, got, least, most int) {
+	t.Helper()
+	if got < least || got > most {
+		t.Errorf("%s: got %d, want %d to %d", what, got, least, most)
+	}
+}
+
+const queues = "action: queue, max_wait: 4s"
+
+var algorithms = []string{"leaky_bucket, burst: 40", "token_bucket", "sliding_window", "fixed_window"}
+
+func TestImpatientClientsGetTheWholeRate(t *testing.T) {
+	for _, algorithm := range algorithms {
+		// The second kind of client leaves only after the queue.
+		for patience, work := range map[time.Duration]time.Duration{2 * time.Second: 400 * time.Millisecond, 4200 * time.Millisecond: 1500 * time.Millisecond} {
+			for _, order := range []string{"arrival", "fair"} {
+				withCrowd(t, "[{name: p, limit: 10, "+queues+", order: "+order+", algorithm: "+algorithm+"}]", func(c *crowd) {
+					c.flood(23, 40*time.Second, ask{patience: patience, work: work})
+					expectBetween(t, fmt.Sprint(algorithm, " ", order, " ", patience), len(c.served("", 15, 40)), 175, 255)
+				})
+			}
+		}
+	}
+}
+
+func TestFairQueueSharesARate(t *testing.T) {
+	for _, algorithm := range append(algorithms, "concurrency, window: null") {
+		withCrowd(t, "[{name: p, limit: 10, "+queues+", order: fair, algorithm: "+algorithm+"}]", func(c *crowd) {
+			const work = time.Second
+			flooding := make(chan struct{})
+			go func() {
+				defer close(flooding)
+				c.flood(20, 30*time.Second, ask{tenant: "gold", work: work}, ask{tenant: "free", work: work})
+			}()
+			time.Sleep(10 * time.Second)
+			c.flood(0.5, 10*time.Second, ask{tenant: "quiet", work: work}, ask{tenant: "urgent", priority: request.Critical, work: work})
+			<-flooding
+			gold, free := len(c.served("gold", 10, 30)), len(c.served("free", 10, 30))
+			expectBetween(t, algorithm+": gold's percentage", 100*gold/(gold+free), 72, 78)
+			expectBetween(t, algorithm+": all", len(c.served("", 10, 30)), 190, 201)
+			few := append(c.served("quiet", 0, 30), c.served("urgent", 0, 30)...)
+			prompt := slices.DeleteFunc(few, func(r result) bool { return r.took > 1100*time.Millisecond })
+			expect(t, algorithm+": quiet and urgent requests that are prompt", len(prompt), 10)
+		})
+	}
+}
+
+func TestEstimatesComeBack(t *testing.T) {
+	for _, test := range []struct {
+		bucket string
+		work   time.Duration
+	}{
+		{"burst: 3600", 300 * time.Millisecond}, {"burst: 3600", 2 * time.Second}, {"burst: 400", 300 * time.Millisecond},
+		{"burst: 3600, algorithm: leaky_bucket", 300 * time.Millisecond}, {"burst: 3600, order: fair", time.Second},
+	} {
+		withCrowd(t, `[{name: p, limit: 900, cost: "400", settle: "100", `+queues+", "+test.bucket+"}]", func(c *crowd) {
+			c.flood(20, 40*time.Second, ask{work: test.work})
+			expectBetween(t, fmt.Sprint(test), len(c.served("", 20, 40)), 160, 190)
+		})
+	}
+}
+
+func TestEstimatesComeBackToOneClient(t *testing.T) {
+	for _, order := range []string{"arrival", "fair"} {
+		withCrowd(t, `[{name: p, limit: 900, burst: 400, cost: "400", settle: "100", `+queues+", order: "+order+"}]", func(c *crowd) {
+			for time.Since(c.began) < 20*time.Second {
+				c.send(ask{})
+				c.all.Wait()
+			}
+			expectBetween(t, order, len(c.served("", 10, 20)), 85, 95)
+		})
+	}
+}
+
+const costs = `cost: 'request.headers["x-cost"] == "large" ? 20 : 1', order: fair, `
+
+func TestLargeRequestBlocksNoUrgentOneAtAWindow(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: sliding_window, limit: 30, "+costs+queues+"}]", func(c *crowd) {
+		c.send(ask{cost: "large"})
+		c.send(ask{tenant: "batch", cost: "large"})
+		c.send(ask{tenant: "pay", priority: request.Critical})
+		expect(t, "the urgent one's wait", c.served("pay", 0, 9)[0].took, 0)
+		expect(t, "the large one", len(c.served("batch", 0, 9)), 1)
+	})
+}
+
+func TestSmallRequestsStayApartInALargeTurn(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: leaky_bucket, limit: 20, burst: 80, "+costs+queues+"}]", func(c *crowd) {
+		c.send(ask{cost: "large"})
+		c.send(ask{cost: "large"})
+		for range 10 {
+			c.send(ask{tenant: "pay", priority: request.Critical})
+		}
+		small := c.served("pay", 0, 9)
+		expect(t, "served", len(small), 10)
+		expectBetween(t, "ms from the first to the last", int((small[9].at - small[0].at).Milliseconds()), 350, 500)
+	})
+}
+
+func TestInheritorWaitsAtAnotherQueue(t *testing.T) {
+	withCrowd(t, "[{name: p, limit: 1, order: fair, "+queues+`}, {name: own, algorithm: fixed_window, limit: 1, window: 2s, when: tenant == "quiet", `+queues+"}]", func(c *crowd) {
+		for _, tenant := range []string{"quiet", "flood", "flood", "flood", "flood", "quiet"} {
+			c.send(ask{tenant: tenant})
+		}
+		expect(t, "the quiet tenant's", len(c.served("quiet", 0, 60)), 2)
+	})
+}
+
+func TestLateRefusalCountsOnceAndPaysNothing(t *testing.T) {
+	withCrowd(t, `[{name: day, limit: 100, window: 24h, algorithm: fixed_window}, {name: p, limit: 1, order: fair, `+queues+"}]", func(c *crowd) {
+		for range 6 {
+			c.send(ask{tenant: "flood"})
+		}
+		c.send(ask{tenant: "quiet"})
+		c.send(ask{tenant: "flood", timeout: "1"})
+		expect(t, "served", len(c.served("", 0, 60)), 5)
+		expect(t, "left of the other limit", left(t, c.Registry, "day", plain), 95)
+		for name, want := range map[string][2]uint64{"p": {5, 3}, "day": {5, 0}} {
+			allowed, refused := c.current.Load().byName[name].cell.Counts()
+			expect(t, name+": allowed and refused", [2]uint64{allowed, refused}, want)
+		}
+	})
+}
+
+func TestInheritedTurnStillPassesOtherPolicies(t *testing.T) {
+	withCrowd(t, `[{name: p, limit: 1, order: fair, `+queues+`}, {name: own, limit: 1, window: 1h, dimensions: [tenant], when: tenant == "quiet"}]`, func(c *crowd) {
+		for _, tenant := range []string{"flood", "flood", "flood", "flood", "flood", "quiet", "quiet"} {
+			c.send(ask{tenant: tenant})
+		}
+		expect(t, "the quiet tenant's", len(c.served("quiet", 0, 60)), 1)
+		expect(t, "the flood's", len(c.served("flood", 0, 60)), 4)
+	})
+}
+
+func TestDeadlineIsRefusedAtOnce(t *testing.T) {
+	for _, algorithm := range algorithms {
+		withCrowd(t, "[{name: p, limit: 10, "+queues+", algorithm: "+algorithm+"}]", func(c *crowd) {
+			for range 35 {
+				c.send(ask{})
+			}
+			c.send(ask{tenant: "hurried", timeout: "1"})
+			c.all.Wait()
+			r := c.results[slices.IndexFunc(c.results, func(r result) bool { return r.tenant == "hurried" })]
+			if r.reason != verdict.Limited || r.took > time.Microsecond {
+				t.Errorf("%s: got %v after %v, want a refusal at once", algorithm, r.reason, r.took)
+			}
+		})
+	}
+}
+
+func TestWindowServesInOrder(t *testing.T) {
+	withCrowd(t, "[{name: p, limit: 5, algorithm: sliding_window, "+queues+"}]", func(c *crowd) {
+		c.flood(7, 8*time.Second, ask{})
+		served := c.served("", 0, 60)
+		expect(t, "served", len(served), 56)
+		for _, r := range served {
+			if slices.ContainsFunc(served, func(o result) bool { return o.sent.After(r.sent) && o.at < r.at }) {
+				t.Fatalf("the request that is served at %v was overtaken", r.at)
+			}
+		}
+	})
+}
+
+func TestPacedRequestsStayApart(t *testing.T) {
+	expectApart := func(served []result, want int, gap time.Duration) {
+		t.Helper()
+		expect(t, "served", len(served), want)
+		for i := 1; i < len(served); i++ {
+			if got := served[i].at - served[i-1].at; got < gap*4/5 {
+				t.Errorf("request %d follows after %v, want about %v", i, got, gap)
+			}
+		}
+	}
+	for _, bucket := range []string{"leaky_bucket, burst: 40", "token_bucket, burst: 1"} {
+		withCrowd(t, "[{name: p, limit: 10, "+queues+", algorithm: "+bucket+"}]", func(c *crowd) {
+			c.flood(8, 5*time.Second, ask{stall: 2 * time.Second})
+			expectApart(c.served("", 0, 60), 40, 100*time.Millisecond)
+		})
+	}
+	const long = "algorithm: leaky_bucket, burst: 100, action: queue, max_wait: 15s"
+	withCrowd(t, "[{name: all, limit: 10, "+long+"}, {name: each, limit: 1, dimensions: [tenant], "+long+"}]", func(c *crowd) {
+		for i := range 50 {
+			c.send(ask{tenant: fmt.Sprint("other", i)})
+		}
+		for range 4 {
+			c.send(ask{tenant: "batch"})
+		}
+		expectApart(c.served("batch", 0, 60), 4, time.Second)
+	})
+}
+
+func TestRaisedLimitIsNotExceeded(t *testing.T) {
+	const policy = "[{name: p, algorithm: leaky_bucket, burst: 40, " + queues + ", limit: "
+	withCrowd(t, policy+"10}]", func(c *crowd) {
+		c.flood(50, 2*time.Second, ask{})
+		reload(t, c.Registry, sharedRateYAML+policy+"20}]")
+		c.flood(50, 6*time.Second, ask{})
+		for second := time.Duration(2); second < 8; second++ {
+			expectBetween(t, fmt.Sprint("second ", int(second)), len(c.served("", second, second+1)), 19, 21)
+		}
+	})
+}

@@ -1,0 +1,107 @@
+package tests
+
+import (
+	"fmt"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"weir/internal/base/need"
+	"weir/tests/servers"
+)
+
+// TestLongQueueKeepsItsRate keeps a policy's queue filled, and counts the requests that pass after a warm-up.
+func TestLongQueueKeepsItsRate(t *testing.T) {
+	need.Long(t)
+	scopes := map[string]func(t *testing.T, policy string) []*weir{
+		"local": func(t *testing.T, policy string) []*weir {
+			return startFleet(t, 1, nil, "policies: ["+policy+"]").nodes
+		},
+		"cluster": func(t *testing.T, policy string) []*weir {
+			return startFleet(t, 2, nil, "policies: ["+policy+"]").nodes
+		},
+		"strict": func(t *testing.T, policy string) []*weir {
+			r := startRedis(t)
+			return []*weir{startStrict(t, r, policy), startStrict(t, r, policy)}
+		},
+	}
+	for scope, start := range scopes {
+		for _, rate := range []int{9, 1000} {
+			for algorithm, order := range map[string]string{"leaky_bucket": "fair", "token_bucket": "arrival"} {
+				t.Run(fmt.Sprintf("%s/%d/%s", scope, rate, algorithm), func(t *testing.T) {
+					const policy = "{name: vendor, scope: %s, algorithm: %s, limit: %d, action: queue, order: %s, max_wait: 3s}"
+					got := queuedRate(t, start(t, fmt.Sprintf(policy, scope, algorithm, rate, order)), 4+rate/8)
+					t.Logf("%.1f requests a second", got)
+					if got < 0.9*float64(rate) || got > 1.06*float64(rate) {
+						t.Errorf("%.1f requests a second pass, want about %d", got, rate)
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestLongQueueKeepsItsRateBesideTheLastRelease(t *testing.T) {
+	need.Long(t)
+	const policy = "policies: [{name: vendor, scope: cluster, algorithm: leaky_bucket, limit: 50, action: queue, max_wait: 3s}]"
+	f := startFleetOf(t, nil, fleetConfig+policy, weirBin, servers.LastRelease(t))
+	if got := queuedRate(t, f.nodes, 10); got < 45 || got > 53 {
+		t.Errorf("%.1f requests a second pass, want about 50", got)
+	}
+}
+
+// A call of a critical request overtakes the queue, although its own route has no priority.
+func TestFairQueueServesAnInheritedPriorityFirst(t *testing.T) {
+	t.Parallel()
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Baggage")) })
+	w := startWeir(t, chainConfig+`service_calls: {listeners: [inner]}
+policies: [{name: vendor, routes: [all], algorithm: leaky_bucket, limit: 2, burst: 20, action: queue, max_wait: 10s, order: fair}]
+`, map[string]string{"up": up.addr})
+	_, baggage := fetch(t, "GET", w.url("/pay"), "")
+	const flood = 8
+	var served atomic.Int64
+	var all sync.WaitGroup
+	defer all.Wait()
+	for range flood {
+		all.Go(func() {
+			if resp, _, err := tryFetch(plainClient, "GET", w.url("/"), ""); err == nil && resp.StatusCode == 200 {
+				served.Add(1)
+			}
+		})
+	}
+	eventually(t, 10*time.Second, "the queue moves", func() bool { return served.Load() >= 2 })
+	w.apiShows("POST", "explain", `{"url": "/", "listener": "web"}`, 200, `"order": "fair"`)
+	resp, _ := fetch(t, "GET", "http://"+w.addr("inner")+"/", "", "Baggage: "+baggage)
+	if before := served.Load(); resp.StatusCode != 200 || before == flood {
+		t.Errorf("the call got %d after %d of %d other requests", resp.StatusCode, before, flood)
+	}
+}
+
+// queuedRate returns the requests a second that the gateways serve, each to clients that never pause.
+func queuedRate(t *testing.T, gateways []*weir, clients int) float64 {
+	t.Helper()
+	const warmUp, length = 2 * time.Second, 5 * time.Second
+	var loads []*pacer
+	for _, w := range gateways {
+		p := &pacer{addr: w.addr("web"), path: "/", conns: clients}
+		p.connect(t)
+		loads = append(loads, p)
+	}
+	from := time.Now().Add(warmUp)
+	var all sync.WaitGroup
+	for _, p := range loads {
+		all.Go(func() { p.run(warmUp + length) })
+	}
+	all.Wait()
+	served := 0
+	for _, p := range loads {
+		for _, s := range must(p) {
+			if at := s.received.Sub(from); at >= 0 && at < length {
+				served++
+			}
+		}
+	}
+	return float64(served) / length.Seconds()
+}

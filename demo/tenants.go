@@ -9,8 +9,11 @@ pools:
   - {name: reports, endpoints: [{address: "%s"}], connections: {max: 10}}
 routes:
   - {name: reports, match: {path: /reports}, pool: reports}
+  - {name: vendor, match: {path: /vendor}, pool: api}
   - {name: api, pool: api}
 policies:
+  - {name: vendor, routes: [vendor], algorithm: leaky_bucket, limit: 50, window: 1s, burst: 50,
+     action: queue, max_wait: 1s, order: fair}
   - name: plan
     routes: [api]
     dimensions: [tenant]
@@ -30,7 +33,15 @@ backpressure: {queue: {by: tenant, weights: [{value: gold, weight: 3}], max_wait
 
 	s.say("The tenants move to a route without limits, whose server can handle only 100 requests per second.\n" +
 		"The queue is fair: all requests from 'quiet' are served, and 'gold' is served three times as often as 'noisy'.")
-	r = s.send(6, load{URLs: urls("reports", g), Rate: 310, Tenants: everyone})
+	checkFairShares(s, s.send(6, load{URLs: urls("reports", g), Rate: 310, Tenants: everyone}))
+
+	s.say("Now they call a vendor that allows 50 requests per second in all. The limit's queue shares that rate in the same way.")
+	r = s.send(6, load{URLs: urls("vendor", g), Rate: 310, Tenants: everyone})
+	checkFairShares(s, r)
+	s.checkLimit("admitted for all tenants", r.Admitted, r, 50, 1)
+}
+
+func checkFairShares(s *stage, r seen) {
 	s.checkServed("quiet", r.Tenants["quiet"].Counts)
 	gold, noisy := r.Tenants["gold"].Admitted, r.Tenants["noisy"].Admitted
 	s.check(2*noisy < gold && gold < 4*noisy, "%d requests were served for 'gold' and %d for 'noisy' (expected 2 to 4 times as many for 'gold')", gold, noisy)

@@ -75,9 +75,11 @@ func (v *Visit) describeCall(ask *shaping.Ask, now mono.Time) {
 func (v *Visit) PassOn(group uint32) {
 	p, r := v.Pool, v.Request
 	chain, calls := &r.Chain, p.calls
-	if calls.departures.AreMany(p.kind(), v.Begun) {
+	switch page := servicecall.Kind(group); {
+	case !calls.departures.AreAny(page, v.Begun): // Those who leave another page say nothing about this one's clients.
+	case calls.departures.AreMany(p.kind(), v.Begun):
 		chain.Impatient = servicecall.OfPool
-	} else if calls.departures.AreMany(servicecall.Kind(group), v.Begun) {
+	case calls.departures.AreMany(page, v.Begun):
 		chain.Impatient = max(chain.Impatient, servicecall.OfPath)
 	}
 	chain.Class.Band = tenant.Band(r.Priority)

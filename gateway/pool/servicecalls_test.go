@@ -73,7 +73,7 @@ func TestCallsLearnThatClientsGiveUp(t *testing.T) {
 	for _, test := range []struct {
 		othersServed int
 		slow, other  servicecall.Impatience
-	}{{0, servicecall.OfPool, servicecall.OfPool}, {100, servicecall.OfPath, servicecall.Patient}} {
+	}{{0, servicecall.OfPool, servicecall.Patient}, {100, servicecall.OfPath, servicecall.Patient}} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(max(0, -mono.Now().Sub(0))) // The bubble's clock may begin before the process did.
 			r := chainRig(t)
@@ -100,7 +100,7 @@ func TestCallsLearnThatClientsGiveUp(t *testing.T) {
 					t.Errorf("a call with the impatience %v asks the queue %+v", want, ask)
 				}
 			}
-			if got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatient; got != (test.other == servicecall.OfPool) {
+			if got := r.chained(servicecall.New(servicecall.Missing, time.Now())).described().Impatient; got != (test.slow == servicecall.OfPool) {
 				t.Errorf("beside %d served requests, a call without a member is impatient: %v", test.othersServed, got)
 			}
 		})

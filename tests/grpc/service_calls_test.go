@@ -64,7 +64,7 @@ func TestCallInheritsThePriority(t *testing.T) {
 	start(t, dir, conf)
 	s := grpc.NewServer()
 	testgrpc.RegisterTestServiceServer(s, &chainServer{inner: connect(ports[2])})
-	go s.Serve(ln) //nolint:errcheck // it ends with Stop
+	go s.Serve(ln)
 	t.Cleanup(s.Stop)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)

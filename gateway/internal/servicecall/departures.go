@@ -55,6 +55,16 @@ func (d *Departures) AreMany(k Kind, now mono.Time) bool {
 	return t != nil && int64(now) < t.alarmEnd.Load()
 }
 
+// AreAny reports whether some client of that kind has given up lately.
+func (d *Departures) AreAny(k Kind, now mono.Time) bool {
+	t := d.find(k)
+	return t != nil && !t.isOver(now)
+}
+
+func (t *tally) isOver(now mono.Time) bool {
+	return int64(now) >= max(t.windowEnd.Load(), t.alarmEnd.Load())
+}
+
 // Served counts a request that has got its response.
 func (d *Departures) Served(k Kind, now mono.Time) {
 	if t := d.find(k); t != nil && int64(now) < t.windowEnd.Load() {
@@ -101,7 +111,7 @@ func (d *Departures) tallyLocked(k Kind, now mono.Time) *tally {
 	if old := d.tallies.Load(); old != nil {
 		all = maps.Clone(*old)
 	}
-	maps.DeleteFunc(all, func(_ Kind, t *tally) bool { return int64(now) >= max(t.windowEnd.Load(), t.alarmEnd.Load()) })
+	maps.DeleteFunc(all, func(_ Kind, t *tally) bool { return t.isOver(now) })
 	if len(all) >= maxKinds {
 		return nil
 	}

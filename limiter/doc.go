@@ -36,7 +36,8 @@
 // A caller may give a turn to another request. The bound still holds if each unit is used within B·I of when it began to refill.
 // The gateway's queues keep to that, with two exceptions that add an allowance for each gateway. With order: fair it is the cost
 // of one request. With settle, the bound is for the settled units, and the allowance also has the units that the bucket and its
-// queue hold: B for a leaky bucket, and B + MaxWait·N/Per otherwise.
+// queue hold: B for a leaky bucket, and B + MaxWait·N/Per otherwise. Estimates of requests that have not waited add another
+// MaxWait·N/Per for the whole fleet.
 //
 // Refunds. Think of the debt as a queue with one place of length ni·I per charge. The last place ends at TAT, and time consumes the
 // first. Let gi be when request i proceeds, and ei where its place ends. The bound follows from ej ≥ gi + (ni + … + nj)·I for all i

@@ -55,6 +55,9 @@ func (u *use) refill() time.Duration {
 
 func (b *Bill) terms(u *use) turns.Terms {
 	t := turns.Terms{Fair: u.p.fair, Aging: b.set.aging, Rate: u.rate(), Paced: u.v.spec.Algorithm == limiter.LeakyBucket}
+	if u.p.seats { // Permits come back when requests end, not with time.
+		t.Rate.Per = 0
+	}
 	if u.p.settle == nil {
 		return t
 	}
@@ -279,4 +282,14 @@ func (b *Bill) shareSurplus(at int, n int64) int64 {
 		return n - p.Units
 	}
 	return n
+}
+
+// donateSurplus offers the line of use at what a request that has not waited there doesn't need at a cost of n. The bucket would
+// give those units to newcomers only. Units that are older than max_wait go back to the bucket, which keeps a burst bounded.
+func (b *Bill) donateSurplus(at int, n int64, now mono.Time) {
+	u := &b.uses[at]
+	hasPlace := slices.ContainsFunc(b.places, func(p place) bool { return p.at == at })
+	if u.sharesTurns() && n < u.n && !hasPlace && now.Sub(b.decided) <= u.p.MaxWait {
+		u.donated += b.set.registry.lines.Donate(u.line(), u.n-n)
+	}
 }

@@ -98,10 +98,10 @@ func (c *crowd) flood(rate float64, length time.Duration, asks ...ask) {
 }
 
 // served returns the served requests of a tenant, or of all, between two seconds.
-func (c *crowd) served(tenant string, from, to time.Duration) []result {
+func (c *crowd) served(tenant string, from, to float64) []result {
 	c.all.Wait()
 	all := slices.DeleteFunc(slices.Clone(c.results), func(r result) bool {
-		return r.reason != verdict.Pass || !strings.HasPrefix(r.tenant, tenant) || r.at < from*time.Second || r.at >= to*time.Second
+		return r.reason != verdict.Pass || !strings.HasPrefix(r.tenant, tenant) || r.at.Seconds() < from || r.at.Seconds() >= to
 	})
 	slices.SortStableFunc(all, func(a, b result) int { return int(a.at - b.at) })
 	return all
@@ -177,6 +177,43 @@ func TestEstimatesComeBackToOneClient(t *testing.T) {
 				c.all.Wait()
 			}
 			expectBetween(t, order, len(c.served("", 10, 20)), 85, 95)
+		})
+	}
+}
+
+func TestEstimateOfARequestThatHasNotWaitedComesBack(t *testing.T) {
+	withCrowd(t, `[{name: p, limit: 200, window: 8s, cost: "100", settle: "10", `+queues+"}]", func(c *crowd) {
+		c.send(ask{work: time.Second})
+		c.send(ask{work: time.Second})
+		c.send(ask{tenant: "next", work: time.Minute})
+		time.Sleep(2 * time.Second)
+		expect(t, "units left: 180 have come back, 100 went to the waiter, and 50 have refilled", left(t, c.Registry, "p", plain), 30)
+		expect(t, "served when the others end", len(c.served("next", 1, 1.1)), 1)
+	})
+}
+
+func TestPermitsAreNotExpectedToTakeAWindow(t *testing.T) {
+	withCrowd(t, "[{name: p, algorithm: concurrency, limit: 1, "+queues+"}]", func(c *crowd) {
+		c.send(ask{work: time.Second})
+		for range 10 {
+			c.send(ask{timeout: "2"})
+		}
+		expect(t, "served", len(c.served("", 0, 2)), 11)
+	})
+}
+
+func TestTurnsOfClientsThatLeftFillUpAgain(t *testing.T) {
+	for _, order := range []string{"arrival", "fair"} {
+		withCrowd(t, "[{name: p, algorithm: leaky_bucket, limit: 5, burst: 20, order: "+order+", "+queues+"}]", func(c *crowd) {
+			for range 19 {
+				c.send(ask{patience: time.Millisecond})
+			}
+			c.send(ask{tenant: "next"})
+			time.Sleep(time.Second / 2)
+			for range 15 {
+				c.send(ask{tenant: "next"})
+			}
+			expect(t, order, len(c.served("next", 0, 9)), 16)
 		})
 	}
 }
@@ -304,8 +341,8 @@ func TestRaisedLimitIsNotExceeded(t *testing.T) {
 		c.flood(50, 2*time.Second, ask{})
 		reload(t, c.Registry, sharedRateYAML+policy+"20}]")
 		c.flood(50, 6*time.Second, ask{})
-		for second := time.Duration(2); second < 8; second++ {
-			expectBetween(t, fmt.Sprint("second ", int(second)), len(c.served("", second, second+1)), 19, 21)
+		for second := 2; second < 8; second++ {
+			expectBetween(t, fmt.Sprint("second ", int(second)), len(c.served("", float64(second), float64(second+1))), 19, 21)
 		}
 	})
 }

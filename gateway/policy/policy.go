@@ -123,6 +123,7 @@ type use struct {
 	call *request.Request // In a batch, this is the first call with this key. Otherwise it is set only if p counts distinct values.
 
 	unreserved int64 // part of the estimate that is not in n; see boundOutput
+	donated    int64 // part of the estimate that waiters have got; see donateSurplus
 
 	recorded int64 // units that the books have
 	inTotals bool  // its last count equals the request's totals, and shares their row

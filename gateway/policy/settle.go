@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"math"
 	"net/http"
 	"slices"
 	"time"
@@ -289,6 +290,7 @@ func (b *Bill) reprice(at stage, now mono.Time) {
 		if u.p.distinct != nil {
 			b.concludeValue(i, n > 0)
 		} else {
+			b.donateSurplus(i, n, now)
 			u.n = n
 			b.correctStep(i, n, now)
 		}
@@ -514,6 +516,7 @@ func (b *Bill) correctStep(i int, n int64, now mono.Time) {
 	if b.places != nil {
 		n = b.shareSurplus(i, n)
 	}
+	n += min(b.uses[i].donated, math.MaxInt64-n)
 	switch v := b.uses[i].v; {
 	case v.uncounted, b.uses[i].cleared:
 	case v.strict != nil:

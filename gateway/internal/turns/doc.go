@@ -12,6 +12,7 @@
 //
 //   - A fair line saves for as long as its best waiter lacks units. That is less than one request.
 //   - With Terms.Lends, the unused parts of estimates come back. The line holds and lends at most that many units.
+//     Requests that have not waited donate theirs too, and their caller bounds how old those are.
 //
 // # Windows and concurrency limits
 //

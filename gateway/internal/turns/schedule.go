@@ -48,8 +48,12 @@ func (ls *Lines) HasPlace(k Key, w *Waiter) (has bool) {
 }
 
 func (l *line) hasPlace(w *Waiter) bool {
-	// A long backlog gets no unclaimed turn. Otherwise each of its timeouts would admit a request that times out too.
-	if l.held-l.order.units >= w.Units+l.order.backlogOf(w.Class) {
+	// A long backlog that others overtake gets no unclaimed turn. Otherwise each of its timeouts would admit a request that times out too.
+	needed := w.Units
+	if backlog := l.order.backlogOf(w.Class); l.terms.Fair && backlog < l.order.units {
+		needed += backlog
+	}
+	if l.held-l.order.units >= needed {
 		return true
 	}
 	return l.terms.Fair && l.held >= w.Units && l.order.outranksWorst(w)
@@ -243,10 +247,24 @@ func (l *line) giveBack(w *Waiter, units int64, now mono.Time) (taken int64) {
 	if taken > 0 {
 		w.lent -= taken
 		l.lent -= taken
-		l.held += taken
-		l.save(taken, now.Add(l.terms.refill(float64(l.terms.Rate.Burst))))
+		l.saveSurplus(taken, now)
 	}
 	return taken
+}
+
+// Donate is GiveBack for a request that has not waited. The line takes only the units that its waiters lack.
+func (ls *Lines) Donate(k Key, units int64) (taken int64) {
+	ls.visit(k, func(l *line, now mono.Time) {
+		if taken = max(0, min(units, l.order.units-l.spare)); taken > 0 {
+			l.saveSurplus(taken, now)
+		}
+	})
+	return taken
+}
+
+func (l *line) saveSurplus(units int64, now mono.Time) {
+	l.held += units
+	l.save(units, now.Add(l.terms.refill(float64(l.terms.Rate.Burst))))
 }
 
 // adopt applies new terms. A higher limit pays the bucket's debt sooner, so the turns move up with it. Otherwise the old turns

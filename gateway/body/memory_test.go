@@ -37,6 +37,7 @@ func hungry(t testing.TB) (p *Program, doc []byte) {
 
 // TestMemoryIsHeld: what a document that takes much makes the program allocate was held before, and is given back but for what dst has grown by.
 func TestMemoryIsHeld(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // The runtime allocates for each core too.
 	p, doc := hungry(t)
 	value := strings.Repeat("\x01", 10_000)
 	fill := func(string) (string, bool) { return value, true }

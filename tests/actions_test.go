@@ -2,6 +2,7 @@ package tests
 
 import (
 	"fmt"
+	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -152,17 +153,29 @@ func together(t *testing.T, n int, url string, await func(i int, answered <-chan
 }
 
 // inOrder returns an await for together that fixes the order of arrival. It waits for the answers to the first requests, which
-// are not queued. For each later request, it waits until the policy has counted its decision.
-func inOrder(t *testing.T, w *weir, policy string, notQueued int) func(int, <-chan struct{}) {
+// are not queued. For each later request, it waits until that is refused, or until its turn has put off the next request's.
+func inOrder(t *testing.T, w *weir, path string, notQueued int) func(int, <-chan struct{}) {
+	nextWait := func() (longest float64) {
+		answer, _, _ := w.api("POST", "/api/v1/explain", `{"url": "`+path+`"}`, 200)
+		for _, policy := range answer["policies"].([]any) {
+			policy := policy.(map[string]any)
+			if policy["allowed"] != true {
+				return math.Inf(1)
+			}
+			wait, _ := policy["wait_ms"].(float64)
+			longest = max(longest, wait)
+		}
+		return longest
+	}
+	var before float64
 	return func(i int, answered <-chan struct{}) {
 		t.Helper()
-		if i < notQueued {
+		if i < notQueued || math.IsInf(before, 1) {
 			<-answered
-			return
+		} else {
+			eventually(t, 10*time.Second, fmt.Sprintf("request %d has a turn", i), func() bool { return nextWait() > before })
 		}
-		eventually(t, 10*time.Second, fmt.Sprintf("%s has decided on request %d", policy, i), func() bool {
-			return w.metric("weir_limiter_decisions_total", `policy="`+policy+`"`) > float64(i)
-		})
+		before = nextWait()
 	}
 }
 
@@ -180,7 +193,7 @@ policies:
 	late := patience(90*time.Millisecond) + leeway(t)
 	t.Run("token-bucket", func(t *testing.T) { // two at once, then one each second that waits up to 4 s
 		t.Parallel()
-		all := together(t, 9, w.url("/bucket"), inOrder(t, w, "bucket", 2))
+		all := together(t, 9, w.url("/bucket"), inOrder(t, w, "/bucket", 2))
 		waits, refused := 0, 0
 		begin := all[0].sent
 		for _, o := range all {
@@ -207,7 +220,7 @@ policies:
 	})
 	t.Run("leaky-bucket", func(t *testing.T) { // holds 4, lets one go each second
 		t.Parallel()
-		all := together(t, 7, w.url("/leak"), inOrder(t, w, "leak", 1))
+		all := together(t, 7, w.url("/leak"), inOrder(t, w, "/leak", 1))
 		var passed []outcome
 		for _, o := range all {
 			if o.status == 200 {
@@ -263,7 +276,7 @@ policies:
 	})
 	t.Run("another-policy-refuses", func(t *testing.T) { // at once, though the first would have had it wait
 		t.Parallel()
-		all := together(t, 5, w.url("/both"), inOrder(t, w, "both-not", 1))
+		all := together(t, 5, w.url("/both"), inOrder(t, w, "/both", 1))
 		refused := 0
 		for _, o := range all {
 			if o.status == 429 {

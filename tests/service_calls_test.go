@@ -95,7 +95,7 @@ routes: [{name: poll, match: {path: /poll}, pool: api, hold: request}, {name: al
 	}
 	isImpatient := func() bool {
 		_, baggage := fetch(t, "GET", w.url("/"), "")
-		_, _, text := w.api("POST", "explain", fmt.Sprintf(`{"url": "/", "listener": "inner", "headers": {"baggage": %q}}`, baggage), 200)
+		_, _, text := w.api("POST", "/api/v1/explain", fmt.Sprintf(`{"url": "/", "listener": "inner", "headers": {"baggage": %q}}`, baggage), 200)
 		return strings.Contains(text, `"impatient": true`)
 	}
 	leave("/poll")

@@ -281,6 +281,14 @@ spec:
                       - open
                       - closed
                       type: string
+                    order:
+                      description: who goes first if 'action' is 'queue'. 'arrival'
+                        is first come, first served. 'fair' serves by priority, and
+                        then by the tenants and weights of backpressure.queue
+                      enum:
+                      - arrival
+                      - fair
+                      type: string
                     overrides:
                       description: different limits for some requests; the first match
                         wins. Not inherited

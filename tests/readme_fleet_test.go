@@ -50,6 +50,8 @@ func TestReadmeOnThreeHosts(t *testing.T) {
 	outside.run(ownAddresses.Replace(proof), 0, "120 200", "240 429")
 	// The status needs a moment to notice the refused client.
 	gateways[0].run("for _ in $(seq 50); do weir status | grep -q 'No action' && break; sleep 0.2; done", 0)
+	// Permits return in batches.
+	gateways[0].run("for _ in $(seq 50); do weir status | tr -s ' ' | grep -q 'api 32 0 0 3' && break; sleep 0.2; done", 0)
 	gateways[0].run("weir status --fail-on problem | tr -s ' '", 0, "No action is needed", "GATEWAYS COORDINATOR\napi 32 0 0 3 ")
 
 	for list, entry := range map[string]string{

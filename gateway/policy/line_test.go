@@ -342,7 +342,7 @@ func TestRaisedLimitIsNotExceeded(t *testing.T) {
 		reload(t, c.Registry, sharedRateYAML+policy+"20}]")
 		c.flood(50, 6*time.Second, ask{})
 		for second := 2; second < 8; second++ {
-			expectBetween(t, fmt.Sprint("second ", int(second)), len(c.served("", float64(second), float64(second+1))), 19, 21)
+			expectBetween(t, fmt.Sprint("second ", second), len(c.served("", float64(second), float64(second+1))), 19, 21)
 		}
 	})
 }

@@ -101,7 +101,7 @@ func (k *checker) checkHeaderName(path, name, value string) {
 		if host, _, _ := strings.Cut(value, ":"); !isHost(host) {
 			value = "api.internal"
 		}
-		k.fault(path, "the Host header cannot be changed here; use `rewrite: {host: %s}`", pastable(value))
+		k.fault(path, "the Host header cannot be changed here%s", inFile("; use `rewrite: {host: "+pastable(value)+"}`"))
 	case routekeys.IsWireHeader(name):
 		k.fault(path, "%s is a framing or hop-by-hop header that the gateway manages: remove it", quote(name))
 	}
@@ -119,7 +119,7 @@ func (k *checker) checkCORS(r *Route, path string) {
 		at := fmt.Sprintf("%s.origins[%d]", path, i)
 		if origin == "*" || origin == "null" {
 			if c.Credentials {
-				k.fault(at, "%s with credentials would let every site act as your users: list the origins, or remove `credentials`", quote(origin))
+				k.fault(at, "%s with credentials would let every site act as your users: list the origins%s", quote(origin), inFile(", or remove `credentials`"))
 			}
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 
 	"weir/config/internal/yamltree"
 	"weir/internal/match/expr"
+	"weir/internal/settings/faultkind"
 	"weir/limiter"
 )
 
@@ -399,7 +400,8 @@ func (b *policySet) checkScope(i int) {
 	case isUnscoped && p.Algorithm == "quota":
 		p.warning = "each gateway in the cluster grants the full quota; set `scope: cluster` to share one quota, or `scope: local` if that is intended"
 	case p.Scope == "strict" && !b.known.stored:
-		b.fault(i, "scope", "the strict scope requires Redis; set `redis: {addresses: [\"127.0.0.1:6379\"]}`")
+		b.fault(i, "scope", "the strict scope requires Redis%s",
+			phrase{fileOnly: "; set `redis: {addresses: [\"127.0.0.1:6379\"]}`", kind: faultkind.NeedsSection})
 	}
 	if p.Scope == "cluster" && p.Limit.Units > maxShared {
 		b.fault(i, "limit", "%d is too large for `scope: cluster`, where the maximum is %d", p.Limit.Units, int64(maxShared))
@@ -434,7 +436,11 @@ func (a *unconditional) add(b *policySet, i int, besides *unconditional) {
 // checkAlways checks that no request is charged for too many policies that have no condition. How many of those with one hold
 // at once cannot be told. The fault is of the policy that is one too many, which is none of those before first.
 func (b *policySet) checkAlways() {
-	const advice = "including parent policies: add a `routes` list or a `when` condition to some policies, or turn some off"
+	advice := phrase{
+		always:   "including parent policies",
+		fileOnly: ": add a `routes` list or a `when` condition to some policies, or turn some off",
+		kind:     faultkind.NeedsSection,
+	}
 	var everywhere unconditional
 	for i := range b.policies {
 		p := &b.policies[i]

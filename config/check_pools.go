@@ -12,6 +12,7 @@ import (
 	"weir/gateway/route"
 	"weir/internal/base/printable"
 	"weir/internal/net/socket"
+	"weir/internal/settings/faultkind"
 )
 
 func (k *checker) checkPool(p *Pool, path string) {
@@ -61,9 +62,9 @@ func (k *checker) checkPool(p *Pool, path string) {
 	k.checkPoolTLS(&p.TLS, path+".tls")
 	switch {
 	case p.Protocol == "h2" && !p.TLS.Enabled:
-		k.fault(path+".protocol", "h2 is HTTP/2 over TLS; add `tls: {enabled: true}`, or set `protocol: h2c` for HTTP/2 in plaintext")
+		k.fault(path+".protocol", "h2 is HTTP/2 over TLS%s", inFile("; add `tls: {enabled: true}`, or set `protocol: h2c` for HTTP/2 in plaintext"))
 	case p.Protocol == "h2c" && p.TLS.Enabled:
-		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext; set `protocol: h2` for HTTP/2 over TLS, or `tls: {enabled: false}`")
+		k.fault(path+".protocol", "h2c is HTTP/2 in plaintext%s", inFile("; set `protocol: h2` for HTTP/2 over TLS, or `tls: {enabled: false}`"))
 	}
 	k.checkHealth(&p.Health.Active, p.Protocol, path+".health.active")
 	if p.Health.Active.Port != 0 && slices.ContainsFunc(p.Endpoints, func(e Endpoint) bool { return strings.HasPrefix(e.Address, "unix:") }) {
@@ -76,8 +77,9 @@ func (k *checker) checkPool(p *Pool, path string) {
 		k.checkStatuses(&p.Breaker, path+".breaker.statuses")
 	}
 	if k.c.poolNeverAges(p) && !k.faults.paths["backpressure.queue.aging"] {
-		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect: increase this timeout, lower `aging`, or remove `aging` to use the default",
-			printable.ExactDuration(*p.Connections.QueueTimeout), printable.ExactDuration(k.c.Aging(p)))
+		advice := phrase{fileOnly: ": increase this timeout, lower `aging`, or remove `aging` to use the default", kind: faultkind.NeedsSection}
+		k.fault(path+".connections.queue_timeout", "%s must be longer than backpressure.queue.aging (%s), or aging never takes effect%s",
+			printable.ExactDuration(*p.Connections.QueueTimeout), printable.ExactDuration(k.c.Aging(p)), advice)
 	}
 	k.checkRetryOn(p.Retry.On, path+".retry.on")
 	if at := path + ".connections.idle"; p.Connections.Idle > p.Connections.Max && k.given(at) {

@@ -124,7 +124,8 @@ func (k *checker) checkSplit(split []Split, path string) {
 			continue
 		}
 		if j, twice := first[s.Pool]; twice {
-			k.fault(at, "the pool %s is in this split twice, first on line %s: merge the entries and add their weights", quote(s.Pool), k.line(fmt.Sprintf("%s[%d].pool", path, j)))
+			k.fault(at, "the pool %s is in this split twice%s: merge the entries and add their weights", quote(s.Pool),
+				inFile(", first on line "+k.line(fmt.Sprintf("%s[%d].pool", path, j))))
 		}
 		first[s.Pool] = i
 	}

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"weir/internal/settings/faultkind"
 )
 
 // This file checks a route's listeners, its split, its prefix settings, the guards that it borrows and its own refusals.
@@ -77,7 +79,8 @@ func (k *checker) checkBorrowedGuards() {
 			at := fmt.Sprintf("routes[%d].guards_of[%d]", i, j)
 			switch other := byName[name]; {
 			case other == nil:
-				k.fault(at, "unknown route %s: name a route that has auth, allow or deny", quote(name))
+				unknown := phrase{always: "unknown route " + quote(name), kind: faultkind.UnknownRoute}
+				k.fault(at, "%s: name a route that has auth, allow or deny", unknown)
 			case other.Auth == nil && other.Allow == nil && other.Deny == nil:
 				k.fault(at, "the route %s has no auth, allow or deny: add one there, or remove it here", name)
 			case len(other.GuardsOf) > 0:

@@ -10,6 +10,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"weir/config/internal/yamltree"
+	"weir/internal/settings/faultkind"
 	"weir/internal/settings/routekeys"
 )
 
@@ -133,8 +134,8 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 	case later == nil:
 		return earlier
 	case yamltree.IsNull(later), m.overrides && !routekeys.IsJoined(key) && m.isBlank(later) && !m.isBlank(earlier):
-		m.fault(later, under(m.path, key), "is empty, which would drop the shared value on line %s: set a value, or remove the key",
-			m.faults.line(earlier.Line))
+		m.fault(later, under(m.path, key), "is empty, which would drop the shared value%s: set a value, or remove the key",
+			onLine(m.faults.line(earlier.Line)))
 	case earlier.Kind == yaml.MappingNode && later.Kind == yaml.MappingNode:
 		if key == "auth" {
 			m.checkOptional(earlier, later)
@@ -147,8 +148,9 @@ func (m merger) merge(earlier, later *yaml.Node, key string) *yaml.Node {
 		return joinLists(earlier, later, key)
 	case !m.overrides && !sameValue(earlier, later):
 		if _, settled := yamltree.Locate(m.route, key); !settled {
-			m.fault(m.use, under(m.path, useKey), "the shared settings have conflicting values for %s, on line %s and "+
-				"on line %s: remove one, or set it in the route", key, m.faults.line(earlier.Line), m.faults.line(later.Line))
+			advice := fmt.Sprintf(", on line %s and on line %s: remove one, or set it in the route", m.faults.line(earlier.Line), m.faults.line(later.Line))
+			m.fault(m.use, under(m.path, useKey), "the shared settings have conflicting values for %s",
+				phrase{always: key, fileOnly: advice, kind: faultkind.Conflict, key: key})
 		}
 	}
 	return later
@@ -174,8 +176,9 @@ func (m merger) checkOptional(auth, other *yaml.Node) {
 	}
 	for _, key := range []string{"require", "scopes", "jwt.claims"} {
 		if demand, given := yamltree.Locate(other, key); given {
-			m.fault(m.use, under(m.path, useKey), "auth.optional on line %s lets clients without a credential skip auth.%s on line %s: "+
-				"remove one, or set auth.optional in the route", m.faults.line(optional.Line), key, m.faults.line(demand.Line))
+			advice := phrase{fileOnly: ": remove one, or set auth.optional in the route", key: "auth"}
+			m.fault(m.use, under(m.path, useKey), "auth.optional%s lets clients without a credential skip auth.%s%s%s",
+				onLine(m.faults.line(optional.Line)), key, onLine(m.faults.line(demand.Line)), advice)
 			return
 		}
 	}

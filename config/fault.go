@@ -25,6 +25,11 @@ type Fault struct {
 	Col     int    `json:"col,omitempty"`  // from 1, in characters
 	Path    string `json:"path,omitempty"` // routes[2].match.path; empty for the file as a whole
 	Message string `json:"message"`        // says what is wrong and what to write; starts with the path if File is set
+
+	// Only CheckText sets these, for readers who can't edit the file.
+	Problem string `json:"-"` // message without its path, line numbers and advice about the file
+	Kind    string `json:"-"` // name of the error, if such readers need other advice
+	Key     string `json:"-"` // route key that the error is about, if that is not Path
 }
 
 // Error returns file:line:col: message, with as much of the position as is known.
@@ -76,12 +81,16 @@ func (l *faultList) add(p yamltree.Place, path, format string, args ...any) {
 	if l.spans == nil && l.lines > 0 && p.Line > l.lines { // the library places what is missing at the end behind it
 		p = yamltree.Place{Line: l.lines, Col: 1}
 	}
-	message := strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")
+	message := oneLine(format, args)
 	if path != "" {
 		message = path + ": " + message
 	}
 	file, line := l.spans.resolve(l.file, p.Line)
-	l.list = append(l.list, Fault{File: file, Line: line, Col: p.Col, Path: path, Message: message})
+	fault := Fault{File: file, Line: line, Col: p.Col, Path: path, Message: message}
+	if l.review != nil && l.review.explains {
+		fault.explain(format, args)
+	}
+	l.list = append(l.list, fault)
 }
 
 // addProblems records why r could not read a text.
@@ -135,6 +144,7 @@ func (l *faultList) hideSecrets(hide func(string) string) {
 	for i, f := range l.list {
 		if message, ok := strings.CutPrefix(f.Message, f.Path); ok {
 			l.list[i].Message = f.Path + hide(message)
+			l.list[i].Problem = hide(f.Problem)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"weir/config/internal/routeset"
 	"weir/internal/match/expr"
+	"weir/internal/settings/faultkind"
 )
 
 // nameSet is names that may be referred to, in the order of the file.
@@ -57,45 +58,57 @@ const maxCompared = 200_000
 type hints struct{ compared int }
 
 // undefined says that nothing defines a name. what is pool, route, dimension or policy.
-func (h *hints) undefined(what, name string, known []string) string {
+func (h *hints) undefined(what, name string, known []string) phrase {
 	if what == "dimension" && slices.Contains(callerDimensions, name) {
-		return fmt.Sprintf("the dimension %s comes from authentication, but no route has `auth`; "+
-			"add `auth: {require: [key]}` to a route, or define the dimension in the dimensions section", quote(name))
+		return phrase{
+			always:   fmt.Sprintf("the dimension %s comes from authentication, but no route has `auth`", quote(name)),
+			fileOnly: "; add `auth: {require: [key]}` to a route, or define the dimension in the dimensions section",
+			kind:     faultkind.NeedsSection,
+		}
 	}
-	var advice string
+	var suggestion string
 	if h.compared < maxCompared {
 		h.compared += len(known)
-		advice = didYouMean(name, known)
+		suggestion = didYouMean(name, known)
 	}
+	p := phrase{always: fmt.Sprintf("unknown %s %s%s", what, quote(name), suggestion), kind: faultkind.NeedsSection}
 	list := strings.Replace(what+"s", "ys", "ies", 1)
 	switch {
+	case what == "dimension" && suggestion != "":
+		p.fileOnly = " Otherwise, " + defineDimension(name)
+		p.kind = faultkind.Misspelled
 	case what == "dimension":
-		advice = adviseOnDimension(name, advice, known)
-	case advice != "":
+		p.fileOnly = ": " + defineDimension(name)
+		p.kind = faultkind.UnknownDimension
+		if 0 < len(known) && len(known) <= maxKnownListed {
+			p.fileOnly += ", or use one of " + strings.Join(known, ", ")
+		}
+	case suggestion != "":
+		p.kind = faultkind.Misspelled
 	case len(known) == 0:
-		advice = fmt.Sprintf(": define it in the %s section", list)
-	case len(known) <= 8:
-		advice = ": use one of " + strings.Join(known, ", ")
+		p.fileOnly = fmt.Sprintf(": define it in the %s section", list)
+	case len(known) <= maxKnownListed:
+		p.always += ": use one of " + strings.Join(known, ", ")
+		p.kind = ""
 	default:
-		advice = fmt.Sprintf(": define it in the %s section, or use an existing one", list)
+		p.fileOnly = fmt.Sprintf(": define it in the %s section, or use an existing one", list)
 	}
-	return fmt.Sprintf("unknown %s %s%s", what, quote(name), advice)
+	if what == "route" {
+		p.kind = faultkind.UnknownRoute
+	}
+	return p
 }
 
-// adviseOnDimension shows how to define a dimension. suggestion is the result of didYouMean.
-func adviseOnDimension(name, suggestion string, known []string) string {
+// maxKnownListed is how many known names an error lists.
+const maxKnownListed = 8
+
+// defineDimension shows how to define a dimension.
+func defineDimension(name string) string {
 	if !nameForm.MatchString(name) {
 		name = "tenant"
 	}
 	header := "x-" + strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-	define := fmt.Sprintf("define it in the configuration file, as in `dimensions: [{name: %s, from: \"header:%s\"}]`", name, header)
-	switch {
-	case suggestion != "":
-		return suggestion + " Otherwise, " + define
-	case len(known) == 0 || len(known) > 8:
-		return ": " + define
-	}
-	return ": " + define + ", or use one of " + strings.Join(known, ", ")
+	return fmt.Sprintf("define it in the configuration file, as in `dimensions: [{name: %s, from: \"header:%s\"}]`", name, header)
 }
 
 // expressions compiles CEL against the dimensions of a file.

@@ -106,8 +106,8 @@ func (k *checker) checkVirtualHosts(hosts []VirtualHost, path string) {
 		}
 		name := strings.ToLower(h.Host)
 		if j, isTaken := first[name]; isTaken {
-			k.fault(at+".host", "the host %s is already used by virtual_hosts[%d] on line %s: list all its certificates there",
-				quote(h.Host), j, k.line(fmt.Sprintf("%s[%d].host", path, j)))
+			k.fault(at+".host", "the host %s is already used by virtual_hosts[%d]%s: list all its certificates there",
+				quote(h.Host), j, onLine(k.line(fmt.Sprintf("%s[%d].host", path, j))))
 			continue
 		}
 		first[name] = i
@@ -131,7 +131,7 @@ func virtualHostProblem(host string) string {
 // checkHostCertificates skips the certificates in usable, which another virtual host has loaded already, and adds the new ones.
 func (k *checker) checkHostCertificates(all []Certificate, path string, usable map[Certificate]bool) {
 	if len(all) == 0 {
-		k.fault(path, "a virtual host needs a certificate; add `{cert: …, key: …}`")
+		k.fault(path, "a virtual host needs a certificate%s", inFile("; add `{cert: …, key: …}`"))
 	}
 	if len(all) > maxHostCertificates {
 		k.fault(path, "there are %d certificates, but a virtual host can have at most %d: remove some", len(all), maxHostCertificates)

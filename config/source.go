@@ -247,6 +247,7 @@ func CheckText(text []byte, vars map[string]string) Faults {
 
 func (s Source) loadForReview(vars map[string]string, inputs *Inputs) (*Review, error) {
 	r := &Review{References: map[string]Reference{}, placeholders: map[string]string{}, excused: map[string]bool{}}
+	r.explains = inputs.withoutDisk
 	text, problem := s.Text, ""
 	if text == nil {
 		text, problem = readBounded(s.Name, maxFile)

@@ -1,16 +1,38 @@
 package translate
 
 import (
-	"regexp"
+	"cmp"
 	"strings"
+
+	"weir/config"
+	"weir/internal/settings/faultkind"
 )
 
 // weir's errors are written for its configuration file. These functions keep a status from advising a key that its object lacks.
 
-// advice matches the end of a message, from the clause that advises a key or a section of the file.
-var advice = regexp.MustCompile("(, or|;|:| Otherwise,) (add|define|remove|set|use|list|move|lower|increase) [^:;]*(`|section).*$")
+// keyOfItem returns an error's path without its place in the generated file, as in match.path for routes[2].match.path.
+func keyOfItem(fault config.Fault) string {
+	return strings.TrimPrefix(strings.TrimPrefix(fault.Path, itemPath.FindString(fault.Path)), ".")
+}
 
-func withoutAdvice(message string) string { return advice.ReplaceAllString(message, "") }
+func withKey(key, text string) string {
+	if key == "" {
+		return text
+	}
+	return key + ": " + text
+}
+
+// textOf returns an error's message without its path.
+func textOf(fault config.Fault) string { return strings.TrimPrefix(fault.Message, fault.Path+": ") }
+
+// problemOf is textOf without line numbers and advice about the file.
+func problemOf(fault config.Fault) string { return cmp.Or(fault.Problem, textOf(fault)) }
+
+// withoutItem returns an error's message without its place in the generated file.
+func withoutItem(fault config.Fault) string { return withKey(keyOfItem(fault), textOf(fault)) }
+
+// withoutAdvice words an error for a reader who can change none of weir's keys.
+func withoutAdvice(fault config.Fault) string { return withKey(keyOfItem(fault), problemOf(fault)) }
 
 // ruleFields has the field of a rule that each key of a route comes from.
 var ruleFields = map[string]string{
@@ -27,39 +49,30 @@ var ruleFields = map[string]string{
 	"retry":           "retry",
 }
 
-var leadingPath = regexp.MustCompile(`^(\w+)[\w.\[\]]*`)
-
 // forRoute words an error for an HTTPRoute or a GRPCRoute.
-func forRoute(message string) string {
-	if found := leadingPath.FindStringSubmatch(message); found != nil && ruleFields[found[1]] != "" {
-		message = ruleFields[found[1]] + strings.TrimPrefix(message, found[0])
-	}
-	return withoutAdvice(message)
+func forRoute(fault config.Fault) string {
+	key := keyOfItem(fault)
+	top, _, _ := strings.Cut(topKey(key), "[")
+	return withKey(cmp.Or(ruleFields[top], key), problemOf(fault))
 }
-
-// ownersKey matches a key or a section that only the Gateway's parameters can have.
-var ownersKey = regexp.MustCompile("`(auth|api|cluster|redis|jwt|tls|billing|usage|backpressure|aging|routes)\\b| section|configuration file")
 
 // forPolicy words an error in a Policy's own keys.
-func forPolicy(message string) string {
-	fault := withoutAdvice(message)
-	switch {
-	case !ownersKey.MatchString(advice.FindString(message)):
-		return message
-	case strings.HasSuffix(fault, "?"): // It suggests the name that was probably meant.
-		return fault
-	case strings.Contains(message, "unknown dimension"):
-		return fault + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"
+func forPolicy(fault config.Fault) string {
+	switch fault.Kind {
+	case "":
+		return withoutItem(fault)
+	case faultkind.Misspelled:
+		return withoutAdvice(fault)
+	case faultkind.UnknownDimension:
+		return withoutAdvice(fault) + ": use ip, host, path, method or route, or ask the Gateway's owner to define it"
 	}
-	return fault + ": change the Policy, or ask the Gateway's owner to change its parameters"
+	return withoutAdvice(fault) + ": change the Policy, or ask the Gateway's owner to change its parameters"
 }
 
-var lineNumber = regexp.MustCompile(` on line \d+`)
-
 // forSettings words an error in the route_settings that a Policy uses.
-func forSettings(message string) string {
-	message = lineNumber.ReplaceAllString(message, "")
-	message = withoutAdvice(message)
-	message, _, _ = strings.Cut(message, ": remove one")
-	return message + ": the setting comes from route_settings in the Gateway's parameters"
+func forSettings(fault config.Fault, culprits []*policy) string {
+	if fault.Kind == faultkind.Conflict {
+		return withoutAdvice(fault) + ": use only one of " + strings.Join(culprits[0].Spec.Use, ", ")
+	}
+	return withoutAdvice(fault) + ": the setting comes from route_settings in the Gateway's parameters"
 }

@@ -170,7 +170,10 @@ func (x *index) admits(from gatewayv1.FromNamespaces, selector *metav1.LabelSele
 }
 
 // problem is the reason and the message of a condition that reports a failure.
-type problem struct{ reason, message string }
+type problem struct {
+	reason, message string
+	parts           []string // errors that message joins, if it can have several
+}
 
 func problemf[R ~string](reason R, format string, args ...any) *problem {
 	return &problem{reason: string(reason), message: fmt.Sprintf(format, args...)}

@@ -19,6 +19,7 @@ import (
 	"weir/controller/internal/weirconf"
 	"weir/controller/internal/workload"
 	"weir/internal/settings/bundle"
+	"weir/internal/settings/faultkind"
 )
 
 // In weir, some settings are valid only beside certain routes or listeners. The dimension customer, for example, exists only
@@ -96,7 +97,7 @@ func (g *gateway) checkParameters(check func([]byte) config.Faults) *problem {
 		isPartial := map[string]bool{}
 		for _, fault := range check(d.Text()) {
 			message := strings.Replace(fault.Message, "listeners[0]", "listener", 1)
-			if strings.Contains(message, "unknown route ") {
+			if fault.Kind == faultkind.UnknownRoute {
 				message = fault.Path + ": the parameters cannot name routes, because a team could delete them: use a Policy"
 			}
 			messages = append(messages, message)

@@ -76,10 +76,16 @@ func (g *gateway) checkSettingNames() {
 }
 
 func (g *gateway) breakPolicy(p *policy, message string) {
-	if earlier := g.brokenPolicies[p]; earlier != nil && !strings.Contains(earlier.message, message) {
-		message = earlier.message + "; " + message
+	var parts []string
+	if earlier := g.brokenPolicies[p]; earlier != nil {
+		parts = earlier.parts
 	}
-	g.brokenPolicies[p] = problemf(gatewayv1.PolicyReasonInvalid, "%s", message)
+	if !slices.Contains(parts, message) {
+		parts = append(parts, message)
+	}
+	broken := problemf(gatewayv1.PolicyReasonInvalid, "%s", strings.Join(parts, "; "))
+	broken.parts = parts
+	g.brokenPolicies[p] = broken
 }
 
 // unusableSettings returns the error of each Policy whose settings don't fit one of its rules. Such a Policy still applies to its
@@ -101,11 +107,6 @@ func (g *gateway) unusableSettings() map[*policy]*problem {
 // itemPath matches the start of a path such as routes[2].match.path.
 var itemPath = regexp.MustCompile(`^(\w+)\[(\d+)\]`)
 
-// withoutItem returns an error's message without its place in the generated file.
-func withoutItem(fault config.Fault) string {
-	return strings.TrimLeft(strings.TrimPrefix(fault.Message, itemPath.FindString(fault.Path)), ".: ")
-}
-
 // blame takes out the object that has caused an error. It reports false if that is none of the teams' objects.
 func (d *draft) blame(fault config.Fault, check func([]byte) config.Faults) bool {
 	found := itemPath.FindStringSubmatch(fault.Path)
@@ -114,35 +115,34 @@ func (d *draft) blame(fault config.Fault, check func([]byte) config.Faults) bool
 	}
 	list := found[1]
 	index, _ := strconv.Atoi(found[2]) // The pattern permits only digits.
-	message := withoutItem(fault)
 	switch list {
 	case "routes":
 		if index < len(d.entries) {
-			return d.blameRoute(index, message, check)
+			return d.blameRoute(index, fault, check)
 		}
 		if guard := index - len(d.entries); guard < len(d.guards) {
 			for _, user := range d.guards[guard].users {
-				user.entry.blameSettings(user.source, message)
+				user.entry.blameSettings(user.source, fault)
 			}
 			return true
 		}
 	case "pools":
 		if index < len(d.pools) {
-			d.blamePool(d.pools[index], fault.Path, message)
+			d.blamePool(d.pools[index], fault)
 			return true
 		}
 	case "policies":
 		if limit := index - len(d.BasePolicies); limit >= 0 {
-			d.blameLimit(d.limits[limit], message)
+			d.blameLimit(d.limits[limit], fault)
 			return true
 		}
 	case "listeners":
-		return d.blameListener(index, fault.Path, message)
+		return d.blameListener(index, fault)
 	}
 	return false
 }
 
-func (d *draft) blameRoute(index int, message string, check func([]byte) config.Faults) bool {
+func (d *draft) blameRoute(index int, fault config.Fault, check func([]byte) config.Faults) bool {
 	e, written := &d.entries[index], &d.Routes[index]
 	if e.rule == nil {
 		return false
@@ -157,12 +157,12 @@ func (d *draft) blameRoute(index int, message string, check func([]byte) config.
 	if len(written.Use) > 0 {
 		own := check(withoutPolicies(*written).Text())
 		if len(own) == 0 {
-			e.blameSettings(e.layers, message)
+			e.blameSettings(e.layers, fault)
 			return true
 		}
-		message = withoutItem(own[0])
+		fault = own[0]
 	}
-	e.binding.failures[e.rule] = failure{message: forRoute(message)}
+	e.binding.failures[e.rule] = failure{message: forRoute(fault)}
 	return true
 }
 
@@ -189,22 +189,21 @@ func withoutPolicies(route weirconf.Route) *weirconf.Document {
 }
 
 // blameSettings stops an entry's rule. It blames the Policies whose keys the error names, or else all that have settings.
-func (e *entry) blameSettings(layers []layer, message string) {
-	// The rest of such a message has lines of a file that no team sees, and advice that no team can follow.
-	message, _, isConflict := strings.Cut(message, ", on line ")
-	named := settersOf(layers, func(path string) bool { return strings.Contains(message, path) })
+func (e *entry) blameSettings(layers []layer, fault config.Fault) {
+	key := cmp.Or(fault.Key, keyOfItem(fault))
+	named := settersOf(layers, func(path string) bool { return isWithin(key, path) })
 	if named == nil {
-		named = settersOf(layers, func(path string) bool { return strings.Contains(message, topKey(path)) })
+		named = settersOf(layers, func(path string) bool { return isWithin(key, topKey(path)) })
 	}
 	if named == nil {
 		named = settersOf(layers, func(string) bool { return true })
 	}
-	if isConflict {
-		message += ": use only one of " + strings.Join(named[0].Spec.Use, ", ")
-	} else {
-		message = forSettings(message)
-	}
-	e.binding.failures[e.rule] = failure{message: message, culprits: named}
+	e.binding.failures[e.rule] = failure{message: forSettings(fault, named), culprits: named}
+}
+
+// isWithin reports whether a key is the one at path, or a part of it.
+func isWithin(key, path string) bool {
+	return key == path || strings.HasPrefix(key, path+".") || strings.HasPrefix(key, path+"[")
 }
 
 // settersOf returns the Policies of the layers that have a matching path.
@@ -217,8 +216,8 @@ func settersOf(layers []layer, matches func(path string) bool) (found []*policy)
 	return found
 }
 
-func (d *draft) blamePool(p writtenPool, path, message string) {
-	_, path, _ = strings.Cut(path, "].")
+func (d *draft) blamePool(p writtenPool, fault config.Fault) {
+	path := keyOfItem(fault)
 	causes := []string{path}
 	if path == "hash_on" { // Some values of balance require it.
 		causes = append(causes, "balance")
@@ -226,26 +225,26 @@ func (d *draft) blamePool(p writtenPool, path, message string) {
 	for _, cause := range causes {
 		for _, policy := range p.sources {
 			if _, isSet := policy.poolKeys[cause]; isSet {
-				d.gateway.breakPolicy(policy, forPolicy(message))
+				d.gateway.breakPolicy(policy, forPolicy(fault))
 				return
 			}
 		}
 	}
-	d.gateway.brokenPools[p.pool] = &problem{message: withoutAdvice(message)}
+	d.gateway.brokenPools[p.pool] = &problem{message: withoutAdvice(fault)}
 }
 
-func (d *draft) blameLimit(owner limitOwner, message string) {
+func (d *draft) blameLimit(owner limitOwner, fault config.Fault) {
 	// The author knows a limit by its short name.
 	p := owner.policy
-	message = strings.ReplaceAll(message, p.limitName(""), "")
-	d.gateway.breakPolicy(p, fmt.Sprintf("limits[%d]: %s", owner.index, forPolicy(message)))
+	message := strings.ReplaceAll(forPolicy(fault), p.limitName(""), "")
+	d.gateway.breakPolicy(p, fmt.Sprintf("limits[%d]: %s", owner.index, message))
 }
 
 var virtualHostPath = regexp.MustCompile(`\.virtual_hosts\[(\d+)\]`)
 
 // blameListener refuses the listener behind one virtual host.
-func (d *draft) blameListener(index int, path, message string) bool {
-	found := virtualHostPath.FindStringSubmatch(path)
+func (d *draft) blameListener(index int, fault config.Fault) bool {
+	found := virtualHostPath.FindStringSubmatch(fault.Path)
 	if found == nil {
 		return false
 	}
@@ -253,7 +252,7 @@ func (d *draft) blameListener(index int, path, message string) bool {
 	host, _ := strconv.Atoi(found[1]) // The pattern permits only digits.
 	for _, l := range d.gateway.listeners {
 		if l.ownsHost && listenerName(l.Port) == port.Name && cmp.Or(l.host(), "*") == port.VirtualHosts[host].Host {
-			l.refusal = problemf(gatewayv1.ListenerReasonUnsupportedValue, "%s", withoutAdvice(message))
+			l.refusal = problemf(gatewayv1.ListenerReasonUnsupportedValue, "%s", withoutAdvice(fault))
 		}
 	}
 	return true

@@ -42,6 +42,9 @@ type Condition struct {
 
 	// Transient marks a condition that orderly restarts cause too. It needs no attention until it has become an alert.
 	Transient bool `json:"-"`
+
+	// Related has labels that point to the condition's cause, such as a pool that it depends on. They are not part of its identity.
+	Related map[string][]string `json:"-"`
 }
 
 func (c Condition) key() string {

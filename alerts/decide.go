@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"weir/internal/observe/finding"
 )
 
 const (
@@ -145,7 +147,7 @@ func (n *Notifier) decideLocked(reports []report, now time.Time) (changed []Aler
 			e.touch(now)
 		}
 		for _, o := range n.workers {
-			if e.SilencedBy == "" && (len(o.Kinds) == 0 || slices.Contains(o.Kinds, e.Kind)) {
+			if e.SilencedBy == "" && finding.IsSentTo(o.Kinds, e.Kind) {
 				e.Told[o.Name] = max(e.Told[o.Name], owed)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 
 	"weir/internal/base/credential"
 	"weir/internal/base/duration"
-	"weir/internal/observe/event"
+	"weir/internal/observe/finding"
 )
 
 const maxSilence = 366 * 24 * time.Hour
@@ -52,7 +52,7 @@ func (r SilenceRequest) Silence(now time.Time) (s Silence, err error) {
 		case value == "" || value != bounded(value):
 			err = fmt.Errorf("%s needs a value of 1 to %d printable characters", name, maxText)
 		case name == "kind" && !strings.HasSuffix(value, "*"):
-			err = event.CheckAlertKind(value)
+			err = finding.CheckAlertKind(value)
 		case name == "severity" && !matches(value, Warning) && !matches(value, Critical):
 			err = errors.New("severity must be warning or critical")
 		}

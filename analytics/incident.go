@@ -25,6 +25,7 @@ type Anomaly struct {
 	ID       string    `json:"id" doc:"The anomaly's ID."`
 	Status   string    `json:"status" doc:"The anomaly's status: open, ended, planned, or wrong (marked as a false alarm)."`
 	Summary  string    `json:"summary" doc:"A one-line description of the anomaly."`
+	Title    string    `json:"title" doc:"The summary without its times."`
 	Began    time.Time `json:"began" doc:"When the anomaly began."`
 	Ended    time.Time `json:"ended,omitzero" doc:"When the anomaly ended. Omitted while it is ongoing."`
 	Metric   string    `json:"metric" doc:"The affected metric: errors, latency, refusals or requests."`
@@ -191,6 +192,16 @@ func mainSources(f *Finding, in *Interval, set *Settings) map[string]string {
 
 // Describe says in one line what is unusual. It writes times in now's location.
 func (a *Anomaly) Describe(now time.Time) string {
+	began := a.Began.In(now.Location())
+	when := "since " + clockTime(began, now)
+	if !a.Ended.IsZero() {
+		when = "from " + clockTime(began, now) + " to " + clockTime(a.Ended.In(now.Location()), began)
+	}
+	return fmt.Sprintf("%s %s %s", a.title(), when, began.Format("MST"))
+}
+
+// title says what is unusual, and where.
+func (a *Anomaly) title() string {
 	f := a.Findings[0]
 	var where []string
 	for _, kind := range []string{tenant, route, policy, pool} {
@@ -213,12 +224,7 @@ func (a *Anomaly) Describe(now time.Time) string {
 	default:
 		what = fmt.Sprintf("%.0f × the usual %s", ratio, f.Metric)
 	}
-	began := a.Began.In(now.Location())
-	when := "since " + clockTime(began, now)
-	if !a.Ended.IsZero() {
-		when = "from " + clockTime(began, now) + " to " + clockTime(a.Ended.In(now.Location()), began)
-	}
-	return fmt.Sprintf("%s: %s %s %s", strings.Join(where, ", "), what, when, began.Format("MST"))
+	return strings.Join(where, ", ") + ": " + what
 }
 
 // clockTime leaves out the date if it is the same as that of known.

@@ -59,6 +59,7 @@ func (e *Engine) Report() Report {
 		a := inc.Anomaly
 		a.Status = Open
 		a.Summary = a.Describe(now)
+		a.Title = a.title()
 		switch event := slices.IndexFunc(planned, func(p Event) bool { return p.explains(&inc, s.Interval) }); {
 		case slices.ContainsFunc(notes.marks, func(m mark) bool { return m.ID == a.ID && (marks{m}).cover(&first, set) }):
 			a.Status = Wrong

@@ -41,6 +41,7 @@ import (
 	"weir/config"
 	"weir/fleet"
 	"weir/gateway"
+	"weir/overview"
 	"weir/telemetry"
 	"weir/usage/report"
 )
@@ -175,11 +176,13 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 	}
 	secretFiles := secrets.New(log, a.config, store.CheckSecrets, requests, usage, store)
 	drift := new(dashboard.Drift)
+	var live *dashboard.Dashboard // It reads the conditions, and the rules read its keys.
 	rules := alertrules.New(alertrules.Sources{
 		Conf:         a.config.Conf,
 		Gateway:      gw,
 		Fleet:        cluster,
 		Forecasts:    analysis.Forecasts(),
+		OverLimit:    func() []overview.Key { return live.Board().OverLimit() },
 		Anomalies:    analysis.Anomalies,
 		ControlStore: store.Self,
 		Secrets:      secretFiles.Problems,
@@ -202,7 +205,7 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Config:     a.config,
 		Store:      store.Control(),
 	}, allSinks)
-	overview := dashboard.New(p, dashboard.Sources{
+	live = dashboard.New(p, dashboard.Sources{
 		Store:      store.Self,
 		Gateway:    gw,
 		Fleet:      cluster,
@@ -213,11 +216,12 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		Conditions: alerts.Holding,
 		Drift:      drift,
 		Warnings: []func() []string{
-			store.Warnings, allSinks.Warnings, requests.RedisWarnings, callers.Warnings, a.service.Warnings,
+			store.Warnings, func() []string { return allSinks.Warnings(alerting.IsReceiver) },
+			requests.RedisWarnings, callers.Warnings, a.service.Warnings,
 			counters.Warnings, wallets.Warnings, certificates.Warnings,
 		},
 	})
-	callers.SetLimits(overview.Board().CustomerLimits)
+	callers.SetLimits(live.Board().CustomerLimits)
 
 	a.logs = logging.New(log, level, gw)
 	a.admin = adminsocket.New(p, hub.Handler(), o.LocalAdmin)
@@ -235,12 +239,12 @@ func newApp(life context.Context, from origin, o Options, logTo io.Writer) (*app
 		a.config, // compiles and loads quotas, so the cheap refusals come before it
 		usage,    // starts after events has subscribed
 		counters,
-		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: overview.Board().ApplyReset, Emit: events.Emit}),
+		penalties.New(p, penalties.Sources{Gateway: gw, Fleet: cluster, Config: a.config, Reset: live.Board().ApplyReset, Emit: events.Emit}),
 		requests,
 		changes.New(a.config, gw),
 		simulator.New(gw, cluster),
 		analysis,
-		overview,
+		live,
 		allSinks,
 		secretFiles,
 		memoryLimit,

@@ -49,6 +49,7 @@ type Endpoint struct {
 
 	elsewhere atomic.Int64 // requests of other gateways
 	answering answering
+	outage    outage
 
 	healthState // guarded by pool.mu
 }

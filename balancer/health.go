@@ -205,6 +205,7 @@ func (p *Pool) eject(e *Endpoint, why string, now mono.Time) {
 	c := &p.cfg.Passive
 	e.ejectFor = c.Eject * time.Duration(min(int64(1)<<min(e.inARow, 8), maxEjectFactor))
 	e.inARow++
+	e.outage.begin(now)
 	e.whyEjected = why
 	e.ejected, e.ejectEnd, e.since = true, now.Add(e.ejectFor), now
 	e.resting = false // one or the other

@@ -150,6 +150,7 @@ func (l *Lease) succeed(now mono.Time) {
 	if e.suspect.Load() != 0 {
 		e.suspect.Store(0)
 	}
+	l.noteResponse(now)
 	e.refusals.note(l.refused)
 	if l.serverError {
 		e.serverErrors.Add(1)
@@ -316,6 +317,7 @@ const (
 // fail counts a failed attempt for the breaker and for passive health, and keeps both from shutting out the last endpoint.
 func (l *Lease) fail(o Outcome, now mono.Time) {
 	e, p := l.e, l.e.pool
+	e.outage.fail(now)
 	f := failure{unreachable: o == Unreachable, isLost: o == Fault, path: uint32(l.path >> 32)} // without the method
 	f.page = cmp.Or(l.page, f.path)
 	f.served = &p.served

@@ -33,6 +33,9 @@ type EndpointStats struct {
 	Healthy             bool   // State is "healthy" or "resting"
 	State               string // healthy, unhealthy, ejected, draining, resting
 	Since               mono.Time
+	Verdict             string    // State, or down or recovering if that is healthy; see verdictLocked
+	FailedAt            mono.Time // last failure, if no success has followed it; otherwise 0
+	FailingSince        mono.Time // first failure or ejection since the last good response; otherwise 0
 	Reason              string    // why it is out; empty if it is healthy and its breaker is closed
 	RetryAt             mono.Time // when it gets requests again; 0 if no time is set
 	RestEnd             mono.Time // 0 unless resting
@@ -77,8 +80,13 @@ func (e *Endpoint) statsLocked() EndpointStats {
 		state, restEnd = "resting", e.restEnd
 	}
 	reason, retryAt := e.absenceLocked()
+	verdict := e.verdictLocked(state)
+	if verdict == VerdictDown && reason == "" {
+		reason = "connections keep failing"
+	}
 	return EndpointStats{ID: e.id, Name: e.Name(), Address: e.address, Zone: e.Zone(), Weight: int(e.weight.Load()),
 		Healthy: state == "healthy" || state == "resting", State: state, Since: e.since, RestEnd: restEnd, Reason: reason, RetryAt: retryAt,
+		Verdict: verdict, FailedAt: mono.Time(e.outage.last.Load()), FailingSince: mono.Time(e.outage.first.Load()),
 		BreakerState: e.breaker.State().String(), BreakerTransitions: e.breaker.Transitions(), PeersEnd: e.heardUntilLocked(),
 		FailingEnd: mono.Time(e.suspect.Load()), InFlight: e.inflight.Load(), Tunnels: e.tunnels.Load(), EWMA: e.latency.last(),
 		BreakerEnd: mono.Time(e.breaker.until.Load()), Waits: Waits(e.waits.Load()),
@@ -112,13 +120,4 @@ func (e *Endpoint) absenceLocked() (reason string, until mono.Time) {
 		return "circuit breaker opened after failed requests", until
 	}
 	return "", 0
-}
-
-// IsDown reports whether the pool has no healthy endpoint, unless the operator has drained them all.
-func (p *PoolStats) IsDown() bool {
-	isDrained := len(p.Endpoints) > 0
-	for _, e := range p.Endpoints {
-		isDrained = isDrained && e.State == "draining"
-	}
-	return p.Healthy == 0 && !isDrained
 }

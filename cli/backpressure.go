@@ -30,6 +30,8 @@ type poolLoad struct {
 	pool.QueueView
 	Demand         float64  `json:"demand"`
 	DemandForecast *float64 `json:"demand_forecast,omitempty"`
+
+	Shedding map[string]float64 `json:"shedding,omitempty"` // the fleet's requests per second, by priority
 }
 
 func backpressureCommand() *cobra.Command {
@@ -39,7 +41,7 @@ func backpressureCommand() *cobra.Command {
 		Use: "backpressure", Aliases: []string{"overload"}, Args: args(cobra.NoArgs),
 		Short: "Show the load, the pools' queues, adaptive limits and bandwidth",
 		Long: `Show the load by signal, each pool's permits, queue, shedding, demand and forecast, the adaptive limits, and the bandwidth.
-Shared permits and their queues are the fleet's. The other numbers are this gateway's.
+Shedding, shared permits and their queues are the fleet's. The other numbers are this gateway's.
 weir config --admin shows the settings. To change them, edit the file, or use the console or POST /api/v1/backpressure.`,
 		Example: "  weir backpressure\n  weir backpressure --json",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -74,7 +76,7 @@ func fetchOverload(cmd *cobra.Command, gw *apiFlags) (*overloadReport, error) {
 	r := &overloadReport{Load: section.Load, Pools: []poolLoad{}, Adaptive: map[string]*policy.Adaptation{}}
 	r.Bandwidth = append([]pace.View{}, section.Shaping...)
 	for _, p := range pools {
-		r.Pools = append(r.Pools, poolLoad{QueueView: p.Queue, Demand: p.Demand, DemandForecast: p.DemandForecast})
+		r.Pools = append(r.Pools, poolLoad{QueueView: p.Queue, Demand: p.Demand, DemandForecast: p.DemandForecast, Shedding: p.Shedding})
 	}
 	for _, p := range policies {
 		if p.Adaptive != nil {
@@ -97,10 +99,18 @@ func (r *overloadReport) print(out io.Writer) error {
 	}
 	w := newTable(out)
 	w.block(signalRows(&r.Load), "SIGNAL", "VALUE", "LOAD")
+	if r.Load.Level >= 1 && r.Load.Pool != "" {
+		w.linef("the load is %s, because of the signal %s of pool %s", percentage(r.Load.Level), r.Load.Worst, r.Load.Pool)
+	} else if r.Load.Level >= 1 {
+		w.linef("the load is %s, because of the signal %s", percentage(r.Load.Level), r.Load.Worst)
+	}
 	if len(r.Load.Degraded) > 0 {
 		w.linef("turned off under load: %s", strings.Join(r.Load.Degraded, ", "))
 	}
 	w.block(pools, "POOL", "SCOPE", "PERMITS", "IN USE", "WAITING", "SHEDDING", "DEMAND", "FORECAST")
+	if r.Load.Peers > 0 && len(pools) > 0 {
+		w.linef("shedding and permits with scope cluster are the fleet's; the other numbers are this gateway's")
+	}
 	w.block(protection, "POOL", "OVERLOAD PROTECTION")
 	w.block(adaptive, "POLICY", "ADAPTIVE LIMIT")
 	w.block(bandwidthRows(r.Bandwidth), "SHAPING RULE", "DIRECTION", "OVERRIDE", "RATE", "FLOWS", "LIMIT FOR EACH")
@@ -118,21 +128,22 @@ func signalRows(l *load.View) (rows [][]any) {
 		case s.Error != "":
 			rows = append(rows, []any{name, "-", s.Error})
 		case s.Off:
-			rows = append(rows, []any{name, signalValue(name, s.Value), "off"})
+			rows = append(rows, []any{name, signalValue(name, s), "off"})
 		case s.Known:
-			rows = append(rows, []any{name, signalValue(name, s.Value), percentage(s.Load)})
+			rows = append(rows, []any{name, signalValue(name, s), percentage(s.Load)})
 		}
 	}
 	return rows
 }
 
-func signalValue(signal string, value float64) string {
-	switch signal {
-	case "queue_delay":
+func signalValue(signal string, s load.SignalView) string {
+	value := s.Value
+	switch {
+	case signal == "queue_delay":
 		return cmp.Or(strings.TrimPrefix(waitCell(1000*value), "-"), "0")
-	case "inflight":
+	case signal == "inflight" && !s.Share:
 		return decimal(value)
-	case "network":
+	case signal == "network":
 		return byteRate(int64(value))
 	}
 	return percentage(value)
@@ -148,16 +159,16 @@ func (p *poolLoad) row() []any {
 		waiting = f.Waiting
 	}
 	var shedding []string
-	for _, priority := range []string{"high", "normal", "low"} {
-		if share := p.Shed[priority].Probability; share > 0 {
-			shedding = append(shedding, percentage(share)+" of "+priority)
+	for _, priority := range []string{"critical", "high", "normal", "low"} {
+		if rate := p.Shedding[priority]; rate > 0 {
+			shedding = append(shedding, decimal(rate)+"/s "+priority)
 		}
 	}
 	forecast := "-"
 	if p.DemandForecast != nil {
 		forecast = decimal(*p.DemandForecast)
 	}
-	return []any{p.Pool, p.Scope, limit, inUse, waiting, listCell(shedding), decimal(p.Demand), forecast}
+	return []any{p.Pool, p.Scope, limit, inUse, waiting, cmp.Or(strings.Join(shedding, ", "), "-"), decimal(p.Demand), forecast}
 }
 
 func bandwidthRows(rules []pace.View) (rows [][]any) {

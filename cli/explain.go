@@ -81,7 +81,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 		w.row("pool",
 			fmt.Sprintf("%s (%.0f%%): %d of %d endpoints healthy%s; %s; %d of %d tunnels",
-				p.Pool, 100*p.Share, p.Healthy, len(p.Endpoints), panics, permitsInUse(&p), p.Tunnels, p.MaxTunnels))
+				p.Pool, 100*p.Share, healthyEndpoints(&p), len(p.Endpoints), panics, permitsInUse(&p), p.Tunnels, p.MaxTunnels))
 		if p.Pause != nil {
 			w.row("pause", pauseLine(p.Pause))
 		}
@@ -94,7 +94,7 @@ func printExplanation(out io.Writer, e *explain.Explanation) error {
 		}
 		for _, ep := range p.Endpoints {
 			w.row("endpoint",
-				fmt.Sprintf("%s: %s, breaker %s, %d in flight, %d tunnels", ep.Endpoint, ep.State, ep.Breaker, ep.InFlight,
+				fmt.Sprintf("%s: %s, breaker %s, %d in flight, %d tunnels", ep.Endpoint, cmp.Or(ep.Verdict, ep.State), ep.Breaker, ep.InFlight,
 					ep.Tunnels))
 		}
 	}

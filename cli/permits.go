@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"weir/gateway/pool"
@@ -19,16 +20,27 @@ func (r *statusReport) printPermits(w *table) {
 		if f := p.Queue.Fleet; f != nil {
 			shared = append(shared, []any{p.Name, f.Limit, f.InFlight, f.Waiting, f.Gateways, cmp.Or(f.Coordinator, "none")})
 		}
-		for _, t := range r.Tenants[p.Name] {
-			tenants = append(tenants, []any{p.Name, tenantName(t.Name), workShare(t), fmt.Sprintf("%.1f", t.Permits)})
-		}
+		tenants = append(tenants, tenantRows(p.Name, r.Tenants[p.Name])...)
 	}
 	w.block(adaptive, "POOL", "OVERLOAD PROTECTION")
 	w.block(shared, "POOL", "SHARED PERMITS", "IN USE", "WAITING", "GATEWAYS", "COORDINATOR")
-	w.block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS")
+	w.block(tenants, "POOL", "TENANT", "SHARE OF WORK", "PERMITS", "WAITING", "SHED/S")
 	if len(adaptive)+len(shared)+len(tenants) > 0 {
 		w.linef("")
 	}
+}
+
+// tenantRows lists a pool's tenants, the most refused first. Not every pool measures their work.
+func tenantRows(name string, tenants []pool.TenantView) (rows [][]any) {
+	byRefusals := func(a, b pool.TenantView) int { return cmp.Compare(b.Refused, a.Refused) }
+	for _, t := range slices.SortedStableFunc(slices.Values(tenants), byRefusals) {
+		share, permits := "-", "-"
+		if t.Permits > 0 {
+			share, permits = workShare(t), fmt.Sprintf("%.1f", t.Permits)
+		}
+		rows = append(rows, []any{name, tenantName(t.Name), share, permits, decimal(t.Waiting), decimal(t.Refused)})
+	}
+	return rows
 }
 
 // tenantName shows a value of queue.by, which a client has chosen.

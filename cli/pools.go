@@ -100,7 +100,7 @@ func findEndpoint(pools []pool.View, name string, address []string) (api.PoolEnd
 // isLastEndpoint reports whether no other endpoint of the target's pool is healthy.
 func isLastEndpoint(pools []pool.View, target api.PoolEndpoint) bool {
 	isOther := func(e pool.EndpointView) bool {
-		return e.State == "healthy" && e.Name != target.Address && e.Address != target.Address
+		return cmp.Or(e.Verdict, e.State) == "healthy" && e.Name != target.Address && e.Address != target.Address
 	}
 	return !slices.ContainsFunc(pools, func(p pool.View) bool { return p.Name == target.Pool && slices.ContainsFunc(p.Endpoints, isOther) })
 }
@@ -126,6 +126,9 @@ func serversOf(p *pool.View) (all []server) {
 	return all
 }
 
+// verdict returns the server's condition in one word. An older gateway sends only its state.
+func (s *server) verdict() string { return cmp.Or(s.Verdict, s.State) }
+
 // errorShare returns the share of the last minute's attempts that failed. It is not known without any.
 func (s *server) errorShare() (share float64, isKnown bool) {
 	if s.Rate1m == nil || s.Rate1m.Requests == 0 {
@@ -140,7 +143,7 @@ func (s *server) trouble() int {
 	switch {
 	case s.State == "draining":
 		return 1
-	case s.State != "healthy" || s.Breaker != "closed":
+	case s.verdict() != "healthy" || s.Breaker != "closed":
 		return 3
 	case share > failingFrom:
 		return 2
@@ -171,7 +174,18 @@ func printPools(out io.Writer, pools []pool.View) error {
 			errors = percentage(share)
 		}
 		breaker := strings.ReplaceAll(s.Breaker, "_", " ")
-		w.row(s.pool, s.Name, s.State, breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, cmp.Or(s.Reason, "-"))
+		w.row(s.pool, s.Name, s.verdict(), breaker, rate, errors, waitCell(s.EWMAms), s.InFlight, cmp.Or(s.Reason, "-"))
 	}
 	return w.flush()
+}
+
+// healthyEndpoints counts the endpoints by their verdicts, because the pool's own count includes those that are down.
+func healthyEndpoints(p *pool.Explained) int {
+	healthy := p.Healthy
+	for _, e := range p.Endpoints {
+		if e.State == "healthy" && cmp.Or(e.Verdict, e.State) != e.State {
+			healthy--
+		}
+	}
+	return healthy
 }

@@ -30,7 +30,6 @@ type statusReport struct {
 	Level    *int               `json:"level,omitempty"` // nil if only readiness is known
 	Headline string             `json:"headline,omitempty"`
 	Problems []overview.Problem `json:"problems,omitzero"`
-	node     string
 	grouped  []overview.Problem // Problems for people, or nil
 
 	Tenants map[string][]pool.TenantView `json:"tenants,omitempty"` // the fleet's heaviest, by pool
@@ -47,6 +46,7 @@ func statusCommand() *cobra.Command {
 It also shows whether each pool is being limited and why, the permits that the gateways share,
 and the tenants that use the most capacity in each pool.
 For the slowest routes and pools, it shows how long the fleet's clients wait, and where that time goes on average.
+The endpoints' numbers are this gateway's.
 Exits 0 if the gateway is ready, otherwise 1. With --fail-on, it also exits 1 if something is wrong.
 If admin.tokens is set, everything except readiness requires a token.`,
 		Example: "  weir status\n  weir status --json\n  weir status --fail-on problem",
@@ -80,9 +80,18 @@ If admin.tokens is set, everything except readiness requires a token.`,
 // failLevels are the values of --fail-on.
 var failLevels = map[string]int{"notice": overview.Notable, "problem": overview.Serious}
 
-// heedWarnings keeps the headline from saying that all is well under a warning, as an older gateway's does.
+// extraWarnings returns the warnings that the gateway's problems may lack. An older gateway's problems have no kinds, and a
+// current one takes a moment to turn a warning into a problem.
+func (r *statusReport) extraWarnings() []string {
+	if len(r.Problems) > 0 && r.Problems[0].Kind != "" {
+		return nil
+	}
+	return r.Warnings
+}
+
+// heedWarnings keeps the headline from saying that all is well under a warning.
 func (r *statusReport) heedWarnings() {
-	if len(r.Warnings) > 0 && r.Level != nil && *r.Level == overview.Well {
+	if len(r.extraWarnings()) > 0 && r.Level != nil && *r.Level == overview.Well {
 		r.Level = new(overview.Notable)
 		r.Headline = r.Warnings[0]
 	}
@@ -121,7 +130,6 @@ func (r *statusReport) fetch(ctx context.Context, gw *apiFlags) error {
 	r.Level = &status.Level
 	r.Headline = status.Headline
 	r.Problems = status.Problems
-	r.node = status.Node
 	r.grouped = status.Grouped
 	r.Tenants = status.Tenants
 

@@ -9,21 +9,20 @@ import (
 )
 
 func TestStatusSaysASinksProblemOnce(t *testing.T) {
-	const failing = "sink kafka is failing: no broker"
+	const failing, dropped = "sink kafka is failing: no broker", "sink kafka has dropped 3 items since the gateway started"
 	report := statusReport{
-		Warnings: []string{failing, "sink kafka has dropped 3 items since the gateway started"},
-		Problems: []overview.Problem{{
-			Title: [3]string{"kafka", "is failing", "Sink "},
-			Text:  "Sink kafka is failing",
-			Why:   failing + ".",
-		}},
+		Warnings: []string{"the same in other words", dropped},
+		Problems: []overview.Problem{
+			{Kind: "sink_failing", Text: "Sink kafka is failing", Why: failing + ".", Restates: true},
+			{Kind: "warning", Text: "Gateway a has a warning", Why: dropped + ".", Warning: dropped},
+		},
 	}
 	var out strings.Builder
 	if err := report.print(&out); err != nil {
 		t.Fatal(err)
 	}
 	text := out.String()
-	if strings.Count(text, "is failing") != 1 || !strings.Contains(text, failing) || !strings.Contains(text, "dropped 3") {
+	if want := "\nwarning: " + dropped + "\nnotice: " + failing + ".\n\n"; !strings.Contains(text, want) {
 		t.Error(text)
 	}
 }
@@ -68,15 +67,11 @@ func TestStatusBeginsWithItsVerdict(t *testing.T) {
 	f(statusReport{Note: "pass a token"}, "The gateway is ready.\npass a token\n")
 	f(statusReport{Headline: "All is well", Problems: []overview.Problem{{Text: "acme has used up its quota", Routine: true}}},
 		"No action is needed. The gateway is ready.\nnotice: acme has used up its quota.")
-	f(statusReport{
-		Redis:    &api.RedisView{Error: "timeout"},
-		Warnings: []string{"the disk is full", "the disk is full", redisDown + "timeout"},
-		Problems: []overview.Problem{
-			{Level: overview.Serious, Text: "Route a is failing", Why: "route a is failing: pool b is down."},
-			{Level: overview.Serious, Text: "Redis is unavailable"},
-		},
-	}, "Needs attention: 2 problems, 1 warning. The gateway is ready.\nproblem: route a is failing: pool b is down.\n"+
-		"problem: "+redisDown+"timeout.\nwarning: the disk is full")
+	f(statusReport{ // An older gateway's problems have no kinds.
+		Warnings: []string{"the disk is full", "the disk is full", "redis timed out"},
+		Problems: []overview.Problem{{Level: overview.Serious, Text: "Redis is failing"}},
+	}, "Needs attention: 1 problem, 2 warnings. The gateway is ready.\nproblem: Redis is failing.\n"+
+		"warning: the disk is full\nwarning: redis timed out")
 }
 
 func TestHealthyStatusOmitsInternalSinks(t *testing.T) {

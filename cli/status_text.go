@@ -23,44 +23,24 @@ func (r *statusReport) findings() map[string][]string {
 			found[label] = append(found[label], line)
 		}
 	}
-	warnings := slices.Clone(r.Warnings)
 	shown := r.Problems
 	if r.grouped != nil {
 		shown = r.grouped
 	}
-	for _, p := range slices.Concat(r.Problems, r.grouped) {
-		if !slices.Contains(r.Warnings, p.Warning) {
-			warnings = slices.DeleteFunc(warnings, func(warning string) bool { return r.says(p, warning) })
-		}
-	}
 	for _, p := range shown {
-		if slices.Contains(r.Warnings, p.Warning) {
-			continue
+		switch {
+		case slices.Contains(r.Warnings, p.Warning):
+			add("warning", p.Warning)
+		case p.Level == overview.Serious:
+			add("problem", problemLine(p))
+		default:
+			add("notice", problemLine(p))
 		}
-		p.Why = r.why(p)
-		label := "notice"
-		if p.Level == overview.Serious {
-			label = "problem"
-		}
-		add(label, problemLine(p))
 	}
-	for _, warning := range warnings {
+	for _, warning := range r.extraWarnings() {
 		add("warning", warning)
 	}
 	return found
-}
-
-// why returns a problem's details, with what only this command knows.
-func (r *statusReport) why(p overview.Problem) string {
-	if p.Text == "Redis is unavailable" && r.Redis != nil && !r.Redis.Up {
-		return redisDown + r.Redis.Error
-	}
-	return p.Why
-}
-
-// says reports whether a problem contains a warning. The control store's warnings begin with the gateway's name.
-func (r *statusReport) says(p overview.Problem, warning string) bool {
-	return strings.Contains(r.why(p), strings.TrimPrefix(warning, r.node+": "))
 }
 
 // problemLine describes a problem. It leaves out the title if the details restate it.
@@ -69,9 +49,7 @@ func problemLine(p overview.Problem) string {
 	if !p.Since.IsZero() {
 		since = " (since " + p.Since.Local().Format("2 Jan 15:04:05") + ")"
 	}
-	namesSink := p.Title[2] == "Sink " && strings.HasPrefix(p.Why, "sink "+p.Title[0]+" ")
-	startsWithTitle := strings.HasPrefix(strings.ToLower(p.Why), strings.ToLower(p.Text))
-	if namesSink || startsWithTitle || strings.HasPrefix(p.Why, redisDown) {
+	if p.Restates {
 		return strings.TrimSuffix(p.Why, ".") + since + "."
 	}
 	return strings.TrimSpace(p.Text + since + ". " + p.Why)
@@ -90,7 +68,7 @@ func (r *statusReport) verdict(found map[string][]string) string {
 	}
 	routine := !slices.ContainsFunc(r.Problems, func(p overview.Problem) bool { return !p.Routine })
 	switch {
-	case !routine || len(r.Warnings) > 0:
+	case !routine || len(r.extraWarnings()) > 0:
 		return "Needs attention: " + strings.Join(counts, ", ") + ". " + ready
 	case len(counts) > 0:
 		return "No action is needed. " + ready
@@ -123,7 +101,7 @@ func (r *statusReport) printDetails(w *table) {
 	var servers [][]any
 	for i := range r.Pools {
 		for _, s := range serversOf(&r.Pools[i]) {
-			servers = append(servers, []any{s.pool, s.Name, s.State, s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
+			servers = append(servers, []any{s.pool, s.Name, s.verdict(), s.Breaker, s.InFlight, s.Tunnels, s.Requests, s.Failures + s.ServerErrors})
 		}
 	}
 	w.block(servers, "POOL", "ENDPOINT", "STATE", "BREAKER", "IN FLIGHT", "TUNNELS", "REQUESTS", "FAILURES")
@@ -153,8 +131,7 @@ func (r *statusReport) printDetails(w *table) {
 // Those take usage records to the usage store and to the event stream.
 func (r *statusReport) isIdleInternal(s api.SinkView) bool {
 	const usualLag = time.Minute
-	isAboutUsage := func(warning string) bool { return strings.Contains(warning, "usage") }
 	keepsUp := s.Error == "" && s.Dropped == 0 && s.LagSeconds < usualLag.Seconds()
 	isInternal := s.Name == sink.UsageStore || s.Name == "events"
-	return isInternal && keepsUp && !slices.ContainsFunc(r.Warnings, isAboutUsage)
+	return isInternal && keepsUp
 }

@@ -30,7 +30,7 @@ func (r *statusReport) printWaits(w *table) {
 			pools = append(pools, waits{p.Name, p.Recent})
 		}
 	}
-	w.row("LAST 30 S", "MEDIAN", "P99", "SERVER", "QUEUE", "LIMITS", "AUTH", "ABANDONED", "UNANSWERED", "LIMITED", "APP 429")
+	w.row("LAST 30 S", "MEDIAN", "P99", "SERVER", "QUEUE", "LIMITS", "AUTH", "ABANDONED", "UNANSWERED", "LIMITED", "APP 429", "FAILED", "SHED")
 	printSlowest(w, "route", slices.Clone(r.Routes))
 	printSlowest(w, "pool", pools)
 	if hidden := max(0, len(r.Routes)-waitRows) + max(0, len(pools)-waitRows); hidden > 0 {
@@ -48,7 +48,7 @@ func printSlowest(w *table, kind string, all []waits) {
 			limited = "-"
 		}
 		w.row(kind+" "+row.Name, waitCell(v.P50), waitCell(v.P99), waitCell(v.Server), waitCell(v.Queue), waitCell(v.Limits), waitCell(v.Auth),
-			v.Abandoned, v.Unanswered, limited, v.Throttled)
+			v.Abandoned, v.Unanswered, limited, v.Throttled, v.Failed, v.Shed)
 	}
 }
 

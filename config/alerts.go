@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os/exec"
 
-	"weir/internal/observe/event"
+	"weir/internal/observe/finding"
 )
 
 // Alerts says when alerts begin and end, and where their messages go.
@@ -69,7 +69,7 @@ func (k *checker) checkAlerts() {
 			k.checkProgram(path+"command", r.Command[0])
 		}
 		for _, kind := range r.Kinds {
-			if err := event.CheckAlertKind(kind); err != nil {
+			if err := finding.CheckAlertKind(kind); err != nil {
 				k.fault(path+"kinds", "%v", err)
 			}
 		}

@@ -104,6 +104,7 @@ interface Key extends Limit {
   reset_after_ms: number;
   rate_1m?: Rate | null;
   spent_1m?: number;
+  limited_since?: string;
   advice?: string;
   gateways?: number;
   wrong_credentials?: boolean;
@@ -113,6 +114,7 @@ type Quota = {
   policy: string;
   key: string;
   summary: string;
+  outlook?: string;
   used: number;
   limit: number;
   exhausted: boolean;
@@ -138,7 +140,7 @@ type FleetPermits = {
   waiting_by_priority: Record<string, number> | null;
   problems?: string[];
 };
-type Tenant = { name: string; share: number; permits: number };
+type Tenant = { name: string; share: number; permits: number; waiting?: number; refused?: number };
 interface Recent {
   requests: number;
   p50_ms: number;
@@ -151,6 +153,8 @@ interface Recent {
   unanswered: number;
   gateway_429: number;
   endpoint_429: number;
+  failed: number;
+  shed: number;
 }
 
 interface Pool extends Seats {
@@ -158,8 +162,8 @@ interface Pool extends Seats {
   name: string;
   demand: number;
   demand_forecast?: number;
+  shedding?: Record<string, number>;
   queue?: {
-    shed?: Record<string, { probability: number }>;
     delay_ms: number;
     waiting_by_priority: Record<string, number>;
     fleet?: FleetPermits;
@@ -171,7 +175,9 @@ interface Endpoint {
   address: string;
   zone?: string;
   state: string;
+  verdict: string;
   since: string;
+  failing_since?: string;
   breaker: string;
   reason?: string;
   retry_at?: string;
@@ -188,10 +194,13 @@ interface Backpressure extends Record<string, unknown> {
     known: boolean;
     level: number;
     degraded: string[];
-    signals?: Record<string, { known: boolean; value: number; load: number; off?: boolean; error?: string }>;
+    worst?: string;
+    worst_pool?: string;
+    signals?: Record<string, Signal>;
   };
   shaping?: Shaping[];
 }
+type Signal = { known: boolean; value: number; load: number; share?: boolean; off?: boolean; error?: string };
 type Shaping = {
   rule: string;
   direction: string;
@@ -252,6 +261,7 @@ type Switch = {
   routes?: string[];
   source: string;
   why: string;
+  by_load?: boolean;
   misfit?: object;
 };
 type Block = {
@@ -404,6 +414,7 @@ type AnomalySummary = {
   id: string;
   status: string;
   summary: string;
+  title: string;
   began: string;
   ended?: string;
   tenant?: string;

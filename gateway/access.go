@@ -18,8 +18,8 @@ var (
 	deniedAtListener = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this listener", Close: true}
 	deniedAtRoute    = verdict.Verdict{Reason: verdict.Blocked, Detail: "the client address is not allowed on this route"}
 	notProxied       = verdict.Verdict{Reason: verdict.NoRoute, Detail: "the route has no pool, so it is available only on listeners that have the `decide` setting"}
-	unrouted         = verdict.Verdict{Reason: verdict.NoRoute, Detail: "no route matches this host, path and method"}
-	blocked          = verdict.Verdict{Reason: verdict.Blocked, Detail: "the operator has blocked this request"}
+	unrouted         = verdict.Verdict{Reason: verdict.NoRoute, Cause: verdict.Unrouted, Detail: "no route matches this host, path and method"}
+	blocked          = verdict.Verdict{Reason: verdict.Blocked, Cause: verdict.OnBlockList, Detail: "the operator has blocked this request"}
 )
 
 // compileRanges returns the filter of a listener or route. It reuses the lists that the active snapshot has parsed.

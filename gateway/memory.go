@@ -5,7 +5,6 @@ import (
 	"runtime/debug"
 
 	"weir/gateway/pool"
-	"weir/gateway/recode"
 	"weir/gateway/relay"
 	"weir/gateway/request"
 	"weir/gateway/verdict"
@@ -109,7 +108,8 @@ func (x *exchange) claimAtPool(p *pool.Pool) verdict.Verdict {
 
 // nameShortage corrects a refusal that names node.json_memory, if the whole budget was short instead.
 func (x *exchange) nameShortage(v verdict.Verdict) verdict.Verdict {
-	if v.Detail == recode.NoRoom.Detail && x.claim.HitOverallLimit() {
+	if v.Cause == verdict.ShortOfJSONMemory && x.claim.HitOverallLimit() {
+		v.Cause = verdict.ShortOfMemory
 		v.Detail = verdict.NoMemory.Detail
 	}
 	return v

@@ -10,6 +10,7 @@ import (
 	"weir/gateway/grpc"
 	"weir/gateway/tunnel"
 	"weir/gateway/verdict"
+	"weir/internal/base/mono"
 	"weir/internal/observe/outcome"
 	"weir/internal/observe/pathgroup"
 	"weir/telemetry"
@@ -24,12 +25,13 @@ const leastStall = 900 * time.Millisecond
 func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 	out := &x.relay.Outcome
 	if failure, failed := x.failure(); failed {
-		return outcome.Failed, x.failureCause(failure)
+		return outcome.Failed, x.blameCalls(x.failureCause(failure))
 	}
 	isOwnResponse := x.status != 0
 	switch {
 	case x.abandoned:
-		return outcome.Abandoned, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Pool: x.poolName(), Detail: x.awaited()}
+		departure := outcome.Cause{Kind: outcome.Departure, Reason: outcome.Unanswered, Pool: x.poolName(), Detail: x.awaited()}
+		return outcome.Abandoned, x.blameCalls(departure)
 	case out.Stalled >= leastStall && !x.isLongPoll():
 		return outcome.Failed, outcome.Cause{Kind: outcome.Departure, Reason: outcome.Stalled, Pool: x.poolName()}
 	case out.Reason == verdict.Pass && isOwnResponse && out.Status >= http.StatusBadRequest && x.Route != nil:
@@ -46,9 +48,9 @@ func (x *exchange) classify() (outcome.Outcome, outcome.Cause) {
 		cause.Reason, cause.Detail = verdict.Unauthenticated.String(), ""
 	case x.limit != nil:
 		cause.Detail = x.limit.Policy
-	case out.Reason == verdict.Blocked && x.detail != blocked.Detail && out.Ended != tunnel.Blocked: // An address list has refused it.
+	case out.Reason == verdict.Blocked && out.Cause != verdict.OnBlockList && out.Ended != tunnel.Blocked: // An address list has refused it.
 		cause.Reason = verdict.Forbidden.String()
-	case x.detail == unrouted.Detail: // It would repeat the reason.
+	case out.Cause == verdict.Unrouted: // The detail would repeat the reason.
 		cause.Detail = ""
 	}
 	switch out.Reason {
@@ -78,7 +80,16 @@ func (x *exchange) failureCause(failure telemetry.Failure) outcome.Cause {
 	return outcome.Cause{Kind: outcome.Error, Reason: x.relay.Reason.String(), Detail: x.detail}
 }
 
-// whyNoResponse tells a hang from a response that was cut, and both from an endpoint that can't be reached.
+// blameCalls adds to the cause of a service's failure the pool that is refusing that service's own calls, if any.
+func (x *exchange) blameCalls(cause outcome.Cause) outcome.Cause {
+	switch cause.Reason {
+	case outcome.ServerError, outcome.TimedOut, outcome.Unanswered:
+		cause.CalledPool = x.visit.RefusingCallee(mono.Now())
+	}
+	return cause
+}
+
+// whyNoResponse tells apart a hang, a response that was cut, a rejected certificate, and an endpoint that can't be reached.
 func (x *exchange) whyNoResponse() string {
 	out := &x.relay.Outcome
 	hasBegun := out.Status != 0 && out.Status < http.StatusInternalServerError && !out.Code.Known()
@@ -90,6 +101,8 @@ func (x *exchange) whyNoResponse() string {
 		return outcome.CutOff
 	case isTimeout:
 		return outcome.TimedOut
+	case x.visit.WasRejected(mono.Now()):
+		return outcome.CertificateRejected
 	}
 	return outcome.NoResponse
 }
@@ -183,6 +196,7 @@ func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork 
 	result, cause := outcome.Served, outcome.Cause{}
 	if !isPlainSuccess || x.Route == nil {
 		result, cause = x.classify()
+		x.countUnserved(result)
 	}
 	metrics.CountOutcome(result)
 	weight := 1
@@ -192,6 +206,18 @@ func (g *Gateway) countOutcome(x *exchange, metrics *telemetry.Route, showsWork 
 	}
 	if weight > 0 {
 		g.showJudge(x, cause, showsWork, weight)
+	}
+}
+
+// countUnserved counts a failed or shed request for its route and its pool.
+func (x *exchange) countUnserved(result outcome.Outcome) {
+	switch {
+	case x.Route == nil:
+	case result == outcome.Failed:
+		x.Route.cell(x.visit.Pool).Fail()
+	case result == outcome.NoRoom:
+		x.Route.cell(x.visit.Pool).Shed()
+		x.visit.CountShed(mono.Now())
 	}
 }
 

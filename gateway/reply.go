@@ -49,6 +49,7 @@ func (x *exchange) reply(h *http1.Head, body []byte) verdict.Verdict {
 func (x *exchange) refuse(v verdict.Verdict) {
 	r, out := &x.request, &x.relay.Outcome
 	out.Reason, x.limit = v.Reason, v.Limit
+	out.Cause = v.Cause
 	x.detail = v.Detail
 	if x.owesNothing() { // now, so that the client's next request finds its units back
 		x.bill.Refund(mono.Now())
@@ -364,6 +365,7 @@ func (x *exchange) answerByEntry(c *config.Respond) verdict.Verdict {
 // answerByFallback sends the route's fixed fallback in place of a refusal, which is still what metrics and the log show.
 func (x *exchange) answerByFallback(v verdict.Verdict) verdict.Verdict {
 	x.relay.Reason, x.limit, x.substituted = v.Reason, v.Limit, true
+	x.relay.Cause = v.Cause
 	x.detail = v.Detail
 	x.relay.Route = x.Route.Transform // A split entry's headers are meant for its own responses.
 	return x.respond(x.Route.Conf.Fallback.Respond, v.RetryAfter())

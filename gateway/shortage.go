@@ -3,11 +3,9 @@ package gateway
 import (
 	"context"
 	"math"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"weir/gateway/recode"
 	"weir/gateway/verdict"
 	"weir/internal/base/backoff"
 	"weir/internal/base/mono"
@@ -145,13 +143,10 @@ func (g *Gateway) noteShortage(x *exchange, now mono.Time) {
 	if x.relay.Reason != verdict.QueueFull {
 		return
 	}
-	endedBy := func(v verdict.Verdict) bool {
-		return x.detail == v.Detail || strings.HasSuffix(x.relay.Failure, v.Detail)
-	}
-	switch {
-	case endedBy(verdict.NoFiles):
+	switch x.relay.Cause {
+	case verdict.ShortOfFiles:
 		g.shortages.Note(shortage.Files, now, g.fileHolder)
-	case endedBy(verdict.NoMemory), endedBy(recode.NoRoom):
+	case verdict.ShortOfMemory, verdict.ShortOfJSONMemory:
 		// A move to a pool's account is refused with NoMemory by either limit.
 		lacking := shortage.JSONMemory
 		if x.claim.HitOverallLimit() {

@@ -51,6 +51,7 @@ func (g *Gateway) Suspects(now mono.Time) (all []policy.Activity) {
 		}
 		if suspect.Rate.Refused > 0 {
 			a.LimitedSince = suspect.LimitedSince().Wall().UTC().Truncate(time.Second)
+			a.LastRefused = suspect.LastRefused().Wall()
 		}
 		all = append(all, a)
 	}

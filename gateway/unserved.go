@@ -21,6 +21,9 @@ const fadeGroupsEvery = 30 * time.Second
 // Unserved returns the listeners and routes whose clients aren't being served.
 func (g *Gateway) Unserved() []outcome.Finding { return g.judge.Findings() }
 
+// Diagnoses is Unserved with the cause of each finding.
+func (g *Gateway) Diagnoses() []outcome.Diagnosis { return g.judge.Diagnoses() }
+
 // PathGroups returns the path groups that have had requests in the last 30 seconds.
 func (g *Gateway) PathGroups() []outcome.GroupReport { return g.judge.Groups() }
 
@@ -57,8 +60,9 @@ func (g *Gateway) judgeClients() {
 		return
 	}
 	stats := sync.OnceValue(s.Pools.Stats)
+	// A pool that is down only by its failed requests also fails its routes, because receivers may list only route_failing.
 	isDown := func(pool string) bool {
-		return slices.ContainsFunc(stats(), func(p balancer.PoolStats) bool { return p.Name == pool && p.IsDown() })
+		return slices.ContainsFunc(stats(), func(p balancer.PoolStats) bool { return p.Name == pool && p.Healthy == 0 && p.IsDown() })
 	}
 	g.judge.Step(outcome.Context{Tolerated: float64(s.Conf.Alerts.FailedShare), ChangedAt: s.compiledAt, IsDown: isDown})
 }

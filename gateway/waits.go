@@ -116,6 +116,9 @@ func (x *exchange) timeDeparture() {
 	if p == nil && x.cache.Route != nil { // The request has waited for another one to fill the cache.
 		p = x.target().Pool
 	}
+	if policy := x.bill.DelayedBy(); policy != "" && v.Tries == 0 && v.Queued == 0 {
+		x.snapshot.Policies.CountDeparture(policy)
+	}
 	var wait responses.Wait
 	if isDue := !x.isLongPoll() && v.Result.UploadEnd != mono.Never; isDue {
 		wait = x.waitUntil(mono.Now())

@@ -7,6 +7,21 @@ import (
 	"weir/config"
 )
 
+// TakenError says that a stored item already has a name. It wraps ErrConflict.
+type TakenError struct {
+	kind Kind
+	name string
+}
+
+// Message returns the error without its advice for API clients.
+func (e *TakenError) Message() string { return "the name " + e.name + " is taken" }
+
+func (e *TakenError) Error() string {
+	return fmt.Sprintf("%v: %s: use PUT %s/%s to change the %s", ErrConflict, e.Message(), e.kind.url(), e.name, e.kind)
+}
+
+func (e *TakenError) Unwrap() error { return ErrConflict }
+
 // Create adds an item whose text has the given name.
 func (d *Draft) Create(kind Kind, name string, text []byte) error {
 	if kind.reservedBy(d.l.Base, name) {
@@ -14,7 +29,7 @@ func (d *Draft) Create(kind Kind, name string, text []byte) error {
 			ErrConflict, name, kind)
 	}
 	if _, err := d.l.Get(kind, name); err == nil {
-		return fmt.Errorf("%w: the name %s is taken: use PUT %s/%s to change the %s", ErrConflict, name, kind.url(), name, kind)
+		return &TakenError{kind: kind, name: name}
 	}
 	d.files[label(kind.key(name))] = "body"
 	return d.Put(kind, name, text)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/gateway/policy"
+	"weir/internal/observe/finding"
 )
 
 // loweredBelow is the factor from which an adaptive limit is worth a mention.
@@ -39,7 +40,6 @@ func (f *facts) judgeAdaptive() {
 	names := slices.Sorted(maps.Keys(lowest))
 	for _, name := range names[:min(len(names), maxPerKind)] {
 		detail := cmp.Or(where[name], "It") + " currently allows " + lowest[name].String()
-		f.addOverload(Notable, subject{"limits", "", "Policy ", name}, "has lowered its adaptive limit", time.Time{}, detail)
-		f.found[len(f.found)-1].Routine = true
+		f.add(finding.LimitLowered, finding.Labels{"policy": name}, time.Time{}, detail)
 	}
 }

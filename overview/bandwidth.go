@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"weir/internal/observe/finding"
 )
 
 // shortfall is a direction of a shaping rule whose guarantees don't fit in its total.
@@ -45,6 +47,6 @@ func (f *facts) judgeGuarantees() {
 		detail := fmt.Sprintf("%s busy flows' guarantees don't fit in the total, so each gets %.0f%% of its guarantee. "+
 			"Raise total_%s, or lower the guarantees",
 			cmp.Or(where[rule], "The"), 100*all[rule].Kept, all[rule].Direction)
-		f.addOverload(Notable, subject{"pools", "", "Shaping rule ", rule}, "can't keep its bandwidth guarantees", time.Time{}, detail)
+		f.add(finding.GuaranteesUnkept, finding.Labels{"rule": rule}, time.Time{}, detail)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"weir/alerts"
+	"weir/internal/observe/finding"
 )
 
 // rolloutTime is how long a file may take to reach or leave all gateways.
@@ -88,5 +89,7 @@ func fileMissingFrom(h *Health, others map[string]*Health) (found MissingFile) {
 
 // reportsMissingFile reports whether h's gateway alerts of a file that a peer lacks. That alert outlasts a restart of either.
 func (h *Health) reportsMissingFile(peer string) bool {
-	return slices.ContainsFunc(h.Conditions, func(c alerts.Held) bool { return c.Kind == "file_missing" && c.Labels["peer"] == peer })
+	return slices.ContainsFunc(h.Conditions, func(c alerts.Held) bool {
+		return c.Kind == finding.FileMissing.Name && c.Labels["peer"] == peer
+	})
 }

@@ -3,35 +3,60 @@ package overview
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"weir/internal/observe/finding"
 )
 
-func TestAbsentGatewaysCarryTheirConsequences(t *testing.T) {
-	down := func(name string) Problem {
-		return Problem{Level: Serious, Text: name + " is down", Why: "Look.", gateway: name}
+func TestCausesCarryTheirConsequences(t *testing.T) {
+	type found struct {
+		kind          *finding.Kind
+		name          string
+		label, blamed string
 	}
-	follows := func(kind, why string) Problem { return Problem{Level: Notable, Text: kind, Why: why, kind: kind} }
-	for want, found := range map[string][]Problem{
-		"gw-2, gw-3 have crashed or are unreachable: Their traffic is not included in these numbers. Check that they run, and that " +
+	down := func(name string) found { return found{kind: finding.GatewayDown, name: name} }
+	full := func(name, called string) found { return found{finding.PoolFull, name, finding.CalledPool, called} }
+	store := func(member string) found { return found{finding.ControlStore, "", finding.Member, member} }
+	for want, all := range map[string][]found{
+		"2 gw-2, gw-3 have crashed or are unreachable: Their traffic is not included in these numbers. Check that they run, and that " +
 			"their `cluster.advertise` is reachable. As a result, the control store is unavailable: requests are served, but changes " +
-			"are refused. If they are still serving requests, they do not share permits or bandwidth.|redis_down: gw-2.": {
-			down("gw-3"), down("gw-2"), follows("control_store", "waiting for gw-2 (no), gw-3 (no)"), follows("redis_down", "gw-2."),
-			follows("permits_unshared", "gw-2 is away"), follows("permits_unshared", "gw-3 is away"), follows("bandwidth_unshared", "gw-3."),
+			"are refused. If they are still serving requests, they do not share permits or bandwidth.|2 Redis is unavailable or failing: ": {
+			down("gw-3"), down("gw-2"), store("gw-2"), {kind: finding.RedisDown, name: "gw-2"},
+			{finding.PermitsUnshared, "", "peer", "gw-2"}, {kind: finding.BandwidthUnshared, name: "gw-3"},
 		},
-		"gw-2 is down: Look. If it is still serving requests, it does not share limits.|control_store: etcd is away|permits_unshared: gw-20 is old": {
-			down("gw-2"), follows("counts_unshared", "gw-2 is away"), follows("control_store", "etcd is away"),
-			follows("permits_unshared", "gw-20 is old"),
+		"2 Gateway gw-2 has crashed or is unreachable: If it is still serving requests, it does not share limits.|" +
+			"2 The control store is failing: |1 Permits are not shared by all gateways: ": {
+			down("gw-2"), {kind: finding.CountsUnshared, name: "gw-2"}, {kind: finding.ControlStore}, {finding.PermitsUnshared, "", "peer", "gw-20"},
 		},
-		"gateway_alone: Start them. As a result, the control store is unavailable: requests are served, but changes are refused.": {
-			follows("control_store", "waiting for gw-2"), follows(gatewayAlone, "Start them."),
+		"2 Gateway a cannot reach any other gateway: As a result, the control store is unavailable: requests are served, but changes are refused.": {
+			store("a"), {kind: finding.GatewayAlone, name: "a"},
 		},
-		"": {down("gw-2"), follows("control_store", "etcd is away")},
+		"2 Pool db is full: As a result: Route shop is failing; Pool app is full.|2 Route blog is failing: ": {
+			{finding.RouteFailing, "shop", finding.CalledPool, "app"}, full("app", "db"), full("db", ""), {kind: finding.RouteFailing, name: "blog"},
+		},
+		"2 Redis is unavailable or failing: As a result: Route shop is failing.": {
+			{finding.RouteFailing, "shop", finding.Store, "redis"}, {kind: finding.RedisDown},
+		},
+		"1 Pool b is full: As a result: Pool a is full.": {full("a", "b"), full("b", "a")},
+		"": {down("gw-2"), {kind: finding.ControlStore}},
 	} {
+		var f facts
+		for _, one := range all {
+			e := f.add(one.kind, finding.Labels{"peer": one.name, "pool": one.name, "route": one.name}, time.Time{})
+			if one.blamed != "" {
+				e.related = map[string][]string{one.label: {one.blamed}}
+			}
+		}
+		f.rank()
 		var got []string
-		for _, p := range (&facts{found: found}).grouped() {
-			got = append(got, p.Text+": "+p.Why)
+		for _, p := range f.grouped() {
+			got = append(got, number(float64(p.Level))+" "+p.Text+": "+p.Why)
 		}
 		if strings.Join(got, "|") != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+		if f.found[0].cause != nil {
+			t.Errorf("%q comes before its cause", f.found[0].Text)
 		}
 	}
 }

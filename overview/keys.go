@@ -118,6 +118,9 @@ func add(k *policy.Activity, a policy.Activity) {
 	}
 	k.Allowed, k.Refused, k.Spent1m = k.Allowed+a.Allowed, k.Refused+a.Refused, k.Spent1m+a.Spent1m
 	k.Demand += a.Demand
+	if a.LastRefused.After(k.LastRefused) {
+		k.LastRefused = a.LastRefused
+	}
 	k.UntrustedProxy = k.UntrustedProxy || a.UntrustedProxy
 	k.Rate1m, k.Rate1h = plus(k.Rate1m, a.Rate1m), plus(k.Rate1h, a.Rate1h)
 	k.LimitedSince, k.Watched = earlier(k.LimitedSince, a.LimitedSince), earlier(k.Watched, a.Watched)
@@ -134,6 +137,9 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
+// limitedFor is how long a key counts as limited after its last refusal.
+const limitedFor = 15 * time.Second
+
 func (k *Key) judge(now time.Time) {
 	if q := k.forecast; q != nil && k.Remaining < 0 {
 		k.Remaining, k.ResetAfterMS = policy.Remainder(max(0, k.Limit-q.Used)), q.Resets.Sub(now).Milliseconds()
@@ -146,10 +152,14 @@ func (k *Key) judge(now time.Time) {
 	} else if k.Remaining >= 0 {
 		k.Used = round(1 - float64(k.Remaining)/float64(max(1, k.Limit)))
 	}
-	if k.Limit == 0 && k.PerSecond == 0 {
+	hasLeft := !k.LastRefused.IsZero() && now.Sub(k.LastRefused) > limitedFor
+	if k.isShutOut() {
 		k.Severity, k.Advice = Notable, "The limit for this key is 0, so all its requests are limited."
 	} else if k.Algorithm == "quota" {
 		k.Severity, k.Advice = k.judgeQuota()
+	} else if hasLeft {
+		k.LimitedSince = time.Time{}
+		k.Advice = "The key was last limited " + span(now.Sub(k.LastRefused)) + " ago."
 	} else if k.Rate1m.Refused > 0 {
 		k.Severity, k.Advice = Notable, k.advise(now)
 	}
@@ -174,7 +184,7 @@ func (k *Key) judgeQuota() (severity int, advice string) {
 		severity = Notable
 	}
 	k.RunsOut = q.RunsOut
-	return severity, "It" + strings.TrimPrefix(q.Summary, cmp.Or(q.Key, q.Policy)) + "."
+	return severity, "It " + q.Outlook + "."
 }
 
 // longWindow returns the length of a fixed or sliding window of a minute or more, or else 0.

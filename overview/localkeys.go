@@ -56,6 +56,11 @@ func foldGateways(all []Key) (folded []Key) {
 		sum.Rate1m = plus(sum.Rate1m, k.Rate1m)
 		sum.Rate1h = plus(sum.Rate1h, k.Rate1h)
 		sum.Gateways++
+		if k.Severity > sum.Severity { // The key has moved to this gateway.
+			sum.Severity = k.Severity
+			sum.Advice = k.Advice
+			sum.LimitedSince = k.LimitedSince
+		}
 	}
 	slices.SortFunc(folded, mostRefusedFirst)
 	return folded

@@ -66,7 +66,7 @@ type Health struct {
 	IsRepaired   bool          // A gateway of release d5005b3 has started with its saved copy of the damaged files.
 	ControlStore string        // It is the same on gateways that share a store. Older releases don't send it.
 	Conditions   []alerts.Held
-	Warnings     []string // as weir status prints them
+	Warnings     []string // trouble that is no condition
 
 	// AutoDigests identify the automatic defaults that each part of the configuration replaces. Older releases don't send them.
 	AutoDigests map[string]string
@@ -88,6 +88,7 @@ type traffic struct {
 	Targets    map[string]telemetry.TargetCounts // by route, in the last minute
 	Lowered    map[string]policy.Adaptation      // by policy
 	Shortfalls map[string]shortfall              // by shaping rule
+	Departures map[string]departures             // by policy
 }
 
 // Board is one gateway's overview. It is safe for concurrent use.
@@ -105,7 +106,8 @@ type Board struct {
 	own       recorder
 	policies  meter // by name and mode: allowed, refused
 	endpoints meter // by pool and address: requests, failures
-	queues    meter // by pool: refused
+	left      meter // by policy: clients that left its queue, decisions
+	shed      meter // by pool and priority: requests
 	targets   meter // by route: requests with a latency target, those that met it
 
 	pools map[string]poolTraffic // as of the last step; immutable
@@ -151,6 +153,7 @@ func (b *Board) Run(ctx context.Context) {
 func (b *Board) shared() traffic {
 	t := traffic{Steps: b.ownSteps(), Policies: map[string]policy.Rates{}, Targets: b.ownTargets(), Lowered: b.lowered()}
 	t.Shortfalls = b.shortfalls()
+	t.Departures = b.departures()
 	for _, p := range b.policyRates(nil) {
 		if p.Shared && p.rate != (policy.Rates{}) {
 			t.Policies[p.Policy] = p.rate

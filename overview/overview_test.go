@@ -68,7 +68,7 @@ func TestKeysAreJudgedByTheFleetsTraffic(t *testing.T) {
 }
 
 func TestHeadlines(t *testing.T) {
-	out := pool.EndpointView{State: "ejected", Reason: "5 failures in a row"}
+	out := pool.EndpointView{State: "ejected", Verdict: "ejected", Reason: "5 failures in a row"}
 	restarting := alerts.Condition{Kind: "control_store", Severity: alerts.Critical, Transient: true}
 	for want, change := range map[string]func(*facts){
 		"0 All is well": func(f *facts) { f.health["b"].Config, f.health["b"].ConfigAge = "new", 0 },
@@ -77,7 +77,7 @@ func TestHeadlines(t *testing.T) {
 		"2 Gateway b could not reload":                     func(f *facts) { f.health["b"].ReloadFailed = noon },
 		"1 Pool p has lost 1 of 2 endpoints":               func(f *facts) { f.pools[0].Endpoints[0] = out },
 		"2 Gateway b has crashed":                          func(f *facts) { f.pools[0].Endpoints[0], f.members[0].State = out, "dead" },
-		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints = []pool.EndpointView{out} },
+		"2 Pool p has no available endpoints":              func(f *facts) { f.pools[0].Endpoints, f.pools[0].Down = []pool.EndpointView{out}, true },
 		"1 Pool p is full: 1,200 requests are waiting":     func(f *facts) { f.pools[0].Waiting, f.pools[0].Queue.DelayMS = 1200, 80 },
 		"1 10.0.0.1 looks like a proxy": func(f *facts) {
 			f.keys = overLimit("10.0.0.1")
@@ -86,7 +86,7 @@ func TestHeadlines(t *testing.T) {
 		"0 All is well [\\u001b[2J is over its limit": func(f *facts) { f.keys = overLimit("\x1b[2J") },
 		"0 All is well [The fleet is over its limit":  func(f *facts) { f.keys = overLimit("") },
 		"1 Pool p is recovering": func(f *facts) {
-			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Breaker: "half_open", Reason: "half-open"}}
+			f.pools[0].Endpoints = []pool.EndpointView{{State: "healthy", Verdict: "recovering", Breaker: "half_open", Reason: "half-open"}}
 		},
 		"0 All is well [acme has some risk of using up its quota q]": func(f *facts) {
 			f.keys = usedUp("acme")
@@ -106,11 +106,13 @@ func TestHeadlines(t *testing.T) {
 			f.health["a"].Warnings = []string{"/etc/weir/a.yaml:3:5: routes[1]: the route is open"}
 			f.health["b"].Warnings = []string{"a.yaml:4:5: routes[1]: the route is open"}
 		},
-		"1 Sink k is failing [Sink k is failing]": func(f *facts) {
-			const text = "sink k is failing: no broker"
-			sink := alerts.Condition{Kind: "sink_failing", Labels: alerts.Labels{"sink": "k"}, Summary: text}
+		"1 Sink k is failing [Sink k is failing Gateway b has a warning]": func(f *facts) { // An older gateway sends both.
+			sink := alerts.Condition{Kind: "sink_failing", Labels: alerts.Labels{"sink": "k"}, Summary: "text"}
 			f.health["b"].Conditions = []alerts.Held{{Condition: sink}}
-			f.health["b"].Warnings = []string{text}
+			f.health["b"].Warnings = []string{"text"}
+		},
+		"2 A newer gateway reports disk_full": func(f *facts) {
+			f.health["b"].Conditions = []alerts.Held{{Condition: alerts.Condition{Kind: "disk_full", Severity: alerts.Critical}}}
 		},
 		"0 All is well [Gateway b has crashed": func(f *facts) {
 			f.members = []fleet.MemberView{
@@ -344,5 +346,29 @@ func TestLastingExcessIsNoBurst(t *testing.T) {
 		a := policy.Activity{Mode: "enforce", Algorithm: "token_bucket", Limit: 1000, PerSecond: 1000.0 / 60, Cost: 1, Spent1m: 8,
 			Rate1m: policy.Rates{Allowed: 8, Refused: 2}, Demand: c.demand, LimitedSince: noon, Watched: noon.Add(-time.Hour)}
 		expect(t, c.want, judgeKeys([]policy.Activity{a}, nil, noon.Add(c.age))[0].Advice)
+	}
+}
+
+func TestClientThatHasLeftIsNotOverItsLimit(t *testing.T) {
+	a := policy.Activity{Policy: "p", Key: "importer", Mode: "enforce", Algorithm: "token_bucket", Limit: 3, PerSecond: 3, Cost: 1,
+		Rate1m: policy.Rates{Refused: 4}, LimitedSince: noon, LastRefused: noon}
+	for age, want := range map[time.Duration]string{10 * time.Second: "1 false", 20 * time.Second: "0 true"} {
+		f := facts{keys: judgeKeys([]policy.Activity{a}, nil, noon.Add(age))}
+		f.policies = []policyRate{{policy.Tally{Policy: "p", Refuses: true}, a.Rate1m}}
+		f.judgeLimits()
+		expect(t, want, len(f.found), f.keys[0].LimitedSince.IsZero())
+	}
+}
+
+func TestDeparturesFromAPolicysQueueAreTheFleets(t *testing.T) {
+	for theirs, want := range map[departures]string{
+		{Left: 1, All: 1}:   "0 All is well 0",
+		{Left: 3, All: 900}: "0 All is well 1",
+		{Left: 3, All: 9}:   "1 Clients of policy p are giving up in its queue 1",
+	} {
+		f := facts{node: "a", health: map[string]*Health{"a": {}}, departures: map[string]departures{"p": {Left: 3, All: 3}}}
+		f.others = map[string]*traffic{"b": {Departures: map[string]departures{"p": theirs}}}
+		s := f.status()
+		expect(t, want, s.Level, s.Headline, len(s.Problems))
 	}
 }

@@ -24,9 +24,9 @@ func TestSharedPoolIsJudgedByTheFleetsNumbers(t *testing.T) {
 
 	full := alerts.Condition{Kind: "pool_full", Labels: alerts.Labels{"pool": "p"}}
 	f.health["a"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
-	f.pools[0].refused = 12
+	f.pools[0].shedding = shedding{"normal": 12}
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Refused: 30}}}, "c": {}}
-	expect(t, "The fleet has 20 permits, and its queue is shedding 42 requests per second.\n", f.status().Problems[0].Why)
+	expect(t, "The fleet has 20 permits, and the pool is shedding 42 requests per second.\n", f.status().Problems[0].Why)
 
 	f = onePool(pool.QueueView{Waiting: 1, DelayMS: 80, Fleet: &pool.FleetView{Limit: 20, InFlight: 3}})
 	f.health["b"].Conditions = []alerts.Held{{Condition: full, Since: noon.Add(-time.Minute)}}
@@ -41,12 +41,13 @@ func TestPeersAreToldWhatTheCoordinatorLacks(t *testing.T) {
 	pools := []pool.View{
 		{Name: "idle"},
 		{Name: "local", Queue: pool.QueueView{Tenants: tenants}},
-		{Name: "shared", Queue: pool.QueueView{Tenants: tenants, Fleet: &pool.FleetView{}}},
+		{Name: "shared", Queue: pool.QueueView{Tenants: tenants, Fleet: &pool.FleetView{}, ShedTotal: map[string]uint64{"low": 50, "high": 7}}},
 	}
-	var queues meter
-	queues.add(noon, counters{{"local"}: {0}, {"shared"}: {0}})
-	queues.add(noon.Add(step), counters{{"local"}: {50}, {"shared"}: {50}})
-	expect(t, "map[local:{0 [{{acme 1 2 7} 7}]} shared:{10 []}]", trafficOfPools(pools, queues))
+	var shed meter
+	shed.add(noon, counters{{"shared", "low"}: {0}, {"shared", "high"}: {7}})
+	told := trafficOfPools(pools, shed, noon.Add(step))
+	expect(t, "2 1 7 0 10 map[low:10]", len(told), len(told["local"].Tenants), told["local"].Tenants[0].ID,
+		len(told["shared"].Tenants), told["shared"].Refused, map[string]float64(told["shared"].Shedding))
 }
 
 func TestUnsharedPermitsAreNeverWell(t *testing.T) {
@@ -74,19 +75,22 @@ func TestTenantsAreMergedUnlessPermitsAreShared(t *testing.T) {
 		{pool.TenantView{Name: "another hash of acme", Share: 0.25, Permits: 2}, 1},
 	}
 	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Tenants: theirs}}}, "c": {}}
-	expect(t, "map[p:[{bulk 0.6 6 2} {acme 0.3 3 1}]]", f.status().Tenants)
+	expect(t, "map[p:[{bulk 0.6 6 0 0 2} {acme 0.3 3 0 0 1}]]", f.status().Tenants)
 
 	f.pools[0].Queue.Fleet = &pool.FleetView{}
-	expect(t, "map[p:[{acme 0.5 1 1}]]", f.status().Tenants)
+	expect(t, "map[p:[{acme 0.5 1 0 0 1}]]", f.status().Tenants)
 }
 
 func TestEndpointsAreNamedAsTheCauseOfShedding(t *testing.T) {
 	f := onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}, Utilization: 0.95})
+	expect(t, "All is well", f.status().Headline) // No request has that priority.
+	f.pools[0].shedding = shedding{"low": 5}
 	s := f.status()
-	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%. Load shedding is rejecting 50% of requests with low priority.\n",
+	expect(t, "Pool p has overloaded endpoints The endpoints report a utilization of 95%, and the pool is shedding 5 requests per second (5 with low priority).\n",
 		s.Headline, s.Problems[0].Why)
 
 	f = onePool(pool.QueueView{Limit: 12, Shed: map[string]load.ShedView{"low": {Probability: 0.5}}})
+	f.pools[0].shedding = shedding{"low": 5}
 	f.load = load.View{Pool: "p", Worst: "endpoints", Signals: map[string]load.SignalView{"endpoints": {Value: 0.4, Load: 0.4}}}
 	expect(t, "Pool p is full", f.status().Headline)
 }
@@ -101,4 +105,22 @@ func TestOnlyAProvenLimitMakesAPoolFull(t *testing.T) {
 
 	queue.Overload.State = "limiting"
 	expect(t, "Pool p is full: 40 requests are waiting", onePool(queue).status().Headline)
+}
+
+func TestOnlyAFloodingTenantIsNamed(t *testing.T) {
+	crowd := func(refused ...float64) (c pool.CrowdView) {
+		for i, rate := range refused {
+			c.Refused += rate
+			c.Tenants = append(c.Tenants, pool.TenantView{Name: string(rune('x' + i)), Flow: uint64(i), Refused: rate})
+		}
+		return c
+	}
+	f := onePool(pool.QueueView{Crowd: crowd(4, 1), Tenants: []pool.TenantView{{Name: "x", Share: 0.75, Permits: 3}}})
+	f.others = map[string]*traffic{"b": {Pools: map[string]poolTraffic{"p": {Crowd: crowd(1, 44)}}}}
+	expect(t, "Tenant y sends 90% of the shed requests", flooder(f.crowdOf(f.pools[0].View)))
+	expect(t, "map[p:[{x 0.75 3 0 5 0} {y 0 0 0 45 1}]]", f.tenants())
+
+	f.others["b"].Pools["p"] = poolTraffic{Crowd: crowd(20, 25)}
+	expect(t, "\n", flooder(f.crowdOf(f.pools[0].View)))
+	expect(t, "Tenant x sends 80% of the waiting requests", flooder(pool.CrowdView{Waiting: 50, Tenants: []pool.TenantView{{Name: "x", Waiting: 40}}}))
 }

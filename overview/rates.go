@@ -2,6 +2,7 @@ package overview
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"weir/gateway/policy"
@@ -29,45 +30,67 @@ func (m *meter) add(now time.Time, c counters) {
 	*m = append(slices.Delete(*m, 0, max(0, len(*m)-minute)), reading{now, c})
 }
 
-// over returns a pair's rates over the last n steps, or since it began or restarted. It needs two readings.
-func (m meter) over(n int, name, part string) (a, b float64, ok bool) {
-	key, last := [2]string{name, part}, len(m)-1
+// rise returns how much a pair has grown in the last n steps, or since it began or restarted, and how long that took.
+// The time is 0 without two readings.
+func (m meter) rise(n int, key [2]string) (rise [2]uint64, took time.Duration) {
+	last := len(m) - 1
 	for i := max(0, last-n); i < last; i++ {
 		was, had := m[i].counters[key]
-		if is, has := m[last].counters[key]; had && has && is[0] >= was[0] && is[1] >= was[1] {
-			seconds := max(1, m[last].at.Sub(m[i].at).Seconds())
-			return round(float64(is[0]-was[0]) / seconds), round(float64(is[1]-was[1]) / seconds), true
+		is, has := m[last].counters[key]
+		hasGrown := is[0] >= was[0] && is[1] >= was[1]
+		if had && has && hasGrown {
+			return [2]uint64{is[0] - was[0], is[1] - was[1]}, max(time.Second, m[last].at.Sub(m[i].at))
 		}
 	}
-	return 0, 0, false
+	return rise, 0
+}
+
+// over returns the rates of a rise.
+func (m meter) over(n int, name, part string) (a, b float64, ok bool) {
+	rise, took := m.rise(n, [2]string{name, part})
+	if took == 0 {
+		return 0, 0, false
+	}
+	return round(float64(rise[0]) / took.Seconds()), round(float64(rise[1]) / took.Seconds()), true
+}
+
+// until returns the recent rate of a pair's first counter, which has a current value that is not among the readings.
+func (m meter) until(now time.Time, current uint64, name, part string) float64 {
+	for _, r := range m[max(0, len(m)-1-lately):] {
+		if was, had := r.counters[[2]string{name, part}]; had && current >= was[0] {
+			return round(float64(current-was[0]) / max(1, now.Sub(r.at).Seconds()))
+		}
+	}
+	return 0
 }
 
 func (b *Board) sampleRates(now time.Time) {
-	policies, endpoints, queues := counters{}, counters{}, counters{}
+	policies, left := counters{}, counters{}
 	for _, t := range b.from.Policies().Tallies() {
 		policies[[2]string{t.Policy, t.Mode}] = [2]uint64{t.Allowed, t.Refused}
+		if t.Queues {
+			left[[2]string{t.Policy}] = [2]uint64{t.Departures, t.Allowed + t.Refused}
+		}
 	}
+	endpoints, shed := counters{}, counters{}
 	pools := b.from.Pools()
 	for _, p := range pools {
 		for _, e := range p.Endpoints {
 			endpoints[[2]string{p.Name, e.Address}] = [2]uint64{e.Requests, e.Failures + e.ServerErrors}
 		}
-		var refused uint64
-		for _, byPriority := range p.Queue.Refused {
-			for _, n := range byPriority {
-				refused += n
-			}
+		for priority, n := range p.Queue.ShedTotal {
+			shed[[2]string{p.Name, priority}] = [2]uint64{n}
 		}
-		queues[[2]string{p.Name}] = [2]uint64{refused}
 	}
 	targets := b.sampleTargets()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.targets.add(now, targets)
 	b.policies.add(now, policies)
+	b.left.add(now, left)
 	b.endpoints.add(now, endpoints)
-	b.queues.add(now, queues)
-	b.pools = trafficOfPools(pools, b.queues)
+	b.shed.add(now, shed)
+	b.pools = trafficOfPools(pools, b.shed, now)
 }
 
 type policyRate struct {
@@ -116,14 +139,19 @@ func (b *Board) Summary() policy.NodeSummary {
 
 // Pools returns this gateway's pools with the rates of their endpoints, and with what the fleet's clients got.
 func (b *Board) Pools() []pool.View {
+	var others answers[traffic]
+	var asking sync.WaitGroup
+	asking.Go(func() { others = b.traffic.gather() })
 	recent := sumRecent(b.allReports(), func(k responses.Key) string { return k.Pool })
+	asking.Wait()
 	pools := b.from.Pools()
 	for i := range pools {
 		pools[i].Recent = recent[pools[i].Name].View()
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, p := range pools {
+	for n, p := range pools {
+		pools[n].Shedding = fleetShedding(sheddingOf(&pools[n], b.shed, time.Now()), p.Name, others.current)
 		for i, e := range p.Endpoints {
 			if requests, failures, ok := b.endpoints.over(minute, p.Name, e.Address); ok {
 				p.Endpoints[i].Rate1m = &pool.Rates{Requests: requests, Failures: failures}
@@ -136,17 +164,15 @@ func (b *Board) Pools() []pool.View {
 // busyPool is a pool with its present rates.
 type busyPool struct {
 	pool.View
-	refused float64
+	shedding shedding // this gateway's
 }
 
 func (b *Board) busyPools() (all []busyPool) {
 	pools := b.from.Pools()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, v := range pools {
-		p := busyPool{View: v}
-		p.refused, _, _ = b.queues.over(lately, p.Name, "")
-		all = append(all, p)
+	for i, v := range pools {
+		all = append(all, busyPool{View: v, shedding: sheddingOf(&pools[i], b.shed, time.Now())})
 	}
 	return all
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"weir/internal/base/printable"
+	"weir/internal/observe/finding"
 	"weir/internal/observe/responses"
 )
 
@@ -97,7 +98,9 @@ func (f *facts) judgeSlowdowns() {
 		if len(s.nodes) < len(f.reports) {
 			where = "Reported by " + strings.Join(s.nodes, ", ")
 		}
-		f.addRoute(s.Route, "is slow", f.now.Truncate(step).Add(-s.lasted), waits, "Most of the time is spent "+s.cause(), where)
+		since := f.now.Truncate(step).Add(-s.lasted)
+		e := f.add(finding.RouteSlow, finding.Labels{"route": s.Route}, since, waits, "Most of the time is spent "+s.cause(), where)
+		e.related = f.calledBy(s.Pool)
 	}
 }
 
@@ -126,18 +129,12 @@ func (f *facts) judgeThrottling() {
 	keys := slices.SortedFunc(maps.Keys(all), compareKeys)
 	for _, k := range keys[:min(len(keys), maxPerKind)] {
 		share := throttledShare(all[k])
-		f.addRoute(k.Route, "is getting 429s from its application", time.Time{},
+		e := f.add(finding.RouteThrottled, finding.Labels{"route": k.Route}, time.Time{},
 			"The servers of pool "+k.Pool+" refused "+number(100*share)+"% of its recent requests", "These 429s don't come from weir's limits")
-		f.found[len(f.found)-1].Routine = share < mostThrottled
+		e.Routine = share < mostThrottled
 	}
 }
 
 func throttledShare(s responses.Sample) float64 {
 	return min(1, float64(s.Throttled)/(s.Answers.Total()+s.Others.Total()))
-}
-
-// addRoute adds a notice about a route.
-func (f *facts) addRoute(route, what string, since time.Time, why ...string) {
-	f.add(Notable, subject{area: "pools", prefix: "Route ", name: route}, what, since, why...)
-	f.found[len(f.found)-1].Href = "#/routes"
 }

@@ -3,6 +3,8 @@ package overview
 import (
 	"net/netip"
 	"strings"
+
+	"weir/internal/observe/finding"
 )
 
 // namedSuspects is how many addresses with wrong credentials the status names.
@@ -39,9 +41,7 @@ func (f *facts) judgeSuspects() {
 	} else if len(others) > 0 {
 		more += ": " + strings.Join(others, ", ")
 	}
-	f.add(Notable, subject{area: "limits", name: worst.Key}, "is sending invalid credentials: "+number(refused)+"/s limited",
-		worst.LimitedSince, worst.adviseOnSuspect(), more)
-	f.found[len(f.found)-1].Routine = true
+	f.add(finding.WrongCredentials, finding.Labels{"key": worst.Key, "rate": number(refused)}, worst.LimitedSince, worst.adviseOnSuspect(), more)
 }
 
 // adviseOnSuspect says what to do about an address that is limited for wrong credentials.

@@ -1,26 +1,25 @@
 package overview
 
 import (
-	"fmt"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"weir/internal/observe/finding"
 )
 
 const (
 	maxWarnings = 20 // that are listed
 	maxOthers   = 5  // gateways that are named for one warning
-	sameStart   = 60 // characters in which a warning and a problem must agree to be the same
 )
 
 // filePosition matches the start of a configuration warning. Gateways may have the same warning at different paths and lines.
 var filePosition = regexp.MustCompile(`^[^:]+:\d+:\d+: `)
 
-// judgeWarnings adds the gateways' warnings that no problem covers, each once.
+// judgeWarnings adds the gateways' warnings, each once. Only an older gateway also sends warnings that repeat its conditions.
 func (f *facts) judgeWarnings() {
-	covered := slices.Clone(f.found)
 	listed := map[string]bool{}
 	nodes, nodesByText := slices.Sorted(maps.Keys(f.health)), map[string][]string{}
 	for _, node := range nodes {
@@ -32,14 +31,12 @@ func (f *facts) judgeWarnings() {
 	for _, node := range nodes {
 		for _, warning := range f.health[node].Warnings {
 			text := filePosition.ReplaceAllString(warning, "")
-			start := strings.TrimSuffix(sentences(fmt.Sprintf("%.*s", sameStart, text)), ".")
-			says := func(p Problem) bool { return strings.Contains(p.Why, start) }
-			if listed[text] || len(listed) == maxWarnings || slices.ContainsFunc(covered, says) {
+			if listed[text] || len(listed) == maxWarnings {
 				continue
 			}
 			listed[text] = true
-			f.add(Notable, subject{"fleet", "", "Gateway ", node}, "has a warning", time.Time{}, warning, alsoAt(nodesByText[text][1:]))
-			f.found[len(f.found)-1].Warning = warning
+			e := f.add(finding.Warning, finding.Labels{"peer": node}, time.Time{}, warning, alsoAt(nodesByText[text][1:]))
+			e.Warning = warning
 		}
 	}
 }

@@ -60,7 +60,7 @@ func TestHungPoolLeavesConnectionsToOthers(t *testing.T) {
 				t.Errorf("%d of the healthy pool's 20 new clients were served", n)
 			}
 			w.statusSays("is short of "+tt.shortOf, tt.shortOf != "")
-			w.statusSays("its queue is shedding", false)
+			w.statusSays("the pool is shedding", false)
 			release()
 			served := 0
 			for i, c := range waiting {

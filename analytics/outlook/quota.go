@@ -26,6 +26,7 @@ type Quota struct {
 	Override  string    `json:"override,omitempty" doc:"The policy override that applies to the key, if any."`
 	Node      string    `json:"node,omitempty" doc:"The gateway that tracks this quota. Present only if the policy's scope is local."`
 	Summary   string    `json:"summary" doc:"A one-sentence summary of the forecast."`
+	Outlook   string    `json:"outlook" doc:"The summary without the key's name, such as: will probably run out on 24 December around 14:00."`
 	Limit     int64     `json:"limit" doc:"The quota's limit, in units."`
 	Used      int64     `json:"used" doc:"The units used so far in the current period."`
 	AsOf      time.Time `json:"as_of" doc:"When usage was last read."`
@@ -124,7 +125,8 @@ func (t *track) forecast() Quota {
 	if !q.Exhausted {
 		q.Chance, q.Early, q.RunsOut, q.Late = min(math.Floor(total.Chance(rest)*100)/100, 0.99), when(earlyChance), when(0.5), when(1-earlyChance)
 	}
-	q.Summary = q.sentence()
+	q.Outlook = q.outlook()
+	q.Summary = cmp.Or(q.Key, q.Policy) + " " + q.Outlook
 	return q
 }
 
@@ -135,8 +137,9 @@ func (t *track) judge(q Quota) {
 	t.AtRisk = proven && q.Chance >= 0.5 || t.AtRisk && q.Chance >= earlyChance
 }
 
-func (q Quota) sentence() string {
-	s, reset := cmp.Or(q.Key, q.Policy), q.Resets.Format("2 January")
+// outlook is the rest of a sentence that begins with the key's name.
+func (q Quota) outlook() (s string) {
+	reset := q.Resets.Format("2 January")
 	if clock := q.Resets.Format("15:04"); clock != "00:00" {
 		reset += " at " + clock
 	}
@@ -146,12 +149,12 @@ func (q Quota) sentence() string {
 	}
 	switch {
 	case q.Exhausted && q.Resets.IsZero():
-		return s + " has run out; the quota never renews"
+		return "has run out; the quota never renews"
 	case q.Exhausted:
-		return s + " has run out; the quota resets on " + reset
+		return "has run out; the quota resets on " + reset
 	case q.RunsOut != nil:
 		likely, early := q.rounded(*q.RunsOut), q.rounded(*q.Early)
-		s += " will probably run out on " + likely.Format("2 January around 15:04")
+		s = "will probably run out on " + likely.Format("2 January around 15:04")
 		if early.Month() != likely.Month() && likely.Sub(early) > 7*24*time.Hour {
 			s += ", with a 10% chance by " + early.Format("2 January")
 		} else if early.Day() != likely.Day() {
@@ -160,9 +163,9 @@ func (q Quota) sentence() string {
 			s += ", with a 10% chance by " + early.Format("15:04")
 		}
 	case q.Early != nil:
-		s += " will probably" + lasts + ", with a 10% chance of running out by " + q.rounded(*q.Early).Format("2 January around 15:04")
+		s = "will probably" + lasts + ", with a 10% chance of running out by " + q.rounded(*q.Early).Format("2 January around 15:04")
 	default:
-		s += " should" + lasts
+		s = "should" + lasts
 	}
 	switch {
 	case q.Basis != "pace":

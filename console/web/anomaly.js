@@ -15,8 +15,8 @@ const HOUR = 3600e3;
 /** @type {Record<string, string>} */
 const KINDS = { requests: 'served', refusals: 'limited', errors: 'failed', latency: 'plain' };
 
-/** Leaves out the summary's times, which are not the reader's. @param {AnomalySummary} a */
-const title = a => sentence(a.summary.replace(/^(.*) (since|from) .*$/, '$1')).slice(0, -1);
+/** The summary has times, which are not in the reader's zone. @param {AnomalySummary} a */
+const title = a => sentence(a.title).slice(0, -1);
 
 /** @param {AnomalySummary} a */
 const period = a =>

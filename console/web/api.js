@@ -72,7 +72,8 @@ const request = async (method, path, body) => {
   }
   if (response.ok) return response;
   const problem = await response.json().catch(() => ({}));
-  throw Object.assign(new Error(problem.detail ?? `The request failed with status ${response.status}.`), {
+  const message = problem.message ?? problem.detail ?? `The request failed with status ${response.status}.`;
+  throw Object.assign(new Error(message), {
     status: response.status,
     change: problem.change,
   });

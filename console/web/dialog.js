@@ -245,12 +245,9 @@ function explain({ status, change, message }) {
   return `${change?.who || 'Someone'} changed this while you were editing, so your change was not saved. Review the updated diff.`;
 }
 
-/** The parts of an error that only help callers of the API: a position in the body, and a call to use instead. */
-const API_DETAILS = /\bbody:\d+:\d+: |: use PUT .*/gi;
-
 /** @param {Preview} preview */
 function previewed({ diff, warnings, error }) {
-  if (error) return t('p.failed', prose(sentence(error.replace(API_DETAILS, ''))));
+  if (error) return t('p.failed', prose(sentence(error)));
   return [
     diff && (diff.length ? diffTable(diff, true) : t('p.why', 'No changes to apply.')),
     warnings?.map(warning => t('p.why', prose(sentence(warning)))) ?? t('p.why.waiting', 'Loading preview…'),

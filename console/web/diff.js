@@ -18,6 +18,9 @@ const show = (path, value) => {
   return /\.(until|expires|revoked)$/.test(path) && Date.parse(value) ? dateTime(value) : value;
 };
 
+/** Lets a line end after a dot or an underscore, instead of inside a word. @param {string} path */
+const breakable = path => path.split(/(?<=[._])/).map(part => [part, t('wbr')]);
+
 /** Returns the steps that all paths begin with, short of the last. @param {string[]} paths */
 function commonStart(paths) {
   const steps = paths[0]?.split('.').slice(0, -1) ?? [];
@@ -39,7 +42,7 @@ export const diffTable = (diff, preview) => {
   const rows = shown.map((d, i) =>
     t(
       'tr',
-      t('th', t('code', paths[i].slice(start.length && start.length + 1))),
+      t('th', t('code', breakable(paths[i].slice(start.length && start.length + 1)))),
       t('td.why', show(d.path, d.old)),
       t('td', t(d.new == null ? 'span' : 'strong', show(d.path, d.new))),
     ),
@@ -47,7 +50,7 @@ export const diffTable = (diff, preview) => {
   return [
     t(
       'table.rows.diff',
-      start && t('caption', t('code', start)),
+      start && t('caption', t('code', breakable(start))),
       t('thead', t('tr', t('th', 'Setting'), t('th', 'Before'), t('th', 'After'))),
       t('tbody', rows),
     ),

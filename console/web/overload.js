@@ -3,7 +3,7 @@
 import { useData } from './api.js';
 import { ChangeSettings, settingFacts } from './backpressure.js';
 import { figure, href, name, nothing, prose, t, table } from './el.js';
-import { allowance, byteRate, ms, num, percent } from './format.js';
+import { allowance, byteRate, ms, num, percent, perSecond } from './format.js';
 import { gauge } from './gauge.js';
 import { h } from './lib/preact.js';
 import { heading, loaded, Problems, useFirst, useFocus } from './parts.js';
@@ -44,10 +44,22 @@ export function Overload({ item }) {
   return t('div.inner', page);
 }
 
+/** @type {(load: Backpressure['load'], id: string) => [string, import('./format.js').Format]} */
+const describeSignal = (load, id) =>
+  load.signals?.[id]?.share ? ['Permits and queue in use', percent] : (SIGNALS[id] ?? [id, num]);
+
+/** Names the signal that has filled the gateway or a pool. @param {Backpressure['load']} load */
+function worstSignal(load) {
+  if (load.level < 1 || !load.worst) return undefined;
+  const [label] = describeSignal(load, load.worst);
+  return [` The highest signal is “${label}”`, load.worst_pool && [', in pool ', name(load.worst_pool)], '.'];
+}
+
 /** @param {Backpressure} section */
 function load({ load, load_threshold: threshold }) {
-  const rows = Object.entries(SIGNALS).flatMap(([id, [label, format]]) => {
+  const rows = Object.keys(SIGNALS).flatMap(id => {
     const signal = load.signals?.[id];
+    const [label, format] = describeSignal(load, id);
     if (!signal?.known && !signal?.error) return [];
     const bar = signal.off ? t('span.why', 'off') : gauge({ used: signal.load, over: signal.load - 1, kind: 'noroom' });
     return t(
@@ -58,9 +70,10 @@ function load({ load, load_threshold: threshold }) {
     );
   });
   const level = t('strong', { class: load.level >= 1 && 'failed' }, percent(load.level));
+  const limit = !!threshold && ` (threshold: ${percent(threshold)})`;
   return [
     load.known
-      ? t('p', 'This gateway’s load is ', level, !!threshold && ` (threshold: ${percent(threshold)})`, '.')
+      ? t('p', 'This gateway’s load is ', level, limit, '.', worstSignal(load))
       : t('p.why', 'The load has no effect, because no setting depends on it.'),
     load.degraded?.length > 0 && t('p.noroom', `Turned off under load: ${load.degraded.join(', ')}.`),
     rows.length > 0 && table('signals', [t('th', 'Signal'), t('th.wide', 'Load'), t('th.num', 'Value')], rows),
@@ -84,7 +97,8 @@ function Queues({ item }) {
     heading('Pools'),
     t(
       'p.why',
-      'Demand is the permits that this gateway’s traffic needs. The forecast is its peak in the next ten minutes.',
+      'Shedding, tenants and shared permits cover all gateways. The other numbers are this gateway’s. ',
+      'Demand is the permits that its traffic needs, and the forecast is the peak in the next ten minutes.',
     ),
     loaded(useData('pools'), () =>
       pools.length
@@ -102,14 +116,13 @@ const byPriority = (counts, format) =>
 const queue = (pool, tenants, here) => {
   const { limit, in_flight, waiting } = permitsOf(pool);
   const queued = byPriority((pool.queue?.fleet ?? pool.queue)?.waiting_by_priority ?? {}, num);
-  const shed = Object.fromEntries(Object.entries(pool.queue?.shed ?? {}).map(([id, s]) => [id, s.probability]));
   const notes = [
     pool.problem && t('p', t(`strong.is.level${pool.level}`, pool.problem.text), '. ', prose(pool.problem.why)),
     queued && t('p.why', `Waiting by priority: ${queued}.`),
     pauseNote(pool),
     overloadNote(pool),
     sharing(pool),
-    tenants && t('details', { open: here || pool.level > 0 }, t('summary', 'Busiest tenants'), tenantTable(tenants)),
+    tenants && t('details', { open: here || pool.level > 0 }, t('summary', 'Tenants'), tenantTable(tenants)),
   ].filter(Boolean);
   return t(
     'tbody.pool',
@@ -120,7 +133,7 @@ const queue = (pool, tenants, here) => {
       t('td.bar', poolGauge(pool)),
       figure('In use', `${num(in_flight)} of ${num(limit)}`),
       figure('Waiting', num(waiting), waiting > 0 && 'noroom'),
-      figure('Shedding', byPriority(shed, percent) || '0%', Object.values(shed).some(Boolean) && 'noroom shed'),
+      figure('Shedding', byPriority(pool.shedding ?? {}, perSecond) || '0/s', pool.shedding && 'noroom shed'),
       figure('Demand', num(pool.demand)),
       figure('Forecast', num(pool.demand_forecast)),
     ),

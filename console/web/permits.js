@@ -1,6 +1,6 @@
 // How full is a pool, and which tenants get its work?
 import { name, prose, t, table } from './el.js';
-import { count, num, percent, span } from './format.js';
+import { count, num, percent, perSecond, span } from './format.js';
 import { gauge } from './gauge.js';
 
 /**
@@ -47,19 +47,27 @@ export function sharing({ seats, queue }) {
 /** @param {string} tenant a value of queue.by */
 export const tenantName = tenant => (tenant ? name(tenant, 'key') : t('span.why', 'no value'));
 
-/** @param {Tenant[]} tenants the heaviest first */
+/** Lists the most refused tenants first. Not every pool measures their work. @param {Tenant[]} tenants */
 export const tenantTable = tenants =>
   table(
     'tenants',
-    [t('th', 'Tenant'), t('th.wide', 'Recent work'), t('th.num', 'Share'), t('th.num', 'Permits')],
-    tenants.map(tenant =>
-      t(
-        'tr',
-        { key: tenant.name },
-        t('th', tenantName(tenant.name)),
-        t('td', gauge({ used: tenant.share })),
-        t('td.num', percent(tenant.share)),
-        t('td.num', num(tenant.permits)),
-      ),
-    ),
+    [
+      t('th', 'Tenant'),
+      t('th.wide', 'Recent work'),
+      ['Share', 'Permits', 'Waiting', 'Shed'].map(label => t('th.num', label)),
+    ],
+    tenants.toSorted((a, b) => (b.refused ?? 0) - (a.refused ?? 0)).map(tenantRow),
+  );
+
+/** @param {Tenant} tenant */
+const tenantRow = ({ name: id, share, permits, waiting = 0, refused = 0 }) =>
+  t(
+    'tr',
+    { key: id },
+    t('th', tenantName(id)),
+    t('td', permits > 0 && gauge({ used: share })),
+    t('td.num', permits > 0 ? percent(share) : '–'),
+    t('td.num', permits > 0 ? num(permits) : '–'),
+    t('td.num', num(waiting)),
+    t('td.num', { class: refused > 0 && 'noroom' }, perSecond(refused)),
   );

@@ -18,7 +18,7 @@ const FIRST_ROWS = 1000;
 const FAILING = 0.05;
 
 /** @param {Endpoint} e */
-export const isWell = e => e.state === 'healthy' && e.breaker === 'closed';
+export const isWell = e => e.verdict === 'healthy';
 
 /** @param {Endpoint} e */
 export const isOut = e => !isWell(e) && e.state !== 'draining';
@@ -138,7 +138,7 @@ function Servers({ pool, endpoints, length, here, admin }) {
 const endpointRow = (pool, e, admin) => {
   const retry = Date.parse(e.retry_at ?? '') - Date.now();
   const why = [e.reason && `: ${e.reason}`, retry > 0 && `; retrying in ${span(retry)}`];
-  const isHealthy = e.state === 'healthy';
+  const since = e.state === 'healthy' ? e.failing_since : e.since;
   const isClosed = e.breaker === 'closed';
   const where = [e.address !== e.name && e.address, e.zone].filter(Boolean).join(', ');
   return t(
@@ -148,8 +148,8 @@ const endpointRow = (pool, e, admin) => {
     t(
       'td.statecell',
       { class: isWell(e) && 'well' },
-      isHealthy ? 'healthy' : t('strong', { class: isOut(e) && 'failed' }, e.state),
-      t('span.why', !isHealthy && ` for ${age(e.since)}`, why),
+      isWell(e) ? 'healthy' : t('strong', { class: isOut(e) && 'failed' }, e.verdict),
+      t('span.why', !isWell(e) && since && ` for ${age(since)}`, why),
     ),
     t(
       'td.breaker',

@@ -40,7 +40,7 @@ function row(s) {
       act(toggle(s)),
     ),
     s.misfit ? t('p.failed', 'This gateway rejected the stored feature flag.') : t('p.why', terms),
-    isOn(s) && /\bload\b/.test(s.why) && t('p.noroom', sentence(s.why)),
+    s.by_load && t('p.noroom', sentence(s.why)),
   );
 }
 

@@ -22,6 +22,8 @@ function timeSpent(recent) {
 /** @param {Recent} recent */
 const unserved = recent =>
   [
+    recent.failed && t('span.failed', `${num(recent.failed)} failed`),
+    recent.shed && t('span.noroom', `${num(recent.shed)} shed`),
     recent.unanswered &&
       t('span.failed', `${num(recent.unanswered)} of ${num(recent.requests)} abandoned after a long wait`),
     recent.abandoned > recent.unanswered && `${num(recent.abandoned - recent.unanswered)} cancelled by clients`,

@@ -25,7 +25,7 @@ export function WhatIf({ policy }) {
     const simulate = () =>
       call('POST', `policies/${encodeURIComponent(policy.name)}/simulate`, { ...trial, minutes: 60 }).then(
         value => wanted && setReading({ value, changed }),
-        e => wanted && setReading({ error: sentence(e.message.replace(/^conflict: /, '')) }),
+        e => wanted && setReading({ error: sentence(e.message) }),
       );
     // The gateway runs one simulation at a time, so trials that are outdated by their turn are skipped.
     const timer = setTimeout(() => {

@@ -271,8 +271,9 @@ func (e *Explanation) follow(s *gateway.Snapshot, q *Question, visit *pool.Visit
 		c := s.Routes[step.Rule].Conf
 		if names := c.Match.Listeners; len(names) > 0 && !slices.Contains(names, r.Listener) {
 			step.Why = fmt.Sprintf("listener %s is not one of %s", r.Listener, strings.Join(names, ", "))
+			step.Field = ""
 		}
-		e.Considered = append(e.Considered, Rule{c.Name, step.Matched, whyNot(s, &c.Match, step.Why)})
+		e.Considered = append(e.Considered, Rule{c.Name, step.Matched, whyNot(s, &c.Match, step)})
 	}
 	var m gateway.Admission
 	proxies := func(l config.Listener) bool { return l.Name == q.Listener && l.Decide == "" }
@@ -468,13 +469,11 @@ func (e *Explanation) describeCaller(s *gateway.Snapshot, rt *gateway.Route, c *
 }
 
 // whyNot returns why a route did not match, without the secret that a header or parameter should have been.
-func whyNot(s *gateway.Snapshot, m *config.Match, why string) string {
-	kind, rest, _ := strings.Cut(why, " ")
-	name, rest, _ := strings.Cut(rest, " ")
-	if failure, _, quotes := strings.Cut(rest, `"`); quotes && kind != "method" && s.Rules.Secrets.Field(name) {
-		return fmt.Sprintf(`%s %s %s"[redacted]"`, kind, name, failure)
+func whyNot(s *gateway.Snapshot, m *config.Match, step route.Step) string {
+	if step.Field != "" && s.Rules.Secrets.Field(step.Field) {
+		return step.Redacted
 	}
-	return s.Rules.Secrets.Hider(m)(why)
+	return s.Rules.Secrets.Hider(m)(step.Why)
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -27,6 +27,7 @@ type SignalView struct {
 	Value float64 `json:"value" doc:"The measured value: seconds for queue_delay, requests for inflight, bytes per second for network, otherwise a fraction."`
 	Load  float64 `json:"load" doc:"The measured value as a fraction of its limit, where 1 means full capacity."`
 	Known bool    `json:"known" doc:"Whether the signal has a current measurement."`
+	Share bool    `json:"share,omitempty" doc:"Whether the value of inflight is a fraction of a pool's permits and queue, as it is unless a number is configured."`
 	Off   bool    `json:"off,omitempty" doc:"Whether the signal is only shown, and does not count toward the load."`
 	Error string  `json:"error,omitempty" doc:"Why the signal could not be measured."`
 }
@@ -72,6 +73,7 @@ func (v *View) add(l shaping.Load, pool string) {
 			continue
 		}
 		one := SignalView{Value: round3(p.Value), Load: round3(p.Load), Known: p.Known}
+		one.Share = s == shaping.InFlight && pool != wholeNode
 		if p.Err != nil && !p.Known && s != shaping.Endpoints { // see addEndpointProblems
 			one.Error = p.Err.Error()
 		}

@@ -52,6 +52,8 @@ type Activity struct {
 	Variant   uint64       `json:"-"` // of the policy, with the override that applies to the key
 	Seen      time.Time    `json:"-"` // of the last request that is known
 	Caller    quota.Caller `json:"-"` // of that request
+
+	LastRefused time.Time `json:"-"` // zero without a refusal in the last minute, and at older releases
 }
 
 // Remainder is the units that a bucket has left. It is negative, and null in JSON, if that is unknown.
@@ -101,6 +103,7 @@ func (s *Set) Activity(now mono.Time) (all []Activity) {
 		a.Rate1h = Rates(b.LastHour())
 		if b.Rate.Refused > 0 {
 			a.LimitedSince = b.LimitedSince().Wall().UTC().Truncate(time.Second)
+			a.LastRefused = b.LastRefused().Wall()
 		}
 		if !v.inStore() {
 			a.setLeft(v.peek(b.Key, 0, now))
@@ -212,6 +215,9 @@ type Tally struct {
 	Policy, Mode     string
 	Shared, Refuses  bool
 	Allowed, Refused uint64
+	IsStrict         bool
+	Queues           bool   // whether its action is queue
+	Departures       uint64 // clients that have left its queue
 	Lacks            string // the dimension for lack of which most recent requests skipped the policy, or ""
 }
 
@@ -222,9 +228,19 @@ func (s *Set) Tallies() []Tally {
 	for i, p := range s.policies {
 		allowed, refused := p.cell.Counts()
 		all[i] = Tally{Policy: p.Name, Mode: p.Mode, Shared: p.Scope != "local", Refuses: !p.soft, Allowed: allowed, Refused: refused}
+		all[i].IsStrict = p.Scope == "strict"
+		all[i].Queues = p.Action == "queue"
+		all[i].Departures = p.departures.Load()
 		if d, mostly := p.skips.Mostly(allowed+refused, now); mostly {
 			all[i].Lacks = s.rules.Dimensions[d].Name
 		}
 	}
 	return all
+}
+
+// CountDeparture counts a client that has left while it was waiting in a policy's queue.
+func (s *Set) CountDeparture(policy string) {
+	if p := s.byName[policy]; p != nil {
+		p.departures.Add(1)
+	}
 }

@@ -79,6 +79,8 @@ type policy struct {
 	cell  *telemetry.PolicyCell        // set by Install
 	tape  atomic.Pointer[traffic.Tape] // set by Install
 	skips skips.Counter                // started by Install
+
+	departures atomic.Uint64 // clients that have left its queue
 }
 
 // variant is a policy with the numbers of one override, or of none. It has its own buckets.

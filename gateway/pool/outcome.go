@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"time"
 
 	"weir/balancer"
 	"weir/config"
@@ -76,10 +77,32 @@ func (v *Visit) Report(r Result, response *http1.Head) {
 		v.lease.Endpoint().Value.(*endpoint).metrics.Observe(r.Status, took)
 	}
 	if r.Fault != NoFault {
+		v.noteRejection()
 		v.lease.Done(v.HeadAt)
 	} else if v.Pool.readsLoad {
 		v.observeHead(response)
 	}
+}
+
+// noteRejection records whether the failed attempt's endpoint has rejected the client certificate.
+func (v *Visit) noteRejection() {
+	if v.Result.Rejected {
+		v.lease.Endpoint().Value.(*endpoint).rejectedAt.Store(int64(v.HeadAt))
+		v.Pool.rejectedAt.Store(int64(v.HeadAt))
+	}
+}
+
+// rejectionCountsFor is how long a rejected certificate explains a pool's other failures.
+const rejectionCountsFor = 10 * time.Second
+
+// WasRejected reports whether the request has probably failed because an endpoint rejects the pool's client certificate.
+// A reset can overtake the TLS alert, and an open breaker makes no attempt, so a recent rejection in the pool counts too.
+func (v *Visit) WasRejected(now mono.Time) bool {
+	if v.Pool == nil {
+		return false
+	}
+	at := mono.Time(v.Pool.rejectedAt.Load())
+	return at != 0 && now.Sub(at) < rejectionCountsFor
 }
 
 // reportOutcome tells the balancer how the last attempt ended, and returns that.

@@ -85,6 +85,10 @@ type state struct {
 	liveCheck  atomic.Pointer[probe.Check]
 
 	preemptible preempt.List
+	crowd       crowd
+	callees     callees
+	asCallee    callee
+	rejectedAt  atomic.Int64 // mono.Time at which an endpoint last rejected the client certificate
 
 	pause          pause.State
 	pausedRequests atomic.Int64    // waiting for the pause to end
@@ -108,6 +112,8 @@ type endpoint struct {
 	conns   *upstream.Endpoint
 	metrics *telemetry.Endpoint
 	reports orca.Endpoint
+
+	rejectedAt atomic.Int64 // mono.Time at which it last rejected the client certificate
 }
 
 // attached returns a copy of s.endpoints.

@@ -228,6 +228,7 @@ func (r *Registry) bind(p *Pool, s *Set) (err error) {
 		gate, _, tunnels := p.sized(len(p.Conf.Endpoints))
 		p.state = &state{identity: id, gate: shaping.NewGate(gate), retries: r.hub.Retry(p.Name), queueWaits: r.hub.Queue(p.Name),
 			endpoints: map[uint64]*endpoint{}, pauseBegun: r.pauseBegun}
+		p.asCallee.name = p.Name
 		p.maxTunnels.Store(tunnels)
 		p.liveDial.Store(p.dial)
 		if p.Conf.Demo != nil {
@@ -330,6 +331,7 @@ func (r *Registry) install(p *Pool, now mono.Time) error {
 	p.pause.SetMax(p.longestPause())
 	p.load.ReadEndpointsFrom(p.utilizationSource())
 	p.load.Work.SetNaming(p.tenants.Naming)
+	p.crowd.setNaming(p.tenants.Naming)
 	p.balancer.SetDrains(p.drains)
 	p.applying.Lock()
 	p.active = p
@@ -414,6 +416,7 @@ func (r *Registry) Tick(now mono.Time) {
 			p.forecast.Step(r.Needs, "pool "+p.Name, p.gate, now)
 		}
 		p.measureDemand(r.Peaks, now)
+		p.crowd.tick(now)
 		p.mu.Lock()
 		for _, e := range p.endpoints {
 			e.conns.Expire(now)

@@ -26,6 +26,7 @@ type Result struct {
 
 	UploadEnd  mono.Time // when a streamed request body ended: 0 if there was none, and mono.Never if it had not ended
 	ClientLeft bool      // the client stopped waiting before the response began
+	Rejected   bool      // the endpoint rejected the pool's client certificate
 
 	rests  bool // the endpoint keeps asking to be left alone, and is rested
 	obeyed bool // it is a 429, and the pool has pause_on_429

@@ -19,6 +19,7 @@ type serviceCalls struct {
 	progress   servicecall.Progress
 	departures servicecall.Departures
 	names      servicecall.Names
+	held       heldCalls
 	alarmEnd   atomic.Int64 // mono.Time until which the clients of some pool are giving up
 }
 
@@ -104,6 +105,7 @@ func (p *Pool) kind() servicecall.Kind { return servicecall.Kind(p.nameHash | 1<
 
 // NoteServed counts a request that has got its response, for the clients of its pool and of its path group.
 func (v *Visit) NoteServed(group uint32) {
+	v.findCallee(v.HeadAt)
 	departures := &v.Pool.calls.departures
 	departures.Served(v.Pool.kind(), v.HeadAt)
 	departures.Served(servicecall.Kind(group), v.HeadAt)
@@ -111,6 +113,7 @@ func (v *Visit) NoteServed(group uint32) {
 
 // NoteGaveUp counts a client that has left or has run out of time, for its pool and for its path group.
 func (v *Visit) NoteGaveUp(group uint32, now mono.Time) {
+	v.findCallee(now)
 	calls := v.Pool.calls
 	calls.departures.Left(servicecall.Kind(group), now)
 	if end := calls.departures.Left(v.Pool.kind(), now); end != 0 {

@@ -38,6 +38,10 @@ type View struct {
 	Lookups        []LookupView   `json:"lookups,omitempty" doc:"The latest DNS or service discovery lookups."`
 	Pause          *PauseView     `json:"pause,omitempty" doc:"The pause that the pool's servers have asked for with a 429. Present only while it lasts."`
 
+	Down     bool               `json:"down" doc:"Whether every endpoint is down, unhealthy or ejected, apart from drained ones. The alert pool_down has the same condition."`
+	WaitsFor string             `json:"waits_for,omitempty" doc:"The full pool at which this pool's own calls have recently waited. Requires service_calls."`
+	Shedding map[string]float64 `json:"shedding,omitempty" doc:"The requests per second that all gateways have shed for any reason over about ten seconds, by priority. Omits priorities without any."` // set by the caller
+
 	Recent *responses.View `json:"recent,omitempty" doc:"What clients got on all gateways in the last 30 seconds. Omitted if there were no requests."` // set by the caller
 }
 
@@ -77,6 +81,9 @@ type EndpointView struct {
 
 	ServerErrors uint64 `json:"server_errors" doc:"The number of attempts that got a server error which is not counted in failures, such as a 500."`
 
+	Verdict      string    `json:"verdict" doc:"The endpoint's condition in one word. It equals state, unless a healthy endpoint is down (its recent requests have all failed) or recovering (its breaker has not closed yet)."`
+	FailingSince time.Time `json:"failing_since,omitzero" doc:"When the endpoint began to fail. Omitted after a good response."`
+
 	Reason  string    `json:"reason,omitempty" doc:"Why the endpoint is unavailable."`
 	RetryAt time.Time `json:"retry_at,omitzero" doc:"When the endpoint can receive requests again after an open breaker, an ejection or a requested pause."`
 	Rate1m  *Rates    `json:"rate_1m,omitempty" doc:"The attempt and failure rates over the last minute."` // set by the caller
@@ -113,6 +120,9 @@ type QueueView struct {
 	Tenants   []TenantView                 `json:"tenants,omitempty" doc:"Up to 8 tenants, busiest first. Tracked only if the scope is cluster or fair shares are measured by time."`
 
 	Utilization float64 `json:"-"` // what the endpoints report, if the pool sheds because of it
+
+	ShedTotal map[string]uint64 `json:"-"` // requests shed for any reason, by priority
+	Crowd     CrowdView         `json:"-"`
 }
 
 // each maps the pools of s. It never returns nil, so that JSON shows a list.
@@ -148,21 +158,38 @@ func (p *Pool) view() View {
 		Waiting: q.Waiting, Tunnels: int(p.tunnels.Load()), MaxTunnels: int(p.maxTunnels.Load()), Queue: q, Endpoints: make([]EndpointView, 0, len(s.Endpoints))}
 	needed := p.demandStats()
 	v.Demand, v.DemandForecast = needed.Permits, needed.Forecast
-	v.Pause = p.pauseView(mono.Now())
+	now := mono.Now()
+	v.Pause = p.pauseView(now)
+	v.Down = s.IsDown()
+	v.WaitsFor = p.callees.latest(now)
 	for _, l := range s.Lookups {
 		v.Lookups = append(v.Lookups, LookupView(l))
 	}
-	for i, e := range s.Endpoints {
-		v.Endpoints = append(v.Endpoints, EndpointView{Name: e.Name, Address: e.Address, Zone: e.Zone, Weight: e.Weight, State: e.State,
-			Since: e.Since.Wall().UTC().Format(time.RFC3339), Breaker: e.BreakerState, InFlight: e.InFlight, Tunnels: e.Tunnels,
-			EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults, ServerErrors: e.ServerErrors,
-			Reason: e.Reason})
-		if e.RetryAt != 0 {
-			v.Endpoints[i].RetryAt = e.RetryAt.Wall().UTC().Truncate(time.Millisecond)
-		}
-		if a := attached[e.ID]; a != nil {
-			v.Endpoints[i].Idle = a.conns.Idle()
-		}
+	for i := range s.Endpoints {
+		v.Endpoints = append(v.Endpoints, endpointView(&s.Endpoints[i], attached[s.Endpoints[i].ID]))
+	}
+	return v
+}
+
+// endpointView describes an endpoint. attached may be nil.
+func endpointView(e *balancer.EndpointStats, attached *endpoint) EndpointView {
+	v := EndpointView{Name: e.Name, Address: e.Address, Zone: e.Zone, Weight: e.Weight, State: e.State, Verdict: e.Verdict,
+		Since: e.Since.Wall().UTC().Format(time.RFC3339), Breaker: e.BreakerState, InFlight: e.InFlight, Tunnels: e.Tunnels,
+		EWMAms: float64(e.EWMA.Microseconds()) / 1000, Requests: e.Leases, Failures: e.Failures + e.Faults, ServerErrors: e.ServerErrors,
+		Reason: e.Reason}
+	if e.RetryAt != 0 {
+		v.RetryAt = e.RetryAt.Wall().UTC().Truncate(time.Millisecond)
+	}
+	if e.FailingSince != 0 {
+		v.FailingSince = e.FailingSince.Wall().UTC().Truncate(time.Second)
+	}
+	if attached == nil {
+		return v
+	}
+	v.Idle = attached.conns.Idle()
+	rejectedLast := e.FailedAt != 0 && mono.Time(attached.rejectedAt.Load()) >= e.FailedAt
+	if rejectedLast && balancer.IsOut(e.Verdict) {
+		v.Reason = "the endpoint rejects the pool's client certificate: check tls.cert"
 	}
 	return v
 }
@@ -178,6 +205,7 @@ func (p *Pool) queueView() QueueView {
 	v.WaitMS = float64(p.gate.Wait(mono.Now()).Microseconds()) / 1000
 	v.Load, v.Shed = p.load.View()
 	p.addSharing(&v)
+	p.crowd.addTo(&v)
 	if p.tuning != nil {
 		v.Overload = overloadView(p.gate.Overload(), &v, p.tuning.Max)
 	}
@@ -232,6 +260,7 @@ type Explained struct {
 type ExplainedEndpoint struct {
 	Endpoint string `json:"endpoint" doc:"The endpoint's name."`
 	State    string `json:"state" doc:"The endpoint's state: healthy, unhealthy, ejected, draining or resting."`
+	Verdict  string `json:"verdict" doc:"The endpoint's condition in one word, as in GET /api/v1/pools."`
 	Breaker  string `json:"breaker" doc:"The state of the circuit breaker: closed, open or half_open."`
 	InFlight int64  `json:"in_flight" doc:"The number of requests in flight, excluding tunnels."`
 	Tunnels  int64  `json:"tunnels" doc:"The number of open tunnels, such as WebSockets."`
@@ -259,11 +288,14 @@ type ExplainedCall struct {
 
 // Explain says what p would do with the request, and what Lease would answer. It takes nothing. SetDeadline comes first.
 func (v *Visit) Explain(p *Pool, hasFallback bool) (Explained, verdict.Verdict) {
-	r, class, s := v.Request, p.tenants.Class(v.Request), p.view()
+	r, s := v.Request, p.view()
+	class := p.tenants.Class(r)
 	e := Explained{Pool: s.Name, Healthy: s.Healthy, Panic: s.Panic, InUse: s.InUse, Seats: s.Seats, Waiting: s.Waiting,
 		Tunnels: s.Tunnels, MaxTunnels: s.MaxTunnels, Endpoints: []ExplainedEndpoint{}, Pause: s.Pause}
 	for _, ep := range s.Endpoints {
-		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{ep.Name, ep.State, ep.Breaker, ep.InFlight, ep.Tunnels})
+		e.Endpoints = append(e.Endpoints, ExplainedEndpoint{
+			Endpoint: ep.Name, State: ep.State, Verdict: ep.Verdict, Breaker: ep.Breaker, InFlight: ep.InFlight, Tunnels: ep.Tunnels,
+		})
 	}
 	f, refused := p.previewQueue(r, class)
 	e.Queue = ExplainedQueue{Priority: r.Priority.String(), Shed: p.load.Odds(class), AtOnce: f.AtOnce, Before: f.Position,

@@ -23,6 +23,7 @@ type FleetView struct {
 	DelayMS     float64        `json:"delay_ms" doc:"The shortest recent wait in the queue, in milliseconds."`
 	Problems    []string       `json:"problems,omitempty" doc:"Why some gateways are not sharing the concurrency limit, and how to fix it."`
 	Upgrading   []string       `json:"-"` // those of Problems that are about an older version
+	Culprits    []string       `json:"-"` // the gateway that each of Problems is about
 }
 
 // TenantView is the recent work of one value of queue.by.
@@ -30,6 +31,8 @@ type TenantView struct {
 	Name    string  `json:"name" doc:"The tenant's value for queue.by, hashed if it is secret. Empty for requests without a value."`
 	Share   float64 `json:"share" doc:"The tenant's share of the pool's recent concurrency, from 0 to 1."`
 	Permits float64 `json:"permits" doc:"The tenant's recent average number of concurrent requests."`
+	Waiting float64 `json:"waiting,omitempty" doc:"The tenant's recent average number of queued requests, on all gateways. Present only in the status."`
+	Refused float64 `json:"refused,omitempty" doc:"The tenant's recent requests per second that were shed for any reason, on all gateways. Present only in the status."`
 	Flow    uint64  `json:"-"` // the same at all gateways, which the hash of a secret value may not be
 }
 
@@ -59,6 +62,7 @@ func (p *Pool) addSharing(v *QueueView) {
 	v.Fleet = &FleetView{Depth: map[string]int{}}
 	for _, problem := range shared.Problems() {
 		v.Fleet.Problems = append(v.Fleet.Problems, problem.Text)
+		v.Fleet.Culprits = append(v.Fleet.Culprits, problem.Peer)
 		if problem.Older {
 			v.Fleet.Upgrading = append(v.Fleet.Upgrading, problem.Text)
 		}

@@ -84,6 +84,8 @@ func (v *Visit) Enter(p *Pool, sheddable bool) verdict.Verdict {
 			return !slices.Contains(p.gate.Overload().Exempt, v.Route) && p.load.Crowds(p.tenants.Class(v.Request))
 		}
 		if retry, shed := p.load.ShedBy(v.sheddingRolls(), load.Band(v.Request.Priority), crowds); shed {
+			v.noteHeldCall(v.Begun)
+			v.noteRefusedCall(v.Begun)
 			return verdict.Verdict{Reason: verdict.Shed, Retry: retry, Detail: "the service is overloaded " +
 				"and is serving higher-priority requests first"}
 		}
@@ -175,12 +177,10 @@ func (v *Visit) takeMeasuredSeat() verdict.Verdict {
 
 // beginWork counts the request as its tenant's work.
 func (v *Visit) beginWork(class shaping.Class) {
-	p, r := v.Pool, v.Request
-	hold, isNew := p.load.Work.Begin(class, v.Begun)
+	hold, isNew := v.Pool.load.Work.Begin(class, v.Begun)
 	v.work = hold
 	if isNew {
-		r.Scratch = p.appendTenant(r.Scratch[:0], r)
-		hold.Name(r.Scratch)
+		hold.Name(v.tenantName())
 	}
 }
 

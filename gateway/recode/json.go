@@ -15,7 +15,7 @@ import (
 )
 
 // NoRoom refuses a request for whose JSON there is no memory.
-var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Detail: "too many bodies are being processed: node.json_memory is exhausted", Close: true}
+var NoRoom = verdict.Verdict{Reason: verdict.QueueFull, Cause: verdict.ShortOfJSONMemory, Detail: "too many bodies are being processed: node.json_memory is exhausted", Close: true}
 
 // TooLarge refuses a request whose JSON has more bytes than bound.
 func TooLarge(bound int64) verdict.Verdict {

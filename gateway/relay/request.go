@@ -101,6 +101,7 @@ type Outcome struct {
 	Code          grpc.Code      // likewise
 	WebCode       grpc.Code      // of an endpoint's gRPC-Web response
 	Reason        verdict.Reason // why the client did not get its pool's whole response
+	Cause         verdict.Cause  // finer reason, or 0
 	WentIdle      bool           // a stream that had begun reached its idle timeout or lifetime
 	Failure       string         // who broke the response off, and why
 	ConnectTime   time.Duration  // how long the last attempt waited for a new connection
@@ -296,7 +297,7 @@ func (r *Relay) attempt(e *upstream.Endpoint) pool.Result {
 		}
 	}
 	r.ConnectTime = mono.Now().Sub(r.Visit.Begun)
-	result := pool.Result{Fault: pool.FaultConnect, Error: err.Error()}
+	result := pool.Result{Fault: pool.FaultConnect, Error: err.Error(), Rejected: upstream.RejectsCertificate(err)}
 	if system.IsOutOfFiles(err) {
 		result.Fault = pool.FaultNoFiles
 	} else if errors.Is(err, upstream.ErrNoTunnel) {
@@ -357,7 +358,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 		u.ReadBy(v.HeadDue(v.Begun, v.Due))
 	}
 	if err != nil {
-		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error()}, err
+		return pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error(), Rejected: upstream.RejectsCertificate(err)}, err
 	}
 	if freesBody {
 		r.freeSentBody()
@@ -429,6 +430,7 @@ func (r *Relay) roundTrip() (pool.Result, error) {
 // failed ends an attempt that got no response, and says whose fault that is.
 func (r *Relay) failed(err error) (pool.Result, error) {
 	result := pool.Result{Fault: pool.FaultReset, Sent: true, Error: err.Error(), UploadEnd: r.upload.end()}
+	result.Rejected = upstream.RejectsCertificate(err)
 	switch _, malformed := errors.AsType[http1.Fault](err); {
 	case malformed, err == errInterims, err == errSwitched:
 		result.Fault = pool.FaultProtocol

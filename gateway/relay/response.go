@@ -239,7 +239,7 @@ func (r *Relay) sendStream(filter *modelapi.UsageFilter) {
 // lostPermit is the verdict on a stream that has lost its permit, by the cause.
 var lostPermit = [...]verdict.Verdict{
 	tunnel.Revoked: {Reason: verdict.Forbidden, Detail: "the caller no longer has access to this route", Close: true},
-	tunnel.Blocked: {Reason: verdict.Blocked, Detail: "the operator has blocked this request", Close: true},
+	tunnel.Blocked: {Reason: verdict.Blocked, Cause: verdict.OnBlockList, Detail: "the operator has blocked this request", Close: true},
 }
 
 // sendLast sends the piece that completes a response of known length. As in finish, the bill comes first.
@@ -450,6 +450,13 @@ func (r *Relay) sent(err error) bool {
 	return err == nil
 }
 
+// endBy records the verdict that has ended a response early.
+func (o *Outcome) endBy(v verdict.Verdict) {
+	o.Reason = v.Reason
+	o.Cause = v.Cause
+	o.Failure = v.EndedBy()
+}
+
 // cut ends a response that can't be completed, and notes who is to blame.
 func (r *Relay) cut(err error, byClient bool) {
 	whole := r.conn == nil // The bill has seen all of a stored response.
@@ -460,12 +467,12 @@ func (r *Relay) cut(err error, byClient bool) {
 	case r.permit.Lost() != tunnel.NotEnded:
 		r.Ended = r.permit.Lost()
 		v := lostPermit[r.Ended]
-		r.Reason, r.Failure = v.Reason, v.EndedBy()
+		r.endBy(v)
 	case r.held.starved:
 		r.Bill.Ending = cmp.Or(r.Bill.Ending, cost.ClientLeft) // Reading slowly must not make a call free.
-		r.Reason, r.Failure = verdict.NoMemory.Reason, "gateway: "+verdict.NoMemory.Detail
+		r.endBy(verdict.NoMemory)
 	case wrong.Refuses() && (err == errClientLeft || errors.Is(err, conn.ErrAborted)): // the request body broke off first
-		r.Reason, r.Failure = wrong.Reason, wrong.EndedBy()
+		r.endBy(wrong)
 	case err == client.ErrSilent, err == client.ErrTooSlow:
 		r.Reason, r.Failure = verdict.RequestTimeout, "gateway: "+err.Error()
 	case byClient && r.Client.CutOff():

@@ -11,6 +11,10 @@ type Step struct {
 	Rule    int
 	Matched bool
 	Why     string // what did not hold; "" if Matched
+
+	// These are set if Why quotes the value that a header or parameter should have had.
+	Field    string // name of the header or parameter
+	Redacted string // Why without that value
 }
 
 // Explain lists the rules that match h's host and path, up to the winning one, each with its first failed condition. It is a linear
@@ -23,9 +27,10 @@ func (t *Table) Explain(h Head) []Step {
 		if !r.hasHost(host) || !r.path.matches(path) {
 			continue
 		}
-		why := r.refuses(h)
-		steps = append(steps, Step{Rule: i, Matched: why == "", Why: why})
-		if why == "" {
+		step := r.try(h)
+		step.Rule = i
+		steps = append(steps, step)
+		if step.Matched {
 			break
 		}
 	}
@@ -58,40 +63,43 @@ func (p *pattern) matches(path string) bool {
 	return true
 }
 
-// refuses returns the first condition besides hosts and path that h does not meet, or "".
-func (r *rule) refuses(h Head) string {
+// try describes the first condition besides hosts and path that h does not meet, if any.
+func (r *rule) try(h Head) Step {
 	if len(r.methods) > 0 && !slices.Contains(r.methods, h.Method()) {
-		return fmt.Sprintf("method %q is not one of %s", h.Method(), strings.Join(r.methods, ", "))
+		return Step{Why: fmt.Sprintf("method %q is not one of %s", h.Method(), strings.Join(r.methods, ", "))}
 	}
 	for i := range r.headers {
 		v, ok := h.Header(r.headers[i].name)
-		if why := r.headers[i].refuses(v, ok); why != "" {
-			return "header " + why
+		if step := r.headers[i].try("header", v, ok); !step.Matched {
+			return step
 		}
 	}
 	for i := range r.query {
 		v, ok := h.Query(r.query[i].name)
-		if why := r.query[i].refuses(v, ok); why != "" {
-			return "query " + why
+		if step := r.query[i].try("query", v, ok); !step.Matched {
+			return step
 		}
 	}
 	if r.when != nil && !r.when(h) {
-		return "the `when` condition is false"
+		return Step{Why: "the `when` condition is false"}
 	}
-	return ""
+	return Step{Matched: true}
 }
 
-// refuses does not show the value, which may be a secret.
-func (f *field) refuses(value string, ok bool) string {
-	switch {
-	case !ok:
-		return f.name + " is missing"
-	case f.accepts(value):
-		return ""
-	case f.re != nil:
-		return fmt.Sprintf("%s does not match %q", f.name, f.re)
+// try does not show the request's value, which may be a secret. kind is header or query.
+func (f *field) try(kind, value string, ok bool) Step {
+	if !ok {
+		return Step{Why: kind + " " + f.name + " is missing"}
 	}
-	return fmt.Sprintf("%s is not %q", f.name, f.value)
+	if f.accepts(value) {
+		return Step{Matched: true}
+	}
+	failure, wanted := "is not", f.value
+	if f.re != nil {
+		failure, wanted = "does not match", f.re.String()
+	}
+	describe := func(wanted string) string { return fmt.Sprintf("%s %s %s %q", kind, f.name, failure, wanted) }
+	return Step{Why: describe(wanted), Field: f.name, Redacted: describe("[redacted]")}
 }
 
 // Covers reports whether the rule broad matches every request that the rule narrow does, leaving When aside.

@@ -12,27 +12,29 @@ import (
 type State struct {
 	On  bool   `json:"on" doc:"Whether the feature flag is on for this client."`
 	Why string `json:"why" doc:"Why the feature flag is on or off."`
+
+	ByLoad bool `json:"by_load,omitempty" doc:"Whether the feature flag is off because the load has reached off_above."`
 }
 
 // state explains what Decide does. An empty route stands for any of the switch's routes.
 func (t *toggle) state(route, caller string) State {
 	switch {
 	case t.State != "on":
-		return State{false, "the flag is turned off"}
+		return State{Why: "the flag is turned off"}
 	case route != "" && !t.covers(route):
-		return State{false, "not enabled for this route"}
+		return State{Why: "not enabled for this route"}
 	case t.load.off.Load():
-		return State{false, fmt.Sprintf("load reached %g", float64(t.OffAbove))}
+		return State{Why: fmt.Sprintf("load reached %g", float64(t.OffAbove)), ByLoad: true}
 	case t.Share == 1:
-		return State{true, "enabled for every caller"}
+		return State{On: true, Why: "enabled for every caller"}
 	case t.Share == 0:
-		return State{false, "the rollout is at 0%"}
+		return State{Why: "the rollout is at 0%"}
 	case caller == "":
-		return State{false, fmt.Sprintf("the %v rollout requires a value for %s", t.Share, t.By)}
+		return State{Why: fmt.Sprintf("the %v rollout requires a value for %s", t.Share, t.By)}
 	case t.includes(caller):
-		return State{true, fmt.Sprintf("this %s is in the %v rollout", t.By, t.Share)}
+		return State{On: true, Why: fmt.Sprintf("this %s is in the %v rollout", t.By, t.Share)}
 	}
-	return State{false, fmt.Sprintf("this %s is outside the %v rollout", t.By, t.Share)}
+	return State{Why: fmt.Sprintf("this %s is outside the %v rollout", t.By, t.Share)}
 }
 
 // States evaluates every switch for a caller with those values of dimensions. The error names an unknown dimension.

@@ -91,12 +91,25 @@ func (r Reason) Title() string { return table[r].title }
 // Verdict says why the gateway answers a request itself. The zero value is Pass.
 type Verdict struct {
 	Reason Reason
+	Cause  Cause         // finer reason, or 0
 	Close  bool          // the connection can't be used again
 	Status int           // 0: the reason's usual one
 	Detail string        // for people; never holds a secret, or a client's bytes unescaped
 	Limit  *Limit        // Limited: the limit that refused
 	Retry  time.Duration // Limited, Paused, Shed, QueueFull, QueueTimeout, BreakerOpen: when to come back; may be limiter.Never or limiter.Unknown
 }
+
+// Cause tells apart the refusals that share a Reason.
+type Cause uint8
+
+// The causes.
+const (
+	ShortOfMemory     Cause = iota + 1 // QueueFull
+	ShortOfJSONMemory                  // QueueFull
+	ShortOfFiles                       // QueueFull
+	OnBlockList                        // Blocked, by a block instead of an address list
+	Unrouted                           // NoRoute, because no route matches
+)
 
 // Limit describes a limit to the clients that it refuses.
 type Limit struct {
@@ -211,7 +224,7 @@ func (v Verdict) RetryWait() (wait, spread time.Duration, ok bool) {
 func RoundUp(d, unit time.Duration) int64 { return int64((d + unit - 1) / unit) }
 
 // NoMemory refuses a request for which the gateway has no memory.
-var NoMemory = Verdict{Reason: QueueFull, Detail: "the gateway is short of memory, because too many requests are waiting for this pool or its clients"}
+var NoMemory = Verdict{Reason: QueueFull, Cause: ShortOfMemory, Detail: "the gateway is short of memory, because too many requests are waiting for this pool or its clients"}
 
 // NoFiles refuses a request for which the gateway can't open a connection. It frees the client's connection too.
-var NoFiles = Verdict{Reason: QueueFull, Detail: "the gateway is short of open files", Close: true}
+var NoFiles = Verdict{Reason: QueueFull, Cause: ShortOfFiles, Detail: "the gateway is short of open files", Close: true}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"weir/analytics"
 	"weir/config"
@@ -29,6 +30,8 @@ type Problem struct {
 	Status int            `json:"status" doc:"The HTTP status code."`
 	Detail string         `json:"detail,omitempty" doc:"A description of what went wrong."`
 	Faults []config.Fault `json:"faults,omitempty" doc:"The validation errors, each with its location."`
+
+	Message string `json:"message,omitempty" doc:"The detail for someone who fills in a form, without the error's class, positions in the body, and advice about other API calls. Omitted if that changes nothing."`
 
 	// A 412 shows what the other writer did.
 	ETag    string          `json:"etag,omitempty" doc:"The resource's current ETag. Present only in a 412 response."`
@@ -86,6 +89,7 @@ func ProblemOf(err error) *Problem {
 		p.Status = http.StatusBadRequest
 	case errors.Is(err, ErrConflict):
 		p.Status = http.StatusConflict
+		p.Message = conflictMessage(err)
 	case errors.Is(err, ErrPrecondition):
 		p.Status = http.StatusPreconditionFailed
 		p.showOtherWriter(err)
@@ -104,8 +108,29 @@ func ProblemOf(err error) *Problem {
 		p.Status = http.StatusUnprocessableEntity
 		p.Detail = brief(err)
 		p.Faults = faults
+		p.Message = faultsMessage(faults)
 	}
 	return p
+}
+
+func conflictMessage(err error) string {
+	if taken, ok := errors.AsType[*overlay.TakenError](err); ok {
+		return taken.Message()
+	}
+	return strings.TrimPrefix(err.Error(), ErrConflict.Error()+": ")
+}
+
+// faultsMessage is like brief, but leaves out the position.
+func faultsMessage(faults config.Faults) string {
+	if len(faults) == 0 {
+		return ""
+	}
+	first := faults[0]
+	first.File = ""
+	if strings.HasPrefix(first.Message, first.Path) {
+		first.Path = ""
+	}
+	return brief(append(config.Faults{first}, faults[1:]...))
 }
 
 func (p *Problem) showOtherWriter(err error) {

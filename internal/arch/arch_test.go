@@ -60,6 +60,8 @@ var floors = map[string][]string{
 	"internal/files/textfile":       {},
 	"internal/base/suggest":         {},
 	"internal/observe/event":        {},
+	"internal/observe/finding":      {},
+	"internal/settings/faultkind":   {},
 	"internal/remote/failover":      {},
 	"internal/remote/postgres":      {"internal/base/system", "internal/remote/failover", "internal/remote/outbound", "github.com/jackc/pgx/v5"},
 	"internal/fleet/rpc":            {},
@@ -174,7 +176,7 @@ var floors = map[string][]string{
 	"events/kafka":   {"internal/...", "github.com/twmb/franz-go"},
 	"events/webhook": {"internal/..."},
 
-	"overview": {"internal/observe/latency", "internal/observe/sink", "internal/observe/outcome", "internal/observe/responses", "internal/customer", "internal/capacity/overload", "internal/base/printable", "internal/fleet/rpc", "internal/base/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
+	"overview": {"balancer", "internal/observe/latency", "internal/observe/finding", "internal/observe/outcome", "internal/observe/responses", "internal/customer", "internal/capacity/overload", "internal/base/printable", "internal/fleet/rpc", "internal/base/mono", "alerts", "analytics/outlook", "fleet", "gateway/...", "limiter", "telemetry"},
 
 	"alerts":          {"internal/...", "store"},
 	"alerts/receiver": {"internal/...", "alerts", "events/webhook"},
@@ -200,9 +202,9 @@ var floors = map[string][]string{
 	"fleet":                      {"internal/...", "limiter", "cluster", "config", "gateway", "gateway/load", "gateway/policy", "gateway/pool", "gateway/quota", "telemetry"},
 	"app/internal/component":     {"internal/api", "internal/base/backoff", "app/internal/systemd", "config", "telemetry"},
 	"app/internal/component/...": {"internal/...", "app/internal/systemd", "app/internal/secretwatch", "app/internal/configsecret", "internal/billing/archive", "internal/match/blocklist", "internal/billing", "internal/api", "internal/billing/proof", "internal/billing/handover", "internal/api/server", "app/internal/component/...", "alerts/...", "analytics/...", "balancer", "config", "control/...", "events/...", "fleet", "gateway/...", "limiter", "overlay", "overview", "shaping", "simulate/...", "store", "strict", "telemetry/...", "tls", "usage/...", "golang.org/x"},
-	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "telemetry", "tls", "usage/report"},
+	"app/internal/alertrules":    {"internal/...", "app/internal/secretwatch", "internal/api", "internal/billing", "alerts", "analytics/...", "balancer", "config", "events", "fleet", "gateway", "gateway/pace", "gateway/pool", "gateway/verdict", "overview", "telemetry", "tls", "usage/report"},
 
-	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "telemetry", "usage/report"},
+	"app":  {"app/internal/systemd", "app/internal/configsecret", "internal/remote/kubeapi", "app/internal/alertrules", "internal/api", "app/internal/component/...", "config", "fleet", "gateway", "gateway/explain", "overview", "telemetry", "usage/report"},
 	"demo": {"internal/base/system", "internal/api", "loadgen"},
 	"cli":  {"cli/internal/confdiff", "alerts", "analytics/...", "internal/...", "internal/billing/archive", "internal/match/blocklist", "internal/api", "admin", "app", "cluster", "config", "control", "control/pglog", "usage/pgbooks", "demo", "overlay", "overview", "gateway/explain", "gateway/load", "gateway/pace", "gateway/policy", "gateway/pool", "loadgen", "simulate", "store", "tls", "usage/invoice", "usage/report", "github.com/spf13/cobra", "github.com/spf13/pflag"},
 	"":     {"cli", "internal/base/release"},

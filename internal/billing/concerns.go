@@ -12,7 +12,7 @@ const wholeFleet = "the fleet"
 // concerns are what an operator is told without asking for an invoice.
 type concerns struct {
 	warnings []string
-	gaps     []report.Gap // each is also a warning
+	gaps     []report.Gap
 }
 
 func (c *concerns) warn(text string) { c.warnings = append(c.warnings, "invoices: "+text) }
@@ -20,24 +20,31 @@ func (c *concerns) warn(text string) { c.warnings = append(c.warnings, "invoices
 func (c *concerns) addGap(f finding) {
 	g := report.Gap{Gateway: wholeFleet, Kind: f.Kind, Detail: f.Detail, Fix: f.fix}
 	c.gaps = append(c.gaps, g)
-	c.warnings = append(c.warnings, Describe(g))
 }
 
-// Warnings returns what makes an open month's sum wrong, and what is amiss with the closed ones. It does not wait.
+// GapWarnings describes the Gaps.
+func (b *Biller) GapWarnings() (all []string) {
+	for _, g := range b.Gaps() {
+		all = append(all, Describe(g))
+	}
+	return all
+}
+
+// Warnings returns what else is wrong with the open and the closed months. It does not wait.
 func (b *Biller) Warnings() []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Concat(b.doubts.warnings, b.troubles.warnings)
 }
 
-// Gaps returns the warnings that mean a wrong sum. It does not wait.
+// Gaps returns what makes a sum wrong. It does not wait.
 func (b *Biller) Gaps() []report.Gap {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.Concat(b.doubts.gaps, b.troubles.gaps)
 }
 
-// Describe returns any gap in the words of its warning. An alert that uses them is shown in place of the warning.
+// Describe returns any gap in words.
 func Describe(g report.Gap) string {
 	if g.Gateway != wholeFleet {
 		return g.String()

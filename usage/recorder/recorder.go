@@ -165,17 +165,28 @@ func (r *Recorder) Warnings() []string {
 
 // warnings also reports whether any of them is about the last minute.
 func (r *Recorder) warnings() (all []string, fresh bool) {
-	all = r.JournalWarnings()
+	journal := r.JournalWarnings()
+	overflow, isRecent := r.overflowWarnings()
+	return append(journal, overflow...), len(journal) > 0 || isRecent
+}
+
+// OverflowWarnings returns the warnings that JournalWarnings leaves out.
+func (r *Recorder) OverflowWarnings() []string {
+	all, _ := r.overflowWarnings()
+	return all
+}
+
+func (r *Recorder) overflowWarnings() (all []string, isRecent bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if _, n := r.options.Meter.Stats(); n > r.overflow {
 		r.overflow, r.overflowAt = n, time.Now()
 	}
-	if fresh = len(all) > 0 || time.Since(r.overflowAt) < warnEvery; time.Since(r.overflowAt) < warnFor {
+	if time.Since(r.overflowAt) < warnFor {
 		all = append(all, fmt.Sprintf("weir counted %s as %s because there are too many billing accounts: "+
 			"check usage.by, or raise usage.payers", printable.Count(r.overflow, "request"), usage.Overflow))
 	}
-	return all, fresh
+	return all, time.Since(r.overflowAt) < warnEvery
 }
 
 // Close flushes for the last time and returns within patience. The sinks get part of that time to take what is left.

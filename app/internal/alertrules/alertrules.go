@@ -20,7 +20,9 @@ import (
 	"weir/internal/api"
 	"weir/internal/base/mono"
 	"weir/internal/base/printable"
+	"weir/internal/observe/finding"
 	"weir/internal/observe/sink"
+	"weir/overview"
 	"weir/telemetry"
 	"weir/tls"
 	"weir/usage/report"
@@ -38,6 +40,7 @@ type Sources struct {
 	Gateway      *gateway.Gateway
 	Fleet        *fleet.Fleet
 	Forecasts    *outlook.Outlook
+	OverLimit    func() []overview.Key // this gateway's keys that are over their limits
 	Anomalies    func() []analytics.Anomaly
 	ControlStore func() api.ControlGateway
 	Secrets      func() []secretwatch.Problem
@@ -71,7 +74,7 @@ func (r *Rules) Conditions() []alerts.Condition {
 	conf := r.from.Conf()
 	r.found = nil
 	r.pools(conf.Alerts.After)
-	r.routes(r.from.Gateway.Unserved(), conf.Alerts.After)
+	r.routes(r.from.Gateway.Diagnoses(), conf.Alerts.After)
 	r.tokenKeys(conf.Alerts.After)
 	r.authSources(conf.Alerts.After)
 	r.redis(conf)
@@ -86,14 +89,22 @@ func (r *Rules) Conditions() []alerts.Condition {
 	r.gaps(conf.Alerts.After, r.from.Fleet.Lost(), r.from.Fleet.Running(), time.Now())
 	r.certificates(conf)
 	r.quotas(r.from.Forecasts.AtRisk(), conf)
+	r.exceededLimits(conf, time.Now())
 	r.analytics()
 	r.reloads(conf.Node.Name, conf.Alerts.After)
 	return append(r.found, r.from.Drift()...)
 }
 
-func (r *Rules) add(kind, severity string, after time.Duration, labels alerts.Labels, format string, args ...any) {
-	summary := fmt.Sprintf(format, args...)
-	r.found = append(r.found, alerts.Condition{Kind: kind, Severity: severity, After: after, Labels: labels, Summary: summary})
+// add records a condition that alerts once it has held for after. The result is valid until the next call.
+func (r *Rules) add(kind *finding.Kind, after time.Duration, labels alerts.Labels, format string, args ...any) *alerts.Condition {
+	r.found = append(r.found, alerts.Condition{
+		Kind:     kind.Name,
+		Severity: kind.AlertSeverity(),
+		After:    after,
+		Labels:   kind.Label(labels),
+		Summary:  fmt.Sprintf(format, args...),
+	})
+	return &r.found[len(r.found)-1]
 }
 
 func (r *Rules) pools(after time.Duration) {
@@ -101,19 +112,17 @@ func (r *Rules) pools(after time.Duration) {
 	for _, p := range pools.Stats() {
 		for _, e := range p.Endpoints {
 			if e.State != "draining" && e.BreakerState != "closed" {
-				r.add("breaker_open", alerts.Warning, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
+				r.add(finding.BreakerOpen, 0, alerts.Labels{"pool": p.Name, "endpoint": e.Address},
 					"pool %s: the circuit breaker for %s has opened and not yet closed", p.Name, e.Address)
 			}
 		}
 		for _, l := range p.Lookups {
 			if l.Stale {
-				r.add("discovery_failing", alerts.Warning, after, alerts.Labels{"pool": p.Name, "source": l.Source},
+				r.add(finding.DiscoveryFailing, after, alerts.Labels{"pool": p.Name, "source": l.Source},
 					"pool %s is using its last known endpoints because the lookup of %s failed: %s", p.Name, l.Source, l.Problem)
 			}
 		}
-		if p.IsDown() {
-			r.add("pool_down", alerts.Critical, after, alerts.Labels{"pool": p.Name}, "pool %s has no healthy endpoint", p.Name)
-		}
+		r.downPool(&p, after, mono.Now())
 	}
 	queues := pools.Queues()
 	r.fullPools(queues, after)
@@ -128,16 +137,17 @@ func (r *Rules) tokenKeys(after time.Duration) {
 		return
 	}
 	stats := verifier.Stats()
-	severity := alerts.Warning
 	outcome := "the previous keys remain in use, and tokens signed with a new key are refused"
 	if stats.Keys == 0 {
-		severity = alerts.Critical
 		outcome = "tokens cannot be verified"
 	}
 	for _, source := range [][2]string{{"jwks_file", stats.FileError}, {"jwks_url", stats.URLError}} {
 		if key, failure := source[0], source[1]; failure != "" {
-			r.add("jwks_failing", severity, after, alerts.Labels{"source": key},
+			c := r.add(finding.JWKSFailing, after, alerts.Labels{"source": key},
 				"cannot load keys from jwt.%s, so %s: %s", key, outcome, failure)
+			if stats.Keys == 0 {
+				c.Severity = alerts.Critical
+			}
 		}
 	}
 }
@@ -145,13 +155,13 @@ func (r *Rules) tokenKeys(after time.Duration) {
 func (r *Rules) authSources(after time.Duration) {
 	kinds := map[string]string{"issuer": "the token issuer", "htpasswd": "the password file", "forward": "the forward-auth service"}
 	for _, s := range r.from.Gateway.Snapshot().Auth.Sources() {
-		severity := alerts.Warning
-		if s.Refuses {
-			severity = alerts.Critical
+		if s.Error == "" {
+			continue
 		}
-		if s.Error != "" {
-			r.add("auth_failing", severity, after, alerts.Labels{"source": s.Name},
-				"%s because of an error in %s %s: %s", s.Outcome, kinds[s.Kind], s.Name, s.Error)
+		c := r.add(finding.AuthFailing, after, alerts.Labels{"source": s.Name},
+			"%s because of an error in %s %s: %s", s.Outcome, kinds[s.Kind], s.Name, s.Error)
+		if s.Refuses {
+			c.Severity = alerts.Critical
 		}
 	}
 }
@@ -159,12 +169,13 @@ func (r *Rules) authSources(after time.Duration) {
 func (r *Rules) redis(conf *config.Config) {
 	stats, ok := r.from.Gateway.Policies.StoreStats()
 	if ok && !stats.Up {
-		r.add("redis_down", alerts.Critical, conf.Alerts.After, nil, "Redis is unavailable: %s", stats.Trouble)
+		r.add(finding.RedisDown, conf.Alerts.After, nil,
+			"redis is down, so the affected strict limits follow their on_outage setting: %s", stats.Trouble)
 	} else if stats.Failing != "" {
-		r.add("redis_down", alerts.Critical, conf.Alerts.After, nil, "Calls to Redis keep failing, so their limits follow `on_outage`: %s", stats.Failing)
+		r.add(finding.RedisDown, conf.Alerts.After, nil, "Calls to Redis keep failing, so their limits follow `on_outage`: %s", stats.Failing)
 	}
 	if time.Since(stats.Loss.Last) < lossShownFor {
-		r.add("counts_lost", alerts.Critical, 0, nil,
+		r.add(finding.RedisLostCounts, 0, nil,
 			"Redis %s lost data (detected at %s), so strict quotas and windows no longer count some earlier usage: enable `appendonly` in the Redis configuration",
 			stats.Loss.Address, stats.Loss.Last.UTC().Format("15:04:05 MST"))
 	}
@@ -172,15 +183,15 @@ func (r *Rules) redis(conf *config.Config) {
 
 func (r *Rules) stores(after time.Duration) {
 	for _, p := range r.from.Secrets() {
-		r.add("secret_stale", alerts.Warning, after, alerts.Labels{"secret": p.Key},
+		r.add(finding.SecretStale, after, alerts.Labels{"secret": p.Key},
 			"%s is still using its previous value: %s", p.Key, p.Cause)
 	}
 	for _, s := range r.from.Sinks() {
 		if s.Error != "" && !r.from.IsReceiver(s.Name) {
-			r.add("sink_failing", alerts.Warning, after, alerts.Labels{"sink": s.Name}, "%s is failing: %s", sink.Title(s.Name), s.Error)
+			r.add(finding.SinkFailing, after, alerts.Labels{"sink": s.Name}, "%s is failing: %s", sink.Title(s.Name), s.Error)
 		}
 		if s.SetAside > 0 {
-			r.add("events_set_aside", alerts.Warning, 0, alerts.Labels{"sink": s.Name},
+			r.add(finding.EventsSetAside, 0, alerts.Labels{"sink": s.Name},
 				"sink %s refused events (%d set aside): list them with weir events set-aside, then resend or discard them",
 				s.Name, s.SetAside)
 		}
@@ -190,11 +201,11 @@ func (r *Rules) stores(after time.Duration) {
 		if held.Removed {
 			labels["cause"] = "removed"
 		}
-		r.add("events_set_aside", alerts.Warning, 0, labels, "%s", held.Text)
+		r.add(finding.EventsSetAside, 0, labels, "%s", held.Text)
 	}
 	for name, journal := range r.from.Journals {
 		if warnings := journal(); len(warnings) > 0 {
-			r.add("journal", alerts.Critical, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
+			r.add(finding.Journal, after, alerts.Labels{"journal": name}, "%s", strings.Join(warnings, "; "))
 		}
 	}
 }
@@ -205,17 +216,17 @@ func (r *Rules) counts(conf *config.Config) {
 	policies := r.from.Gateway.Policies
 	r.found = append(r.found, r.from.Counts()...)
 	for _, name := range policies.Crowded(now) {
-		r.add("counts_crowded", alerts.Critical, 0, alerts.Labels{"policy": name},
+		r.add(finding.CountsCrowded, 0, alerts.Labels{"policy": name},
 			"policy %s is out of memory for new keys, so they share counters and may be limited early: raise node.limiter_memory to %v",
 			name, 2*conf.Budgets().Limiter)
 	}
 	for _, name := range policies.NearlyFull(now) {
-		r.add("counts_crowded", alerts.Warning, after, alerts.Labels{"policy": name, "cause": "nearly_full"},
+		r.add(finding.CountsNearlyFull, after, alerts.Labels{"policy": name},
 			"policy %s is running out of memory, after which new keys may be limited early: raise node.limiter_memory to %v",
 			name, 2*conf.Budgets().Limiter)
 	}
 	if why := policies.Quotas.Trouble(now); why != "" {
-		r.add("counts_unsaved", alerts.Critical, after, nil,
+		r.add(finding.CountsUnsaved, after, nil,
 			"quota.db cannot be written, so a restart may lose quota usage: %s", why)
 	}
 }
@@ -228,12 +239,12 @@ func (r *Rules) settles(after time.Duration) {
 	for _, u := range r.from.Gateway.Policies.Unsettled(now) {
 		// The condition outlasts the last failure. That time must not count, or a single failure would begin an alert.
 		if u.Route != "" {
-			r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"route": u.Route},
+			r.add(finding.TokensEstimated, after+now.Sub(u.Last), alerts.Labels{"route": u.Route},
 				"estimated tokens were recorded for %d of the recent requests on route %s, most recently because %s: "+
 					"make the endpoint report its usage", u.Requests, u.Route, u.Cause)
 			continue
 		}
-		r.add("settle_failing", alerts.Warning, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
+		r.add(finding.SettleFailing, after+now.Sub(u.Last), alerts.Labels{"policy": u.Policy},
 			"the `settle` expression of policy %s failed for %d of the recent requests, most recently because %s: "+
 				"make the endpoint report the cost, or handle this case in the expression",
 			u.Policy, u.Requests, u.Cause)
@@ -245,11 +256,11 @@ func (r *Rules) envoyCalls(after time.Duration) {
 	for _, t := range r.from.Gateway.UnlimitedCalls(now) {
 		lasting := after + now.Sub(t.Last) // as for settles
 		if t.Domain != "" {
-			r.add("rls_failing", alerts.Critical, lasting, alerts.Labels{"domain": t.Domain},
+			r.add(finding.RLSDomainUnknown, lasting, alerts.Labels{"domain": t.Domain},
 				"weir could not limit %s from Envoy because the domain %q is not configured under `rls`: "+
 					"add the domain, or fix Envoy's filter", printable.Count(t.Calls, "call"), t.Domain)
 		} else {
-			r.add("rls_failing", alerts.Critical, lasting, nil,
+			r.add(finding.RLSFailing, lasting, nil,
 				"%s from Envoy failed, and by default Envoy allows those requests. Last error: %s", printable.Count(t.Calls, "call"), t.Cause)
 		}
 	}
@@ -274,17 +285,17 @@ func (r *Rules) certificates(conf *config.Config) {
 		labels := alerts.Labels{"certificate": name}
 		end := c.NotAfter.UTC().Format("2 January 2006 at 15:04 MST")
 		if time.Until(c.NotAfter) < notice {
-			r.add("certificate_expiring", alerts.Warning, 0, labels, "certificate %s expires on %s%s", name, end, cause)
+			r.add(finding.CertificateExpiring, 0, labels, "certificate %s expires on %s%s", name, end, cause)
 		}
 		if time.Until(c.NotAfter) < 0 {
 			r.found[len(r.found)-1].Faint = true // "resolved" would mislead
-			r.add("certificate_invalid", alerts.Critical, 0, labels, "certificate %s expired on %s%s", name, end, cause)
+			r.add(finding.CertificateInvalid, 0, labels, "certificate %s expired on %s%s", name, end, cause)
 		}
 	}
 	for _, domain := range conf.TLS.ACME.Domains {
 		has := func(c tls.CertInfo) bool { return c.Source == "acme" && strings.EqualFold(c.Names[0], domain) }
 		if conf.TLS.ACME.Enabled && !slices.ContainsFunc(served, has) {
-			r.add("certificate_invalid", alerts.Critical, acmeTimeout, alerts.Labels{"certificate": domain},
+			r.add(finding.CertificateInvalid, acmeTimeout, alerts.Labels{"certificate": domain},
 				"ACME has not issued a certificate for %s: %s", domain, cmp.Or(r.from.ACMEFailure(domain), "the first order is in progress"))
 		}
 	}
@@ -292,7 +303,7 @@ func (r *Rules) certificates(conf *config.Config) {
 
 func (r *Rules) analytics() {
 	for _, x := range r.from.Anomalies() {
-		r.add("anomaly", alerts.Warning, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
+		r.add(finding.Anomaly, 0, alerts.Labels{"anomaly": x.ID, "tenant": x.Tenant, "route": x.Route, "policy": x.Policy, "pool": x.Pool},
 			"%s", x.Summary)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"weir/alerts"
 	"weir/config"
+	"weir/internal/observe/finding"
 )
 
 // Late decisions last if so many evaluations within lateWindow have found new ones. A restart or a pause gives fewer.
@@ -31,7 +32,7 @@ func (r *Rules) lateDecisions(conf *config.Config, decisions uint64, now time.Ti
 		return
 	}
 	lasting := conf.Alerts.After + now.Sub(l.foundAt[len(l.foundAt)-1]) // as for settles
-	r.add("counts_unshared", alerts.Warning, lasting, alerts.Labels{"peer": conf.Node.Name, "cause": "late"},
+	r.add(finding.ResponsesLate, lasting, alerts.Labels{"peer": conf.Node.Name},
 		"other gateways keep responding too late for gateway %s, so shared limits may be exceeded: check the gateways' CPU and their network",
 		conf.Node.Name)
 }

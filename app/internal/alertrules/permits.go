@@ -10,6 +10,7 @@ import (
 
 	"weir/alerts"
 	"weir/gateway/pool"
+	"weir/internal/observe/finding"
 )
 
 // fullPools reports the pools that have had no free permit since the last evaluation.
@@ -26,14 +27,14 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 		// A request also waits when its gateway has to fetch a free permit, so with shared permits a wait proves nothing.
 		if f := q.Fleet; f != nil {
 			if f.Limit > 0 && (f.InFlight+f.Waiting >= f.Limit || queued[q.Pool] > r.queued[q.Pool]) {
-				r.add("pool_full", alerts.Warning, after, labels,
+				r.add(finding.PoolFull, after, labels,
 					"pool %s is full: the fleet's concurrency limit is %d, with %d waiting", q.Pool, f.Limit, f.Waiting)
 			}
 			continue
 		}
 		queued[q.Pool] += q.Waited
 		if q.Limit > 0 && (q.InFlight >= q.Limit || queued[q.Pool] > r.queued[q.Pool]) {
-			r.add("pool_full", alerts.Warning, after, labels,
+			r.add(finding.PoolFull, after, labels,
 				"pool %s is full: its concurrency limit is %d, with %d waiting", q.Pool, q.Limit, q.Waiting)
 		}
 	}
@@ -44,13 +45,17 @@ func (r *Rules) fullPools(queues []pool.QueueView, after time.Duration) {
 // Each reason must last by itself, so the short ones of a rolling update don't add up to an alert.
 func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
 	affected := map[string][]string{}
+	culprits := map[string]string{}
 	waits := map[string]time.Duration{}
 	for _, q := range queues {
 		if q.Fleet == nil {
 			continue
 		}
-		for _, problem := range q.Fleet.Problems {
+		for i, problem := range q.Fleet.Problems {
 			affected[problem] = append(affected[problem], q.Pool)
+			if i < len(q.Fleet.Culprits) {
+				culprits[problem] = q.Fleet.Culprits[i]
+			}
 		}
 		for _, problem := range q.Fleet.Upgrading {
 			waits[problem] = upgradeTakes
@@ -58,8 +63,9 @@ func (r *Rules) unsharedPermits(queues []pool.QueueView, after time.Duration) {
 	}
 	for _, problem := range slices.Sorted(maps.Keys(affected)) {
 		labels := alerts.Labels{"cause": fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(problem)))}
-		r.add("permits_unshared", alerts.Warning, max(after, waits[problem]), labels,
+		c := r.add(finding.PermitsUnshared, max(after, waits[problem]), labels,
 			"%s. This affects %s", strings.TrimSuffix(problem, "."), namePools(affected[problem]))
+		c.Related = map[string][]string{"peer": {culprits[problem]}}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"weir/alerts"
+	"weir/internal/observe/finding"
 )
 
 // plans reports the plans and limits that customers pay for and don't get.
@@ -13,12 +14,12 @@ func (r *Rules) plans(after time.Duration) {
 	policies := r.from.Gateway.Snapshot().Policies
 	missing := policies.MissingPlans()
 	for _, plan := range slices.Sorted(maps.Keys(missing)) {
-		r.add("plan_missing", alerts.Critical, after, alerts.Labels{"plan": plan},
+		r.add(finding.PlanMissing, after, alerts.Labels{"plan": plan},
 			"plan %s is not in the configuration file, so its customers (%d) get 403: "+
 				"add the plan under `plans`, or find the customers with weir customers list --plan %[1]s and move them to another plan", plan, missing[plan])
 	}
 	for _, l := range policies.IdleLimits() {
-		r.add("plan_limit_idle", alerts.Warning, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},
+		r.add(finding.PlanLimitIdle, after, alerts.Labels{"plan": l.Plan, "policy": l.Policy},
 			"plan %s sets a limit for policy %s, which is not in the configuration file or the control store: create the policy, "+
 				"or fix the name in the plan", l.Plan, l.Policy)
 	}
@@ -30,7 +31,7 @@ func (r *Rules) blocks(after time.Duration) {
 		return
 	}
 	for _, name := range r.from.Fleet.Unshared().Older {
-		r.add("blocks_inactive", alerts.Warning, after, alerts.Labels{"peer": name},
+		r.add(finding.BlocksIgnored, after, alerts.Labels{"peer": name},
 			"gateway %s runs an older version of weir, which ignores blocks: upgrade it", name)
 	}
 	problems := r.from.Gateway.Blocks.Problems(r.from.Gateway.Snapshot().Rules, time.Now())
@@ -39,7 +40,7 @@ func (r *Rules) blocks(after time.Duration) {
 		total += n
 	}
 	if total > 0 {
-		r.add("blocks_inactive", alerts.Warning, after, alerts.Labels{},
+		r.add(finding.BlocksInactive, after, alerts.Labels{},
 			"some blocks have no effect (%d in total; see weir blocks), for example because %s", total, slices.Min(slices.Collect(maps.Keys(problems))))
 	}
 }

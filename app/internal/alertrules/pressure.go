@@ -8,12 +8,13 @@ import (
 	"weir/alerts"
 	"weir/gateway/pace"
 	"weir/internal/fleet/permits"
+	"weir/internal/observe/finding"
 )
 
 // unreportedLoad reports the pools whose responses give no value for backpressure.signals.endpoints. reasons is by pool.
 func (r *Rules) unreportedLoad(reasons map[string]string, after time.Duration) {
 	for _, pool := range slices.Sorted(maps.Keys(reasons)) {
-		r.add("load_unreported", alerts.Warning, after, alerts.Labels{"pool": pool},
+		r.add(finding.LoadUnreported, after, alerts.Labels{"pool": pool},
 			"endpoint load is unknown for pool %s, so backpressure.signals.endpoints has no effect (%s)", pool, reasons[pool])
 	}
 }
@@ -24,7 +25,7 @@ func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after
 	for _, rule := range rules {
 		if rule.Unshared != "" && !reported[rule.Rule] {
 			reported[rule.Rule] = true
-			r.add("bandwidth_unshared", alerts.Warning, after, alerts.Labels{"rule": rule.Rule},
+			r.add(finding.BandwidthUnshared, after, alerts.Labels{"rule": rule.Rule},
 				"shaping rule %s is not enforced fleet-wide because %s", rule.Rule, rule.Unshared)
 		}
 	}
@@ -34,11 +35,11 @@ func (r *Rules) unsharedBandwidth(rules []pace.View, peers []permits.Peer, after
 	for _, peer := range peers {
 		switch labels := (alerts.Labels{"peer": peer.Name}); {
 		case peer.Lost:
-			r.add("bandwidth_unshared", alerts.Warning, after, labels,
+			r.add(finding.BandwidthUnshared, after, labels,
 				"gateway %s has crashed or is unreachable. If it is still serving requests, it can use the full bandwidth limit by itself: "+
 					"check that it is running and reachable", peer.Name)
 		case peer.Older:
-			r.add("bandwidth_unshared", alerts.Warning, upgradeTakes, labels,
+			r.add(finding.BandwidthUnshared, upgradeTakes, labels,
 				"gateway %s runs an older version of weir, which does not share the bandwidth limit: upgrade it", peer.Name)
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"weir/alerts"
 	"weir/analytics/outlook"
 	"weir/config"
+	"weir/internal/observe/finding"
 )
 
 // quotas reports the quotas that are running out. It is normal for one client to reach its own quota, so that is reported only if
 // a receiver takes the kind. For a customer, the receiver must name the kind, because every trial ends that way.
 func (r *Rules) quotas(atRisk []outlook.Quota, conf *config.Config) {
-	const kind = "quota_running_out"
-	isNamed := slices.ContainsFunc(conf.Alerts.Receivers, func(to config.Receiver) bool { return slices.Contains(to.Kinds, kind) })
+	isNamed := isListed(conf, finding.QuotaRunningOut)
 	takesAll := slices.ContainsFunc(conf.Alerts.Receivers, func(to config.Receiver) bool { return len(to.Kinds) == 0 })
 	for _, q := range atRisk {
 		isByCustomer := slices.ContainsFunc(conf.Policies, func(p config.Policy) bool {
@@ -20,7 +20,7 @@ func (r *Rules) quotas(atRisk []outlook.Quota, conf *config.Config) {
 		})
 		isWanted := q.Key == "" || isNamed || takesAll && !isByCustomer
 		if q.Limit > 0 && isWanted {
-			r.add(kind, alerts.Warning, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
+			r.add(finding.QuotaRunningOut, 0, alerts.Labels{"policy": q.Policy, "key": q.Key, "gateway": q.Node},
 				"quota %s: %s", q.Policy, q.Summary)
 		}
 	}

@@ -4,16 +4,17 @@ import (
 	"time"
 
 	"weir/alerts"
+	"weir/internal/observe/finding"
 )
 
 // reloads reports a failed reload, and each protection that has just been lost.
 func (r *Rules) reloads(node string, after time.Duration) {
 	if !r.from.LastReload().ReloadOK {
-		r.add("reload_failed", alerts.Critical, after, alerts.Labels{"peer": node},
+		r.add(finding.ReloadFailed, after, alerts.Labels{"peer": node},
 			"gateway %s could not reload, so it still uses its previous configuration: run weir status for the cause", node)
 	}
 	for _, e := range r.from.Exposures() {
 		labels := alerts.Labels{e.Kind: e.Name, "exposure": e.ID} // An intended loss must not hide a later mistake on the same route.
-		r.add("protection_lost", alerts.Warning, 0, labels, "a reload has removed a protection: %s", e.Message)
+		r.add(finding.ProtectionLost, 0, labels, "a reload has removed a protection: %s", e.Message)
 	}
 }

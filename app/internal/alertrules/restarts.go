@@ -10,6 +10,7 @@ import (
 	"weir/fleet"
 	"weir/internal/api"
 	"weir/internal/billing"
+	"weir/internal/observe/finding"
 )
 
 // This file has the rules whose conditions also hold while gateways start, or are down after a clean stop.
@@ -17,9 +18,8 @@ import (
 // storeOpensWithin is how long a running gateway's usage may be unreadable because the gateway is starting or stopping.
 const storeOpensWithin = 30 * time.Second
 
-// allowForRestart marks the last condition as one that ends by itself when the gateways are back.
-func (r *Rules) allowForRestart() {
-	c := &r.found[len(r.found)-1]
+// allowForRestart marks a condition as one that ends by itself when the gateways are back.
+func allowForRestart(c *alerts.Condition) {
 	c.After = max(c.After, fleet.RestartTakes)
 	c.Transient = true
 }
@@ -30,12 +30,15 @@ func (r *Rules) controlStore(conf *config.Config, crashed []string) {
 	if self.Error == "" && self.FileError == "" {
 		return
 	}
-	r.add("control_store", alerts.Critical, conf.Alerts.After, nil,
+	c := r.add(finding.ControlStore, conf.Alerts.After, nil,
 		"%s", cmp.Or(self.Error, "control.db cannot be written: "+self.FileError))
 	awaitsMembers := conf.Control.Backend() == "raft" && self.Health == api.HealthAway && self.FileError == ""
 	memberCrashed := slices.ContainsFunc(conf.Control.Members, func(name string) bool { return slices.Contains(crashed, name) })
+	if awaitsMembers {
+		c.Related = map[string][]string{finding.Member: append([]string{conf.Node.Name}, conf.Control.Members...)}
+	}
 	if awaitsMembers && !memberCrashed {
-		r.allowForRestart()
+		allowForRestart(c)
 	}
 }
 
@@ -50,7 +53,7 @@ func (r *Rules) gaps(after time.Duration, crashed, running []string, now time.Ti
 			continue
 		}
 		seen[cause] = true
-		r.add("usage_gap", alerts.Critical, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind}, "%s", billing.Describe(g))
+		c := r.add(finding.UsageGap, after, alerts.Labels{"peer": g.Gateway, "cause": g.Kind}, "%s", billing.Describe(g))
 		if g.Kind != "unreached" || slices.Contains(crashed, g.Gateway) {
 			continue
 		}
@@ -60,7 +63,7 @@ func (r *Rules) gaps(after time.Duration, crashed, running []string, now time.Ti
 			r.unread[g.Gateway] = since
 		}
 		if now.Sub(since) < storeOpensWithin {
-			r.allowForRestart()
+			allowForRestart(c)
 		}
 	}
 }

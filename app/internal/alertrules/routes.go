@@ -4,11 +4,13 @@ import (
 	"time"
 
 	"weir/alerts"
+	"weir/gateway/verdict"
+	"weir/internal/observe/finding"
 	"weir/internal/observe/outcome"
 )
 
 // routes adds the routes and listeners whose clients aren't served. A notice raises no alert.
-func (r *Rules) routes(found []outcome.Finding, after time.Duration) {
+func (r *Rules) routes(found []outcome.Diagnosis, after time.Duration) {
 	for _, f := range found {
 		if f.IsNotice {
 			continue
@@ -18,6 +20,14 @@ func (r *Rules) routes(found []outcome.Finding, after time.Duration) {
 		if f.QuietFor > 0 {
 			lasting += f.QuietFor + outcome.StepLength
 		}
-		r.add("route_failing", alerts.Critical, lasting, alerts.Labels{"route": f.Route, "listener": f.Listener}, "%s", f.Summary)
+		c := r.add(finding.RouteFailing, lasting, alerts.Labels{"route": f.Route, "listener": f.Listener}, "%s", f.Summary)
+		switch {
+		case f.CalledPool != "":
+			c.Related = map[string][]string{finding.CalledPool: {f.CalledPool}}
+		case f.Reason == outcome.NoResponse:
+			c.Related = map[string][]string{finding.FailedPool: {f.Pool}}
+		case f.Reason == verdict.NoStore.String():
+			c.Related = map[string][]string{finding.Store: {"redis"}}
+		}
 	}
 }

@@ -10,7 +10,11 @@ import (
 
 func TestOnlyProblemsThatGoOnPage(t *testing.T) {
 	r := New(Sources{})
-	r.routes([]outcome.Finding{{Route: "now"}, {Listener: "notice", IsNotice: true}, {Route: "over", QuietFor: 10 * time.Second}}, time.Minute)
+	r.routes([]outcome.Diagnosis{
+		{Finding: outcome.Finding{Route: "now"}},
+		{Finding: outcome.Finding{Listener: "notice", IsNotice: true}},
+		{Finding: outcome.Finding{Route: "over", QuietFor: 10 * time.Second}},
+	}, time.Minute)
 	if len(r.found) != 2 || r.found[0].After != time.Minute || r.found[1].After <= 70*time.Second {
 		t.Errorf("got %+v, want one alert after a minute, and one that doesn't count its quiet time", r.found)
 	}

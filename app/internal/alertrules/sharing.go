@@ -8,6 +8,7 @@ import (
 	"weir/alerts"
 	"weir/config"
 	"weir/fleet"
+	"weir/internal/observe/finding"
 )
 
 // This file reports why the gateways don't share their limits.
@@ -52,7 +53,7 @@ func (r *Rules) sharing(conf *config.Config, u fleet.Unshared) {
 	report := func(peer, format string, args ...any) {
 		if !reported[peer] {
 			reported[peer] = true
-			r.add("counts_unshared", alerts.Critical, after, alerts.Labels{"peer": peer}, format, args...)
+			r.add(finding.CountsUnshared, after, alerts.Labels{"peer": peer}, format, args...)
 		}
 	}
 	for _, name := range u.Twins {
@@ -75,8 +76,9 @@ func (r *Rules) sharing(conf *config.Config, u fleet.Unshared) {
 	}
 	for _, name := range u.Older {
 		if need.counters {
-			r.add("counts_unshared", alerts.Warning, upgradeTakes, alerts.Labels{"peer": name},
+			c := r.add(finding.CountsUnshared, upgradeTakes, alerts.Labels{"peer": name},
 				"gateway %s runs an older version of weir, so shared counters are not exact: upgrade it", name)
+			c.Severity = alerts.Warning
 		}
 	}
 }
@@ -102,11 +104,10 @@ func (r *Rules) alone(conf *config.Config, u fleet.Unshared, need needs) {
 	if u.JoinProblem == "" || (isEarly && (!u.Alone || !need.counters)) {
 		return
 	}
-	severity := alerts.Warning
-	if u.AloneFor >= fleet.RestartTakes {
-		severity = alerts.Critical
-	}
-	r.add("counts_unshared", severity, max(conf.Alerts.After, fleet.RestartTakes), alerts.Labels{"peer": conf.Node.Name, "cause": "alone"},
+	c := r.add(finding.GatewayAlone, max(conf.Alerts.After, fleet.RestartTakes), alerts.Labels{"peer": conf.Node.Name},
 		"gateway %s cannot reach any other gateway in cluster.join, so it shares no limits or usage: %s", conf.Node.Name, u.JoinProblem)
-	r.found[len(r.found)-1].Transient = isEarly
+	c.Transient = isEarly
+	if u.AloneFor >= fleet.RestartTakes {
+		c.Severity = alerts.Critical
+	}
 }

@@ -145,3 +145,6 @@ func (t *trend) advance(a, z sample) {
 		t.until = z.at.Add(listedFor)
 	}
 }
+
+// LastRefused returns when the latest refusal was seen. The bucket must have had one.
+func (b *Bucket[V]) LastRefused() mono.Time { return b.trend.until.Add(-listedFor) }

@@ -59,9 +59,9 @@ func (k *Keeper) Recent(zone *time.Location) []report.Gap {
 	})
 }
 
-// Warnings says what is wrong with the usage of this month and the last. It leaves a gateway that is down to the alert rules,
+// GapWarnings says what is wrong with the usage of this month and the last. It leaves a gateway that is down to the alert rules,
 // which allow for a restart.
-func (k *Keeper) Warnings(zone *time.Location) (warnings []string) {
+func (k *Keeper) GapWarnings(zone *time.Location) (warnings []string) {
 	gaps := slices.DeleteFunc(k.Recent(zone), func(g report.Gap) bool { return g.Kind == kindUnreached })
 	for _, g := range gaps[:min(len(gaps), maxWarnings)] {
 		warnings = append(warnings, g.String())
@@ -69,6 +69,11 @@ func (k *Keeper) Warnings(zone *time.Location) (warnings []string) {
 	if len(gaps) > maxWarnings {
 		warnings = append(warnings, fmt.Sprintf("usage has %d more gaps: see weir usage gaps", len(gaps)-maxWarnings))
 	}
+	return warnings
+}
+
+// Warnings says why later gaps may go unnoticed.
+func (k *Keeper) Warnings() (warnings []string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.unsaved != nil && k.Billed() {

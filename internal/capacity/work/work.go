@@ -300,3 +300,24 @@ func (m *Meter) Summary() Summary {
 func Shorten(name string) string {
 	return strings.ToValidUTF8(name[:min(len(name), MaxName)], "\uFFFD")
 }
+
+// Count counts an event for c's flow, in a meter that counts nothing else. The summary's permits are then events per second.
+// name is called if the flow is new to the meter.
+func (m *Meter) Count(c shaping.Class, now mono.Time, name func() []byte) {
+	h, isNew := m.Begin(c, now)
+	if isNew {
+		h.Name(name())
+	}
+	h.table.mu.Lock()
+	defer h.table.mu.Unlock()
+	h.table.total.endAfter(time.Second)
+	if h.slot != nil {
+		h.slot.endAfter(time.Second)
+	}
+}
+
+// endAfter ends a permit that has just begun, and counts it as held for d.
+func (a *account) endAfter(d time.Duration) {
+	a.running--
+	a.current += d
+}

@@ -148,3 +148,20 @@ func TestLanesAddUp(t *testing.T) {
 		t.Errorf("got %s of %d tenants, want %s of %d", got, len(s.Tenants), want, Listed)
 	}
 }
+
+func TestCountGivesEventsPerSecond(t *testing.T) {
+	var m Meter
+	for second := range 12 {
+		now := mono.Time(time.Duration(second+1) * time.Second)
+		m.Tick(now)
+		for flow, n := range []int{30, 2} {
+			for range n {
+				m.Count(shaping.Class{Flow: uint64(flow)}, now, func() []byte { return []byte{'a' + byte(flow)} })
+			}
+		}
+	}
+	s := m.Summary()
+	if s.Permits != 32 || len(s.Tenants) != 2 || s.Tenants[0].Name != "a" || s.Tenants[0].Permits != 30 {
+		t.Errorf("got %+v, want 32 events a second, 30 of them by a", s)
+	}
+}

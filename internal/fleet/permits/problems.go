@@ -1,7 +1,6 @@
 package permits
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +10,8 @@ import (
 // Problem is a reason why a gateway doesn't share permits.
 type Problem struct {
 	Text  string
-	Older bool // the gateway is of an older version, which is usual during an upgrade
+	Peer  string // name of that gateway
+	Older bool   // the gateway is of an older version, which is usual during an upgrade
 }
 
 // Problems says which gateways don't share the pool's permits with this one, why, and what to do. The sentences don't name the
@@ -20,18 +20,16 @@ func (p *Pool) Problems() (problems []Problem) {
 	n := p.node
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	say := func(format string, args ...any) {
-		problems = append(problems, Problem{Text: fmt.Sprintf(format, args...)})
-	}
+	say := func(peer, text string) { problems = append(problems, Problem{Text: peer + " " + text, Peer: peer}) }
 	var lost []string
 	for _, peer := range n.peers {
 		switch {
 		case peer.Lost:
 			lost = append(lost, peer.Name)
-			say("%s has crashed or is unreachable. If it is still serving requests, "+
-				"it does not share the concurrency limit: check that it is running and reachable", peer.Name)
+			say(peer.Name, "has crashed or is unreachable. If it is still serving requests, "+
+				"it does not share the concurrency limit: check that it is running and reachable")
 		case peer.Older:
-			say("%s runs an older version of weir that does not share concurrency limits: upgrade it", peer.Name)
+			say(peer.Name, "runs an older version of weir that does not share concurrency limits: upgrade it")
 			problems[len(problems)-1].Older = true
 		}
 	}
@@ -41,22 +39,22 @@ func (p *Pool) Problems() (problems []Problem) {
 	}
 	for _, name := range s.Absent {
 		if !slices.Contains(lost, name) {
-			say("%s is not connected to the coordinator %s. If it is still serving requests, it does not share the concurrency limit: "+
-				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP", name, s.Coordinator)
+			say(name, "is not connected to the coordinator "+s.Coordinator+". If it is still serving requests, it does not share the concurrency limit: "+
+				"check that it is running, and that the gateways can reach each other's cluster.bind over TCP")
 		}
 	}
 	if !p.differencesLast(n.now) {
 		return problems
 	}
 	for _, name := range s.Local {
-		say("%s uses local scope for this pool, so that gateway does not share the concurrency limit: use the same scope on all gateways", name)
+		say(name, "uses local scope for this pool, so that gateway does not share the concurrency limit: use the same scope on all gateways")
 	}
 	for _, name := range s.Renamed {
-		say("%s uses a different pool name for the same endpoints, so that gateway does not share the concurrency limit: use the same name on all gateways", name)
+		say(name, "uses a different pool name for the same endpoints, so that gateway does not share the concurrency limit: use the same name on all gateways")
 	}
 	for _, name := range s.Differing {
-		say("%s has different limits, endpoints or queue settings for this pool, "+
-			"and that gateway's settings are ignored: use the same configuration on all gateways", name)
+		say(name, "has different limits, endpoints or queue settings for this pool, "+
+			"and that gateway's settings are ignored: use the same configuration on all gateways")
 	}
 	return problems
 }

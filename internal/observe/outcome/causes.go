@@ -14,6 +14,8 @@ type Cause struct {
 	Detail string // for people
 	Pool   string // pool that has not responded, or ""
 	Kind   Kind
+
+	CalledPool string // full pool that refuses the calls which the failing service makes, or ""
 }
 
 // Kind says how the judge counts a cause.
@@ -36,6 +38,8 @@ const (
 	Stalled       = "stalled"
 	AppRefusal    = "application"
 	FixedResponse = "fixed_response"
+
+	CertificateRejected = "certificate_rejected"
 )
 
 // reasonRule says what a reason means. Any reason for refusals counts without one.
@@ -77,10 +81,15 @@ var reasonRules = map[string]reasonRule{
 	Unanswered:  {text: "clients gave up waiting for pool POOL", advice: `Check whether it hangs, or set "hold: request" on a route for long polls`},
 	Stalled: {text: "the responses of pool POOL stall after their headers",
 		advice: `Check whether the application hangs, or set "hold: headers" on a route for streams`},
+	CertificateRejected: {text: "the endpoints of pool POOL reject weir's client certificate",
+		advice: "Check that the pool's tls.cert is valid for client authentication, and that the endpoints trust its issuer"},
 }
 
 // explain returns the cause in words, and what to do about it.
 func (c Cause) explain() (text, advice string) {
+	if c.CalledPool != "" {
+		return "the application's own calls find pool " + c.CalledPool + " full", "Check that pool with weir backpressure"
+	}
 	if c.Reason == Unanswered && c.Detail != "" {
 		return "clients gave up waiting for " + c.Detail, "Check whether the service behind that hangs or is overloaded"
 	}

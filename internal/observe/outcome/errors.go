@@ -18,6 +18,18 @@ const (
 	// A single client may fail unreported if it had less than this share of the served requests.
 	smallShare = 0.1
 	minorShare = 1.0 / 3 // the same, if it is still served as much as before
+	// A client is served as much as before if it has kept this part of its share.
+	keptShare = 0.9
+
+	// Departures count only if they exceed the tolerated share by so many standard deviations.
+	chanceDeviations = 3
+	// One client's departures count if they are more than this share of the route's requests.
+	loneDepartureShare = 0.3
+	// Failures that exceed half of the usual requests by this factor are a flood, and no regular client.
+	floodFactor = 20
+	// A run of steps goes on for at least leastGap steps after its last one, or for gapFactor times its mean gap.
+	leastGap  = 2
+	gapFactor = 2
 )
 
 // errorWatch follows the errors of a route, or of one pool of its split.
@@ -43,7 +55,8 @@ func (c *counts) failures() int { return c.failed.requests + c.gaveUp.requests }
 func (w *errorWatch) step(r *record, tolerated float64) *failing {
 	f := w.findFailing(r, tolerated)
 	// An outage must not make its clients look small, and neither must a night with nothing but health checks.
-	if f != nil || (!w.isExcused && float64(r.failures()) > tolerated*float64(r.callers.requests)) {
+	isTroubled := !w.isExcused && float64(r.failures()) > tolerated*float64(r.callers.requests)
+	if f != nil || isTroubled {
 		return f
 	}
 	w.usualRate += (float64(r.worked.requests) - w.usualRate) / float64(min(w.usualSteps+1, minute))
@@ -58,7 +71,8 @@ func (w *errorWatch) step(r *record, tolerated float64) *failing {
 
 func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 	failures, requests := w.slide(r)
-	if w.isExcused = false; failures < few {
+	w.isExcused = false
+	if failures < few {
 		return nil
 	}
 	sum := w.window.counts()
@@ -66,8 +80,9 @@ func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 	share := v.share(w.window)
 	bad := slices.DeleteFunc(slices.Clone(w.window), func(r *record) bool { return v.share(window{r}) <= tolerated })
 	// Some clients leave the slowest requests of a healthy route, so departures must be beyond chance.
-	chance := 3 * math.Sqrt(tolerated/float64(requests)) * float64(sum.gaveUp.requests) / float64(failures)
-	if w.isExcused = len(bad) == 0; w.isExcused || share <= tolerated+chance {
+	chance := chanceDeviations * math.Sqrt(tolerated/float64(requests)) * float64(sum.gaveUp.requests) / float64(failures)
+	w.isExcused = len(bad) == 0
+	if w.isExcused || share <= tolerated+chance {
 		return nil
 	}
 
@@ -78,7 +93,8 @@ func (w *errorWatch) findFailing(r *record, tolerated float64) *failing {
 		w.window = after
 		return nil
 	}
-	keepsFailing := len(bad) >= lastingSteps || (failures == requests && sum.failed.requests >= few)
+	failsEverything := failures == requests && sum.failed.requests >= few
+	keepsFailing := len(bad) >= lastingSteps || failsEverything
 	if !keepsFailing || !goesOn(bad, r.step) {
 		return nil
 	}
@@ -103,7 +119,7 @@ func (w *errorWatch) findBrokenPath(now int, familiar map[string]bool) (worst *f
 // goesOn reports whether the time since the last of some steps is no more than an ordinary gap between them.
 func goesOn(steps window, now int) bool {
 	first, last := steps[0].step, steps[len(steps)-1].step
-	return now-last <= max(2, 2*(last-first)/max(1, len(steps)-1))
+	return now-last <= max(leastGap, gapFactor*(last-first)/max(1, len(steps)-1))
 }
 
 // slide adds a record, drops the old ones, and returns the totals of the rest.
@@ -112,7 +128,9 @@ func (w *errorWatch) slide(next *record) (failures, requests int) {
 		w.window = append(w.window, next)
 	}
 	for i, r := range slices.Backward(w.window) {
-		if age := next.step - r.step; age >= memorySteps || (age >= minute && requests >= windowRequests) {
+		age := next.step - r.step
+		hasEnough := age >= minute && requests >= windowRequests
+		if hasEnough || age >= memorySteps {
 			w.window = slices.Delete(w.window, 0, i+1)
 			break
 		}
@@ -157,8 +175,8 @@ type vote struct {
 }
 
 func (w *errorWatch) newVote(sum *counts, now int) (v vote) {
-	// One client's short timeout is its own matter, unless 30 % of the route's requests or most of a group's get no answer.
-	v.countsDepartures = sum.gaveUp.count() > 1 || float64(sum.gaveUp.requests) > 0.3*float64(sum.callers.requests)
+	// One client's short timeout is its own matter, unless many of the route's requests or most of a group's get no answer.
+	v.countsDepartures = sum.gaveUp.count() > 1 || float64(sum.gaveUp.requests) > loneDepartureShare*float64(sum.callers.requests)
 	for group, g := range w.window.failingGroups() {
 		v.countsDepartures = true
 		if g.failed.count() >= several {
@@ -166,14 +184,18 @@ func (w *errorWatch) newVote(sum *counts, now int) (v vote) {
 		}
 	}
 	// If failures have replaced the served requests, a big client may have come back with a new address. A flood is far larger.
-	latest, half := w.window.since(now-lastingSteps+1).counts(), int(w.usualRate*lastingSteps/2)
-	isReplaced := half >= few && latest.worked.requests < half && latest.failures() >= half && latest.failures() <= 20*half
+	latest := w.window.since(now - lastingSteps + 1).counts()
+	half := int(w.usualRate * lastingSteps / 2)
+	hasHalved := half >= few && latest.worked.requests < half
+	failsAsMany := half <= latest.failures() && latest.failures() <= floodFactor*half
+	isReplaced := hasHalved && failsAsMany
 	v.isSmall = func(id uint32) bool {
 		if w.usualSteps < lastingSteps {
 			return sum.callers.shareOf(id) < smallShare
 		}
 		usual := w.usual.all.shareOf(id)
-		return !isReplaced && (usual < smallShare || (usual < minorShare && sum.worked.shareOf(id) >= 0.9*usual))
+		isStillServed := usual < minorShare && sum.worked.shareOf(id) >= keptShare*usual
+		return !isReplaced && (usual < smallShare || isStillServed)
 	}
 	return v
 }

@@ -41,7 +41,7 @@ type Judge struct {
 
 // result is what a step has found. It is immutable.
 type result struct {
-	findings []Finding
+	findings []Diagnosis
 	proxies  []netip.Addr
 	steps    []map[Place]*tally // events of the last reportSteps
 }
@@ -49,6 +49,7 @@ type result struct {
 // watch follows a listener, a route, or one pool of a route's split.
 type watch struct {
 	errors   errorWatch
+	floor    floorWatch
 	refusals refusalWatch
 	paths    pathWatches
 	seen     int // latest step with an event or a finding
@@ -72,8 +73,16 @@ func New() *Judge {
 	return j
 }
 
-// Findings returns what the last step has found. Don't change the result.
-func (j *Judge) Findings() []Finding { return j.latest.Load().findings }
+// Diagnoses returns what the last step has found. Don't change the result.
+func (j *Judge) Diagnoses() []Diagnosis { return j.latest.Load().findings }
+
+// Findings is Diagnoses without the causes.
+func (j *Judge) Findings() (all []Finding) {
+	for _, d := range j.Diagnoses() {
+		all = append(all, d.Finding)
+	}
+	return all
+}
 
 // Step judges the events since the last step.
 func (j *Judge) Step(c Context) {
@@ -134,7 +143,7 @@ type step struct {
 	Context
 	strays    clients         // see background
 	explained map[string]bool // reasons that a listener's finding names
-	findings  []Finding
+	findings  []Diagnosis
 }
 
 func (s *step) judge(place Place, r *record) {
@@ -156,16 +165,28 @@ func (s *step) judge(place Place, r *record) {
 		return
 	}
 	w.seen = s.now
-	if n := len(s.findings); n > 0 && place.Route != "" && s.findings[n-1].Route == place.Route {
+	if s.hasFindingFor(place.Route) {
 		return
 	}
-	s.findings = append(s.findings, Finding{
-		Listener: place.Listener,
-		Route:    place.Route,
-		Summary:  found.summary(place, w.changedAt),
-		IsNotice: found.isNotice || s.Tolerated >= 1,
-		QuietFor: time.Duration(s.now-found.last) * StepLength,
+	s.findings = append(s.findings, Diagnosis{
+		Finding: Finding{
+			Listener: place.Listener,
+			Route:    place.Route,
+			Summary:  found.summary(place, w.changedAt),
+			IsNotice: found.isNotice || s.Tolerated >= 1,
+			QuietFor: time.Duration(s.now-found.last) * StepLength,
+		},
+		IsRefusal:  found.source.Kind == Refusal,
+		IsOnePath:  found.isOnePath,
+		Reason:     found.source.Reason,
+		Pool:       found.source.Pool,
+		CalledPool: found.source.CalledPool,
 	})
+}
+
+// hasFindingFor reports whether one of a route's pools already has a finding, which stands for the route's.
+func (s *step) hasFindingFor(route string) bool {
+	return route != "" && len(s.findings) > 0 && s.findings[len(s.findings)-1].Route == route
 }
 
 // followsChange reports whether the configuration has changed since a minute before a step.
@@ -191,6 +212,9 @@ func (s *step) judgeRoute(w *watch, r *record, pool string) *statement {
 	if pool == "" {
 		whole := w.refusals.step(r, background{Judge: s.Judge, unrouted: s.unrouted, strays: s.strays})
 		lost = cmp.Or(whole, w.paths.step(r, background{Judge: s.Judge}))
+		if deserted := w.floor.step(r); deserted != nil && f == nil {
+			return describeDesertion(deserted)
+		}
 		if f == nil && lost == nil && s.Tolerated < 1 {
 			f = w.errors.findBrokenPath(s.now, s.waits.familiar)
 		}

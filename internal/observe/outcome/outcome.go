@@ -3,6 +3,7 @@
 // The gateway reports each request, and each connection that ends before its first one. Every [StepLength], the judge asks:
 //
 //   - Do too many of a route's requests or clients keep getting errors or no response? (errors.go)
+//   - Do nearly all of a route's clients give up, whatever is usual for it? (floor.go)
 //   - Have refusals replaced most of the clients or requests that a listener or a route was serving? (refusals.go)
 //
 // Clients are sampled, so memory doesn't grow with their number. The package does no I/O and reads no clock.
@@ -81,4 +82,14 @@ type Finding = struct {
 	Summary         string
 	IsNotice        bool          // whether it is only worth a look
 	QuietFor        time.Duration // time since the last step with such clients
+}
+
+// Diagnosis is a finding with its cause. Finding is a released type, so it can't get these fields.
+type Diagnosis = struct {
+	Finding
+	IsRefusal  bool   // whether the clients are refused, instead of failing
+	IsOnePath  bool   // whether the rest of the route works
+	Reason     string // see Cause
+	Pool       string // see Cause
+	CalledPool string // see Cause
 }

@@ -10,6 +10,12 @@ import (
 // batchSize is how many events are counted together. That keeps the tallies in the CPU's cache, and their lock rare.
 const batchSize = 32
 
+// A group's responses are overdue after at least leastTails times its 90th percentile, and at most mostTails times.
+const (
+	leastTails = 1.25
+	mostTails  = 2
+)
+
 // recorder collects the events of the current step. It is safe for concurrent use.
 type recorder struct {
 	thinning
@@ -48,6 +54,7 @@ func (r *recorder) flush(b *batch) {
 			t = entry(&r.tallies, e.Place)
 			t.route = e.Route
 		}
+		t.desertions.add(e)
 		if e.Kind == Departure && e.Wait < r.due(e) {
 			t.admitted.add(e.Address, e.Weight) // A cancellation says nothing about the application.
 		} else {
@@ -64,7 +71,9 @@ func (r *recorder) due(e *Event) time.Duration {
 	if !isKnown {
 		return e.Due
 	}
-	return min(max(e.Due, tail*5/4), max(time.Second, 2*tail))
+	earliest := time.Duration(leastTails * float64(tail))
+	latest := max(time.Second, mostTails*tail)
+	return min(max(e.Due, earliest), latest)
 }
 
 // take ends a step, and returns its events.

@@ -18,6 +18,15 @@ const (
 	knownWeight = 5  // strangers that a known client outweighs in the choice of a cause
 	idleSteps   = 5  // latest steps with refusals by which a listener without clients is judged
 	checksEach  = 15 // most health checks from one address in the present
+
+	lostShare    = 0.5  // of the usual clients or requests, which makes a loss
+	refusalRise  = 0.25 // share by which the refused clients must exceed their usual number
+	knownFactor  = 2    // times their usual refusals that known clients get in a loss
+	checksFactor = 10   // refused clients for each served address, from which the served ones may be health checks
+
+	// The usual values are these quantiles of the past. That of the refusals is low, because the last steps may be part of the loss.
+	servedQuantile  = 0.5
+	refusedQuantile = 0.25
 )
 
 // census is the numbers of clients at present.
@@ -74,7 +83,8 @@ func (w *refusalWatch) step(r *record, b background) *refusing {
 		}
 	}
 	found := w.findLoss(now, isCrowd, b)
-	if found == nil || (w.loss.steps >= longestLoss && now.served > 0) {
+	hasBecomeUsual := w.loss.steps >= longestLoss && now.served > 0
+	if found == nil || hasBecomeUsual {
 		w.learn(r, now)
 		return nil
 	}
@@ -112,8 +122,10 @@ func (w *refusalWatch) findLoss(now census, isCrowd bool, b background) *refusin
 		return nil
 	}
 	usual := w.usual()
-	lostClients := now.served < usual.served/2 && now.refused-usual.refused >= max(usual.served/2, usual.refused/4)
-	lostRequests := now.requests < usual.requests/2 && now.knownRefusals-usual.knownRefusals >= max(usual.requests/2, few)
+	halfClients := lostShare * usual.served
+	halfRequests := lostShare * usual.requests
+	lostClients := now.served < halfClients && now.refused-usual.refused >= max(halfClients, refusalRise*usual.refused)
+	lostRequests := now.requests < halfRequests && now.knownRefusals-usual.knownRefusals >= max(halfRequests, few)
 	if !lostClients && !lostRequests {
 		return nil
 	}
@@ -122,10 +134,11 @@ func (w *refusalWatch) findLoss(now census, isCrowd bool, b background) *refusin
 	hit := w.blame(f)
 	// A few clients may leave just as a scanner comes, so they must be the same. A crowd's members change all the time.
 	// A balancer's checks may have been refused all along.
-	areTheSame := hit.countIf(w.known.has) >= usual.served/2 && now.knownRefusals > 2*usual.knownRefusals
+	areTheSame := hit.countIf(w.known.has) >= halfClients && now.knownRefusals > knownFactor*usual.knownRefusals
 	areMany := isCrowd || (usual.served >= many && f.refused >= many)
-	isReplaced := areMany && b.countVisitors(hit, f.window) >= f.refused/2
-	if !(lostRequests || areTheSame || isReplaced) || f.refused < reasonRules[f.cause.Reason].forProblem {
+	isReplaced := areMany && b.countVisitors(hit, f.window) >= lostShare*f.refused
+	isExplained := lostRequests || areTheSame || isReplaced
+	if !isExplained || f.refused < reasonRules[f.cause.Reason].forProblem {
 		return nil
 	}
 	return f
@@ -144,17 +157,21 @@ func (b background) countVisitors(hit *clients, w window) float64 {
 	return hit.countIf(func(c client) bool { return visitors.requestsOf(c.id) > 0 || scanners.requestsOf(c.id) == 0 })
 }
 
-// usual takes a low quantile of the refusals, because the last steps may be part of the loss.
 func (w *refusalWatch) usual() census {
 	var served, requests, refused, known []float64
 	for _, c := range w.past {
 		served, requests = append(served, c.served), append(requests, c.requests)
 		refused, known = append(refused, c.refused), append(known, c.knownRefusals)
 	}
-	at := func(values []float64, part int) float64 {
-		return slices.Sorted(slices.Values(values))[len(values)/part]
+	at := func(values []float64, quantile float64) float64 {
+		return slices.Sorted(slices.Values(values))[int(quantile*float64(len(values)))]
 	}
-	return census{served: at(served, 2), requests: at(requests, 2), refused: at(refused, 4), knownRefusals: at(known, 4)}
+	return census{
+		served:        at(served, servedQuantile),
+		requests:      at(requests, servedQuantile),
+		refused:       at(refused, refusedQuantile),
+		knownRefusals: at(known, refusedQuantile),
+	}
 }
 
 // blame sets the cause that hits the most clients, and returns those clients. Known ones count more. There must be one.
@@ -182,8 +199,10 @@ func (w *refusalWatch) findIdle(r *record) *refusing {
 	f := &refusing{window: w.refusals, first: w.refusals[0].step, last: w.refusals[len(w.refusals)-1].step}
 	hit := w.blame(f)
 	servesNobody := w.known.all.requests < few && w.window.counts().admitted.requests == 0
-	servesOnlyChecks := f.refused >= 2*many*max(1, w.known.all.count()) && w.admitsOnlyChecks()
-	if (!servesNobody && !servesOnlyChecks) || hit.requests < few || f.refused < reasonRules[f.cause.Reason].forNotice {
+	servesOnlyChecks := f.refused >= checksFactor*max(1, w.known.all.count()) && w.admitsOnlyChecks()
+	isIdle := servesNobody || servesOnlyChecks
+	refusesEnough := hit.requests >= few && f.refused >= reasonRules[f.cause.Reason].forNotice
+	if !isIdle || !refusesEnough {
 		return nil
 	}
 	return f

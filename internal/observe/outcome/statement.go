@@ -21,7 +21,8 @@ type statement struct {
 	symptom, cause, extent, advice string
 	groups                         []pathgroup.Group // the worst first
 	first, last                    int               // steps
-	isNotice                       bool
+	source                         Cause
+	isNotice, isOnePath            bool
 }
 
 func (s *statement) summary(place Place, changedAt time.Time) string {
@@ -55,20 +56,36 @@ func describeErrors(f *failing, cause Cause, waits *usualWaits) *statement {
 		groups:  worstGroups(f.window, func(g *groupTally) *clients { return &g.failed }),
 		first:   f.window[0].step,
 		last:    f.last,
+		source:  cause,
 	}
 	if f.path != nil {
-		s.symptom, s.isNotice = "has a path that always fails", true
+		s.symptom = "has a path that always fails"
+		s.isNotice = true
+		s.isOnePath = true
 		s.groups = []pathgroup.Group{*f.path}
 		s.extent = "That affects " + countClients(f.window.groups()[*f.path].failed.count())
 	}
 	s.cause, s.advice = cause.explain()
-	if cause.Reason == Unanswered && cause.Detail == "" && len(s.groups) > 0 {
+	awaitsServer := cause.Reason == Unanswered && cause.Detail == "" && cause.CalledPool == ""
+	if awaitsServer && len(s.groups) > 0 {
 		if usual := waits.byGroup[s.groups[0].ID]; usual != nil {
 			s.cause += ", which usually responds in " + printable.Latency(usual.answers.Quantile(0.5))
 		} else {
 			s.cause += ", which has not responded to such a request yet"
 		}
 	}
+	return s
+}
+
+func describeDesertion(f *deserted) *statement {
+	s := &statement{
+		symptom: fmt.Sprintf("failed %.0f%% of its last %d requests", 100*float64(f.deserted)/float64(f.all), f.all),
+		extent:  "Each of those clients waited for a second or more",
+		first:   f.first,
+		last:    f.last,
+		source:  f.cause,
+	}
+	s.cause, s.advice = f.cause.explain()
 	return s
 }
 
@@ -83,6 +100,7 @@ func describeRefusals(f *refusing) *statement {
 		groups:   worstGroups(f.window, func(g *groupTally) *clients { return &g.refused }),
 		first:    f.first,
 		last:     f.last,
+		source:   f.cause,
 		isNotice: f.usual.served == 0 || f.last-f.first >= longestLoss || reasonRules[f.cause.Reason].isIntended,
 	}
 	if f.usual.served == 0 {
@@ -95,6 +113,7 @@ func describeRefusals(f *refusing) *statement {
 	if f.isOnePath { // The path may have been removed on purpose.
 		s.symptom = "has a path that refuses most of its clients"
 		s.isNotice = true
+		s.isOnePath = true
 	}
 	if len(s.groups) > 0 {
 		s.extent += ". It refuses " + countClients(f.refused) + f.describeRoute()

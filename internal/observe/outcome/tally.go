@@ -30,6 +30,8 @@ type counts struct {
 	admitted, refused      clients // by address, because a refused client may have no name
 	worked, failed, gaveUp clients // by caller
 	callers                clients // those three, and the ones that the application has refused
+
+	desertions desertions
 }
 
 type groupTally struct {
@@ -120,6 +122,7 @@ func (c *counts) merge(d *counts) {
 	c.failed.merge(d.failed)
 	c.gaveUp.merge(d.gaveUp)
 	c.callers.merge(d.callers)
+	c.desertions.merge(d.desertions)
 }
 
 func (g *groupTally) merge(h *groupTally) {

@@ -30,7 +30,7 @@ type Cell struct {
 	current      atomic.Pointer[counters] // nil until the first request
 	overdueAfter atomic.Int64
 
-	limited, throttled, cancelled, overdue atomic.Uint64
+	limited, throttled, cancelled, overdue, failed, shed atomic.Uint64
 
 	// Only Table.Step uses these.
 	totals Totals
@@ -45,6 +45,12 @@ type counters struct {
 
 // Limit counts a 429 of the gateway's own.
 func (c *Cell) Limit() { c.limited.Add(1) }
+
+// Fail counts a request that has ended with an error.
+func (c *Cell) Fail() { c.failed.Add(1) }
+
+// Shed counts a request for which there was no room.
+func (c *Cell) Shed() { c.shed.Add(1) }
 
 // OverdueAfter returns the wait after which a client that leaves was not just impatient.
 func (c *Cell) OverdueAfter() time.Duration { return time.Duration(c.overdueAfter.Load()) }
@@ -88,6 +94,8 @@ func (c *Cell) readTotals() Totals {
 		Throttled: c.throttled.Load(),
 		Cancelled: c.cancelled.Load(),
 		Overdue:   c.overdue.Load(),
+		Failed:    c.failed.Load(),
+		Shed:      c.shed.Load(),
 	}
 }
 

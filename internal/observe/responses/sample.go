@@ -7,12 +7,14 @@ import (
 	"weir/internal/observe/latency"
 )
 
-// Totals counts the requests that got a 429 or no response.
+// Totals counts the requests that were not served.
 type Totals struct {
 	Limited   uint64 // 429s of the gateway
 	Throttled uint64 // 429s of the application
 	Cancelled uint64 // clients that left before a response was due
 	Overdue   uint64 // clients that left long after that
+	Failed    uint64 // errors, and responses that didn't end
+	Shed      uint64 // refusals for lack of room
 }
 
 func (t Totals) plus(u Totals) Totals {
@@ -20,6 +22,8 @@ func (t Totals) plus(u Totals) Totals {
 	t.Throttled += u.Throttled
 	t.Cancelled += u.Cancelled
 	t.Overdue += u.Overdue
+	t.Failed += u.Failed
+	t.Shed += u.Shed
 	return t
 }
 
@@ -28,6 +32,8 @@ func (t Totals) minus(u Totals) Totals {
 	t.Throttled -= u.Throttled
 	t.Cancelled -= u.Cancelled
 	t.Overdue -= u.Overdue
+	t.Failed -= u.Failed
+	t.Shed -= u.Shed
 	return t
 }
 
@@ -69,6 +75,8 @@ type View struct {
 	Unanswered uint64  `json:"unanswered" doc:"The number of abandoned requests whose client had waited far longer than usual. Their waits count in the percentiles."`
 	Limited    uint64  `json:"gateway_429" doc:"The number of 429 responses from weir."`
 	Throttled  uint64  `json:"endpoint_429" doc:"The number of 429 responses from the application."`
+	Failed     uint64  `json:"failed" doc:"The number of requests that got a server error, or whose response didn't end."`
+	Shed       uint64  `json:"shed" doc:"The number of requests that weir refused for lack of room, by a queue or by load shedding."`
 }
 
 // View returns the sample's view, or nil if it is empty.
@@ -90,6 +98,8 @@ func (s Sample) View() *View {
 		Unanswered: s.Overdue,
 		Limited:    s.Limited,
 		Throttled:  s.Throttled,
+		Failed:     s.Failed,
+		Shed:       s.Shed,
 	}
 }
 

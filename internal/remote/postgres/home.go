@@ -24,10 +24,11 @@ type Home struct {
 	// Peers returns the places that the fleet's other gateways use. Set it before the first call; it may be nil.
 	Peers func(context.Context) []Place
 
-	mu       sync.Mutex
-	schema   string
-	used     Place
-	warnings []string
+	mu        sync.Mutex
+	schema    string
+	used      Place
+	warnings  []string
+	isBlocked bool
 }
 
 // Home returns the schema of db and of the connections made by [DB.Another].
@@ -60,6 +61,7 @@ func (h *Home) Enter(c Choice) {
 	defer h.mu.Unlock()
 	h.schema = c.Schema
 	h.warnings = c.Warnings
+	h.isBlocked = false
 }
 
 // Block publishes why the store cannot be used, until the next Enter. It returns err.
@@ -67,7 +69,15 @@ func (h *Home) Block(err error) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.warnings = []string{err.Error()}
+	h.isBlocked = true
 	return err
+}
+
+// IsBlocked reports whether the only warning is the error that the store's operations return.
+func (h *Home) IsBlocked() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.isBlocked
 }
 
 // path returns the search_path for a transaction, or "" before the first Enter.

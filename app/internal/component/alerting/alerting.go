@@ -19,7 +19,7 @@ import (
 	"weir/gateway"
 	"weir/internal/api"
 	"weir/internal/fleet/rpc"
-	"weir/internal/observe/event"
+	"weir/internal/observe/finding"
 	"weir/telemetry"
 )
 
@@ -103,7 +103,7 @@ func (a *Alerting) Observe(s *telemetry.Sources) { s.Alerts = a.firing }
 
 func (a *Alerting) firing() map[string]int {
 	counts := map[string]int{}
-	for _, kind := range event.AlertKinds {
+	for _, kind := range finding.AlertKinds() {
 		counts[kind] = 0
 	}
 	for _, alert := range a.notifier.View().Alerts {

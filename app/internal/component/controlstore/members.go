@@ -3,7 +3,6 @@ package controlstore
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"weir/control/raftlog"
@@ -49,10 +48,12 @@ func (s *Store) addRaft(v *api.ControlView, self api.ControlGateway, local bool)
 			warn(v, "member %s is %s", m.Name, m.Role)
 		}
 	}
-	if raft.Waiting != "" && !quiet && !strings.Contains(self.Error, raft.Waiting) {
+	// While the store is away, its error says what it waits for. Otherwise the gateway's error is that of its Raft directory.
+	isAway := self.Health == api.HealthAway
+	if raft.Waiting != "" && !quiet && !isAway {
 		warn(v, "raft: %s", raft.Waiting)
 	}
-	if raft.Err != nil && !strings.Contains(self.Error, raft.Err.Error()) {
+	if raft.Err != nil && self.Health != api.HealthOK {
 		warn(v, "raft: %v", raft.Err)
 	}
 }

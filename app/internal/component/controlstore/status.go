@@ -3,14 +3,10 @@ package controlstore
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"weir/control"
 	"weir/internal/api"
-	"weir/internal/base/printable"
 	"weir/telemetry"
 )
 
@@ -81,56 +77,11 @@ func (s *Store) view(c *api.Call, q api.ControlQuery) (api.ControlView, error) {
 		Gateways: append(peers, self),
 		Warnings: []string{},
 	}
-	if s.backend.raft != nil {
-		s.addRaft(&v, self, q.Local)
-	}
-	slices.SortFunc(v.Gateways, func(g, h api.ControlGateway) int { return cmp.Compare(g.Name, h.Name) })
-	for _, g := range v.Gateways {
-		warnAbout(&v, g)
-	}
-	for _, w := range s.applier.DrainWarnings() {
-		warn(&v, "%s: %s", self.Name, w.Message)
-	}
-	if err := s.store.Missing(); err != nil {
-		warn(&v, "%v", err)
-	}
-	for _, w := range s.tableWarnings() {
-		warn(&v, "control.postgres: %s", w)
-	}
-	if slices.ContainsFunc(v.Gateways, rewound) && s.store.Lost() == nil { // that error has its own advice
-		warn(&v, "run `weir control restore` to keep the gateways' state, or `weir control accept` to keep the store's")
-	}
+	s.addWarnings(&v, self, q.Local)
 	return v, nil
 }
 
 func rewound(g api.ControlGateway) bool { return g.Health == api.HealthRewound && !g.Separate }
-
-// warn adds a warning of one line.
-func warn(v *api.ControlView, format string, args ...any) {
-	v.Warnings = append(v.Warnings, strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " "))
-}
-
-func warnAbout(v *api.ControlView, g api.ControlGateway) {
-	if g.Separate {
-		warn(v, "%s does not receive this gateway's changes: give all gateways the same `control` section", g.Name)
-	}
-	if g.Error != "" {
-		warn(v, "%s: %s", g.Name, g.Error)
-	}
-	if g.FileError != "" && !strings.Contains(g.Error, strings.TrimPrefix(g.FileError, "open log: ")) {
-		warn(v, "%s is not saving control.db: %s", g.Name, g.FileError)
-	}
-	for _, m := range g.Misfits {
-		outcome := "is not active"
-		if m.InForce {
-			outcome = "is still at an earlier version"
-		}
-		warn(v, "%s: %s %s: %s", g.Name, m.Key, outcome, m.Reason)
-	}
-	if more := g.MisfitCount - len(g.Misfits); more > 0 {
-		warn(v, "%s: %s not active", g.Name, printable.Count(more, "more entry"))
-	}
-}
 
 func (s *Store) stats() telemetry.ControlStats {
 	status := s.store.Status()

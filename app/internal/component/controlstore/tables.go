@@ -34,11 +34,3 @@ func (s *Store) recognizeTables() {
 		return places
 	}
 }
-
-// tableWarnings says what is amiss about the table in PostgreSQL.
-func (s *Store) tableWarnings() []string {
-	if home := s.home(); home != nil {
-		return home.Warnings()
-	}
-	return nil
-}

@@ -19,6 +19,7 @@ import (
 	"weir/gateway/quota"
 	"weir/internal/base/backoff"
 	"weir/internal/fleet/escrow"
+	"weir/internal/observe/finding"
 	"weir/internal/remote/postgres"
 )
 
@@ -199,10 +200,10 @@ func (b *backup) noteLocked(err error) {
 		return
 	}
 	trouble := &alerts.Condition{
-		Kind:     "counts_unsaved",
-		Severity: alerts.Warning,
+		Kind:     finding.CountsUncopied.Name,
+		Severity: finding.CountsUncopied.AlertSeverity(),
 		After:    b.gateway.Snapshot().Conf.Alerts.After,
-		Labels:   alerts.Labels{"store": "postgres"},
+		Labels:   finding.CountsUncopied.Label(nil),
 	}
 	switch {
 	case errors.Is(err, errRestoring):

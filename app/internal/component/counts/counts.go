@@ -21,6 +21,7 @@ import (
 	"weir/internal/base/mono"
 	"weir/internal/customer/stored"
 	"weir/internal/fleet/rpc"
+	"weir/internal/observe/finding"
 )
 
 const (
@@ -164,9 +165,9 @@ func (k *Keeper) Conditions() (all []alerts.Condition) {
 	}
 	if loss := k.loss.Load(); loss != nil && mono.Now().Sub(0) < lossShownFor {
 		all = append(all, alerts.Condition{
-			Kind:     "counts_lost",
-			Severity: alerts.Warning,
-			Labels:   alerts.Labels{"store": "disk"},
+			Kind:     finding.RestartLostCounts.Name,
+			Severity: finding.RestartLostCounts.AlertSeverity(),
+			Labels:   finding.RestartLostCounts.Label(nil),
 			Summary:  *loss,
 		})
 	}

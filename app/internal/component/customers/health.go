@@ -129,7 +129,7 @@ func (r *Registry) Warnings() (all []string) {
 	if ids := r.placeholderKeys(); len(ids) > 0 {
 		add("the API keys %s are placeholders such as NULL, which anyone can guess: revoke them with weir api-keys revoke ID", some(ids))
 	}
-	all = append(all, r.missingPlans(r.conf())...)
+	all = append(all, r.missingNextPlans(r.conf())...) // The alert plan_missing has the current plans.
 	if have := r.applied.Load(); have != nil && len(have.damaged) > 0 {
 		add("ignoring unreadable stored entries (%s): create them again", some(have.damaged))
 	}

@@ -79,7 +79,7 @@ func (d *Dashboard) Board() *overview.Board { return d.board }
 func (d *Dashboard) health() overview.Health {
 	active := d.from.Config.Active()
 	h := overview.Health{Config: active.FleetHash(), ConfigAge: time.Since(active.Since), Conditions: shown(d.from.Conditions())}
-	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.refusals())
+	h.Conditions = slices.Concat(h.Conditions, d.shortages(), d.routeNotices())
 	h.AutoDigests = active.AutoDigests()
 	h.ControlStore = d.from.Store().Store
 	h.Uptime, h.ProtectedFiles, h.DroppedFiles = active.ProtectedFiles.Ages(time.Now())
@@ -93,37 +93,6 @@ func (d *Dashboard) health() overview.Health {
 		h.WouldExpose = last.WouldExpose
 	}
 	return h
-}
-
-// shortages returns the gateway's own shortages as conditions, which reach the status of all gateways but raise no alert.
-func (d *Dashboard) shortages() (all []alerts.Held) {
-	for _, s := range d.from.Gateway.Shortages() {
-		c := alerts.Condition{
-			Kind:     "shortage",
-			Labels:   alerts.Labels{"peer": d.node, "resource": s.Resource},
-			Severity: alerts.Critical,
-			Summary:  s.Summary,
-		}
-		all = append(all, alerts.Held{Condition: c, Key: "shortage/" + d.node + "/" + s.Resource, Since: s.Since})
-	}
-	return all
-}
-
-// refusals is like shortages, for the refused clients that are only worth a look.
-func (d *Dashboard) refusals() (all []alerts.Held) {
-	for _, f := range d.from.Gateway.Unserved() {
-		if !f.IsNotice {
-			continue
-		}
-		c := alerts.Condition{
-			Kind:     "refusing",
-			Labels:   alerts.Labels{"listener": f.Listener, "route": f.Route},
-			Severity: alerts.Warning,
-			Summary:  f.Summary,
-		}
-		all = append(all, alerts.Held{Condition: c, Key: "refusing/" + f.Listener + "/" + f.Route})
-	}
-	return all
 }
 
 // drift spares a gateway without protected files the cost of describing its health.

@@ -10,6 +10,7 @@ import (
 	"weir/alerts"
 	"weir/internal/base/backoff"
 	"weir/internal/base/printable"
+	"weir/internal/observe/finding"
 	"weir/overview"
 )
 
@@ -40,8 +41,8 @@ func (d *Drift) Conditions() (all []alerts.Condition) {
 	for _, node := range slices.Sorted(maps.Keys(drift.Missing)) {
 		file := drift.Missing[node]
 		all = append(all, alerts.Condition{
-			Kind:     "file_missing",
-			Severity: alerts.Critical,
+			Kind:     finding.FileMissing.Name,
+			Severity: finding.FileMissing.AlertSeverity(),
 			Labels:   alerts.Labels{"peer": node},
 			Summary:  "gateway " + node + " lacks " + printable.Text(file.Name) + ", so it may be exposing that file's protected routes",
 			Faint:    !file.Overdue, // A restart begins the wait again, and must not resolve the alert.
@@ -49,8 +50,8 @@ func (d *Drift) Conditions() (all []alerts.Condition) {
 	}
 	if len(drift.Differing) > 0 {
 		all = append(all, alerts.Condition{
-			Kind:     "config_differs",
-			Severity: alerts.Warning,
+			Kind:     finding.ConfigDiffers.Name,
+			Severity: finding.ConfigDiffers.AlertSeverity(),
 			After:    slowRolloutTime,
 			Summary: "the gateways are running different configurations, so some may accept removed API keys or lack protected routes: " +
 				"run weir status to find them, and give all gateways the same files",
@@ -61,5 +62,5 @@ func (d *Drift) Conditions() (all []alerts.Condition) {
 
 // shown returns the conditions for the status. Of the faint ones, only a missing file is still a problem.
 func shown(all []alerts.Held) []alerts.Held {
-	return slices.DeleteFunc(slices.Clone(all), func(c alerts.Held) bool { return c.Faint && c.Kind != "file_missing" })
+	return slices.DeleteFunc(slices.Clone(all), func(c alerts.Held) bool { return c.Faint && c.Kind != finding.FileMissing.Name })
 }

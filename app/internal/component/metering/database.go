@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -169,10 +168,12 @@ func (k *tableKeeper) run(ctx context.Context) {
 
 // warnings leaves out what the error of the delivery says already.
 func (k *tableKeeper) warnings(deliveryError string) (all []string) {
-	for _, w := range k.books.Home().Warnings() {
-		if !strings.Contains(deliveryError, w) {
-			all = append(all, "usage.postgres: "+w)
-		}
+	home := k.books.Home()
+	if home.IsBlocked() && deliveryError != "" {
+		return nil
+	}
+	for _, w := range home.Warnings() {
+		all = append(all, "usage.postgres: "+w)
 	}
 	return all
 }

@@ -3,6 +3,7 @@ package sinks
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -18,6 +19,7 @@ type Registry struct {
 	component.Base
 	stats    []func() []telemetry.SinkStats
 	warnings []func() []string
+	alerted  []func() []string // warnings that an alert rule reports too
 
 	mu    sync.Mutex
 	drops map[string]drops // by sink
@@ -37,6 +39,9 @@ func (r *Registry) Add(stats func() []telemetry.SinkStats) { r.stats = append(r.
 
 // AddWarnings adds a source of warnings that concern no single sink, such as a journal.
 func (r *Registry) AddWarnings(warnings func() []string) { r.warnings = append(r.warnings, warnings) }
+
+// AddAlerted is AddWarnings for trouble that an alert rule finds, and so reports to the status.
+func (r *Registry) AddAlerted(warnings func() []string) { r.alerted = append(r.alerted, warnings) }
 
 // Stats returns the state of every sink.
 func (r *Registry) Stats() (all []telemetry.SinkStats) {
@@ -67,8 +72,24 @@ func (r *Registry) droppedLately(sink string) bool {
 	return time.Since(r.drops[sink].at) < dropsShownFor
 }
 
-// Warnings says what an operator should fix about the sinks and their journals.
-func (r *Registry) Warnings() []string { return r.view().Warnings }
+// Warnings returns the warnings that no alert rule reports. The rules leave out the alert receivers.
+func (r *Registry) Warnings(isReceiver func(sink string) bool) []string {
+	all := collect(r.warnings)
+	for _, s := range r.Stats() {
+		if isReceiver(s.Name) {
+			all = append(all, failures(s)...)
+		}
+		all = append(all, r.losses(s)...)
+	}
+	return all
+}
+
+func collect(sources []func() []string) (all []string) {
+	for _, warnings := range sources {
+		all = append(all, warnings()...)
+	}
+	return all
+}
 
 // Observe implements component.Component.
 func (r *Registry) Observe(s *telemetry.Sources) { s.Sinks = r.Stats }
@@ -78,9 +99,7 @@ func (r *Registry) Routes() []api.Route { return []api.Route{api.Show(api.GetSin
 
 func (r *Registry) view() api.SinksView {
 	v := api.SinksView{Sinks: []api.SinkView{}, Warnings: []string{}}
-	for _, warnings := range r.warnings {
-		v.Warnings = append(v.Warnings, warnings()...)
-	}
+	v.Warnings = append(v.Warnings, collect(slices.Concat(r.alerted, r.warnings))...)
 	for _, s := range r.Stats() {
 		v.Sinks = append(v.Sinks, api.SinkView{
 			Name:        s.Name,
@@ -91,16 +110,25 @@ func (r *Registry) view() api.SinksView {
 			LastSuccess: s.LastSuccess.UTC(),
 			Error:       s.Error,
 		})
-		if s.Error != "" {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("%s is failing: %s", sink.Title(s.Name), s.Error))
-		}
-		if s.SetAside > 0 {
-			v.Warnings = append(v.Warnings,
-				fmt.Sprintf("sink %s refused events (%d set aside): list them with weir events set-aside", s.Name, s.SetAside))
-		}
-		if s.Dropped > 0 && r.droppedLately(s.Name) {
-			v.Warnings = append(v.Warnings, fmt.Sprintf("%s has dropped %s since the gateway started", sink.Title(s.Name), printable.Count(s.Dropped, "item")))
-		}
+		v.Warnings = append(v.Warnings, failures(s)...)
+		v.Warnings = append(v.Warnings, r.losses(s)...)
 	}
 	return v
+}
+
+func failures(s telemetry.SinkStats) (all []string) {
+	if s.Error != "" {
+		all = append(all, fmt.Sprintf("%s is failing: %s", sink.Title(s.Name), s.Error))
+	}
+	if s.SetAside > 0 {
+		all = append(all, fmt.Sprintf("sink %s refused events (%d set aside): list them with weir events set-aside", s.Name, s.SetAside))
+	}
+	return all
+}
+
+func (r *Registry) losses(s telemetry.SinkStats) []string {
+	if s.Dropped == 0 || !r.droppedLately(s.Name) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s has dropped %s since the gateway started", sink.Title(s.Name), printable.Count(s.Dropped, "item"))}
 }

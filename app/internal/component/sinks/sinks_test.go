@@ -20,7 +20,7 @@ func TestWarningAboutDropsEndsWithThem(t *testing.T) {
 		}{{0, 0, 0}, {time.Hour, 3, 1}, {9 * time.Minute, 3, 1}, {time.Minute, 3, 0}, {time.Hour, 4, 1}} {
 			time.Sleep(step.after)
 			kafka.Dropped = step.dropped
-			if got := r.Warnings(); len(got) != step.warnings {
+			if got := r.Warnings(func(string) bool { return false }); len(got) != step.warnings {
 				t.Errorf("step %d: %q", i, got)
 			}
 		}

@@ -1,0 +1,92 @@
+package balancer
+
+import (
+	"cmp"
+	"sync/atomic"
+	"time"
+
+	"weir/internal/base/mono"
+)
+
+// This file defines when an endpoint or a pool is down. The alert pool_down, the status, the commands and the console all use it.
+
+// The verdicts on an endpoint whose State is healthy, but which is not.
+const (
+	VerdictDown       = "down"
+	VerdictRecovering = "recovering"
+)
+
+const (
+	// failureCountsFor is how long a failure shows that an idle endpoint is down. The rule WeirPoolDown has the same period.
+	failureCountsFor = 5 * time.Minute
+	// deadAfter is how many failures in a row show that an unreachable endpoint is down, even if it has no breaker.
+	deadAfter = 5
+)
+
+// outage is an endpoint's failures since its last response.
+type outage struct {
+	failures    atomic.Int64
+	first, last atomic.Int64 // mono.Time, or 0
+}
+
+func (o *outage) begin(now mono.Time) { o.first.CompareAndSwap(0, int64(now)) }
+
+func (o *outage) fail(now mono.Time) {
+	o.begin(now)
+	o.last.Store(int64(now))
+	o.failures.Add(1)
+}
+
+// noteResponse ends the endpoint's outage, unless the response leaves it shut out.
+func (l *Lease) noteResponse(now mono.Time) {
+	o := &l.e.outage
+	switch {
+	case l.counts:
+		o.fail(now)
+	case o.first.Load() == 0:
+	case !l.forced && l.e.breaker.State() == BreakerStateOpen: // The request was sent before the breaker opened.
+	default:
+		o.last.Store(0)
+		o.failures.Store(0)
+		if !l.serverError { // Server errors can get it ejected again.
+			o.first.Store(0)
+		}
+	}
+}
+
+// verdictLocked returns the one word that describes e. Without probes, a dead endpoint's state stays healthy.
+func (e *Endpoint) verdictLocked(state string) string {
+	if state != "healthy" {
+		return state
+	}
+	now, failedAt := e.pool.hooks.Now(), mono.Time(e.outage.last.Load())
+	isClosed := e.breaker.State() == BreakerStateClosed
+	isShutOut := !isClosed && now < mono.Time(e.breaker.until.Load())
+	failedLately := failedAt != 0 && (isShutOut || now.Sub(failedAt) < failureCountsFor)
+	isDead := e.unreachable.Load() && e.outage.failures.Load() >= deadAfter
+	switch {
+	case failedLately && (isDead || !isClosed):
+		return VerdictDown
+	case !isClosed:
+		return VerdictRecovering
+	}
+	return state
+}
+
+// IsOut reports whether a verdict means that the endpoint can't serve requests, although the operator wants it to.
+func IsOut(verdict string) bool {
+	return verdict == VerdictDown || verdict == "unhealthy" || verdict == "ejected"
+}
+
+// IsDown reports whether all of the pool's endpoints are out, apart from drained ones. It is false if all are drained.
+func (p *PoolStats) IsDown() bool {
+	drained := 0
+	for _, e := range p.Endpoints {
+		if e.State == "draining" {
+			drained++
+		} else if !IsOut(cmp.Or(e.Verdict, e.State)) {
+			return false
+		}
+	}
+	return drained == 0 || drained < len(p.Endpoints)
+}

@@ -1,0 +1,64 @@
+package balancer
+
+import (
+	"testing"
+
+	"weir/internal/base/mono"
+)
+
+func TestEndpointWithoutProbesIsDownWhileItKeepsFailing(t *testing.T) {
+	for name, breaker := range map[string]BreakerConfig{"with a breaker": testBreaker(), "without one": {}} {
+		var now mono.Time
+		p := newPool(t, Config{Endpoints: hosts(1), Breaker: breaker}, Hooks{Now: func() mono.Time { return now }})
+		expect := func(at float64, isDown bool) {
+			t.Helper()
+			now = second(at)
+			s := p.Stats()
+			if s.IsDown() != isDown || (s.Endpoints[0].Verdict == VerdictDown) != isDown {
+				t.Errorf("%s, at %v s: the endpoint is %s, and the pool is down: %v; want %v", name, at, s.Endpoints[0].Verdict, s.IsDown(), isDown)
+			}
+		}
+		respond(p, 1, Unreachable, 1)
+		expect(1, false)
+		for range 9 {
+			respond(p, 1, Unreachable, 2)
+		}
+		expect(2, true)
+		if got := p.Stats().Endpoints[0].FailingSince; got != second(1) {
+			t.Errorf("%s: the outage begins at %v, want its first failure", name, got)
+		}
+		expect(290, true)
+		expect(310, false) // The pool is idle.
+		respond(p, 1, Unreachable, 311)
+		expect(311, true)
+		respond(p, 1, Success, 400)
+		expect(400, false)
+	}
+}
+
+func TestOneBrokenPathDoesNotMakeAPoolDown(t *testing.T) {
+	p := newPool(t, Config{Endpoints: hosts(1), Breaker: testBreaker()}, Hooks{Now: func() mono.Time { return second(2) }})
+	for range 50 {
+		respond(p, 1, Failure, 1)
+	}
+	if s := p.Stats(); s.IsDown() {
+		t.Errorf("the only endpoint is %s after errors on one path", s.Endpoints[0].Verdict)
+	}
+}
+
+func TestPoolIsDownUnlessDrained(t *testing.T) {
+	for want, all := range map[bool][][]string{
+		true:  {{}, {"down"}, {"ejected", "unhealthy", "draining"}},
+		false: {{"draining"}, {"down", "recovering"}, {"down", "resting"}},
+	} {
+		for _, verdicts := range all {
+			var s PoolStats
+			for _, v := range verdicts {
+				s.Endpoints = append(s.Endpoints, EndpointStats{State: v, Verdict: v})
+			}
+			if s.IsDown() != want {
+				t.Errorf("a pool with the endpoints %v is down: %v, want %v", verdicts, !want, want)
+			}
+		}
+	}
+}

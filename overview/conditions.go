@@ -1,0 +1,70 @@
+package overview
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"weir/alerts"
+	"weir/internal/observe/finding"
+)
+
+// sighting is a condition with the gateways that report it.
+type sighting struct {
+	alerts.Held
+	nodes   []string
+	related map[string][]string
+}
+
+// sightings merges the gateways' conditions by kind and labels.
+func (f *facts) sightings() map[string]*sighting {
+	all := map[string]*sighting{}
+	for _, node := range slices.Sorted(maps.Keys(f.health)) {
+		for _, c := range f.health[node].Conditions {
+			s := all[c.Key]
+			if s == nil {
+				s = &sighting{Held: c, related: map[string][]string{}}
+				all[c.Key] = s
+			}
+			s.Since = earlier(s.Since, c.Since)
+			s.Transient = s.Transient && c.Transient
+			s.nodes = append(s.nodes, node)
+			for label, values := range c.Related {
+				s.related[label] = append(s.related[label], values...)
+			}
+		}
+	}
+	return all
+}
+
+// judgeConditions adds the conditions that the gateways report, each once.
+func (f *facts) judgeConditions() {
+	all := f.sightings()
+	listed := map[string]int{}
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		c := all[key]
+		kind, labels := finding.Of(c.Kind, c.Labels), c.Labels
+		listed[c.Kind]++
+		if kind.IsLive || listed[c.Kind] > maxPerKind {
+			continue
+		}
+		if kind == finding.Unknown {
+			labels = finding.Labels{"kind": c.Kind}
+		}
+		var where, note string
+		if len(c.nodes) < len(f.health) && !kind.IsAtOnePlace {
+			where = "Reported by " + strings.Join(c.nodes, ", ")
+		}
+		if c.Transient {
+			note = "This is expected while gateways start or restart"
+		}
+		e := f.add(kind, labels, c.Since, c.Summary, where, note)
+		e.Kind = c.Kind
+		e.related = c.related
+		e.Routine = e.Routine || c.Transient
+		e.Level = Notable
+		if c.Severity == alerts.Critical && !c.Transient { // A detector may have overridden the kind's severity.
+			e.Level = Serious
+		}
+	}
+}
